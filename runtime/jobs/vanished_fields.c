@@ -52,37 +52,6 @@ static void load_earlier(struct search *s)
     buf_deinit(&code);
 }
 
-// Returns the earlier code's source with a schema for the same topic, which must have the field
-// unless that is BYTES_NULL. Returns NULL if there is none.
-static const struct plan_node *earlier_source(struct search *s, const struct plan_source *source,
-                                              struct bytes field)
-{
-    if (!s->has_tried)
-        load_earlier(s);
-    for (int i = 0; s->earlier != NULL && i < s->earlier->n_nodes; i++) {
-        const struct plan_node *n = &s->earlier->nodes[i];
-
-        if (n->kind == NODE_SOURCE && n->source.schema.subject != NULL &&
-            strcmp(n->source.topic, source->topic) == 0 &&
-            (bytes_is_null(field) || type_field(n->source.schema.type, field) != NULL))
-            return n;
-    }
-    return NULL;
-}
-
-static const char *list_key(struct search *s, const struct plan_source *source, struct bytes field)
-{
-    return arena_printf(&s->scratch, "%s:%.*s", source->topic, BYTES_FMT(field));
-}
-
-// Returns the last version of the job whose schema had the field, or 0.
-static int last_version_with(struct search *s, const struct plan_source *source, struct bytes field)
-{
-    if (earlier_source(s, source, field) != NULL)
-        return s->version;
-    return (int)json_get_int(&s->stored, list_key(s, source, field), 0, &s->scratch);
-}
-
 static bool has_nested(const struct field_tree *tree, struct bytes name)
 {
     for (const struct field_tree *f = tree->fields; f < tree->fields + tree->n_fields; f++)
@@ -91,10 +60,65 @@ static bool has_nested(const struct field_tree *tree, struct bytes name)
     return false;
 }
 
+static bool has_field(const struct plan_schema *schema, const struct lineage_used *x)
+{
+    const struct field_tree *tree = &schema->subject->schema->tree;
+
+    if (bytes_is_null(x->leaf))
+        return type_field(schema->type, x->field) != NULL;
+    for (const struct field_tree *f = tree->fields; f < tree->fields + tree->n_fields; f++)
+        if (bytes_eq(f->name, x->field))
+            return has_nested(f, x->leaf);
+    return false;
+}
+
+// Returns the earlier code's source with a schema for the same topic, which must have the field
+// unless `x` is NULL. Returns NULL if there is none.
+static const struct plan_node *earlier_source(struct search *s, const struct plan_source *source,
+                                              const struct lineage_used *x)
+{
+    if (!s->has_tried)
+        load_earlier(s);
+    for (int i = 0; s->earlier != NULL && i < s->earlier->n_nodes; i++) {
+        const struct plan_node *n = &s->earlier->nodes[i];
+
+        if (n->kind == NODE_SOURCE && n->source.schema.subject != NULL &&
+            strcmp(n->source.topic, source->topic) == 0 &&
+            (x == NULL || has_field(&n->source.schema, x)))
+            return n;
+    }
+    return NULL;
+}
+
+static const char *field_name(struct search *s, const struct lineage_used *x)
+{
+    if (bytes_is_null(x->leaf))
+        return arena_printf(&s->scratch, "%.*s", BYTES_FMT(x->field));
+    return arena_printf(&s->scratch, "%.*s in %.*s", BYTES_FMT(x->leaf), BYTES_FMT(x->field));
+}
+
+static const char *list_key(struct search *s, const struct plan_source *source,
+                            const struct lineage_used *x)
+{
+    return arena_printf(&s->scratch, "%s:%s", source->topic, field_name(s, x));
+}
+
+// Returns the last version of the job whose schema had the field, or 0.
+static int last_version_with(struct search *s, const struct plan_source *source,
+                             const struct lineage_used *x)
+{
+    if (earlier_source(s, source, x) != NULL)
+        return s->version;
+    return (int)json_get_int(&s->stored, list_key(s, source, x), 0, &s->scratch);
+}
+
+// A nested field does not count if the field that contains it is missing too.
 static bool is_missing(struct search *s, const struct plan_source *source,
                        const struct lineage_used *x)
 {
-    return type_field(source->schema.type, x->field) == NULL &&
+    if (!bytes_is_null(x->leaf))
+        return type_field(source->schema.type, x->field) != NULL && !has_field(&source->schema, x);
+    return !has_field(&source->schema, x) &&
            (x->is_certain || !has_nested(&source->schema.subject->schema->tree, x->field)) &&
            (x->use == NULL || !lineage_has_key(s->plan, x->node, x->use, &s->scratch));
 }
@@ -104,12 +128,11 @@ static bool is_missing(struct search *s, const struct plan_source *source,
 static bool is_prepared(struct search *s, const struct plan_source *source,
                         const struct lineage_used *all, const struct lineage_used *x)
 {
-    if (earlier_source(s, source, x->field) == NULL)
+    if (earlier_source(s, source, x) == NULL)
         return false;
     for (const struct lineage_used *y = all; y != NULL; y = y->next)
         if (y->node == x->node && (x->use == NULL || y->use == x->use) &&
-            type_field(source->schema.type, y->field) != NULL &&
-            earlier_source(s, source, y->field) == NULL)
+            has_field(&source->schema, y) && earlier_source(s, source, y) == NULL)
             return true;
     return false;
 }
@@ -129,34 +152,33 @@ static void note_use(struct search *s, const struct plan_source *source,
     struct vanished_fields *out = s->out;
     const char *label = plan_schema_label(&source->schema, &s->scratch);
     const char *note =
-        arena_printf(&out->arena, "%s no longer has the field %.*s, which line %d uses", label,
-                     BYTES_FMT(x->field), x->node->line);
-    bool is_column = x->use != NULL && x->use->role == ROLE_COLUMN;
-    int version = last_version_with(s, source, x->field);
+        arena_printf(&out->arena, "%s no longer has the field %s, which line %d uses", label,
+                     field_name(s, x), x->node->line);
+    bool is_column = x->use != NULL && x->use->role == ROLE_COLUMN && bytes_is_null(x->leaf);
+    int version = last_version_with(s, source, x);
 
     if (version > 0) {
         snprintf(out->warning, sizeof out->warning,
                  "%s, so the job gets nil for it. Restore the field or change the job", note);
-        json_put_int(&s->found, list_key(s, source, x->field), version);
+        json_put_int(&s->found, list_key(s, source, x), version);
     }
     if (is_column)
         note = arena_printf(&out->arena, "%s has no field %.*s for the column %.*s", label,
                             BYTES_FMT(x->field), BYTES_FMT(x->use->name));
     // A version that read another topic, or had no schema, may have filled the column too.
     if (version == s->version ||
-        (is_column && s->earlier != NULL && earlier_source(s, source, BYTES_NULL) == NULL))
+        (is_column && s->earlier != NULL && earlier_source(s, source, NULL) == NULL))
         note_node(s, x->node, note);
 }
 
 static void search_source(struct search *s, const struct plan_node *n)
 {
     const struct plan_schema *schema = &n->source.schema;
-    bool is_unknown;
 
     if (schema->subject == NULL || schema->type->kind != TYPE_OBJECT || schema->type->open)
         return;
 
-    const struct lineage_used *all = lineage_used_fields(s->plan, n, &is_unknown, &s->scratch);
+    const struct lineage_used *all = lineage_used_paths(s->plan, n, &s->scratch);
     for (const struct lineage_used *x = all; x != NULL; x = x->next)
         if (is_missing(s, &n->source, x) && !is_prepared(s, &n->source, all, x))
             note_use(s, &n->source, x);

@@ -385,33 +385,46 @@ bool lineage_has_lookup(const struct plan *p, const struct plan_node *n,
 
 // --- the fields that a job uses ---
 
+enum { MEMBER_DEPTH_MAX = 8 };
+
 struct usage {
     const struct plan *plan;
     const struct plan_node *source, *node; // `node` is the one that is being searched
     struct arena *arena;
     struct lineage_used *used;
-    bool is_unknown;
+    bool is_unknown, has_leaves;
 };
+
+static struct lineage_used *entry_of(struct usage *u, struct bytes field, struct bytes leaf,
+                                     const struct field_use *use)
+{
+    struct lineage_used *entry = u->used;
+
+    while (entry != NULL && (entry->node != u->node || !bytes_eq(entry->field, field) ||
+                             !same_name(entry->leaf, leaf)))
+        entry = entry->next;
+    if (entry == NULL) {
+        entry = arena_alloc(u->arena, sizeof *entry);
+        *entry = (struct lineage_used){field, u->node, use, false, leaf, u->used};
+        u->used = entry;
+    }
+    return entry;
+}
 
 static void note_origins(struct usage *u, const struct lineage_origin *x,
                          const struct field_use *use, bool is_certain)
 {
     for (; x != NULL; x = x->next) {
-        struct lineage_used *entry = u->used;
-
         if (x->node != u->source)
             continue;
         if (bytes_is_null(x->field)) {
             u->is_unknown = u->is_unknown || x->derivation == DERIVED_UNKNOWN;
             continue;
         }
-        while (entry != NULL && (entry->node != u->node || !bytes_eq(entry->field, x->field)))
-            entry = entry->next;
-        if (entry == NULL) {
-            entry = arena_alloc(u->arena, sizeof *entry);
-            *entry = (struct lineage_used){x->field, u->node, use, false, u->used};
-            u->used = entry;
-        }
+        if (u->has_leaves && !bytes_is_null(x->leaf))
+            (void)entry_of(u, x->field, x->leaf, use);
+
+        struct lineage_used *entry = entry_of(u, x->field, BYTES_NULL, use);
         entry->is_certain = entry->is_certain ||
                             (is_certain && x->derivation != DERIVED_UNKNOWN && !x->is_lua_computed);
     }
@@ -449,8 +462,25 @@ static void note_function(void *arg, const struct fn_facts *facts)
             note_field(
                 u, (struct lineage_origin){.field = bytes_is_null(m->within) ? m->from : m->within},
                 true);
+    for (size_t i = 0; i < facts->n_nested_reads && u->has_leaves; i++) {
+        const struct fn_nested_read *r = &facts->nested_reads[i];
+
+        note_field(u, (struct lineage_origin){.field = r->within, .leaf = r->name}, false);
+    }
     if (facts->fields_read.is_open)
         note_field(u, (struct lineage_origin){.derivation = DERIVED_UNKNOWN}, false);
+}
+
+// Notes the nested fields that an output's schema takes from the input field.
+static void note_members(struct usage *u, struct bytes field, const struct type *t, int depth)
+{
+    if (t == NULL || depth == MEMBER_DEPTH_MAX)
+        return;
+    note_members(u, field, t->element, depth + 1);
+    for (size_t i = 0; i < t->n_fields; i++) {
+        note_field(u, (struct lineage_origin){.field = field, .leaf = t->fields[i].name}, false);
+        note_members(u, field, t->fields[i].type, depth + 1);
+    }
 }
 
 static void note_node(struct usage *u, struct plan_node *n)
@@ -465,6 +495,8 @@ static void note_node(struct usage *u, struct plan_node *n)
 
         if (use->expr == NULL)
             note_origins(u, lineage_of_use(p, n, use, u->arena), use, true);
+        if (use->expr == NULL && use->role == ROLE_OUTPUT_FIELD && u->has_leaves)
+            note_members(u, use->name, use->type, 0);
     }
     for (int t = 0; t < p->n_tables; t++) {
         const struct type *row = p->tables[t].row;
@@ -476,16 +508,31 @@ static void note_node(struct usage *u, struct plan_node *n)
     }
 }
 
-const struct lineage_used *lineage_used_fields(const struct plan *p, const struct plan_node *source,
-                                               bool *is_unknown, struct arena *a)
+static struct usage find_usage(const struct plan *p, const struct plan_node *source,
+                               bool has_leaves, struct arena *a)
 {
-    struct usage u = {.plan = p, .source = source, .node = source, .arena = a};
+    struct usage u = {
+        .plan = p, .source = source, .node = source, .arena = a, .has_leaves = has_leaves};
     const struct plan_schema *s = &source->source.schema;
 
     for (size_t i = 0; s->subject == NULL && s->type != NULL && i < s->type->n_fields; i++)
         note_field(&u, (struct lineage_origin){.field = s->type->fields[i].name}, true);
     for (int i = (int)(source - p->nodes); i < p->n_nodes; i++)
         note_node(&u, &p->nodes[i]);
+    return u;
+}
+
+const struct lineage_used *lineage_used_fields(const struct plan *p, const struct plan_node *source,
+                                               bool *is_unknown, struct arena *a)
+{
+    struct usage u = find_usage(p, source, false, a);
+
     *is_unknown = u.is_unknown;
     return u.used;
+}
+
+const struct lineage_used *lineage_used_paths(const struct plan *p, const struct plan_node *source,
+                                              struct arena *a)
+{
+    return find_usage(p, source, true, a).used;
 }

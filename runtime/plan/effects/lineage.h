@@ -34,6 +34,7 @@ struct lineage_used {
     const struct field_use *use; // NULL: an expression, a function or the source's schema reads it
     // Not set if the name may be that of something else, such as a nested field that Lua reads.
     bool is_certain;
+    struct bytes leaf; // a name at any depth inside the field; BYTES_NULL: the field itself
     struct lineage_used *next;
 };
 
@@ -58,6 +59,9 @@ const struct lineage_origin *lineage_of_stored(const struct plan *p, const struc
 // The plan is not changed, so any thread may call this.
 const struct lineage_used *lineage_used_fields(const struct plan *p, const struct plan_node *source,
                                                bool *is_unknown, struct arena *a);
+// Like lineage_used_fields, with a further entry for each nested field that the job uses.
+const struct lineage_used *lineage_used_paths(const struct plan *p, const struct plan_node *source,
+                                              struct arena *a);
 
 // Returns whether the value may be the record's key, or is named like a part of it.
 bool lineage_has_key(const struct plan *p, const struct plan_node *n, const struct field_use *use,

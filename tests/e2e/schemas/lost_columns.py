@@ -117,19 +117,19 @@ class LostColumns(unittest.TestCase):
                 self.assertIn("no longer has the column number", done.out + done.err)
 
     def rename(self, operators: str, command: str = "switch",
-               *flags: str) -> tuple[Server, str]:
+               *flags: str, proto: str = PROTO, fields: bytes = b"\x12\x01A") -> tuple[Server, str]:
         """Renames a field of a running job's source. Returns the output of the deployment."""
         job = 'job "j" { version = %d }\nfrom "in" { proto = "o.proto" } ' + operators
         server = Server("--topic", "in=1")
-        server.file("o.proto", PROTO)
+        server.file("o.proto", proto)
         server.file("out.proto", PROTO)
         server.file("j.lua", job % 1)
         server.args[:0] = [server.file("leat.lua", 'return { jobs = { "j.lua" } }')]
         self.enterContext(server)
         with server.connect() as c:
-            self.assertEqual(c.produce("in", 0, batch([(None, b"\x08\x01\x12\x01A")]))[0], 0)
+            self.assertEqual(c.produce("in", 0, batch([(None, b"\x08\x01" + fields)]))[0], 0)
         server.settled("j")
-        server.file("o.proto", PROTO.replace("number", "no"))
+        server.file("o.proto", proto.replace("number", "no", 1))
         server.file("j.lua", job % (2 if command == "switch" else 1))
         done = leat(command, "j", *flags, "--http", server.http, "--data", server.data, code=None)
         return server, done.out + done.err
@@ -194,6 +194,25 @@ class LostColumns(unittest.TestCase):
                 server.file("j.lua", job % (4, into.replace("number", "no")))
                 leat("switch", "j", *at)
                 self.assertEqual(server.job("j")["schema_note"], "")
+
+    def test_a_nested_field_that_vanishes(self) -> None:
+        proto = """syntax = "proto3"; message O { int64 id = 1; A address = 2; B bill = 3;
+                   message A { string number = 1; string city = 2; }
+                   message B { string number = 1; } }"""
+        row = ':map(function(r) return { id = 1, n = %s } end)'
+        into = ':into(table "t" "id integer primary key, n text")'
+        for operators, is_held in (
+                (row % "r.address.number", True),
+                (':select { a = "address" }' + row % "r.a.number:upper()", True),
+                (':map(function(r) return r end) :select { "id", n = "address.number" }', True),
+                (row % "r.address.no or r.address.number", False),
+                (row % "r.address.city", False),
+                (row % "r.bill and r.bill.number", False)):
+            with self.subTest(operators):
+                server, said = self.rename(operators + into, proto=proto,
+                                           fields=b"\x12\x03\x0a\x01a")
+                self.assertEqual("no longer has the field number in address" in said, is_held, said)
+                self.assertEqual(server.job("j")["version"], 1 if is_held else 2, said)
 
     def test_a_long_refusal_is_cut_after_a_word(self) -> None:
         name = "t" * 80
