@@ -122,7 +122,7 @@ class LostColumns(unittest.TestCase):
         job = 'job "j" { version = %d }\nfrom "in" { proto = "o.proto" } ' + operators
         server = Server("--topic", "in=1")
         server.file("o.proto", proto)
-        server.file("out.proto", PROTO)
+        server.file("out.proto", proto)
         server.file("j.lua", job % 1)
         server.args[:0] = [server.file("leat.lua", 'return { jobs = { "j.lua" } }')]
         self.enterContext(server)
@@ -213,6 +213,10 @@ class LostColumns(unittest.TestCase):
                                            fields=b"\x12\x03\x0a\x01a")
                 self.assertEqual("no longer has the field number in address" in said, is_held, said)
                 self.assertEqual(server.job("j")["version"], 1 if is_held else 2, said)
+
+        server, said = self.rename(':to("out", { proto = "out.proto" })', "reload", proto=proto,
+                                   fields=b"")
+        self.assertIn("no longer has the field number in address", server.job("j")["schema_note"])
 
     def test_a_long_refusal_is_cut_after_a_word(self) -> None:
         name = "t" * 80
