@@ -15,10 +15,10 @@ from property_test_oracles import Failure
 from random_record_value_forms import lua_string, to_json
 
 COMMANDS = "generated.commands"
-# A source of objects, without options that an entity's events lack.
-SOURCE = re.compile(
-    r'^local (\w+) = from\("(\w+)", \{(?!.*(changelog|idle = false|format = "(text|bytes)"))'
-)
+# A source of objects, without options that an entity's events lack, such as a schema that turns the
+# numbers in `o` into text.
+SOURCE = re.compile(r'^local (\w+) = from\("(\w+)", \{'
+                    r'(?!.*(changelog|idle = false|format = "(text|bytes)"|\bo = "text"))')
 ENTITY = """local thing = entity "thing" { state = { n = 0 }, keep_results = "1d",
   evolve = function(s, e) s.n = s.n + 1 end }
 local function decide(c, s, ctx)

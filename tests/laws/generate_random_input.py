@@ -71,7 +71,7 @@ def _marks(job, r, fields, raw):
     return {name: r.choice(pool) for name in fields if name[0] == "m" and r.random() < 0.85}
 
 
-def _records(job, r, s, shuffle, partitions, raw):
+def _records(job, r, s, shuffle, partitions, raw, pool):
     """Returns (record, partition) in the order of arrival."""
     times = _times(r, r.randint(4, 12 if job.sources == 1 else 8), job.sources - 1)
     times.sort(key=lambda t: t + r.uniform(0, shuffle))
@@ -88,7 +88,7 @@ def _records(job, r, s, shuffle, partitions, raw):
         newest[partition] = max(time, newest.get(partition, time))
         value = {"k": key, "g": r.choice("ab"), "id": job.sources * 100 + i, "n": r.randint(-2, 9)}
         value |= {"t": time, "l": [r.randint(0, 9) for _ in range(r.choice((0, 1, 1, 2)))]}
-        value |= _marks(job, r, s.fields, raw)
+        value |= _marks(job, r, s.fields, raw) | ({"o": r.choice(pool)} if pool else {})
         if s.changelog and s.extra != "loaded" and r.random() < 0.2:
             value = None
         arrival = (newest[partition], i)
@@ -206,9 +206,11 @@ def _write(job, word, topic, options):
     return var
 
 
-def source(job, r, changelog=None, shape=None, word="from"):
+def source(job, r, changelog=None, shape=None, word="from", field=(None, None)):
     """Adds a source to the job. With `shape` "stragglers", its input ends with late records. With
-    "loaded", its input begins with a row for every key."""
+    "loaded", its input begins with a row for every key. `field` is the type and the possible values
+    of an additional field `o`; as text, it gets an inline schema."""
+    added, pool = field
     stragglers = shape == "stragglers"
     need(job.sources < 3)
     job.sources += 1
@@ -219,20 +221,20 @@ def source(job, r, changelog=None, shape=None, word="from"):
     forms += [] if changelog or stragglers else ["text", "text", "bytes"]
     forms = {"from": forms, "from.table": ["json", "inline"], "from.outbox": ["outbox"]}[word]
     forms += ["payload"] * (word == "from.outbox" and job.language.has("from.outbox.value"))
-    form = job.recipe.format if job.codec else r.choice(forms)
+    form = job.recipe.format if job.codec else "inline" if added == "key" else r.choice(forms)
     need(word == "from" or not job.codec)
     wrapped = form in ("text", "bytes")
     raw = wrapped or job.language.sends_raw and form in ("json", "inline", "payload", *CODECS)
     kinds = r.sample(sorted(job.codec.MARKS), 2) if job.codec else ("json", "json")
     marks = {f"m{kind}" if job.codec else f"m{i}": kind for i, kind in enumerate(kinds)}
-    s = Stream("", word, FIELDS | marks, [], changelog=changelog)
+    s = Stream("", word, FIELDS | marks | ({"o": added} if added else {}), [], changelog=changelog)
     shuffle = 0 if changelog or r.random() < 0.7 else r.choice((3, 12)) * SECOND
     s.slack = 0 if r.random() < 0.85 else 2 * SECOND
     s.disorder, s.extra = shuffle + s.slack, shape
     timed = word == "from.outbox" or not wrapped and r.random() < 0.6
     partitions = 1 if stragglers or word != "from" else r.choice((1, 1, 2, 3))
     s.partitioned = partitions > 1
-    records = _records(job, r, s, shuffle, partitions, raw)
+    records = _records(job, r, s, shuffle, partitions, raw, pool)
     records = [x for x in records if (topic, x[0].arrival[1]) not in job.recipe.dropped]
     idle = r.choice((None, None, None, "5s", "2m", False))
     idle = None if idle is False and (changelog or wrapped or word == "from.outbox") else idle

@@ -9,6 +9,7 @@ import random
 from typing import NamedTuple
 
 import generate_external_sinks  # noqa: F401
+import generate_key_spellings
 import generate_random_input
 import generate_random_joins  # noqa: F401 (importing a module registers its rules)
 import generate_table_lookups  # noqa: F401
@@ -33,8 +34,12 @@ COMMON = ["window"] * 5 + ["process", "join", "by"] * 2 + ["aggregate", "merge",
 COMMON += ["where", "select", "set", "map", "flatmap", "explode", "time", "split", "into", "match"]
 COMMON += ["sort", "http", "postgres"]
 
-# The families of jobs that even seeds may give instead of a chain, with their shares.
+# The families of jobs that even seeds may give instead of a chain, with their shares. A new one
+# goes last, so that the others keep their seeds.
 FAMILIES = {"lookup": 0.12, "follow": 0.1, "changelog": 0.03, "entity": 0.05}
+FAMILIES |= {"spellings": 0.03}
+# The families that write their own sources.
+WHOLE_JOBS = {"entity": generate_typed_events.entity, "spellings": generate_key_spellings.spellings}
 AFTER_CHANGELOG = ["where", "split", "select", "set", "map", "flatmap", "by", "aggregate", "into"]
 # For a step that needs a particular source: whether that is a changelog.
 NEEDS_CHANGELOG = {"lookup": False, "follow": True, "changelog": True}
@@ -84,8 +89,8 @@ def build(language, recipe):
     job.options |= job.settings("job", {"edition": random.Random(first.seed).choice((None, 3, 4))})
     if first.word == "every":
         s = generate_random_input.ticks(job, r)
-    elif first.word == "entity":
-        s = generate_typed_events.entity(job, r)
+    elif first.word in WHOLE_JOBS:
+        s = WHOLE_JOBS[first.word](job, r)
     else:
         changelog = NEEDS_CHANGELOG.get(rest[0].word) if rest else None
         stragglers = [step.word for step in rest[:2]] == ["window", "late"]
@@ -137,7 +142,7 @@ def _of_family(language, seed):
     if seed % 2 or not family or family in ("changelog", "entity") and not language.has(family):
         return None
     for _ in range(10_000):
-        words = [family] if family == "entity" else ["from", family]
+        words = [family] if family in WHOLE_JOBS else ["from", family]
         words += r.choices(AFTER_CHANGELOG, k=r.randint(1, 3)) if family == "changelog" else []
         try:
             return build(language, Recipe(seed, "json", _steps(r, words)))

@@ -81,7 +81,7 @@ def _sessions(group, gap):
     return {(xs[0].time, xs[-1].time + gap): xs for xs in sessions}
 
 
-def _groups(records, w):
+def groups(records, w):
     """Yields (key, bounds or None, records by time) for each result."""
     for key, group in grouped(sorted(records, key=lambda x: x.time)).items():
         if w is None:
@@ -145,7 +145,7 @@ def aggregate(job, s, r):
     else:
         fields |= dict(zip(s.keys, s.key_kinds))
         fields |= {"window_start": "time", "window_end": "time"} if w else {}
-        records = [_result(s, functions, *group) for group in _groups(s.records, w)]
+        records = [_result(s, functions, *group) for group in groups(s.records, w)]
         records.sort(key=lambda x: x.time)
         stepwise = s.in_order() and not s.changelog and not (w and w.kind == "gap")
         changes = _changes(s, functions, w) if stepwise else None

@@ -199,6 +199,13 @@ class Families(unittest.TestCase):
                             lambda job: "dec(" in job.text(), 2)
         self.assertIn((0, "rebuild"), found)
 
+    def test_spelling_that_is_not_counted(self):
+        step = ":map(function(v) return v.o ~= '01.500' and v or nil end)"
+        found = self.caught(("spellings",), ":by(", f"{step}:by(",
+                            lambda job: "dec(" not in job.text()
+                            and any(x.record.value["o"] == "01.500" for x in job.inputs), 2)
+        self.assertIn((4, "live"), found)
+
 
 class Unwarned(Engine):
     def exemptions(self, runs):
