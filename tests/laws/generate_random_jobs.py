@@ -14,6 +14,7 @@ import generate_random_input
 import generate_random_joins  # noqa: F401 (importing a module registers its rules)
 import generate_table_lookups  # noqa: F401
 import generate_table_readers  # noqa: F401
+import generate_temporal_writers
 import generate_topic_sink_operator  # noqa: F401
 import generate_typed_events
 import generate_window_aggregates  # noqa: F401
@@ -37,9 +38,10 @@ COMMON += ["sort", "http", "postgres"]
 # The families of jobs that even seeds may give instead of a chain, with their shares. A new one
 # goes last, so that the others keep their seeds.
 FAMILIES = {"lookup": 0.12, "follow": 0.1, "changelog": 0.03, "entity": 0.05}
-FAMILIES |= {"spellings": 0.03}
+FAMILIES |= {"spellings": 0.03, "temporal": 0.03}
 # The families that write their own sources.
-WHOLE_JOBS = {"entity": generate_typed_events.entity, "spellings": generate_key_spellings.spellings}
+WHOLE_JOBS = {"entity": generate_typed_events.entity, "spellings": generate_key_spellings.spellings,
+              "temporal": generate_temporal_writers.temporal}
 AFTER_CHANGELOG = ["where", "split", "select", "set", "map", "flatmap", "by", "aggregate", "into"]
 # For a step that needs a particular source: whether that is a changelog.
 NEEDS_CHANGELOG = {"lookup": False, "follow": True, "changelog": True}

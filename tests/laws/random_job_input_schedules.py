@@ -85,6 +85,7 @@ def apart(job):
     """Like `replay`, but one source's records all arrive before those of the next."""
     script = _Script(job)
     script.advance_to(START + HOUR)
+    script.append("t:restart()")
     for i in sorted(range(len(job.inputs)), key=lambda i: job.inputs[i].topic):
         script.send(i, i)
     return script.end()
