@@ -199,6 +199,17 @@ class Families(unittest.TestCase):
                             lambda job: "dec(" in job.text(), 2)
         self.assertIn((0, "rebuild"), found)
 
+    def test_spelling_that_is_not_counted(self):
+        step = ":map(function(v) return v.o ~= '01.500' and v or nil end)"
+        found = self.caught(("spellings",), ":by(", f"{step}:by(",
+                            lambda job: "dec(" not in job.text()
+                            and any(x.record.value["o"] == "01.500" for x in job.inputs), 2)
+        self.assertIn((4, "live"), found)
+
+    def test_temporal_join_that_does_not_wait(self):
+        found = self.caught(("temporal",), 'wait = "1d"', 'wait = "1ms"')
+        self.assertIn((2, "apart"), found)
+
 
 class Unwarned(Engine):
     def exemptions(self, runs):
