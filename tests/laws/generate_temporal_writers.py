@@ -36,7 +36,9 @@ def temporal(job, r):
     versions = sorted((x for w in sources.values() for x in w.versions or w.records),
                       key=lambda x: x.time)
     on, name, found = r.choice(("k", "k", "g")), job.name("j"), job.name("c")
-    job.mixes_keys |= on == "g"
+    # Without the other keys a writer may never get a record, and is awaited beyond the run's end.
+    keys = [{x.key for x in w.versions or w.records} for w in sources.values()]
+    job.mixes_keys |= on == "g" or any(x.key not in known for x in s.records for known in keys)
     # The wait is longer than the whole input, so no writer lags by more.
     options = {"as": name, "on": on, "kind": "left", "at": "$time", "wait": "1d"}
     s = job.call(s, "join", Lua(table.var), options=options, held=True)
