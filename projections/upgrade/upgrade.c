@@ -5,7 +5,7 @@
 //
 //   same        nothing to do
 //   in place    columns added, views and indexes recreated (view_upgrade.h)
-//   from now    nothing in the file
+//   from now    nothing in the file but the floors of watermarks (watermark_floors.h)
 //   removed     refused, or with `drop`: the rows go; the tables of operators go in the first step,
 //               when it is known which of them are still opened
 //   rebuild     refused, or with `from_now` where it can be: new tables begin empty, and what is
@@ -22,6 +22,7 @@
 #include "projections/tables/history.h"
 #include "projections/jobfile_internal.h"
 #include "projections/upgrade/view_upgrade.h"
+#include "projections/upgrade/watermark_floors.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
@@ -430,12 +431,23 @@ static int stage_views(struct upgrading *u, struct err *e)
     return u->differences.n > 0 ? upgrade_make_views(u->jf, e) : make_views(u->jf, e);
 }
 
+// Tests whether a watermark may come out differently under the new plan.
+static bool moves_watermarks(const struct differences *d)
+{
+    for (int i = 0; i < d->n; i++)
+        if (strcmp(d->items[i].what, "operator") == 0 || strcmp(d->items[i].what, "table") == 0 || strcmp(d->items[i].what, "materialized view") == 0)
+            return true;
+    return false;
+}
+
 static int stage_operators(struct upgrading *u, struct err *e)
 {
     int rc = apply_shapes(u->jf, &u->was, &u->is, e);
 
     if (rc == 0 && !u->unused)
         rc = apply_rows(u->jf, &u->was, &u->is, e);
+    if (rc == 0 && moves_watermarks(&u->differences))
+        rc = watermark_floors_write(u->jf->db, &u->was, &u->is, &u->jf->arena, e);
     if (rc == 0 && first_of(&u->differences, UPGRADE_REMOVED, false) != NULL)
         rc = jf_meta_put_int(u->jf, "unused_state", 1, e);
     return rc;

@@ -57,6 +57,7 @@ struct run_time *run_time_new(struct run *r)
     *rt = (struct run_time){.run = r, .expires = has_expiring_rows(r)};
     rt->sources = heap_zalloc(n * sizeof *rt->sources);
     rt->bounds = heap_zalloc(n * sizeof *rt->bounds);
+    rt->stored = heap_zalloc(n * sizeof *rt->stored);
     rt->forecast = heap_zalloc(n * sizeof *rt->forecast);
     rt->forecast_bounds = heap_zalloc(n * sizeof *rt->forecast_bounds);
     rt->goals = heap_zalloc(n * sizeof *rt->goals);
@@ -66,6 +67,8 @@ struct run_time *run_time_new(struct run *r)
     for (size_t i = 0; i < n; i++) {
         rt->joins_history[i] = plan_joins_history(r->plan, (int)i);
         rt->holds_back = rt->holds_back || run_is_held_back(rt, (int)i);
+        rt->stored[i].floor = WATERMARK_NONE;
+        rt->n_sources += r->plan->nodes[i].n_inputs == 0;
         rt->n_emitters += run_emits_by_time(&r->plan->nodes[i], OUT_MAIN) ||
                           run_emits_by_time(&r->plan->nodes[i], OUT_FINAL) ||
                           run_emits_by_time(&r->plan->nodes[i], OUT_CHANGES);
@@ -84,6 +87,7 @@ void run_time_free(struct run_time *rt)
     arena_deinit(&rt->expire_arena);
     heap_free(rt->sources);
     heap_free(rt->bounds);
+    heap_free(rt->stored);
     heap_free(rt->forecast);
     heap_free(rt->forecast_bounds);
     heap_free(rt->goals);

@@ -14,6 +14,13 @@ struct source_bound {
     bool silent;  // the source is idle and never had a record, so it has no time
 };
 
+// What the job database has of a node's watermark (run_watermark_checkpoint.c).
+struct stored_watermark {
+    int64_t floor;     // the watermark before the last upgrade in place, or WATERMARK_NONE
+    int64_t held_back; // the value of held-back:ID, if `has_held_back`
+    bool has_held_back;
+};
+
 struct upstream_memo {
     uint64_t walk; // the number of the current walk
     struct {
@@ -26,12 +33,14 @@ struct run_time {
     struct run *run;
     const struct watermark **sources; // each source node's watermark; NULL for other nodes
     struct source_bound *bounds;      // per source: how far multi-input operators may advance
+    struct stored_watermark *stored;  // per node
     bool *joins_history;              // per node: whether it is a source that feeds a temporal join
     bool closes;                      // whether any operator reacts to watermarks
     bool expires;                     // some table has rows that expire
     bool has_clock;                   // the plan has an `every` node
     bool holds_back;                  // whether any operator's output watermark lags its input
     int64_t tables_delay;             // how far row expiry lags the sources (run_tables_delay)
+    int n_sources;                    // the number of sources and clocks
     int n_emitters; // the number of operators that emit records when the watermark advances
 
     bool overdue;         // an operator has work that is due at its current watermark

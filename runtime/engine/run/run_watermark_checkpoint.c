@@ -5,27 +5,33 @@
 //
 //   every-watermark:ID   the watermark of a clock
 //   meeting:ID           the watermark of an operator that advanced past an idle source
-//   held-back:ID         the watermark of an operator whose input holds it back
-//                        (run_watermark_holdback.c)
+//   held-back:ID         the watermark of a node that is behind its inputs, because one of them
+//                        holds it back (run_watermark_holdback.c), or row expiry or a parked record
 //   expiring             the watermark at which row expiry held the step
 //   leads                1 if the step was held; then lets:ID and silent:ID are the source bounds
 //   paused               1 if an operator has paused; then watermark:ID has each node's watermark
+//
+// So the watermarks can be computed without the operators. An upgrade in place does that under the
+// old plan (projections/upgrade/watermark_floors.h), and writes:
+//
+//   floor:ID             the watermark that the operator had then; only a set-back lowers it
 #include "runtime/engine/run/run_event_time_internal.h"
 
 #include <stdio.h>
 
 #include "runtime/base/minmax.h"
+#include "runtime/engine/run/stored_watermarks.h"
 
-#define CLOCK_NUMBER "every-watermark:%s"
+#define CLOCK_NUMBER CLOCK_PREFIX "%s"
 #define HELD_BOUNDS "leads"
 #define PAUSED "paused"
 
 enum { NAME_BYTES = 512 };
 
-// Formats "WHAT:ID", the key under which the job database stores a number of the node.
-static const char *name_of(const struct run *r, const char *what, int node, char out[NAME_BYTES])
+// Formats the key under which the job database stores a number of the node.
+static const char *name_of(const struct run *r, const char *prefix, int node, char out[NAME_BYTES])
 {
-    snprintf(out, NAME_BYTES, "%s:%s", what, r->plan->nodes[node].id);
+    snprintf(out, NAME_BYTES, "%s%s", prefix, r->plan->nodes[node].id);
     return out;
 }
 
@@ -51,16 +57,58 @@ static int64_t input_minimum(const struct run_time *rt, int node, bool held_back
     return w;
 }
 
-// Loads the watermark of an operator whose input watermark is delayed. Older releases had no delay
-// and stored nothing, so the default is the undelayed watermark; a lower one would reopen windows.
-static int load_held_back(struct run_time *rt, int node, int64_t *w, struct err *e)
+static int load_stored(struct run_time *rt, int node, struct err *e)
 {
+    struct run *r = rt->run;
+    struct stored_watermark *s = &rt->stored[node];
     char name[NAME_BYTES];
-    int64_t kept = input_minimum(rt, node, false);
-    int rc = run_number_get(rt->run, name_of(rt->run, "held-back", node, name), &kept, e);
 
-    *w = kept > *w ? kept : *w;
-    return rc;
+    *s = (struct stored_watermark){.floor = WATERMARK_NONE};
+    if (!rt->closes)
+        return 0;
+    int rc =
+        r->store->ops->number_get(r->store, name_of(r, FLOOR_PREFIX, node, name), &s->floor, e);
+    if (rc >= 0)
+        rc = r->store->ops->number_get(r->store, name_of(r, HELD_BACK_PREFIX, node, name),
+                                       &s->held_back, e);
+    s->has_held_back = rc == 1;
+    return rc < 0 ? rc : 0;
+}
+
+// Returns the watermark of an operator whose input watermark is delayed. Older releases had no delay
+// and stored nothing, so the default is the undelayed watermark; a lower one would reopen windows.
+static int64_t held_back_at(const struct run_time *rt, int node)
+{
+    const struct stored_watermark *s = &rt->stored[node];
+
+    return s->has_held_back ? s->held_back : input_minimum(rt, node, false);
+}
+
+// Tests whether the node's watermark may be lower than the minimum of those that feed it.
+static bool is_behind(const struct run_time *rt, int node)
+{
+    const struct operator *o = rt->run->ops[node];
+
+    if (rt->sources[node] != NULL)
+        return o->watermark < rt->sources[node]->w;
+    return o->capped || (rt->holds_back && run_is_held_back(rt, node)) ||
+           ((rt->n_sources > 1 || rt->tables_delay > 0) && run_keeps_time(rt, node));
+}
+
+static int save_held_back(struct run_time *rt, int node, struct err *e)
+{
+    struct run *r = rt->run;
+    struct stored_watermark *s = &rt->stored[node];
+    int64_t w = r->ops[node]->watermark;
+    bool behind = rt->closes && is_behind(rt, node);
+    char name[NAME_BYTES];
+
+    if (behind == s->has_held_back && (!behind || w == s->held_back))
+        return 0;
+    s->has_held_back = behind;
+    s->held_back = w;
+    name_of(r, HELD_BACK_PREFIX, node, name);
+    return behind ? run_number_put(r, name, w, e) : r->store->ops->number_drop(r->store, name, e);
 }
 
 static int save_meetings(struct run_time *rt, struct err *e)
@@ -74,7 +122,7 @@ static int save_meetings(struct run_time *rt, struct err *e)
 
         if (!rt->closes || !meets(rt, i) || w <= input_minimum(rt, i, true))
             continue;
-        rc = run_number_get(r, name_of(r, "meeting", i, name), &kept, e);
+        rc = run_number_get(r, name_of(r, MEETING_PREFIX, i, name), &kept, e);
         if (rc >= 0 && w != kept)
             rc = run_number_put(r, name, w, e);
     }
@@ -92,9 +140,9 @@ static int save_bounds(struct run_time *rt, struct err *e)
     for (int i = 0; i < r->plan->n_nodes && rc == 0 && rt->held; i++) {
         if (r->plan->nodes[i].kind != NODE_SOURCE)
             continue;
-        rc = run_number_put(r, name_of(r, "lets", i, name), rt->bounds[i].lets, e);
+        rc = run_number_put(r, name_of(r, "lets:", i, name), rt->bounds[i].lets, e);
         if (rc == 0)
-            rc = run_number_put(r, name_of(r, "silent", i, name), rt->bounds[i].silent, e);
+            rc = run_number_put(r, name_of(r, "silent:", i, name), rt->bounds[i].silent, e);
     }
     return rc;
 }
@@ -111,10 +159,10 @@ static int load_bounds(struct run_time *rt, struct err *e)
         if (r->plan->nodes[i].kind != NODE_SOURCE)
             continue;
         silent = rt->bounds[i].silent;
-        rc = r->store->ops->number_get(r->store, name_of(r, "lets", i, name), &rt->bounds[i].lets,
+        rc = r->store->ops->number_get(r->store, name_of(r, "lets:", i, name), &rt->bounds[i].lets,
                                        e);
         if (rc >= 0)
-            rc = r->store->ops->number_get(r->store, name_of(r, "silent", i, name), &silent, e);
+            rc = r->store->ops->number_get(r->store, name_of(r, "silent:", i, name), &silent, e);
         rt->bounds[i].silent = silent != 0;
     }
     return rc < 0 ? rc : 0;
@@ -131,34 +179,43 @@ static int restore_operators(struct run_time *rt, struct err *e)
     for (int i = 0; i < r->plan->n_nodes && rc >= 0; i++) {
         int64_t kept = INT64_MIN, w;
 
-        if (r->plan->nodes[i].n_inputs == 0)
+        rc = load_stored(rt, i, e);
+        if (rc != 0 || r->plan->nodes[i].n_inputs == 0)
             continue;
-        w = input_minimum(rt, i, true);
+        w = max_i64(input_minimum(rt, i, true), rt->stored[i].floor);
         if (run_is_held_back(rt, i))
-            rc = load_held_back(rt, i, &w, e);
-        if (rc >= 0 && rt->closes && meets(rt, i))
-            rc = run_number_get(r, name_of(r, "meeting", i, name), &kept, e);
+            w = max_i64(w, held_back_at(rt, i));
+        if (rt->closes && meets(rt, i))
+            rc = run_number_get(r, name_of(r, MEETING_PREFIX, i, name), &kept, e);
         w = kept > w ? kept : w;
         r->ops[i]->watermark = r->ops[i]->capped && r->ops[i]->cap < w ? r->ops[i]->cap : w;
     }
     return rc < 0 ? rc : 0;
 }
 
-// An operator that has advanced past an idle source does not return to that source's time.
+// An operator that has advanced past an idle source does not return to that source's time, nor one
+// with a floor to that of a new source.
 static int set_back_operator(struct run_time *rt, int node, int64_t lowest, struct err *e)
 {
     struct run *r = rt->run;
     const struct plan_node *n = &r->plan->nodes[node];
     int64_t w = input_minimum(rt, node, true), passed = lowest;
+    int64_t *floor = &rt->stored[node].floor;
     char name[NAME_BYTES];
+    int rc = 0;
 
     for (int i = 0; i < n->n_inputs; i++)
         passed = min_i64(passed, run_passed_on(rt, &n->inputs[i], lowest));
-    w = min_i64(r->ops[node]->watermark, meets(rt, node) ? max_i64(w, passed) : w);
+    w = max_i64(w, meets(rt, node) ? passed : min_i64(*floor, passed));
+    w = min_i64(r->ops[node]->watermark, w);
     r->ops[node]->watermark = w;
-    if (!rt->closes || !meets(rt, node))
-        return 0;
-    return run_number_put(r, name_of(r, "meeting", node, name), w, e);
+    if (*floor > w) {
+        *floor = w;
+        rc = run_number_put(r, name_of(r, FLOOR_PREFIX, node, name), w, e);
+    }
+    if (rc != 0 || !rt->closes || !meets(rt, node))
+        return rc;
+    return run_number_put(r, name_of(r, MEETING_PREFIX, node, name), w, e);
 }
 
 int run_time_set_back(struct run_time *rt, int64_t clock, int64_t lowest, struct err *e)
@@ -190,15 +247,14 @@ int run_time_save(struct run_time *rt, struct err *e)
     char name[NAME_BYTES];
     int rc = save_meetings(rt, e);
 
-    for (int i = 0; rt->holds_back && i < r->plan->n_nodes && rc == 0; i++)
-        if (run_is_held_back(rt, i))
-            rc = run_number_put(r, name_of(r, "held-back", i, name), r->ops[i]->watermark, e);
+    for (int i = 0; i < r->plan->n_nodes && rc == 0; i++)
+        rc = save_held_back(rt, i, e);
     if (rc == 0)
         rc = save_bounds(rt, e);
     if (rc == 0 && rt->paused != rt->was_paused)
         rc = run_number_put(r, PAUSED, rt->paused, e);
     for (int i = 0; i < r->plan->n_nodes && rc == 0 && rt->paused; i++)
-        rc = run_number_put(r, name_of(r, "watermark", i, name), r->ops[i]->watermark, e);
+        rc = run_number_put(r, name_of(r, "watermark:", i, name), r->ops[i]->watermark, e);
     return rc;
 }
 
@@ -212,7 +268,7 @@ static int load_paused(struct run_time *rt, struct err *e)
     for (int i = 0; i < r->plan->n_nodes && rc >= 0 && paused; i++) {
         int64_t at = INT64_MAX;
 
-        rc = r->store->ops->number_get(r->store, name_of(r, "watermark", i, name), &at, e);
+        rc = r->store->ops->number_get(r->store, name_of(r, "watermark:", i, name), &at, e);
         if (rc >= 0 && at < r->ops[i]->watermark)
             r->ops[i]->watermark = at;
     }

@@ -227,6 +227,8 @@ static int pass_all(struct run_time *rt, struct err *e)
         int64_t at = r->plan->nodes[i].n_inputs > 0 ? min_of_inputs(rt, i) : o->watermark;
         int rc;
 
+        if (at < rt->stored[i].floor && !o->capped) // it may have paused on its way there
+            at = rt->stored[i].floor;
         if (at <= o->watermark && !is_due(o))
             continue;
         rc = close_due(rt, o, at > o->watermark ? at : o->watermark, e);
