@@ -441,7 +441,12 @@ static const struct system_column windows[] = {
     .name = (name_), .about = (about_), .columns = (columns_), .n_columns = ARRAY_LEN(columns_)
 
 static const struct system_table tables[] = {
-    {TABLE("_leat_meta", meta, "Metadata of the job database, with one entry in each row.")},
+    {TABLE("_leat_meta", meta,
+           "Metadata of the job database, with one entry in each row. `vanished_fields` lists the "
+           "fields that the job uses although they have left their schemas: it is a JSON object "
+           "that maps `TOPIC:FIELD` to the last version of the job that had the field. "
+           "`schema:SUBJECT:VERSION` is the id of a schema whose row in `_leat_schemas` names "
+           "another subject or version.")},
     {TABLE("_leat_parts", parts,
            "The statements that the job's tables were declared with. A changed job is compared "
            "with them."),
@@ -513,7 +518,11 @@ static const struct system_table tables[] = {
     {TABLE("_leat_late", late, "The newest 100 late records of each operator."), .key = "op, slot"},
     {TABLE("_leat_numbers", numbers,
            "Named numbers that the job stores, such as the ttl that an operator's rows were "
-           "written with.")},
+           "written with. `floor:<id>` is the watermark that an operator had at the last upgrade "
+           "in place, and below which it does not go. `key-kinds-<side>-<part>:<id>` is the set of "
+           "types that a part of the key has in the rows of a stream join's buffer. Those sets are "
+           "valid if `key-kinds-to:<id>` is the buffer's next sequence number; otherwise the rows "
+           "are read once.")},
     {TABLE("_leat_upgrades", upgrades,
            "The job changes that have been applied to this database, one in each row."),
      .created = CREATED_IF_MISSING},

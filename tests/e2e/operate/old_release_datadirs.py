@@ -13,6 +13,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.golden.data import (
     broker_state,
     debezium,
+    entries,
     folders,
     laws,
     pipelines,
@@ -45,6 +46,18 @@ def fresh_halves(edition):
                 folders.send(fresh, half)
                 halves.append(folders.contents(fresh))
     return halves
+
+
+def check_entries(test: unittest.TestCase, *kinds: type[entries.Entry]) -> None:
+    """Checks that each entry has its effect, and that the effect depends on the entry."""
+    kept = sorted(folders.HERE.glob("entries-*.tar.gz"))
+    test.assertGreater(len(kept), 0)
+    for path in kept:
+        for kind in kinds:
+            with test.subTest(path.name, kind=kind.__name__):
+                entries.check(path, kind)
+                with test.assertRaises(AssertionError):
+                    entries.check(path, kind, without_entry=True)
 
 
 class Golden(unittest.TestCase):
@@ -125,6 +138,9 @@ class Golden(unittest.TestCase):
             with self.subTest(path.name):
                 views.check_and_go_on(path)
 
+    def test_named_entries(self) -> None:
+        check_entries(self, *entries.WITHOUT_POSTGRES)
+
     def same(self, got: dict[str, object], want: dict[str, object]) -> None:
         self.assertEqual(got.keys(), want.keys())
         for name, rows in want.items():
@@ -148,6 +164,9 @@ class WithPostgres(unittest.TestCase):
         for path in kept:
             with self.subTest(path.name):
                 pipelines.check_capture(path)
+
+    def test_a_spent_resume_stays_spent(self) -> None:
+        check_entries(self, entries.SpentRequests)
 
     def test_control_bytes_in_an_old_version_give_a_key_two_rows(self) -> None:
         with self.assertRaisesRegex(AssertionError, "01 FFFE.*41513D3D"):

@@ -1,0 +1,236 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Creates and checks golden data with named entries that no format number covers.
+
+    tests/golden/data/entries.py LEAT NAME    writes entries-NAME.tar.gz; LEAT has failpoints
+
+The archive has a data directory for each class below. Each class also has a statement that takes
+its entry away, after which its check must fail.
+"""
+import os
+import sqlite3
+import sys
+import tarfile
+import tempfile
+from contextlib import closing
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parents[2]))
+
+from tests.golden.data.folders import pack  # noqa: E402
+from tests.support.avro_records import Registry, encode, field, framed, record  # noqa: E402
+from tests.support.postgres_test_server import Postgres  # noqa: E402
+from tests.support.raw_kafka import batch  # noqa: E402
+from tests.support.server import Server, leat, until  # noqa: E402
+
+FOREVER = "return { topics = { %s } }" % ", ".join(
+    f"{topic} = {{ partitions = 1, retention = 'forever' }}" for topic in ("a", "b", "out"))
+HEAD = 'job "j" { version = 1, edition = 4 }\n'
+T0 = 1767225600000
+
+
+class Entry:
+    file = "1.db"  # the database that has the entry
+    job: str
+    removal: str
+
+    def __init__(self, folder: str) -> None:
+        self.data = Path(folder, type(self).__name__)
+
+    def server(self, job: str | None = None, **env: str) -> Server:
+        s = Server(data=str(self.data), settings=FOREVER, env=env)
+        s.args.append(s.file("job.lua", HEAD + (job or self.job)))
+        return s
+
+    def sql(self, statement: str, file: str = "1.db") -> list[tuple[object, ...]]:
+        with closing(sqlite3.connect(self.data / "jobs/j" / file)) as db, db:
+            return db.execute(statement).fetchall()
+
+    def leave(self) -> None:
+        raise NotImplementedError
+
+    def check(self) -> None:
+        raise NotImplementedError
+
+
+def send(s: Server, topic: str, *records: dict[str, object]) -> None:
+    s.produce(topic, *records)
+    s.settled("j")
+
+
+class Floor(Entry):
+    """A window that was closed before its operator gained a source stays closed."""
+    counts = """local o = { time = "at", idle = false }
+from("a", o) %s :by "'x'" :window { size = "10s" } :name "tens"
+  :aggregate { n = count() } :name "counts" :final() :to "out"
+"""
+    job = counts % ':merge(from("b", o))'
+    removal = "delete from _leat_numbers where name glob 'floor:*'"
+
+    def leave(self) -> None:
+        with self.server(self.counts % "") as s:
+            send(s, "a", {"at": T0 + 1000}, {"at": T0 + 12000})
+            s.file("job.lua", HEAD + self.job)
+            leat("reload", "j", "--from-now", "--data", self.data)
+            s.settled("j")
+
+    def check(self) -> None:
+        with self.server() as s:
+            send(s, "a", {"at": T0 + 2000}, {"at": T0 + 21000})
+            send(s, "b", {"at": T0 + 22000})
+            until("the second window is published", lambda: len(s.consume("out")) > 1)
+            starts = [r["window_start"] for r in s.consume("out")]
+            assert len(starts) == len(set(starts)) == 2, starts
+
+
+class KeyKinds(Entry):
+    """A record in a row of a join's buffer meets a decimal of another scale."""
+    job = """local function side(topic) return from(topic, { time = "at", idle = false }) :by "dec(k)" end
+side "a" :join(side "b", { as = "b", within = { "-1m", "1m" } })
+  :into(table "pairs" "at integer primary key")
+"""
+    removal = "delete from _leat_numbers where name glob 'key-kinds-[0-9]*'"
+
+    def leave(self) -> None:
+        with self.server(LEAT_FAIL="plain_join_blocks") as s:
+            send(s, "b", {"k": "1.50", "at": T0})
+
+    def check(self) -> None:
+        with self.server() as s:
+            send(s, "a", {"k": "1.5", "at": T0})
+        assert self.sql("select count(*) from pairs") == [(1,)], "the keys have not met"
+
+
+class VanishedFields(Entry):
+    """The status names a field that left its schema in an earlier run."""
+    job = """from "a" { proto = "a.proto" } :into(table "t" "id integer primary key, code text")"""
+    removal = "delete from _leat_meta where name = 'vanished_fields'"
+    proto = 'syntax = "proto3"; message A { int64 id = 1; string %s = 2; }'
+
+    def with_field(self, name: str) -> Server:
+        s = self.server()
+        s.file("a.proto", self.proto % name)
+        return s
+
+    def leave(self) -> None:
+        with self.with_field("code") as s:
+            with s.connect() as c:
+                assert c.produce("a", 0, batch([(None, b"\x08\x01\x12\x01x")]))[0] == 0
+            s.settled("j")
+            s.file("a.proto", self.proto % "label")
+            leat("reload", "j", "--from-now", "--data", self.data)
+            s.settled("j")
+
+    def check(self) -> None:
+        with self.with_field("label") as s:
+            s.settled("j")
+            assert "no longer has the field code" in s.job("j")["schema_note"]
+
+
+class SharedSchema(Entry):
+    """A replay finds a key schema under both of its subjects, and parks the same records."""
+    job = """for _, name in ipairs { "a", "b" } do
+  from(name, { changelog = true, key_schema = name .. "-key" })
+    :into(table(name, "id integer primary key"))
+end
+"""
+    removal = "delete from _leat_meta where name glob 'schema:*'"
+
+    def leave(self) -> None:
+        with Server(data=str(self.data), settings=FOREVER) as s:
+            for topic in "ab":
+                Registry(s.registry).register(f"{topic}-key", record(id="int"))
+                Registry(s.registry).call("PUT", f"/config/{topic}-key", {"compatibility": "NONE"})
+        with self.server() as s:
+            s.settled("j")
+            for topic in "ab":
+                for bank in "main", "west":
+                    schema = record(id="int", bank=field("string", default=bank))
+                    key = framed(Registry(s.registry).register(f"{topic}-key", schema),
+                                 encode(schema, {"id": 7, "bank": bank}))
+                with s.connect() as c:
+                    assert c.produce(topic, 0, batch([(key, b'{"id":7}')]))[0] == 0
+                s.settled("j")
+            assert s.job("j")["parked"] == 2
+
+    def check(self) -> None:
+        done = leat("replay", "j", "--exact", "--data", self.data, code=None)
+        assert "reproduces its stored rows" in done.out, done
+
+
+class SpentRequests(Entry):
+    """A resume that has waived one lost column, and is still pending, does not waive the next."""
+    file = "postgres.db"
+    job = """local function rows(name) return from.table { postgres = "env:APP", table = name } end
+rows "t" :into(table "t" "id integer primary key, a integer")
+rows "u" :into(table "u" "id integer primary key, b integer")
+"""
+    removal = "delete from notes where name = 'spent'"
+    tables = """create table t (id int primary key, a int); insert into t values (1, 5);
+                create table u (id int primary key, b int); insert into u values (1, 6)"""
+    drops = "alter table t drop a; alter table u drop b"
+
+    def resume(self) -> None:
+        leat("inputs", "resume", "j", "t", "u", "--reason", "x", "--data", self.data)
+
+    def await_requests(self) -> None:
+        until("the requests are complete",
+              lambda: not self.sql("select 1 from _leat_rulings where done_at is null"))
+
+    def leave(self) -> None:
+        with Postgres() as pg:
+            app = pg.database()
+            app.sql(self.tables)
+            with self.server(APP=app.url) as s:
+                s.settled("j")
+                until("the rows are read", lambda: self.sql("select a, b from t, u") == [(5, 6)])
+                s.terminate()
+                app.sql(self.drops)
+                s.start()
+                s.wait_job("j", lambda job: "the column a," in job["why"])
+                s.terminate()
+                self.resume()
+                s.start()
+                s.wait_job("j", lambda job: "the column b," in job["why"])
+                self.await_requests()
+        # As if the server had stopped before the job recorded the outcome.
+        self.sql("update _leat_rulings set done_at = null")
+
+    def check(self) -> None:
+        with Postgres() as pg:
+            app = pg.database()
+            app.sql(f"{self.tables}; {self.drops}")
+            with self.server(APP=app.url) as s:
+                self.await_requests()
+                s.wait_job("j", lambda job: "not the database that has been read" in job["why"])
+                self.resume()
+                until("the job waits again, or reads", lambda: "the column b," in s.job("j")["why"]
+                      or self.sql("select b from u") == [(None,)])
+                assert self.sql("select b from u") == [(6,)], "the loss of b was waived"
+
+
+WITHOUT_POSTGRES = (Floor, KeyKinds, VanishedFields, SharedSchema)
+
+
+def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:
+    with tempfile.TemporaryDirectory() as folder, tarfile.open(archive) as tar:
+        tar.extractall(folder)
+        entry = kind(folder)
+        if without_entry:
+            entry.sql(entry.removal, entry.file)
+        entry.check()
+
+
+def make(name: str) -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        for kind in *WITHOUT_POSTGRES, SpentRequests:
+            kind(folder).leave()
+        pack(folder, f"entries-{name}")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    os.environ["LEAT"] = sys.argv[1]
+    make(sys.argv[2])
