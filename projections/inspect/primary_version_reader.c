@@ -20,6 +20,8 @@ static void clear_primary(struct primary *l)
 {
     hashmap_deinit(&l->parked);
     hashmap_deinit(&l->edits);
+    hashmap_deinit(&l->disorders);
+    hashmap_init(&l->disorders, random_entropy_u64());
     hashmap_init(&l->parked, random_entropy_u64());
     hashmap_init(&l->edits, random_entropy_u64());
     arena_reset(&l->arena);
@@ -60,6 +62,7 @@ void primary_file_close(struct primary_file *f)
         return;
     hashmap_deinit(&f->primary->parked);
     hashmap_deinit(&f->primary->edits);
+    hashmap_deinit(&f->primary->disorders);
     arena_deinit(&f->primary->arena);
     heap_free(f->primary->offsets);
     buf_deinit(&f->name);
@@ -104,6 +107,14 @@ static void add_edit(struct primary_file *f, struct db_stmt *s)
     (void)hashmap_put(&f->primary->edits, db_column_text(s, 0), value);
 }
 
+static void add_disorder(struct primary_file *f, struct db_stmt *s)
+{
+    int64_t *ms = arena_alloc(&f->primary->arena, sizeof *ms);
+
+    *ms = db_column_int(s, 1);
+    (void)hashmap_put(&f->primary->disorders, db_column_text(s, 0), ms);
+}
+
 static int read_rows(struct primary_file *f, const char *sql,
                      void (*add)(struct primary_file *f, struct db_stmt *s), struct err *e)
 {
@@ -129,6 +140,9 @@ static int read_commit(struct primary_file *f, int64_t id, struct err *e)
         " state IN ('final', 'overtaken'), holds FROM _leat_parked WHERE " JF_IS_RECORD;
     static const char edits[] = "SELECT subject, content FROM _leat_journal WHERE kind = 'edit'"
                                 " AND subject IS NOT NULL ORDER BY commit_id, id";
+    static const char disorders[] =
+        "SELECT json_extract(n.value, '$.topic'), json_extract(n.value, '$.disorder_ms') AS ms"
+        " FROM _leat_meta m, json_each(m.value, '$.nodes') n WHERE m.name = 'plan' AND ms > 0";
 
     clear_primary(f->primary);
     int rc = db_query_int(f->db, clock, &f->primary->now, e);
@@ -138,6 +152,8 @@ static int read_commit(struct primary_file *f, int64_t id, struct err *e)
         rc = read_rows(f, parked, add_parked, e);
     if (rc == 0)
         rc = read_rows(f, edits, add_edit, e);
+    if (rc == 0)
+        rc = read_rows(f, disorders, add_disorder, e);
     if (rc == 0)
         f->primary->commit_id = id;
     return rc;

@@ -29,9 +29,10 @@ struct primary {
     int64_t now;                  // the wall-clock time of the primary's last step
     struct store_offset *offsets; // the committed offsets, ordered by topic and partition
     size_t n_offsets;
-    struct hashmap parked; // the primary's parked records, keyed by primary_name()
-    struct hashmap edits;  // edited values of parked records, keyed by primary_subject()
-    bool unpublished;      // the output topics do not match the primary's database (republish.h)
+    struct hashmap parked;    // the primary's parked records, keyed by primary_name()
+    struct hashmap edits;     // edited values of parked records, keyed by primary_subject()
+    struct hashmap disorders; // each source's disorder in ms, as an int64_t, keyed by topic
+    bool unpublished;         // the output topics do not match the primary's database (republish.h)
     struct arena arena;
 };
 

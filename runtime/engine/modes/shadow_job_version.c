@@ -132,6 +132,15 @@ static struct source_progress progress_of(const struct inputs *in, int source)
     return b;
 }
 
+// Lowers a watermark of the primary by the disorder that the shadow has added to that source.
+static int64_t with_own_disorder(const struct inputs *in, const struct input_part *p, int64_t w)
+{
+    const struct plan_source *s = in->sources[p->source].plan;
+    const int64_t *theirs = hashmap_get(&in->lead->disorders, bytes_str(s->topic));
+
+    return watermark_less(w, max_i64(s->disorder_ms - (theirs != NULL ? *theirs : 0), 0));
+}
+
 // Aligns a partition's watermark with the primary's. Returns whether a stored field changed.
 static bool align(const struct inputs *in, const struct input_part *p,
                   const struct source_progress *b, struct watermark_part *w)
@@ -146,7 +155,7 @@ static bool align(const struct inputs *in, const struct input_part *p,
         if (o->read_at != WATERMARK_NONE && o->read_at < w->read_at)
             w->read_at = o->read_at;
         // The clock may have advanced a partition that has since woken with another source.
-        int64_t own = max_i64(b->w, min_i64(o->watermark, b->most));
+        int64_t own = max_i64(b->w, min_i64(with_own_disorder(in, p, o->watermark), b->most));
 
         w->w = max_i64(w->w, publishes ? o->watermark : own);
     }
