@@ -435,7 +435,8 @@ static int stage_views(struct upgrading *u, struct err *e)
 static bool moves_watermarks(const struct differences *d)
 {
     for (int i = 0; i < d->n; i++)
-        if (strcmp(d->items[i].what, "operator") == 0 || strcmp(d->items[i].what, "table") == 0 || strcmp(d->items[i].what, "materialized view") == 0)
+        if (strcmp(d->items[i].what, "operator") == 0 || strcmp(d->items[i].what, "table") == 0 ||
+            strcmp(d->items[i].what, "materialized view") == 0)
             return true;
     return false;
 }

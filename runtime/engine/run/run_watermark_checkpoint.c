@@ -75,8 +75,8 @@ static int load_stored(struct run_time *rt, int node, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
-// Returns the watermark of an operator whose input watermark is delayed. Older releases had no delay
-// and stored nothing, so the default is the undelayed watermark; a lower one would reopen windows.
+// Returns the watermark of an operator whose input is delayed. Older releases had no delay and
+// stored nothing, so the default is the undelayed watermark; a lower one would reopen windows.
 static int64_t held_back_at(const struct run_time *rt, int node)
 {
     const struct stored_watermark *s = &rt->stored[node];

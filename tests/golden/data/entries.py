@@ -86,7 +86,8 @@ from("a", o) %s :by "'x'" :window { size = "10s" } :name "tens"
 
 class KeyKinds(Entry):
     """A record in a row of a join's buffer meets a decimal of another scale."""
-    job = """local function side(topic) return from(topic, { time = "at", idle = false }) :by "dec(k)" end
+    job = """local o = { time = "at", idle = false }
+local function side(topic) return from(topic, o) :by "dec(k)" end
 side "a" :join(side "b", { as = "b", within = { "-1m", "1m" } })
   :into(table "pairs" "at integer primary key")
 """

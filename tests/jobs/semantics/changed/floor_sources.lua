@@ -18,5 +18,6 @@ counted(rows:changes(), "rows") :select { "n" } :to "rows.out"
 counted(brief:changes(), "brief") :select { "n" } :to "brief.out"
 counted(source "merged" :merge(new), "merged") :select { "n" } :to "merged.out"
 counted(source("plain", "1h"), "plain") :select { "n" } :to "plain.out"
-counted(counted(source "chained" :merge(new), "first", "20s"), "second") :select { "n" } :to "chained.out"
+counted(counted(source "chained" :merge(new), "first", "20s"), "second")
+  :select { "n" } :to "chained.out"
 new :into(rows)
