@@ -516,13 +516,15 @@ static const struct system_table tables[] = {
            "only up to the next write that sets it."),
      .key = "\"table\", key, at, columns", .created = CREATED_IF_MISSING},
     {TABLE("_leat_late", late, "The newest 100 late records of each operator."), .key = "op, slot"},
-    {TABLE("_leat_numbers", numbers,
-           "Named numbers that the job stores, such as the ttl that an operator's rows were "
-           "written with. `floor:<id>` is the watermark that an operator had at the last upgrade "
-           "in place, and below which it does not go. `key-kinds-<side>-<part>:<id>` is the set of "
-           "types that a part of the key has in the rows of a stream join's buffer. Those sets are "
-           "valid if `key-kinds-to:<id>` is the buffer's next sequence number; otherwise the rows "
-           "are read once.")},
+    {TABLE(
+        "_leat_numbers", numbers,
+        "Named numbers that the job stores, such as the ttl that an operator's rows were "
+        "written with. `floor:<id>` is the watermark that an operator had at the last upgrade "
+        "in place, and below which it does not go. `key-kinds-<side>-<part>:<id>` is the set of "
+        "types that a part of the key has in the rows of a stream join's buffer. Those sets are "
+        "valid if `key-kinds-to:<id>` is the buffer's next sequence number; otherwise the rows "
+        "are read once. `key-spellings-<part>:<id>` and `key-spellings-bits:<id>` record how the "
+        "keys of an operator have been written, for the warnings about mixed keys.")},
     {TABLE("_leat_upgrades", upgrades,
            "The job changes that have been applied to this database, one in each row."),
      .created = CREATED_IF_MISSING},

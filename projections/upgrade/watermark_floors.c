@@ -88,23 +88,27 @@ static int derive_all(struct derivation *d, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
-static bool keeps_state(const struct sketch *was, const struct sketch_node *n)
+static bool keeps_windows(const struct sketch *was, const struct sketch *is, int node)
 {
-    return n->shape != 0 && sketch_find_node(was, n->id) >= 0;
+    const struct plan_node *n = &is->plan->nodes[node];
+
+    return n->kind == NODE_AGGREGATE && n->aggregate.window.kind != WINDOW_NONE &&
+           sketch_find_node(was, n->id) >= 0;
 }
 
-// An operator needs a floor if it keeps its state. So do the changes of a table before it, which
-// date a view's changes by their watermark. The id of any other node may have passed to another.
+// An aggregate needs a floor if it keeps its windows. So do the changes of a table before it, which
+// date a view's changes by their watermark. Joins and sorts repeat nothing when their watermark
+// goes back, and so can take a new source's older records.
 static bool needs_floor(const struct derivation *d, const struct sketch *is, int node)
 {
     if (is->nodes[node].n_inputs == 0)
         return false;
     if (is->plan->nodes[node].kind != NODE_CHANGES)
-        return keeps_state(d->was, &is->nodes[node]);
+        return keeps_windows(d->was, is, node);
 
     const bool *reached = sketch_downstream(is, node, d->arena);
     for (int i = node; i < is->n_nodes; i++)
-        if (reached[i] && keeps_state(d->was, &is->nodes[i]))
+        if (reached[i] && keeps_windows(d->was, is, i))
             return true;
     return false;
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Keeps the watermarks of operators from going back at an upgrade in place.
+// Keeps the watermarks of windows from going back at an upgrade in place.
 //
 // Most watermarks are not stored, but follow from those of the sources and from the plan. Under a
 // new plan they may come out lower, as when an operator gains a source, and closed windows would

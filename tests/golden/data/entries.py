@@ -103,6 +103,21 @@ side "a" :join(side "b", { as = "b", within = { "-1m", "1m" } })
         assert self.sql("select count(*) from pairs") == [(1,)], "the keys have not met"
 
 
+class KeySpellings(Entry):
+    """The key true meets the key 1 of an earlier run."""
+    job = """from "a" :by "k" :aggregate { n = count() } :into "counts" """
+    removal = "delete from _leat_numbers where name glob 'key-spellings-*'"
+
+    def leave(self) -> None:
+        with self.server() as s:
+            send(s, "a", {"k": 1})
+
+    def check(self) -> None:
+        with self.server() as s:
+            send(s, "a", {"k": True})
+            assert "true from 1" in (s.job("j").get("schema_why") or ""), "there is no warning"
+
+
 class VanishedFields(Entry):
     """The status names a field that left its schema in an earlier run."""
     job = """from "a" { proto = "a.proto" } :into(table "t" "id integer primary key, code text")"""
@@ -211,7 +226,7 @@ rows "u" :into(table "u" "id integer primary key, b integer")
                 assert self.sql("select b from u") == [(6,)], "the loss of b was waived"
 
 
-WITHOUT_POSTGRES = (Floor, KeyKinds, VanishedFields, SharedSchema)
+WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema)
 
 
 def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:

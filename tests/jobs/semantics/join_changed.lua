@@ -1,4 +1,4 @@
--- Tests an interval join that keeps its watermark although the changed job reads a new topic.
+-- Tests an interval join whose watermark moves back, because the changed job reads a new topic.
 job "join-changed" { version = 1 }
 
 local timed = { time = "t", idle = false }
@@ -29,14 +29,12 @@ test("an expired record is not emitted again", function(t)
   t:expect("out", { { k = "waiting" } })
 end)
 
-test("an expired record matches nothing, and an older one that arrives now is late", function(t)
+test("an expired record matches nothing, and an older one that arrives now is kept", function(t)
   expire_two_and_upgrade(t)
   send(t, "other", "b", 5)
   t:expect("out", {})
   send(t, "left", "older", 6)
   t:restart()
   send(t, "other", "older", 6)
-  t:expect("out", {})
-  send(t, "other", "waiting", 20)
-  t:expect("out", { { k = "waiting", r = { k = "waiting" } } })
+  t:expect("out", { { k = "older", r = { k = "older" } } })
 end)

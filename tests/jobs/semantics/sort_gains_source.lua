@@ -1,4 +1,4 @@
--- Tests that sorted records do not come out again when the job gains a source.
+-- Tests that sorted records do not come out again when a new source takes the watermark back.
 job "sort-gains-source" { version = 1, edition = 4 }
 
 local t = table "t" [[ id integer primary key ]]

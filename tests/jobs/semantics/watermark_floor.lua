@@ -1,4 +1,4 @@
--- Tests that an upgrade in place leaves each operator's watermark where it was.
+-- Tests that an upgrade in place leaves the watermark of each window where it was.
 job "watermark-floor" { version = 1, edition = 4 }
 
 local function source(topic, disorder)
