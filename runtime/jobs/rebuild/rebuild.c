@@ -5,11 +5,9 @@
 
 #include "projections/upgrade/table_diff.h"
 #include "projections/jobfile.h"
-#include "projections/sinks/sink_handover.h"
-#include "projections/views/view_handover.h"
 #include "runtime/jobs/job_versions.h"
 #include "runtime/jobs/rebuild/state_migration.h"
-#include "runtime/jobs/rebuild/input_gaps.h"
+#include "runtime/jobs/rebuild/handover.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/jobs/rebuild/switchover.h"
 #include "runtime/jobs/rebuild/version_files.h"
@@ -22,7 +20,6 @@
 #include "runtime/base/plural.h"
 #include "runtime/record/json_put.h"
 #include "runtime/plan/plan_shard.h"
-#include "runtime/plan/plan_views.h"
 
 enum { START_RETRY_MS = 1000 };
 
@@ -220,63 +217,33 @@ void rebuild_write(struct rebuild *r, bool whole, struct buf *json)
 
 // --- objections to the switchover ---
 
-static struct buf *add_objection(struct rebuild *r)
+// Describes the two versions while both are halted. The caller frees `old_path`.
+static struct handover handover_of(const struct rebuild *r)
 {
-    buf_append_str(&r->objections, r->objections.n > 0 ? "; " : "");
-    return &r->objections;
+    return (struct handover){
+        .plan = plan_of(r),
+        .from = r->from,
+        .back = r->back,
+        .data_dir = r->host.data_dir,
+        .old_path = job_version_path(r->host.data_dir, plan_instance(plan_of(r)), r->from),
+        .new_path = r->next->db,
+        .store = r->next->instance->store,
+        .shadow = r->next->understudy,
+        .now_ms = clock_wall_ms(clock_system())};
 }
 
 static void find_objections(struct rebuild *r)
 {
-    const struct comparison_result *c = &r->report.compared;
-    long long differ = c->changed + c->only_old + c->only_new, all = c->outputs + c->only_old;
-    long long parked = r->report.newly_parked;
-    struct err lack = {0};
+    struct handover h = handover_of(r);
+    struct handover_findings found = {
+        .hold = r->hold,
+        .report = &r->report,
+        .status = &r->status,
+        .own_input = r->own_input.n > 0 ? buf_cstr(&r->own_input) : NULL,
+        .tables = r->check != NULL ? table_comparison_objection(r->check) : NULL};
 
-    buf_clear(&r->objections);
-    if (r->hold)
-        buf_printf(add_objection(r), "it is held on request, and its tables are in %s",
-                   r->next->db);
-    if (!r->back && input_gaps_of_build(r->host.data_dir, plan_of(r), r->from, &lack) != 0)
-        buf_append_str(add_objection(r), lack.text);
-    if (plan_is_sharded(plan_of(r)) && plan_has_outputs(plan_of(r)))
-        buf_append_str(add_objection(r), "the outputs of a job with shards are not compared");
-    const struct plan_node *output = plan_uncorrected_output(plan_of(r));
-    if (output != NULL)
-        buf_printf(add_objection(r),
-                   "the output on line %d gets the changes of a materialized view through state, a "
-                   "table or ctx.db, so it is neither compared nor corrected",
-                   output->line);
-    if (c->unread.code != 0)
-        buf_printf(add_objection(r), "its outputs could not be compared with topic %s",
-                   c->unread.text);
-    else if (c->differs && differ == 0)
-        buf_printf(add_objection(r), "a few of %lld outputs would differ", all);
-    else if (c->differs)
-        buf_printf(add_objection(r), "%s%lld of %lld output%s would differ",
-                   c->estimated ? "about " : "", differ < all ? differ : all, COUNTED(all));
-    output = c->differs ? plan_table_changelog_output(plan_of(r)) : NULL;
-    if (output != NULL)
-        buf_printf(add_objection(r),
-                   "readers of a changelog topic, such as that on line %d, keep the old keys and "
-                   "values, since nothing is retracted or published again",
-                   output->line);
-    if (r->own_input.n > 0 && (c->differs || c->not_compared > 0 || c->outputs == 0))
-        buf_printf(add_objection(r),
-                   "it is built from what version %d wrote to topic %s, not from its own output "
-                   "(connect the two parts without the topic, or use a new topic and rebuild = { "
-                   "outputs = \"publish\" })",
-                   r->from, buf_cstr(&r->own_input));
-    if (r->check != NULL && table_comparison_objection(r->check) != NULL)
-        buf_append_str(add_objection(r), table_comparison_objection(r->check));
-    if (parked > 0)
-        buf_printf(add_objection(r), "it has parked %lld record%s that version %d has not (%s)",
-                   parked, parked == 1 ? "" : "s", r->from, r->report.first_parked);
-    if (r->status.compacted_why[0] != 0)
-        buf_append_str(add_objection(r), r->status.compacted_why);
-    if (r->back && r->status.lost_columns[0] != 0)
-        buf_printf(add_objection(r), "it gets nil for columns that are no longer delivered (%s)",
-                   r->status.lost_columns);
+    handover_objections(&h, &found, &r->objections);
+    heap_free(h.old_path);
 }
 
 // Fails if the old version's database disagrees with its output topics, e.g. after a restore.
@@ -458,21 +425,13 @@ static struct switchover_facts gather(struct rebuild *r, struct hosted_job *old,
     return f;
 }
 
-// Copies the old version's commands and the queues of its sinks, and queues the differences of the
-// materialized views. Runs on the new version's thread.
+// Runs on the new version's thread.
 static int take_over(struct job *job, void *arg, struct err *e)
 {
-    const struct rebuild *r = arg;
-    char *old_path = job_version_path(r->host.data_dir, plan_instance(plan_of(r)), r->from);
-    int rc = sink_handover(r->next->instance->store, old_path, clock_wall_ms(clock_system()), e);
+    struct handover h = handover_of(arg);
+    int rc = handover_perform(&h, job, e);
 
-    if (rc == 0)
-        rc = view_handover(r->next->instance->store, old_path, clock_wall_ms(clock_system()), e);
-    if (rc == 0)
-        rc = shadow_host_take_commands(r->next->understudy, job, e);
-    if (rc == 0 && (rc = failpoint("switch_copied")) != 0)
-        (void)err_set(e, rc, "failpoint switch_copied");
-    heap_free(old_path);
+    heap_free(h.old_path);
     return rc;
 }
 

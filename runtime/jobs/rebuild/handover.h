@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Decides whether one version of a job may take over from another, and performs that handover. It
+// needs only the two job databases, so a server (rebuild.h) and `leat test` run the same code.
+// Both versions must be halted at the same offsets.
+#ifndef LEAT_JOBS_REBUILD_HANDOVER_H
+#define LEAT_JOBS_REBUILD_HANDOVER_H
+
+#include "runtime/jobs/rebuild/shadow_host.h"
+
+// The two versions. In a rollback, the "new" one is the version that takes over again.
+struct handover {
+    const struct plan *plan;    // of the new version
+    int from;                   // the number of the old version
+    bool back;                  // this is a rollback
+    const char *data_dir;       // has both databases, at job_version_path
+    char *old_path;             // the old version's database
+    const char *new_path;       // the new version's database
+    struct store *store;        // the new version's store
+    struct shadow_host *shadow; // runs the new version
+    int64_t now_ms;             // the wall clock
+};
+
+// What was found while the new version caught up.
+struct handover_findings {
+    bool hold; // the user has asked to hold the switchover
+    const struct switch_report *report;
+    const struct job_status *status; // of the new version
+    const char *own_input;           // as from table_diff_own_input, or NULL
+    const char *tables;              // as from table_comparison_objection, or NULL
+};
+
+// Replaces `out` with the reasons why the handover needs a user's approval, joined by "; ".
+void handover_objections(const struct handover *h, const struct handover_findings *f,
+                         struct buf *out);
+// Copies the old version's commands and the queues of its sinks, and queues the differences of the
+// materialized views. Call it on the thread of `job`, which is the new version.
+int handover_perform(const struct handover *h, struct job *job, struct err *e) LEAT_CHECKED;
+
+#endif
