@@ -479,6 +479,47 @@ int jobfile_copy(struct store **out, struct store *of, struct err *e)
     return open_from(out, jf, jf->plan, &in_memory, &from, e);
 }
 
+// Two bytes of the header say whether a database has a WAL. A file must, and one in memory cannot.
+static int image_for(struct store *s, bool has_wal, struct db_image *out, struct err *e)
+{
+    enum { WAL_BYTES_AT = 18 };
+    int rc = db_image(jobfile_of(s)->db, out, e);
+
+    if (rc == 0)
+        memset((char *)out->p + WAL_BYTES_AT, has_wal ? 2 : 1, 2);
+    return rc;
+}
+
+int jobfile_save(struct store *s, const char *path, struct err *e)
+{
+    struct db_image image = {0};
+    int rc = make_folder(path, e);
+
+    if (rc == 0)
+        rc = image_for(s, true, &image, e);
+    if (rc != 0)
+        return rc;
+
+    FILE *f = fopen(path, "wbe");
+    if (f == NULL || fwrite(image.p, (size_t)image.n, 1, f) != 1)
+        rc = err_errno(e, errno, "%s", path);
+    if (f != NULL && fclose(f) != 0 && rc == 0)
+        rc = err_errno(e, errno, "%s", path);
+    db_image_free(&image);
+    return rc;
+}
+
+int jobfile_load(struct store **out, struct store *of, struct err *e)
+{
+    struct origin from = {0};
+    int rc = image_for(of, false, &from.image, e);
+
+    if (rc == 0)
+        rc = open_new(out, jobfile_of(of)->plan, &(struct jobfile_options){0}, &from, e);
+    db_image_free(&from.image);
+    return rc;
+}
+
 int jobfile_open_simulated(struct store **out, struct store *like, struct db_disk *disk,
                            struct err *e)
 {

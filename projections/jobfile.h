@@ -53,6 +53,10 @@ int jobfile_reopen(struct store **s, const struct plan *p, const struct jobfile_
 // Another store in memory that holds what is committed in `of`, for the same plan: much cheaper
 // than opening a new one. `of` is in memory and outlives the copy and what is reopened from it.
 int jobfile_copy(struct store **out, struct store *of, struct err *e) LEAT_CHECKED;
+// Writes what is committed in the in-memory store `s` to a new file, which is not synced.
+int jobfile_save(struct store *s, const char *path, struct err *e) LEAT_CHECKED;
+// Opens a store in memory with what is committed in the file that `of` has open, for the same plan.
+int jobfile_load(struct store **out, struct store *of, struct err *e) LEAT_CHECKED;
 // Opens or creates the file on a simulated disk, always for the plan of `like`, which outlives it.
 int jobfile_open_simulated(struct store **out, struct store *like, struct db_disk *disk,
                            struct err *e) LEAT_CHECKED;

@@ -156,8 +156,7 @@ int journal_decided(struct store *s, const char *verb, int64_t id, struct bytes 
 {
     struct jobfile *jf = jobfile_of(s);
 
-    if (jf->path == NULL)
-        return 0;
-    int rc = add_position(jf->db, jf->journal.records, e);
+    // t:switch repeats the decisions, so they are journalled in memory too.
+    int rc = jf->path != NULL ? add_position(jf->db, jf->journal.records, e) : 0;
     return jf_error(jf, rc != 0 ? rc : add_for_parked(jf, verb, id, text, e), e);
 }

@@ -9,7 +9,7 @@
 #include "projections/inspect/deadline_journal.h"
 #include "projections/jobfile.h"
 #include "projections/inspect/primary_version_reader.h"
-#include "projections/views/view_handover.h"
+#include "runtime/jobs/rebuild/handover.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
 #include "runtime/jobs/dlq/sink_backlog.h"
 #include "runtime/jobs/flight_file.h"
@@ -479,24 +479,6 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
     return rc;
 }
 
-// Queues the changes that take the outputs of materialized views from the rows of the version that
-// is replaced at once to this one's. A crash before the roles are written repeats it.
-static int hand_over_views(const struct hosted_job *j, const struct job_versions *v,
-                           const char *data_dir, struct store *store, struct err *e)
-{
-    if (v->runs == 0 || v->runs == j->plan->version || v->lost || !v->published)
-        return 0;
-    char *path = job_version_path(data_dir, plan_instance(j->plan), v->runs);
-    int rc = view_handover(store, path, clock_wall_ms(clock_system()), e);
-
-    heap_free(path);
-    if (rc == 0 || hosted_job_passing(rc))
-        return rc;
-    trace_job(TRACE_WARN, plan_instance(j->plan), "outputs may keep rows of version %d: %s",
-              v->runs, e->text);
-    return 0;
-}
-
 int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct err *e)
 {
     struct jobfile_options options;
@@ -521,7 +503,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
     options.vanished_fields = j->vanished.to_store;
     rc = jobfile_open(&store, j->plan, &options, e);
     if (rc == 0 && j->understudy == NULL)
-        rc = hand_over_views(j, &v, host->data_dir, store, e);
+        rc = handover_at_once(j->plan, &v, host->data_dir, store, clock_wall_ms(clock_system()), e);
     if (rc == 0 && j->understudy == NULL) {
         find_standin(j, answering_version(j, &v, host->data_dir), host->data_dir);
         stored_edition_note(host->data_dir, j->plan);

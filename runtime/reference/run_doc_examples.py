@@ -152,7 +152,9 @@ def run(leat: str, examples: list[str]) -> dict[str, dict[str, list[str]]]:
         Path(tmp, "schemas/orders-key.avsc").write_text('"string"')
         for name, text in PROTO_FILES.items():
             Path(tmp, name).write_text(f'syntax = "proto3"; package shop; {text}')
-        Path(tmp, "next.lua").write_text(job_of('from "orders" :into(totals)'))
+        upgraded = job_of('from "orders" :into(totals)')
+        Path(tmp, "next.lua").write_text(upgraded)
+        Path(tmp, "v2.lua").write_text(upgraded.replace("\n", " { version = 2 }\n", 1))
         for name, example in files.items():
             Path(tmp, name).write_text(file_of(example), encoding="utf-8")
         done = subprocess.run([leat, "test", "--json", *files], cwd=tmp, check=False,

@@ -283,19 +283,6 @@ static int cancel_rebuild(struct server *s, size_t i, struct hosted_job *again, 
     return 0;
 }
 
-// Returns the name of an input outbox whose rows cannot be read twice, or NULL.
-static const char *consumed_input(const struct plan *p)
-{
-    for (int i = 0; i < p->n_nodes; i++) {
-        const struct plan_source *s = &p->nodes[i].source;
-
-        if (p->nodes[i].kind == NODE_SOURCE && s->outbox.table != NULL &&
-            (s->postgres.address != NULL || s->outbox.after != OUTBOX_KEEP))
-            return s->topic;
-    }
-    return NULL;
-}
-
 int server_go_back(struct server *s, size_t i, struct err *e)
 {
     struct job_host host = server_host(s);
@@ -314,11 +301,8 @@ int server_go_back(struct server *s, size_t i, struct err *e)
                        "no version of job %s before version %d is kept (see rebuild.keep): save "
                        "the earlier code as a new version",
                        j->plan->job, j->plan->version);
-    if (!builds && consumed_input(j->plan) != NULL)
-        return err_set(e, LEAT_EUNSUPPORTED,
-                       "version %d cannot catch up, since the rows of outbox %s are read only "
-                       "once: save its code as a new version with rebuild = { carry = true }",
-                       version, consumed_input(j->plan));
+    if (!builds && rebuild_check_rollback(j->plan, version, e) != 0)
+        return LEAT_EUNSUPPORTED;
     struct hosted_job *earlier = hosted_job_new_like(j);
     int rc = hosted_job_recall(earlier, j, host.data_dir, version, &s->config.script, e);
     if (rc != 0)

@@ -46,6 +46,17 @@ static int restart(struct driver *d, const struct act *a, struct err *e)
     return rc == 0 ? driver_run(d, e) : rc;
 }
 
+static int switch_version(struct driver *d, const struct act *a, struct err *e)
+{
+    struct buf objections = BUF_EMPTY;
+    int rc = driver_switch(d, a->to.plan, a->approval, &objections, e);
+
+    if (rc == 1 && a->approval != DRIVER_HOLD)
+        rc = err_set(e, LEAT_ESTOPPED, "the switch is held: %s", buf_cstr(&objections));
+    buf_deinit(&objections);
+    return rc < 0 ? rc : driver_run(d, e);
+}
+
 bool act_decision_matches(const struct act_decision *d, const struct parked_row *row)
 {
     return (row->state != PARKED_SEQUENCE || d->id != 0 || d->offset >= 0) &&
@@ -125,6 +136,8 @@ int act_do(struct driver *d, const struct act *a, struct err *e)
         return restart(d, a, e);
     case ACT_UPGRADE:
         return restart(d, a, e);
+    case ACT_SWITCH:
+        return switch_version(d, a, e);
     case ACT_DECIDE:
         return decide(d, a, e);
     case ACT_OBSERVE:

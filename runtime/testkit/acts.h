@@ -15,6 +15,7 @@ enum act_kind {
     ACT_ADVANCE,
     ACT_RESTART,
     ACT_UPGRADE,
+    ACT_SWITCH,  // switches to another version, or rolls back if `to` has no plan
     ACT_DECIDE,  // retries or skips parked records
     ACT_OBSERVE, // the test makes an assertion; actions are never reordered across it
     // The following kinds occur only in the variations of a test that chaos.h generates.
@@ -42,7 +43,8 @@ struct act {
     int64_t ms;      // the clock time for ACT_SEND and ACT_CLOCK; the duration for ACT_ADVANCE
     bool idempotent; // the record is a command with an idempotency key, which may be sent twice
     bool quiet;      // the job does not run after this send
-    struct driver_version to;            // the target version of an upgrade
+    struct driver_version to;            // the target version of an upgrade or a switch
+    enum driver_approval approval;       // what ACT_SWITCH does about objections
     const struct act_decision *decision; // the retry or skip that ACT_DECIDE performs
 };
 

@@ -10,6 +10,8 @@
 #include "runtime/testkit/driver.h"
 
 #include "runtime/engine/view_store.h"
+#include "runtime/engine/deadlines/job_deadlines.h"
+#include "runtime/base/array.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/testkit/crash_points.h"
@@ -21,6 +23,7 @@
 #include "runtime/testkit/simulated_receiver.h"
 
 enum { TURNS_MAX = 1000000 }; // without coming to rest: a job that feeds itself
+enum { REST_MS_MAX = 60000 }; // how long a switch waits for the responses of sinks
 
 struct driver_open_batch {
     struct driver_topic *topic;
@@ -47,6 +50,8 @@ struct driver {
     struct crash_points points;
     struct input_drained *drained; // the idle clocks of the job that crashed
     int n_drained;
+    struct driver_stored_version *kept; // the versions that have run before
+    size_t n_kept, cap_kept;
 };
 
 static bool ends_step(void *arg, int64_t records)
@@ -80,9 +85,9 @@ static int open_sink(struct sink_opener *o, const char *name, enum sink_kind kin
     return 0;
 }
 
-static int open_job(struct driver *d, struct err *e)
+static struct job_config config_of_job(struct driver *d)
 {
-    struct job_config c = {.plan = d->config.plan,
+    return (struct job_config){.plan = d->config.plan,
                            .store = d->store,
                            .source = &d->first->log.source,
                            .publisher = &d->first->log.publisher,
@@ -102,6 +107,11 @@ static int open_job(struct driver *d, struct err *e)
                            .commit_gate = d->config.commit_gate,
                            .mode = d->config.mode,
                            .flight = d->config.flight};
+}
+
+static int open_job(struct driver *d, struct err *e)
+{
+    struct job_config c = config_of_job(d);
 
     d->sinks.open = open_sink;
     d->points.verify = d->config.stores.verify;
@@ -115,9 +125,8 @@ static int open_job(struct driver *d, struct err *e)
     return job_open(&d->job, &c, e);
 }
 
-static void name_sources(struct driver *d)
+static void name_sources(struct driver *d, const struct plan *p)
 {
-    const struct plan *p = d->config.plan;
     int32_t usual = d->log.n_partitions;
 
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
@@ -175,7 +184,7 @@ int driver_open(struct driver **out, const struct driver_config *c, struct err *
     simulated_receiver_init(&d->receiver, &c->receiver, &d->clock.base);
     d->cut_every = c->cut_each ? 1 : 0;
     d->points.at = c->crash_at;
-    name_sources(d);
+    name_sources(d, c->plan);
     if (c->pristine != NULL)
         rc = c->stores.copy(c->stores.arg, c->pristine, &d->store, e);
     else
@@ -232,6 +241,9 @@ void driver_close(struct driver *d)
         return;
     driver_close(d->next);
     close_job_and_store(d);
+    for (size_t i = 0; i < d->n_kept; i++)
+        d->config.stores.close(d->config.stores.arg, d->kept[i].store);
+    heap_free(d->kept);
     forget_open(d);
     driver_log_deinit(&d->log);
     simulated_receiver_deinit(&d->receiver);
@@ -465,7 +477,7 @@ static int upgrade_shard(struct driver *d, const struct driver_version *v, struc
         d->config.plan = v->plan;
         crash_points_verify(&d->points, d->store);
         if (d == d->first)
-            name_sources(d);
+            name_sources(d, v->plan);
     }
     d->n_drained = 0;
     if (rc == 0)
@@ -499,6 +511,95 @@ int driver_upgrade(struct driver *d, const struct driver_version *v, struct err 
         (void)upgrade_shard(done, &back, &(struct err){0});
     }
     return rc;
+}
+
+// --- switching versions ---
+
+// Returns the highest kept version below the running one, or NULL.
+static const struct plan *previous_version(const struct driver *d)
+{
+    const struct plan *best = NULL;
+
+    for (size_t i = 0; i < d->n_kept; i++) {
+        const struct plan *p = d->kept[i].plan;
+
+        if (p->version < d->config.plan->version && (best == NULL || p->version > best->version))
+            best = p;
+    }
+    return best;
+}
+
+static int bring_to_rest(struct driver *d, struct err *e)
+{
+    int64_t until = driver_now(d) + REST_MS_MAX;
+    int rc = driver_run(d, e);
+
+    while (rc == 0 && !job_is_at_rest(d->job)) {
+        int64_t crash_at = d->points.at;
+
+        if (plan_has_deadlines(d->config.plan))
+            job_deadlines_expect_switch(d->job);
+        job_rest(d->job, true);
+        rc = driver_run(d, e);
+        if (rc != 0 || job_is_at_rest(d->job) || crash_at != d->points.at)
+            continue; // after a crash, the job is asked again
+        if (driver_wait_ms(d) > until - driver_now(d))
+            return err_set(e, LEAT_EBUSY, "version %d does not finish its work within a minute",
+                           d->config.plan->version);
+        driver_set_now(d, driver_now(d) + driver_wait_ms(d));
+    }
+    return rc;
+}
+
+// Keeps the running version, and continues with the one that has taken over.
+static int replace_version(struct driver *d, const struct driver_handover *h, struct err *e)
+{
+    job_close(d->job);
+    d->job = NULL;
+    crash_points_leave(&d->points, d->store);
+    for (size_t i = d->n_kept; i-- > 0;)
+        if (d->kept[i].plan->version == h->job.plan->version) {
+            d->config.stores.close(d->config.stores.arg, d->kept[i].store);
+            d->kept[i] = d->kept[--d->n_kept];
+        }
+    ARRAY_PUSH(d->kept, d->n_kept, d->cap_kept, h->running);
+    d->config.plan = h->job.plan;
+    d->config.primary = h->at_once ? h->running.store : NULL;
+    d->store = h->store;
+    d->n_drained = 0;
+    crash_points_store(&d->points, d->store);
+    crash_points_verify(&d->points, d->store);
+    return open_job(d, e);
+}
+
+int driver_switch(struct driver *d, const struct plan *to, enum driver_approval approval,
+                  struct buf *objections, struct err *e)
+{
+    struct driver_handover h = {.back = to == NULL,
+                                .approval = approval,
+                                .kept = d->kept,
+                                .n_kept = d->n_kept,
+                                .objections = objections};
+
+    ASSERT(d->next == NULL && d->config.stores.hand_over != NULL);
+    if (h.back && (to = previous_version(d)) == NULL)
+        return err_set(e, LEAT_EINVAL, "no version has run before version %d: call t:switch first",
+                       d->config.plan->version);
+
+    int rc = bring_to_rest(d, e);
+    if (rc == 0) {
+        name_sources(d, to);
+        h.running = (struct driver_stored_version){d->config.plan, d->store};
+        h.job = config_of_job(d);
+        h.job.plan = to;
+        h.job.n_drained = 0;
+        rc = d->config.stores.hand_over(&h, e);
+    }
+    if (rc == 0 && h.store != NULL)
+        return replace_version(d, &h, e);
+    if (d->job != NULL)
+        job_rest(d->job, false);
+    return rc == 0 ? 1 : rc;
 }
 
 struct driver *driver_next_shard(struct driver *d)

@@ -19,6 +19,33 @@ struct driver_version {
     bool drop;     // state that nobody has any more goes
 };
 
+// What a switch to another version does about objections.
+enum driver_approval {
+    DRIVER_IF_UNOPPOSED, // it is held if there are any
+    DRIVER_ACCEPT,       // it goes ahead, as with --accept
+    DRIVER_HOLD,         // it is held in any case
+};
+
+// A version of the job that has run, with its database.
+struct driver_stored_version {
+    const struct plan *plan;
+    struct store *store;
+};
+
+// A switch or a rollback, which driver_switch asks of its factory.
+struct driver_handover {
+    struct job_config job; // for the version that takes over; it lacks only a store
+    bool back;             // this is a rollback
+    enum driver_approval approval;
+    struct driver_stored_version running; // its job is at rest
+    const struct driver_stored_version *kept;
+    size_t n_kept;
+    // The results:
+    struct store *store;    // that of the version that has taken over; NULL: the switch is held
+    bool at_once;           // that version has read nothing yet, and will publish all its outputs
+    struct buf *objections; // why a user's approval is needed
+};
+
 struct crash_points;
 struct driver;
 struct driver_log;
@@ -40,6 +67,9 @@ struct driver_store_factory {
     struct deadline_history *(*deadlines)(struct store *s);
     // Checks the contents of a store after each commit. An error ends driver_run. May be NULL.
     int (*verify)(struct store *s, struct err *e);
+    // Builds a version beside the running one and hands over to it, as a server does. It changes
+    // none of the given stores. NULL: versions cannot be switched.
+    int (*hand_over)(struct driver_handover *h, struct err *e);
     void *arg;
 };
 
@@ -102,6 +132,11 @@ int driver_restart(struct driver *d, struct err *e) LEAT_CHECKED;
 // Restarts with another version of the job, whose plan must outlive the driver. If it cannot take
 // over what is stored, the error is returned and the job goes on as it was.
 int driver_upgrade(struct driver *d, const struct driver_version *v, struct err *e) LEAT_CHECKED;
+// Deploys the version `to`, whose plan must outlive the driver, or rolls back if that is NULL. The
+// job must have no shards. Returns 1 if the switch is held. Then, and after an error before the
+// handover, the job goes on as it was.
+int driver_switch(struct driver *d, const struct plan *to, enum driver_approval approval,
+                  struct buf *objections, struct err *e) LEAT_CHECKED;
 
 // For callers that handle crashes themselves: one turn, after which the job may be dead.
 int driver_turn(struct driver *d, bool *worked, struct err *e) LEAT_CHECKED;

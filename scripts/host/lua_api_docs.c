@@ -341,6 +341,27 @@ static const struct reference_entry test_terms[] = {
                 "  t:upgrade \"next.lua\"\n"
                 "  t:rows(\"select amount from totals\", { { amount = 30 } })\n"
                 "end)"},
+    {"t:switch", "fun(file: string, options?: { accept?: boolean, held?: string }): string?",
+     .about = "Deploys a job file with another `version`, as `leat switch` does, and continues the "
+              "test with it. If the switch is held, the test fails, unless `accept` is true. With "
+              "`held`, it must be held for a reason that matches that pattern, and the old version "
+              "keeps running. Returns the objections to the switch, or nil.",
+     .example = "from \"orders\" :into(totals)\n"
+                "test(\"rows are rebuilt\", function(t)\n"
+                "  t:send(\"orders\", { customer = \"ann\", amount = 30 })\n"
+                "  t:switch \"v2.lua\"\n"
+                "  t:rows(\"select amount from totals\", { { amount = 30 } })\n"
+                "end)"},
+    {"t:rollback", "fun(options?: { accept?: boolean, held?: string }): string?",
+     .about = "Returns to the version that ran before `t:switch`, as `leat rollback` does. The "
+              "options and the result are those of `t:switch`.",
+     .example = "from \"orders\" :into(totals)\n"
+                "test(\"the old version catches up\", function(t)\n"
+                "  t:switch \"v2.lua\"\n"
+                "  t:send(\"orders\", { customer = \"ann\", amount = 30 })\n"
+                "  t:rollback()\n"
+                "  t:rows(\"select amount from totals\", { { amount = 30 } })\n"
+                "end)"},
 };
 
 const struct reference_entry *script_test_term(int i)

@@ -47,6 +47,8 @@ bool test_finds(lua_State *L, const char *word, const char *wanted, const char *
 // Keeps the plan until the test ends (trial.c).
 void test_keep_plan(struct testing *t, struct plan *p);
 int test_upgrade(lua_State *L); // trial_upgrade.c
+int test_switch(lua_State *L); // trial_switch.c
+int test_rollback(lua_State *L);
 // Describes parked records and view errors, with a line break before each (trial_hint.c).
 const char *test_hint(struct testing *t);
 // Notes that the test has looked at the records that are parked now.

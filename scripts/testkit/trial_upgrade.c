@@ -11,7 +11,7 @@
 //
 // The file is looked for beside the test's, one folder up, and where leat was started. A file with
 // another version number is another database, made from the start of its topics beside this one:
-// that is no upgrade of what is stored, and not done here.
+// that is no upgrade of what is stored, and is done by t:switch.
 #include <stdio.h>
 
 #include "runtime/base/suggest.h"
@@ -84,7 +84,7 @@ static void load(lua_State *L, struct testing *t, const char *name, struct drive
         test_fails(L, t, "t:upgrade",
                    arena_printf(&t->arena,
                                 "%s is version %d: it is rebuilt alongside version %d from the "
-                                "start of its topics, and inherits nothing that a test could check",
+                                "start of its topics, so deploy it with t:switch",
                                 name, p->version, t->plan->version));
     to->plan = p;
     if (test_load_shards(t, &o, p, &to->shards, &e) != 0)

@@ -521,6 +521,8 @@ static int test_skip(lua_State *L)
 static const luaL_Reg test_methods[] = {
     {"given", test_given},     {"command", test_command},
     {"rebuild", test_rebuild},
+    {"switch", test_switch},
+    {"rollback", test_rollback},
     {"send", test_send},       {"batch", test_batch},
     {"advance", test_advance}, {"restart", test_restart},
     {"upgrade", test_upgrade}, {"retry", test_retry},

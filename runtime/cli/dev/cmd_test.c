@@ -12,6 +12,7 @@
 #include "runtime/cli/output.h"
 #include "runtime/cli/command.h"
 #include "runtime/cli/job_params.h"
+#include "runtime/jobs/rebuild/rehearsed_switch.h"
 #include "runtime/jobs/rehearsal.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/cli/dev/test_report.h"
@@ -213,6 +214,7 @@ static int test_run(struct args *a)
     int rc;
 
     o.stores.verify = view_oracle_check;
+    o.stores.hand_over = rehearsed_switch;
     if (job_params(a, params, &e) != 0 || shard_option_apply(a, &o.script, &e) != 0 ||
         edition_option_apply(a, edition_of_project(), &o.script, &e) != 0)
         return command_failed(a, &e);

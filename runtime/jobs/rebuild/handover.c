@@ -4,7 +4,11 @@
 #include "projections/sinks/sink_handover.h"
 #include "projections/views/view_handover.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
+#include "runtime/base/trace.h"
+#include "runtime/datadir/job_path.h"
+#include "runtime/jobs/hosted_job.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/plan_views.h"
@@ -80,4 +84,20 @@ int handover_perform(const struct handover *h, struct job *job, struct err *e)
     if (rc == 0 && (rc = failpoint("switch_copied")) != 0)
         (void)err_set(e, rc, "failpoint switch_copied");
     return rc;
+}
+
+int handover_at_once(const struct plan *p, const struct job_versions *v, const char *data_dir,
+                     struct store *store, int64_t now_ms, struct err *e)
+{
+    if (v->runs == 0 || v->runs == p->version || v->lost || !v->published)
+        return 0;
+    char *path = job_version_path(data_dir, plan_instance(p), v->runs);
+    int rc = view_handover(store, path, now_ms, e);
+
+    heap_free(path);
+    if (rc == 0 || hosted_job_passing(rc))
+        return rc;
+    trace_job(TRACE_WARN, plan_instance(p), "outputs may keep rows of version %d: %s", v->runs,
+              e->text);
+    return 0;
 }

@@ -6,6 +6,7 @@
 #ifndef LEAT_JOBS_REBUILD_HANDOVER_H
 #define LEAT_JOBS_REBUILD_HANDOVER_H
 
+#include "runtime/jobs/job_versions.h"
 #include "runtime/jobs/rebuild/shadow_host.h"
 
 // The two versions. In a rollback, the "new" one is the version that takes over again.
@@ -36,5 +37,9 @@ void handover_objections(const struct handover *h, const struct handover_finding
 // Copies the old version's commands and the queues of its sinks, and queues the differences of the
 // materialized views. Call it on the thread of `job`, which is the new version.
 int handover_perform(const struct handover *h, struct job *job, struct err *e) LEAT_CHECKED;
+// For a version that starts without shadow mode: queues the changes that take the outputs of
+// materialized views from the rows of the version that it replaces to its own. May be repeated.
+int handover_at_once(const struct plan *p, const struct job_versions *v, const char *data_dir,
+                     struct store *store, int64_t now_ms, struct err *e) LEAT_CHECKED;
 
 #endif

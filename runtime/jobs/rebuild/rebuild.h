@@ -30,6 +30,8 @@ enum rebuild_do {
 
 // Returns whether the plan has an input that two versions cannot read at the same time.
 bool rebuild_needs_pause(const struct plan *p);
+// Refuses a rollback from `p` to `version` if `p` has consumed input that cannot be read twice.
+int rebuild_check_rollback(const struct plan *p, int version, struct err *e) LEAT_CHECKED;
 
 // Starts building `next` beside the running version `from`, and takes ownership of `next`. `back`
 // means a rollback, after which the version in the job file is not started again.

@@ -31,6 +31,7 @@ struct shadow_host {
     bool own_inputs; // also compare output topics that the job itself reads
     struct primary_file *file;
     struct store *store;
+    struct clock *clock;
     const struct plan *plan;
     struct outputs outputs; // used only to look up the job's output topics
     struct comparison *comparison;
@@ -267,7 +268,7 @@ static void ended(struct shadow_hooks *f, bool committed)
 static int transact(struct shadow_host *u, int (*work)(struct shadow_host *u, struct err *e),
                     struct err *e)
 {
-    struct store_commit c = {.now = clock_wall_ms(clock_system())};
+    struct store_commit c = {.now = clock_wall_ms(u->clock)};
     int result = u->store->ops->begin(u->store, c.now, e);
 
     u->err = e;
@@ -495,6 +496,8 @@ int shadow_host_open(struct shadow_host *u, struct job_config *c, struct source 
 {
     u->store = c->store;
     u->plan = c->plan;
+    u->clock = c->clock;
+    u->niced = c->clock != clock_system(); // in a test, the job has no thread of its own
     outputs_init(&u->outputs, c->plan);
     int from = transact(u, mark_following, e);
     if (from < 0)

@@ -51,13 +51,19 @@ struct table_comparison *table_comparison_start(const char *data_dir, const stru
     return c;
 }
 
+void table_comparison_wait(struct table_comparison *c)
+{
+    if (c->started)
+        pthread_join(c->thread, NULL);
+    c->started = false;
+}
+
 void table_comparison_free(struct table_comparison *c)
 {
     if (c == NULL)
         return;
     table_diff_cancel(c->diff);
-    if (c->started)
-        pthread_join(c->thread, NULL);
+    table_comparison_wait(c);
     table_diff_free(c->diff);
     buf_deinit(&c->json);
     buf_deinit(&c->objection);

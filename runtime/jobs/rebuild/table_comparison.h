@@ -17,6 +17,7 @@ struct table_comparison *table_comparison_start(const char *data_dir, const stru
                                                 int from, const char *const *vanished);
 // Frees the comparison, and cancels it if it is still running. Accepts NULL.
 void table_comparison_free(struct table_comparison *c);
+void table_comparison_wait(struct table_comparison *c);             // returns once it has ended
 bool table_comparison_is_running(const struct table_comparison *c); // accepts NULL
 
 // Returns the differences per table as a JSON array. The comparison must have ended.

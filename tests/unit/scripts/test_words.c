@@ -145,8 +145,8 @@ static void test_failures(void **state)
     expect_failure(PARCELS_2
                    "test('n', function(t)\n  t:upgrade 'tests/jobs/upgrade/gone.lua'\nend)",
                    "jobs/t.lua:3: t:upgrade: tests/jobs/upgrade/gone.lua is version 1: it is "
-                   "rebuilt alongside version 2 from the start of its topics, and inherits nothing "
-                   "that a test could check");
+                   "rebuilt alongside version 2 from the start of its topics, so deploy it with "
+                   "t:switch");
     expect_failure(PASS_ON
                    "test('n', function(t)\n  t:batch(function() t:expect('b', {}) end)\nend)",
                    "jobs/t.lua:3: t:batch runs its records when it ends: put assertions after it");

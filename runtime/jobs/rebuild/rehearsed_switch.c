@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/jobs/rebuild/rehearsed_switch.h"
+
+#include "projections/jobfile.h"
+#include "projections/upgrade/table_diff.h"
+#include "runtime/base/heap.h"
+#include "runtime/base/tmpdir.h"
+#include "runtime/datadir/job_path.h"
+#include "runtime/jobs/rebuild/handover.h"
+#include "runtime/jobs/rebuild/rebuild.h"
+#include "runtime/jobs/rebuild/table_comparison.h"
+#include "runtime/jobs/rebuild/version_files.h"
+#include "runtime/plan/plan_shard.h"
+
+enum { TURNS_MAX = 1000000, IDLE_TURNS_MAX = 100 };
+
+static int save_version(const char *dir, const struct driver_stored_version *v, struct err *e)
+{
+    char *path = job_version_path(dir, plan_instance(v->plan), v->plan->version);
+    int rc = jobfile_save(v->store, path, e);
+
+    heap_free(path);
+    return rc;
+}
+
+static int save_versions(const struct driver_handover *d, const struct handover *h, struct err *e)
+{
+    struct job_roles roles = {.of = {[JOB_ANSWERS] = h->from, [JOB_RUNS] = h->from}};
+    int rc = save_version(h->data_dir, &d->running, e);
+
+    for (size_t i = 0; i < d->n_kept && rc == 0; i++)
+        rc = save_version(h->data_dir, &d->kept[i], e);
+    return rc != 0 ? rc : job_roles_write(h->data_dir, plan_instance(h->plan), &roles, e);
+}
+
+// Turns the new version until it has halted at the old version's offsets.
+static int catch_up(const struct handover *h, struct job *job, struct switch_report *report,
+                    struct err *e)
+{
+    struct job_status status;
+
+    shadow_host_halt(h->shadow, true);
+    for (int turns = 0, idle = 0; turns < TURNS_MAX && idle < IDLE_TURNS_MAX; turns++) {
+        struct job_turn t;
+        int rc = job_turn(job, h->now_ms, &t, e);
+
+        if (rc != 0)
+            return err_wrap(e, rc, "version %d has stopped before it could take over",
+                            h->plan->version);
+        if (shadow_host_report(h->shadow, report))
+            return 0;
+        idle = t.worked ? 0 : idle + 1;
+    }
+    job_status(job, &status);
+    return err_set(e, LEAT_EBUSY, "version %d does not catch up with version %d%s%s",
+                   h->plan->version, h->from, status.why[0] != 0 ? ": " : "", status.why);
+}
+
+static void find_objections(const struct handover *h, struct job *job, struct handover_findings f,
+                            struct buf *out)
+{
+    struct table_comparison *tables = NULL;
+    struct job_status status;
+
+    job_status(job, &status);
+    f.status = &status;
+    if (!h->back && h->plan->n_tables > 0) {
+        tables = table_comparison_start(h->data_dir, h->plan, h->from, NULL);
+        table_comparison_wait(tables);
+        f.tables = table_comparison_objection(tables);
+    }
+    handover_objections(h, &f, out);
+    table_comparison_free(tables);
+}
+
+// Returns 1 if the switch is held.
+static int decide(struct driver_handover *d, const struct handover *h, struct job *job,
+                  const char *own_input, struct err *e)
+{
+    struct switch_report report = {0};
+    int rc = catch_up(h, job, &report, e);
+
+    if (rc == 0 && report.unpublished)
+        rc = err_set(e, LEAT_EBUSY, "version %d has outputs that it cannot publish", h->from);
+    if (rc == 0)
+        find_objections(h, job,
+                        (struct handover_findings){.report = &report, .own_input = own_input},
+                        d->objections);
+    buf_deinit(&report.compared.examples);
+    if (rc != 0)
+        return rc;
+    if (d->approval == DRIVER_HOLD || (d->approval != DRIVER_ACCEPT && d->objections->n > 0))
+        return 1;
+    return handover_perform(h, job, e);
+}
+
+static int run_in_shadow(struct driver_handover *d, struct handover *h, struct err *e)
+{
+    struct buf own_input = BUF_EMPTY;
+    struct job_config c = d->job;
+    struct job *job = NULL;
+    int rc = h->back ? 0 : table_diff_own_input(h->plan, h->old_path, &own_input, e);
+
+    c.store = h->store;
+    h->shadow = shadow_host_new(h->old_path, own_input.n > 0);
+    if (rc == 0)
+        rc = shadow_host_open(h->shadow, &c, c.source, e);
+    if (rc == 0)
+        rc = job_open(&job, &c, e);
+    if (rc == 0)
+        rc = decide(d, h, job, own_input.n > 0 ? buf_cstr(&own_input) : NULL, e);
+    job_close(job);
+    shadow_host_free(h->shadow);
+    buf_deinit(&own_input);
+    return rc;
+}
+
+// Returns 1 if the switch is held.
+static int deploy(struct driver_handover *d, struct handover *h, struct err *e)
+{
+    struct jobfile_options file = {.path = h->new_path, .throwaway = true};
+    struct job_versions v;
+    int rc = save_versions(d, h, e);
+
+    if (rc == 0)
+        rc = job_versions_look(h->data_dir, h->plan, &v, e);
+    if (rc == 0)
+        rc = job_versions_check_sinks(h->data_dir, h->plan, &v, e);
+    if (rc != 0)
+        return rc;
+    d->at_once = !h->back && job_versions_decide(h->plan, &v, NULL) != VERSION_BESIDE;
+    if (!d->at_once)
+        rc = version_files_begin(h->data_dir, h->plan, h->from, e);
+    if (rc == 0)
+        rc = jobfile_open(&h->store, h->plan, &file, e);
+    if (rc != 0)
+        return rc;
+    if (!d->at_once)
+        return run_in_shadow(d, h, e);
+    return d->approval == DRIVER_HOLD
+               ? 1
+               : handover_at_once(h->plan, &v, h->data_dir, h->store, h->now_ms, e);
+}
+
+int rehearsed_switch(struct driver_handover *d, struct err *e)
+{
+    const struct plan *p = d->job.plan;
+    struct handover h = {.plan = p,
+                         .from = d->running.plan->version,
+                         .back = d->back,
+                         .now_ms = clock_wall_ms(d->job.clock)};
+    struct arena a = {0};
+
+    if (p->rebuild.carry && !d->back)
+        return err_set(e, LEAT_EUNSUPPORTED,
+                       "a test cannot migrate state: try rebuild.carry on a server");
+
+    int rc = d->back ? rebuild_check_rollback(d->running.plan, p->version, e) : 0;
+    if (rc == 0)
+        rc = tmpdir_create(&a, &h.data_dir, e);
+    if (rc == 0) {
+        char *new_path = job_version_path(h.data_dir, plan_instance(p), p->version);
+
+        h.new_path = new_path;
+        h.old_path = job_version_path(h.data_dir, plan_instance(p), h.from);
+        rc = deploy(d, &h, e);
+        if (rc == 0)
+            rc = jobfile_load(&d->store, h.store, e);
+        jobfile_close(h.store);
+        tmpdir_remove(h.data_dir);
+        heap_free(h.old_path);
+        heap_free(new_path);
+    }
+    arena_deinit(&a);
+    return rc < 0 ? rc : 0;
+}

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The switchover of `leat test`. The job's in-memory databases are saved in a temporary data
+// directory. There the new version runs in shadow mode, is compared and takes over, with the code
+// that a server uses. Its database is then loaded into memory, and the directory is removed.
+#ifndef LEAT_JOBS_REBUILD_REHEARSED_SWITCH_H
+#define LEAT_JOBS_REBUILD_REHEARSED_SWITCH_H
+
+#include "runtime/testkit/driver.h"
+
+// Implements driver_store_factory.hand_over for the stores of rehearsal.h.
+int rehearsed_switch(struct driver_handover *h, struct err *e) LEAT_CHECKED;
+
+#endif
