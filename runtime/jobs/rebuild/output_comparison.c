@@ -334,11 +334,16 @@ static bool has_unread(const struct comparison *c, int64_t balance_min)
     return false;
 }
 
-bool comparison_has_unread(const struct comparison *c)
+bool comparison_needs_refresh(const struct comparison *c)
 {
     for (int i = 0; i < c->n_topics && c->unread.code == 0; i++)
         if (c->topics[i].unseen)
             return true;
+    return false;
+}
+
+bool comparison_has_unread(const struct comparison *c)
+{
     return has_unread(c, INT64_MIN);
 }
 

@@ -42,6 +42,8 @@ void comparison_add_topic(void *comparison, const char *topic);
 // Updates the output topics' end offsets to values seen after `since_ms` (monotonic). Call it
 // outside transactions. Returns LEAT_EAGAIN until an external cluster has responded.
 int comparison_refresh(struct comparison *c, int64_t since_ms, struct err *e) LEAT_CHECKED;
+// Returns whether a computed topic has been added since the last refresh.
+bool comparison_needs_refresh(const struct comparison *c);
 // comparison_has_unread returns whether an output topic has records that were not read yet.
 // comparison_is_behind also requires that many outputs are waiting to be matched.
 bool comparison_has_unread(const struct comparison *c);

@@ -386,6 +386,8 @@ static int on_caught_up(struct shadow_hooks *f, struct err *e)
     if (comparison_has_unread(u->comparison) ||
         (u->draft.owed > 0 && u->scanned_commit != f->primary.commit_id))
         rc = transact(u, read_to_end, e);
+    if (rc >= 0 && comparison_needs_refresh(u->comparison))
+        return 0; // no other result leads to the next poll
     if (rc < 0 || comparison_has_unread(u->comparison))
         return rc != 0 ? rc : LEAT_EAGAIN;
     rc = u->halt_seen != 0 ? transact(u, build_report, e) : 0;
