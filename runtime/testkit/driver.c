@@ -10,7 +10,6 @@
 #include "runtime/testkit/driver.h"
 
 #include "runtime/engine/view_store.h"
-#include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/base/array.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
@@ -537,9 +536,7 @@ static int bring_to_rest(struct driver *d, struct err *e)
     while (rc == 0 && !job_is_at_rest(d->job)) {
         int64_t crash_at = d->points.at;
 
-        if (plan_has_deadlines(d->config.plan))
-            job_deadlines_expect_switch(d->job);
-        job_rest(d->job, true);
+        d->config.stores.ask_to_rest(d->job, d->config.plan);
         rc = driver_run(d, e);
         if (rc != 0 || job_is_at_rest(d->job) || crash_at != d->points.at)
             continue; // after a crash, the job is asked again

@@ -70,6 +70,8 @@ struct driver_store_factory {
     // Builds a version beside the running one and hands over to it, as a server does. It changes
     // none of the given stores. NULL: versions cannot be switched.
     int (*hand_over)(struct driver_handover *h, struct err *e);
+    // Asks the running version to come to rest before that.
+    void (*ask_to_rest)(struct job *j, const struct plan *p);
     void *arg;
 };
 

@@ -214,6 +214,7 @@ static int test_run(struct args *a)
     int rc;
 
     o.stores.verify = view_oracle_check;
+    o.stores.ask_to_rest = rehearsed_switch_ask_to_rest;
     o.stores.hand_over = rehearsed_switch;
     if (job_params(a, params, &e) != 0 || shard_option_apply(a, &o.script, &e) != 0 ||
         edition_option_apply(a, edition_of_project(), &o.script, &e) != 0)

@@ -6,6 +6,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/tmpdir.h"
 #include "runtime/datadir/job_path.h"
+#include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/jobs/rebuild/handover.h"
 #include "runtime/jobs/rebuild/rebuild.h"
 #include "runtime/jobs/rebuild/table_comparison.h"
@@ -13,6 +14,13 @@
 #include "runtime/plan/plan_shard.h"
 
 enum { TURNS_MAX = 1000000, IDLE_TURNS_MAX = 100 };
+
+void rehearsed_switch_ask_to_rest(struct job *j, const struct plan *p)
+{
+    if (plan_has_deadlines(p))
+        job_deadlines_expect_switch(j);
+    job_rest(j, true);
+}
 
 static int save_version(const char *dir, const struct driver_stored_version *v, struct err *e)
 {

@@ -8,7 +8,8 @@
 
 #include "runtime/testkit/driver.h"
 
-// Implements driver_store_factory.hand_over for the stores of rehearsal.h.
+// These implement driver_store_factory.ask_to_rest and hand_over for the stores of rehearsal.h.
+void rehearsed_switch_ask_to_rest(struct job *j, const struct plan *p);
 int rehearsed_switch(struct driver_handover *h, struct err *e) LEAT_CHECKED;
 
 #endif
