@@ -22,7 +22,7 @@ BRANCH = """%s:process { state = { n = 0 },
 } :into(table "overdue" "k text, n integer, at integer, primary key (k, n)")"""
 
 
-def _find_source(job):
+def find_source(job):
     """Returns the variable and the inputs of a source that has each key in one partition."""
     for found in filter(None, map(SOURCE.match, job.lines)):
         inputs = [x for x in job.inputs if x.topic == found[2]]
@@ -47,7 +47,7 @@ def _expected(inputs, delay, is_backlog):
 
 def _run_of(verdict):
     job = verdict.job
-    source = _find_source(job)
+    source = find_source(job)
     if not source or job.has_stragglers or 2 in verdict.exempt or verdict.results["live"].error:
         return None
     (var, inputs), r = source, random.Random(f"deadlines {job.recipe.seed}")

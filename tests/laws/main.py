@@ -11,6 +11,7 @@ from concurrent.futures import ProcessPoolExecutor
 from functools import partial
 from pathlib import Path
 
+import edited_runs
 import generate_random_jobs
 import property_test_oracles
 import run_check_random_jobs
@@ -103,8 +104,13 @@ def arguments():
     p.add_argument("--out", type=Path, default=Path("build/laws"), help="where failures go")
     p.add_argument("--shrink", type=int, default=3, help="failures to shrink, of each kind")
     p.add_argument("--complete", action="store_true", help="require full coverage, few exemptions")
+    p.add_argument("--only", choices=["edits"], help="edit the jobs while they run (law 6) instead")
     p.add_argument("--print", action="store_true", help="print the jobs instead of running them")
     return p.parse_args()
+
+
+def _judge(args):
+    return edited_runs.judge if args.only == "edits" else run_check_random_jobs.judge
 
 
 def _report_failures(args, engine, totals, verdict):
@@ -112,19 +118,19 @@ def _report_failures(args, engine, totals, verdict):
         totals.kinds[kind] += 1
         small = (verdict, failure)
         if totals.kinds[kind] <= args.shrink:
-            small = shrink_failing_job.shrink(engine, verdict, failure)
+            small = shrink_failing_job.shrink(engine, verdict, failure, _judge(args))
         print(shrink_failing_job.describe(*small), shrink_failing_job.write(args.out, *small),
               flush=True)
 
 
 def _check(args, language, pairs, batches):
     """Checks batches of seeds in this process, and returns their Totals."""
-    totals = Totals(language, pairs)
+    totals = edited_runs.Totals() if args.only == "edits" else Totals(language, pairs)
     with tempfile.TemporaryDirectory(prefix="leat-laws-") as directory:
         engine = Engine(os.path.abspath(args.leat), directory)
         for done, seeds in enumerate(batches, 1):
             jobs = [generate_random_jobs.draw(language, seed, pairs) for seed in seeds]
-            for verdict in run_check_random_jobs.judge(engine, jobs):
+            for verdict in _judge(args)(engine, jobs):
                 totals.add(verdict)
                 _report_failures(args, engine, totals, verdict)
             if done * BATCH % 500 == 0:

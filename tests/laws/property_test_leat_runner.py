@@ -47,6 +47,16 @@ end
 from("captured", { ahead = "999d" }):into(captured)
 """
 
+IN_HEX = """local function in_hex(texts)
+  local all = ""
+  for i, text in ipairs(texts) do
+    local digits = string.gsub(" " .. text, ".", function(c) return ("%02x"):format(c:byte()) end)
+    all = all .. (i > 1 and ";" or "") .. digits
+  end
+  return all
+end
+"""
+
 PROBE = """job "probe" { version = 1 }
 from "in" :to "out"
 test("commits", function(t) t:send("in", { n = 1 }) end)
@@ -67,6 +77,7 @@ class Result(NamedTuple):
     late: int = 0
     parked: list = []  # the state and error of each dead-letter record
     raw: dict = {}  # for each output's name, its rows (sorted) or records (in order), not decoded
+    objections: list = []  # those of each switch and rollback; "" if it was not held
 
 
 class Run(NamedTuple):
@@ -74,13 +85,15 @@ class Run(NamedTuple):
     text: str  # the job's Lua source
     # for each input schedule (see random_job_input_schedules.py), the Lua lines of its test
     scripts: dict
+    versions: dict = {}  # the job's other files, by name; each script then sets a list `heard`
+    last: str | None = None  # the source that runs when the scripts end, if it is not `text`
 
 
 def _topics(job):
     return [o for o in job.outputs if o.format not in ("table", "queue")]
 
 
-def _statement(job, page):
+def _statement(job, page, with_objections):
     """Returns SQL for one string: lists are separated by `|`, their items by `;`."""
     reason = "state || ' ' || coalesce(class || ': ' || message, '')"
     lists = ["select count(*) as x from _leat_late", f"select hex({reason}) as x from _leat_parked"]
@@ -93,6 +106,7 @@ def _statement(job, page):
                          f"from _leat_deliveries where sink = '{o.name}' order by seq")
         else:
             lists.append(f"select record as x from captured where topic = '{o.name}' order by n")
+    lists += ["select '@heard' as x"] * with_objections
     parts = (f"coalesce((select group_concat(x, ';') from ({sql})), '')" for sql in lists)
     whole = " || '|' || ".join(parts)
     pieces = ", ".join(
@@ -105,25 +119,30 @@ def _statement(job, page):
 def _write_job(directory, run):
     for file, text in run.job.files.items():
         (directory / "schemas" / file).write_text(text)
-    (directory / "job.lua").write_text(run.text)
+    for file, text in (run.versions | {"job.lua": run.text}).items():
+        (directory / file).write_text(text)
 
 
 def _write(directory, run, page):
     _write_job(directory, run)
-    job, ending = run.job, ""
+    job, ending, last = run.job, "", run.last or run.text
     if _topics(job):
         readers = [f'capture("{o.name}", {i * 10**6})\n' for i, o in enumerate(_topics(job))]
         # A job may not read the topics that it routes to, so this version routes elsewhere.
-        rerouted = run.text.replace('.*"', '-unread.*"')
+        rerouted = last.replace('.*"', '-unread.*"')
         (directory / "end.lua").write_text(rerouted + CAPTURE + "".join(readers))
-        drops = ", drop = true" if rerouted != run.text else ""
+        drops = ", drop = true" if rerouted != last else ""
         ending = f't:upgrade("end.lua", {{ from_now = true{drops} }})'
     row = "{ " + ", ".join(f'{c} = "?"' for c in COLUMNS) + " }"
     text = run.text + random_job_input_schedules.sends(job)
-    text += f"local row = {row}\nlocal function show(t) {ending}\n"
-    text += f"t:rows([=[{_statement(job, page)}]=], {{ {'row, ' * ROWS}}}) end\n"
+    sql, shown = f"[=[{_statement(job, page, bool(run.versions))}]=]", "t"
+    if run.versions:
+        text += IN_HEX
+        sql, shown = f'(string.gsub({sql}, "@heard", in_hex(heard)))', "t, heard"
+    text += f"local row = {row}\nlocal function show({shown}) {ending}\n"
+    text += f"t:rows({sql}, {{ {'row, ' * ROWS}}}) end\n"
     for pace, lines in run.scripts.items():
-        text += f'test("{pace}", function(t) {" ".join(job.prelude + lines)} show(t) end)\n'
+        text += f'test("{pace}", function(t) {" ".join(job.prelude + lines)} show({shown}) end)\n'
     (directory / "job.lua").write_text(text)
 
 
@@ -180,7 +199,8 @@ def _result(job, text):
             found[o.name] = [_record(o, item) for item in items]
     # A Lua error names the job's directory, whose number differs between the job's runs.
     reasons = [re.sub(r"\b\d+/job\.lua", "job.lua", _cell("key", x)) for x in parked]
-    return Result(None, found, int(late[0]), reasons, raw)
+    heard = [_cell("key", x).strip() for items in outputs[len(job.outputs) :] for x in items]
+    return Result(None, found, int(late[0]), reasons, raw, heard)
 
 
 def _copies_check(copies, result):

@@ -200,6 +200,12 @@ class Job:
         need(not s.tombstones or word in ("to", "http", "where", "set", "select", "name"))
         return RULES[s.kind, word](self, s, r)
 
+    def without_copies(self):
+        """Returns the job for a run that does not check its tables in PostgreSQL."""
+        other = copy.copy(self)
+        other.copies = []
+        return other
+
     def text(self, lines=None, **options):
         head = f'job "generated" {to_lua(self.options | options | {"version": 1})}'
         return "\n".join([head, *(lines or self.lines)]) + "\n"

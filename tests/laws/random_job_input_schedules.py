@@ -61,6 +61,20 @@ def live(job, retry_at=None):
     return script.end()
 
 
+def live_in_parts(job, times):
+    """Returns `live` as several lists, each of which but the last ends at one of the times."""
+    script, starts = _Script(job), [0]
+    acts = [(x.record.arrival[0], i) for i, x in enumerate(job.inputs)]
+    for time, i in sorted(acts + [(time, len(acts)) for time in times]):
+        script.advance_to(time)
+        if i < len(acts):
+            script.send(i, i)
+        else:
+            starts.append(len(script))
+    script.end()
+    return [script[a:b] for a, b in zip(starts, [*starts[1:], None])]
+
+
 def backlog(job):
     """All records are already in the topic when the job reads the first."""
     script = _Script(job)

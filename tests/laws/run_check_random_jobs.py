@@ -82,7 +82,7 @@ def _compare_pipelined(engine, verdicts):
                 verdict.job, "backlog", off["backlog"], on["backlog"]))
 
 
-def _excused(job, exempt):
+def excused(job, exempt):
     """Returns the laws in `exempt`, and those that cannot hold without them."""
     laws = exempt | {job.entails[law] for law in exempt if law in job.entails}
     # If the result may depend on the input schedule (law 2 in README.md), then a run with a retry
@@ -97,8 +97,8 @@ def judge(engine, jobs):
     verdicts = []
     for job, some, exempt in zip(jobs, runs, engine.exemptions([some[0] for some in runs])):
         results = {pace: result for _ in some for pace, result in next(answers).items()}
-        excused = _excused(job, exempt)
-        failures = [f for f in property_test_oracles.judge(job, results) if f.law not in excused]
+        laws = excused(job, exempt)
+        failures = [f for f in property_test_oracles.judge(job, results) if f.law not in laws]
         by_pace = {pace: run for run in some for pace in run.scripts}
         verdicts.append(Verdict(job, exempt, failures, by_pace, results, {}))
     if engine.is_test_build:

@@ -35,13 +35,12 @@ def _built(language, recipes):
             yield job
 
 
-def shrink(engine, verdict, failure):
+def shrink(engine, verdict, failure, judge=run_check_random_jobs.judge):
     """Shrinks the job while it still fails in the same way. Returns the smallest job's Verdict and
     its failure."""
     while True:
         jobs = list(_built(verdict.job.language, _smaller(verdict.job)))
-        verdicts = (v for i in range(0, len(jobs), 4)
-                    for v in run_check_random_jobs.judge(engine, jobs[i : i + 4]))
+        verdicts = (v for i in range(0, len(jobs), 4) for v in judge(engine, jobs[i : i + 4]))
         alike = ((v, f) for v in verdicts for f in v.failures if f[:2] == failure[:2])
         smaller = next(alike, None)
         if smaller is None:
@@ -135,6 +134,8 @@ def write(directory, verdict, failure):
     (directory / "schemas").mkdir(parents=True, exist_ok=True)
     for name, text in job.files.items():
         (directory / "schemas" / name).write_text(text)
+    for name, text in run.versions.items():
+        (directory / name).write_text(text)
     reader, assertions = _assertions(failure)
     about = f"{describe(verdict, failure)}\n{failure.detail}"
     if failure.pace.endswith("shards"):

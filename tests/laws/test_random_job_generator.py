@@ -9,6 +9,8 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
+import edit_oracles
+import edited_runs
 import generate_random_jobs
 import respelled_runs
 import run_check_random_jobs
@@ -280,6 +282,69 @@ class Shards(unittest.TestCase):
         self.assertEqual((checked.notes["shards"], checked.failures), ("refused", []))
         unchecked, = run_check_random_jobs.judge(engine.with_switch("shard_any_key"), some)
         self.assertEqual({f.pace for f in unchecked.failures}, {"shards"})
+
+
+class WrongEdit(Sabotaged):
+    """Changes the sources only in the run that edits the job, and can replace its objections."""
+
+    objections = None
+
+    def _changed(self, run):
+        files = {name: text.replace(self.old, self.new) for name, text in run.versions.items()}
+        last = run.last and run.last.replace(self.old, self.new)
+        return run._replace(versions=files, last=last)
+
+    def run(self, runs):
+        results = Engine.run(self, [self._changed(run) for run in runs])
+        if self.objections is None:
+            return results
+        return [{way: x._replace(objections=self.objections) for way, x in found.items()}
+                for found in results]
+
+
+class Edits(unittest.TestCase):
+    """The new version is broken, but its live run is not."""
+
+    TWICE = ":flatmap(function(v) return { v, v } end)"
+
+    def failures(self, engine, words, kind, way="switch"):
+        verdicts = edited_runs.judge(engine, jobs("json", "from", *words, count=4), kind, way)
+        return {(v.job.recipe.seed, f.what.partition(" after an edit")[0])
+                for v in verdicts for f in v.failures}
+
+    def caught(self, old, new, *edit):
+        found = self.failures(WrongEdit(old, new), *edit) - self.failures(WrongEdit("", ""), *edit)
+        return {what for _, what in found}
+
+    def test_unchanged_job(self):
+        found = self.caught(":to(", ':where "id % 2 == 0":to(', ["set"], "version")
+        self.assertEqual(found, {edit_oracles.HELD, "the result is not that of the live run"})
+
+    def test_table(self):
+        found = self.caught(":into(", ':where "false":into(', ["set", "into"], "projection")
+        self.assertIn(edit_oracles.TABLE, found)
+
+    def test_keyed_output_passes_only_with_its_own_announcement(self):
+        engine = WrongEdit("'x' .. k", "'y' .. k")
+        for objection, is_caught in (("1 of 2 outputs would differ", True),
+                                     ("it is neither compared nor corrected", False)):
+            engine.objections = [objection]
+            found = {what for _, what in self.failures(engine, ["set"], "key")}
+            self.assertEqual(edit_oracles.STALE in found, is_caught)
+
+    def test_timers_and_deadlines(self):
+        for kind in ("timer", "deadline"):
+            for fault, step in (("lost", ':where "false"'), ("repeated", self.TWICE)):
+                found = self.caught("= due:", f"= due{step}:", ["set"], kind)
+                self.assertIn(f"a {kind} is {fault}", found)
+
+    def test_records_and_windows(self):
+        for noun, words, kind in (("record", ["set"], "projection"),
+                                  ("buffered record", ["sort"], "sort"),
+                                  ("window", ["window", "aggregate", "final"], "grace")):
+            for fault, step in (("lost", ':where "false"'), ("repeated", self.TWICE)):
+                found = self.caught(":to(", f"{step}:to(", words, kind)
+                self.assertIn(f"a {noun} is {fault}", found)
 
 
 class Shrinking(unittest.TestCase):

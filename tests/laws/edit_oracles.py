@@ -1,0 +1,189 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Oracles for law 6: a run in which a job is edited is compared with the live runs of its two
+versions."""
+
+import dataclasses
+import re
+from collections import Counter
+from fnmatch import fnmatch
+from typing import NamedTuple
+
+import generate_job_edits
+import property_test_oracles
+from property_test_oracles import Failure, line
+from random_record_value_forms import canonical
+
+HELD = "an unchanged job is held"
+TABLE = "a table is not that of the running version"
+STALE = "a keyed output is stale"
+LOST = "a {} is lost"
+REPEATED = "a {} is repeated"
+
+# The faults that leat is known to have, as patterns for the failure, the edit and the way of
+# deploying it. They are counted, but do not fail a run. Delete a row with its fault.
+EXPECTED_FAILURES = [
+    # A new version gets no past ticks, so what `every` has fed is incomplete.
+    (f"{HELD} for its ticks", "version", "*"),
+    # Only the outputs of materialized views get their difference.
+    (STALE, "*", "*"),
+    # What is due in one version, but not yet in the other, is not handed over.
+    *((fault.format(noun), kind, "*") for fault in (LOST, REPEATED) for noun, kind in (
+        ("timer", "timer"), ("deadline", "deadline"), ("window", "grace"),
+        ("buffered record", "sort"))),
+    (REPEATED.format("delivery"), "grace", "*"),
+    (REPEATED.format("delivery"), "timer", "*"),
+    (REPEATED.format("delivery"), "deadline", "*"),
+    (REPEATED.format("delivery"), "sort", "*"),
+]
+
+# For each difference, the objection that announces it. "Outputs would differ" announces none of
+# them: it speaks of the past, and does not say that anything stays wrong.
+ANNOUNCEMENTS = {
+    TABLE: r"no change of the job explains that",
+    STALE: r"keep the old keys and values|neither compared nor corrected",
+}
+ANNOUNCEMENTS |= {LOST.format(noun): "to drop its data"  # the refusal of a reload
+                  for noun in ("buffered record", "timer", "deadline", "window")}
+# This one announces any difference, but only the ticks of `every` are ever lost here.
+LOST_INPUT = "were deleted, and are missing from"
+
+
+class Runs(NamedTuple):
+    """The results that the oracles compare."""
+
+    got: object  # the run with the edit
+    old: list  # the old version's live run, up to each deployment and to the end
+    new: list  # likewise for the new version
+    from_now: bool  # a reload has needed `from_now`, so stored results keep their old meaning
+
+
+def is_expected(failure):
+    what, _, kind = failure.what.partition(" after an edit of the ")
+    return any(all(map(fnmatch, (what, kind, failure.pace), row)) for row in EXPECTED_FAILURES)
+
+
+def _is_keyed(edit, output):
+    """Tests whether an output has the changes of rows, so that its readers keep them by key."""
+    path = [x for x in generate_job_edits.path_to(edit.new, output)[1:]
+            if x not in ("set", "select", "name")]
+    return bool(output.by_key or output.mirrors or path[:1] == ["changes"])
+
+
+def _count(output, result, name=None):
+    return Counter(name(x) if name else line(output, x) for x in result.outputs[output.name])
+
+
+def _compare(output, noun, least, most, got):
+    for what, wrong in ((LOST, least - got), (REPEATED, got - most)):
+        if wrong:
+            yield what.format(noun), output, "\n".join(map(str, wrong.elements()))
+
+
+def _rows(output, want, got):
+    """Every table, and every keyed output when read by key, is that of the running version."""
+    output = dataclasses.replace(output, ordered=False, by_key=output.format != "table")
+    job = type("Job", (), {"outputs": [output]})
+    for f in property_test_oracles.against_itself(job, 6, "", want, got):
+        yield TABLE if output.format == "table" else STALE, output, f.detail
+
+
+def _timeouts(edit, output, runs):
+    """A timer or deadline takes effect at most once. It must if both versions fire it, or if it is
+    pending at a switch, or set after it, and the new version fires it."""
+    old, new, got = (_count(output, x, lambda x: (x.key, int(x.value["n"])))
+                     for x in (runs.old[-1], runs.new[-1], runs.got))
+    owed = old & new
+    if edit.way == "switch":
+        arrived = Counter(x.record.key[0].encode() for x in edit.timed_inputs
+                          if x.record.arrival[0] <= edit.times[0])
+        owed |= Counter((key, n) for key, n in new if n >= arrived[key])
+    yield from _compare(output, edit.kind, owed, old | new, got)
+
+
+def _windows(output, runs):
+    """A window is emitted as often as each version emits it, whatever its values."""
+    def name(x):
+        return x.key, *(canonical((x.value or {}).get(f)) for f in ("window_start", "window_end"))
+
+    old, new, got = (_count(output, x, name) for x in (runs.old[-1], runs.new[-1], runs.got))
+    yield from _compare(output, "window", old & new, old | new, got)
+
+
+def _delayed_records(edit, output, runs):
+    """If an edit only changes when records are published, each is published once."""
+    old, new, got = (_count(output, x) for x in (runs.old[-1], runs.new[-1], runs.got))
+    if old == new:
+        noun = {"timer": "timer", "grace": "window"}.get(edit.kind, "buffered record")
+        yield from _compare(output, noun, old, old, got)
+
+
+def _records(edit, output, runs):
+    """While a version runs, it publishes what its live run publishes in that time."""
+    old, new = ([_count(output, x) for x in results] for results in (runs.old, runs.new))
+    want = old[0] + (new[1] - new[0]) + (old[-1] - old[1])
+    got = _count(output, runs.got)
+    # A version publishes its results from the start if its predecessor has published nothing.
+    is_first = not any(runs.old[0].outputs[o.name] for o in edit.job.outputs if o.format != "table")
+    most = want + new[0] if is_first else want
+    if edit.way == "reload":  # a record that waits in a join has already passed the old code
+        want, most = want & old[-1], most | old[-1]
+    if {"changes", "changelog"} & set(generate_job_edits.path_to(edit.new, output)):
+        most |= got  # the handover may add the changes between the two versions' rows
+    yield from _compare(output, "record", want, most, got)
+
+
+def _differences(edit, exempt, runs):
+    running = (runs.old if edit.way == "rollback" else runs.new)[-1]
+    for o in edit.job.outputs:
+        path = generate_job_edits.path_to(edit.new, o)
+        if o.format == "table" or _is_keyed(edit, o):
+            if not runs.from_now and (o.format == "table" or 4 not in exempt):
+                yield from _rows(o, running, runs.got)
+        elif edit.timed_inputs and o.name == generate_job_edits.BRANCH_OUTPUT:
+            yield from _timeouts(edit, o, runs)
+        elif "final" in path and set(path[1 : path.index("final")]) <= {"set", "map", "name"}:
+            yield from _windows(o, runs)
+        elif edit.kind in generate_job_edits.MOVES_TIME:
+            yield from _delayed_records(edit, o, runs)
+        elif not runs.from_now:
+            yield from _records(edit, o, runs)
+    if runs.from_now and 4 not in exempt:
+        for f in property_test_oracles.changelogs_equal_tables(edit.job, runs.got):
+            yield STALE, f.output, f.detail
+
+
+def _unchanged(edit, runs):
+    for objections in filter(None, runs.got.objections):
+        for_ticks = edit.job.has_ticks and LOST_INPUT in objections
+        yield HELD + " for its ticks" * for_ticks, None, ""
+    for f in property_test_oracles.against_itself(edit.job, 2, "", runs.old[-1], runs.got):
+        yield "the result is not that of the live run", f.output, f.detail
+
+
+def judge(edit, exempt, runs):
+    """Returns the failures, and the differences that an objection has announced."""
+    got = runs.got
+    if got.error and "have the same id" in got.error:
+        found = [(REPEATED.format("delivery"), None, got.error)]
+    elif got.error:
+        found = [("the job does not run", None, got.error)]
+    elif 2 in exempt:  # there is no single result to compare with
+        found = []
+    elif edit.kind == "version":
+        found = list(_unchanged(edit, runs))
+    else:
+        found = list(_differences(edit, exempt, runs))
+    if got.parked and not (runs.old[-1].parked or runs.new[-1].parked or 2 in exempt):
+        found.append(("records stay parked", None, got.parked[0]))
+    heard, failures, announced = "\n".join(got.objections), [], []
+    for what, output, detail in found:
+        lacks_ticks = output and edit.job.has_ticks and LOST_INPUT in heard
+        if lacks_ticks or what in ANNOUNCEMENTS and re.search(ANNOUNCEMENTS[what], heard):
+            announced.append(what)
+            continue
+        want = (runs.old if edit.way == "rollback" else runs.new)[-1].outputs
+        failures.append(Failure(6, f"{what} after an edit of the {edit.kind}", edit.way, output,
+                                want.get(output and output.name, []),
+                                got.outputs.get(output and output.name, []),
+                                f"{detail}\nobjections: {heard.strip() or 'none'}"))
+    return failures, announced

@@ -1,0 +1,147 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Test of law 6: a generated job is edited while it runs, by a switch, a rollback or a reload."""
+
+from collections import Counter
+
+import edit_oracles
+import generate_job_edits
+import random_job_input_schedules
+from property_test_leat_runner import Run
+from run_check_random_jobs import Verdict, excused
+
+NEW = "new.lua"
+# `heard` collects the objections, which the runner returns with the results.
+DEPLOYMENTS = {
+    "switch": [f'local heard = {{ t:switch("{NEW}", {{ accept = true }}) or "" }}'],
+    "reload": [f'local heard = {{}} t:upgrade("{NEW}")'],
+    "from now": [f'local heard = {{}} t:upgrade("{NEW}", {{ from_now = true, drop = true }})'],
+}
+DEPLOYMENTS["rollback"] = [*DEPLOYMENTS["switch"], 'heard[2] = t:rollback({ accept = true }) or ""']
+
+
+def _texts(edit):
+    old, new = edit.job.text(edit.old), edit.job.text(edit.new)
+    return old, new if edit.way == "reload" else new.replace("version = 1", "version = 2", 1)
+
+
+def _parts(edit, is_new):
+    """Returns the live schedule, cut at each deployment. An added source begins with old records,
+    whose windows may have closed."""
+    parts = random_job_input_schedules.live_in_parts(edit.job, edit.times)
+    if edit.kind == "source" and is_new:
+        parts[1][:0] = [f't:send("added", {{ k = "{x.record.key[0]}" }}, {{ time = {time} }})'
+                        for x in edit.job.inputs if (time := x.record.time) < edit.times[0]]
+    return parts
+
+
+def _live_run(edit, is_new):
+    """Returns a version's live run. The oracle for changed records also needs its beginnings."""
+    parts = _parts(edit, is_new)
+    is_cut = edit.kind not in ("version", *generate_job_edits.MOVES_TIME)
+    ends = range(1, len(parts) + 1) if is_cut else [len(parts)]
+    job = edit.job.without_copies()
+    return Run(job, _texts(edit)[is_new], {f"live {n}": sum(parts[:n], []) for n in ends})
+
+
+def _edited_run(edit, deployment):
+    (old, new), (script, *parts) = _texts(edit), _parts(edit, True)
+    for step, part in zip(DEPLOYMENTS[deployment], parts):
+        script += [step, *part]
+    return Run(edit.job, old, {edit.way: script}, {NEW: new},
+               None if edit.way == "rollback" else new)
+
+
+def _is_refused(edit, result):
+    if edit.way == "reload":
+        return "t:upgrade: " in (result.error or "")[:80]
+    return "from.outbox" in edit.job.used and "are read only once" in (result.error or "")
+
+
+def _judge_edit(engine, edit, exempt, old, new, run, got):
+    notes = {"edit": edit}
+    verdict = Verdict(edit.job, exempt, [], {edit.way: run}, {edit.way: got}, notes)
+    if any(x.error for x in old + new):
+        notes["outcome"] = "not a valid job"
+        return verdict
+    if from_now := edit.way == "reload" and _is_refused(edit, got):
+        refusal, run = got.error, _edited_run(edit, "from now")
+        got = engine.run([run])[0][edit.way]._replace(objections=[refusal])
+        verdict.runs[edit.way], verdict.results[edit.way] = run, got
+    if _is_refused(edit, got):
+        notes["outcome"] = "refused"
+        return verdict
+    runs = edit_oracles.Runs(got, old, new, from_now)
+    failures, notes["announced"] = edit_oracles.judge(edit, excused(edit.job, exempt), runs)
+    verdict.failures.extend(failures)
+    notes["outcome"] = "exempt" if 2 in excused(edit.job, exempt) else "compared"
+    return verdict
+
+
+def judge(engine, jobs, kind=None, way=None):
+    """Returns a Verdict for each job that has a place for an edit. Without `kind` and `way`, the
+    job's seed chooses them."""
+    edits = [x for job in jobs if (x := generate_job_edits.draw(job, kind, way))]
+    olds, news = ([_live_run(x, is_new) for x in edits] for is_new in (False, True))
+    edited = [_edited_run(x, x.way) for x in edits]
+    if not edits:
+        return []
+    laws = [a | b for a, b in zip(engine.exemptions(olds), engine.exemptions(news))]
+    answers = zip(edits, laws, engine.run(olds), engine.run(news), edited, engine.run(edited))
+    return [_judge_edit(engine, edit, exempt, list(old.values()), list(new.values()), run,
+                        got[edit.way])
+            for edit, exempt, old, new, run, got in answers]
+
+
+class Totals:
+    """What a run of edited jobs has covered."""
+
+    def __init__(self):
+        self.counts, self.kinds, self.seconds = Counter(), Counter(), Counter()
+        self.pairs = set()
+
+    def add(self, verdict):
+        edit, outcome = verdict.notes["edit"], verdict.notes["outcome"]
+        expected = {f.what for f in verdict.failures if edit_oracles.is_expected(f)}
+        self.counts.update([("outcome", outcome), ("way", edit.way)])
+        self.counts.update(("expected", f"{what} ({edit.way})") for what in expected)
+        self.counts.update(("announced", what) for what in set(verdict.notes.get("announced", [])))
+        verdict.failures[:] = [f for f in verdict.failures if f.what not in expected]
+        self.counts.update(jobs=1, failed=bool(verdict.failures))
+        if outcome != "compared":
+            return
+        for objections in verdict.results[edit.way].objections if edit.way != "reload" else []:
+            self.counts.update([("switches", edit.kind), *[("held", edit.kind)] * bool(objections)])
+        for lines in edit.old, edit.new:
+            after = generate_job_edits.downstream(lines, edit.place)
+            self.pairs |= {(edit.kind, word) for line in after
+                           for word in generate_job_edits.operators(line)
+                           if edit.job.language.has(word)}
+
+    def merge(self, other):
+        self.counts.update(other.counts)
+        self.kinds.update(other.kinds)
+        self.seconds.update(other.seconds)
+        self.pairs |= other.pairs
+
+    def _group(self, group):
+        return Counter({key[1]: n for key, n in self.counts.items() if key[0] == group})
+
+    def report(self, complete):
+        """Prints the totals, and returns whether they meet the requirements."""
+        print(f"{self.counts['jobs']} edited jobs, {self.counts['failed']} failed")
+        for (law, what), count in sorted(self.kinds.items()):
+            print(f"  law {law}, {what}: {count}")
+        for title, group in (("outcomes", "outcome"), ("deployed by", "way"),
+                             ("differences that an objection announced", "announced")):
+            print(f"{title}:", ", ".join(f"{n} {x}" for x, n in self._group(group).most_common()))
+        for what, count in sorted(self._group("expected").items()):
+            print(f"expected failure, {what}: {count}")
+        held, switches = self._group("held"), self._group("switches")
+        print(f"switches and rollbacks that were held: {held.total()} of {switches.total()} "
+              f"({held.total() / max(switches.total(), 1):.1%})")
+        print(f"pairs of an edit and an operator at or after it: {len(self.pairs)}")
+        for kind in generate_job_edits.WEIGHTS:
+            words = " ".join(sorted(word for edit, word in self.pairs if edit == kind))
+            print(f"  {kind} ({held[kind]} of {switches[kind]} held): {words}")
+        is_complete = {kind for kind, _ in self.pairs} == set(generate_job_edits.WEIGHTS)
+        return not self.counts["failed"] and (is_complete or not complete)

@@ -1,0 +1,197 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Chooses an edit of a generated job, the way to deploy it, and the moments at which to do so.
+
+An edit changes one line, in either direction. That is a line of the job, or of a branch that is
+added to both versions. Each choice is drawn under its own name, so it survives shrinking.
+"""
+
+import copy
+import random
+import re
+from typing import NamedTuple
+
+import deadline_runs
+from random_job_builder import SECOND, START, Output
+
+# How often each kind of edit is chosen, if the job has a place for it.
+WEIGHTS = {"version": 2, "filter": 2, "projection": 2, "key": 1, "view": 8, "timer": 1,
+           "deadline": 1, "grace": 2, "sort": 1.5, "source": 0.5}
+# These edits change when a result is due. The others change what it is.
+MOVES_TIME = ("timer", "deadline", "grace", "sort", "source")
+WAYS = {"switch": 5, "rollback": 3, "reload": 2}
+
+# For each kind of edit, the patterns that it finds in a line, with their replacements.
+REWRITES = {
+    "filter": [(r"(% [\d?]) ~= 1", r"\1 ~= 0"), (r"% 4 == 1", "% 4 == 2")],
+    "projection": [(r"% 7\b", "% 5")],
+    "view": [(r"(max\(b\.\[\w+\]\)) as high", r"\1 + 1 as high"),
+             (r'(= view "view\w+" \[\[ select .*\bid\b.* from \w+)', r"\1 where id % 2 = 0")],
+    "timer": [(r'(ctx:timer\("\w+", ctx\.time \+ )', r"\g<1>20000 + ")],
+    "deadline": [(r'(ctx:deadline\("\w+", ctx\.time \+ )', r"\g<1>20000 + ")],
+    "grace": [(r'(:window\(.*grace = )"\w+"', r'\1"30s"'),
+              (r"(:window\(\{)(?!.*grace)", r'\1 grace = "30s",')],
+    "sort": [(r":sort\(\)", "")],
+    "source": [(r"(local gained = \w+)$", r'\1:merge(from("added"):by "k")')],
+}
+
+KEYED = ("local keyed = %s:map(function(v, ctx) "
+         'return { k = tostring(ctx.key), n = ctx.offset } end):by "k"')
+# Every third record of a key cancels its timer, and the others move it. `n` names the effect.
+TIMEOUT = ("local due = %s:process({ state = { n = 0 }, ordered = %s, on = function(v, ctx) "
+           'ctx.state.n = ctx.state.n + 1 if ctx.state.n %% 3 == 0 then ctx:cancel "due" '
+           'else ctx:%s("due", ctx.time + %d) end end, '
+           "timer = function(name, ctx) return { n = ctx.state.n } end })")
+LATEST = ['local latest = table "latest" [[ k text primary key, n integer ]]',
+          "local _ = keyed:into(latest)"]
+WINDOWS = ["local gained = keyed",
+           'local closed = gained:window({ size = "10s" }):aggregate({ n = count() })'
+           ':name("windows"):final()']
+BRANCH_OUTPUT = "branch"
+
+
+class Edit(NamedTuple):
+    kind: str
+    way: str  # "switch", "rollback" (a switch and then a rollback) or "reload"
+    job: object  # the generated job, with the output of the added branch
+    old: list  # the lines of each version
+    new: list
+    place: int | None  # the index of the line that differs
+    times: list  # the clock at each deployment
+    timed_inputs: list | None  # the inputs of the added branch, if that sets timers or deadlines
+
+
+def _random(job, *names):
+    return random.Random(" ".join(map(str, ("edit", job.recipe.seed, *names))))
+
+
+def _declared(line):
+    found = re.match(r"local ([\w, ]+) = ", line)
+    return set(found[1].split(", ")) - {"_"} if found else set()
+
+
+def _mentioned(line):
+    return set(re.findall(r"\w+", line))
+
+
+def _flows(first, second):
+    """Tests whether a line reads the stream that an earlier one declares, or its table."""
+    written = set(re.findall(r":into\((\w+)", first))
+    return bool((_declared(first) | written) & _mentioned(second))
+
+
+def downstream(lines, place):
+    """Returns a line, and the lines that depend on it. Without a place, it returns all lines."""
+    if place is None:
+        return lines
+    found = [lines[place]]
+    for line in lines[place + 1 :]:
+        if any(_flows(x, line) for x in found):
+            found.append(line)
+    return found
+
+
+def path_to(lines, output):
+    """Returns the operators from an output back to its source or table, the last one first."""
+    names = (f'("{output.name}"', f' "{output.name}"', f'("{output.name.split(".")[0]}.*"')
+    line = next((x for x in lines if any(f":{word}{name}" in x for name in names
+                                         for word in ("to", "http"))), None)
+    words = []
+    while line and (found := re.match(r"local [\w, ]+ = (\w+)(:.*)", line)):
+        words += reversed(operators(found[2]))
+        line = next((x for x in lines if found[1] in _declared(x)), None)
+    return words
+
+
+def operators(line):
+    return re.findall(r":(\w+)[( ]", re.sub(r"function\(.* end\b", "", line))
+
+
+def _sink(stream, is_receiver):
+    """Returns the line that sends a stream to a topic or a receiver, and the output's format."""
+    if is_receiver:
+        options = f'{{ reply = "{BRANCH_OUTPUT}" }}'
+        return f'local _ = {stream}:http("{BRANCH_OUTPUT}", {options})', "reply"
+    return f'local _ = {stream}:to("{BRANCH_OUTPUT}", {{ format = "json" }})', "json"
+
+
+def _branch(job, kind):
+    """Returns the lines and the output of a branch that has a place for the edit, or None."""
+    source, r = deadline_runs.find_source(job), _random(job, "branch")
+    if not source or job.has_stragglers or kind in ("version", "view", "sort"):
+        return None
+    var, by_key, retracts = source[0], kind not in MOVES_TIME, False
+    if kind in ("timer", "deadline"):
+        line = next(x for x in job.lines if var in _declared(x))
+        ordered = "true" if kind == "timer" and "disorder" in line else "nil"
+        lines, stream = [TIMEOUT % (var, ordered, kind, r.choice((1250, 3250, 10250)))], "due"
+    elif by_key:
+        retracts = kind != "projection" or r.random() < 0.5
+        rows = 'latest:changelog():where("n % 3 ~= 1")' if retracts else "latest:changes()"
+        lines, stream = [KEYED % var, *LATEST, f"local rows = {rows}"], "shown"
+        lines.append('local shown = rows:set({ c = "(n + 5) % 7" })')
+    else:
+        lines, stream = [KEYED % var, *WINDOWS], "closed"
+    line, form = _sink(stream, not retracts and r.random() < 0.4)  # a receiver gets no retractions
+    output = Output(BRANCH_OUTPUT, form, None, {"k": "key"}, by_key=by_key)
+    return [*lines, line], output
+
+
+def _rewritten(job, kind, lines):
+    """Yields the index and the new text of each line that an edit of this kind can change."""
+    sortable = {s.var for s in job.streams
+                if not (s.changelog or s.coalesced or s.tombstones or s.word == "sort")}
+    keyed = [f':to("{o.name}", {{' for o in job.outputs if o.by_key and o.columns.get("k") == "key"]
+    for i, line in enumerate(lines):
+        for pattern, replacement in REWRITES.get(kind, []):
+            if re.search(pattern, line):
+                yield i, re.sub(pattern, replacement, line, count=1)
+        names = _declared(line)
+        is_read = any(names & _mentioned(x) for x in lines[i + 1 :])
+        if kind == "sort" and len(names) == 1 and names <= sortable and is_read:
+            yield i, f"{line}:sort()"
+        for call in keyed if kind == "key" and "key" not in _mentioned(line) else []:
+            if call in line and "key_schema" not in line:
+                yield i, line.replace(call, f"{call} key = \"'x' .. k\",")
+
+
+def _edit_of_kind(job, kind):
+    """Returns the job, its lines, and the index and new text of one line; or None."""
+    if kind == "version":
+        return job, job.lines, None, None
+    places, lines = list(_rewritten(job, kind, job.lines)), job.lines
+    if (not places or _random(job, "own").random() < 0.2) and (branch := _branch(job, kind)):
+        own, job = len(lines), copy.copy(job)
+        lines, job.outputs = lines + branch[0], [*job.outputs, branch[1]]
+        places = [x for x in _rewritten(job, kind, lines) if x[0] >= own]
+    if not places:
+        return None
+    return job, lines, *min(places, key=lambda x: _random(job, x[1].split(" = ")[0]).random())
+
+
+def _times(job, count):
+    """Returns moments at or soon after the arrival of a record, or rarely before the first."""
+    times = []
+    for i in range(count):
+        r = _random(job, "time", i)
+        after = min(job.inputs, key=lambda x, i=i: _random(job, i, *x.name).random(), default=None)
+        start = after.record.arrival[0] if after and r.random() < 0.97 else START
+        times.append(start + r.choice((0, 0, 1, 4, 12, 25, 70, 4000)) * SECOND)
+    return sorted(times)
+
+
+def draw(job, kind=None, way=None):
+    """Returns the Edit of a job. If the job has no place for the given kind, it returns None."""
+    kinds = [kind] if kind else sorted(
+        WEIGHTS, key=lambda k: _random(job, k).expovariate(WEIGHTS[k]))
+    kind, found = next(((k, x) for k in kinds if (x := _edit_of_kind(job, k))), (None, None))
+    if not found:
+        return None
+    edited, old, place, line = found
+    new = old if place is None else [*old[:place], line, *old[place + 1 :]]
+    if kind != "source" and _random(job, "direction").random() < 0.5:
+        old, new = new, old
+    ways = WAYS | {"reload": 10} if kind == "source" else WAYS
+    way = way or _random(job, "way").choices(list(ways), list(ways.values()))[0]
+    is_timed = edited is not job and kind in ("timer", "deadline")
+    inputs = deadline_runs.find_source(job)[1] if is_timed else None
+    return Edit(kind, way, edited, old, new, place, _times(job, 1 + (way == "rollback")), inputs)
