@@ -26,6 +26,7 @@
 #include "operators/support/retraction_state.h"
 
 #include "runtime/engine/routing.h"
+#include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/plan/sinks/topic_pattern.h"
 #include "runtime/record/binary_fields.h"
@@ -426,7 +427,7 @@ static int to_open(struct operator *o, struct err *e)
 {
     struct to *to = (struct to *)o;
     const struct plan *p = run_plan(o->run);
-    bool indexed = (o->node->row_effects & ROWS_REKEYED) || o->node->to.has_key;
+    bool indexed = plan_node_stores_records(o->node);
     int n = 0;
 
     if (!o->node->retracts)
@@ -447,6 +448,8 @@ static int to_process(struct operator *o, struct event *ev, int input, struct er
     (void)input;
     if (o->node->retracts && value_is_nil(&ev->view.root)) // a deletion leads to no record
         return 0;
+    if (run_lists(o->run) && plan_node_stores_records(o->node)) // see to_list
+        return 0;
     rc = o->node->to.has_route ? to_topic(o, ev, &r.topic, e) : 0;
     if (rc == 0 && r.topic != NULL && !o->node->retracts)
         rc = leave_topic(o, ev, r.topic, e);
@@ -458,9 +461,34 @@ static int to_process(struct operator *o, struct event *ev, int input, struct er
         rc = to_value((struct to *)o, ev, &r.value, e);
     if (rc < 0)
         return rc;
-    if (o->node->retracts && !value_is_nil(&r.key))
+    if (o->node->retracts && !value_is_nil(&r.key) && !run_lists(o->run))
         return note((struct to *)o, ev, &r, e);
     return output(o, ev, &r, e);
+}
+
+struct listing {
+    struct to *to;
+    int64_t time;
+};
+
+static int list_record(void *arg, const struct retraction_item *x, struct err *e)
+{
+    const struct listing *l = arg;
+    struct retraction_item now = *x;
+
+    now.time = l->time;
+    l->to->shared = false;
+    int rc = publish(l->to, &(struct event){.partition = -1, .offset = -1}, &now, e);
+    return rc == 0 ? run_listed(l->to->op.run, e) : rc;
+}
+
+static int to_list(struct operator *o, int64_t time, struct err *e)
+{
+    struct listing l = {(struct to *)o, time};
+
+    if (!plan_node_stores_records(o->node))
+        return 0;
+    return retraction_each_visible(&l.to->standing, list_record, &l, e);
 }
 
 static void to_close(struct operator *o)
@@ -476,6 +504,7 @@ static const struct operator_type operator_to = {
     .open = to_open,
     .process = to_process,
     .row = to_row,
+    .list = to_list,
     .close = to_close,
 };
 

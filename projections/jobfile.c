@@ -252,6 +252,11 @@ static int set_up(struct jobfile *jf, const struct jobfile_options *o, const str
         rc = jf_meta_put_text(jf, JOBFILE_VANISHED, bytes_str(o->vanished_fields), e);
     if (rc == 0)
         rc = mirror_capture_open(jf, e);
+    if (rc == 0 && o != NULL && o->upgraded != NULL) {
+        jf->in_step = true;
+        rc = o->upgraded(o->upgraded_arg, &jf->store, e);
+        jf->in_step = false;
+    }
     if (rc == 0)
         return db_commit(jf->db, e);
     db_rollback(jf->db);
@@ -384,11 +389,9 @@ static int open_file(struct jobfile *jf, const struct jobfile_options *o, struct
     return rc < 0 && o->path != NULL ? name_file(o->path, rc, e) : rc;
 }
 
-static int open_new(struct store **out, const struct plan *p, const struct jobfile_options *o,
-                    struct origin *from, struct err *e)
+static struct jobfile *new_jobfile(const struct plan *p)
 {
     struct jobfile *jf = heap_zalloc(sizeof *jf);
-    int rc;
 
     *jf = (struct jobfile){.plan = p, .lock = {.fd = -1}};
     jf->store =
@@ -402,9 +405,39 @@ static int open_new(struct store **out, const struct plan *p, const struct jobfi
     arena_init(&jf->scratch);
     hashmap_init(&jf->positions, random_entropy_u64());
     hashmap_init(&jf->marks, random_entropy_u64());
-    rc = open_file(jf, o, from, e);
+    return jf;
+}
+
+static int open_new(struct store **out, const struct plan *p, const struct jobfile_options *o,
+                    struct origin *from, struct err *e)
+{
+    struct jobfile *jf = new_jobfile(p);
+    int rc = open_file(jf, o, from, e);
+
     *out = rc == 0 ? &jf->store : NULL;
     if (rc < 0)
+        jobfile_close(&jf->store);
+    return rc;
+}
+
+int jobfile_open_snapshot(struct store **out, const struct plan *p, const char *path, struct err *e)
+{
+    struct jobfile *jf = new_jobfile(p);
+    struct db *db = NULL;
+    int rc = find_tables(jf, NULL, e);
+
+    if (rc == 0)
+        rc = file_open_made(path, &db, e);
+    if (rc == 0) {
+        jf->db = db;
+        jf->path = arena_strdup(&jf->arena, path);
+        jf->in_step = true;
+        rc = wide_functions_install(db, e);
+    }
+    if (rc == 0)
+        rc = jf_meta_int(jf, "owner_epoch", 0, &jf->store.owner_epoch, e);
+    *out = rc == 0 ? &jf->store : NULL;
+    if (rc != 0)
         jobfile_close(&jf->store);
     return rc;
 }
@@ -458,7 +491,10 @@ int jobfile_reopen(struct store **s, const struct plan *p, const struct jobfile_
                    struct err *e)
 {
     struct jobfile *was = jobfile_of(*s);
-    struct jobfile_options in_memory = {.from_now = o->from_now, .drop = o->drop};
+    struct jobfile_options in_memory = {.from_now = o->from_now,
+                                        .drop = o->drop,
+                                        .upgraded = o->upgraded,
+                                        .upgraded_arg = o->upgraded_arg};
     struct origin from = {.like = p == was->plan ? was->like : NULL};
     struct store *opened;
     int rc = open_from(&opened, was, p, &in_memory, &from, e);

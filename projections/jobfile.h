@@ -19,6 +19,9 @@ struct jobfile_options {
     bool drop;        // accept that operators and tables are gone, and what they keep with them
     size_t cache_bytes; // the size of the page cache; 0: the default
     const char *vanished_fields; // the new value of JOBFILE_VANISHED; NULL: it stays as it is
+    // Runs like a step in the transaction that opens the file, after the upgrade. May be NULL.
+    int (*upgraded)(void *arg, struct store *s, struct err *e);
+    void *upgraded_arg;
 };
 
 // The entry of _leat_meta with the fields that the job uses although they have left their schemas.
@@ -47,7 +50,7 @@ int jobfile_compare(const struct plan *p, const char *path, struct arena *a,
                     struct jobfile_comparison *out, struct err *e) LEAT_CHECKED;
 // Opens the committed contents of the in-memory store *s again, for a plan that may have changed.
 // The new store replaces *s, which is closed; after a failure *s is as it was. Of the options only
-// `from_now` and `drop` count.
+// `from_now`, `drop` and `upgraded` count.
 int jobfile_reopen(struct store **s, const struct plan *p, const struct jobfile_options *o,
                    struct err *e) LEAT_CHECKED;
 // Another store in memory that holds what is committed in `of`, for the same plan: much cheaper
@@ -118,6 +121,11 @@ int jobfile_parked(const char *path, int (*each)(void *arg, const struct parked_
 // Opens the file of a job that does not run, for decisions about its parked records; what else a
 // store does needs the plan. LEAT_ELOCKED: the job runs. LEAT_ENOTFOUND: there is no such job.
 int jobfile_open_parked(struct store **out, const char *path, struct err *e) LEAT_CHECKED;
+// Opens a snapshot of a file whose job may be running, for the plan that is stored in it. Only its
+// rows, offsets and numbers can be read, and its operator states scanned.
+int jobfile_open_snapshot(struct store **out, const struct plan *p, const char *path,
+                          struct err *e) LEAT_CHECKED;
+
 // Closes the store and aborts an open step. NULL is allowed.
 void jobfile_close(struct store *s);
 

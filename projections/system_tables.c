@@ -524,7 +524,9 @@ static const struct system_table tables[] = {
         "types that a part of the key has in the rows of a stream join's buffer. Those sets are "
         "valid if `key-kinds-to:<id>` is the buffer's next sequence number; otherwise the rows "
         "are read once. `key-spellings-<part>:<id>` and `key-spellings-bits:<id>` record how the "
-        "keys of an operator have been written, for the warnings about mixed keys.")},
+        "keys of an operator have been written, for the warnings about mixed keys. `corrections` "
+        "exists while the state table of that name may have records that correct the job's outputs "
+        "after a change.")},
     {TABLE("_leat_upgrades", upgrades,
            "The job changes that have been applied to this database, one in each row."),
      .created = CREATED_IF_MISSING},

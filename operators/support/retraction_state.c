@@ -370,3 +370,46 @@ int retraction_visible(struct retraction *s, struct bytes key, struct retraction
 
     return rc < 0 ? rc : seen.any;
 }
+
+// A scan of the index, in which the items of a key are adjacent.
+struct all_visible {
+    int (*each)(void *arg, const struct retraction_item *item, struct err *e);
+    void *arg;
+    struct err *err;
+    struct arena arena; // holds `best`
+    struct retraction_item best;
+    bool any;
+};
+
+static int visit_all(void *arg, const struct state_key *k, struct bytes blob)
+{
+    struct all_visible *v = arg;
+    struct retraction_item x = {.key = k->parts[0].s};
+    bool same = v->any && bytes_eq(x.key, v->best.key);
+
+    if (unpack_item(&blob, &x) < 0)
+        return err_set(v->err, LEAT_ECORRUPT, "a row of a retraction state cannot be read");
+    if (same && !retraction_after(&x, &v->best))
+        return 0;
+    int rc = v->any && !same ? v->each(v->arg, &v->best, v->err) : 0;
+    arena_reset(&v->arena);
+    v->best = x;
+    v->best.key = arena_copy(&v->arena, x.key);
+    v->best.content = arena_copy(&v->arena, x.content);
+    v->any = true;
+    return rc;
+}
+
+int retraction_each_visible(struct retraction *s,
+                            int (*each)(void *arg, const struct retraction_item *item,
+                                        struct err *e),
+                            void *arg, struct err *e)
+{
+    struct all_visible v = {.each = each, .arg = arg, .err = e};
+    int rc = run_states(s->op->run)->ops->scan(s->index, INT64_MIN, INT64_MAX, visit_all, &v, e);
+
+    if (rc == 0 && v.any)
+        rc = each(arg, &v.best, e);
+    arena_deinit(&v.arena);
+    return rc;
+}

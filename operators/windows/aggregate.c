@@ -649,6 +649,40 @@ static const char *aggregate_warning(const struct operator *o)
     return results_warning(&((const struct aggregate *)o)->r);
 }
 
+struct listing {
+    struct aggregate *aggregate;
+    struct group_window *window;
+    struct err *err;
+};
+
+static int list_group(void *arg, const struct state_key *k, struct bytes blob)
+{
+    const struct listing *l = arg;
+    struct aggregate *g = l->aggregate;
+    struct bytes exact;
+    int rc = aggregate_row_key(g, k, blob, &exact, l->err);
+
+    if (rc != 0)
+        return rc;
+    uint64_t hash = aggregate_hash(buf_bytes(&g->r.key));
+    struct group *group = group_add(&g->groups, l->window, buf_bytes(&g->r.key), hash);
+    rc = aggregate_unpack(g, group, blob, l->err);
+    if (rc == 0)
+        rc = aggregate_changed(g, group, 0, &VALUE_OF_MISSING, &(struct event){0}, l->err);
+    group_remove(&g->groups, l->window, group, hash);
+    return rc == 0 ? run_listed(g->op.run, l->err) : rc;
+}
+
+static int aggregate_list(struct operator *o, int64_t time, struct err *e)
+{
+    struct aggregate *g = (struct aggregate *)o;
+    struct listing l = {g, groups_window_add(&g->groups, 0, false), e};
+
+    (void)time;
+    ASSERT(g->window->kind == WINDOW_NONE);
+    return run_states(o->run)->ops->scan(g->r.state, INT64_MIN, INT64_MAX, list_group, &l, e);
+}
+
 const struct operator_type operator_aggregate = {
     .size = sizeof(struct aggregate),
     .open = aggregate_open,
@@ -666,6 +700,7 @@ const struct operator_type operator_aggregate = {
     .aborted = aggregate_aborted,
     .held = aggregate_held,
     .shrink = aggregate_shrink,
+    .list = aggregate_list,
     .warning = aggregate_warning,
     .close = aggregate_close,
 };

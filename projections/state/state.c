@@ -54,6 +54,12 @@ static void append_parts(const struct state *st, int from, int to, struct buf *s
 }
 
 // An index that is needed for what `why` says, on the columns in `sql`, which is freed.
+// A file that is open without its lock is a snapshot, which cannot even prepare a write.
+static bool is_read_only(const struct state *st)
+{
+    return st->jf->path != NULL && st->jf->lock.fd < 0;
+}
+
 static int make_index(struct state *st, const char *why, struct buf *columns, struct err *e)
 {
     struct buf sql = BUF_EMPTY;
@@ -66,7 +72,7 @@ static int make_index(struct state *st, const char *why, struct buf *columns, st
     buf_printf(&sql, " (%s)", buf_cstr(columns));
     if (st->fused != NULL)
         buf_append_str(&sql, " WHERE " HIDDEN_COLUMN " IS NOT NULL");
-    rc = db_exec(st->jf->db, buf_cstr(&sql), e);
+    rc = is_read_only(st) ? 0 : db_exec(st->jf->db, buf_cstr(&sql), e);
     buf_deinit(&sql);
     buf_deinit(columns);
     return rc;
@@ -120,7 +126,7 @@ static int make_own(struct state *st, const struct state_spec *spec, struct err 
     append_parts(st, 0, st->n_key, &sql);
     buf_append_str(&sql, spec->by_key ? ", win" : "");
     buf_append_str(&sql, ")) STRICT, WITHOUT ROWID");
-    rc = db_exec(st->jf->db, buf_cstr(&sql), e);
+    rc = is_read_only(st) ? 0 : db_exec(st->jf->db, buf_cstr(&sql), e);
     buf_deinit(&sql);
     return rc < 0 || spec->n_prefix == 0 || spec->by_key ? rc : index_prefix(st, e);
 }
@@ -251,11 +257,11 @@ static int state_open(struct states *states, const struct state_spec *spec, stru
     rc = spec->table >= 0 ? use_fused(st, spec, e) : make_own(st, spec, e);
     if (rc == 0)
         rc = state_ttl_open(st, spec, e);
-    if (rc == 0)
+    if (rc == 0 && !is_read_only(st))
         rc = state_prepare_get(st, e);
-    if (rc == 0)
+    if (rc == 0 && !is_read_only(st))
         rc = state_prepare_update(st, e);
-    if (rc == 0)
+    if (rc == 0 && !is_read_only(st))
         rc = state_prepare_insert(st, 1, &st->insert, e);
     if (rc == 0)
         rc = state_prepare_scan(st, e);

@@ -19,7 +19,6 @@
 #include "projections/tables/changes.h"
 #include "projections/tables/hook.h"
 #include "projections/views/version_sorter.h"
-#include "projections/views/view_handover.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
@@ -28,6 +27,9 @@
 
 // The memory of the log. The switch view_small_runs makes it spill to disk in small tests.
 enum { LOG_BYTES = 16 * 1024 * 1024, SMALL_LOG_BYTES = 200 };
+
+#define VIEW_HANDOVER_ID                                                                           \
+    "coalesce((SELECT value FROM _leat_numbers WHERE name = '" VIEW_HANDOVER_NUMBER "'), 0)"
 
 struct view_changes {
     struct version_sorter *log;
@@ -356,7 +358,7 @@ bool view_changes_is_correction(const struct store *s)
     return container_of((uintptr_t)s, struct jobfile, store)->view_changes->is_correction;
 }
 
-int view_changes_count_backlog(struct jobfile *jf, struct err *e)
+static int count_backlog(struct jobfile *jf, struct err *e)
 {
     return db_query_int(jf->db, "SELECT count(*) FROM _leat_view_changes",
                         &jf->view_changes->backlog, e);
@@ -450,18 +452,18 @@ static int delete_unread(struct jobfile *jf, struct err *e)
 }
 
 // Returns the directory of the job database, or the temporary directory for one in memory.
-static const char *spill_directory(struct jobfile *jf)
+static const char *spill_directory(struct jobfile *jf, struct arena *a)
 {
     const char *temporary = getenv("TMPDIR");
 
     if (jf->path != NULL)
-        return dirname(arena_strdup(&jf->arena, jf->path));
-    return temporary != NULL && temporary[0] != 0 ? arena_strdup(&jf->arena, temporary) : "/tmp";
+        return dirname(arena_strdup(a, jf->path));
+    return temporary != NULL && temporary[0] != 0 ? arena_strdup(a, temporary) : "/tmp";
 }
 
-struct version_sorter *view_changes_new_sorter(struct jobfile *jf)
+struct version_sorter *view_changes_new_sorter(struct jobfile *jf, struct arena *a)
 {
-    return version_sorter_new(spill_directory(jf),
+    return version_sorter_new(spill_directory(jf, a),
                               fail_switch("view_small_runs") ? SMALL_LOG_BYTES : LOG_BYTES);
 }
 
@@ -473,9 +475,9 @@ int view_changes_open(struct jobfile *jf, struct err *e)
     if (rc < 0 || jf->ddl.n_materialized == 0)
         return rc;
     struct view_changes *ch = jf->view_changes = heap_zalloc(sizeof *ch);
-    ch->log = view_changes_new_sorter(jf);
+    ch->log = view_changes_new_sorter(jf, &jf->arena);
     arena_init(&ch->scratch);
-    rc = view_changes_count_backlog(jf, e);
+    rc = count_backlog(jf, e);
     ch->committed_backlog = ch->backlog;
     return rc;
 }

@@ -7,6 +7,10 @@
 
 #include "projections/jobfile_internal.h"
 
+// Earlier releases queued the corrections of a switchover in the backlog. This entry of
+// _leat_numbers has the id of the last one. They must reach only outputs.
+#define VIEW_HANDOVER_NUMBER "view-handover"
+
 struct version_sorter;
 
 // Counts the backlog, after deleting the changes that the plan no longer reads.
@@ -21,16 +25,14 @@ bool view_changes_are_read(const struct jobfile *jf, int table);
 int view_changes_add(struct jobfile *jf, int table, const struct jobtable *keyed,
                      const struct value *old, const struct value *row, struct err *e) LEAT_CHECKED;
 
-// Counts the backlog again, after the open step has written _leat_view_changes directly.
-int view_changes_count_backlog(struct jobfile *jf, struct err *e) LEAT_CHECKED;
 // Decodes the key and the rows of a result of SELECT * FROM _leat_view_changes.
 int view_changes_decode(struct db_stmt *s, struct arena *a, struct table_change *out,
                         struct err *e) LEAT_CHECKED;
 // Sets the key of a change from its rows. A one-row view has its name as the key.
 int view_changes_set_key(const struct jobtable *t, struct table_change *c, struct arena *a,
                          struct err *e) LEAT_CHECKED;
-// Returns a sorter that spills beside the job database. The caller frees it.
-struct version_sorter *view_changes_new_sorter(struct jobfile *jf);
+// Returns a sorter that spills beside the job database. The caller frees it before `a`.
+struct version_sorter *view_changes_new_sorter(struct jobfile *jf, struct arena *a);
 
 // Starts to log the changes of a view.
 void view_changes_watch(struct jobfile *jf, int table);

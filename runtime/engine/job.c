@@ -112,7 +112,7 @@ int job_open(struct job **out, const struct job_config *c, struct err *e)
     for (int i = 0; i < c->plan->n_tables; i++)
         if (c->plan->tables[i].aggregate >= 0 && c->plan->tables[i].constrained)
             j->constrained = true;
-    rc = run_open(&j->run, c->plan, c->operators, j->store, e);
+    rc = job_open_run(j, e);
     j->run.schemas = schemas_new(c->plan, c->catalog);
     j->run.out.limits = c->publisher;
     if (c->cache_bytes > 0)

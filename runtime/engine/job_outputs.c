@@ -2,6 +2,7 @@
 #include "runtime/engine/job_outputs.h"
 
 #include "runtime/engine/job_parts.h"
+#include "runtime/engine/output/corrections.h"
 #include "runtime/engine/output/routed_topics.h"
 
 int job_outputs_open(struct job *j, const struct override_context *about, struct err *e)
@@ -27,4 +28,11 @@ void job_outputs_release(struct job *j)
     relay_init(&j->relay, j->store, j->config.publisher, &j->run.out);
     relay_set_gate(&j->relay, j->config.commit_gate);
     j->ready = false;
+}
+
+int job_open_run(struct job *j, struct err *e)
+{
+    int rc = run_open(&j->run, j->plan, j->config.operators, j->store, e);
+
+    return rc == 0 && j->config.mode.arg == NULL ? corrections_open(&j->run, e) : rc;
 }

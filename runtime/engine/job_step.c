@@ -28,6 +28,7 @@
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/input/partition_idleness.h"
+#include "runtime/engine/output/corrections.h"
 #include "runtime/engine/output/routed_topics.h"
 #include "runtime/engine/view_store.h"
 #include "runtime/base/err_tag.h"
@@ -348,6 +349,8 @@ static int work(struct job *j, struct err *e)
     arena_reset(&j->arena);
     j->run.arena = &j->arena;
     rc = first && j->just_promoted ? j->store->ops->unmute(j->store, add_owed, &j->run, e) : 0;
+    if (rc == 0 && first)
+        rc = corrections_publish(&j->run, e);
     if (rc == 0)
         rc = run_time_begin(j->time, e);
     if (rc == 0 && !run_time_is_held(j->time))

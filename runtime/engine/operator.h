@@ -89,6 +89,9 @@ struct operator_type {
     // Between steps: gives back what its rows have as well, least recently used first, until it
     // holds at most `bytes` or there is no more of that.
     void (*shrink)(struct operator *o, size_t bytes);
+    // In a run that lists outputs (output/output_listing.h): emits or publishes each row that the
+    // operator stores, at this event time, and calls run_listed after each. Optional.
+    int (*list)(struct operator *o, int64_t time, struct err *e);
     // Returns a warning for the job's status, or "". Optional.
     const char *(*warning)(const struct operator *o);
     void (*close)(struct operator *o); // after a failed open too. Optional.
@@ -184,6 +187,9 @@ const struct plan *run_plan(struct run *r);
 int32_t run_schema_id(struct run *r, const struct plan_node *to, bool key);
 int64_t run_now(struct run *r);           // the step's clock, ms
 bool run_is_careful(const struct run *r); // each record is flushed before the next
+bool run_lists(const struct run *r);      // the run only lists outputs, and must write nothing
+// Only inside list(): ends a row, and resets run_arena.
+int run_listed(struct run *r, struct err *e) LEAT_CHECKED;
 int64_t run_watermark_of(const struct run *r, int node);
 
 // Buffers one output record; key, value and headers are copied. Its partition and sequence are

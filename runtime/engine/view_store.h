@@ -20,7 +20,7 @@ struct view_store {
     // Returns 0 if both are empty. Only a change from the backlog can be `stamped`.
     int (*next)(struct store *s, struct arena *a, struct table_change *out, struct err *e);
     // Tests whether the change that `next` has last returned only corrects the outputs after a
-    // switchover. The job's state and tables already reflect it.
+    // switchover by an earlier release. The job's state and tables already reflect it.
     bool (*is_correction)(const struct store *s);
     // Appends the batch and all logged changes to the backlog, with this event time.
     int (*store_rest)(struct store *s, int64_t time, struct err *e);

@@ -5,6 +5,7 @@
 #include "projections/views/view_row_types.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/base/heap.h"
+#include "runtime/jobs/rebuild/output_handover.h"
 #include "runtime/jobs/unfilled_columns.h"
 #include "runtime/plan/editions/edition_notes.h"
 #include "runtime/record/json_put.h"
@@ -56,6 +57,8 @@ int preview_compare(struct preview *o, const char *data_dir, struct err *e)
     rc = jobfile_compare(o->plan, path, &o->arena, &o->c, e);
     if (rc == 0)
         (void)unfilled_columns_mark(o->plan, path, &o->c, &o->arena);
+    if (rc == 0 && o->versions.there)
+        output_handover_mark(o->plan, path, &o->c, &o->arena);
     heap_free(path);
     if (rc != LEAT_ENOTFOUND)
         return rc;

@@ -353,6 +353,8 @@ int hosted_job_check(struct hosted_job *j, const struct job_host *host, struct e
     rc = v.there ? jobfile_may_open(j->plan, &options, e) : 0; // a draft is made again
     if (rc == 0 && v.there && !options.from_now)
         rc = unfilled_columns_refuse(j->plan, j->db, e);
+    if (rc == 0 && v.there && !options.from_now && j->understudy == NULL)
+        rc = output_handover_refuse(j->plan, j->db, e);
     return rc == 0 ? host->home->ops->check_file(host->home, j->db, e) : rc;
 }
 
@@ -479,6 +481,21 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
     return rc;
 }
 
+// Opens the store of a version that publishes from its first step, and corrects its keyed outputs.
+static int open_to_serve(const struct hosted_job *j, const struct job_host *host,
+                         const struct jobfile_options *options, const struct job_versions *v,
+                         struct store **store, struct err *e)
+{
+    struct handover h = {.plan = j->plan,
+                         .data_dir = host->data_dir,
+                         .catalog = host->catalog,
+                         .now_ms = clock_wall_ms(clock_system())};
+    int rc = output_handover_open(store, j->plan, options, host->catalog, e);
+
+    h.store = *store;
+    return rc == 0 ? handover_at_once(&h, v, e) : rc;
+}
+
 int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct err *e)
 {
     struct jobfile_options options;
@@ -501,9 +518,8 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
     upgrade_report_log_job(host->data_dir, j->plan);
     vanished_fields_find(&j->vanished, j->plan, host->data_dir, v.runs);
     options.vanished_fields = j->vanished.to_store;
-    rc = jobfile_open(&store, j->plan, &options, e);
-    if (rc == 0 && j->understudy == NULL)
-        rc = handover_at_once(j->plan, &v, host->data_dir, store, clock_wall_ms(clock_system()), e);
+    rc = j->understudy != NULL ? jobfile_open(&store, j->plan, &options, e)
+                               : open_to_serve(j, host, &options, &v, &store, e);
     if (rc == 0 && j->understudy == NULL) {
         find_standin(j, answering_version(j, &v, host->data_dir), host->data_dir);
         stored_edition_note(host->data_dir, j->plan);

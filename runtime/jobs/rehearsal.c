@@ -6,6 +6,7 @@
 #include "projections/jobfile.h"
 #include "projections/inspect/shard_union.h"
 #include "projections/query/sharded_reader.h"
+#include "runtime/jobs/rebuild/output_handover.h"
 #include "runtime/plan/plan_shard.h"
 
 static int memory_open(void *arg, const struct plan *p, struct store **out, struct err *e)
@@ -33,7 +34,7 @@ static int memory_reopen(void *arg, const struct driver_version *v, struct store
     struct jobfile_options o = {.from_now = v->from_now, .drop = v->drop};
 
     (void)arg;
-    return jobfile_reopen(s, v->plan, &o, e);
+    return output_handover_reopen(s, v->plan, &o, e);
 }
 
 static int memory_copy(void *arg, struct store *of, struct store **out, struct err *e)

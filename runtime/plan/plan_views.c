@@ -7,7 +7,6 @@
 
 #include <strings.h>
 
-#include "runtime/base/heap.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_shard.h"
@@ -168,7 +167,7 @@ int plan_pass_view_readers(struct plan *p, struct err *e)
     return 0;
 }
 
-// --- corrections after a switchover ---
+// --- corrections of outputs ---
 
 static bool is_output(const struct plan_node *n)
 {
@@ -189,44 +188,4 @@ bool plan_node_only_forwards(const struct plan *p, int node)
         return false;
     return is_output(n) || is_view_changes(p, n) || n->kind == NODE_BY ||
            plan_node_has(n, TRAIT_STATELESS) || (plan_node_has(n, TRAIT_LOOKS_UP) && n->shape == 0);
-}
-
-const struct plan_node *plan_uncorrected_output(const struct plan *p)
-{
-    enum { CORRECTED = 1, UNCORRECTED = 2 };
-    uint8_t *gets = heap_zalloc((size_t)p->n_nodes + 1); // the changes that leave each node
-    const struct plan_node *found = NULL;
-
-    for (int i = 0; i < p->n_nodes && found == NULL; i++) {
-        const struct plan_node *n = &p->nodes[i];
-
-        for (int k = 0; k < n->n_inputs; k++)
-            gets[i] |= gets[n->inputs[k].node];
-        if (is_view_changes(p, n))
-            gets[i] = CORRECTED;
-        else if (gets[i] != 0 && !plan_node_only_forwards(p, i))
-            gets[i] = UNCORRECTED;
-        if (is_output(n) && (gets[i] & UNCORRECTED) != 0)
-            found = n;
-    }
-    heap_free(gets);
-    return found;
-}
-
-const struct plan_node *plan_table_changelog_output(const struct plan *p)
-{
-    bool *of_view = heap_zalloc((size_t)p->n_nodes + 1);
-    const struct plan_node *found = NULL;
-
-    for (int i = 0; i < p->n_nodes && found == NULL; i++) {
-        const struct plan_node *n = &p->nodes[i];
-
-        of_view[i] = is_view_changes(p, n);
-        for (int k = 0; k < n->n_inputs; k++)
-            of_view[i] = of_view[i] || of_view[n->inputs[k].node];
-        if (n->kind == NODE_TO && n->on_changelog && !of_view[i])
-            found = n;
-    }
-    heap_free(of_view);
-    return found;
 }

@@ -112,8 +112,8 @@ static void make_counters(struct run *r)
     }
 }
 
-int run_open(struct run *r, const struct plan *p, const struct operator_type *const *types,
-             struct store *s, struct err *e)
+int run_open_operators(struct run *r, const struct plan *p,
+                       const struct operator_type *const *types, struct store *s, struct err *e)
 {
     size_t n = (size_t)p->n_nodes;
     int rc = 0;
@@ -138,7 +138,17 @@ int run_open(struct run *r, const struct plan *p, const struct operator_type *co
     for (int i = 0; i < p->n_nodes; i++)
         for (int port = 0; port < OUT_PORTS; port++)
             make_routes(r, i, (enum plan_port)port);
-    r->stages = heap_zalloc(n * sizeof(struct source_stage *));
+    return 0;
+}
+
+int run_open(struct run *r, const struct plan *p, const struct operator_type *const *types,
+             struct store *s, struct err *e)
+{
+    int rc = run_open_operators(r, p, types, s, e);
+
+    if (rc != 0)
+        return rc;
+    r->stages = heap_zalloc((size_t)p->n_nodes * sizeof(struct source_stage *));
     for (int i = 0; i < p->n_nodes && rc == 0; i++)
         rc = source_stage_open(&r->stages[i], s->states, &p->nodes[i], e);
     if (rc == 0)
@@ -549,6 +559,7 @@ void run_aborted(struct run *r)
             r->ops[i]->type->aborted(r->ops[i]);
     }
     r->overrun.met = false;
+    r->has_corrections = r->corrections != NULL;
     forget(r);
 }
 
@@ -636,6 +647,11 @@ int64_t run_now(struct run *r)
 int64_t run_watermark_of(const struct run *r, int node)
 {
     return r->ops[node]->watermark;
+}
+
+bool run_lists(const struct run *r)
+{
+    return r->lists;
 }
 
 bool run_is_careful(const struct run *r)

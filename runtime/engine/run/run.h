@@ -130,6 +130,10 @@ struct run {
     bool corrects;        // the running change is for outputs only (view_store.is_correction)
     bool views_full;      // the step has no room for more
 
+    struct state *corrections; // their queue (output/corrections.h); NULL if the job had none
+    bool has_corrections;      // the queue may have rows, so a step does nothing else
+    bool lists;                // this is the run of an output_listing
+
     struct delivery_buffer *deliveries; // the job owns it; NULL for a plan without sinks
     struct outputs out;
     struct outputs_mark out_start; // where the outputs of the running record start
@@ -151,6 +155,10 @@ struct run {
 
 int run_open(struct run *r, const struct plan *p, const struct operator_type *const *types,
              struct store *s, struct err *e) LEAT_CHECKED;
+// Opens only the operators and their routes: nothing is watched, staged or retracted.
+int run_open_operators(struct run *r, const struct plan *p,
+                       const struct operator_type *const *types, struct store *s,
+                       struct err *e) LEAT_CHECKED;
 void run_close(struct run *r); // after a failed open too
 
 // Begins a step whose clock reads `now`.
@@ -183,11 +191,14 @@ int run_changes(struct run *r, const struct event *cause, struct err *e) LEAT_CH
 // Has a changes() node emit the change as a record of its own. Needs `closing`.
 int run_emit_change(struct operator *o, const struct table_change *c, int64_t at, struct arena *a,
                     struct err *e) LEAT_CHECKED;
+// Returns the bytes of a composite key that has a NULL, as a materialized view's may. Any other key
+// needs none, because value_key_bytes accepts it.
+struct bytes run_key_with_null(const struct value *key, struct arena *a);
 // After a refresh, emits changes of materialized views and returns 1: then run_settle, run_flush
 // and the refresh must be repeated. Returns 0 once all are emitted, or stored for later steps.
 int run_view_changes(struct run *r, struct err *e) LEAT_CHECKED;
-// Tests whether stored changes of materialized views must be emitted before anything else runs.
-bool run_has_view_backlog(const struct run *r);
+// Tests whether corrections or stored changes of views must be emitted before anything else runs.
+bool run_has_backlog(const struct run *r);
 // Has the operators emit what waits for the end of the step. Comes before the flush.
 int run_settle(struct run *r, struct err *e) LEAT_CHECKED;
 // At the end of a step run_flush has the operators write their rows, and returns a record's class

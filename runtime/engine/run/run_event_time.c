@@ -237,7 +237,7 @@ int run_time_begin(struct run_time *rt, struct err *e)
 
     ASSERT(!rt->held);
     rt->expire_left = EXPIRE_ROWS_MAX;
-    if (run_has_view_backlog(r)) { // the step only emits it (run_views.c)
+    if (run_has_backlog(r)) { // the step only emits it (run_views.c, corrections.h)
         rt->held = rt->paused = true;
         return 0;
     }
@@ -301,7 +301,7 @@ bool run_time_is_held(const struct run_time *rt)
 
 bool run_time_was_held(const struct run_time *rt)
 {
-    return rt->was_held || run_has_view_backlog(rt->run);
+    return rt->was_held || run_has_backlog(rt->run);
 }
 
 void run_time_committed(struct run_time *rt)

@@ -41,9 +41,7 @@ static struct value as_value(const struct table_change *c, struct arena *a)
     return (struct value){.type = VALUE_OBJECT, .object = o};
 }
 
-// Returns the bytes of a composite key that has a NULL, as a materialized view's may. Any other key
-// needs none, because value_key_bytes accepts it.
-static struct bytes key_with_null(const struct value *key, struct arena *a)
+struct bytes run_key_with_null(const struct value *key, struct arena *a)
 {
     struct buf packed = BUF_EMPTY;
     struct bytes raw = BYTES_NULL;
@@ -63,7 +61,7 @@ int run_emit_change(struct operator *o, const struct table_change *c, int64_t at
     struct event ev = {.partition = -1, .offset = -1, .timestamp = at, .time = at, .key = c->key};
 
     ev.topic = bytes_str(o->node->id);
-    ev.key_raw = key_with_null(&c->key, a);
+    ev.key_raw = run_key_with_null(&c->key, a);
     view_of(&ev.view, NULL, as_value(c, a), a);
     return operator_self(o, &ev, e);
 }

@@ -14,8 +14,6 @@
 //   either    an abort or a crash            the rollback restores the backlog with     as at the
 //                                            the tables, the views and the outbox       last commit
 //   either    a start, a takeover            count the rows of _leat_view_changes       either
-//   empty     a switchover, a rollback       queue what differs from the old version's  backlog
-//                                            views, for outputs only (view_handover.h)
 //
 // So each change is emitted once, and the changes of a key keep their order. A round emits the new
 // changes of one view only, the first in the order of the nodes. Views that those changes feed come
@@ -105,7 +103,8 @@ int run_view_changes(struct run *r, struct err *e)
     return rc < 0 ? rc : 1;
 }
 
-bool run_has_view_backlog(const struct run *r)
+bool run_has_backlog(const struct run *r)
 {
-    return r->store->views != NULL && r->store->views->backlog(r->store) > 0;
+    return r->has_corrections ||
+           (r->store->views != NULL && r->store->views->backlog(r->store) > 0);
 }

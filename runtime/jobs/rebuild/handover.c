@@ -2,7 +2,6 @@
 #include "runtime/jobs/rebuild/handover.h"
 
 #include "projections/sinks/sink_handover.h"
-#include "projections/views/view_handover.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
@@ -11,12 +10,28 @@
 #include "runtime/jobs/hosted_job.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
 #include "runtime/plan/plan_shard.h"
-#include "runtime/plan/plan_views.h"
 
 static struct buf *add_objection(struct buf *all)
 {
     buf_append_str(all, all->n > 0 ? "; " : "");
     return all;
+}
+
+static struct output_handover outputs_of(const struct handover *h)
+{
+    return (struct output_handover){h->plan,   h->old_path,    h->catalog,
+                                    h->now_ms, h->corrections, h->old_plan};
+}
+
+static void add_stale_outputs(const struct handover *h, struct buf *out)
+{
+    struct output_handover outputs = outputs_of(h);
+    struct buf stale = BUF_EMPTY;
+
+    output_handover_find_stale(&outputs, &stale);
+    if (stale.n > 0)
+        buf_append_bytes(add_objection(out), buf_bytes(&stale));
+    buf_deinit(&stale);
 }
 
 void handover_objections(const struct handover *h, const struct handover_findings *f,
@@ -35,12 +50,7 @@ void handover_objections(const struct handover *h, const struct handover_finding
         buf_append_str(add_objection(out), lack.text);
     if (plan_is_sharded(h->plan) && plan_has_outputs(h->plan))
         buf_append_str(add_objection(out), "the outputs of a job with shards are not compared");
-    const struct plan_node *output = plan_uncorrected_output(h->plan);
-    if (output != NULL)
-        buf_printf(add_objection(out),
-                   "the output on line %d gets the changes of a materialized view through state, a "
-                   "table or ctx.db, so it is neither compared nor corrected",
-                   output->line);
+    add_stale_outputs(h, out);
     if (c->unread.code != 0)
         buf_printf(add_objection(out), "its outputs could not be compared with topic %s",
                    c->unread.text);
@@ -49,12 +59,6 @@ void handover_objections(const struct handover *h, const struct handover_finding
     else if (c->differs)
         buf_printf(add_objection(out), "%s%lld of %lld output%s would differ",
                    c->estimated ? "about " : "", differ < all ? differ : all, COUNTED(all));
-    output = c->differs ? plan_table_changelog_output(h->plan) : NULL;
-    if (output != NULL)
-        buf_printf(add_objection(out),
-                   "readers of a changelog topic, such as that on line %d, keep the old keys and "
-                   "values, since nothing is retracted or published again",
-                   output->line);
     if (f->own_input != NULL && (c->differs || c->not_compared > 0 || c->outputs == 0))
         buf_printf(add_objection(out),
                    "it is built from what version %d wrote to topic %s, not from its own output "
@@ -73,12 +77,20 @@ void handover_objections(const struct handover *h, const struct handover_finding
                    f->status->lost_columns);
 }
 
+void handover_preview(const struct handover *h)
+{
+    struct output_handover outputs = outputs_of(h);
+
+    output_handover_preview(&outputs, h->new_path);
+}
+
 int handover_perform(const struct handover *h, struct job *job, struct err *e)
 {
+    struct output_handover outputs = outputs_of(h);
     int rc = sink_handover(h->store, h->old_path, h->now_ms, e);
 
     if (rc == 0)
-        rc = view_handover(h->store, h->old_path, h->now_ms, e);
+        rc = output_handover_queue(&outputs, h->store, e);
     if (rc == 0)
         rc = shadow_host_take_commands(h->shadow, job, e);
     if (rc == 0 && (rc = failpoint("switch_copied")) != 0)
@@ -86,18 +98,20 @@ int handover_perform(const struct handover *h, struct job *job, struct err *e)
     return rc;
 }
 
-int handover_at_once(const struct plan *p, const struct job_versions *v, const char *data_dir,
-                     struct store *store, int64_t now_ms, struct err *e)
+int handover_at_once(const struct handover *h, const struct job_versions *v, struct err *e)
 {
-    if (v->runs == 0 || v->runs == p->version || v->lost || !v->published)
+    struct output_handover outputs = outputs_of(h);
+
+    if (v->runs == 0 || v->runs == h->plan->version || v->lost || !v->published)
         return 0;
-    char *path = job_version_path(data_dir, plan_instance(p), v->runs);
-    int rc = view_handover(store, path, now_ms, e);
+    char *path = job_version_path(h->data_dir, plan_instance(h->plan), v->runs);
+    outputs.old_path = path;
+    int rc = output_handover_queue(&outputs, h->store, e);
 
     heap_free(path);
     if (rc == 0 || hosted_job_passing(rc))
         return rc;
-    trace_job(TRACE_WARN, plan_instance(p), "outputs may keep rows of version %d: %s", v->runs,
-              e->text);
+    trace_job(TRACE_WARN, plan_instance(h->plan), "outputs may keep rows of version %d: %s",
+              v->runs, e->text);
     return 0;
 }

@@ -7,19 +7,23 @@
 #define LEAT_JOBS_REBUILD_HANDOVER_H
 
 #include "runtime/jobs/job_versions.h"
+#include "runtime/jobs/rebuild/output_handover.h"
 #include "runtime/jobs/rebuild/shadow_host.h"
 
 // The two versions. In a rollback, the "new" one is the version that takes over again.
 struct handover {
-    const struct plan *plan;    // of the new version
-    int from;                   // the number of the old version
-    bool back;                  // this is a rollback
-    const char *data_dir;       // has both databases, at job_version_path
-    char *old_path;             // the old version's database
-    const char *new_path;       // the new version's database
-    struct store *store;        // the new version's store
-    struct shadow_host *shadow; // runs the new version
-    int64_t now_ms;             // the wall clock
+    const struct plan *plan;                 // of the new version
+    const struct plan *old_plan;             // NULL: it is loaded from the old version's database
+    int from;                                // the number of the old version
+    bool back;                               // this is a rollback
+    const char *data_dir;                    // has both databases, at job_version_path
+    char *old_path;                          // the old version's database
+    const char *new_path;                    // the new version's database
+    struct store *store;                     // the new version's store
+    struct shadow_host *shadow;              // runs the new version
+    int64_t now_ms;                          // the wall clock
+    struct catalog *catalog;                 // the schema registry, or NULL
+    struct corrections_summary *corrections; // gets what keyed outputs are sent; may be NULL
 };
 
 // What was found while the new version caught up.
@@ -34,12 +38,15 @@ struct handover_findings {
 // Replaces `out` with the reasons why the handover needs a user's approval, joined by "; ".
 void handover_objections(const struct handover *h, const struct handover_findings *f,
                          struct buf *out);
+// Fills h->corrections without changing anything, if that is cheap.
+void handover_preview(const struct handover *h);
 // Copies the old version's commands and the queues of its sinks, and queues the differences of the
-// materialized views. Call it on the thread of `job`, which is the new version.
+// keyed outputs. Call it on the thread of `job`, which is the new version.
 int handover_perform(const struct handover *h, struct job *job, struct err *e) LEAT_CHECKED;
-// For a version that starts without shadow mode: queues the changes that take the outputs of
-// materialized views from the rows of the version that it replaces to its own. May be repeated.
-int handover_at_once(const struct plan *p, const struct job_versions *v, const char *data_dir,
-                     struct store *store, int64_t now_ms, struct err *e) LEAT_CHECKED;
+// For a version that starts without shadow mode: queues the changes that take the keyed
+// outputs from the rows of the version that it replaces to its own. May be repeated.
+// It needs only the plan, the directory, the store, the catalog and the clock of `h`.
+int handover_at_once(const struct handover *h, const struct job_versions *v,
+                     struct err *e) LEAT_CHECKED;
 
 #endif

@@ -41,6 +41,7 @@ struct rebuild {
     struct buf objections;          // why the switchover needs a user's approval
     struct table_comparison *check; // compares the two versions' tables, or NULL
     struct buf own_input;           // a topic that the job writes with changed code, and also reads
+    struct corrections_summary corrections; // what the switchover sends to keyed outputs
 
     pthread_mutex_t lock; // held while the fields below are written, or read by another thread
     const char *state;
@@ -49,7 +50,8 @@ struct rebuild {
     int64_t records, lag;
     bool has_report;
     struct switch_report report;
-    struct buf tables; // the last comparison of the tables, as a JSON array
+    struct buf tables;    // the last comparison of the tables, as a JSON array
+    struct buf corrected; // a copy of corrections.json
 };
 
 bool rebuild_needs_pause(const struct plan *p)
@@ -148,6 +150,11 @@ static void update_status(struct rebuild *r)
     r->lag = r->status.lag;
     buf_clear(&r->sentence);
     r->state = describe(r, &r->sentence);
+    buf_clear(&r->corrected);
+    if (r->corrections.text.n > 0 && (r->switched || strcmp(r->state, "held") == 0)) {
+        buf_printf(&r->sentence, " (%s)", buf_cstr(&r->corrections.text));
+        buf_printf(&r->corrected, "[%s]", buf_cstr(&r->corrections.json));
+    }
     r->resumable = r->status.awaits_resume && !r->old_paused ? r->next : NULL;
     if (r->old_paused && !r->switched && strcmp(r->state, "building") != 0)
         buf_printf(&r->sentence, ". Version %d reads nothing meanwhile; `leat %s %s` resumes it",
@@ -223,6 +230,8 @@ void rebuild_write(struct rebuild *r, bool whole, struct buf *json)
         json_put_bytes(json, "sentence", buf_bytes(&r->sentence));
         json_put_int(json, "records_in", r->records);
         json_put_int(json, "lag", r->lag);
+        if (r->corrected.n > 0)
+            json_put_raw(json, "corrections", buf_bytes(&r->corrected));
         if (r->has_report)
             write_report(r, whole, json);
         buf_append_byte(json, '}');
@@ -233,7 +242,7 @@ void rebuild_write(struct rebuild *r, bool whole, struct buf *json)
 // --- objections to the switchover ---
 
 // Describes the two versions while both are halted. The caller frees `old_path`.
-static struct handover handover_of(const struct rebuild *r)
+static struct handover handover_of(struct rebuild *r)
 {
     return (struct handover){
         .plan = plan_of(r),
@@ -244,6 +253,8 @@ static struct handover handover_of(const struct rebuild *r)
         .new_path = r->next->db,
         .store = r->next->instance->store,
         .shadow = r->next->understudy,
+        .catalog = r->host.catalog,
+        .corrections = &r->corrections,
         .now_ms = clock_wall_ms(clock_system())};
 }
 
@@ -258,6 +269,8 @@ static void find_objections(struct rebuild *r)
         .tables = r->check != NULL ? table_comparison_objection(r->check) : NULL};
 
     handover_objections(&h, &found, &r->objections);
+    if (r->objections.n > 0 && !r->accepted && r->obstacle.code == 0)
+        handover_preview(&h);
     heap_free(h.old_path);
 }
 
@@ -578,6 +591,8 @@ void rebuild_free(struct rebuild *r)
     buf_deinit(&r->objections);
     buf_deinit(&r->own_input);
     buf_deinit(&r->tables);
+    buf_deinit(&r->corrected);
+    corrections_summary_deinit(&r->corrections);
     buf_deinit(&r->sentence);
     buf_deinit(&r->report.compared.examples);
     pthread_mutex_destroy(&r->lock);

@@ -137,9 +137,7 @@ static int deploy(struct driver_handover *d, struct handover *h, struct err *e)
         return rc;
     if (!d->at_once)
         return run_in_shadow(d, h, e);
-    return d->approval == DRIVER_HOLD
-               ? 1
-               : handover_at_once(h->plan, &v, h->data_dir, h->store, h->now_ms, e);
+    return d->approval == DRIVER_HOLD ? 1 : handover_at_once(h, &v, e);
 }
 
 int rehearsed_switch(struct driver_handover *d, struct err *e)
@@ -147,7 +145,9 @@ int rehearsed_switch(struct driver_handover *d, struct err *e)
     const struct plan *p = d->job.plan;
     struct handover h = {.plan = p,
                          .from = d->running.plan->version,
+                         .old_plan = d->running.plan,
                          .back = d->back,
+                         .catalog = d->job.catalog,
                          .now_ms = clock_wall_ms(d->job.clock)};
     struct arena a = {0};
 

@@ -180,20 +180,6 @@ class WithServer(unittest.TestCase):
         self.command("rollback", "shop", "--accept")
         self.assertEqual(self.stock()[len(before) + 2:], [("e", 2), ("c", 1), ("d", 9)])
 
-    def test_control_without_the_handover_the_difference_is_not_published(self):
-        self.given(STOCK)
-        self.send("items", {"id": "c", "shop": "s", "qty": 1}, {"id": "d", "shop": "s", "qty": 9})
-        before = self.stock()
-        self.server.terminate()
-        self.server.file("shop.lua", 'job "shop" { version = 2 }'
-                         + TABLES.replace('"items" :into', '"items" ' + CORRECTION + ':into')
-                         + STOCK)
-        self.server.env = {"LEAT_FAIL": "view_no_handover"}
-        self.server.start()
-        self.command("switch", "shop", "--accept")
-        self.assertEqual(self.rows("select qty from stock where id = 'd'"), [{"qty": 5}])
-        self.assertEqual(self.stock(), before)
-
     def test_a_switchover_publishes_the_backlog_and_fills_a_new_topic(self) -> None:
         self.given("")
         self.server.terminate()
@@ -215,22 +201,6 @@ class WithServer(unittest.TestCase):
                     + ':changes():to "sized"')
         until("version 2 has published", lambda: len(self.stock()) == 5)
         self.assertEqual(self.stock()[2:], [("a", None), ("b", None), ("b", 2)])
-
-    def test_a_switchover_is_held_if_an_output_cannot_be_corrected(self) -> None:
-        job = TABLES + STOCK + 'stock:by "qty" :aggregate { n = count() } :changes():to "counts"'
-        self.given(job[len(TABLES):])
-        self.reload('job "shop" { version = 2 }' + job)
-        done = leat("switch", "shop", "--data", self.server.data, code=None)
-        self.assertIn("neither compared nor corrected", " ".join((done.out + done.err).split()))
-
-    def test_a_held_switchover_says_that_the_topic_of_a_table_keeps_its_keys(self) -> None:
-        job = """local copy = table "copy" [[ id text primary key, qty integer ]]
-            from "copies" :into(copy) copy:changelog():where "qty > %d" :to "big" """
-        self.given(job % 1, "--topic", "copies=1")
-        self.send("copies", {"id": "a", "qty": 2})
-        self.reload('job "shop" { version = 2 }' + TABLES + job % 5)
-        done = leat("switch", "shop", "--data", self.server.data, code=None)
-        self.assertIn("keep the old keys", " ".join((done.out + done.err).split()))
 
     def test_outbox_accept_names_the_topics_of_views(self) -> None:
         self.given(CITIES)

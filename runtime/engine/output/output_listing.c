@@ -1,0 +1,322 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A reader knows a record by its key, and a request by its path if that has parameters. Otherwise
+// it knows a request by its key, which several rows may share, so the row's own key is added.
+#include "runtime/engine/output/output_listing.h"
+
+#include <string.h>
+
+#include "runtime/base/array.h"
+#include "runtime/base/err_tag.h"
+#include "runtime/base/heap.h"
+#include "runtime/base/limits.h"
+#include "runtime/engine/class.h"
+#include "runtime/engine/input/input.h"
+#include "runtime/engine/output/corrections.h"
+#include "runtime/engine/run/run.h"
+#include "runtime/engine/sinks/delivery_buffer.h"
+#include "runtime/engine/sinks/delivery_id.h"
+#include "runtime/plan/operator_definition.h"
+#include "runtime/plan/sinks/http_request_rules.h"
+
+struct output_listing {
+    struct run run;
+    struct output_listing_config config;
+    struct inputs no_inputs;
+    struct arena arena;            // memory for one row
+    struct listed_output *outputs; // those of the current row
+    size_t n, cap;
+    bool runs_deletions; // whether a deletion can be more than a key without a value
+    struct buf scratch;
+    int64_t failures;
+    struct err first_failure;
+};
+
+static struct output_listing *listing_of(struct run *r)
+{
+    return container_of(r, struct output_listing, run);
+}
+
+// --- capturing ---
+
+static struct bytes take_scratch(struct output_listing *l)
+{
+    struct bytes copy = arena_copy(&l->arena, buf_bytes(&l->scratch));
+
+    buf_clear(&l->scratch);
+    return copy;
+}
+
+static void hash_content(struct listed_output *o, const struct bytes *parts, size_t n)
+{
+    for (size_t k = 0; k < ARRAY_LEN(o->content); k++) {
+        o->content[k] = k;
+        for (size_t i = 0; i < n; i++)
+            o->content[k] = bytes_hash(parts[i], o->content[k] + bytes_is_null(parts[i]));
+    }
+}
+
+static void push(struct output_listing *l, struct listed_output *o, const struct outbox_row *row)
+{
+    o->destination = arena_strdup(&l->arena, (const char *)row->topic.p);
+    correction_encode(row, &l->scratch);
+    o->correction = take_scratch(l);
+    ARRAY_PUSH(l->outputs, l->n, l->cap, *o);
+}
+
+static void capture_record(struct output_listing *l, struct outbox_row row, bool deletes)
+{
+    if (bytes_is_null(row.key))
+        return;
+
+    struct listed_output o = {.key = arena_copy(&l->arena, row.key)};
+    hash_content(&o, (struct bytes[]){row.value, row.headers}, 2);
+    if (deletes) {
+        row.value = BYTES_NULL;
+        row.headers = BYTES_LIT("");
+        row.n_headers = 0;
+    }
+    push(l, &o, &row);
+}
+
+static bool has_own_path(const struct delivery *d)
+{
+    static const char mark[] = HTTP_OWN_PATH "\n";
+    const uint8_t *end = memchr(d->options.p, '\n', d->options.n);
+
+    return end != NULL &&
+           memmem(d->options.p, (size_t)(end - d->options.p) + 1, mark, sizeof mark - 1) != NULL;
+}
+
+static void capture_delivery(struct output_listing *l, struct buffered_delivery x,
+                             struct bytes row_key, bool deletes)
+{
+    struct listed_output o = {0};
+
+    delivery_id_field(&l->scratch, x.d.target);
+    if (!has_own_path(&x.d)) {
+        delivery_id_field(&l->scratch, x.d.key);
+        if (!bytes_eq(x.d.key, row_key))
+            buf_append_bytes(&l->scratch, row_key);
+    }
+    o.key = take_scratch(l);
+    hash_content(&o, (struct bytes[]){x.d.body, x.d.options}, 2);
+    if (deletes) {
+        x.d.body = BYTES_LIT("null");
+        delivery_id_derive(x.d.id, x.d.body);
+    }
+    struct outbox_row row = delivery_to_row(l->run.deliveries, &x);
+    push(l, &o, &row);
+}
+
+// Moves the run's outputs to l->outputs. With `deletes`, their corrections lack the value.
+static void capture(struct output_listing *l, struct bytes row_key, bool deletes)
+{
+    struct run *r = &l->run;
+
+    for (size_t i = 0; i < r->out.n; i++)
+        capture_record(l, outputs_row(&r->out, &r->out.rows[i]), deletes);
+    delivery_buffer_number(r->deliveries);
+    for (size_t i = 0; i < r->deliveries->n; i++)
+        capture_delivery(l, r->deliveries->items[i], row_key, deletes);
+    outputs_undo(&r->out, (struct outputs_mark){0});
+    delivery_buffer_clear(r->deliveries);
+}
+
+int run_listed(struct run *r, struct err *e)
+{
+    struct output_listing *l = listing_of(r);
+    int rc = 0;
+
+    capture(l, BYTES_NULL, l->config.deletions);
+    for (size_t i = 0; i < l->n && rc == 0; i++)
+        rc = l->config.each(l->config.arg, &l->outputs[i], e);
+    l->n = r->n_undo = r->undo_bytes.n = 0;
+    arena_reset(&l->arena);
+    return rc;
+}
+
+// --- rows ---
+
+// Replaces the plain deletions from l->outputs[first] on by what the path makes of a deletion.
+static int run_deletion(struct output_listing *l, int node, const struct event *row,
+                        struct bytes row_key, size_t first, struct err *e)
+{
+    struct event ev = *row;
+    struct view old;
+    size_t end = l->n;
+
+    view_of(&old, NULL, row->view.root, &l->arena);
+    view_of(&ev.view, NULL, VALUE_OF_MISSING, &l->arena);
+    ev.old = &old;
+    int rc = run_enter(&l->run, node, OUT_MAIN, &ev, e);
+    capture(l, row_key, false);
+    for (struct listed_output *d = l->outputs + end; d < l->outputs + l->n; d++)
+        for (struct listed_output *o = l->outputs + first; o < l->outputs + end; o++)
+            if (bytes_eq(o->key, d->key) && strcmp(o->destination, d->destination) == 0)
+                o->correction = d->correction;
+    l->n = end;
+    return class_of(rc) != 0 ? 0 : rc;
+}
+
+// Runs a row from a changes() node. A row that fails has no outputs.
+static int run_row(struct output_listing *l, int node, struct event *ev, struct err *e)
+{
+    struct bytes row_key = ev->key_raw;
+    struct err why = {0};
+    size_t first = l->n;
+
+    if (value_is_nil(&ev->key))
+        return 0;
+    if (bytes_is_null(row_key) && value_key_bytes(&ev->key, &l->scratch, NULL) == 0)
+        row_key = take_scratch(l);
+    buf_clear(&l->scratch);
+    ev->topic = BYTES_LIT(CORRECTIONS);
+    ev->offset = ev->partition = -1;
+    ev->time = ev->timestamp = l->config.time;
+    int rc = run_enter(&l->run, node, OUT_MAIN, ev, &why);
+    capture(l, row_key, l->config.deletions);
+    if (rc == 0 && l->runs_deletions && l->n > first)
+        rc = run_deletion(l, node, ev, row_key, first, &why);
+    if (rc == 0 || class_of(rc) == 0)
+        return rc == 0 ? 0 : err_forward(e, rc, &why);
+    if (l->failures++ == 0)
+        l->first_failure = why;
+    return 0;
+}
+
+static bool starts_at(const struct output_listing *l, int node, int table)
+{
+    const struct plan_node *n = &l->config.plan->nodes[node];
+
+    return l->config.nodes[node] && n->kind == NODE_CHANGES && n->changes.table == table;
+}
+
+bool output_listing_reads(const struct output_listing *l, int table)
+{
+    for (int i = 0; i < l->config.plan->n_nodes; i++)
+        if (starts_at(l, i, table))
+            return true;
+    return false;
+}
+
+int output_listing_add_change(struct output_listing *l, const struct table_change *c, struct err *e)
+{
+    int rc = 0;
+
+    for (int i = 0; i < l->config.plan->n_nodes && rc == 0; i++) {
+        struct event ev = {.key = c->key};
+        struct view old;
+
+        if (!starts_at(l, i, c->table))
+            continue;
+        ev.key_raw = run_key_with_null(&c->key, &l->arena);
+        view_of(&ev.view, NULL, c->row, &l->arena);
+        view_of(&old, NULL, c->old, &l->arena);
+        ev.old = &old;
+        rc = run_row(l, i, &ev, e);
+    }
+    return rc == 0 ? run_listed(&l->run, e) : rc;
+}
+
+int output_listing_add_state(struct output_listing *l, struct err *e)
+{
+    int rc = 0;
+
+    for (int i = 0; i < l->config.plan->n_nodes && rc == 0; i++)
+        if (l->run.ops[i]->type->list != NULL)
+            rc = l->run.ops[i]->type->list(l->run.ops[i], l->config.time, e);
+    return rc;
+}
+
+int output_listing_add_stored(struct output_listing *l, const struct outbox_row *r, struct err *e)
+{
+    if (topic_is_sink(r->topic))
+        delivery_buffer_add_row(l->run.deliveries, r);
+    else
+        outputs_add_again(&l->run.out, r);
+    return run_listed(&l->run, e);
+}
+
+int64_t output_listing_failures(const struct output_listing *l, const char **first)
+{
+    *first = l->first_failure.text;
+    return l->failures;
+}
+
+// --- the run ---
+
+// Stands in for changes(), and for each operator that is not on a path.
+static int stand_in_process(struct operator *o, struct event *ev, int input, struct err *e)
+{
+    struct output_listing *l = listing_of(o->run);
+    int node = (int)(o->node - l->config.plan->nodes);
+
+    (void)input;
+    return starts_at(l, node, -1) ? run_row(l, node, ev, e) : 0;
+}
+
+static const struct operator_type stand_in = {.size = sizeof(struct operator),
+                                              .process = stand_in_process};
+
+static int open_run(struct output_listing *l, struct err *e)
+{
+    const struct plan *p = l->config.plan;
+    const struct operator_type **types = (const struct operator_type **)heap_alloc(
+        ((size_t)p->n_nodes + 1) * sizeof(struct operator_type *));
+    bool has_subject = false;
+
+    for (int i = 0; i < p->n_nodes; i++) {
+        const struct plan_node *n = &p->nodes[i];
+
+        types[i] = l->config.nodes[i] && n->kind != NODE_CHANGES ? word_operator(p, n) : &stand_in;
+        if (types[i] == &stand_in || n->kind == NODE_AGGREGATE)
+            continue;
+        if (n->kind != NODE_TO || n->to.n_headers > 0)
+            l->runs_deletions = l->config.deletions;
+        if (n->kind == NODE_TO &&
+            (n->to.schema.subject != NULL || n->to.key_schema.subject != NULL))
+            has_subject = true;
+    }
+    int rc = run_open_operators(&l->run, p, types, l->config.store, e);
+    heap_free((void *)types);
+    l->run.schemas = has_subject ? schemas_new(p, l->config.catalog) : NULL;
+    return rc == 0 && has_subject ? schemas_register(l->run.schemas, e) : rc;
+}
+
+int output_listing_open(struct output_listing **out, const struct output_listing_config *c,
+                        struct err *e)
+{
+    struct output_listing *l = *out = heap_zalloc(sizeof *l);
+    struct run *r = &l->run;
+
+    l->config = *c;
+    int rc = open_run(l, e);
+    if (rc != 0)
+        return rc;
+    r->lists = true;
+    r->arena = &l->arena;
+    r->deliveries = delivery_buffer_new(c->plan, &l->no_inputs);
+    (void)run_set_occurrence(r, c->occurrence);
+    run_begin(r, c->now);
+    for (int i = 0; i < r->out.n_dests;
+         i++) // the topic's own limit is checked when it is published
+        r->out.dests[i].row_bytes_max = BATCH_BYTES_MAX_HARD;
+    for (int i = 0; i < c->plan->n_nodes * OUT_PORTS; i++)
+        for (int k = 0; k < r->ports[i].n; k++)
+            r->ports[i].routes[k].writes = false;
+    return 0;
+}
+
+void output_listing_close(struct output_listing *l)
+{
+    if (l == NULL)
+        return;
+    delivery_buffer_free(l->run.deliveries);
+    schemas_free(l->run.schemas);
+    run_close(&l->run);
+    arena_deinit(&l->arena);
+    buf_deinit(&l->scratch);
+    heap_free(l->outputs);
+    heap_free(l);
+}

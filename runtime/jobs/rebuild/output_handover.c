@@ -1,0 +1,607 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A sort-merge difference. Outputs are sorted by destination, key, kind of entry and content, so
+// equal outputs of the two sides meet in one entry, and several rows may have the same key.
+#include "runtime/jobs/rebuild/output_handover.h"
+
+#include <string.h>
+
+#include "operators/operator_registry.h"
+#include "projections/inspect/primary_version_reader.h"
+#include "projections/jobfile_internal.h"
+#include "projections/shadow_version_outputs.h"
+#include "projections/upgrade/current_rows.h"
+#include "projections/upgrade/file_provenance.h"
+#include "projections/views/version_sorter.h"
+#include "projections/views/view_row_types.h"
+#include "runtime/base/clock.h"
+#include "runtime/base/err_tag.h"
+#include "runtime/base/failpoint.h"
+#include "runtime/base/minmax.h"
+#include "runtime/base/plural.h"
+#include "runtime/base/trace.h"
+#include "runtime/engine/class.h"
+#include "runtime/engine/delivery.h"
+#include "runtime/engine/output/corrections.h"
+#include "runtime/engine/output/output_listing.h"
+#include "runtime/plan/changelogs/keyed_outputs.h"
+#include "runtime/plan/plan_shard.h"
+#include "runtime/record/json_put.h"
+#include "runtime/schema/schema_lookup_blocking.h"
+#include "scripts/script.h"
+
+enum { PREVIEW_OUTPUTS_MAX = 200000, SUMMARY_TEXT_BYTES = 400 };
+
+enum entry {
+    ENTRY_CURRENT, // an output of a current row
+    ENTRY_UNSENT,  // the old code has yet to publish a change of the key, so its value is unknown
+    ENTRY_COMING,  // the new code will publish the key's value in any case
+};
+
+// What a sort key has after the output's key.
+enum { SUFFIX_BYTES = 1 + sizeof(((struct listed_output *)0)->content) };
+
+// The entries of one destination and key. Each buffer is an encoded correction, or empty.
+struct group {
+    struct buf key;
+    struct buf added, kept, deletion;
+    bool is_coming;
+};
+
+struct differ {
+    struct output_handover config;
+    struct keyed_change change;
+    bool in_place, is_preview, is_done;
+    bool refuses;        // whether an output that cannot be corrected fails the change
+    int64_t time;        // the event time of the corrections
+    uint64_t occurrence; // tells their deliveries from those of any other change
+    struct version_sorter *sorter;
+    struct buf key;
+    struct arena arena;
+
+    // While one side is listed.
+    struct output_listing *listing;
+    bool is_new;
+    enum entry entry;
+    struct err *err;
+    int64_t n_listed;
+    int64_t new_failures; // how many more rows fail in the new code than in the old one
+    struct err failure;
+
+    // While the difference is queued.
+    struct corrections_writer writer;
+    struct group group;
+    struct buf destination;
+    int64_t updated, deleted; // the counts for `destination`
+    struct corrections_summary summary;
+};
+
+void corrections_summary_deinit(struct corrections_summary *s)
+{
+    buf_deinit(&s->text);
+    buf_deinit(&s->json);
+    *s = (struct corrections_summary){0};
+}
+
+static void differ_deinit(struct differ *d)
+{
+    struct buf *all[] = {&d->key,        &d->destination, &d->group.key,
+                         &d->group.kept, &d->group.added, &d->group.deletion};
+
+    for (size_t i = 0; i < ARRAY_LEN(all); i++)
+        buf_deinit(all[i]);
+    if (d->sorter != NULL)
+        version_sorter_free(d->sorter);
+    arena_deinit(&d->arena);
+    keyed_change_deinit(&d->change);
+    corrections_summary_deinit(&d->summary);
+}
+
+// --- listing ---
+
+static int add_output(void *arg, const struct listed_output *o, struct err *e)
+{
+    struct differ *d = arg;
+    bool is_sink = bytes_starts(bytes_str(o->destination), BYTES_LIT(SINK_PREFIX));
+
+    if (d->is_preview && ++d->n_listed > PREVIEW_OUTPUTS_MAX)
+        return err_set(e, LEAT_ECANCELED, "there are too many outputs");
+    if (!keyed_change_covers(&d->change, d->config.plan, !is_sink,
+                             o->destination + (is_sink ? strlen(SINK_PREFIX) : 0)))
+        return 0;
+    buf_clear(&d->key);
+    buf_append(&d->key, o->destination, strlen(o->destination) + 1);
+    buf_append_be32(&d->key, (uint32_t)o->key.n);
+    buf_append_bytes(&d->key, o->key);
+    buf_append_byte(&d->key, (uint8_t)d->entry);
+    buf_append(&d->key, o->content, sizeof o->content);
+    return version_sorter_add(
+        d->sorter, &(struct row_version){0, d->is_new, buf_bytes(&d->key), o->correction}, e);
+}
+
+static int add_change(void *arg, const struct table_change *c, struct err *e)
+{
+    struct differ *d = arg;
+
+    if (d->entry != ENTRY_UNSENT)
+        return output_listing_add_change(d->listing, c, e);
+
+    struct table_change row = {.table = c->table, .key = c->key, .row = c->old};
+    return value_is_nil(&c->old) ? output_listing_add_change(d->listing, c, e)
+                                 : output_listing_add_change(d->listing, &row, e);
+}
+
+static int add_stored(void *arg, const struct outbox_row *r)
+{
+    struct differ *d = arg;
+
+    return output_listing_add_stored(d->listing, r, d->err);
+}
+
+// Adds the keys whose changes are stored and not yet published.
+static int add_waiting(struct differ *d, const struct plan *p, struct store *s, struct err *e)
+{
+    int rc = 0;
+
+    d->entry = d->is_new ? ENTRY_COMING : ENTRY_UNSENT;
+    for (int i = 0; i < p->n_tables && rc == 0; i++)
+        if (output_listing_reads(d->listing, i))
+            rc = current_rows_each_waiting(s, i, add_change, d, e);
+    if (rc != 0 || d->in_place) // the queue stays, and is published first
+        return rc;
+    return d->is_new ? shadow_outputs_each_pending(s, add_stored, d, e)
+                     : corrections_each(s, add_stored, d, e);
+}
+
+static int list_side(struct differ *d, const struct plan *p, struct store *s, struct err *e)
+{
+    struct catalog_blocking blocking;
+    struct output_listing_config c = {.plan = p,
+                                      .store = s,
+                                      .nodes = d->is_new ? d->change.after : d->change.before,
+                                      .catalog =
+                                          catalog_blocking_init(&blocking, d->config.catalog),
+                                      .deletions = !d->is_new,
+                                      .now = d->config.now,
+                                      .time = d->time,
+                                      .occurrence = d->occurrence,
+                                      .each = add_output,
+                                      .arg = d};
+    const char *first = "";
+    int rc = output_listing_open(&d->listing, &c, e);
+
+    d->err = e;
+    d->entry = ENTRY_CURRENT;
+    for (int i = 0; i < p->n_tables && rc == 0; i++)
+        if (output_listing_reads(d->listing, i))
+            rc = current_rows_each(s, i, add_change, d, e);
+    if (rc == 0)
+        rc = output_listing_add_state(d->listing, e);
+    d->new_failures += (d->is_new ? 1 : -1) * output_listing_failures(d->listing, &first);
+    (void)err_set(&d->failure, LEAT_EINVAL, "%s", first);
+    if (rc == 0)
+        rc = add_waiting(d, p, s, e);
+    output_listing_close(d->listing);
+    d->listing = NULL;
+    return rc;
+}
+
+static int note_position(void *arg, const struct store_offset *o)
+{
+    struct differ *d = arg;
+
+    d->time = max_i64(d->time, o->last_time);
+    return 0;
+}
+
+static int list_old(struct differ *d, const struct plan *p, struct store *s, struct err *e)
+{
+    int64_t facts[] = {d->config.now, s->owner_epoch, p->version};
+
+    d->sorter = current_rows_new_sorter(s, &d->arena);
+    d->occurrence = bytes_hash(bytes_of(facts, sizeof facts), 0) | 1;
+    d->time = INT64_MIN; // the clock could be far ahead of a reader's watermark
+    int rc = s->ops->offsets(s, note_position, d, e);
+    if (d->time == INT64_MIN)
+        d->time = d->config.now;
+    if (rc == 0)
+        rc = list_side(d, p, s, e);
+    if (rc == 0 && (rc = failpoint("outputs_listed")) != 0)
+        (void)err_set(e, rc, "failpoint outputs_listed");
+    return rc;
+}
+
+// --- the difference ---
+
+static void end_destination(struct differ *d)
+{
+    struct buf *text = &d->summary.text, *json = &d->summary.json;
+    const char *name = buf_cstr(&d->destination);
+    bool is_sink = bytes_starts(bytes_str(name), BYTES_LIT(SINK_PREFIX));
+
+    if (d->updated + d->deleted == 0)
+        return;
+    name += is_sink ? strlen(SINK_PREFIX) : 0;
+    if (text->n < SUMMARY_TEXT_BYTES) {
+        buf_printf(text, "%s%s %s: %lld key%s to update, %lld to delete", text->n > 0 ? "; " : "",
+                   is_sink ? "sink" : "topic", name, COUNTED(d->updated), (long long)d->deleted);
+        buf_append_str(text, text->n < SUMMARY_TEXT_BYTES ? "" : "; ...");
+    }
+    buf_append_str(json, json->n > 0 ? ",{" : "{");
+    json_put_text(json, is_sink ? "sink" : "topic", name);
+    json_put_int(json, "updated", d->updated);
+    json_put_int(json, "deleted", d->deleted);
+    buf_append_byte(json, '}');
+    d->updated = d->deleted = 0;
+}
+
+static int queue_group(struct differ *d, struct err *e)
+{
+    const struct group *g = &d->group;
+    bool deletes = g->added.n == 0 && g->kept.n == 0;
+
+    // The key of a row that fails is not known, so it may be any key that seems to be gone.
+    if (g->is_coming || (g->added.n == 0 && g->deletion.n == 0) || (deletes && d->new_failures > 0))
+        return 0;
+    if (strcmp(buf_cstr(&d->destination), (const char *)g->key.p) != 0) {
+        end_destination(d);
+        buf_clear(&d->destination);
+        buf_append_str(&d->destination, (const char *)g->key.p);
+    }
+    d->deleted += deletes;
+    d->updated += !deletes;
+    if (d->is_preview)
+        return 0;
+
+    const struct buf *value = g->added.n > 0 ? &g->added : &g->kept;
+    return corrections_add(&d->writer, buf_bytes(deletes ? &g->deletion : value), deletes, e);
+}
+
+static void set_bytes(struct buf *to, struct bytes from)
+{
+    buf_clear(to);
+    buf_append_bytes(to, from);
+}
+
+static int merge_entry(struct differ *d, const struct row_version *first,
+                       const struct row_version *last, struct err *e)
+{
+    struct group *g = &d->group;
+    struct bytes key = bytes_of(first->key.p, first->key.n - SUFFIX_BYTES);
+    int rc = 0;
+
+    if (!bytes_eq(key, buf_bytes(&g->key))) {
+        rc = queue_group(d, e);
+        set_bytes(&g->key, key);
+        g->added.n = g->kept.n = g->deletion.n = 0;
+        g->is_coming = false;
+    }
+    if (first->key.p[key.n] == ENTRY_COMING)
+        g->is_coming = true;
+    else if (!last->is_new)
+        set_bytes(&g->deletion, last->row);
+    else
+        set_bytes(first->is_new ? &g->added : &g->kept, last->row);
+    return rc;
+}
+
+// Lists the new side, and queues the difference in the open step of its store.
+static int queue_difference(struct differ *d, const struct plan *p, struct store *s, struct err *e)
+{
+    struct row_version first, last;
+
+    d->is_new = true;
+    d->writer = (struct corrections_writer){.store = s};
+    int rc = list_side(d, p, s, e);
+    if (rc == 0)
+        (void)version_sorter_take(d->sorter, 0);
+    while (rc == 0 && (rc = version_sorter_next(d->sorter, &first, &last, e)) == 1)
+        rc = merge_entry(d, &first, &last, e);
+    if (rc == 0)
+        rc = queue_group(d, e);
+    end_destination(d);
+    if (rc == 0 && !d->is_preview && (rc = failpoint("corrections_queued")) != 0)
+        (void)err_set(e, rc, "failpoint corrections_queued");
+    return rc;
+}
+
+static void report(struct differ *d)
+{
+    const char *job = plan_instance(d->config.plan);
+
+    if (d->summary.text.n > 0)
+        trace_job(TRACE_INFO, job, "outputs are corrected (%s)", buf_cstr(&d->summary.text));
+    if (d->change.stale.n > 0)
+        trace_job(TRACE_WARN, job, "%s", buf_cstr(&d->change.stale));
+    if (d->new_failures > 0)
+        trace_job(
+            TRACE_WARN, job,
+            "outputs keep their old keys, because the new code fails on %lld stored row%s: %s",
+            COUNTED(d->new_failures), d->failure.text);
+}
+
+// --- the old code ---
+
+// Loads the code in a job database. Leaves *out NULL if `skips_same` and it is the code of `like`.
+static int load_stored(struct plan **out, const struct plan *like, const char *path,
+                       bool skips_same, struct err *e)
+{
+    struct buf code = BUF_EMPTY;
+    struct provenance file;
+    int rc = primary_file_code(path, &code, e);
+
+    *out = NULL;
+    if (rc == 0 && !(skips_same && bytes_eq(buf_bytes(&code), like->code)) &&
+        (rc = provenance_of_file(path, &file, e)) == 0) {
+        struct script_options o = {.code = buf_bytes(&code),
+                                   .editions.fallback = file.edition,
+                                   .language = &job_language,
+                                   .type_views = view_row_types_find,
+                                   .shard_index = like->shard.index,
+                                   .shard_count = like->shard.count};
+
+        rc = script_load(out, &o, e);
+    }
+    buf_deinit(&code);
+    if (rc != 0)
+        *out = NULL;
+    return rc;
+}
+
+// Returns the old plan, or NULL. The caller frees *loaded.
+static const struct plan *old_plan_of(const struct output_handover *h, bool skips_same,
+                                      struct plan **loaded, struct err *why)
+{
+    *loaded = NULL;
+    if (h->old_plan != NULL)
+        return h->old_plan;
+    why->code = load_stored(loaded, h->plan, h->old_path, skips_same, why);
+    return *loaded;
+}
+
+static bool corrects(const struct plan *p)
+{
+    return plan_has_keyed_outputs(p) && !fail_switch("no_output_handover"); // negative control
+}
+
+// Compares the plans, and lists the outputs of the code and the database at `old_path`.
+static int list_stored(struct differ *d, struct err *e)
+{
+    struct store *snapshot = NULL;
+    const struct output_handover *h = &d->config;
+    struct plan *loaded;
+    struct err why = {0};
+    const struct plan *old = old_plan_of(h, d->in_place, &loaded, &why);
+    int rc = why.code;
+
+    if (old != NULL)
+        keyed_change_find(&d->change, old, h->plan, d->in_place);
+    if (d->change.any && (rc = jobfile_open_snapshot(&snapshot, old, h->old_path, &why)) == 0)
+        rc = list_old(d, old, snapshot, &why);
+    jobfile_close(snapshot);
+    plan_free(loaded);
+    if (rc == 0 || (rc == LEAT_ENOTFOUND && old == NULL && d->in_place))
+        return 0;
+    if (d->is_preview || rc == LEAT_EIO || class_is_passing(rc))
+        return err_forward(e, rc, &why);
+    // A change must remain possible, since it may be the remedy for what has failed.
+    trace_job(TRACE_WARN, plan_instance(h->plan),
+              "outputs may keep old keys and values, because those cannot be listed: %s", why.text);
+    d->change.any = false;
+    return 0;
+}
+
+// --- from one version to another ---
+
+void output_handover_find_stale(const struct output_handover *h, struct buf *out)
+{
+    struct keyed_change c;
+    struct plan *loaded;
+    struct err why = {0};
+
+    if (!corrects(h->plan))
+        return;
+    const struct plan *old = old_plan_of(h, false, &loaded, &why);
+    if (old == NULL && why.code != LEAT_ENOTFOUND)
+        buf_printf(out, "its keyed outputs cannot be corrected without the old code: %s", why.text);
+    if (old == NULL)
+        return;
+    keyed_change_find(&c, old, h->plan, false);
+    buf_append_bytes(out, buf_bytes(&c.stale));
+    keyed_change_deinit(&c);
+    plan_free(loaded);
+}
+
+static int replace_queue(struct differ *d, struct store *s, struct err *e)
+{
+    int64_t queued = 0;
+    int rc = s->ops->number_get(s, CORRECTIONS, &queued, e);
+
+    if (rc < 0 || (rc == 0 && !d->change.any))
+        return rc;
+    rc = s->ops->begin(s, d->config.now, e);
+    if (rc != 0)
+        return rc;
+    rc = corrections_clear(s, e);
+    if (rc == 0 && d->change.any)
+        rc = queue_difference(d, d->config.plan, s, e);
+    if (rc == 0)
+        rc = s->ops->commit(s, &(struct store_commit){.now = d->config.now}, NULL, e);
+    if (rc != 0)
+        s->ops->abort(s);
+    return rc;
+}
+
+static void give_summary(struct differ *d, bool is_valid)
+{
+    if (d->config.summary == NULL)
+        return;
+    corrections_summary_deinit(d->config.summary);
+    if (!is_valid)
+        return;
+    *d->config.summary = d->summary;
+    d->summary = (struct corrections_summary){0};
+}
+
+int output_handover_queue(const struct output_handover *h, struct store *s, struct err *e)
+{
+    struct differ d = {.config = *h};
+    int rc = corrects(h->plan) ? list_stored(&d, e) : 0;
+
+    if (rc == 0)
+        rc = replace_queue(&d, s, e);
+    if (rc == 0)
+        report(&d);
+    give_summary(&d, rc == 0);
+    differ_deinit(&d);
+    return err_wrap(e, rc, "the outputs of the two versions cannot be compared");
+}
+
+void output_handover_preview(const struct output_handover *h, const char *new_path)
+{
+    struct differ d = {.config = *h, .is_preview = true};
+    struct store *snapshot = NULL;
+    struct plan *copy = NULL;
+    struct err e = {0};
+    int rc = corrects(h->plan) ? list_stored(&d, &e) : 0;
+
+    if (rc == 0 && d.change.any) { // the functions of h->plan belong to the job's thread
+        rc = load_stored(&copy, h->plan, new_path, false, &e);
+        if (rc == 0)
+            rc = jobfile_open_snapshot(&snapshot, copy, new_path, &e);
+        if (rc == 0 && copy->n_nodes == h->plan->n_nodes)
+            rc = queue_difference(&d, copy, snapshot, &e);
+    }
+    give_summary(&d, rc == 0);
+    differ_deinit(&d);
+    jobfile_close(snapshot);
+    plan_free(copy);
+}
+
+// --- in place ---
+
+static int refusal(const struct plan *p, struct keyed_change *c, struct err *e)
+{
+    if (c->stale.n == 0)
+        return 0;
+    return err_set(e, LEAT_EINVAL,
+                   "%s:%d: %s. Write to a new destination, or accept it with --from-now", p->file,
+                   p->nodes[c->stale_node].line, buf_cstr(&c->stale));
+}
+
+static bool is_used(const char *path)
+{
+    bool used = false;
+
+    return jobfile_used(path, &used, &(struct err){0}) == 0 && used;
+}
+
+static struct keyed_change change_of_file(const struct plan *p, const char *path)
+{
+    struct keyed_change c = {0};
+    struct plan *old = NULL;
+
+    if (corrects(p) && is_used(path) && load_stored(&old, p, path, true, &(struct err){0}) == 0 &&
+        old != NULL)
+        keyed_change_find(&c, old, p, true);
+    plan_free(old);
+    return c;
+}
+
+int output_handover_refuse(const struct plan *p, const char *path, struct err *e)
+{
+    struct keyed_change c = change_of_file(p, path);
+    int rc = refusal(p, &c, e);
+
+    keyed_change_deinit(&c);
+    return rc;
+}
+
+void output_handover_mark(const struct plan *p, const char *path, struct jobfile_comparison *c,
+                          struct arena *a)
+{
+    struct differences *all = &c->differences;
+    struct keyed_change change = change_of_file(p, path);
+
+    if (change.stale.n > 0) {
+        const struct plan_node *n = &p->nodes[change.stale_node];
+        struct difference *items = arena_alloc(a, ((size_t)all->n + 1) * sizeof *items);
+
+        for (int i = 0; i < all->n; i++)
+            items[i] = all->items[i];
+        items[all->n++] = (struct difference){.class = UPGRADE_REBUILD,
+                                              .from_now = true,
+                                              .sign = '~',
+                                              .what = "operator",
+                                              .name = n->id,
+                                              .text = "its output cannot be corrected in place",
+                                              .why = arena_strdup(a, buf_cstr(&change.stale)),
+                                              .line = n->line};
+        all->items = items;
+        all->class = all->class > UPGRADE_REBUILD ? all->class : UPGRADE_REBUILD;
+    }
+    keyed_change_deinit(&change);
+}
+
+static int on_upgraded(void *arg, struct store *s, struct err *e)
+{
+    struct differ *d = arg;
+
+    if (d->refuses && d->change.stale.n > 0)
+        return refusal(d->config.plan, &d->change, e);
+    if (d->is_done || !d->change.any) // a repair opens the file several times
+        return 0;
+    d->is_done = true;
+    return queue_difference(d, d->config.plan, s, e);
+}
+
+static struct jobfile_options with_hook(const struct jobfile_options *o, struct differ *d)
+{
+    struct jobfile_options options = *o;
+
+    options.upgraded = on_upgraded;
+    options.upgraded_arg = d;
+    return options;
+}
+
+int output_handover_open(struct store **out, const struct plan *p, const struct jobfile_options *o,
+                         struct catalog *catalog, struct err *e)
+{
+    struct differ d = {.config = {p, o->path, catalog, clock_wall_ms(clock_system()), NULL, NULL},
+                       .in_place = true};
+    struct jobfile_options options = with_hook(o, &d);
+    int rc = corrects(p) && is_used(o->path) ? list_stored(&d, e) : 0;
+
+    if (rc == 0)
+        rc = jobfile_open(out, p, &options, e);
+    if (rc == 0)
+        report(&d);
+    differ_deinit(&d);
+    return rc;
+}
+
+int output_handover_reopen(struct store **s, const struct plan *p, const struct jobfile_options *o,
+                           struct err *e)
+{
+    struct jobfile *was = jobfile_of(*s);
+    struct differ d = {.config = {.plan = p, .now = was->now}, .in_place = true};
+    struct jobfile_options options = with_hook(o, &d);
+    bool unused = true;
+    int rc = 0;
+
+    if (was->plan != p && corrects(p)) {
+        (*s)->ops->abort(*s);
+        rc = file_is_unused(was->db, &unused, e);
+    }
+    if (rc == 0 && !unused)
+        keyed_change_find(&d.change, was->plan, p, true);
+    d.refuses = !o->from_now;
+    if (rc == 0 && d.change.any && (rc = (*s)->ops->begin(*s, was->now, e)) == 0) {
+        rc = list_old(&d, was->plan, *s, e);
+        (*s)->ops->abort(*s);
+    }
+    if (rc == 0)
+        rc = jobfile_reopen(s, p, &options, e);
+    differ_deinit(&d);
+    return rc;
+}

@@ -1,0 +1,265 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/plan/changelogs/keyed_outputs.h"
+
+#include <string.h>
+
+#include "runtime/base/heap.h"
+#include "runtime/plan/effects/effects.h"
+#include "runtime/plan/plan_passes.h"
+#include "runtime/plan/plan_views.h"
+#include "runtime/plan/sinks/plan_sinks.h"
+#include "runtime/plan/sinks/topic_pattern.h"
+
+// The rows that leave a node, or that an output gets.
+struct flow {
+    bool keyed;
+    const char *unlisted; // why the rows cannot be listed, or NULL
+    uint64_t path;        // a hash of the operators from where the rows begin
+    uint64_t layout;      // a hash of the declarations of their tables
+    uint64_t logic;       // a hash of all that computes them
+};
+
+struct side {
+    const struct plan *plan;
+    struct flow *flows; // by node
+    bool *listed;
+};
+
+static uint64_t mix(uint64_t hash, uint64_t more)
+{
+    return bytes_hash(bytes_of(&more, sizeof more), hash);
+}
+
+// --- one plan ---
+
+static struct flow flow_of_changes(const struct plan *p, const struct plan_node *n)
+{
+    struct flow f = {.keyed = true};
+
+    if (n->changes.table < 0) {
+        const struct plan_node *of = &p->nodes[n->inputs[0].node];
+
+        f.path = of->fingerprint;
+        if (of->kind != NODE_AGGREGATE || of->aggregate.window.kind != WINDOW_NONE)
+            f.unlisted = "the job does not keep closed windows";
+        return f;
+    }
+    const struct plan_table *t = &p->tables[n->changes.table];
+    f.path = bytes_hash(bytes_str(t->name), 0);
+    if (t->select == NULL && t->body != NULL)
+        f.layout = bytes_hash(bytes_str(t->body), 0);
+    for (int i = 0; i < p->n_tables && t->select != NULL; i++) // it may read any other view
+        if (p->tables[i].select != NULL)
+            f.logic += bytes_hash(bytes_str(p->tables[i].select), 0);
+    return f;
+}
+
+static bool is_output(const struct plan_node *n)
+{
+    return n->effects->of.deletions == DELETIONS_SENT;
+}
+
+static struct flow flow_of(const struct plan *p, int node, const struct flow *flows)
+{
+    struct plan_node *n = &p->nodes[node];
+    struct flow f = {0};
+
+    if (n->kind == NODE_CHANGES)
+        return flow_of_changes(p, n);
+    if (n->kind == NODE_SOURCE)
+        return (struct flow){.keyed = n->source.changelog,
+                             .unlisted = "the job does not store the rows of its changelog source",
+                             .path = n->fingerprint};
+    if (n->effects->of.deletions == DELETIONS_ENDED || plan_node_reads_old(n))
+        return f;
+    for (int i = 0; i < n->n_inputs; i++) {
+        const struct flow *in = &flows[n->inputs[i].node];
+
+        if (!in->keyed)
+            continue;
+        f.keyed = true;
+        f.unlisted = f.unlisted != NULL ? f.unlisted : in->unlisted;
+        f.path += mix(in->path, n->inputs[i].port);
+        f.layout += in->layout;
+        f.logic += in->logic;
+    }
+    f.path = mix(f.path, n->own);
+    if (plan_node_stores_records(n))
+        f.unlisted = NULL;
+    else if (is_output(n) ? plan_node_names_db(p, node)
+                          : !plan_node_only_forwards(p, node) || plan_node_has(n, TRAIT_AS_OF))
+        f.unlisted = "its rows pass through state or ctx.db";
+    return f;
+}
+
+static struct side side_of(const struct plan *p)
+{
+    struct side s = {.plan = p, .flows = heap_zalloc(((size_t)p->n_nodes + 1) * sizeof *s.flows)};
+
+    for (int i = 0; i < p->n_nodes; i++)
+        s.flows[i] = flow_of(p, i, s.flows);
+    return s;
+}
+
+static bool is_keyed_output(const struct side *s, int node)
+{
+    return s->flows[node].keyed && is_output(&s->plan->nodes[node]);
+}
+
+bool plan_has_keyed_outputs(const struct plan *p)
+{
+    struct side s = side_of(p);
+    bool any = false;
+
+    for (int i = 0; i < p->n_nodes; i++)
+        any = any || is_keyed_output(&s, i);
+    heap_free(s.flows);
+    return any;
+}
+
+bool plan_node_stores_records(const struct plan_node *n)
+{
+    return n->kind == NODE_TO && n->retracts && ((n->row_effects & ROWS_REKEYED) || n->to.has_key);
+}
+
+// Flags the node, and those that lead the rows to it.
+static void list_node(const struct side *s, int node)
+{
+    const struct plan_node *n = &s->plan->nodes[node];
+
+    if (s->listed[node])
+        return;
+    s->listed[node] = true;
+    if (n->kind == NODE_CHANGES && n->changes.table < 0)
+        s->listed[n->inputs[0].node] = true;
+    if (n->kind == NODE_CHANGES || plan_node_stores_records(n))
+        return;
+    for (int i = 0; i < n->n_inputs; i++)
+        if (s->flows[n->inputs[i].node].keyed)
+            list_node(s, n->inputs[i].node);
+}
+
+// --- two plans ---
+
+static const char *name_of(const struct plan_node *output)
+{
+    return output->kind == NODE_TO ? output->to.topic : plan_node_sink(output)->name;
+}
+
+static bool writes(const struct plan_node *output, bool is_topic, const char *name)
+{
+    if ((output->kind == NODE_TO) != is_topic)
+        return false;
+    return strcmp(name_of(output), name) == 0 ||
+           (is_topic && output->to.has_route && topic_pattern_matches(output->to.topic, name));
+}
+
+static bool shares_destination(const struct side *s, int node, const struct plan_node *output)
+{
+    const struct plan_node *n = &s->plan->nodes[node];
+
+    return is_keyed_output(s, node) && (writes(n, output->kind == NODE_TO, name_of(output)) ||
+                                        writes(output, n->kind == NODE_TO, name_of(n)));
+}
+
+// All outputs of one plan that write a destination.
+struct writers {
+    struct flow flow;
+    bool retract, store_records; // whether any of them does
+};
+
+static struct writers writers_of(const struct side *s, const struct plan_node *output)
+{
+    struct writers w = {0};
+
+    for (int i = 0; i < s->plan->n_nodes; i++) {
+        const struct plan_node *n = &s->plan->nodes[i];
+        const struct flow *f = &s->flows[i];
+
+        if (!shares_destination(s, i, output))
+            continue;
+        w.flow.keyed = true;
+        w.flow.unlisted = w.flow.unlisted != NULL ? w.flow.unlisted : f->unlisted;
+        w.flow.path += f->path;
+        w.flow.layout += f->layout;
+        w.flow.logic += mix(f->logic, n->fingerprint);
+        w.retract = w.retract || n->retracts;
+        w.store_records = w.store_records || plan_node_stores_records(n);
+    }
+    return w;
+}
+
+static void list_writers(const struct side *s, const struct plan_node *output)
+{
+    for (int i = 0; i < s->plan->n_nodes; i++)
+        if (shares_destination(s, i, output) && s->flows[i].unlisted == NULL)
+            list_node(s, i);
+}
+
+static void note_stale(struct keyed_change *c, const struct side *after, int node, const char *why)
+{
+    const struct plan_node *n = &after->plan->nodes[node];
+
+    for (int i = 0; i < node; i++)
+        if (shares_destination(after, i, n))
+            return;
+    if (c->stale.n == 0)
+        c->stale_node = node;
+    buf_printf(&c->stale,
+               "%sreaders of %s %s (line %d) keep the old keys and values of rows that do not "
+               "change again, because %s",
+               c->stale.n > 0 ? "; " : "", n->kind == NODE_TO ? "topic" : "sink", name_of(n),
+               n->line, why);
+}
+
+static void decide(struct keyed_change *c, const struct side sides[2], int node, bool in_place)
+{
+    const struct plan_node *output = &sides[1].plan->nodes[node];
+    struct writers was = writers_of(&sides[0], output), is = writers_of(&sides[1], output);
+    bool changed = in_place ? was.flow.path != is.flow.path : was.flow.logic != is.flow.logic;
+    const char *why = is.flow.unlisted;
+
+    if (in_place && (!was.flow.keyed || (!changed && was.flow.layout == is.flow.layout)))
+        return;
+    if (in_place && why == NULL && (changed ? is.retract : is.store_records))
+        why = "only a new version of the job can recompute what it remembers of each row";
+    if (changed && was.flow.keyed && (why != NULL || was.flow.unlisted != NULL))
+        note_stale(c, &sides[1], node, why != NULL ? why : was.flow.unlisted);
+    if (why != NULL)
+        return;
+    c->any = true;
+    list_writers(&sides[0], output);
+    list_writers(&sides[1], output);
+}
+
+void keyed_change_find(struct keyed_change *c, const struct plan *before, const struct plan *after,
+                       bool in_place)
+{
+    struct side sides[2] = {side_of(before), side_of(after)};
+
+    *c = (struct keyed_change){.before = heap_zalloc((size_t)before->n_nodes + 1),
+                               .after = heap_zalloc((size_t)after->n_nodes + 1)};
+    sides[0].listed = c->before;
+    sides[1].listed = c->after;
+    for (int i = 0; i < after->n_nodes; i++)
+        if (is_keyed_output(&sides[1], i))
+            decide(c, sides, i, in_place);
+    heap_free(sides[0].flows);
+    heap_free(sides[1].flows);
+}
+
+void keyed_change_deinit(struct keyed_change *c)
+{
+    heap_free(c->before);
+    heap_free(c->after);
+    buf_deinit(&c->stale);
+}
+
+bool keyed_change_covers(const struct keyed_change *c, const struct plan *after, bool is_topic,
+                         const char *name)
+{
+    for (int i = 0; i < after->n_nodes; i++)
+        if (c->after[i] && is_output(&after->nodes[i]) && writes(&after->nodes[i], is_topic, name))
+            return true;
+    return false;
+}

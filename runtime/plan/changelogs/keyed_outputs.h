@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Finds the keyed outputs of two plans of a job, and decides which of them a change must correct.
+//
+// A keyed output is a `to` or an `http` that gets rows: from changes(), changelog() or a changelog
+// source, and not through an operator that makes events of them or reads $old. It can be "listed"
+// if what it has now can be computed from the job database (engine/output/output_listing.h).
+#ifndef LEAT_PLAN_CHANGELOGS_KEYED_OUTPUTS_H
+#define LEAT_PLAN_CHANGELOGS_KEYED_OUTPUTS_H
+
+#include "runtime/base/buf.h"
+#include "runtime/plan/plan.h"
+
+struct keyed_change {
+    bool *before, *after; // by node of each plan: whether the listing of the outputs runs it
+    bool any;             // whether any output is listed
+    struct buf stale;     // a sentence about the outputs that cannot be corrected, or empty
+    int stale_node;       // the first of those, in the later plan
+};
+
+bool plan_has_keyed_outputs(const struct plan *p);
+// Tests whether the node is a `to` whose retraction state has each record that it has published.
+bool plan_node_stores_records(const struct plan_node *n);
+
+// With `in_place`, both plans use one database, so only an output whose path has changed is listed.
+void keyed_change_find(struct keyed_change *c, const struct plan *before, const struct plan *after,
+                       bool in_place);
+void keyed_change_deinit(struct keyed_change *c);
+// Tests whether a listed output of `after` writes the topic or the sink of this name.
+bool keyed_change_covers(const struct keyed_change *c, const struct plan *after, bool is_topic,
+                         const char *name);
+
+#endif

@@ -1,0 +1,173 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that keyed outputs equal their rows after a switch, a rollback or a reload."""
+import json
+import signal
+import sys
+import unittest
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support import runner
+from tests.support.bulk_requests import memory_kib
+from tests.support.server import Server, leat, main, until
+from tests.support.webhook_receiver import Receiver
+
+COUNTS = """local counts = from "views" { key = "user" } %s :aggregate { n = count() }
+counts:into "counts"
+local rows = counts:changes { latest = true } %s
+rows:to "counts"
+rows:http("crm", { path = "/:$key" })
+"""
+ALL, PEOPLE = COUNTS % (':by "user"', ""), COUNTS % (':where "not robot" :by "user"', "")
+TENFOLD = COUNTS % (':by "user"', ':set { n = "n * 10" }')
+KILLS = ("outputs_listed", "corrections_queued", "corrections_taken")
+
+
+class Case(unittest.TestCase):
+    def start(self, body: str, *args: str, fail: str = "") -> None:
+        self.receiver = self.enterContext(Receiver())
+        settings = f'return {{ sinks = {{ crm = {{ http = "{self.receiver.url}" }} }} }}'
+        self.server = Server("--topic", "views=2", "--topic", "counts=1", *args, settings=settings,
+                             env={"LEAT_FAIL": fail})
+        self.addCleanup(self.server.close)
+        self.server.args.append(self.save(1, body))
+        self.server.start()
+
+    def save(self, version: int, body: str, options: str = "commit = { bytes = 1 }") -> str:
+        head = f'job "j" {{ version = {version}, {options} }}\n'
+        return str(self.server.file("j.lua", head + body))
+
+    def leat(self, *args: str, code: int | None = 0) -> str:
+        done = leat(*args, "--data", self.server.data, code=code, timeout=900)
+        return " ".join((done.out + done.err).split())
+
+    def given(self, *args: str, fail: str = "") -> None:
+        self.start(ALL, *args, fail=fail)
+        self.send({"user": "ann"}, {"user": "ann", "robot": True}, {"user": "bot", "robot": True})
+        until("the receiver has the counts", lambda: dict(self.requests()) == {"ann": 2, "bot": 1})
+        self.n_records, self.n_requests = len(self.records()), len(self.requests())
+
+    def send(self, *views: dict[str, Any]) -> None:
+        position = self.server.produce("views", *({"robot": False} | v for v in views), key="user")
+        self.server.leat("query", "j", "select 1", "--min-position", position)
+
+    def records(self) -> list[tuple[str, Any]]:
+        self.server.settled("j")
+        lines = self.server.leat("consume", "counts", "--json").out.splitlines()
+        return [(r["key"], r["value"] and r["value"]["n"]) for r in map(json.loads, lines)]
+
+    def requests(self) -> list[tuple[str, Any]]:
+        unique = {r.id: r for r in self.receiver.under()}
+        return [(r.path[1:], r.json and r.json["n"]) for r in unique.values()]
+
+    def expect(self, **counts: int | None) -> None:
+        """Checks all that the topic and the receiver have got since the last call."""
+        until("the corrections have arrived",
+              lambda: len(self.requests()) >= self.n_requests + len(counts)
+              and len(self.records()) >= self.n_records + len(counts))
+        self.assertCountEqual(self.records()[self.n_records:], counts.items())
+        self.assertCountEqual(self.requests()[self.n_requests:], counts.items())
+        self.n_records += len(counts)
+        self.n_requests += len(counts)
+
+    def restart(self, fail: str = "") -> None:
+        self.server.env = {"LEAT_FAIL": fail}
+        self.server.start()
+
+    def expect_kill(self) -> None:
+        self.assertEqual(self.server.process.wait(60), -signal.SIGKILL)
+
+
+class Changes(Case):
+    def test_a_switch_and_a_rollback_say_and_publish_the_difference(self) -> None:
+        self.given()
+        self.save(2, PEOPLE)
+        self.assertIn("topic counts: 1 key to update, 1 to delete",
+                      self.leat("switch", "j", "--hold", code=None))
+        self.assertIn('{"sink":"crm","updated":1,"deleted":1}',
+                      self.leat("switch", "j", "--accept", "--json").replace(" ", ""))
+        self.expect(ann=1, bot=None)
+        self.assertIn("outputs are corrected", self.server.trace())
+        self.leat("rollback", "j", "--accept")
+        self.expect(ann=2, bot=1)
+        self.leat("switch", "j", "--accept")  # the same requests again need new ids
+        self.expect(ann=1, bot=None)
+
+    def test_each_shard_corrects_its_rows(self) -> None:
+        self.given("--shards", "j=2")
+        self.save(1, TENFOLD)
+        self.leat("reload", "j")
+        self.expect(ann=20, bot=10)
+        self.save(2, PEOPLE)
+        self.leat("switch", "j", "--accept")
+        self.expect(ann=1, bot=None)
+
+    def test_control_without_the_handover_the_old_rows_stay(self) -> None:
+        self.given(fail="no_output_handover")
+        self.save(2, PEOPLE)
+        self.leat("switch", "j", "--accept")
+        self.send({"user": "cy"})
+        self.expect(cy=1)
+
+    def test_a_reload_is_refused_if_closed_windows_would_stay(self) -> None:
+        job = 'from "views" :by "user" :window { size = "1h" } :aggregate { n = count() } ' \
+              ':changes() %s :to "counts"'
+        self.start(job % "")
+        self.send({"user": "ann"})
+        path = self.save(1, job % ":set { x = 1 }")
+        self.assertIn("does not keep closed windows", self.leat("plan", path, code=2))
+        self.assertIn("readers of topic counts", self.leat("reload", "j", code=1))
+        self.leat("reload", "j", "--from-now")
+
+
+class Kills(Case):
+    def test_a_switch_publishes_the_difference_once(self) -> None:
+        self.given()
+        self.server.terminate()
+        self.save(2, PEOPLE)
+        for failpoint in (*KILLS[:2], "switch_copied", KILLS[2]):
+            self.restart(f"{failpoint}=kill")
+            self.leat("switch", "j", "--accept", code=None)
+            self.expect_kill()
+        self.restart()
+        self.send({"user": "ann"})
+        self.assertEqual(self.records()[self.n_records:], [("bot", None), ("ann", 1), ("ann", 2)])
+
+    def test_a_restart_with_an_edited_file_publishes_the_difference_once(self) -> None:
+        self.given()
+        self.server.terminate()
+        self.save(1, TENFOLD)
+        for failpoint in (*KILLS, "before_commit", "after_commit"):
+            self.server.env = {"LEAT_FAIL": f"{failpoint}=kill"}
+            self.server.launch()
+            self.expect_kill()
+        self.restart()
+        self.expect(ann=20, bot=10)
+
+
+class Memory(Case):
+    def test_many_changed_rows_need_no_more_memory_than_a_step(self) -> None:
+        n = runner.size(100000, 1000000)
+        job = 'local t = table "t" [[ user text primary key, pad text ]]\n' \
+              'from "views" :into(t) t:changes() %s :to "counts"'
+        self.start(job % "")
+        self.save(1, job % "", "")
+        self.leat("reload", "j")
+        for first in range(0, n, 50000):
+            self.send(*({"user": f"u{i}", "pad": "x" * 400} for i in range(first, first + 50000)))
+        self.server.settled("j")
+        self.server.terminate()
+        self.restart()
+        before = memory_kib(self.server.process.pid)
+        self.save(1, job % ":set { x = 1 }", "")
+        self.leat("reload", "j")
+        self.server.wait_job("j", lambda j: j["records_out"] >= n, 900)
+        self.assertIn(f"{n} keys to update", self.server.trace())
+        self.assertLess(memory_kib(self.server.process.pid) - before, 200 * 1024)
+
+
+if __name__ == "__main__":
+    main()
