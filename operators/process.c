@@ -24,6 +24,7 @@
 
 #include "runtime/base/limits.h"
 #include "runtime/engine/delivery.h"
+#include "runtime/engine/pending_items.h"
 #include "runtime/plan/fn_facts.h"
 
 struct process_settings {
@@ -48,6 +49,9 @@ struct process {
     int64_t version;    // the version that states are written with
     int64_t disorder_ms; // how much older than an earlier record a record on time can be
     uint64_t occurrence; // that of the timer which take_timer has last removed
+    bool took_deadline;  // whether that timer was a deadline
+    const uint8_t *pending_mode;
+    struct buf item; // the name of a pending item
 };
 
 // A state's version has the job's version in its low bits and the generation of the state's shape
@@ -75,6 +79,7 @@ static int process_open(struct operator *o, struct err *e)
     int rc;
 
     arena_init(&p->arena);
+    p->pending_mode = pending_mode(o);
     state_edits_init(&p->drafts, &p->keyed);
     ASSERT(settings_of(o->node)->on != NULL);
     rc = run_number_get(o->run, arena_printf(&p->arena, GENERATION_NUMBER "%s", o->node->id),
@@ -225,6 +230,25 @@ static int replace_state(struct process *p, struct keyed_entry *x, struct keyed_
     return rc;
 }
 
+static struct value key_of(const struct process *p, const struct keyed_entry *x)
+{
+    return p->keyed.n_key == 1 ? x->k.array.items[0] : x->k.parts;
+}
+
+static int note_timers(struct process *p, const struct keyed_entry *x, const struct event *ev,
+                       const struct fn_keyed *k, struct err *e)
+{
+    struct value key = key_of(p, x);
+    int rc = 0;
+
+    for (const struct fn_timer *t = k->timers; t < k->timers + k->n_timers && rc == 0; t++) {
+        struct pending_item item = pending_timer(&key, t->name, t->deadline, t->at, &p->item);
+
+        rc = pending_change(&p->op, &item, t->cancel, ev, e);
+    }
+    return rc;
+}
+
 // Makes the key's new body from what the call has left in k.
 static int keep(struct operator *o, struct keyed_entry *x, struct keyed_body *b,
                 const struct event *ev, const struct fn_keyed *k, struct err *e)
@@ -237,6 +261,8 @@ static int keep(struct operator *o, struct keyed_entry *x, struct keyed_body *b,
 
     for (size_t i = 0; i < k->n_timers && rc == 0; i++)
         rc = timer_apply(b, &k->timers[i], origin, run_arena(o->run), e);
+    if (rc == 0 && k->n_timers > 0 && *p->pending_mode != 0)
+        rc = note_timers(p, x, ev, k, e);
     if (rc < 0)
         return rc;
     if (k->used && !bytes_is_null(b->state))
@@ -302,6 +328,23 @@ static int call_keyed(struct process *p, struct keyed_entry *x, struct event *ev
 
 // --- firing ---
 
+static int call_timer(struct process *p, struct keyed_entry *x, struct event *ev, struct err *e)
+{
+    if (*p->pending_mode == 0 || ev->view.root.type != VALUE_TEXT) // a parked timer can be edited
+        return call_keyed(p, x, ev, true, e);
+
+    struct value key = key_of(p, x);
+    struct pending_item item =
+        pending_timer(&key, ev->view.root.s, p->took_deadline, ev->time, &p->item);
+    struct pending_scope outer;
+    int rc = pending_begin(&p->op, &item, &outer, e);
+
+    if (rc == 0)
+        rc = call_keyed(p, x, ev, true, e);
+    pending_end(&p->op, outer);
+    return rc;
+}
+
 // Removes the key's first timer of the kind and time in `due`, and makes its event. With `undo`, a
 // record is running, and the timer comes back if that fails.
 static int take_timer(struct process *p, struct keyed_entry *x, struct keyed_timer due, bool undo,
@@ -318,10 +361,11 @@ static int take_timer(struct process *p, struct keyed_entry *x, struct keyed_tim
         i++;
     *ev = (struct event){.topic = bytes_str(p->op.node->id), .partition = -1, .offset = -1};
     ev->time = ev->timestamp = due.at;
-    ev->key = p->keyed.n_key == 1 ? x->k.array.items[0] : x->k.parts;
+    ev->key = key_of(p, x);
     ev->key = value_copy(&ev->key, a);
     view_of(&ev->view, NULL, value_text(arena_copy(a, b.timers[i].name)), a);
     p->occurrence = bytes_hash(b.timers[i].name, b.timers[i].origin);
+    p->took_deadline = due.deadline;
     timer_remove(&b, i);
     return keyed_set(&p->keyed, x, &b, undo, e);
 }
@@ -358,7 +402,7 @@ static int fire_until(struct process *p, struct keyed_entry *x, int64_t until, s
         }
         uint64_t outer = run_set_occurrence(p->op.run, p->occurrence);
         if (rc == 0)
-            rc = call_keyed(p, x, &ev, true, e);
+            rc = call_timer(p, x, &ev, e);
         (void)run_set_occurrence(p->op.run, outer);
     }
     if (t != NULL) {
@@ -377,7 +421,9 @@ static int process_process(struct operator *o, struct event *ev, int input, stru
 
     if (rc == 0 && x->next <= until && input != INPUT_SELF && settings_of(o->node)->timer != NULL)
         rc = fire_until(p, x, until, e);
-    return rc == 0 ? call_keyed(p, x, ev, input == INPUT_SELF, e) : rc;
+    if (rc != 0)
+        return rc;
+    return input == INPUT_SELF ? call_timer(p, x, ev, e) : call_keyed(p, x, ev, false, e);
 }
 
 static int fire(struct process *p, struct keyed_entry *x, struct err *e)
@@ -486,6 +532,7 @@ static void process_close(struct operator *o)
 
     end_step(p);
     keyed_close(&p->keyed);
+    buf_deinit(&p->item);
     arena_deinit(&p->arena);
 }
 

@@ -24,6 +24,7 @@
 #include "operators/operators.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/plural.h"
+#include "runtime/engine/pending_items.h"
 #include "runtime/plan/plan_key_flow.h"
 
 #include <stdlib.h>
@@ -32,6 +33,8 @@ struct sort {
     struct operator op;
     struct waiting_records buffer;
     struct arena arena; // memory for the unpacked records that are being emitted
+    const uint8_t *pending_mode;
+    struct buf item; // the name of a pending item
 };
 
 static struct waiting_records *buffer_of(struct operator *o)
@@ -115,6 +118,21 @@ static int by_origin(const void *a, const void *b)
            (waiting_seq(x->record) < waiting_seq(y->record));
 }
 
+static int emit(struct sort *s, struct event *ev, struct err *e)
+{
+    if (*s->pending_mode == 0)
+        return operator_emit(&s->op, OUT_MAIN, ev, e);
+
+    struct pending_item item = pending_record(ev, &s->item);
+    struct pending_scope outer;
+    int rc = pending_begin(&s->op, &item, &outer, e);
+
+    if (rc == 0)
+        rc = operator_emit(&s->op, OUT_MAIN, ev, e);
+    pending_end(&s->op, outer);
+    return rc;
+}
+
 // Emits all records with the same key and event time as `first`.
 static int emit_peers(struct sort *s, struct waiting_record first, struct err *e)
 {
@@ -142,7 +160,7 @@ static int emit_peers(struct sort *s, struct waiting_record first, struct err *e
     if (n > 1)
         qsort(ready, n, sizeof *ready, by_origin);
     for (size_t i = 0; i < n && rc == 0; i++) {
-        rc = operator_emit(&s->op, OUT_MAIN, &ready[i].event, e);
+        rc = emit(s, &ready[i].event, e);
         waiting_set_done(&s->buffer, ready[i].record);
     }
     return rc;
@@ -178,6 +196,7 @@ static int sort_open(struct operator *o, struct err *e)
                               .kept = {true, false}};
 
     arena_init(&((struct sort *)o)->arena);
+    ((struct sort *)o)->pending_mode = pending_mode(o);
     buffer_of(o)->fast = fast_path("sort_blocks");
     return waiting_open(buffer_of(o), o, &spec, e);
 }
@@ -222,6 +241,7 @@ static void sort_shrink(struct operator *o, size_t bytes)
 static void sort_close(struct operator *o)
 {
     waiting_close(buffer_of(o));
+    buf_deinit(&((struct sort *)o)->item);
     arena_deinit(&((struct sort *)o)->arena);
 }
 

@@ -73,23 +73,50 @@ int shadow_outputs_differences(struct store *store,
     return rc;
 }
 
-int shadow_outputs_defer(struct store *store, const struct outbox_row *r, struct err *e)
+int shadow_outputs_is_only_old(struct store *store, int64_t content, struct err *e)
+{
+    return db_query_exists(jobfile_of(store)->db,
+                           "SELECT 1 FROM _leat_unmatched WHERE content = ?1 AND n < 0",
+                           DB_ARGS(db_int(content)), e);
+}
+
+// Removes "#FIRING " from the start of a stored cause, and returns that number or 0.
+static int64_t take_firing(struct bytes *cause)
+{
+    int64_t firing = 0;
+    size_t i = 1;
+
+    if (cause->n == 0 || cause->p[0] != '#')
+        return 0;
+    for (; i < cause->n - 1 && cause->p[i] != ' '; i++)
+        firing = firing * 10 + (cause->p[i] - '0');
+    *cause = bytes_of(cause->p + i + 1, cause->n - i - 1);
+    return firing;
+}
+
+int shadow_outputs_defer(struct store *store, const struct outbox_row *r, int64_t firing,
+                         struct err *e)
 {
     struct jobfile *jf = jobfile_of(store);
+    struct buf cause = BUF_EMPTY;
     struct db_stmt *s;
     int rc = jf_own(jf, JF_OWED_ADD, &s, e);
 
     if (rc < 0)
         return rc;
+    if (firing != 0)
+        buf_printf(&cause, "#%lld %.*s", (long long)firing, BYTES_FMT(r->cause));
     db_bind_text(s, 1, r->topic);
     db_bind_blob(s, 2, r->key);
-    db_bind_text(s, 3, r->cause);
+    db_bind_text(s, 3, firing != 0 ? buf_bytes(&cause) : r->cause);
     db_bind_int(s, 4, r->partition);
     db_bind_int(s, 5, r->time);
     db_bind_blob(s, 6, r->value);
     db_bind_blob(s, 7, r->headers);
     db_bind_int(s, 8, r->n_headers);
-    return jf_error(jf, db_run(s, e), e);
+    rc = jf_error(jf, db_run(s, e), e);
+    buf_deinit(&cause);
+    return rc;
 }
 
 int shadow_outputs_supersede(struct store *store, const struct outbox_row *r, struct err *e)
@@ -124,9 +151,8 @@ int shadow_outputs_each_pending(struct store *store,
     struct db_stmt *s = NULL;
     int rc = db_prepare(jf->db, "SELECT * FROM _leat_owed ORDER BY id", &s, e);
 
-    while (rc >= 0 && (rc = db_next(s, e)) == 1) {
-        struct outbox_row r = {.id = db_column_int(s, 0),
-                               .topic = db_column_text(s, 1),
+    while (rc == 0 && (rc = db_next(s, e)) == 1) {
+        struct outbox_row r = {.topic = db_column_text(s, 1),
                                .key = db_column_blob(s, 2),
                                .cause = db_column_text(s, 3),
                                .partition = (int32_t)db_column_int(s, 4),
@@ -134,9 +160,11 @@ int shadow_outputs_each_pending(struct store *store,
                                .value = db_column_blob(s, 6),
                                .headers = db_column_blob(s, 7),
                                .n_headers = (int32_t)db_column_int(s, 8)};
+
+        r.id = take_firing(&r.cause);
         rc = each(arg, &r);
-        if (rc == 1)
-            rc = remove_pending(jf, r.id, e);
+        if (rc == OWED_DELETE)
+            rc = remove_pending(jf, db_column_int(s, 0), e);
     }
     db_stmt_free(s);
     return rc;
@@ -146,7 +174,7 @@ int shadow_outputs_end(struct store *store, int (*each)(void *arg, const struct 
                        void *arg, struct err *e)
 {
     static const char sql[] =
-        "DELETE FROM _leat_owed; DELETE FROM _leat_unmatched;"
+        "DELETE FROM _leat_owed; DELETE FROM _leat_unmatched; DELETE FROM _leat_pending;"
         "DELETE FROM _leat_numbers WHERE name = '" SHADOW_NUMBER "' OR name GLOB '" COMPARED "*'";
     struct jobfile *jf = jobfile_of(store);
     int rc = shadow_outputs_each_pending(store, each, arg, e);

@@ -3,7 +3,7 @@
 // Stores the output records of a job version in shadow mode, which does not publish them:
 //
 //   _leat_unmatched   records that only the shadow version, or only the primary, has produced
-//   _leat_owed        pending outputs, whose input record the primary version has parked
+//   _leat_owed        pending outputs, whose input record or timer the primary version has yet to run
 //
 // On becoming primary, a shadow version publishes its pending outputs and empties both tables.
 #ifndef LEAT_PROJECTIONS_SHADOW_VERSION_OUTPUTS_H
@@ -37,15 +37,22 @@ int shadow_outputs_differences(struct store *s,
                                void (*each)(void *arg, const struct shadow_outputs_difference *d),
                                void *arg, struct err *e) LEAT_CHECKED;
 
-// Stores an output to publish at switchover. r->partition is that of its input record.
-int shadow_outputs_defer(struct store *s, const struct outbox_row *r, struct err *e) LEAT_CHECKED;
+// Returns 1 if only the primary version is known to have produced a record with this content.
+int shadow_outputs_is_only_old(struct store *s, int64_t content, struct err *e) LEAT_CHECKED;
+
+// Stores an output to publish at switchover. r->partition is that of its input record. `firing` is
+// the number of the pending item that caused it (shadow_pending_items.h), or 0.
+int shadow_outputs_defer(struct store *s, const struct outbox_row *r, int64_t firing,
+                         struct err *e) LEAT_CHECKED;
 // Marks the stored, unpublished outputs with r's topic and key as superseded by a newer record.
 int shadow_outputs_supersede(struct store *s, const struct outbox_row *r,
                              struct err *e) LEAT_CHECKED;
-// Calls `each` for the outputs stored by shadow_outputs_defer. A result of 1 deletes the output.
+// Calls `each` for the outputs stored by shadow_outputs_defer, with the firing as their `id`. It
+// may return OWED_DELETE, or OWED_STOP, which is passed on.
 int shadow_outputs_each_pending(struct store *s, int (*each)(void *arg, const struct outbox_row *r),
                                 void *arg, struct err *e) LEAT_CHECKED;
-// Ends shadow mode: passes the deferred outputs to `each`, then deletes all shadow data.
+// Ends shadow mode: passes the deferred outputs to `each`, then deletes all shadow data,
+// unless `each` has returned OWED_STOP.
 int shadow_outputs_end(struct store *s, int (*each)(void *arg, const struct outbox_row *r),
                        void *arg, struct err *e);
 

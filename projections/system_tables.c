@@ -187,13 +187,32 @@ static const struct system_column mirror_keys[] = {
     {"change", "INTEGER", "NOT NULL", "The `changes` of `_leat_sink_progress` at its last change."},
 };
 
+static const struct system_column pending[] = {
+    {"op", "TEXT", "", "The id of the operator."},
+    {"key", "BLOB", "", "The key of a timer, or the position of a buffered record."},
+    {"name", "BLOB", "", "The name of a timer, or the time and the key of a buffered record."},
+    {"kind", "INTEGER", "", "0 for a timer, 1 for a deadline, 2 for a buffered record."},
+    {"at", "INTEGER", "", "Its time, in milliseconds since 1970."},
+    {"firing", "INTEGER", "",
+     "The number of its last firing; null if it was set or cancelled since."},
+    {"parent", "INTEGER", "", "The `firing` that has set, cancelled or caused it, or null."},
+    {"cause", "BLOB", "",
+     "The record that has set or cancelled it, if the primary version has parked that."},
+    {"debt", "INTEGER", "DEFAULT 0",
+     "1 if the primary version has yet to run its `parent` or `cause`."},
+    {"in_old", "INTEGER", "DEFAULT 0",
+     "1 if it is pending in the primary version, and 2 if it is muted there."},
+    {"in_new", "INTEGER", "DEFAULT 0", "1 if it is pending in this version."},
+};
+
 static const struct system_column owed[] = {
     {"id", "INTEGER", "PRIMARY KEY", "The order in which the records were produced."},
     {"topic", "TEXT", "NOT NULL", "As in `_leat_outbox`."},
     {"key", "BLOB", "", "As in `_leat_outbox`."},
     {"cause", "TEXT", "",
-     "The parked record that caused this one; empty if this one has been superseded."},
-    {"partition", "INTEGER", "NOT NULL", "The partition of that parked record."},
+     "The record that caused this one; empty if this one has been superseded. A `#` and a "
+     "`firing` of `_leat_pending` may come first."},
+    {"partition", "INTEGER", "NOT NULL", "The partition of that record."},
     {"time", "INTEGER", "NOT NULL", "As in `_leat_outbox`."},
     {"value", "BLOB", "", "As in `_leat_outbox`."},
     {"headers", "BLOB", "", "As in `_leat_outbox`."},
@@ -488,8 +507,15 @@ static const struct system_table tables[] = {
            "The keys of the mirrored rows that have changed since they were last written."),
      .key = "mirror, key", .created = CREATED_IF_MISSING},
     {TABLE("_leat_owed", owed,
-           "Outputs of a shadow version for records that the primary version has parked. They are "
-           "published at the switchover."),
+           "Outputs of a shadow version for records that the primary version has parked or "
+           "buffered, and for its pending timers. They are published at the switchover."),
+     .created = CREATED_IF_MISSING},
+    {TABLE("_leat_pending", pending,
+           "The timers and buffered records that a shadow version matches with those of the "
+           "primary version. It is emptied at the switchover."),
+     .key = "op, key, name",
+     .indexes = "CREATE INDEX IF NOT EXISTS _leat_pending_firing ON _leat_pending (firing)"
+                " WHERE firing NOT NULL;",
      .created = CREATED_IF_MISSING},
     {TABLE("_leat_unmatched", unmatched,
            "The differences between a shadow version's outputs and their topics. It is emptied at "
@@ -524,7 +550,10 @@ static const struct system_table tables[] = {
         "types that a part of the key has in the rows of a stream join's buffer. Those sets are "
         "valid if `key-kinds-to:<id>` is the buffer's next sequence number; otherwise the rows "
         "are read once. `key-spellings-<part>:<id>` and `key-spellings-bits:<id>` record how the "
-        "keys of an operator have been written, for the warnings about mixed keys.")},
+        "keys of an operator have been written, for the warnings about mixed keys. "
+        "`muted-item:<id>:<key>:<name>` marks a timer or buffered record that publishes nothing, "
+        "because an earlier version has done so, until it fires or is set again. "
+        "`muted-items:<id>` counts those marks.")},
     {TABLE("_leat_upgrades", upgrades,
            "The job changes that have been applied to this database, one in each row."),
      .created = CREATED_IF_MISSING},

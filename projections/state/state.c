@@ -374,8 +374,8 @@ static int bind_part(struct db_stmt *s, int i, const struct column *column, cons
     }
 }
 
-static int read_part(struct state *st, struct db_stmt *s, int part, struct arena *a,
-                     struct value *out, struct err *e)
+int state_read_part(struct state *st, struct db_stmt *s, int part, struct arena *a,
+                    struct value *out, struct err *e)
 {
     struct bytes b;
     int rc = cell_read(s, 3 + part, st->fused != NULL ? st->keys[part] : NULL, a, out, e);
@@ -662,7 +662,7 @@ static int scan_row(struct state *st, const struct scan *scan, struct value *par
 
     arena_reset(a);
     for (int i = 0; i < st->n_key && rc == 0; i++)
-        rc = read_part(st, scan->s, i, a, &parts[i], e);
+        rc = state_read_part(st, scan->s, i, a, &parts[i], e);
     return rc < 0 ? rc : scan->each(scan->arg, &k, db_column_blob(scan->s, 0));
 }
 

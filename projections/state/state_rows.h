@@ -71,6 +71,10 @@ int state_ttl_first_rows(struct state *st, struct err *e) LEAT_CHECKED;
 int state_bind_key(const struct state *st, struct db_stmt *s, int param, const struct state_key *k,
                    struct arena *scratch, struct err *e) LEAT_CHECKED;
 
+// Reads a part of the key from a row whose key begins in the fourth column.
+int state_read_part(struct state *st, struct db_stmt *s, int part, struct arena *a,
+                    struct value *out, struct err *e) LEAT_CHECKED;
+
 // The get_many of struct states_ops (readahead.c).
 int state_get_many(struct state *st, const struct state_key *keys, int n,
                    int (*each)(void *arg, int i, struct bytes blob), void *arg, struct err *e);

@@ -101,6 +101,11 @@ bool sketch_retracts(const struct sketch_node *n)
     return json_get_flag(&n->config, "remembers_rows", NULL);
 }
 
+bool sketch_is_output(const struct sketch_node *n, struct arena *a)
+{
+    return strcmp(n->kind, "to") == 0 || json_get_text(&n->config, "sink", NULL, a) != NULL;
+}
+
 int sketch_find_node(const struct sketch *o, const char *id)
 {
     for (int i = 0; i < o->n_nodes; i++)

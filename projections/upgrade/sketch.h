@@ -67,6 +67,9 @@ void sketch_statement(struct sketch_table *t, const char *create, struct arena *
 // Returns whether the operator remembers what each changelog row contributed, to retract it later.
 bool sketch_retracts(const struct sketch_node *n);
 
+// Returns whether the operator writes to a topic or a sink.
+bool sketch_is_output(const struct sketch_node *n, struct arena *a);
+
 int sketch_find_node(const struct sketch *o, const char *id); // -1 if there is no such node
 struct sketch_table *sketch_find_table(const struct sketch *o, const char *name);
 struct sketch_column *sketch_find_column(const struct sketch_table *t, const char *name);

@@ -106,6 +106,8 @@ static bool has_other_schema(struct pair *p, const struct plan_node *n)
     return false;
 }
 
+static const char job_has_changed[] = "the job has changed";
+
 // Returns, for each operator and table, how a change to the job may have altered it, or NULL.
 static const char **find_changes(struct pair *p, const struct lineage *l)
 {
@@ -116,7 +118,7 @@ static const char **find_changes(struct pair *p, const struct lineage *l)
     differences_find(&l->was, &l->is, l->arena, &all);
     for (int i = 0; i < l->n; i++)
         if (l->changed[i] || has_other_settings(l, &all, i))
-            reasons[i] = "the job has changed";
+            reasons[i] = job_has_changed;
     propagate(l, reasons);
     for (int i = 0; i < l->n; i++)
         if (reasons[i] == NULL && upgraded && was_upgraded(p, l, i))
@@ -465,6 +467,21 @@ static int trace_changes(struct lineage *l, const struct plan *p, const char *ol
     pair_open(&pair, old_path, old_path, DB_READER, a);
     *reasons = find_changes(&pair, l);
     return pair_close(&pair, e);
+}
+
+int table_diff_changes(const struct plan *p, const char *old_path, struct arena *a,
+                       struct version_changes *out, struct err *e)
+{
+    const char **reasons = NULL;
+    int rc = trace_changes(&out->lineage, p, old_path, a, &reasons, e);
+
+    out->is_edited = arena_zalloc(a, (size_t)p->n_nodes + 1);
+    out->may_differ = arena_zalloc(a, (size_t)p->n_nodes + 1);
+    for (int i = 0; i < p->n_nodes && rc == 0; i++) {
+        out->is_edited[i] = reasons[i] == job_has_changed;
+        out->may_differ[i] = reasons[i] != NULL;
+    }
+    return rc;
 }
 
 int table_diff_own_input(const struct plan *p, const char *old_path, struct buf *topic,

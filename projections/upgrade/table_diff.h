@@ -5,6 +5,7 @@
 #ifndef LEAT_PROJECTIONS_UPGRADE_TABLE_DIFF_H
 #define LEAT_PROJECTIONS_UPGRADE_TABLE_DIFF_H
 
+#include "projections/upgrade/version_lineage.h"
 #include "runtime/base/buf.h"
 #include "runtime/plan/plan.h"
 
@@ -24,6 +25,15 @@ int table_diff_run(struct table_diff *d, struct buf *json, struct buf *unexplain
 void table_diff_cancel(struct table_diff *d);
 void table_diff_free(struct table_diff *d); // accepts NULL
 
+// What a new version has changed. The flags are by node, and cover all that is upstream of it.
+struct version_changes {
+    struct lineage lineage;
+    bool *is_edited;  // the code or the settings differ
+    bool *may_differ; // that, or the old version has run with other code or schemas before
+};
+
+int table_diff_changes(const struct plan *p, const char *old_path, struct arena *a,
+                       struct version_changes *out, struct err *e) LEAT_CHECKED;
 // Appends the name of a topic that the job both reads and writes, if the old version may have
 // written it differently.
 int table_diff_own_input(const struct plan *p, const char *old_path, struct buf *topic,

@@ -19,6 +19,8 @@
 // what is committed, then again, later, or never. A step that has no error, but cannot commit as it
 // is, goes through repeat(). step.h has the stages and the outcomes.
 #include "runtime/engine/job_parts.h"
+#include "runtime/engine/modes/owed_outputs.h"
+#include "runtime/engine/run/pending_log.h"
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
@@ -54,6 +56,8 @@ int job_abort(struct job *j, struct err *e)
     for (int i = 0; i < j->n_ticks; i++)
         j->ticks[i].known = false;
     rc = parking_load(&j->parking, e); // parked records may hold watermarks
+    if (rc == 0 && !j->mode.muted)
+        rc = pending_log_load_muted(&j->run, e);
     if (rc == 0 && j->entities != NULL)
         rc = job_entities_load(j, e);
     if (rc == 0)
@@ -326,17 +330,6 @@ static int records(struct job *j, struct err *e)
     return rc;
 }
 
-static int add_owed(void *arg, const struct outbox_row *r)
-{
-    struct run *run = arg;
-
-    if (topic_is_sink(r->topic))
-        delivery_buffer_add_row(run->deliveries, r);
-    else
-        outputs_add_again(&run->out, r);
-    return 0;
-}
-
 static int work(struct job *j, struct err *e)
 {
     struct parking_again again = {.rerun = job_retry, .arg = j, .now = j->parking.now};
@@ -347,7 +340,7 @@ static int work(struct job *j, struct err *e)
         job_set_careful(j);
     arena_reset(&j->arena);
     j->run.arena = &j->arena;
-    rc = first && j->just_promoted ? j->store->ops->unmute(j->store, add_owed, &j->run, e) : 0;
+    rc = first && j->just_promoted ? owed_outputs_release_rest(j, e) : 0;
     if (rc == 0)
         rc = run_time_begin(j->time, e);
     if (rc == 0 && !run_time_is_held(j->time))
@@ -711,6 +704,8 @@ int job_step(struct job *j, int64_t *wait, struct err *e)
     case STEP_YES:
         break;
     }
+    if (j->just_promoted && (rc = owed_outputs_release_part(j, e)) != 0)
+        return *wait = 0, rc < 0 ? fail(j, rc, e) : 0;
     j->timing.started = clock_mono_ns(j->config.clock);
     j->step_records = 0;
     set_time(j);

@@ -51,6 +51,43 @@ static void print_table(struct api_client *r, struct value t, long long from, lo
     }
 }
 
+static void print_pending_item(struct api_client *r, struct value x)
+{
+    const char *fate = api_client_text(r, &x, "fate"),
+               *position = api_client_text(r, &x, "position");
+
+    terminal_printf(stdout, "    %s: %s ",
+                    strcmp(fate, "not_repeated") == 0 ? "not repeated" : fate,
+                    api_client_text(r, &x, "kind"));
+    if (position[0] != 0)
+        terminal_printf(stdout, "%s", position);
+    else
+        terminal_printf(stdout, "\"%s\" of key %s", api_client_text(r, &x, "name"),
+                        api_client_text(r, &x, "key"));
+    terminal_printf(stdout, " in %s, %s\n", api_client_text(r, &x, "operator"),
+                    api_client_text(r, &x, "time"));
+}
+
+static void print_pending(struct api_client *r, struct value pending)
+{
+    static const char *const kinds[][2] = {
+        {"deadlines", "deadlines"}, {"timers", "timers"}, {"buffered_records", "buffered records"}};
+    struct value_array examples = api_client_array(r, &pending, "examples");
+
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+        struct value of = json_get(&pending, kinds[i][0], &r->arena);
+        long long go_on = number(r, of, "continue"), published = number(r, of, "published");
+        long long muted = number(r, of, "not_repeated"), lost = number(r, of, "lost");
+
+        if (go_on + published + muted + lost > 0)
+            printf("  %s that continue: %lld; published at the switchover: %lld; not repeated: "
+                   "%lld; lost: %lld\n",
+                   kinds[i][1], go_on, published, muted, lost);
+    }
+    for (size_t i = 0; i < examples.n; i++)
+        print_pending_item(r, examples.items[i]);
+}
+
 static void print_comparison(struct api_client *r, struct value rebuild)
 {
     struct value c = json_get(&rebuild, "comparison", &r->arena);
@@ -68,9 +105,9 @@ static void print_comparison(struct api_client *r, struct value rebuild)
     if (number(r, c, "not_compared") > 0)
         printf("  shadow outputs not compared: %lld\n", number(r, c, "not_compared"));
     if (number(r, c, "owed") > 0)
-        printf(
-            "  outputs to publish at the switchover, for records that version %lld parked: %lld\n",
-            from, number(r, c, "owed"));
+        printf("  outputs that version %lld owes, to publish at the switchover: %lld\n", from,
+               number(r, c, "owed"));
+    print_pending(r, json_get(&c, "pending", &r->arena));
     for (size_t i = 0; i < examples.n; i++) {
         struct value x = examples.items[i];
         const char *key = api_client_text(r, &x, "key");
@@ -273,7 +310,8 @@ const struct command command_switch = {
                "queries, and nothing is published twice. If the outputs differ, or tables that the "
                "change does not affect, the command shows examples, and the old version stays "
                "until --accept is given. Interrupting the command does not stop the build. "
-               "The shards of a job switch one by one, and need --accept if the job publishes.",
+               "The shards of a job switch one by one. The command also shows what becomes of "
+               "pending timers, deadlines and sorted records.",
     .examples = "  leat switch orders\n"
                 "  leat switch orders --hold\n"
                 "  leat switch orders --accept",

@@ -12,6 +12,10 @@
 // The name of a flag in the job database that marks a job version as running in shadow mode. The
 // flag is cleared by the version's first commit after it becomes the primary.
 #define SHADOW_NUMBER "following"
+// The name of the number of outputs and deliveries that such a version must publish first.
+#define OWED_NUMBER "compared:owed"
+// What a callback of the store's `unmute` may return, besides 0 and errors.
+enum { OWED_DELETE = 1, OWED_STOP };
 // A failed record's enum already_published flags are stored under this prefix plus the record's id.
 #define PUBLISHED_PREFIX "spent:"
 

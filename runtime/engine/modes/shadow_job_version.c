@@ -8,6 +8,7 @@
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/input/partition_idleness.h"
 #include "runtime/engine/job_parts.h"
+#include "runtime/engine/run/pending_log.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
@@ -270,7 +271,12 @@ static void init_inputs(struct job *j)
 
 static int poll_primary(struct job *j, struct err *e)
 {
-    return hooks_of(j)->arriving ? 0 : hooks_of(j)->poll(hooks_of(j), e);
+    struct shadow_hooks *h = hooks_of(j);
+    int rc = h->arriving ? 0 : h->poll(h, e);
+
+    if (h->watched != NULL)
+        pending_log_watch(&j->run, h->watched);
+    return rc;
 }
 
 static bool omits(struct job *j, const struct input_part *p)
@@ -284,8 +290,9 @@ static int take_outputs(struct job *j, struct err *e)
 {
     struct shadow_hooks *h = hooks_of(j);
     struct delivery_buffer *b = h->take_delivery != NULL ? j->run.deliveries : NULL;
-    int rc = h->take_outputs(h, &j->run.out, e);
 
+    h->log = j->run.pending;
+    int rc = h->take_outputs(h, &j->run.out, e);
     if (b != NULL)
         delivery_buffer_number(b);
     for (size_t i = 0; b != NULL && i < b->n && rc == 0; i++) {
@@ -293,6 +300,7 @@ static int take_outputs(struct job *j, struct err *e)
 
         rc = h->take_delivery(h, &row, e);
     }
+    pending_log_clear(h->log);
     return rc;
 }
 

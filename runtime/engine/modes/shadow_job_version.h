@@ -26,6 +26,8 @@
 #include "runtime/engine/modes/primary_version_position.h"
 #include "runtime/engine/output/outputs.h"
 
+struct pending_log;
+
 enum { SHADOW_POLL_MS = 50 }; // the interval at which a shadow polls the primary
 
 // The callbacks that the host of a shadow version provides. All run on the job's thread.
@@ -45,6 +47,10 @@ struct shadow_hooks {
     // Tests whether a record of that source should only advance the watermark, and not run. May be
     // NULL.
     bool (*omits)(struct shadow_hooks *f, int node, int32_t partition, int64_t offset);
+    // By node: whether its pending items are logged (pending_items.h). May be NULL.
+    const bool *watched;
+    // The log of the step whose outputs are being taken. Set by shadow_job_version.c.
+    struct pending_log *log;
     // Whether the shadow has reached the primary's offsets; polling then pauses. Set by
     // shadow_job_version.c.
     bool arriving;

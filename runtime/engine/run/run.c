@@ -20,6 +20,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/input/source_stage.h"
+#include "runtime/engine/run/pending_log.h"
 #include "runtime/engine/run/run_trace.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/operator_definition.h"
@@ -128,6 +129,7 @@ int run_open(struct run *r, const struct plan *p, const struct operator_type *co
     r->ports = heap_zalloc(n * OUT_PORTS * sizeof *r->ports);
     r->dest_of = heap_zalloc(n * sizeof *r->dest_of);
     r->late_of = heap_zalloc(n * sizeof *r->late_of);
+    r->pending = pending_log_new(p);
     outputs_init(&r->out, p);
     make_counters(r);
     operator_stats_open(r);
@@ -161,6 +163,7 @@ void run_close(struct run *r)
         heap_free(r->numbers[i]->name);
         heap_free(r->numbers[i]);
     }
+    pending_log_free(r->pending);
     outputs_deinit(&r->out);
     operator_stats_close(r);
     buf_deinit(&r->undo_bytes);
@@ -540,6 +543,7 @@ void run_committed(struct run *r)
 void run_aborted(struct run *r)
 {
     outputs_aborted(&r->out);
+    pending_log_clear(r->pending);
     operator_stats_end_step(r, NULL);
     for (size_t i = 0; i < r->n_numbers; i++)
         r->numbers[i]->known = r->numbers[i]->dirty = false;

@@ -14,6 +14,7 @@
 #include "runtime/engine/input/watermark.h"
 
 struct delivery_buffer;
+struct pending_log;
 struct run_time;
 struct source_stage;
 struct tracer;
@@ -131,6 +132,7 @@ struct run {
     bool views_full;      // the step has no room for more
 
     struct delivery_buffer *deliveries; // the job owns it; NULL for a plan without sinks
+    struct pending_log *pending;
     struct outputs out;
     struct outputs_mark out_start; // where the outputs of the running record start
     int *dest_of;                  // by node: index into out.dests

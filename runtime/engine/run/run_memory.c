@@ -8,6 +8,7 @@
 // down to `cache` bytes, each by the same share of what it holds. The room between the two is what
 // a step has at least, so that steps stay large when the keys are many. A step also gets the
 // memory that the store has no use for (runtime/db/db_page_cache_sizing.c).
+#include "runtime/engine/run/pending_log.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/state_blocks.h"
 #include "runtime/engine/view_store.h"
@@ -27,6 +28,7 @@ bool run_is_full(const struct run *r)
     const struct tables *t = r->store->tables;
     size_t buffered = t != NULL && t->ops->held != NULL ? t->ops->held(t) : 0;
 
+    buffered += pending_log_bytes(r->pending);
     if (r->store->views != NULL)
         buffered += r->store->views->held(r->store);
     return run_held(r) + buffered >= r->memory.step + r->memory.lent;

@@ -29,8 +29,16 @@ void handover_objections(const struct handover *h, const struct handover_finding
                    h->new_path);
     if (!h->back && input_gaps_of_build(h->data_dir, h->plan, h->from, &lack) != 0)
         buf_append_str(add_objection(out), lack.text);
-    if (plan_is_sharded(h->plan) && plan_has_outputs(h->plan))
-        buf_append_str(add_objection(out), "the outputs of a job with shards are not compared");
+    if (!h->back && f->report->uncompared_line != 0)
+        buf_printf(add_objection(out),
+                   "the output on line %d is affected by the change, and %s not compared",
+                   f->report->uncompared_line,
+                   plan_is_sharded(h->plan) ? "the outputs of a job with shards are" : "was");
+    if (f->report->skipped_entity[0] != 0)
+        buf_printf(add_objection(out),
+                   "it has no entity \"%s\", so it skips the events that version %d has applied",
+                   f->report->skipped_entity, h->from);
+    pending_report_objections(&f->report->pending, h->from, out);
     const struct plan_node *output = plan_uncorrected_output(h->plan);
     if (output != NULL)
         buf_printf(add_objection(out),

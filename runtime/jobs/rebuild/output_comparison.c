@@ -486,6 +486,34 @@ int comparison_match(struct comparison *c, bool to_end, struct err *e)
     return rc != 0 ? rc : budget < READ_RECORDS_MAX;
 }
 
+int comparison_is_published(struct comparison *c, int dest, const struct outbox_row *r,
+                            struct err *e)
+{
+    const struct compared_topic *t = topic_of(c, dest, r);
+
+    return t->name != NULL ? shadow_outputs_is_only_old(c->store, hashes_of(t, r).content, e) : 0;
+}
+
+static bool covers_topic(const struct compared_topic *t)
+{
+    for (int32_t k = 0; k < t->n_cursors; k++)
+        if (t->cursors[k]->counters[FLOOR] != INT64_MIN)
+            return false;
+    return t->name != NULL;
+}
+
+bool comparison_covers(const struct comparison *c, const struct plan_node *n)
+{
+    if (n->kind != NODE_TO || !c->wanted)
+        return false;
+    if (!n->to.has_route)
+        return covers_topic(&c->topics[outputs_dest(&c->names, n->to.topic)]);
+    for (int i = c->names.n_fixed; i < c->n_topics; i++)
+        if (!covers_topic(&c->topics[i]))
+            return false;
+    return true;
+}
+
 static void count_difference(void *arg, const struct shadow_outputs_difference *d)
 {
     struct comparison_result *out = arg;

@@ -56,6 +56,11 @@ int comparison_add_output(struct comparison *c, int dest, const struct outbox_ro
 int comparison_match(struct comparison *c, bool to_end, struct err *e) LEAT_CHECKED;
 void comparison_ended(struct comparison *c, bool committed);
 
+// Returns 1 if the old version is known to have published this record, and no output has matched it.
+int comparison_is_published(struct comparison *c, int dest, const struct outbox_row *r,
+                            struct err *e) LEAT_CHECKED;
+// Tests whether all outputs of the node, which is a `to` or a sink, are compared.
+bool comparison_covers(const struct comparison *c, const struct plan_node *n);
 int comparison_result(struct comparison *c, struct comparison_result *out,
                       struct err *e) LEAT_CHECKED;
 

@@ -189,6 +189,7 @@ static void write_report(const struct rebuild *r, bool whole, struct buf *json)
     json_put_int(json, "only_new", b->compared.only_new);
     json_put_int(json, "owed", b->owed);
     json_put_int(json, "newly_parked", b->newly_parked);
+    pending_report_write(&b->pending, whole, json);
     if (whole)
         json_put_raw(json, "examples", buf_bytes(&b->compared.examples));
     if (whole && r->tables.n > 0)
@@ -323,7 +324,7 @@ static int ready_files(struct rebuild *r, const char *primary, struct err *e)
     return state_migration_poll(r->migration, e);
 }
 
-static int start_next(struct rebuild *r, struct err *e)
+static int start_next(struct rebuild *r, const struct hosted_job *old, struct err *e)
 {
     char *primary = job_version_path(r->host.data_dir, plan_instance(plan_of(r)), r->from);
     int rc = ready_files(r, primary, e);
@@ -334,6 +335,8 @@ static int start_next(struct rebuild *r, struct err *e)
     if (rc == 0) {
         r->next = rebuild_successor(r);
         r->next->understudy = shadow_host_new(primary, r->own_input.n > 0);
+        if (old->plan != NULL && old->plan->version == r->from)
+            shadow_host_read_old_code(r->next->understudy, old->plan);
         rc = hosted_job_start(r->next, &r->host, e);
     }
     if (rc != 0 && (rc != LEAT_EAGAIN || r->next != NULL))
@@ -363,7 +366,7 @@ static enum rebuild_do prepare(struct rebuild *r, struct hosted_job *old, int64_
     }
     if (!has_failed(r) && now >= r->start_ms) {
         err_clear(&r->failure);
-        r->failure.code = start_next(r, &r->failure);
+        r->failure.code = start_next(r, old, &r->failure);
         r->start_ms = hosted_job_passing(r->failure.code) ? now + START_RETRY_MS : 0;
     }
     return REBUILD_DO_NOTHING;

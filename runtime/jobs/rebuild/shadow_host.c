@@ -10,6 +10,7 @@
 #include "projections/inspect/primary_version_reader.h"
 #include "projections/routed_topic_names.h"
 #include "projections/shadow_version_outputs.h"
+#include "projections/state/stored_state_reader.h"
 #include "projections/tables/deferred_indexes.h"
 #include "runtime/jobs/rebuild/rebuild.h"
 #include "runtime/base/failpoint.h"
@@ -19,7 +20,10 @@
 #include "runtime/engine/errors/parked_record_locks.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/output/routed_topics.h"
+#include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/plan/sinks/plan_sinks.h"
+#include "runtime/record/json_get.h"
 
 enum { COPY_RESULTS_MS = 1000 }; // the interval at which the results of commands are copied
 enum { NICENESS = 5 };           // lowers the rebuild's priority below the server's other threads
@@ -34,6 +38,11 @@ struct shadow_host {
     const struct plan *plan;
     struct outputs outputs; // used only to look up the job's output topics
     struct comparison *comparison;
+    struct version_changes changes; // in `arena`
+    struct arena arena;
+    struct pending_handover *pending;
+    enum { MATCH_NONE, MATCH_RUNNING, MATCH_HALTED } match; // the open match of pending items
+    size_t n_deliveries;      // how many deliveries of the step have been taken
     struct hashmap owed_rows; // topic and key of row changes to publish at the switchover
     bool knows_owed;          // `owed_rows` is loaded; an aborted transaction resets this
     // Keys whose timers and windows the old version has postponed because a record failed. Maps
@@ -44,6 +53,7 @@ struct shadow_host {
     bool niced;
     int64_t copied_commit, copied_ms; // the old version's commit and the time at the last copy
     bool lacks_indexes;               // indexes are deferred until the new version first catches up
+    bool owes_parked;       // some owed outputs depend on the old version's parked records
     int64_t scanned_commit; // the old version's commit at the last scan of pending outputs
     int64_t halt_seen;      // the value of `halt` before the old offsets were last read
     struct buf name;
@@ -118,8 +128,10 @@ static void load_deferred(struct shadow_host *u)
     for (size_t i = 0; hashmap_next(&l->parked, &i, &name, &parked);)
         (void)record_locks_decode(((const struct primary_parked *)parked)->holds, &all);
     for (size_t i = 0; i < all.n; i++)
-        if (all.items[i].op != 0)
+        if (all.items[i].op != 0) {
             note_deferred(u, &all.items[i]);
+            pending_handover_watch(u->pending, all.items[i].op);
+        }
     heap_free(all.items);
     u->deferred_commit = l->commit_id;
 }
@@ -132,8 +144,6 @@ static bool is_deferred(struct shadow_host *u, const struct outbox_row *r)
 
     if (colon == NULL || bytes_is_null(r->key))
         return false;
-    if (u->deferred_commit != u->shadow.primary.commit_id)
-        load_deferred(u);
     uint64_t op = record_locks_operator(bytes_of(r->cause.p, (size_t)(colon - r->cause.p)));
     from = hashmap_get(&u->deferred, deferred_name(u, op, r->key));
     return from != NULL && r->time >= *from;
@@ -167,6 +177,11 @@ static bool is_owed(struct shadow_host *u, int dest, const struct outbox_row *r)
     return p != NULL && bytes_is_null(p->skipped) && !(p->already_published & kind);
 }
 
+static bool is_unprocessed(void *arg, const struct outbox_row *r)
+{
+    return is_owed(arg, -1, r);
+}
+
 static struct bytes row_name(struct shadow_host *u, const struct outbox_row *r)
 {
     buf_clear(&u->name);
@@ -181,7 +196,7 @@ static int note_owed(void *arg, const struct outbox_row *r)
     struct shadow_host *u = arg;
     int dest = routed_topics_dest(&u->outputs, (const char *)r->topic.p);
 
-    if (kinds_of(u, dest, r) & OUTPUT_ROWS)
+    if ((kinds_of(u, dest, r) & OUTPUT_ROWS) && (r->id == 0 || is_owed(u, dest, r)))
         (void)hashmap_put(&u->owed_rows, row_name(u, r), u);
     return 0;
 }
@@ -194,31 +209,68 @@ static int compare(struct shadow_host *u, int dest, const struct outbox_row *r, 
     return comparison_add_output(u->comparison, dest, r, i, e);
 }
 
+// Returns 1 if the output of a pending item must be kept, and otherwise 0.
+static int is_firing_owed(struct shadow_host *u, int dest, const struct outbox_row *r)
+{
+    if (u->match == MATCH_NONE)
+        return 1;
+    int rc = u->match == MATCH_HALTED && dest >= 0
+                 ? comparison_is_published(u->comparison, dest, r, u->err)
+                 : 0;
+
+    return rc < 0 ? rc : pending_handover_is_owed(u->pending, r->id, rc == 1, u->err);
+}
+
 static int recheck_owed(void *arg, const struct outbox_row *r)
 {
     struct shadow_host *u = arg;
     int dest = routed_topics_dest(&u->outputs, (const char *)r->topic.p);
+    int rc = 0;
 
-    if ((dest >= 0 || topic_is_sink(r->topic)) && is_owed(u, dest, r)) {
-        u->draft.owed++;
+    if (dest >= 0 || topic_is_sink(r->topic)) {
+        rc = is_owed(u, dest, r);
+        u->owes_parked = u->owes_parked || rc == 1;
+        if (rc == 0 && r->id != 0)
+            rc = is_firing_owed(u, dest, r);
+    }
+    u->draft.owed += rc == 1;
+    if (rc != 0)
+        return rc < 0 ? rc : 0;
+    rc = compare(u, dest, r, SIZE_MAX, u->err);
+    return rc < 0 ? rc : OWED_DELETE;
+}
+
+// Keeps the step's output or delivery with index `i` and returns 1, if it may be owed.
+static int keep_if_owed(struct shadow_host *u, int dest, const struct outbox_row *r, size_t i,
+                        struct err *e)
+{
+    const struct pending_event *owner =
+        pending_log_owner(u->shadow.log, topic_is_sink(r->topic), i);
+    int kinds = kinds_of(u, dest, r);
+    // A buffered record is not the only cause of the row changes that follow it.
+    bool is_of_item = owner != NULL && !(kinds & OUTPUT_LETTERS) &&
+                      !(owner->item.kind == PENDING_RECORD && (kinds & OUTPUT_ROWS));
+
+    if (is_owed(u, dest, r)) {
+        u->owes_parked = true;
+        (void)note_owed(u, r);
+    } else if (!is_of_item) {
         return 0;
     }
-    int rc = compare(u, dest, r, SIZE_MAX, u->err);
-    return rc < 0 ? rc : 1;
+    int rc = shadow_outputs_defer(u->store, r, is_of_item ? owner->firing : 0, e);
+    return rc != 0 ? rc : 1;
 }
 
 static int suppress_row(struct shadow_host *u, const struct outputs *o, size_t i, struct err *e)
 {
     struct outbox_row r = outputs_row(o, &o->rows[i]);
-    int dest = o->rows[i].dest, rc = 0;
+    int dest = o->rows[i].dest;
 
     if (dest >= o->n_fixed)
         dest = routed_topics_dest(&u->outputs, o->dests[dest].topic);
-    if (is_owed(u, dest, &r)) {
-        u->draft.owed++;
-        (void)note_owed(u, &r);
-        return shadow_outputs_defer(u->store, &r, e);
-    }
+    int rc = keep_if_owed(u, dest, &r, i, e);
+    if (rc != 0)
+        return rc < 0 ? rc : 0;
     if (u->owed_rows.n > 0 && hashmap_remove(&u->owed_rows, row_name(u, &r)) != NULL)
         rc = shadow_outputs_supersede(u->store, &r, e);
     return rc != 0 ? rc : compare(u, dest, &r, i, e);
@@ -230,6 +282,9 @@ static int on_outputs(struct shadow_hooks *f, const struct outputs *o, struct er
     int rc = u->knows_owed ? 0 : shadow_outputs_each_pending(u->store, note_owed, u, e);
 
     u->knows_owed = true;
+    u->n_deliveries = 0;
+    if (rc == 0)
+        rc = pending_handover_take(u->pending, f->log, e);
     comparison_expect(u->comparison, o);
     for (size_t i = 0; i < o->n && rc == 0; i++)
         rc = suppress_row(u, o, i, e);
@@ -245,12 +300,10 @@ static int on_outputs(struct shadow_hooks *f, const struct outputs *o, struct er
 static int on_delivery(struct shadow_hooks *f, const struct outbox_row *r, struct err *e)
 {
     struct shadow_host *u = of(f);
+    int rc = keep_if_owed(u, -1, r, u->n_deliveries++, e);
 
-    if (is_owed(u, -1, r)) {
-        u->draft.owed++;
-        (void)note_owed(u, r);
-        return shadow_outputs_defer(u->store, r, e);
-    }
+    if (rc != 0)
+        return rc < 0 ? rc : 0;
     if (u->owed_rows.n > 0 && hashmap_remove(&u->owed_rows, row_name(u, r)) != NULL)
         return shadow_outputs_supersede(u->store, r, e);
     return 0;
@@ -288,12 +341,39 @@ static int read_overdue(struct shadow_host *u, struct err *e)
     return comparison_match(u->comparison, false, e);
 }
 
-static int read_to_end(struct shadow_host *u, struct err *e)
+static int recheck_all_owed(struct shadow_host *u, struct err *e)
 {
     u->draft.owed = 0;
+    u->owes_parked = false;
     u->scanned_commit = u->shadow.primary.commit_id;
-    int rc = shadow_outputs_each_pending(u->store, recheck_owed, u, e);
+    return shadow_outputs_each_pending(u->store, recheck_owed, u, e);
+}
+
+static int read_to_end(struct shadow_host *u, struct err *e)
+{
+    int rc = u->owes_parked ? recheck_all_owed(u, e) : 0;
+
     return rc != 0 ? rc : comparison_match(u->comparison, true, e);
+}
+
+// Matches the pending items, and moves the outputs that are not owed on to the comparison. A report
+// can be made only if both versions are halted.
+static int match_pending(struct shadow_host *u, struct pending_report *report, struct err *e)
+{
+    int rc = pending_handover_match(u->pending, report != NULL, e);
+
+    u->match = report != NULL ? MATCH_HALTED : MATCH_RUNNING;
+    if (rc == 0)
+        rc = recheck_all_owed(u, e);
+    u->match = MATCH_NONE;
+    if (rc == 0)
+        rc = pending_handover_end_match(u->pending, report, e);
+    return rc != 0 ? rc : comparison_match(u->comparison, report != NULL, e);
+}
+
+static int drop_unowed_firings(struct shadow_host *u, struct err *e)
+{
+    return match_pending(u, NULL, e);
 }
 
 static int mark_spent(void *arg, const struct parked_row *r)
@@ -318,11 +398,65 @@ static int mark_spent(void *arg, const struct parked_row *r)
                                      p != NULL ? p->already_published : PUBLISHED_OUTPUTS, u->err);
 }
 
+// The events of entities are read again, and not decided again.
+static bool is_recomputed_output(const struct plan *p, const struct plan_node *n)
+{
+    if (n->kind != NODE_TO)
+        return plan_node_sink(n) != NULL;
+    return n->to.has_route || plan_commands(p) == NULL ||
+           strcmp(n->to.topic, plan_commands(p)->events_topic) != 0;
+}
+
+static int find_uncompared_line(const struct shadow_host *u)
+{
+    const struct plan *p = u->plan;
+
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (u->changes.is_edited[n - p->nodes] && is_recomputed_output(p, n) &&
+            !comparison_covers(u->comparison, n))
+            return n->line;
+    return 0;
+}
+
+static int stop_at_row(void *arg, const struct state_key *k, struct bytes blob)
+{
+    (void)arg, (void)k, (void)blob;
+    return 1;
+}
+
+// Finds an entity that has instances in the old version, and that the new one does not declare.
+static int find_skipped_entity(struct shadow_host *u, struct err *e)
+{
+    const struct sketch *was = &u->changes.lineage.was;
+    struct stored_state_reader old = stored_state_reader_of(primary_file_db(u->file));
+    struct arena a = {0};
+    int rc = 0;
+
+    for (const struct sketch_node *n = was->nodes; n < was->nodes + was->n_nodes && rc == 0; n++) {
+        const char *name =
+            strcmp(n->kind, "entity") == 0 ? json_get_text(&n->config, "name", NULL, &a) : NULL;
+
+        if (name == NULL ||
+            (plan_commands(u->plan) != NULL && plan_entity_find(u->plan, bytes_str(name)) >= 0))
+            continue;
+        rc = old.state.scan(&old.state, n->id, false, stop_at_row, NULL, e);
+        if (rc == 1)
+            snprintf(u->draft.skipped_entity, sizeof u->draft.skipped_entity, "%s", name);
+    }
+    arena_deinit(&a);
+    return rc < 0 ? rc : 0;
+}
+
 static int build_report(struct shadow_host *u, struct err *e)
 {
     buf_deinit(&u->draft.compared.examples);
     u->draft = (struct switch_report){.unpublished = u->shadow.primary.unpublished};
-    int rc = read_to_end(u, e);
+    u->draft.uncompared_line = find_uncompared_line(u);
+    int rc = match_pending(u, &u->draft.pending, e);
+    if (rc >= 0)
+        rc = u->store->ops->number_put(u->store, OWED_NUMBER, u->draft.owed, e);
+    if (rc >= 0)
+        rc = find_skipped_entity(u, e);
     if (rc >= 0)
         rc = u->store->ops->park_scan(u->store, NULL, NULL, mark_spent, u, e);
     return rc < 0 ? rc : comparison_result(u->comparison, &u->draft.compared, e);
@@ -383,7 +517,7 @@ static int on_caught_up(struct shadow_hooks *f, struct err *e)
     if (u->halt_seen == 0 && (rc = follow_results(u, e)) != 0)
         return rc;
     if (comparison_has_unread(u->comparison) ||
-        (u->draft.owed > 0 && u->scanned_commit != f->primary.commit_id))
+        (u->owes_parked && u->scanned_commit != f->primary.commit_id))
         rc = transact(u, read_to_end, e);
     if (rc < 0 || comparison_has_unread(u->comparison))
         return rc != 0 ? rc : LEAT_EAGAIN;
@@ -419,7 +553,12 @@ static int on_refresh(struct shadow_hooks *f, struct err *e)
         rc = transact(u, read_overdue, e);
     if (rc < 0 || comparison_is_behind(u->comparison))
         return rc < 0 ? rc : LEAT_EAGAIN;
-    return primary_file_read(u->file, e);
+    rc = primary_file_read(u->file, e);
+    if (rc == 0 && u->deferred_commit != f->primary.commit_id)
+        load_deferred(u);
+    if (rc == 0 && pending_handover_wants_match(u->pending))
+        rc = transact(u, drop_unowed_firings, e);
+    return rc < 0 ? rc : 0;
 }
 
 // --- lifecycle ---
@@ -435,6 +574,7 @@ struct shadow_host *shadow_host_new(const char *primary_path, bool own_inputs)
                                       .caught_up = on_caught_up};
     u->primary_path = heap_strdup(primary_path);
     u->own_inputs = own_inputs;
+    u->pending = pending_handover_new();
     hashmap_init(&u->deferred, 0);
     u->deferred_commit = -1;
     hashmap_init(&u->owed_rows, random_entropy_u64());
@@ -447,6 +587,8 @@ void shadow_host_free(struct shadow_host *u)
     if (u == NULL)
         return;
     comparison_free(u->comparison);
+    pending_handover_free(u->pending);
+    arena_deinit(&u->arena);
     primary_file_close(u->file);
     outputs_deinit(&u->outputs);
     hashmap_deinit(&u->owed_rows);
@@ -490,6 +632,27 @@ static int defer_indexes(struct shadow_host *u, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
+void shadow_host_read_old_code(struct shadow_host *u, const struct plan *old)
+{
+    pending_handover_read_old_code(u->pending, old);
+}
+
+static int open_pending(struct shadow_host *u, struct err *e)
+{
+    struct pending_handover_config c = {.plan = u->plan,
+                                        .changes = &u->changes,
+                                        .store = u->store,
+                                        .old_db = primary_file_db(u->file),
+                                        .is_unprocessed = is_unprocessed,
+                                        .arg = u};
+    int rc = table_diff_changes(u->plan, u->primary_path, &u->arena, &u->changes, e);
+
+    if (rc == 0)
+        rc = pending_handover_open(u->pending, &c, e);
+    u->shadow.watched = pending_handover_watched(u->pending);
+    return rc;
+}
+
 int shadow_host_open(struct shadow_host *u, struct job_config *c, struct source *topics,
                      struct err *e)
 {
@@ -510,7 +673,7 @@ int shadow_host_open(struct shadow_host *u, struct job_config *c, struct source 
     rc = primary_file_open(&u->file, u->primary_path, &u->shadow.primary, e);
     if (rc == 0)
         c->deadline_history = &primary_file_deadlines(u->file)->history;
-    return rc;
+    return rc != 0 ? rc : open_pending(u, e);
 }
 
 int64_t shadow_host_catch_ups(struct shadow_host *u)

@@ -12,12 +12,15 @@
 //   a record succeeded   it failed           a retry will not publish its outputs again
 //   it failed for good   it failed           its dead letter will not be published again
 //
+// Pending timers and buffered records are further exceptions (pending_handover.h).
+//
 // An output kept for the switchover is called "owed". It is dropped once the old version processes
 // its input record. An owed row change is also dropped if the old version publishes a newer one.
 #ifndef LEAT_JOBS_REBUILD_SHADOW_HOST_H
 #define LEAT_JOBS_REBUILD_SHADOW_HOST_H
 
 #include "runtime/jobs/rebuild/output_comparison.h"
+#include "runtime/jobs/rebuild/pending_handover.h"
 #include "runtime/engine/job.h"
 
 struct shadow_host;
@@ -29,12 +32,17 @@ struct switch_report {
     int64_t newly_parked;   // records that have failed only in the new version
     char first_parked[240]; // position and error of the first newly failed record
     bool unpublished;       // the old version has outputs that are not in their topics yet
+    struct pending_report pending;
+    int uncompared_line;      // the line of a changed output that was not compared, or 0
+    char skipped_entity[128]; // an entity whose events only the old version applies, or ""
 };
 
 // `primary_path` is the old version's database. `own_inputs` is as for comparison_new.
 struct shadow_host *shadow_host_new(const char *primary_path, bool own_inputs);
 // Frees `u`, which may be NULL. Close the job before this call, and its store and source after.
 void shadow_host_free(struct shadow_host *u);
+// Tells `u` the old version's code, before shadow_host_open. `old` is not used after the call.
+void shadow_host_read_old_code(struct shadow_host *u, const struct plan *old);
 // Configures the job of `c` for shadow mode. `topics` is the source for reading its output topics.
 int shadow_host_open(struct shadow_host *u, struct job_config *c, struct source *topics,
                      struct err *e) LEAT_CHECKED;

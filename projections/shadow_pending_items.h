@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The table _leat_pending, in which a shadow version matches its pending items with those of the
+// primary version (jobs/rebuild/pending_handover.h). All functions need an open transaction.
+//
+// Between two matches, an item has a row only if it has fired, or if it may have a *debt*: it was
+// set or cancelled by a record or an item that the primary version has yet to run.
+#ifndef LEAT_PROJECTIONS_SHADOW_PENDING_ITEMS_H
+#define LEAT_PROJECTIONS_SHADOW_PENDING_ITEMS_H
+
+#include "runtime/engine/pending_items.h"
+#include "runtime/engine/store.h"
+
+struct db;
+struct pending_table;
+
+enum pending_presence { ITEM_ABSENT, ITEM_PENDING, ITEM_MUTED };
+
+struct pending_row {
+    struct bytes op;
+    struct pending_item item;
+    enum pending_presence in_old;
+    bool in_new, has_fired, has_debt;
+};
+
+struct pending_table *pending_table_new(struct store *s);
+void pending_table_free(struct pending_table *t); // accepts NULL
+struct db *pending_table_db(const struct pending_table *t);
+// Returns 1 if the operator has a row, and otherwise 0.
+int pending_table_has(struct pending_table *t, const char *op, struct err *e) LEAT_CHECKED;
+
+// --- in a step ---
+
+// Notes that a timer was set or cancelled, inside the firing `parent` or 0, by the record `cause`
+// or BYTES_NULL. Its last firing no longer counts.
+int pending_table_change(struct pending_table *t, const char *op, const struct pending_item *x,
+                         int64_t parent, struct bytes cause, struct err *e) LEAT_CHECKED;
+// Notes a firing under the new number *firing. Buffered records with one name share the number of
+// the first, which is then stored in *firing.
+int pending_table_fire(struct pending_table *t, const char *op, const struct pending_item *x,
+                       int64_t parent, int64_t *firing, struct err *e) LEAT_CHECKED;
+
+// --- a match, in this order ---
+
+// Forgets the last match, and the causes for which `is_debt` returns false.
+int pending_table_begin(struct pending_table *t, bool (*is_debt)(void *arg, struct bytes cause),
+                        void *arg, struct err *e) LEAT_CHECKED;
+// Notes an item of the old version. Without `adds`, only an existing row is changed.
+int pending_table_put_old(struct pending_table *t, const char *op, const struct pending_item *x,
+                          enum pending_presence presence, bool adds, struct err *e) LEAT_CHECKED;
+int pending_table_put_new(struct pending_table *t, const char *op, const struct pending_item *x,
+                          struct err *e) LEAT_CHECKED;
+// Passes debts on from the firings that are owed to the items that they have set or caused.
+int pending_table_inherit(struct pending_table *t, struct err *e) LEAT_CHECKED;
+// Returns 1 if the outputs of the firing are owed, and otherwise 0.
+int pending_table_is_owed(struct pending_table *t, int64_t firing, struct err *e) LEAT_CHECKED;
+// Makes a timer's firing no longer count. Returns 1, or 0 for a record or a timer with a debt.
+int pending_table_discard(struct pending_table *t, int64_t firing, struct err *e) LEAT_CHECKED;
+// Calls `each` for all rows. A result other than 0 ends the loop, and is passed on.
+int pending_table_each(struct pending_table *t, int (*each)(void *arg, const struct pending_row *r),
+                       void *arg, struct err *e) LEAT_CHECKED;
+// For a row that only one version has: returns 1 if only the other has a row with the same key.
+int pending_table_has_counterpart(struct pending_table *t, const struct pending_row *r,
+                                  struct err *e) LEAT_CHECKED;
+// Deletes the rows that no later match needs.
+int pending_table_end(struct pending_table *t, struct err *e) LEAT_CHECKED;
+
+// Deletes the marks of all muted items.
+int pending_table_unmute_all(struct pending_table *t, struct err *e) LEAT_CHECKED;
+// Lists the operator's timers that have fired and are parked in the database `db`.
+int pending_parked_timers(struct db *db, const char *op,
+                          int (*each)(void *arg, const struct pending_item *x), void *arg,
+                          struct err *e) LEAT_CHECKED;
+
+#endif

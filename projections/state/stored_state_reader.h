@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Implements struct stored_state (engine/pending_items.h) on any connection to a job database.
+#ifndef LEAT_PROJECTIONS_STATE_STORED_STATE_READER_H
+#define LEAT_PROJECTIONS_STATE_STORED_STATE_READER_H
+
+#include "runtime/engine/pending_items.h"
+
+struct db;
+
+struct stored_state_reader {
+    struct stored_state state;
+    struct db *db;
+};
+
+struct stored_state_reader stored_state_reader_of(struct db *db);
+
+#endif

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// An operator's side of the handover between two versions of a job. A pending item is something
+// that an operator will act on later: a timer, a deadline or a buffered record. Its operator, key
+// and name identify it in every version (jobs/rebuild/pending_handover.h has the rules).
+//
+// An operator calls these functions only while *pending_mode(o) is nonzero, which is the case:
+//
+//   in shadow mode   if the versions may differ in the operator's items. The calls are then logged
+//   after a switch   while the job has muted items, whose outputs the old version has published
+#ifndef LEAT_ENGINE_PENDING_ITEMS_H
+#define LEAT_ENGINE_PENDING_ITEMS_H
+
+#include "runtime/engine/operator.h"
+
+// Prefixes of names in _leat_numbers: how many muted items an operator has, and one such item.
+#define MUTED_COUNT_NUMBER "muted-items:"
+#define MUTED_ITEM_NUMBER "muted-item:"
+
+enum pending_kind { PENDING_TIMER, PENDING_DEADLINE, PENDING_RECORD, PENDING_KINDS };
+
+struct pending_item {
+    enum pending_kind kind;
+    struct bytes key, name; // a record's position is its key
+    int64_t at;
+};
+
+// The item that is firing, if one is.
+struct pending_scope {
+    size_t firing; // 1 + the index of its event in the log; 0: none
+    bool drops;    // it is a muted timer, whose outputs are taken back
+    bool spends;   // it is a muted record, which runs as a spent one (outputs.spent)
+};
+
+// The result is valid until the operator is closed.
+const uint8_t *pending_mode(const struct operator *o);
+
+// These name an item. The result points into `scratch`, and into `name`.
+struct pending_item pending_timer(const struct value *key, struct bytes name, bool deadline,
+                                  int64_t at, struct buf *scratch);
+struct pending_item pending_record(const struct event *ev, struct buf *scratch);
+// Returns the name of the number that marks the item as muted.
+const char *pending_muted_name(const char *op, const struct pending_item *x, struct buf *out);
+
+// Notes that the running record `ev` has set or cancelled a timer, which is then no longer muted.
+int pending_change(struct operator *o, const struct pending_item *x, bool cancels,
+                   const struct event *ev, struct err *e) LEAT_CHECKED;
+// What is emitted between these two calls belongs to the item. Call pending_end after an error too.
+int pending_begin(struct operator *o, const struct pending_item *x, struct pending_scope *outer,
+                  struct err *e) LEAT_CHECKED;
+void pending_end(struct operator *o, struct pending_scope outer);
+
+// Read-only access to the state tables of a job database, which may be that of another version.
+// A table that does not exist has no rows and no key parts.
+struct stored_state {
+    // Returns the number of key parts of the state with this id.
+    int (*count_key_parts)(struct stored_state *s, const char *id, bool windowed, struct err *e);
+    // Calls `each` for all rows, in the order of the table. A result other than 0 is passed on.
+    int (*scan)(struct stored_state *s, const char *id, bool windowed,
+                int (*each)(void *arg, const struct state_key *k, struct bytes blob), void *arg,
+                struct err *e);
+    // Returns 1 and the number with this name, or 0.
+    int (*number_get)(struct stored_state *s, const char *name, int64_t *v, struct err *e);
+};
+
+#endif

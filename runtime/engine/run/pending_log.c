@@ -1,0 +1,307 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/engine/run/pending_log.h"
+
+#include "runtime/base/array.h"
+#include "runtime/base/heap.h"
+#include "runtime/engine/run/run.h"
+#include "runtime/engine/sinks/delivery_buffer.h"
+
+enum {
+    MODE_LOGS = 1,
+    MODE_HAS_MUTED = 2,
+    MODE_NEAR_MUTED = 4, // an item of the operator may fire inside a muted item of another
+};
+
+struct pending_log *pending_log_new(const struct plan *p)
+{
+    struct pending_log *l = heap_zalloc(sizeof *l);
+
+    l->modes = heap_zalloc((size_t)p->n_nodes + 1);
+    arena_init(&l->arena);
+    return l;
+}
+
+void pending_log_free(struct pending_log *l)
+{
+    if (l == NULL)
+        return;
+    arena_deinit(&l->arena);
+    buf_deinit(&l->scratch);
+    heap_free(l->events);
+    heap_free(l->modes);
+    heap_free(l);
+}
+
+void pending_log_clear(struct pending_log *l)
+{
+    l->n = 0;
+    arena_reset(&l->arena);
+}
+
+size_t pending_log_bytes(const struct pending_log *l)
+{
+    return l->n * sizeof *l->events + l->arena.used;
+}
+
+static int node_of(const struct operator *o)
+{
+    return (int)(o->node - o->run->plan->nodes);
+}
+
+const uint8_t *pending_mode(const struct operator *o)
+{
+    return &o->run->pending->modes[node_of(o)];
+}
+
+// --- names ---
+
+// A key that has no bytes, such as one with a nil part, appends nothing.
+static void append_key(struct buf *out, const struct value *key)
+{
+    struct buf own = BUF_EMPTY;
+
+    if (!value_is_nil(key) && value_key_bytes(key, &own, NULL) == 0)
+        buf_append_bytes(out, buf_bytes(&own));
+    buf_deinit(&own);
+}
+
+static struct bytes never_null(struct bytes b)
+{
+    return b.n > 0 ? b : BYTES_LIT("");
+}
+
+struct pending_item pending_timer(const struct value *key, struct bytes name, bool deadline,
+                                  int64_t at, struct buf *scratch)
+{
+    buf_clear(scratch);
+    append_key(scratch, key);
+    return (struct pending_item){.kind = deadline ? PENDING_DEADLINE : PENDING_TIMER,
+                                 .key = never_null(buf_bytes(scratch)),
+                                 .name = never_null(name),
+                                 .at = at};
+}
+
+static void append_position(struct buf *out, const struct event *ev)
+{
+    buf_printf(out, "%.*s:%d@%lld", BYTES_FMT(ev->topic), ev->partition, (long long)ev->offset);
+}
+
+// One input record can lead to several, so the name has the time and the key.
+struct pending_item pending_record(const struct event *ev, struct buf *scratch)
+{
+    buf_clear(scratch);
+    append_position(scratch, ev);
+    if (ev->offset < 0)
+        buf_printf(scratch, " %lld", (long long)ev->time);
+    size_t split = scratch->n;
+
+    buf_printf(scratch, "%lld ", (long long)ev->time);
+    append_key(scratch, &ev->key);
+    return (struct pending_item){.kind = PENDING_RECORD,
+                                 .key = bytes_of(scratch->p, split),
+                                 .name = bytes_of(scratch->p + split, scratch->n - split),
+                                 .at = ev->time};
+}
+
+static void append_hex(struct buf *out, struct bytes b)
+{
+    static const char digits[] = "0123456789abcdef";
+
+    buf_append_byte(out, ':');
+    for (size_t i = 0; i < b.n; i++) {
+        buf_append_byte(out, (uint8_t)digits[b.p[i] / 16]);
+        buf_append_byte(out, (uint8_t)digits[b.p[i] % 16]);
+    }
+}
+
+const char *pending_muted_name(const char *op, const struct pending_item *x, struct buf *out)
+{
+    buf_clear(out);
+    buf_printf(out, MUTED_ITEM_NUMBER "%s", op);
+    append_hex(out, x->key);
+    append_hex(out, x->name);
+    return buf_cstr(out);
+}
+
+// --- muted items ---
+
+static const char *count_name(struct run *r, int node)
+{
+    buf_clear(&r->pending->scratch);
+    buf_printf(&r->pending->scratch, MUTED_COUNT_NUMBER "%s", r->plan->nodes[node].id);
+    return buf_cstr(&r->pending->scratch);
+}
+
+static void flag_neighbours(struct run *r)
+{
+    uint8_t *modes = r->pending->modes;
+
+    for (int i = 0; i < r->plan->n_nodes; i++) {
+        const struct plan_node *n = &r->plan->nodes[i];
+
+        modes[i] &= MODE_HAS_MUTED;
+        for (int k = 0; k < n->n_inputs; k++)
+            modes[i] |= modes[n->inputs[k].node] != 0 ? MODE_NEAR_MUTED : 0;
+    }
+}
+
+int pending_log_load_muted(struct run *r, struct err *e)
+{
+    int64_t count;
+
+    for (int i = 0; i < r->plan->n_nodes; i++) {
+        int rc = r->plan->nodes[i].traits.waits != NULL
+                     ? r->store->ops->number_get(r->store, count_name(r, i), &count, e)
+                     : 0;
+
+        if (rc < 0)
+            return rc;
+        r->pending->modes[i] = rc == 1 ? MODE_HAS_MUTED : 0;
+    }
+    flag_neighbours(r);
+    return 0;
+}
+
+static int count_down(struct run *r, int node, struct err *e)
+{
+    const char *name = count_name(r, node);
+    int64_t count = 0;
+    int rc = r->store->ops->number_get(r->store, name, &count, e);
+
+    if (rc < 0 || count > 1)
+        return rc < 0 ? rc : r->store->ops->number_put(r->store, name, count - 1, e);
+    run_undo_bytes(r, r->pending->modes, (size_t)r->plan->n_nodes);
+    r->pending->modes[node] = 0;
+    flag_neighbours(r);
+    return r->store->ops->number_drop(r->store, name, e);
+}
+
+// Removes the item's mark and returns 1, or returns 0 if it has none.
+static int take_mark(struct operator *o, const struct pending_item *x, struct err *e)
+{
+    struct run *r = o->run;
+    int64_t unused;
+
+    if (!(*pending_mode(o) & MODE_HAS_MUTED) || r->probe != 0)
+        return 0;
+    const char *name = pending_muted_name(o->node->id, x, &r->pending->scratch);
+    int rc = r->store->ops->number_get(r->store, name, &unused, e);
+
+    if (rc != 1)
+        return rc;
+    rc = r->closing || r->sp ? 0 : run_savepoint(r, e); // a record that fails keeps the mark
+    if (rc == 0)
+        rc = r->store->ops->number_drop(r->store, name, e);
+    if (rc == 0)
+        rc = count_down(r, node_of(o), e);
+    return rc == 0 ? 1 : rc;
+}
+
+// --- the log ---
+
+void pending_log_watch(struct run *r, const bool *watched)
+{
+    for (int i = 0; i < r->plan->n_nodes; i++)
+        r->pending->modes[i] = watched[i] ? MODE_LOGS : 0;
+}
+
+static bool logs(const struct operator *o)
+{
+    return (*pending_mode(o) & MODE_LOGS) && o->run->probe == 0;
+}
+
+static struct pending_event *add_event(struct operator *o, struct pending_event x)
+{
+    struct run *r = o->run;
+    struct pending_log *l = r->pending;
+
+    x.node = node_of(o);
+    x.item.key = never_null(arena_copy(&l->arena, never_null(x.item.key)));
+    x.item.name = never_null(arena_copy(&l->arena, never_null(x.item.name)));
+    x.within = l->scope.firing;
+    x.n_outputs = r->out.n;
+    x.n_deliveries = r->deliveries != NULL ? r->deliveries->n : 0;
+    run_undo_bytes(r, &l->n, sizeof l->n);
+    ARRAY_PUSH(l->events, l->n, l->cap, x);
+    return &l->events[l->n - 1];
+}
+
+int pending_change(struct operator *o, const struct pending_item *x, bool cancels,
+                   const struct event *ev, struct err *e)
+{
+    struct pending_log *l = o->run->pending;
+
+    if (!logs(o)) {
+        int rc = take_mark(o, x, e);
+        return rc < 0 ? rc : 0;
+    }
+    struct pending_event *added =
+        add_event(o, (struct pending_event){.what = cancels ? PENDING_CANCELLED : PENDING_SET,
+                                            .item = *x,
+                                            .owner = l->scope.firing,
+                                            .cause_time = ev->time});
+
+    buf_clear(&l->scratch);
+    append_position(&l->scratch, ev);
+    added->cause = arena_copy(&l->arena, buf_bytes(&l->scratch));
+    added->cause_key = added->item.key;
+    return 0;
+}
+
+static void change_scope(struct run *r, struct pending_scope next)
+{
+    struct pending_log *l = r->pending;
+
+    if (l->scope.drops)
+        outputs_undo(&r->out, l->scope_outputs);
+    if (l->scope.drops && r->deliveries != NULL)
+        r->deliveries->n = l->scope_deliveries;
+    if (l->scope.spends || next.spends)
+        r->out.spent = next.spends;
+    l->scope = next;
+    l->scope_outputs = outputs_mark(&r->out);
+    l->scope_deliveries = r->deliveries != NULL ? r->deliveries->n : 0;
+}
+
+int pending_begin(struct operator *o, const struct pending_item *x, struct pending_scope *outer,
+                  struct err *e)
+{
+    struct pending_log *l = o->run->pending;
+    struct pending_scope own = {0};
+    int rc = take_mark(o, x, e);
+
+    *outer = l->scope;
+    if (logs(o)) {
+        own.firing = l->n + 1;
+        (void)add_event(
+            o, (struct pending_event){.what = PENDING_FIRED, .item = *x, .owner = own.firing});
+    }
+    own.drops = rc == 1 && x->kind != PENDING_RECORD;
+    own.spends = rc == 1 && x->kind == PENDING_RECORD;
+    change_scope(o->run, own);
+    return rc < 0 ? rc : 0;
+}
+
+void pending_end(struct operator *o, struct pending_scope outer)
+{
+    if (logs(o))
+        (void)add_event(o, (struct pending_event){.what = PENDING_RETURNED, .owner = outer.firing});
+    change_scope(o->run, outer);
+}
+
+const struct pending_event *pending_log_owner(const struct pending_log *l, bool delivery, size_t i)
+{
+    size_t low = 0, high = l->n; // the events before `low` precede the output
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        const struct pending_event *x = &l->events[middle];
+
+        if ((delivery ? x->n_deliveries : x->n_outputs) <= i)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low > 0 && l->events[low - 1].owner != 0 ? &l->events[l->events[low - 1].owner - 1]
+                                                    : NULL;
+}

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The engine's side of pending_items.h. In shadow mode it logs what the open step does with pending
+// items, and which outputs each of them causes. A record that fails takes its events back.
+#ifndef LEAT_ENGINE_RUN_PENDING_LOG_H
+#define LEAT_ENGINE_RUN_PENDING_LOG_H
+
+#include "runtime/engine/output/outputs.h"
+#include "runtime/engine/pending_items.h"
+
+struct pending_event {
+    enum { PENDING_SET, PENDING_CANCELLED, PENDING_FIRED, PENDING_RETURNED } what;
+    int node;
+    struct pending_item item;
+    size_t within;                  // the pending_scope.firing in which it has happened
+    size_t owner;                   // the pending_scope.firing of the outputs that follow
+    size_t n_outputs, n_deliveries; // how many the step had at that point
+    // For a timer that is set or cancelled: the record that did it, as in struct outbox_row.
+    struct bytes cause, cause_key;
+    int64_t cause_time;
+    int64_t firing; // the reader's own number for a PENDING_FIRED
+};
+
+struct pending_log {
+    uint8_t *modes; // by node
+    struct pending_event *events;
+    size_t n, cap;
+    struct arena arena;
+    struct pending_scope scope;
+    struct outputs_mark scope_outputs; // the outputs and deliveries before that scope
+    size_t scope_deliveries;
+    struct buf scratch;
+};
+
+struct pending_log *pending_log_new(const struct plan *p);
+void pending_log_free(struct pending_log *l); // accepts NULL
+void pending_log_clear(struct pending_log *l);
+size_t pending_log_bytes(const struct pending_log *l);
+// Between steps: logs the items of the nodes that are flagged in `watched`.
+void pending_log_watch(struct run *r, const bool *watched);
+// Finds the operators that have muted items, as of the last commit.
+int pending_log_load_muted(struct run *r, struct err *e) LEAT_CHECKED;
+// Returns the firing that caused the step's output or delivery with index `i`, or NULL.
+const struct pending_event *pending_log_owner(const struct pending_log *l, bool delivery, size_t i);
+
+#endif

@@ -1,0 +1,553 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/jobs/rebuild/pending_handover.h"
+
+#include <stdio.h>
+
+#include "operators/cache/stored_pending_items.h"
+#include "projections/shadow_pending_items.h"
+#include "projections/shadow_version_outputs.h"
+#include "projections/state/stored_state_reader.h"
+#include "runtime/base/array.h"
+#include "runtime/base/endian.h"
+#include "runtime/base/failpoint.h"
+#include "runtime/base/minmax.h"
+#include "runtime/base/plural.h"
+#include "runtime/db/db.h"
+#include "runtime/engine/errors/parked_record_locks.h"
+#include "runtime/plan/fn_facts.h"
+#include "runtime/record/json_put.h"
+
+#define LAST_FIRING_NUMBER COMPARED "firing"
+
+enum { MATCH_ROWS_MIN = LEAT_TESTING ? 50 : 20000 }; // the fewest new rows that start a match
+
+// An operator of the old version that can have pending items, and leads to an output in either.
+struct subject {
+    const char *old_id, *id; // the second is its id in the new plan, if it is there
+    pending_lister list;
+    int node;         // in the new plan; -1: it is gone
+    bool has_changed; // so the versions may disagree even without parked records
+    bool is_certain;  // an item that only the new version has cannot be ahead of the old one
+    int64_t n_muted;
+};
+
+// The strings in the functions of an operator of the old version.
+struct old_code {
+    const char *id;
+    bool has_timers;
+    struct name_set constants;
+};
+
+struct pending_handover {
+    struct pending_handover_config config;
+    struct pending_table *table;
+    struct arena arena;
+    struct subject *subjects;
+    size_t n_subjects, cap_subjects;
+    struct old_code *old_codes;
+    size_t n_old_codes, cap_old_codes;
+    bool *watched;   // by node
+    int64_t n_added; // the rows that may have been added since the last match
+    int64_t n_old;   // the old version's items at the last match
+    struct buf scratch;
+};
+
+struct pending_handover *pending_handover_new(void)
+{
+    return heap_zalloc(sizeof(struct pending_handover));
+}
+
+void pending_handover_free(struct pending_handover *h)
+{
+    if (h == NULL)
+        return;
+    pending_table_free(h->table);
+    arena_deinit(&h->arena);
+    buf_deinit(&h->scratch);
+    heap_free(h->subjects);
+    heap_free(h->old_codes);
+    heap_free(h);
+}
+
+// --- the names of timers ---
+
+static void copy_constants(void *arg, const struct fn_facts *facts)
+{
+    struct pending_handover *h = arg;
+    struct name_set *all = &h->old_codes[h->n_old_codes - 1].constants;
+    struct bytes *names = arena_alloc(&h->arena, (all->n + facts->constants.n + 1) * sizeof *names);
+
+    for (size_t i = 0; i < all->n; i++)
+        names[i] = all->names[i];
+    for (size_t i = 0; i < facts->constants.n; i++)
+        names[all->n++] = arena_copy(&h->arena, facts->constants.names[i]);
+    all->names = names; // not sorted
+    all->is_open = all->is_open || facts->constants.is_open;
+}
+
+void pending_handover_read_old_code(struct pending_handover *h, const struct plan *old)
+{
+    for (struct plan_node *n = old->nodes; n < old->nodes + old->n_nodes; n++) {
+        if (!plan_node_has(n, TRAIT_TIMERS))
+            continue;
+        struct old_code code = {arena_strdup(&h->arena, n->id), n->traits.waits != NULL, {0}};
+
+        ARRAY_PUSH(h->old_codes, h->n_old_codes, h->cap_old_codes, code);
+        fn_facts_of_node(n, copy_constants, h);
+    }
+}
+
+struct name_search {
+    struct bytes name;
+    bool found;
+};
+
+static void find_constant(void *arg, const struct fn_facts *facts)
+{
+    struct name_search *s = arg;
+
+    s->found = s->found || name_set_has(&facts->constants, s->name);
+}
+
+// Tests whether the old code has no timers, or lacks a name that is a constant of the new code.
+static bool is_new_name(const struct pending_handover *h, const struct subject *s,
+                        struct bytes name)
+{
+    const struct old_code *old = h->old_codes;
+    struct name_search search = {.name = name};
+
+    while (old < h->old_codes + h->n_old_codes && strcmp(old->id, s->old_id) != 0)
+        old++;
+    if (old == h->old_codes + h->n_old_codes)
+        return false;
+    if (!old->has_timers)
+        return true;
+    for (size_t i = 0; i < old->constants.n; i++)
+        if (bytes_eq(old->constants.names[i], name))
+            return false;
+    fn_facts_of_node(&h->config.plan->nodes[s->node], find_constant, &search);
+    return search.found && !old->constants.is_open;
+}
+
+// --- the operators ---
+
+static bool leads_to_output(const struct sketch *o, int node, struct arena *a)
+{
+    const bool *downstream = sketch_downstream(o, node, a);
+
+    for (int i = 0; i < o->n_nodes; i++)
+        if (downstream[i] && sketch_is_output(&o->nodes[i], a))
+            return true;
+    return false;
+}
+
+static bool waits_upstream(const struct pending_handover *h, int node, struct arena *a)
+{
+    for (int i = 0; i < node; i++)
+        if (h->config.plan->nodes[i].traits.waits != NULL &&
+            sketch_downstream(&h->config.changes->lineage.is, i, a)[node])
+            return true;
+    return false;
+}
+
+static void watch_from(struct pending_handover *h, int node)
+{
+    struct arena a = {0};
+    const bool *downstream = sketch_downstream(&h->config.changes->lineage.is, node, &a);
+
+    for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++)
+        if (s->node >= 0 && downstream[s->node])
+            h->watched[s->node] = true;
+    arena_deinit(&a);
+}
+
+void pending_handover_watch(struct pending_handover *h, uint64_t op)
+{
+    const struct plan *p = h->config.plan;
+
+    for (int i = 0; i < p->n_nodes && h->n_subjects > 0; i++)
+        if (!h->watched[i] && record_locks_operator(bytes_str(p->nodes[i].id)) == op)
+            watch_from(h, i);
+}
+
+const bool *pending_handover_watched(const struct pending_handover *h)
+{
+    return h->watched;
+}
+
+// Returns the only node of this kind whose id the other plan lacks, or -1.
+static int find_only_unmatched(const struct sketch *own, const struct sketch *other,
+                               const char *kind)
+{
+    int found = -1, n = 0;
+
+    for (int i = 0; i < own->n_nodes; i++)
+        if (strcmp(own->nodes[i].kind, kind) == 0 &&
+            sketch_find_node(other, own->nodes[i].id) < 0) {
+            found = i;
+            n++;
+        }
+    return n == 1 ? found : -1;
+}
+
+// An id is the path from the source, so it changes when an operator is added before it.
+static int find_successor(const struct lineage *l, int old_node)
+{
+    const struct sketch_node *was = &l->was.nodes[old_node];
+    int node = sketch_find_node(&l->is, was->id);
+
+    if (node >= 0)
+        return strcmp(l->is.nodes[node].kind, was->kind) == 0 ? node : -1;
+    return find_only_unmatched(&l->was, &l->is, was->kind) == old_node
+               ? find_only_unmatched(&l->is, &l->was, was->kind)
+               : -1;
+}
+
+static void add_subject(struct pending_handover *h, int old_node)
+{
+    const struct lineage *l = &h->config.changes->lineage;
+    const struct sketch_node *was = &l->was.nodes[old_node];
+    struct subject s = {.old_id = was->id,
+                        .list = pending_lister_of(was->kind),
+                        .node = find_successor(l, old_node)};
+
+    s.id = s.node >= 0 ? l->is.nodes[s.node].id : was->id;
+    if (s.list == NULL || !(leads_to_output(&l->was, old_node, &h->arena) ||
+                            (s.node >= 0 && leads_to_output(&l->is, s.node, &h->arena))))
+        return;
+    s.has_changed = s.node < 0 || h->config.changes->may_differ[s.node];
+    s.is_certain = s.node >= 0 && plan_node_sorts(&l->plan->nodes[s.node]) &&
+                   !waits_upstream(h, s.node, &h->arena);
+    ARRAY_PUSH(h->subjects, h->n_subjects, h->cap_subjects, s);
+}
+
+static const char *muted_count_name(struct pending_handover *h, const char *id)
+{
+    buf_clear(&h->scratch);
+    buf_printf(&h->scratch, MUTED_COUNT_NUMBER "%s", id);
+    return buf_cstr(&h->scratch);
+}
+
+// Returns 1 if the operator has muted items in that database, and otherwise 0.
+static int has_muted(struct pending_handover *h, const char *id, struct db *db, struct err *e)
+{
+    struct stored_state_reader r = stored_state_reader_of(db);
+    int64_t count;
+
+    return r.state.number_get(&r.state, muted_count_name(h, id), &count, e);
+}
+
+int pending_handover_open(struct pending_handover *h, const struct pending_handover_config *c,
+                          struct err *e)
+{
+    int rc = 0;
+
+    h->config = *c;
+    h->table = pending_table_new(c->store);
+    h->watched = arena_zalloc(&h->arena, (size_t)c->plan->n_nodes + 1);
+    // Negative control: nothing is handed over.
+    for (int i = 0; i < c->changes->lineage.was.n_nodes && !fail_switch("switch_no_pending"); i++)
+        add_subject(h, i);
+    for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc >= 0; s++) {
+        if (s->node < 0)
+            continue;
+        rc = s->has_changed ? 1 : has_muted(h, s->old_id, c->old_db, e);
+        if (rc == 0) // a rollback must not lose what this version has muted
+            rc = has_muted(h, s->id, pending_table_db(h->table), e);
+        if (rc == 0)
+            rc = pending_table_has(h->table, s->id, e);
+        if (rc == 1)
+            watch_from(h, s->node);
+    }
+    return rc < 0 ? rc : 0;
+}
+
+// --- steps ---
+
+// A stored cause is the record's time, the length of its key, the key, and its position.
+static struct bytes encode_cause(struct pending_handover *h, const struct pending_event *x)
+{
+    buf_clear(&h->scratch);
+    buf_append_be64(&h->scratch, (uint64_t)x->cause_time);
+    buf_append_be32(&h->scratch, (uint32_t)x->cause_key.n);
+    buf_append_bytes(&h->scratch, x->cause_key);
+    buf_append_bytes(&h->scratch, x->cause);
+    return buf_bytes(&h->scratch);
+}
+
+static bool is_debt(void *arg, struct bytes cause)
+{
+    enum { HEAD_BYTES = 8 + 4 };
+    const struct pending_handover *h = arg;
+
+    if (cause.n < HEAD_BYTES || load_be32(cause.p + 8) > cause.n - HEAD_BYTES)
+        return false;
+    struct outbox_row r = {.time = (int64_t)load_be64(cause.p),
+                           .key = bytes_of(cause.p + HEAD_BYTES, load_be32(cause.p + 8))};
+
+    r.cause = bytes_of(r.key.p + r.key.n, cause.n - HEAD_BYTES - r.key.n);
+    return h->config.is_unprocessed(h->config.arg, &r);
+}
+
+int pending_handover_take(struct pending_handover *h, struct pending_log *log, struct err *e)
+{
+    struct store *s = h->config.store;
+    int64_t last = 0;
+    int rc = log->n > 0 ? s->ops->number_get(s, LAST_FIRING_NUMBER, &last, e) : 0;
+
+    for (struct pending_event *x = log->events; x < log->events + log->n && rc >= 0; x++) {
+        const char *op = h->config.plan->nodes[x->node].id;
+        int64_t parent = x->within != 0 ? log->events[x->within - 1].firing : 0;
+
+        if (x->what == PENDING_FIRED) {
+            x->firing = ++last;
+            h->n_added++;
+            rc = pending_table_fire(h->table, op, &x->item, parent, &x->firing, e);
+        } else if (x->what != PENDING_RETURNED) {
+            struct bytes cause = encode_cause(h, x);
+
+            rc = pending_table_change(h->table, op, &x->item, parent,
+                                      is_debt(h, cause) ? cause : BYTES_NULL, e);
+        }
+    }
+    return rc < 0 || log->n == 0 ? rc : s->ops->number_put(s, LAST_FIRING_NUMBER, last, e);
+}
+
+// --- a match ---
+
+bool pending_handover_wants_match(const struct pending_handover *h)
+{
+    return h->n_added >= max_i64(MATCH_ROWS_MIN, h->n_old);
+}
+
+struct listing {
+    struct pending_handover *h;
+    const struct subject *subject;
+    struct stored_state_reader reader;
+    bool halted, has_muted;
+    struct err *err;
+};
+
+static int put_old(void *arg, const struct pending_item *x)
+{
+    struct listing *l = arg;
+    const char *op = l->subject->id, *old_op = l->subject->old_id;
+    int64_t unused;
+    int rc = l->has_muted
+                 ? l->reader.state.number_get(&l->reader.state,
+                                              pending_muted_name(old_op, x, &l->h->scratch),
+                                              &unused, l->err)
+                 : 0;
+
+    l->h->n_old++;
+    if (rc < 0)
+        return rc;
+    return pending_table_put_old(l->h->table, op, x, rc == 1 ? ITEM_MUTED : ITEM_PENDING, l->halted,
+                                 l->err);
+}
+
+static int put_new(void *arg, const struct pending_item *x)
+{
+    struct listing *l = arg;
+
+    return pending_table_put_new(l->h->table, l->subject->id, x, l->err);
+}
+
+// A timer whose function has failed is still pending, as a parked record.
+static int list(struct listing *l, struct db *db, const char *id,
+                int (*put)(void *arg, const struct pending_item *x))
+{
+    l->reader = stored_state_reader_of(db);
+    int rc = l->subject->list(&l->reader.state, id, (struct pending_visitor){put, l}, l->err);
+
+    return rc != 0 ? rc : pending_parked_timers(db, id, put, l, l->err);
+}
+
+static int list_both(struct listing *l)
+{
+    struct db *old = l->h->config.old_db;
+    int rc = db_begin(old, l->err);
+
+    if (rc == 0)
+        rc = has_muted(l->h, l->subject->old_id, old, l->err);
+    l->has_muted = rc == 1;
+    if (rc >= 0)
+        rc = list(l, old, l->subject->old_id, put_old);
+    db_rollback(old);
+    if (rc != 0 || !l->halted || l->subject->node < 0)
+        return rc;
+    return list(l, pending_table_db(l->h->table), l->subject->id, put_new);
+}
+
+int pending_handover_match(struct pending_handover *h, bool halted, struct err *e)
+{
+    int rc = pending_table_begin(h->table, is_debt, h, e);
+
+    h->n_added = h->n_old = 0;
+    for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc == 0; s++)
+        if (s->node < 0 ? halted : h->watched[s->node])
+            rc = list_both(&(struct listing){.h = h, .subject = s, .halted = halted, .err = e});
+    return rc != 0 ? rc : pending_table_inherit(h->table, e);
+}
+
+int pending_handover_is_owed(struct pending_handover *h, int64_t firing, bool is_published,
+                             struct err *e)
+{
+    int rc = pending_table_is_owed(h->table, firing, e);
+
+    if (rc != 1 || !is_published)
+        return rc;
+    rc = pending_table_discard(h->table, firing, e);
+    return rc < 0 ? rc : !rc;
+}
+
+// --- fates ---
+
+// Returns FATES for an item that has had its effect, or has none in either version.
+static enum pending_fate fate_of(const struct pending_handover *h, const struct subject *s,
+                                 const struct pending_row *r)
+{
+    if (!r->in_new && r->has_fired && (r->has_debt || r->in_old == ITEM_PENDING))
+        return FATE_PUBLISHED;
+    if (!r->in_new)
+        return r->in_old == ITEM_PENDING && !r->has_debt && s->has_changed ? FATE_LOST : FATES;
+    if (r->in_old == ITEM_PENDING || r->has_debt)
+        return FATE_CONTINUES;
+    if (r->in_old == ITEM_MUTED)
+        return FATE_MUTED;
+    return !s->has_changed || (r->item.kind != PENDING_RECORD && is_new_name(h, s, r->item.name))
+               ? FATE_CONTINUES
+               : FATE_MUTED;
+}
+
+static void add_example(struct pending_report *out, enum pending_fate fate,
+                        const struct pending_row *r)
+{
+    if (fate == FATE_CONTINUES || out->n_examples[fate] == FATE_EXAMPLES_MAX)
+        return;
+    struct pending_example *x = &out->examples[fate][out->n_examples[fate]++];
+
+    *x = (struct pending_example){.kind = r->item.kind, .at = r->item.at};
+    snprintf(x->op, sizeof x->op, "%.*s", BYTES_FMT(r->op));
+    snprintf(x->key, sizeof x->key, "%.*s", BYTES_FMT(r->item.key));
+    snprintf(x->name, sizeof x->name, "%.*s", BYTES_FMT(r->item.name));
+}
+
+struct settling {
+    struct pending_handover *h;
+    struct pending_report *report;
+    struct err *err;
+};
+
+static int settle_row(void *arg, const struct pending_row *r)
+{
+    const struct settling *x = arg;
+    struct pending_handover *h = x->h;
+    struct subject *s = h->subjects;
+
+    while (s < h->subjects + h->n_subjects && !bytes_eq_str(r->op, s->id))
+        s++;
+    enum pending_fate fate = s < h->subjects + h->n_subjects ? fate_of(h, s, r) : FATES;
+
+    // A record whose time or key has changed has another name in each version.
+    if (r->item.kind == PENDING_RECORD && (fate == FATE_LOST || fate == FATE_MUTED)) {
+        int rc = pending_table_has_counterpart(h->table, r, x->err);
+
+        if (rc < 0)
+            return rc;
+        if (rc == 1)
+            fate = r->in_new ? FATE_CONTINUES : FATES;
+    }
+    if (fate == FATES)
+        return 0;
+    x->report->counts[r->item.kind][fate]++;
+    add_example(x->report, fate, r);
+    if (fate != FATE_MUTED)
+        return 0;
+    x->report->unsure[r->item.kind] += r->in_old != ITEM_MUTED && !s->is_certain;
+    s->n_muted++;
+    return h->config.store->ops->number_put(
+        h->config.store, pending_muted_name(s->id, &r->item, &h->scratch), 1, x->err);
+}
+
+static int settle(struct pending_handover *h, struct pending_report *out, struct err *e)
+{
+    struct store *store = h->config.store;
+    int rc = pending_table_unmute_all(h->table, e);
+
+    for (struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++)
+        s->n_muted = 0;
+    if (rc == 0)
+        rc = pending_table_each(h->table, settle_row, &(struct settling){h, out, e}, e);
+    for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc == 0; s++)
+        if (s->n_muted > 0)
+            rc = store->ops->number_put(store, muted_count_name(h, s->id), s->n_muted, e);
+    (void)failpoint("switch_matched");
+    return rc;
+}
+
+int pending_handover_end_match(struct pending_handover *h, struct pending_report *out,
+                               struct err *e)
+{
+    int rc = out != NULL ? settle(h, out, e) : 0;
+
+    return rc != 0 ? rc : pending_table_end(h->table, e);
+}
+
+// --- the report ---
+
+static const struct {
+    const char *noun, *member;
+} kinds[PENDING_KINDS] = {[PENDING_TIMER] = {"timer", "timers"},
+                          [PENDING_DEADLINE] = {"deadline", "deadlines"},
+                          [PENDING_RECORD] = {"buffered record", "buffered_records"}};
+static const char *const fates[FATES] = {"continue", "published", "not_repeated", "lost"};
+
+void pending_report_objections(const struct pending_report *r, int from, struct buf *out)
+{
+    for (int k = 0; k < PENDING_KINDS; k++) {
+        long long lost = r->counts[k][FATE_LOST], unsure = r->unsure[k];
+
+        if (lost > 0)
+            buf_printf(out, "%s%lld %s%s of version %d would be lost", out->n > 0 ? "; " : "", lost,
+                       kinds[k].noun, plural(lost), from);
+        if (unsure > 0)
+            buf_printf(out,
+                       "%sit has %lld pending %s%s that version %d has already acted on or never "
+                       "had (after --accept, these change state and tables, but publish and "
+                       "deliver nothing)",
+                       out->n > 0 ? "; " : "", unsure, kinds[k].noun, plural(unsure), from);
+    }
+}
+
+static void write_example(const struct pending_example *x, int fate, struct buf *json)
+{
+    json_put_open(json, NULL, '{');
+    json_put_text(json, "fate", fates[fate]);
+    json_put_text(json, "kind", kinds[x->kind].noun);
+    json_put_text(json, "operator", x->op);
+    json_put_bytes(json, x->kind == PENDING_RECORD ? "position" : "key", bytes_str(x->key));
+    if (x->kind != PENDING_RECORD)
+        json_put_bytes(json, "name", bytes_str(x->name));
+    json_put_time(json, "time", x->at);
+    json_put_close(json, '}');
+}
+
+void pending_report_write(const struct pending_report *r, bool with_examples, struct buf *json)
+{
+    json_put_open(json, "pending", '{');
+    for (int k = 0; k < PENDING_KINDS; k++) {
+        json_put_open(json, kinds[k].member, '{');
+        for (int fate = 0; fate < FATES; fate++)
+            json_put_int(json, fates[fate], r->counts[k][fate]);
+        json_put_close(json, '}');
+    }
+    if (with_examples) {
+        json_put_open(json, "examples", '[');
+        for (int fate = 0; fate < FATES; fate++)
+            for (int i = 0; i < r->n_examples[fate]; i++)
+                write_example(&r->examples[fate][i], fate, json);
+        json_put_close(json, ']');
+    }
+    json_put_close(json, '}');
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Hands over timers, deadlines and sorted records (engine/pending_items.h), so that each has its
+// effect once. When both versions are halted at the same offsets, their items are matched by name:
+//
+//   old version     new version                     fate       at the switchover
+//   pending         pending                         CONTINUES
+//   pending         has fired it in shadow mode     PUBLISHED  the outputs of its last firing
+//   pending         neither                         LOST       an objection
+//   none, or muted  pending                         MUTED      it will fire without outputs
+//   none            pending, under a new operator
+//                   or a name that is new           CONTINUES
+//
+// Muting is an objection too, unless the old version is known to have had the item. An item with a
+// debt (projections/shadow_pending_items.h) is never muted or lost, and is PUBLISHED if it has fired.
+//
+// An operator is watched only if it or its upstream has changed, a parked record holds one of its
+// keys, or it has muted items. The outputs of its firings wait in _leat_owed. Whenever they have
+// become many, those of items that the old version no longer has are dropped.
+#ifndef LEAT_JOBS_REBUILD_PENDING_HANDOVER_H
+#define LEAT_JOBS_REBUILD_PENDING_HANDOVER_H
+
+#include "projections/upgrade/table_diff.h"
+#include "runtime/engine/run/pending_log.h"
+
+struct db;
+struct pending_handover;
+
+enum pending_fate { FATE_CONTINUES, FATE_PUBLISHED, FATE_MUTED, FATE_LOST, FATES };
+enum { FATE_EXAMPLES_MAX = 3, EXAMPLE_TEXT_BYTES = 80 };
+
+struct pending_example {
+    enum pending_kind kind;
+    char op[EXAMPLE_TEXT_BYTES], key[EXAMPLE_TEXT_BYTES], name[EXAMPLE_TEXT_BYTES];
+    int64_t at;
+};
+
+struct pending_report {
+    int64_t counts[PENDING_KINDS][FATES];
+    int64_t unsure[PENDING_KINDS]; // the muted items that the old version may never have had
+    struct pending_example examples[FATES][FATE_EXAMPLES_MAX];
+    int n_examples[FATES];
+};
+
+struct pending_handover_config {
+    const struct plan *plan;
+    const struct version_changes *changes; // must outlive the handover
+    struct store *store;
+    struct db *old_db;
+    // Tests whether the old version has yet to run the record that caused this row.
+    bool (*is_unprocessed)(void *arg, const struct outbox_row *r);
+    void *arg;
+};
+
+struct pending_handover *pending_handover_new(void);
+void pending_handover_free(struct pending_handover *h); // accepts NULL
+// Notes which names the old code can give its timers. Without this call, it can give any.
+void pending_handover_read_old_code(struct pending_handover *h, const struct plan *old);
+int pending_handover_open(struct pending_handover *h, const struct pending_handover_config *c,
+                          struct err *e) LEAT_CHECKED;
+// Returns the flags of the watched nodes, which stay valid and up to date.
+const bool *pending_handover_watched(const struct pending_handover *h);
+// Watches the node with this record_locks_operator, and those downstream of it.
+void pending_handover_watch(struct pending_handover *h, uint64_t op);
+
+// The remaining functions need an open transaction.
+
+// Stores the events of a step, and numbers its firings.
+int pending_handover_take(struct pending_handover *h, struct pending_log *log,
+                          struct err *e) LEAT_CHECKED;
+// Tests whether so many firings are stored that a match is worth its cost.
+bool pending_handover_wants_match(const struct pending_handover *h);
+// Begins a match. Unless both versions are `halted`, it only finds the firings that may be owed.
+int pending_handover_match(struct pending_handover *h, bool halted, struct err *e) LEAT_CHECKED;
+// Returns 1 if the firing's outputs are owed, and otherwise 0. `is_published` says that the old
+// version has published one of them, so that the item which it still has is a later one.
+int pending_handover_is_owed(struct pending_handover *h, int64_t firing, bool is_published,
+                             struct err *e) LEAT_CHECKED;
+// Ends the match. With `out`, which needs halted versions, it reports the fates and mutes items.
+int pending_handover_end_match(struct pending_handover *h, struct pending_report *out,
+                               struct err *e) LEAT_CHECKED;
+
+// Appends what the user must approve, each part after "; " unless `out` is empty.
+void pending_report_objections(const struct pending_report *r, int from, struct buf *out);
+// Appends the member "pending".
+void pending_report_write(const struct pending_report *r, bool with_examples, struct buf *json);
+
+#endif
