@@ -9,7 +9,7 @@ foreach(name http_api transactions commands entities cdc dlq lifecycle protobuf_
 endforeach()
 # Scripts that measure memory, or are too slow under the sanitizers.
 foreach(name state_migration dead_letter_scenario docs_command example_readmes secured_commands
-             view_operations live_views postgres_memory)
+             view_operations live_views postgres_memory pending_handover)
     set(options_${name} TIER optimised release)
 endforeach()
 set(options_docs TIER optimised ENV ${on_release} LEAT_BUILD=${CMAKE_SOURCE_DIR}/build/release)
@@ -37,6 +37,8 @@ leat_outside_test(e2e_state_migration@sanitized jobs/state_migration.py -k recor
 # Larger sizes, other peers and new seeds.
 leat_outside_tests(e2e api/live_views.py commands/positions_across_jobs.py sinks/routed_topics.py
                    schemas/debezium_topics.py VARIANT long WITH ENV LEAT_LONG=1 TIER faults)
+leat_outside_test(e2e_pending_handover@long jobs/pending_handover.py Memory ENV LEAT_LONG=1
+                  TIER faults)
 leat_outside_test(e2e_tls@long security/tls.py -k HalfOpen ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_dead_letter_scenario@long jobs/dead_letter_scenario.py ENV LEAT_BAD=12
                   TIER faults)

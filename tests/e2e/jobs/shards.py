@@ -129,6 +129,17 @@ class OnAnyBackend(Fixture):
         until(server.trace, lambda: len(server.consume("dead")) == len(KEYS))
         self.wait(lambda j: 0 < j["parked"] < len(KEYS))
 
+    def test_unchanged_shards_need_no_approval_and_an_empty_one_can_be_held(self):
+        self.serve()
+        sent = self.send(records(0, 1))
+        self.wait_for_outputs(sent)
+        self.save(job(2))
+        held = self.command("switch", "sums", "--hold", code=4).out
+        self.assertEqual(held.count("held on request"), 3)
+        self.assertEqual(self.command("switch", "sums").out.count("has taken over"), 3)
+        sent += self.send(records(1, 60))
+        self.wait_for_outputs(sent)
+
     def test_all_shards_switch_and_roll_back(self):
         self.serve()
         sent = self.send(records(0, 60))
@@ -250,12 +261,11 @@ class Deploying(Fixture):
         self.wait_for_totals(totals(self.send(records(0, 12))))
         self.save(job(2))
         self.command("switch", "sums", "--accept")
-        self.save(job(3))
+        self.save(job(3, "2 * n"))
         self.command("switch", "sums", code=4)
         server.request("POST", "/v1/jobs/sums/switch?shard=1", {"accept": True})
         until(server.trace, lambda: [j["version"] for j in self.shards()] == [2, 3, 2])
-        self.command("rollback", "sums", code=4)
-        self.command("rollback", "sums", "--accept")
+        self.command("rollback", "sums")
         self.assertEqual([j["version"] for j in self.shards()], [2, 2, 2])
 
     def test_compaction_waits_for_a_shard_that_has_stopped(self):

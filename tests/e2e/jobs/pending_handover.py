@@ -1,0 +1,320 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that timers, deadlines and sorted records have their effects once across a switch."""
+import json
+import signal
+import sqlite3
+import sys
+import time
+import unittest
+from contextlib import closing
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.bulk_requests import memory_kib
+from tests.support.runner import size
+from tests.support.server import Server, leat, main, until
+from tests.support.webhook_receiver import Receiver
+
+MINUTE_MS = 60 * 1000
+SOURCE = 'from "in" { time = "at", idle = false }'
+# The deadline's time is in the record, so a test can place it before or after the present.
+TIMEOUT = SOURCE + """ %(before)s :process {
+  on = function(v, ctx)
+    assert(%(check)s)
+    if v.paid then ctx:cancel "due" elseif v.id ~= "clock" then %(sets)s end
+  end,
+  timer = function(name, ctx) return { id = ctx.key } end }"""
+SORTED = SOURCE + ' :set { n = "%s * 10" } :sort()'
+SAGA = """local order = entity "%s" { evolve = function(s, e) s.status = e.type end }
+order:command "place" { create = true, decide = function(c, s, ctx) ctx:event "Placed" end }
+order:command "charge" { decide = function(c, s, ctx) ctx:event "Charged" end }
+order:events() :into(table "orders" "id text primary key, version integer")
+order:events() :process {
+  on = function(e, ctx) if e.type == "Placed" then ctx:deadline("fee", ctx.time + %d) end end,
+  timer = function() return { command = "charge" } end } :to "j.commands"
+"""
+
+
+def timeout(minutes, kind="deadline", name="due", before="", check="true", more=""):
+    sets = f'ctx:{kind}("{name}", ctx.time + {minutes * MINUTE_MS}) {more}'
+    return TIMEOUT % {"sets": sets, "before": before, "check": check}
+
+
+def ago(minutes):
+    return int(time.time() * 1000 - minutes * MINUTE_MS)
+
+
+class Case(unittest.TestCase):
+    """The stream goes to the topic `out`, and with `sink` to a receiver too. Another output makes
+    sure that the job has published something, so that new versions run in shadow mode."""
+
+    def start(self, stream, fail="", sink=False, options=""):
+        self.receiver = self.enterContext(Receiver(lambda request: 200))
+        self.sink, self.options = sink, options
+        self.server = Server(
+            "--topic", "in=1", "--topic", "out=1", "--topic", "other=1",
+            env={"LEAT_FAIL": fail},
+            settings=f'return {{ sinks = {{ crm = {{ http = "{self.receiver.url}" }} }} }}')
+        self.addCleanup(self.server.close)
+        self.server.args.append(self.save(1, stream))
+        self.server.start()
+        self.server.produce("other", {"n": 1})
+        until("the record is copied", lambda: self.server.leat("consume", "copy", code=None).out)
+
+    def save(self, version, stream):
+        if "entity" not in stream:
+            stream = f'local s = {stream}\ns:to "out"\n' + ('s:http "crm"' if self.sink else "")
+        head = f'job "j" {{ version = {version}, {self.options} }}\n'
+        return self.server.file("j.lua", head + stream + '\nfrom "other" :to "copy"\n')
+
+    def leat(self, *args, code=0):
+        done = leat(*args, "--data", self.server.data, code=code, timeout=600)
+        return done.out + done.err
+
+    def switch(self, version, stream, *flags, code=0):
+        self.save(version, stream)
+        return self.leat("switch", "j", *flags, code=code)
+
+    def send(self, *records):
+        position = self.server.produce("in", *records, key="id")
+        self.server.leat("query", "j", "select 1", "--min-position", position)
+
+    def rows(self, version, sql):
+        path = Path(self.server.data, "jobs/j", f"{version}.db")
+        with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as db:
+            return db.execute(sql).fetchall()
+
+    def expect(self, *wanted, field="id"):
+        """The last effect must be one that comes after any that could be repeated."""
+        def found():
+            seen = [[r[field] for r in self.server.consume("out")]]
+            by_id = {r.id: r.json[field] for r in self.receiver.accepted()}
+            return seen + ([list(by_id.values())] if self.sink else [])
+        until(lambda: f"{wanted}, not {found()}\n{self.server.trace()}",
+              lambda: all(len(x) >= len(wanted) for x in found()))
+        self.assertEqual(found()[0], list(wanted))
+        self.assertCountEqual(found()[-1], wanted)
+
+    def shorten(self, **more):
+        """Version 1 waits an hour. Ten minutes have passed for `old` and `paid`."""
+        self.start(timeout(60), **more)
+        self.send({"id": "old", "at": ago(10)}, {"id": "paid", "at": ago(10)},
+                  {"id": "young", "at": ago(0)})
+        self.send({"id": "paid", "paid": True, "at": ago(0)})
+        self.save(2, timeout(5))
+
+    def lengthen(self, **more):
+        """Version 1 has fired `old`, which version 2 fires at the minute 60."""
+        self.start(timeout(5, "timer"), **more)
+        self.t = ago(600)
+        self.send(self.at("old", 0), self.at("again", 1), self.at("clock", 10))
+        self.expect("old", "again")
+        self.save(2, timeout(60, "timer"))
+
+    def at(self, key, minute, **more):
+        return {"id": key, "at": self.t + minute * MINUTE_MS, **more}
+
+
+class Timers(Case):
+    def test_a_shorter_timeout_publishes_what_has_become_overdue(self):
+        self.shorten()
+        said = self.leat("switch", "j")
+        self.assertIn("deadlines that continue: 1; published at the switchover: 1; not repeated: 0",
+                      said)
+        self.assertIn('published: deadline "due" of key old', said)
+        self.expect("old")
+        self.assertIn("pending deadline that version 2 has already acted on",
+                      self.leat("rollback", "j", code=4))
+        self.leat("rollback", "j", "--accept")
+        self.assertEqual(self.rows(1, "select value from _leat_numbers where name glob 'muted-items*'"),
+                         [(1,)])
+
+    def test_a_longer_timeout_repeats_nothing_unless_the_timer_is_set_again(self):
+        self.lengthen(sink=True)
+        held = json.loads(self.leat("switch", "j", "--json", code=4))["rebuild"]
+        self.assertIn("2 pending timers that version 1 has already acted on", held["sentence"])
+        self.assertEqual(held["comparison"]["pending"]["timers"],
+                         {"continue": 0, "published": 0, "not_repeated": 2, "lost": 0})
+        self.leat("switch", "j", "--accept")
+        # The marks pass to an unchanged version, and outlast a restart.
+        self.assertIn("not repeated: 2", self.switch(3, timeout(60, "timer"), "--accept"))
+        self.server.kill()
+        self.server.start()
+        self.send(self.at("again", 20), self.at("last", 21), self.at("clock", 100))
+        self.expect("old", "again", "again", "last")
+        self.assertEqual(self.rows(3, "select * from _leat_numbers where name glob 'muted-item*'"), [])
+
+    def test_a_rollback_to_a_shorter_timeout_publishes_what_is_overdue(self):
+        self.lengthen(sink=True)
+        self.leat("switch", "j", "--accept")
+        self.send(self.at("new", 20), self.at("clock", 30))
+        self.assertIn("published at the switchover: 1", self.leat("rollback", "j"))
+        self.send(self.at("last", 31), self.at("clock", 100))
+        self.expect("old", "again", "new", "last")
+
+    def test_a_renamed_timer_is_lost_and_the_new_name_fires(self):
+        self.start(timeout(60, "timer"))
+        self.t = ago(600)
+        self.send(self.at("a", 0))
+        said = self.switch(2, timeout(60, "timer", name="late"), code=4)
+        self.assertIn("1 timer of version 1 would be lost", said)
+        self.assertNotIn("already acted on", said)
+        self.leat("switch", "j", "--accept")
+        self.send(self.at("clock", 100))
+        self.expect("a")
+
+    def test_an_operator_keeps_its_timers_when_another_is_put_before_it(self):
+        self.shorten()
+        said = self.switch(2, timeout(5, before=':where "at > 0"'))
+        self.assertIn("continue: 1; published at the switchover: 1; not repeated: 0; lost: 0", said)
+        self.expect("old")
+
+    def test_a_removed_operator_holds_the_switch(self):
+        self.shorten()
+        self.assertIn("2 deadlines of version 1 would be lost",
+                      self.switch(2, SOURCE + ' :where "false"', code=4))
+
+    def test_timers_of_a_record_that_only_the_old_version_has_parked_fire(self):
+        self.start(timeout(5, "timer", check="not v.bad"))
+        self.t = ago(600)
+        self.send(self.at("fired", 0, bad=True), self.at("waits", 9, bad=True), self.at("clock", 10))
+        self.assertIn("not repeated: 0", self.switch(2, timeout(5, "timer")))
+        self.send(self.at("clock", 100))
+        self.expect("fired", "waits")
+
+    def test_firings_that_the_old_version_has_published_are_dropped_on_the_way(self):
+        self.start(timeout(5, "timer"), options="commit = { records = 40 }")
+        self.t = ago(600)
+        keys = [f"k{i:03}" for i in range(300)]
+        self.send(*(self.at(key, i) for i, key in enumerate(keys)))
+        said = self.switch(2, timeout(5, "timer", check="v.at"))
+        self.assertIn("outputs compared: 296, no differences", said)
+        self.assertIn("timers that continue: 5; published at the switchover: 0", said)
+        self.send(self.at("clock", 400))
+        self.expect(*keys)
+
+    def test_a_reload_does_not_drop_pending_items_without_a_word(self):
+        self.start(timeout(60).replace(":process {", ":process { ordered = true,"))
+        self.send({"id": "a", "at": ago(1)}, {"id": "b", "at": ago(0)})
+        for edit in timeout(60), SOURCE + " :sort()", SOURCE + ' :where "false"':
+            self.save(1, edit)
+            self.assertRegex(self.leat("reload", "j", code=None), "--drop-removed|--from-now")
+            self.assertEqual(self.rows(1, "select count(*) from _leat_upgrades"), [(0,)])
+
+
+class Sagas(Case):
+    def fees(self, *wanted):
+        def found():
+            return self.leat("query", "j", "select version - 1 as fees from orders order by id", "--csv")
+        until(found, lambda: found().split()[1:] == [str(n) for n in wanted])
+
+    def test_a_command_is_sent_once_through_a_switch_and_a_rollback(self):
+        self.start(SAGA % ("order", 60 * MINUTE_MS))
+        self.leat("send", "j", "place", "--id", "a")
+        self.assertIn("was not compared", self.switch(2, SAGA % ("order", 1), code=4))
+        self.leat("switch", "j", "--accept")
+        self.fees(1)
+        self.assertIn("not repeated: 1", self.leat("rollback", "j", code=4))
+
+    def test_a_renamed_entity_holds_the_switch(self):
+        plain = SAGA[:SAGA.index("order:events() :process")]
+        self.start(plain % "order")
+        self.leat("send", "j", "place", "--id", "a")
+        self.assertIn('it has no entity "order"', self.switch(2, plain % "purchase", code=4))
+        self.switch(2, (plain % "order").replace('"Charged"', '"Billed"'))
+
+
+class Sorted(Case):
+    def test_a_record_behind_a_parked_one_is_published(self):
+        for fail in "", "plain_sort_blocks":
+            with self.subTest(fail):
+                self.start(SORTED % "n", fail=fail, sink=True)
+                self.t = ago(600)
+                self.send(self.at("a", 0, n=1), self.at("a", 0, n="2"), self.at("b", 0, n=3),
+                          self.at("b", 5, n=4))
+                self.expect(30, field="n")
+                said = self.switch(2, SORTED % "num(n)", "--accept")
+                self.assertIn("buffered records that continue: 1; published at the switchover: 1",
+                              said)
+                self.send(self.at("b", 9, n=5))
+                self.expect(30, 10, 20, 40, field="n")
+
+    def test_a_removed_sort_holds_the_switch(self):
+        self.start(SORTED % "n")
+        self.send({"id": "a", "at": ago(0), "n": 1})
+        self.assertIn("1 buffered record of version 1 would be lost",
+                      self.switch(2, SOURCE, code=4))
+
+
+class Holds(Case):
+    def test_a_sink_holds_the_switch_only_if_its_path_has_changed(self):
+        self.shorten(sink=True)
+        self.assertNotIn("continue", self.switch(2, timeout(60)))
+        self.assertIn("is affected by the change, and was not compared",
+                      self.switch(3, timeout(61), code=4))
+
+
+class Crashes(Case):
+    def switch_through_a_kill(self):
+        self.leat("switch", "j", "--accept", code=None)
+        self.assertEqual(self.server.process.wait(60), -signal.SIGKILL)
+        self.server.env = {}
+        self.server.start()
+        self.leat("switch", "j", "--accept")
+
+    def test_each_effect_happens_once_after_a_kill_at_any_step(self):
+        for point in ("rebuild_muted", "switch_at_rest", "switch_matched", "switch_copied",
+                      "switch_stored", "switch_started"):
+            with self.subTest(point):
+                # One timer becomes overdue, and the other is pending again.
+                both = TIMEOUT % {"before": "", "check": "true",
+                                  "sets": 'ctx:timer("due", ctx.time + v[%d] * 60000)'}
+                both = both.replace("v[%d]", "v.%s")
+                self.start(both % "v1", fail=f"{point}=kill", sink=True)
+                self.t = ago(600)
+                self.send(self.at("done", 0, v1=5, v2=60), self.at("owed", 0, v1=60, v2=5),
+                          self.at("last", 0, v1=70, v2=70), self.at("clock", 10))
+                self.expect("done")
+                self.save(2, both % "v2")
+                self.switch_through_a_kill()
+                self.send(self.at("clock", 100))
+                self.expect("done", "owed", "last")
+
+    def test_many_owed_outputs_are_published_in_parts(self):
+        self.start(timeout(60), fail="switch_owed_released=kill")
+        keys, then = [f"k{i:04}" for i in range(1200)], ago(10)
+        self.send(*({"id": key, "at": then} for key in keys))
+        self.save(2, timeout(5))
+        self.switch_through_a_kill()
+        self.send({"id": "last", "at": then})
+        self.expect(*keys, "last")
+
+
+class Memory(Case):
+    def test_a_switch_with_many_pending_deadlines_stays_within_the_budget(self):
+        n, then = size(100_000, 1_000_000), ago(10)
+        self.start(timeout(60))
+        for first in range(0, n, 20_000):  # every second one becomes overdue
+            self.send(*({"id": f"k{i}", "at": then + i % 2 * 10 * MINUTE_MS}
+                        for i in range(first, first + 20_000)))
+        before = memory_kib(self.server.process.pid)
+        said = self.switch(2, timeout(9))
+        self.assertIn(f"continue: {n // 2}; published at the switchover: {n // 2};", said)
+        self.server.wait_job("j", lambda j: j["records_out"] == n // 2, seconds=600)
+        grown_mib = (memory_kib(self.server.process.pid) - before) // 1024
+        print(f"the peak has grown by {grown_mib} MiB")
+        self.assertLess(grown_mib, 256)
+
+
+class NegativeControls(Case):
+    def test_without_the_handover_a_timer_fires_twice(self):
+        self.lengthen(fail="switch_no_pending")
+        self.leat("switch", "j", "--accept")
+        self.send(self.at("clock", 100))
+        self.expect("old", "again", "old", "again")
+
+
+if __name__ == "__main__":
+    main()
