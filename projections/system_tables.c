@@ -553,7 +553,8 @@ static const struct system_table tables[] = {
         "keys of an operator have been written, for the warnings about mixed keys. "
         "`muted-item:<id>:<key>:<name>` marks a timer or buffered record that publishes nothing, "
         "because an earlier version has done so, until it fires or is set again. "
-        "`muted-items:<id>` counts those marks.")},
+        "`muted-items:<id>` counts those marks. `other-outputs` is 1 if an earlier version has "
+        "published records that this one would not produce.")},
     {TABLE("_leat_upgrades", upgrades,
            "The job changes that have been applied to this database, one in each row."),
      .created = CREATED_IF_MISSING},

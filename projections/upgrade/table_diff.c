@@ -107,6 +107,7 @@ static bool has_other_schema(struct pair *p, const struct plan_node *n)
 }
 
 static const char job_has_changed[] = "the job has changed";
+static const char changed_in_place[] = "the old version was changed in place";
 
 // Returns, for each operator and table, how a change to the job may have altered it, or NULL.
 static const char **find_changes(struct pair *p, const struct lineage *l)
@@ -122,7 +123,7 @@ static const char **find_changes(struct pair *p, const struct lineage *l)
     propagate(l, reasons);
     for (int i = 0; i < l->n; i++)
         if (reasons[i] == NULL && upgraded && was_upgraded(p, l, i))
-            reasons[i] = "the old version was changed in place";
+            reasons[i] = changed_in_place;
     for (int i = 0; i < l->is.n_nodes; i++)
         if (reasons[i] == NULL && has_other_schema(p, &l->plan->nodes[i]))
             reasons[i] = "a subject has another schema";
@@ -475,11 +476,13 @@ int table_diff_changes(const struct plan *p, const char *old_path, struct arena 
     const char **reasons = NULL;
     int rc = trace_changes(&out->lineage, p, old_path, a, &reasons, e);
 
+    out->was_upgraded = false;
     out->is_edited = arena_zalloc(a, (size_t)p->n_nodes + 1);
     out->may_differ = arena_zalloc(a, (size_t)p->n_nodes + 1);
     for (int i = 0; i < p->n_nodes && rc == 0; i++) {
         out->is_edited[i] = reasons[i] == job_has_changed;
         out->may_differ[i] = reasons[i] != NULL;
+        out->was_upgraded = out->was_upgraded || reasons[i] == changed_in_place;
     }
     return rc;
 }

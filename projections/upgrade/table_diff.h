@@ -28,8 +28,9 @@ void table_diff_free(struct table_diff *d); // accepts NULL
 // What a new version has changed. The flags are by node, and cover all that is upstream of it.
 struct version_changes {
     struct lineage lineage;
-    bool *is_edited;  // the code or the settings differ
-    bool *may_differ; // that, or the old version has run with other code or schemas before
+    bool *is_edited;   // the code or the settings differ
+    bool *may_differ;  // that, or the old version has run with other code or schemas before
+    bool was_upgraded; // a change has been applied to the old version in place
 };
 
 int table_diff_changes(const struct plan *p, const char *old_path, struct arena *a,

@@ -29,6 +29,9 @@ enum { COPY_RESULTS_MS = 1000 }; // the interval at which the results of command
 enum { NICENESS = 5 };           // lowers the rebuild's priority below the server's other threads
 enum { FROM_START = 1, FROM_THE_MIDDLE }; // where in the inputs the new version started
 
+// A number that is 1 if the output topics have records that this version would not produce.
+#define OTHER_OUTPUTS_NUMBER "other-outputs"
+
 struct shadow_host {
     struct shadow_hooks shadow;
     char *primary_path;
@@ -40,6 +43,7 @@ struct shadow_host {
     struct comparison *comparison;
     struct version_changes changes; // in `arena`
     struct arena arena;
+    bool is_incomparable; // the code is unchanged, but other code has written some outputs
     struct pending_handover *pending;
     enum { MATCH_NONE, MATCH_RUNNING, MATCH_HALTED } match; // the open match of pending items
     size_t n_deliveries;      // how many deliveries of the step have been taken
@@ -398,11 +402,25 @@ static int mark_spent(void *arg, const struct parked_row *r)
                                      p != NULL ? p->already_published : PUBLISHED_OUTPUTS, u->err);
 }
 
-// The events of entities are read again, and not decided again.
-static bool is_recomputed_output(const struct plan *p, const struct plan_node *n)
+static bool has_sink(const struct sketch *o, const char *name)
 {
+    struct arena a = {0};
+    bool found = false;
+
+    for (int i = 0; i < o->n_nodes && !found; i++)
+        found = strcmp(json_get_text(&o->nodes[i].config, "sink", "", &a), name) == 0;
+    arena_deinit(&a);
+    return found;
+}
+
+// A new sink has received nothing to differ from. The events of entities are not decided again.
+static bool needs_comparison(const struct shadow_host *u, const struct plan_node *n)
+{
+    const struct plan *p = u->plan;
+
     if (n->kind != NODE_TO)
-        return plan_node_sink(n) != NULL;
+        return plan_node_sink(n) != NULL &&
+               has_sink(&u->changes.lineage.was, plan_node_sink(n)->name);
     return n->to.has_route || plan_commands(p) == NULL ||
            strcmp(n->to.topic, plan_commands(p)->events_topic) != 0;
 }
@@ -412,7 +430,7 @@ static int find_uncompared_line(const struct shadow_host *u)
     const struct plan *p = u->plan;
 
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
-        if (u->changes.is_edited[n - p->nodes] && is_recomputed_output(p, n) &&
+        if (u->changes.is_edited[n - p->nodes] && needs_comparison(u, n) &&
             !comparison_covers(u->comparison, n))
             return n->line;
     return 0;
@@ -447,6 +465,16 @@ static int find_skipped_entity(struct shadow_host *u, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
+static int note_other_outputs(struct shadow_host *u, struct err *e)
+{
+    const struct switch_report *r = &u->draft;
+    bool has_others = u->is_incomparable || r->compared.differs || r->uncompared_line != 0;
+
+    for (int k = 0; k < PENDING_KINDS; k++)
+        has_others = has_others || r->pending.counts[k][FATE_MUTED] > 0;
+    return u->store->ops->number_put(u->store, OTHER_OUTPUTS_NUMBER, has_others, e);
+}
+
 static int build_report(struct shadow_host *u, struct err *e)
 {
     buf_deinit(&u->draft.compared.examples);
@@ -459,7 +487,9 @@ static int build_report(struct shadow_host *u, struct err *e)
         rc = find_skipped_entity(u, e);
     if (rc >= 0)
         rc = u->store->ops->park_scan(u->store, NULL, NULL, mark_spent, u, e);
-    return rc < 0 ? rc : comparison_result(u->comparison, &u->draft.compared, e);
+    if (rc >= 0)
+        rc = comparison_result(u->comparison, &u->draft.compared, e);
+    return rc < 0 ? rc : note_other_outputs(u, e);
 }
 
 static void move_report(struct switch_report *to, struct switch_report *from)
@@ -637,6 +667,24 @@ void shadow_host_read_old_code(struct shadow_host *u, const struct plan *old)
     pending_handover_read_old_code(u->pending, old);
 }
 
+static int find_changes(struct shadow_host *u, struct err *e)
+{
+    const struct version_changes *c = &u->changes;
+    struct stored_state_reader old = stored_state_reader_of(primary_file_db(u->file));
+    int64_t has_others = 0;
+    int rc = table_diff_changes(u->plan, u->primary_path, &u->arena, &u->changes, e);
+
+    if (rc == 0)
+        rc = old.state.number_get(&old.state, OTHER_OUTPUTS_NUMBER, &has_others, e);
+    if (rc < 0)
+        return rc;
+    u->is_incomparable =
+        (has_others != 0 || c->was_upgraded) && c->lineage.was.n_nodes == u->plan->n_nodes;
+    for (int i = 0; i < u->plan->n_nodes; i++)
+        u->is_incomparable = u->is_incomparable && !c->is_edited[i];
+    return 0;
+}
+
 static int open_pending(struct shadow_host *u, struct err *e)
 {
     struct pending_handover_config c = {.plan = u->plan,
@@ -645,10 +693,8 @@ static int open_pending(struct shadow_host *u, struct err *e)
                                         .old_db = primary_file_db(u->file),
                                         .is_unprocessed = is_unprocessed,
                                         .arg = u};
-    int rc = table_diff_changes(u->plan, u->primary_path, &u->arena, &u->changes, e);
+    int rc = pending_handover_open(u->pending, &c, e);
 
-    if (rc == 0)
-        rc = pending_handover_open(u->pending, &c, e);
     u->shadow.watched = pending_handover_watched(u->pending);
     return rc;
 }
@@ -663,17 +709,19 @@ int shadow_host_open(struct shadow_host *u, struct job_config *c, struct source 
     if (from < 0)
         return from;
     int rc = defer_indexes(u, e);
+    if (rc == 0)
+        rc = primary_file_open(&u->file, u->primary_path, &u->shadow.primary, e);
+    if (rc == 0)
+        rc = find_changes(u, e);
     if (rc != 0)
         return rc;
     // A partition has the outputs of all shards, so one shard cannot compare its own with it.
-    bool compares =
-        from == FROM_START && !rebuild_needs_pause(c->plan) && !plan_is_sharded(c->plan);
+    bool compares = from == FROM_START && !u->is_incomparable && !rebuild_needs_pause(c->plan) &&
+                    !plan_is_sharded(c->plan);
     u->comparison = comparison_new(c->plan, c->store, topics, compares, u->own_inputs);
     c->mode = shadow_mode(&u->shadow);
-    rc = primary_file_open(&u->file, u->primary_path, &u->shadow.primary, e);
-    if (rc == 0)
-        c->deadline_history = &primary_file_deadlines(u->file)->history;
-    return rc != 0 ? rc : open_pending(u, e);
+    c->deadline_history = &primary_file_deadlines(u->file)->history;
+    return open_pending(u, e);
 }
 
 int64_t shadow_host_catch_ups(struct shadow_host *u)

@@ -193,7 +193,7 @@ class Long(Case):
     def test_state_migration(self):
         self.start()
         results = self.races()
-        self.switch(2, options="rebuild = { carry = true }")
+        self.switch(2, "--accept", options="rebuild = { carry = true }")
         self.assertEqual(self.results(), results)
         self.order("open", 0)
         self.expect(open="expired")

@@ -86,6 +86,9 @@ class Case(unittest.TestCase):
         with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as db:
             return db.execute(sql).fetchall()
 
+    def marks(self, version):
+        return len(self.rows(version, "select 1 from _leat_numbers where name glob 'muted-item*'"))
+
     def expect(self, *wanted, field="id"):
         """The last effect must be one that comes after any that could be repeated."""
         def found():
@@ -128,8 +131,7 @@ class Timers(Case):
         self.assertIn("pending deadline that version 2 has already acted on",
                       self.leat("rollback", "j", code=4))
         self.leat("rollback", "j", "--accept")
-        self.assertEqual(self.rows(1, "select value from _leat_numbers where name glob 'muted-items*'"),
-                         [(1,)])
+        self.assertEqual(self.marks(1), 2)  # the item and the count
 
     def test_a_longer_timeout_repeats_nothing_unless_the_timer_is_set_again(self):
         self.lengthen(sink=True)
@@ -138,13 +140,13 @@ class Timers(Case):
         self.assertEqual(held["comparison"]["pending"]["timers"],
                          {"continue": 0, "published": 0, "not_repeated": 2, "lost": 0})
         self.leat("switch", "j", "--accept")
-        # The marks pass to an unchanged version, and outlast a restart.
-        self.assertIn("not repeated: 2", self.switch(3, timeout(60, "timer"), "--accept"))
+        # The marks pass to an unchanged version, without a hold, and outlast a restart.
+        self.assertIn("not repeated: 2", self.switch(3, timeout(60, "timer")))
         self.server.kill()
         self.server.start()
         self.send(self.at("again", 20), self.at("last", 21), self.at("clock", 100))
         self.expect("old", "again", "again", "last")
-        self.assertEqual(self.rows(3, "select * from _leat_numbers where name glob 'muted-item*'"), [])
+        self.assertEqual(self.marks(3), 0)
 
     def test_a_rollback_to_a_shorter_timeout_publishes_what_is_overdue(self):
         self.lengthen(sink=True)
@@ -179,7 +181,8 @@ class Timers(Case):
     def test_timers_of_a_record_that_only_the_old_version_has_parked_fire(self):
         self.start(timeout(5, "timer", check="not v.bad"))
         self.t = ago(600)
-        self.send(self.at("fired", 0, bad=True), self.at("waits", 9, bad=True), self.at("clock", 10))
+        self.send(self.at("fired", 0, bad=True), self.at("waits", 9, bad=True),
+                  self.at("clock", 10))
         self.assertIn("not repeated: 0", self.switch(2, timeout(5, "timer")))
         self.send(self.at("clock", 100))
         self.expect("fired", "waits")
@@ -207,7 +210,7 @@ class Timers(Case):
 class Sagas(Case):
     def fees(self, *wanted):
         def found():
-            return self.leat("query", "j", "select version - 1 as fees from orders order by id", "--csv")
+            return self.leat("query", "j", "select version - 1 as fees from orders", "--csv")
         until(found, lambda: found().split()[1:] == [str(n) for n in wanted])
 
     def test_a_command_is_sent_once_through_a_switch_and_a_rollback(self):
