@@ -144,7 +144,7 @@ class OnAnyBackend(Fixture):
         self.serve()
         sent = self.send(records(0, 60))
         self.wait_for_outputs(sent)
-        self.save(job(2, "2 * n"))
+        self.save(job(2, "2 * n", source='disorder = "1s"'))
         held = self.command("switch", "sums", code=4).out
         self.assertEqual(held.count("the outputs of a job with shards are not compared"), 3)
         self.assertIn("sums/2of3: version 2 is ready", held)
@@ -261,7 +261,7 @@ class Deploying(Fixture):
         self.wait_for_totals(totals(self.send(records(0, 12))))
         self.save(job(2))
         self.command("switch", "sums", "--accept")
-        self.save(job(3, "2 * n"))
+        self.save(job(3, source='disorder = "1s"'))
         self.command("switch", "sums", code=4)
         server.request("POST", "/v1/jobs/sums/switch?shard=1", {"accept": True})
         until(server.trace, lambda: [j["version"] for j in self.shards()] == [2, 3, 2])

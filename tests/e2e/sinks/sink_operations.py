@@ -339,7 +339,7 @@ class Versions(Case):
         self.send(*range(1, 11), key="a")
         for version in 2, 3:
             self.save(version, 'from "in" :http "crm"')
-            self.assertIn(f"version {version} has taken over", self.leat("switch", "j"))
+            self.assertIn(f"{version} has taken over", self.leat("switch", "j", "--accept"))
         self.leat("outbox", "resume", "j")
         self.await_sink(queued=0)
         self.assertCountEqual(self.accepted(), range(11))
