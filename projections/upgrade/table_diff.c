@@ -106,6 +106,9 @@ static bool has_other_schema(struct pair *p, const struct plan_node *n)
     return false;
 }
 
+static const char job_has_changed[] = "the job has changed";
+static const char changed_in_place[] = "the old version was changed in place";
+
 // Returns, for each operator and table, how a change to the job may have altered it, or NULL.
 static const char **find_changes(struct pair *p, const struct lineage *l)
 {
@@ -116,11 +119,11 @@ static const char **find_changes(struct pair *p, const struct lineage *l)
     differences_find(&l->was, &l->is, l->arena, &all);
     for (int i = 0; i < l->n; i++)
         if (l->changed[i] || has_other_settings(l, &all, i))
-            reasons[i] = "the job has changed";
+            reasons[i] = job_has_changed;
     propagate(l, reasons);
     for (int i = 0; i < l->n; i++)
         if (reasons[i] == NULL && upgraded && was_upgraded(p, l, i))
-            reasons[i] = "the old version was changed in place";
+            reasons[i] = changed_in_place;
     for (int i = 0; i < l->is.n_nodes; i++)
         if (reasons[i] == NULL && has_other_schema(p, &l->plan->nodes[i]))
             reasons[i] = "a subject has another schema";
@@ -465,6 +468,23 @@ static int trace_changes(struct lineage *l, const struct plan *p, const char *ol
     pair_open(&pair, old_path, old_path, DB_READER, a);
     *reasons = find_changes(&pair, l);
     return pair_close(&pair, e);
+}
+
+int table_diff_changes(const struct plan *p, const char *old_path, struct arena *a,
+                       struct version_changes *out, struct err *e)
+{
+    const char **reasons = NULL;
+    int rc = trace_changes(&out->lineage, p, old_path, a, &reasons, e);
+
+    out->was_upgraded = false;
+    out->is_edited = arena_zalloc(a, (size_t)p->n_nodes + 1);
+    out->may_differ = arena_zalloc(a, (size_t)p->n_nodes + 1);
+    for (int i = 0; i < p->n_nodes && rc == 0; i++) {
+        out->is_edited[i] = reasons[i] == job_has_changed;
+        out->may_differ[i] = reasons[i] != NULL;
+        out->was_upgraded = out->was_upgraded || reasons[i] == changed_in_place;
+    }
+    return rc;
 }
 
 int table_diff_own_input(const struct plan *p, const char *old_path, struct buf *topic,

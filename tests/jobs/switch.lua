@@ -42,7 +42,7 @@ test("an accepted switch returns its objections, and can be rolled back", functi
   sell(t, 100)
   t:expect("large", {})
   t:rows("select total from totals", { { total = 600 } })
-  t:switch(FILTER)
+  t:switch(FILTER, { accept = true })
   sell(t, 100)
   t:expect("large", { { amount = 100 } })
 end)

@@ -24,26 +24,26 @@ REPEATED = "a {} is repeated"
 EXPECTED_FAILURES = [
     # A new version gets no past ticks, so what `every` has fed is incomplete.
     (f"{HELD} for its ticks", "version", "*"),
-    # Only the outputs of materialized views get their difference.
-    (STALE, "*", "*"),
-    # What is due in one version, but not yet in the other, is not handed over.
-    *((fault.format(noun), kind, "*") for fault in (LOST, REPEATED) for noun, kind in (
-        ("timer", "timer"), ("deadline", "deadline"), ("window", "grace"),
-        ("buffered record", "sort"))),
+    # Windows are not handed over, so one that only one version has closed is lost or repeated.
+    (LOST.format("window"), "grace", "*"),
+    (REPEATED.format("window"), "grace", "*"),
     (REPEATED.format("delivery"), "grace", "*"),
-    (REPEATED.format("delivery"), "timer", "*"),
-    (REPEATED.format("delivery"), "deadline", "*"),
+    # An added :sort still holds records that the old version has published.
+    (REPEATED.format("buffered record"), "sort", "*"),
     (REPEATED.format("delivery"), "sort", "*"),
 ]
 
 # For each difference, the objection that announces it. "Outputs would differ" announces none of
 # them: it speaks of the past, and does not say that anything stays wrong.
+_GONE = r"\d+ {0}s? of version \d+ would be lost|pending {0}s? that version .* publish and deliver"
 ANNOUNCEMENTS = {
-    TABLE: r"no change of the job explains that",
-    STALE: r"keep the old keys and values|neither compared nor corrected",
+    TABLE: "no change of the job explains that",
+    STALE: r"readers of \w+ {output}\S* \(line \d+\) keep the old keys and values",
+    # A reload is refused until the user agrees to drop an operator's data.
+    **{LOST.format(noun): _GONE.format(noun) + "|to drop its data"
+       for noun in ("buffered record", "timer", "deadline")},
+    LOST.format("record"): _GONE.format("(timer|buffered record)"),
 }
-ANNOUNCEMENTS |= {LOST.format(noun): "to drop its data"  # the refusal of a reload
-                  for noun in ("buffered record", "timer", "deadline", "window")}
 # This one announces any difference, but only the ticks of `every` are ever lost here.
 LOST_INPUT = "were deleted, and are missing from"
 
@@ -178,7 +178,9 @@ def judge(edit, exempt, runs):
     heard, failures, announced = "\n".join(got.objections), [], []
     for what, output, detail in found:
         lacks_ticks = output and edit.job.has_ticks and LOST_INPUT in heard
-        if lacks_ticks or what in ANNOUNCEMENTS and re.search(ANNOUNCEMENTS[what], heard):
+        name = output.name.split(".")[0] if output else ""
+        phrase = ANNOUNCEMENTS.get(what, "").replace("{output}", name)
+        if lacks_ticks or phrase and re.search(phrase, heard):
             announced.append(what)
             continue
         want = (runs.old if edit.way == "rollback" else runs.new)[-1].outputs

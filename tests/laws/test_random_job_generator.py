@@ -326,8 +326,9 @@ class Edits(unittest.TestCase):
 
     def test_keyed_output_passes_only_with_its_own_announcement(self):
         engine = WrongEdit("'x' .. k", "'y' .. k")
+        stale = "readers of topic %s (line 9) keep the old keys and values"
         for objection, is_caught in (("1 of 2 outputs would differ", True),
-                                     ("it is neither compared nor corrected", False)):
+                                     (stale % "other", True), (stale % "branch", False)):
             engine.objections = [objection]
             found = {what for _, what in self.failures(engine, ["set"], "key")}
             self.assertEqual(edit_oracles.STALE in found, is_caught)

@@ -20,6 +20,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/input/source_stage.h"
+#include "runtime/engine/run/pending_log.h"
 #include "runtime/engine/run/run_trace.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/operator_definition.h"
@@ -112,8 +113,8 @@ static void make_counters(struct run *r)
     }
 }
 
-int run_open(struct run *r, const struct plan *p, const struct operator_type *const *types,
-             struct store *s, struct err *e)
+int run_open_operators(struct run *r, const struct plan *p,
+                       const struct operator_type *const *types, struct store *s, struct err *e)
 {
     size_t n = (size_t)p->n_nodes;
     int rc = 0;
@@ -128,6 +129,7 @@ int run_open(struct run *r, const struct plan *p, const struct operator_type *co
     r->ports = heap_zalloc(n * OUT_PORTS * sizeof *r->ports);
     r->dest_of = heap_zalloc(n * sizeof *r->dest_of);
     r->late_of = heap_zalloc(n * sizeof *r->late_of);
+    r->pending = pending_log_new(p);
     outputs_init(&r->out, p);
     make_counters(r);
     operator_stats_open(r);
@@ -138,7 +140,17 @@ int run_open(struct run *r, const struct plan *p, const struct operator_type *co
     for (int i = 0; i < p->n_nodes; i++)
         for (int port = 0; port < OUT_PORTS; port++)
             make_routes(r, i, (enum plan_port)port);
-    r->stages = heap_zalloc(n * sizeof(struct source_stage *));
+    return 0;
+}
+
+int run_open(struct run *r, const struct plan *p, const struct operator_type *const *types,
+             struct store *s, struct err *e)
+{
+    int rc = run_open_operators(r, p, types, s, e);
+
+    if (rc != 0)
+        return rc;
+    r->stages = heap_zalloc((size_t)p->n_nodes * sizeof(struct source_stage *));
     for (int i = 0; i < p->n_nodes && rc == 0; i++)
         rc = source_stage_open(&r->stages[i], s->states, &p->nodes[i], e);
     if (rc == 0)
@@ -161,6 +173,7 @@ void run_close(struct run *r)
         heap_free(r->numbers[i]->name);
         heap_free(r->numbers[i]);
     }
+    pending_log_free(r->pending);
     outputs_deinit(&r->out);
     operator_stats_close(r);
     buf_deinit(&r->undo_bytes);
@@ -540,6 +553,7 @@ void run_committed(struct run *r)
 void run_aborted(struct run *r)
 {
     outputs_aborted(&r->out);
+    pending_log_clear(r->pending);
     operator_stats_end_step(r, NULL);
     for (size_t i = 0; i < r->n_numbers; i++)
         r->numbers[i]->known = r->numbers[i]->dirty = false;
@@ -549,6 +563,7 @@ void run_aborted(struct run *r)
             r->ops[i]->type->aborted(r->ops[i]);
     }
     r->overrun.met = false;
+    r->has_corrections = r->corrections != NULL;
     forget(r);
 }
 
@@ -636,6 +651,11 @@ int64_t run_now(struct run *r)
 int64_t run_watermark_of(const struct run *r, int node)
 {
     return r->ops[node]->watermark;
+}
+
+bool run_lists(const struct run *r)
+{
+    return r->lists;
 }
 
 bool run_is_careful(const struct run *r)

@@ -111,6 +111,7 @@ static int run_in_shadow(struct driver_handover *d, struct handover *h, struct e
 
     c.store = h->store;
     h->shadow = shadow_host_new(h->old_path, own_input.n > 0);
+    shadow_host_read_old_code(h->shadow, d->running.plan);
     if (rc == 0)
         rc = shadow_host_open(h->shadow, &c, c.source, e);
     if (rc == 0)
@@ -145,9 +146,7 @@ static int deploy(struct driver_handover *d, struct handover *h, struct err *e)
         return rc;
     if (!d->at_once)
         return run_in_shadow(d, h, e);
-    return d->approval == DRIVER_HOLD
-               ? 1
-               : handover_at_once(h->plan, &v, h->data_dir, h->store, h->now_ms, e);
+    return d->approval == DRIVER_HOLD ? 1 : handover_at_once(h, &v, e);
 }
 
 int rehearsed_switch(struct driver_handover *d, struct err *e)
@@ -155,7 +154,9 @@ int rehearsed_switch(struct driver_handover *d, struct err *e)
     const struct plan *p = d->job.plan;
     struct handover h = {.plan = p,
                          .from = d->running.plan->version,
+                         .old_plan = d->running.plan,
                          .back = d->back,
+                         .catalog = d->job.catalog,
                          .now_ms = clock_wall_ms(d->job.clock)};
     struct arena a = {0};
 

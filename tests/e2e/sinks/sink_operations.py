@@ -192,7 +192,7 @@ class Versions(Case):
         self.send(4, 5, key="b")
         self.save(2, body(2))
         self.assertIn("get no history", self.leat("plan", f"{self.server.folder}/j.lua", code=2))
-        self.assertIn("version 2 has taken over", self.leat("switch", "j"))
+        self.assertIn("version 2 has taken over", self.leat("switch", "j", "--accept"))
         self.send(6, key="b")
         self.assertIn("version 1 has taken over", self.leat("rollback", "j"))
         self.send(7, key="b")
@@ -266,7 +266,7 @@ class Versions(Case):
         self.send(1, 2, 3)
         self.await_sink(delivered=2)
         self.save(2, 'from "in" :http "crm"')
-        self.leat("switch", "j")
+        self.leat("switch", "j", "--accept")
         self.await_sink(queued=0, delivered=1)
         self.assertCountEqual(self.accepted(), [1, 2, 3])
 
@@ -278,10 +278,11 @@ class Versions(Case):
                 self.start(fail=f"{point}=kill")
                 self.send(1, 2, key="a")
                 self.save(2, 'from "in" :set { v = "2" } :http("crm", { reply = "replies" })')
-                self.leat("switch", "j", code=None)
+                self.leat("switch", "j", "--accept", code=None)
                 self.assertEqual(self.server.process.wait(60), -signal.SIGKILL)
                 self.server.env, self.is_down = {}, False
                 self.server.start()
+                self.leat("switch", "j", "--accept")
                 self.server.wait_job("j", lambda j: j["version"] == 2)
                 self.send(3, key="a")
                 self.await_sink(queued=0)
@@ -338,7 +339,7 @@ class Versions(Case):
         self.send(*range(1, 11), key="a")
         for version in 2, 3:
             self.save(version, 'from "in" :http "crm"')
-            self.assertIn(f"version {version} has taken over", self.leat("switch", "j"))
+            self.assertIn(f"{version} has taken over", self.leat("switch", "j", "--accept"))
         self.leat("outbox", "resume", "j")
         self.await_sink(queued=0)
         self.assertCountEqual(self.accepted(), range(11))
@@ -352,7 +353,7 @@ class Versions(Case):
         self.receiver.wait(1)
         self.await_sink(queued=3)
         self.save(2, 'from "in" :set { v = "2" } :http("crm", { reply = "replies" })')
-        self.assertIn("version 2 has taken over", self.leat("switch", "j"))
+        self.assertIn("version 2 has taken over", self.leat("switch", "j", "--accept"))
         self.server.kill()
         self.server, self.is_down = cluster.leader(), False
         self.receiver.wait_accepted(3)
