@@ -278,7 +278,8 @@ static void compare_timing(struct wording *w, const struct value *was, const str
     for (int side = 0; side < 2; side++) {
         value_iter_init(&it, sides[side], w->arena);
         while (value_iter_next(&it, &name, &v, NULL) == 1) {
-            if (!is_timing(w, name) || value_member(was, name, w->arena, &old, NULL) != 0 ||
+            if (is_bookkeeping(name) || !is_timing(w, name) ||
+                value_member(was, name, w->arena, &old, NULL) != 0 ||
                 value_member(is, name, w->arena, &new, NULL) != 0)
                 continue;
             if (side == 0 || new.type == VALUE_MISSING)
