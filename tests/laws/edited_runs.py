@@ -20,7 +20,7 @@ DEPLOYMENTS["rollback"] = [*DEPLOYMENTS["switch"], 'heard[2] = t:rollback({ acce
 
 
 def _texts(edit):
-    old, new = edit.job.text(edit.old), edit.job.text(edit.new)
+    old, new = edit.job.text(edit.old), "-- Every line has moved.\n" + edit.job.text(edit.new)
     return old, new if edit.way == "reload" else new.replace("version = 1", "version = 2", 1)
 
 
