@@ -37,7 +37,10 @@ static bool has_native_writer(const struct plan *p, int table)
     return false;
 }
 
-bool plan_fills(const struct plan *p, int node, int table)
+// Returns whether the node writes the table, or runs Lua while no operator writes the table. A
+// function's own writes count for a table with a history. A materialized view is filled by the
+// nodes that fill the tables that it reads.
+static bool plan_fills(const struct plan *p, int node, int table)
 {
     const struct plan_node *n = &p->nodes[node];
     const struct plan_table *t = &p->tables[table];

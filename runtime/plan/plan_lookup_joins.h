@@ -14,10 +14,6 @@
 
 // Returns whether node `to` is the node `from` or is downstream of it.
 bool plan_reaches(const struct plan *p, int from, int to);
-// Returns whether the node writes the table, or runs Lua while no operator writes the table. A
-// function's own writes count for a table with a history. A materialized view is filled by the
-// nodes that fill the tables that it reads.
-bool plan_fills(const struct plan *p, int node, int table);
 // Returns whether the source writes a table that the records of another source look up. It returns
 // false for two sources that look up each other's tables.
 bool plan_is_table_source(const struct plan *p, int source);

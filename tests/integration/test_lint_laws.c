@@ -433,6 +433,8 @@ static void lookups_of_own_rows(void **state)
     JOB T "from 'a' :process { on = function(v, ctx) ctx:timer('t', ctx.time) end, "               \
           "timer = function(_, ctx) return { id = " id ", n = 1 } end" options " } :into(t)"
 
+#define SLIDING ":window { last = '1m', grace = '1ms' } :aggregate { n = count() }"
+
 static void keys_that_meet(void **state)
 {
     static const struct lint list[] = {
@@ -447,6 +449,11 @@ static void keys_that_meet(void **state)
         {JOB T "from 'a' :by('id', 's') :sort() :into(t)", "overwrite newer rows of t"},
         {JOB T "from 'a' { key = 'id' } :sort() :by 'id' :into(t)", NULL},
         {JOB T "{ history = '1d' } from 'a' { key = 's' } :sort() :into(t)", NULL},
+        {JOB T "from 'a' { key = 's' }" SLIDING ":into(t)", "overwrite newer rows of t"},
+        {JOB T "from 'a' { key = 'id' }" SLIDING ":into(t)", NULL},
+        {JOB "local a = from 'a' a:sort() :merge(a:where 'n > 0') :http 'h'", "can get one id"},
+        {JOB "local a = from 'a' a:sort() :merge(a:set { n = '1' }) :http 'h'", NULL},
+        {JOB "local a = from 'a' :sort() a:merge(a:where 'n > 0') :http 'h'", NULL},
     };
 
     (void)state;

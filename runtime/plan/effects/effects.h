@@ -144,6 +144,12 @@ static inline bool plan_node_sorts(const struct plan_node *n)
     return n->effects->of.order == ORDER_SORTED;
 }
 
+// Returns whether the node is an aggregate over a sliding window, which passes each record on.
+static inline bool plan_node_slides(const struct plan_node *n)
+{
+    return n->kind == NODE_AGGREGATE && n->aggregate.window.kind == WINDOW_LAST;
+}
+
 static inline bool plan_node_sets_time(const struct plan_node *n)
 {
     return n->effects->of.sets_time;

@@ -40,11 +40,6 @@ static struct drivers drivers_merged(struct drivers a, struct drivers b)
     return a;
 }
 
-static bool slides(const struct plan_node *n)
-{
-    return n->kind == NODE_AGGREGATE && n->aggregate.window.kind == WINDOW_LAST;
-}
-
 static bool has_timers(const struct plan_node *n)
 {
     return plan_node_has(n, TRAIT_TIMERS) && n->traits.waits != NULL;
@@ -55,7 +50,7 @@ static struct drivers drivers_of_output(const struct plan_node *n, enum plan_por
                                         struct drivers in)
 {
     if (n->n_inputs == 0 || port == OUT_FINAL || plan_node_sorts(n) ||
-        (slides(n) && port == OUT_MAIN))
+        (plan_node_slides(n) && port == OUT_MAIN))
         return single_driver(n);
     if (n->kind == NODE_BY && in.second != NULL)
         in.keys_in_order = in.last_is_fixed = false;
@@ -129,7 +124,7 @@ static void lint_operator(struct plan *p, struct plan_node *n, struct drivers in
                   "in %s: with an out-of-order source (disorder), whether a timer fires before a "
                   "record depends on the records of other keys. Add ordered = true (law 2)",
                   plan_node_word(n));
-    else if (slides(n) && n->aggregate.window.grace_ms == 0)
+    else if (plan_node_slides(n) && n->aggregate.window.grace_ms == 0)
         plan_warn(p, n->line,
                   "in aggregate: whether a record counts the later ones of its key in the same "
                   "millisecond depends on the watermark. Give the window grace = \"1ms\" to wait "

@@ -154,7 +154,8 @@ static bool prove_key(struct key_proof *proof, const struct plan_node *n, struct
                      (plan_expr_is_key(write->expr) ||
                       prove_key(proof, input, plan_expr_path(write->expr)));
         else if (input->kind == NODE_AGGREGATE)
-            is_key = input->n_key_names == 1 && bytes_eq_str(field, input->key_names[0]);
+            is_key = (input->n_key_names == 1 && bytes_eq_str(field, input->key_names[0])) ||
+                     (plan_node_slides(input) && prove_key(proof, input, field));
         else if (plan_node_has(input, TRAIT_SAME_VALUE | TRAIT_KEEPS_FIELDS))
             is_key = prove_key(proof, input, field);
         else
@@ -357,13 +358,13 @@ static void lint_expired(struct plan *p, struct plan_node *n)
     }
 }
 
-// Returns the sort that emits the node's records, or NULL.
+// Returns the sort or the sliding window that emits the node's records, or NULL.
 static const struct plan_node *sort_of(const struct plan *p, const struct plan_node *n)
 {
     while (n->n_inputs == 1 && n->kind != NODE_CHANGES && n->kind != NODE_AGGREGATE &&
            !plan_node_sorts(n))
         n = &p->nodes[n->inputs[0].node];
-    return plan_node_sorts(n) ? n : NULL;
+    return plan_node_sorts(n) || plan_node_slides(n) ? n : NULL;
 }
 
 // Returns whether the key that `giver` gives may be in the primary key that the node writes. If a
@@ -399,8 +400,9 @@ static void lint_sorted_writes(struct plan *p, const struct plan_node *n, int ta
         plan_warn(p, n->line,
                   "in %s: line %d delays the records of a key that has a parked record, and they "
                   "then overwrite newer rows of %s from other keys. Give the table a history, or "
-                  "put :by with its primary key before the :sort() (law 3)",
-                  plan_node_word(n), sort->line, p->tables[table].name);
+                  "put :by with its primary key before the %s (law 3)",
+                  plan_node_word(n), sort->line, p->tables[table].name,
+                  plan_node_sorts(sort) ? ":sort()" : ":window");
 }
 
 void plan_lint_table_reads(struct plan *p)
