@@ -90,7 +90,7 @@ class LostColumns(unittest.TestCase):
         for key, column, warns in [("seal", "blob", True), ("unbase64(seal)", "blob", False),
                                    ("seal", "text", False), ("note", "blob", False)]:
             job = f"""job "j" from.table {{ postgres = "env:APP", table = "in" }}
-                :by {{ b = "{key}" }} :aggregate {{ n = count() }}
+                :set {{ b = "{key}" }} :by "b" :aggregate {{ n = count() }}
                 :into(table "t" "b {column} primary key, n integer")
               test("it", function(t)
                 t:send("in", {{ id = 1, seal = "AP8Q", note = "AP8Q" }},
