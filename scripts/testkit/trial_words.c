@@ -18,6 +18,7 @@
 #include "runtime/expr/expr.h"
 #include "scripts/testkit/testing.h"
 #include "scripts/testkit/trial_entities.h"
+#include "scripts/testkit/trial_raw_records.h"
 #include "scripts/sandbox/values.h"
 #include "runtime/plan/outbox_settings.h"
 #include "runtime/schema/debezium/debezium.h"
@@ -545,6 +546,10 @@ void test_words_open(lua_State *L)
     lua_newtable(L); // its methods
     luaL_setfuncs(L, test_methods, 0);
     luaL_setfuncs(L, test_expectations, 0);
+#if LEAT_TESTING
+    lua_pushcfunction(L, test_raw_records);
+    lua_setfield(L, -2, "raw_records");
+#endif
     lua_newtable(L);
     lua_pushcfunction(L, test_unknown);
     lua_setfield(L, -2, "__index");

@@ -90,7 +90,7 @@ def _without_headers(job, result):
 
 def _replaced(job):
     """Returns the job with commands as its input, its lines and no further check, or None."""
-    source = None if job.codec else _find_source(job)
+    source = None if job.codec or job.needs_disorder else _find_source(job)
     if not source:
         return None
     line, var, topic = source

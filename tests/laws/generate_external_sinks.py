@@ -12,7 +12,7 @@ from generate_topic_sink_operator import last_of_each_key, mirrored_table
 from random_job_builder import SQL_TYPES, Copy, Output, need, rule
 from random_record_value_forms import to_lua, unmarked
 
-SHARDS_MAX = 4  # each shard's sink needs a response of its own
+REQUESTS_MAX = 60  # each request that any shard has sent by then needs a response of its own
 
 
 def _request_options(job, s, r, is_batched):
@@ -54,7 +54,7 @@ def http(job, s, r):
     options = _request_options(job, s, r, bool(batch)) | {"batch": batch}
     if form == "queue":  # 410 pauses the sink, but with path parameters it parks one delivery
         options.pop("path", None)
-        job.prelude.append(f't:respond("{name}", {to_lua([410] * SHARDS_MAX)})')
+        job.prelude.append(f't:respond("{name}", {to_lua([410] * REQUESTS_MAX)})')
     else:
         options["reply"] = name
     if form == "reply" and r.random() < 0.2:

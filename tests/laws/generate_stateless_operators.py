@@ -118,6 +118,7 @@ def explode(job, s, r):
 def time(job, s, r):
     shift = -s.slack if s.slack else r.choice((0, 2 * SECOND))
     records = [x._replace(time=x.time + shift) for x in s.records]
+    job.needs_disorder |= shift < 0
     text = f"$time {'-' if shift < 0 else '+'} {abs(shift)}"
     return job.call(s, "time", text, records=records, slack=0, ahead=s.ahead or shift > 0)
 

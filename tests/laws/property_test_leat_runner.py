@@ -4,7 +4,8 @@
 A job test can only compare, so results are extracted from a failing assertion. Each test ends by
 upgrading the job to a version that also copies the output topics, byte for byte, into a table. One
 SQL statement then turns all tables into a string, which the failure message shows in pieces. This
-also works with earlier releases.
+also works with earlier releases. The upgrade is a third of a test's cost, so in a build that has
+`t:raw_records` only the live run ends that way.
 """
 
 import copy
@@ -30,13 +31,27 @@ CPU_SECONDS = 10
 ONLY_THE_ORDER_DIFFERS = "(all are there, in another order)"  # in the message of an assertion
 PAGE = PIECE * len(COLUMNS) * ROWS
 
-CAPTURE = r"""
-local captured = table "captured" [[ n integer primary key, topic text, record text ]]
+ESCAPED = r"""
 local function escaped(s)
   if s == nil then return "!" end
   return (string.gsub(tostring(s), "[^%w{}:,.%[%]-]", function(c)
     return c == '"' and "'" or string.format("%%%02x", string.byte(c)) end))
 end
+"""
+# Gives a statement a table `captured` without an upgrade.
+WITH_TOPICS = ESCAPED + """local function with_topics(t, topics, sql)
+  local rows = "(0, '', '')"
+  for _, topic in ipairs(topics) do
+    for i, x in ipairs(t:raw_records(topic)) do
+      local text = escaped(x.key) .. " " .. escaped(x.headers.h) .. " " .. escaped(x.value)
+      rows = ("%s, (%d, '%s', '%s')"):format(rows, i, topic, (text:gsub("'", "''")))
+    end
+  end
+  return "with captured(n, topic, record) as (values " .. rows .. ")," .. sql:sub(#"with" + 1)
+end
+"""
+CAPTURE = ESCAPED + """
+local captured = table "captured" [[ n integer primary key, topic text, record text ]]
 local function capture(topic, base)
   from(topic, { format = "bytes", ahead = "999d" }):map(function(v, ctx)
     local text = escaped(ctx.key) .. " " .. escaped(ctx.headers.h) .. " " .. escaped(v and v.bytes)
@@ -108,7 +123,7 @@ def _write_job(directory, run):
     (directory / "job.lua").write_text(run.text)
 
 
-def _write(directory, run, page):
+def _write(directory, run, page, has_raw_records):
     _write_job(directory, run)
     job, ending = run.job, ""
     if _topics(job):
@@ -120,10 +135,15 @@ def _write(directory, run, page):
         ending = f't:upgrade("end.lua", {{ from_now = true{drops} }})'
     row = "{ " + ", ".join(f'{c} = "?"' for c in COLUMNS) + " }"
     text = run.text + random_job_input_schedules.sends(job)
-    text += f"local row = {row}\nlocal function show(t) {ending}\n"
-    text += f"t:rows([=[{_statement(job, page)}]=], {{ {'row, ' * ROWS}}}) end\n"
+    text += f"local row = {row}\n{WITH_TOPICS * has_raw_records}"
+    text += f"local function show(t, upgrades) local sql = [=[{_statement(job, page)}]=]\n"
+    topics = to_lua([o.name for o in _topics(job)])
+    if has_raw_records:
+        ending = f"if upgrades then {ending} else sql = with_topics(t, {topics}, sql) end"
+    text += f"{ending} t:rows(sql, {{ {'row, ' * ROWS}}}) end\n"
     for pace, lines in run.scripts.items():
-        text += f'test("{pace}", function(t) {" ".join(job.prelude + lines)} show(t) end)\n'
+        steps = [*job.prelude, *lines, f"show(t, {to_lua(pace == 'live')})"]
+        text += f'test("{pace}", function(t) {" ".join(steps)} end)\n'
     (directory / "job.lua").write_text(text)
 
 
@@ -215,6 +235,8 @@ class Engine:
         self.leat, self.directory = leat, Path(directory)
         self.switches = os.environ.get("LEAT_FAIL", "")
         self.env, self.flags = {}, []
+        (self._file(0) / "job.lua").write_text(PROBE.replace("t:send", "t:raw_records"))
+        self.has_raw_records = self._call("test", 1)[0] == 0
 
     def with_decode_ahead(self):
         """Returns a copy whose jobs always wait for the decode-ahead thread."""
@@ -263,7 +285,7 @@ class Engine:
     def _messages(self, runs, page=0):
         """Returns each run's test messages. A crash is attributed to the run that caused it."""
         for i, run in enumerate(runs):
-            _write(self._file(i), run, page)
+            _write(self._file(i), run, page, self.has_raw_records)
         code, out, errors = self._call("test", len(runs))
         if code not in (0, 1) or "Sanitizer" in errors:
             if len(runs) > 1:

@@ -158,7 +158,9 @@ def reported(result):
 
 
 def _health(job, pace, result):
-    if result.error:
+    if result.error and "have the same id" in result.error:  # it depends on where steps end
+        yield Failure(2, "two deliveries have one id", pace, detail=result.error)
+    elif result.error:
         yield Failure(0, "the job does not run", pace, detail=result.error)
     elif pace == "failure":
         if result.parked and not reported(result):

@@ -148,7 +148,7 @@ class Job:
         self.sources = self.operators = 0
         self.prefix, self.count = "", 0
         self.horizon = 3 * HOUR  # the time by which all windows have closed
-        self.mixes_keys = self.has_stragglers = self.has_ticks = False
+        self.mixes_keys = self.has_stragglers = self.has_ticks = self.needs_disorder = False
         self.ends_by_record = self.needs_idle = self.reads_changelog = False
         self.options = {}
 

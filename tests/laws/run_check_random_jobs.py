@@ -90,6 +90,15 @@ def _excused(job, exempt):
     return laws | {3} if 2 in laws else laws
 
 
+def _with_declared_keys(engine, job, exempt, failures):
+    """Returns the exemptions of a job that breaks law 3. Only if its sources declare their keys can
+    `leat check` tell whether the rows of a table are shared, as the manual says."""
+    if any(f.law == 3 for f in failures) and job.mixes_keys:
+        (declared,) = engine.exemptions([sharded_runs.run_to_check(job)])
+        return exempt | declared & {3}
+    return exempt
+
+
 def judge(engine, jobs):
     """Returns a Verdict for each job."""
     runs = [runs_of(job) for job in jobs]
@@ -97,8 +106,9 @@ def judge(engine, jobs):
     verdicts = []
     for job, some, exempt in zip(jobs, runs, engine.exemptions([some[0] for some in runs])):
         results = {pace: result for _ in some for pace, result in next(answers).items()}
-        excused = _excused(job, exempt)
-        failures = [f for f in property_test_oracles.judge(job, results) if f.law not in excused]
+        failures = list(property_test_oracles.judge(job, results))
+        exempt = _with_declared_keys(engine, job, exempt, failures)
+        failures = [f for f in failures if f.law not in _excused(job, exempt)]
         by_pace = {pace: run for run in some for pace in run.scripts}
         verdicts.append(Verdict(job, exempt, failures, by_pace, results, {}))
     if engine.is_test_build:

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// t:raw_records(topic), which only test builds have. It gives the generated jobs of tests/laws a
+// topic's records byte for byte, as {partition, offset, key, value, headers}.
+#include "scripts/testkit/trial_raw_records.h"
+
+#include "runtime/base/limits.h"
+#include "runtime/testkit/driver_log.h"
+
+static void set_bytes(lua_State *L, const char *name, struct bytes s)
+{
+    if (bytes_is_null(s))
+        return;
+    lua_pushlstring(L, (const char *)s.p, s.n);
+    lua_setfield(L, -2, name);
+}
+
+static void push_record(lua_State *L, int32_t partition, const struct batch_record *r,
+                        struct arena *a)
+{
+    struct header *headers = NULL;
+    int rc = batch_record_headers(r, a, &headers, NULL);
+
+    ASSERT(rc >= 0);
+    lua_newtable(L);
+    lua_pushinteger(L, partition);
+    lua_setfield(L, -2, "partition");
+    lua_pushinteger(L, r->offset);
+    lua_setfield(L, -2, "offset");
+    set_bytes(L, "key", r->key);
+    set_bytes(L, "value", r->value);
+    lua_newtable(L);
+    for (int32_t i = 0; i < r->n_headers; i++)
+        set_bytes(L, (const char *)arena_copy(a, headers[i].name).p, headers[i].value);
+    lua_setfield(L, -2, "headers");
+}
+
+int test_raw_records(lua_State *L)
+{
+    struct testing *t = test_of(L);
+    const char *name = luaL_checkstring(L, 2);
+    lua_Integer n = 0;
+
+    test_runs(L, t);
+
+    const struct driver_topic *topic = driver_log_find(driver_topics(t->driver), name);
+    lua_newtable(L);
+    for (int32_t p = 0; topic != NULL && p < topic->n_parts; p++)
+        for (size_t i = 0; i < topic->parts[p].n; i++) {
+            struct batch_iter it;
+            struct batch_record r;
+            int rc = batch_iter_init(&it, topic->parts[p].batches[i].bytes, BATCH_INFLATED_MAX,
+                                     &t->arena, NULL);
+
+            ASSERT(rc == 0);
+            while (batch_iter_next(&it, &r, NULL) == 1) {
+                push_record(L, p, &r, &t->arena);
+                lua_rawseti(L, -2, ++n);
+            }
+        }
+    return 1;
+}
