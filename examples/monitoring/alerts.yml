@@ -73,6 +73,13 @@ groups:
         annotations:
           summary: "The disk is full, or will be within a day ({{ $labels.subject }})"
           runbook: leat docs disk-full
+      - alert: LeatRecordsAtRisk
+        expr: leat_problem_start_timestamp_seconds{code="records-at-risk"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Retention will delete a job's unread input ({{ $labels.subject }})"
+          runbook: leat docs records-at-risk
       - alert: LeatRecordsRemoved
         expr: leat_problem_start_timestamp_seconds{code="records-removed"}
         for: 1m
@@ -101,6 +108,13 @@ groups:
         annotations:
           summary: "A job has waited for more than a minute ({{ $labels.subject }})"
           runbook: leat docs job-waiting
+      - alert: LeatRetentionWaiting
+        expr: leat_problem_start_timestamp_seconds{code="retention-waiting"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Retention waits for a job ({{ $labels.subject }})"
+          runbook: leat docs retention-waiting
       - alert: LeatTimeAhead
         expr: leat_problem_start_timestamp_seconds{code="time-ahead"}
         for: 1m

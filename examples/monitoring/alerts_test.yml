@@ -130,6 +130,24 @@ tests:
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
   - interval: 1m
     input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="records-at-risk"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatRecordsAtRisk", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="retention-waiting"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatRetentionWaiting", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
       - series: 'leat_problem_start_timestamp_seconds{code="time-ahead"}'
         values: 1 1 1 stale
     promql_expr_test:

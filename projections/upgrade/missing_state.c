@@ -7,6 +7,8 @@
 
 #include "projections/upgrade/version_pair_databases.h"
 #include "projections/jobfile_internal.h"
+#include "runtime/db/db_query.h"
+#include "runtime/plan/entities/plan_entities.h"
 
 #define IS_MIGRATED(file)                                                                          \
     "EXISTS (SELECT 1 FROM " file "._leat_meta WHERE name = '" PAIR_MIGRATED "')"
@@ -30,13 +32,13 @@ int missing_state_lineage(struct lineage *out, const struct plan *p, const char 
                           struct arena *a, struct err *e)
 {
     struct db *db;
-    int rc = file_open_made(old_path, &db, e);
+    int rc = old_path != NULL ? file_open_made(old_path, &db, e) : 0;
 
     *out = (struct lineage){.plan = p, .arena = a};
-    if (rc != 0)
-        return rc;
-    rc = sketch_of_file(db, a, &out->was, e);
-    db_close(db);
+    if (rc == 0 && old_path != NULL) {
+        rc = sketch_of_file(db, a, &out->was, e);
+        db_close(db);
+    }
     if (rc == 0)
         rc = jf_scratch(p, a, &out->ddl, NULL, e);
     if (rc == 0)
@@ -56,6 +58,47 @@ bool missing_state_is_migrated(const char *path)
     int rc = db_query_int(db, "SELECT " IS_MIGRATED("main"), &migrated, NULL);
     db_close(db);
     return rc == 0 && migrated != 0;
+}
+
+static bool reads_topic(const struct plan_node *n)
+{
+    return n->kind == NODE_SOURCE && n->source.outbox.table == NULL &&
+           n->source.postgres.address == NULL && !plan_is_command_source(n);
+}
+
+bool missing_state_needs_start(const struct plan_node *n)
+{
+    return reads_topic(n) && !n->source.from_latest;
+}
+
+int missing_state_input(const struct plan *p, const char *path, struct missing_input *out,
+                        struct err *e)
+{
+    static const char sql[] = "SELECT iif(" IS_MIGRATED("main") ", 0, sum(" NUMBER(
+        "main",
+        "began") ")),"
+                 " " WAS_RESUMED("main") " AND EXISTS (SELECT 1 FROM _leat_numbers"
+                                         " WHERE name = '" PASSED_OVER
+                                         "' AND value > 0) FROM _leat_offsets o WHERE topic = ?1";
+    struct db *db;
+    int rc = file_open_made(path, &db, e);
+
+    if (rc != 0)
+        return rc;
+    for (int i = 0; rc >= 0 && i < p->n_nodes; i++) {
+        const struct plan_node *n = &p->nodes[i];
+        struct db_stmt *s = NULL;
+
+        if (!reads_topic(n))
+            continue;
+        rc = db_query_first(db, sql, DB_ARGS(db_str(n->source.topic)), &s, e);
+        if (rc == 1)
+            out[i] = (struct missing_input){missing_state_needs_start(n) ? db_column_int(s, 0) : 0,
+                                            db_column_int(s, 1) != 0};
+        db_stmt_free(s);
+    }
+    db_close(db);
+    return rc < 0 && rc != LEAT_ESQL ? rc : 0; // an older release's database lacks these tables
 }
 
 static bool any_partition(struct pair *p, const char *topic, const char *condition)

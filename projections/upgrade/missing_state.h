@@ -19,7 +19,19 @@ struct missing_rows {
     const char *keys; // the first keys that are missing, or NULL
 };
 
-// Finds the operators and tables of `p` that differ from the plan stored in `old_path`.
+// The records of a source's topic that a job version has never read.
+struct missing_input {
+    int64_t deleted; // those that were deleted before it began
+    bool skipped;    // it has continued after a gap
+};
+
+// Returns whether a node is a source that reads its topic from the first record ever written.
+bool missing_state_needs_start(const struct plan_node *n);
+// Sets the entry in `out` of each source that has missed records. It scans no job table.
+int missing_state_input(const struct plan *p, const char *path, struct missing_input *out,
+                        struct err *e) LEAT_CHECKED;
+// Finds the operators and tables of `p` that differ from the plan stored in `old_path`. If that is
+// NULL, all are new.
 int missing_state_lineage(struct lineage *out, const struct plan *p, const char *old_path,
                           struct arena *a, struct err *e) LEAT_CHECKED;
 // Returns whether the database exists and has tables migrated from another version.

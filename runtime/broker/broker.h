@@ -67,6 +67,7 @@ struct broker_config {
     struct clock_doubt clock_doubt; // what is in doubt about the wall clock at the start
     int64_t cleaner_backoff_ms;     // the pause of the cleaner when it finds nothing to compact
     int64_t retention_check_interval_ms;
+    int64_t retention_min_free_bytes; // below this, retention waits for no job; -1: automatic
     int32_t groups_max, connections_max, connections_per_address_max;
     int64_t connection_idle_ms;
     int64_t scrub_bytes_per_second, scrub_interval_ms;

@@ -63,12 +63,30 @@ int preview_compare(struct preview *o, const char *data_dir, struct err *e)
     return 0;
 }
 
+static int find_partial_results(struct preview *o, const char *data_dir, int from, struct err *e)
+{
+    const struct plan *p = o->plan;
+    struct missing_input *missing = arena_zalloc(&o->arena, (size_t)p->n_nodes * sizeof *missing);
+    int rc = 0;
+
+    if (preview_same_version(o) && !preview_is_rebuild(o)) {
+        char *path = job_version_path(data_dir, plan_instance(p), p->version);
+
+        rc = missing_state_input(p, path, missing, e);
+        heap_free(path);
+    }
+    retained_input_of_new_sources(data_dir, p, from, o->external != NULL ? &o->found : NULL,
+                                  missing);
+    return rc != 0 ? rc : partial_results_find(&o->partial, p, missing, &o->arena, e);
+}
+
 int preview_check_inputs(struct preview *o, const char *data_dir, struct err *e)
 {
     int from = o->start == VERSION_BESIDE ? o->versions.runs : o->against;
+    int rc = find_partial_results(o, data_dir, from, e);
 
-    if (!preview_is_rebuild(o) || from == 0)
-        return 0;
+    if (rc != 0 || !preview_is_rebuild(o) || from == 0)
+        return rc;
     retained_input_inspect(&o->left, data_dir, o->plan, from,
                            o->external != NULL ? &o->found : NULL);
     o->gaps = (struct input_gaps){.from = from, .lacks.losses = o->left.losses};
@@ -155,6 +173,7 @@ void preview_json(const struct preview *o, struct buf *out)
         json_put_int(out, "records_gone", o->left.gone);
     if (o->gaps.from != 0)
         input_gaps_json(&o->gaps, out);
+    partial_results_json(&o->partial, out);
     if (o->against != 0) {
         json_put_int(out, "records", preview_is_rebuild(o) ? o->left.there : o->c.records);
         json_put_int(out, "rebuild_ms", preview_rebuild_ms(o));

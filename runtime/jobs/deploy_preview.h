@@ -24,8 +24,9 @@ struct preview {
     int against;             // the job version that the file is compared with; 0: none has run
     struct jobfile_comparison c;
     struct upgrade_report upgrade;
-    struct retained_input left; // the input records still retained for a rebuild
-    struct input_gaps gaps;     // tables and state that a rebuild would leave incomplete
+    struct retained_input left;     // the input records still retained for a rebuild
+    struct input_gaps gaps;         // tables and state that a rebuild would leave incomplete
+    struct partial_results partial; // results that lack records, apart from those in `gaps`
     const struct external_config *external; // NULL unless the job would run on an external cluster
     struct cluster_check found;             // the preflight checks of the external cluster
 };
@@ -35,7 +36,7 @@ struct preview {
 struct plan *preview_load(const char *file, const struct script_options *like, struct err *e);
 // Validates o->plan, and compares it with the job version that ran last. Initialise o->arena first.
 int preview_compare(struct preview *o, const char *data_dir, struct err *e) LEAT_CHECKED;
-// Finds the deleted input records that a rebuild would miss. With an external cluster, the caller
+// Finds the deleted input records that the job would miss. With an external cluster, the caller
 // must set o->found first.
 int preview_check_inputs(struct preview *o, const char *data_dir, struct err *e) LEAT_CHECKED;
 bool preview_same_version(const struct preview *o);

@@ -2,6 +2,7 @@
 #include "runtime/jobs/job_positions.h"
 
 #include "projections/jobfile.h"
+#include "runtime/base/heap.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/db/commit_gate.h"
@@ -14,6 +15,7 @@ enum { CONFIRM_WAIT_MS = 1000 };
 
 struct listing {
     const char *data_dir, *job;
+    int kept; // the version being read, if it is kept for a rollback
     struct positions *out;
     struct arena arena;
     struct err *err;
@@ -24,8 +26,25 @@ static int add_input(void *arg, const struct jobfile_input *in)
     struct listing *l = arg;
 
     if (!in->dropped)
-        positions_add_job(l->out, l->job, in->topic_id, in->partition, in->next, in->epoch);
+        positions_add_job(l->out, l->job, in->topic_id, in->partition, in->next, in->epoch,
+                          l->kept);
     return 0;
+}
+
+static int unless_lasting(int rc)
+{
+    return rc != 0 && rc != LEAT_ENOTFOUND && class_is_passing(rc) ? rc : 0;
+}
+
+static int add_kept(struct listing *l, const char *name, int version)
+{
+    char *path = job_version_path(l->data_dir, name, version);
+
+    l->kept = version;
+    int rc = jobfile_inputs(path, add_input, l, l->err);
+    l->kept = 0;
+    heap_free(path);
+    return unless_lasting(rc);
 }
 
 static int add_version(struct listing *l, const char *name, enum job_role role)
@@ -36,7 +55,7 @@ static int add_version(struct listing *l, const char *name, enum job_role role)
     l->job = name;
     if (rc == 0)
         rc = jobfile_inputs(path, add_input, l, l->err);
-    return rc != 0 && rc != LEAT_ENOTFOUND && class_is_passing(rc) ? rc : 0;
+    return unless_lasting(rc);
 }
 
 static int add_versions(struct listing *l, const char *name)
@@ -45,6 +64,8 @@ static int add_versions(struct listing *l, const char *name)
 
     job_roles_read(l->data_dir, name, &roles);
     int rc = add_version(l, name, JOB_RUNS);
+    for (int i = 0; rc == 0 && l->out->for_retention && i < roles.n_kept; i++)
+        rc = add_kept(l, name, roles.kept[i].version);
     return rc == 0 && roles.of[JOB_BUILDS] != 0 ? add_version(l, name, JOB_BUILDS) : rc;
 }
 
@@ -65,9 +86,20 @@ static int add_instance(struct listing *l, const char *name)
     return rc;
 }
 
+static bool is_among(const char *name, const char **names)
+{
+    for (; names != NULL && *names != NULL; names++)
+        if (strcmp(*names, name) == 0)
+            return true;
+    return false;
+}
+
 static int add_job(void *arg, const char *name)
 {
     struct listing *l = arg;
+
+    if (l->out->jobs != NULL && !is_among(name, l->out->jobs) && !is_among(name, l->out->required))
+        return 0;
     struct plan_shard shard = {.count = job_stored_shards(l->data_dir, name)};
     int rc = 0;
 
@@ -82,6 +114,9 @@ int job_positions_list(const char *data_dir, struct positions *out, struct err *
     struct listing l = {.data_dir = data_dir, .out = out, .err = e};
     struct fs *fs = fs_posix();
 
+    for (const char **name = out->required; name != NULL && *name != NULL; name++)
+        if (job_stored_shards(data_dir, *name) == 0)
+            return err_set(e, LEAT_EAGAIN, "this node has not taken over job %s", *name);
     int rc = fs->list(fs, arena_printf(&l.arena, PATH_JOBS, data_dir), add_job, &l, e);
     arena_deinit(&l.arena);
     return rc == LEAT_ENOTFOUND ? 0 : rc;

@@ -2,7 +2,7 @@
 //
 // Reports to the broker how far the jobs of a data directory have read. The offsets come from
 // the job databases, so they include jobs that have stopped, that fail to load, or that this server
-// was started without.
+// was started without, unless positions.jobs leaves them out.
 #ifndef LEAT_JOBS_JOB_POSITIONS_H
 #define LEAT_JOBS_JOB_POSITIONS_H
 

@@ -129,6 +129,28 @@ void retained_input_inspect(struct retained_input *l, const char *data_dir, cons
     heap_free(path);
 }
 
+void retained_input_of_new_sources(const char *data_dir, const struct plan *p, int before,
+                                   const struct cluster_check *external, struct missing_input *out)
+{
+    char *path = job_version_path(data_dir, plan_instance(p), before);
+
+    for (int n = 0; n < p->n_nodes; n++) {
+        if (!missing_state_needs_start(&p->nodes[n]))
+            continue;
+        struct input i = {.name = p->nodes[n].source.topic};
+        const struct checked_topic *t =
+            external != NULL ? cluster_check_find(external, i.name, USE_INPUT) : NULL;
+
+        if (before != 0 && jobfile_inputs(path, add_read, &i, NULL) == 0 &&
+            i.read + i.read_elsewhere > 0)
+            continue;
+        if (external == NULL)
+            inspect_topic(&i, data_dir);
+        out[n].deleted = t != NULL && t->records >= 0 ? t->deleted : i.first;
+    }
+    heap_free(path);
+}
+
 void retained_input_deinit(struct retained_input *l)
 {
     buf_deinit(&l->where);

@@ -6,7 +6,7 @@
 #ifndef LEAT_JOBS_RETAINED_INPUT_RANGES_H
 #define LEAT_JOBS_RETAINED_INPUT_RANGES_H
 
-#include "projections/upgrade/version_lineage.h"
+#include "projections/upgrade/missing_state.h"
 #include "runtime/base/buf.h"
 #include "runtime/plan/plan.h"
 
@@ -25,6 +25,10 @@ struct retained_input {
 void retained_input_inspect(struct retained_input *l, const char *data_dir, const struct plan *p,
                             int before, const struct cluster_check *external);
 void retained_input_deinit(struct retained_input *l);
+// Sets the entry in `out` of each source that job version `before` has not read, and whose topic
+// has lost its first records. `before` is 0 for a version that reads all its inputs anew.
+void retained_input_of_new_sources(const char *data_dir, const struct plan *p, int before,
+                                   const struct cluster_check *external, struct missing_input *out);
 // Returns whether an input has lost records that job version `before` has read (local topics only).
 bool retained_input_has_loss(const char *data_dir, const struct plan *p, int before);
 

@@ -349,7 +349,10 @@ void partition_configure(struct partition *p, const struct partition_config *c)
     p->config.segment_bytes = c->segment_bytes;
     p->config.segment_ms = c->segment_ms;
     p->config.retention_bytes = c->retention_bytes;
+    // A limit that waits must not be seen for a moment as one that does not.
+    p->config.retention_waits = p->config.retention_waits || c->retention_waits;
     p->config.retention_ms = c->retention_ms;
+    p->config.retention_waits = c->retention_waits;
     p->config.rolled = c->rolled;
     p->config.log_append_time = c->log_append_time;
 }

@@ -65,6 +65,7 @@ struct partition_config {
     _Atomic int64_t segment_ms;      // a segment is rolled at this age
     _Atomic int64_t retention_bytes; // -1: no limit
     _Atomic int64_t retention_ms;    // -1: for ever
+    _Atomic bool retention_waits;    // only partition_retain_below applies retention_ms
     _Atomic bool log_append_time;    // an append stamps its own time into the batch
     struct nudge *_Atomic rolled;    // is told when a segment has ended; may be NULL
     int64_t start_offset; // reading starts no lower than this; from the broker's metadata
@@ -168,6 +169,22 @@ void partition_configure(struct partition *p, const struct partition_config *c);
 // Drops whole segments that retention no longer wants. A segment is as old as its last append or
 // its newest record, whichever is later. Sets the bytes freed.
 int partition_retain(struct partition *p, int64_t *freed, struct err *e) LEAT_CHECKED;
+// Like partition_retain. If retention waits, old segments go only if they end at or below `limit`.
+int partition_retain_below(struct partition *p, int64_t limit, int64_t *freed,
+                           struct err *e) LEAT_CHECKED;
+
+// The segment that holds an offset, and the limits that retention applies to it now.
+struct retention_outlook {
+    int64_t end_offset;
+    int64_t age_ms;      // negative if it has a record from the future
+    int64_t later_bytes; // the size of the segments after it
+    int64_t retention_ms, retention_bytes;
+    bool waits; // partition_config.retention_waits
+};
+
+// Describes the first segment with records at or after `offset`. Returns false if there is none.
+bool partition_retention_outlook(struct partition *p, int64_t offset,
+                                 struct retention_outlook *out);
 // Tells the partition that the wall clock was set forward by `ahead_ms`. Append times from
 // `since_ms` on (by the old clock) move by as much, so that segments keep their age.
 void partition_clock_moved(struct partition *p, int64_t since_ms, int64_t ahead_ms);

@@ -25,7 +25,8 @@ static bool is_old(const struct retention_rule *rule, const struct retention_seg
 {
     int64_t newest = s->max_timestamp > s->appended_ms ? s->max_timestamp : s->appended_ms;
 
-    return rule->retention_ms >= 0 && newest < rule->now_ms - rule->retention_ms;
+    return rule->retention_ms >= 0 && newest < rule->now_ms - rule->retention_ms &&
+           s->end_offset <= rule->hw - rule->n_awaited;
 }
 
 size_t retention_count(const struct retention_rule *rule, const struct retention_segment *segments,

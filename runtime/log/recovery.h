@@ -29,6 +29,7 @@ struct retention_segment {
 struct retention_rule {
     int64_t now_ms, retention_ms, retention_bytes; // -1: no limit
     int64_t start_offset, hw;
+    int64_t n_awaited; // this many offsets below hw are not deleted for their age
 };
 
 // How many segments from the front may go: those below start_offset, too old, or too many; never

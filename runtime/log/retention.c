@@ -12,6 +12,7 @@
 #include "runtime/base/clock_jump.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
 #include "runtime/log/disk_space.h"
 #include "runtime/log/partition_impl.h"
 #include "runtime/log/recovery.h"
@@ -29,18 +30,34 @@ static void correct_appended(struct segment *s, int64_t now)
         s->appended_ms = now;
 }
 
-static size_t count_expired(struct partition *p, int64_t start)
+static struct retention_rule rule_now(struct partition *p)
 {
-    ASSERT_LOCKED(&p->append_lock);
     struct retention_rule rule = {clock_wall_ms(p->config.clock), p->config.retention_ms,
-                                  p->config.retention_bytes, start, p->hw};
-    struct retention_segment *list;
-    size_t n;
+                                  p->config.retention_bytes, .hw = p->hw};
 
     if (p->following)
         rule.retention_ms = rule.retention_bytes = -1;
     if (p->config.jump != NULL && clock_jump_unrecorded(p->config.jump) > 0)
         rule.retention_ms = -1;
+    return rule;
+}
+
+// What to delete: the segments below `start`, and the old ones that end at or below `limit`.
+struct deletion {
+    int64_t start, limit;
+};
+
+static size_t count_expired(struct partition *p, struct deletion what)
+{
+    ASSERT_LOCKED(&p->append_lock);
+    bool waited = p->config.retention_waits; // read on both sides of the limit, which may change
+    struct retention_rule rule = rule_now(p);
+    struct retention_segment *list;
+    size_t n;
+
+    rule.start_offset = what.start;
+    if ((waited || p->config.retention_waits) && what.limit < rule.hw)
+        rule.n_awaited = rule.hw - what.limit;
     pthread_mutex_lock(&p->lock);
     n = p->n_segments;
     list = heap_alloc(sizeof *list * (n + 1));
@@ -99,10 +116,11 @@ static void detach(struct partition *p, size_t n, struct detached *d)
 }
 
 // Decides and detaches; the files are still there. Under append_lock.
-static int retire(struct partition *p, int64_t start, struct detached *d, struct err *e)
+static int retire(struct partition *p, struct deletion what, struct detached *d, struct err *e)
 {
     ASSERT_LOCKED(&p->append_lock);
-    size_t n = count_expired(p, start);
+    size_t n = count_expired(p, what);
+    int64_t start = what.start;
     int rc = 0;
 
     if (n > 0 && n == p->n_segments)
@@ -159,7 +177,7 @@ static int remove_detached(struct partition *p, struct detached *d, int64_t *fre
     return rc;
 }
 
-static int retain_from(struct partition *p, int64_t start, int64_t *freed, struct err *e)
+static int retain_from(struct partition *p, struct deletion what, int64_t *freed, struct err *e)
 {
     struct detached d = {0};
     struct err local = {0};
@@ -167,11 +185,13 @@ static int retain_from(struct partition *p, int64_t start, int64_t *freed, struc
 
     pthread_mutex_lock(&p->swap_lock);
     pthread_mutex_lock(&p->append_lock);
+    if (what.start > p->hw) // a reset lowers hw
+        what.start = p->start;
     if (p->state != PARTITION_READY)
         rc = err_set(&local, LEAT_EIO, "partition %s/%d is not writable", p->config.topic,
                      p->config.partition);
     else
-        rc = retire(p, start <= p->hw ? start : p->start, &d, &local); // a reset lowers hw
+        rc = retire(p, what, &d, &local);
     pthread_mutex_unlock(&p->append_lock);
     if (!p->config.replicated) // else a reset could create files with the names that go
         pthread_mutex_unlock(&p->swap_lock);
@@ -205,13 +225,45 @@ static int refresh_checkpoint(struct partition *p, struct err *e)
     return rc;
 }
 
-int partition_retain(struct partition *p, int64_t *freed, struct err *e)
+int partition_retain_below(struct partition *p, int64_t limit, int64_t *freed, struct err *e)
 {
     int rc;
 
     *freed = 0;
-    rc = retain_from(p, partition_start(p), freed, e);
+    rc = retain_from(p, (struct deletion){partition_start(p), limit}, freed, e);
     return rc != 0 ? rc : refresh_checkpoint(p, e);
+}
+
+int partition_retain(struct partition *p, int64_t *freed, struct err *e)
+{
+    return partition_retain_below(p, 0, freed, e);
+}
+
+bool partition_retention_outlook(struct partition *p, int64_t offset, struct retention_outlook *out)
+{
+    struct retention_rule rule = rule_now(p);
+    bool found = false;
+
+    *out = (struct retention_outlook){.retention_ms = rule.retention_ms,
+                                      .retention_bytes = rule.retention_bytes,
+                                      .waits = p->config.retention_waits};
+    pthread_mutex_lock(&p->lock);
+    offset = max_i64(offset, p->start);
+    for (size_t i = 0; i < p->n_segments && offset < rule.hw; i++) {
+        const struct segment *s = p->segments[i];
+
+        if (found) {
+            out->later_bytes += s->size;
+        } else if (s->size > 0 && s->end_offset > offset) {
+            int64_t appended_ms = clock_jump_append_time(p->config.jump, s->appended_ms);
+
+            out->end_offset = s->end_offset;
+            out->age_ms = rule.now_ms - max_i64(s->max_timestamp, appended_ms);
+            found = true;
+        }
+    }
+    pthread_mutex_unlock(&p->lock);
+    return found;
 }
 
 void partition_apply_wanted_start(struct partition *p)
@@ -299,5 +351,5 @@ int partition_delete_before(struct partition *p, int64_t offset, struct err *e)
         rc = partition_sync(p, e);
     if (rc != 0 || offset <= p->start)
         return rc;
-    return retain_from(p, offset, &freed, e);
+    return retain_from(p, (struct deletion){.start = offset}, &freed, e);
 }

@@ -18,8 +18,12 @@
 #include "runtime/server/failover/failover.h"
 #include "runtime/server/server_internal.h"
 #include "runtime/jobs/watch.h"
+#include "projections/upgrade/missing_state.h"
+#include "runtime/base/array.h"
+#include "runtime/base/heap.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/trace.h"
+#include "runtime/broker/storage/retention_holds.h"
 
 enum { HURRY_MS = 2, HURRIES_PER_TICK = 250, PRUNE_MS = 60 * 1000 };
 
@@ -187,6 +191,27 @@ void deploy_tick(struct server *s, size_t i)
 }
 
 // Skips a job that has stopped or is rebuilding, since a rollback may need its old versions.
+void deploy_name_jobs(struct server *s)
+{
+    struct deployed_job *jobs = NULL;
+    size_t n = 0, cap = 0;
+
+    if (s->backend->broker == NULL)
+        return;
+    for (size_t i = 0; i < s->n_jobs; i++) {
+        const struct plan *p = s->jobs[i]->plan;
+
+        if (s->jobs[i]->shard > 0)
+            continue;
+        ARRAY_PUSH(jobs, n, cap, ((struct deployed_job){.name = p != NULL ? p->job : NULL}));
+        for (int k = 0; p != NULL && k < p->n_nodes; k++)
+            if (missing_state_needs_start(&p->nodes[k]))
+                ARRAY_PUSH(jobs, n, cap, ((struct deployed_job){p->job, p->nodes[k].source.topic}));
+    }
+    broker_set_deployed_jobs(s->backend->broker, jobs, n);
+    heap_free(jobs);
+}
+
 void deploy_prune(struct server *s)
 {
     int64_t now = clock_mono_ms(clock_system());

@@ -249,6 +249,7 @@ static int start_home(struct server *s, struct err *e)
 {
     int rc = server_check_permission_names(s, e);
 
+    deploy_name_jobs(s);
     if (rc == 0)
         rc = server_open_audit(s, e);
     if (rc == 0)
@@ -656,6 +657,7 @@ void server_tick(struct server *s)
             change_answers(s, s->jobs[i]);
     for (size_t i = 0; i < s->n_jobs; i++)
         deploy_tick(s, i);
+    deploy_name_jobs(s);
     run_errands(s);
     http_logins_poll(&s->logins);
     server_peers_tick(s);

@@ -83,6 +83,8 @@ int deploy_reload(struct server *s, size_t i, struct hosted_job *j, const struct
 // Allows the version that was rolled back to be built again.
 int deploy_clear_declined(struct server *s, size_t i, struct err *e) LEAT_CHECKED;
 void deploy_tick(struct server *s, size_t i);
+// Tells the broker which jobs are deployed, so that retention waits for no others.
+void deploy_name_jobs(struct server *s);
 // Deletes the files of old job versions once their rebuild.keep has expired.
 void deploy_prune(struct server *s);
 

@@ -26,5 +26,7 @@ leat_outside_test(cluster_time_ahead time_ahead.py TIER optimised
                   ENV FAST_CLOCK_LIBRARY=$<TARGET_FILE:fast_clock>)
 leat_outside_test(cluster_held_expiry held_expiry.py TIER optimised
                   ENV FAST_CLOCK_LIBRARY=$<TARGET_FILE:fast_clock>)
+leat_outside_test(cluster_retention_holds retention_holds.py TIER optimised
+                  ENV FAST_CLOCK_LIBRARY=$<TARGET_FILE:fast_clock>)
 leat_outside_test(cluster_wrong_clock wrong_clock.py TIER optimised
                   ENV FAST_CLOCK_LIBRARY=$<TARGET_FILE:fast_clock>)

@@ -55,6 +55,10 @@ static const struct config_entry entries[] = {
      .about = "How often the server looks for segments to delete."},
     {"log.retention.hours", CONFIG_INT, NULL, -1, INT32_MAX, FIELD(topic.retention_ms), HOURS,
      .at_start = true, .about = "log.retention.ms in hours; can only be set at startup."},
+    {"log.retention.min.free.bytes", CONFIG_LONG, "-1", -1, INT64_MAX,
+     FIELD(retention_min_free_bytes),
+     .about = "The free disk space below which the default retention no longer waits for jobs; -1: "
+              "a tenth of the disk, at most 10 GiB."},
     {"log.retention.minutes", CONFIG_INT, NULL, -1, INT32_MAX, FIELD(topic.retention_ms), MINUTES,
      .at_start = true, .about = "log.retention.ms in minutes; can only be set at startup."},
     {"log.roll.hours", CONFIG_INT, NULL, 1, INT32_MAX, FIELD(topic.segment_ms), HOURS,
@@ -305,6 +309,7 @@ static void apply_stored(struct broker *b)
     struct broker_config next = b->settings.at_start;
     struct config_entry entry;
     struct err e;
+    bool has_chosen_age = false;
 
     for (size_t i = 0; broker_settings_next(&i, &entry);) {
         struct bytes value = stored(b, CONFIG_SOURCE_NODE, entry.name);
@@ -315,7 +320,11 @@ static void apply_stored(struct broker *b)
             value = declared(b, entry.name);
         if (!bytes_is_null(value) && config_set(&entry, &next, value, &e) < 0)
             trace(TRACE_WARN, "broker", "ignoring a stored setting: %s", e.text);
+        if (entry.size > 0 && entry.at == offsetof(struct broker_config, topic.retention_ms) &&
+            !(bytes_is_null(value) && bytes_is_null(given(&b->settings, entry.name))))
+            has_chosen_age = true;
     }
+    b->config.topic.has_chosen_age = has_chosen_age;
     for (size_t i = 0; broker_settings_next(&i, &entry);)
         if (differs(&entry, &next, &b->config))
             memcpy((char *)&b->config + entry.at, (char *)&next + entry.at, entry.size);

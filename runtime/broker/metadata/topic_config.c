@@ -192,6 +192,9 @@ int topic_config_set(struct topic_config *c, struct bytes name, struct bytes val
 
     if (rc == 0 && c != NULL && bytes_eq_str(name, TOPIC_OWNER_SETTING))
         c->owner = topic_owner_id(config_list_get(&(struct topic_setting){name, value}, 1, name));
+    if (rc == 0 && c != NULL && entry.size > 0 &&
+        entry.at == offsetof(struct topic_config, retention_ms))
+        c->has_chosen_age = true;
     return rc < 0 ? rc : config_set(&entry, c, value, e);
 }
 

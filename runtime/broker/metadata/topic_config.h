@@ -39,6 +39,7 @@ struct topic_config {
     int32_t min_insync_replicas;
     bool unclean_election; // only read to refuse it in a cluster
     uint64_t owner;        // the topic_owner_id of the only writer (topic_owner.h), or 0
+    bool has_chosen_age;   // retention_ms was set for the topic or the broker, to whatever value
 };
 
 #define TOPIC_OWNER_SETTING "leat.owner"

@@ -9,10 +9,10 @@
 enum { VALID_MS = 1000, NAME_BYTES_MAX = 200 };
 
 void positions_add_job(struct positions *ps, const char *job, struct uuid topic, int32_t partition,
-                       int64_t next, int32_t epoch)
+                       int64_t next, int32_t epoch, int kept)
 {
     const char *reader = arena_printf(&ps->names, "job %s", job);
-    struct position at = {topic, partition, next, reader, true, epoch};
+    struct position at = {topic, partition, next, reader, true, epoch, kept};
 
     ARRAY_PUSH(ps->list, ps->n, ps->cap, at);
 }
@@ -37,7 +37,7 @@ static void add_group(struct positions *ps, struct bytes id, const struct group_
         if (t == NULL || c->offset < 0 || !(t->config.cleanup_policy & CLEANUP_COMPACT))
             continue;
         name = name != NULL ? name : group_name(ps, id);
-        struct position at = {t->id, c->partition, c->offset, name, false, -1};
+        struct position at = {t->id, c->partition, c->offset, name, false, -1, 0};
         ARRAY_PUSH(ps->list, ps->n, ps->cap, at);
     }
 }
@@ -104,8 +104,10 @@ static int gather(struct positions *ps, struct err *e)
     }
     if (rc != 0)
         return rc;
-    ps->pending = true;
-    loop_post(b->loop, &ps->message);
+    if (!ps->for_retention) {
+        ps->pending = true;
+        loop_post(b->loop, &ps->message);
+    }
     if (!maintenance_await(&b->keeper, &ps->pending))
         return err_set(e, LEAT_ECANCELED, "the server is stopping");
     qsort(ps->list, ps->n, sizeof *ps->list, compare);

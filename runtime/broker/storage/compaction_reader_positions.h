@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A snapshot of the committed offsets of jobs and groups, which compaction needs to know what is
-// unread. It is built on demand, and reused within one compaction round for up to a second.
+// A snapshot of the committed offsets of jobs and groups, from which compaction and retention know
+// what is unread. It is built on demand, and reused within one round for up to a second.
 //
 // Only the event loop may read groups, so the maintenance thread posts a message to it and waits.
 // Job offsets come from the `list_jobs` callback, since the broker does not know about jobs.
@@ -23,10 +23,14 @@ struct position {
     const char *reader; // "job NAME" or "group NAME"
     bool holds;         // compaction waits for this reader
     int32_t epoch;      // the leader epoch of a job's last record, or -1
+    int kept;           // the number of a job version that is kept for a rollback, or 0
 };
 
 struct positions {
     struct broker *broker;
+    bool for_retention;    // the list has no groups, but the versions that are kept for a rollback
+    const char **jobs;     // the only jobs to list, NULL-terminated; NULL: all that have files
+    const char **required; // jobs that must have files, and are listed too; may be NULL
     struct position *list; // sorted by topic, partition and offset
     size_t n, cap;
     struct arena names;
@@ -45,6 +49,6 @@ int positions_of(struct positions *ps, struct uuid topic, int32_t partition,
                  const struct position **out, size_t *n, struct err *e) LEAT_CHECKED;
 void positions_expire(struct positions *ps);
 void positions_add_job(struct positions *ps, const char *job, struct uuid topic, int32_t partition,
-                       int64_t next, int32_t epoch);
+                       int64_t next, int32_t epoch, int kept);
 
 #endif

@@ -277,7 +277,7 @@ static int find_readers(struct cleaning *t, struct uuid topic, struct err *e)
                                                        name, partition_index(t->p), e->text)});
         return LEAT_EBUSY;
     }
-    t->limit = (struct position){topic, partition_index(t->p), limit, "a job", true, -1};
+    t->limit = (struct position){topic, partition_index(t->p), limit, "a job", true, -1, 0};
     t->positions = &t->limit;
     t->request.n_readers = limit != CLEAN_LIMIT_UNKNOWN && limit != INT64_MAX;
     return 0;

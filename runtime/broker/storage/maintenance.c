@@ -34,12 +34,14 @@ void maintenance_init(struct maintenance *k, struct broker *b)
     pthread_mutex_init(&k->lock, NULL);
     cond_init(&k->wake);
     compaction_init(&k->compaction, b);
+    retention_holds_init(&k->holds, b);
 }
 
 void maintenance_deinit(struct maintenance *k)
 {
     ASSERT(!k->started);
     compaction_deinit(&k->compaction);
+    retention_holds_deinit(&k->holds);
     pthread_mutex_destroy(&k->lock);
     pthread_cond_destroy(&k->wake);
 }
@@ -92,6 +94,7 @@ static void *maintenance_run(void *arg)
 int maintenance_start(struct maintenance *k, struct err *e)
 {
     k->stopping = k->notified = false;
+    k->broker->slots.holds = &k->holds;
     int rc = thread_start(&k->thread, "maintenance", maintenance_run, k);
     k->started = rc == 0;
     return rc == 0 ? 0 : err_errno(e, rc, "cannot start the retention thread");

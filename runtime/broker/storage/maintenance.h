@@ -9,10 +9,12 @@
 #define LEAT_BROKER_STORAGE_MAINTENANCE_H
 
 #include "runtime/broker/storage/compaction_scheduler.h"
+#include "runtime/broker/storage/retention_holds.h"
 
 struct maintenance {
     struct broker *broker;
     struct compactor compaction;
+    struct retention_holds holds;
     struct nudge notifier; // lets other threads wake the maintenance thread
     pthread_t thread;
     pthread_mutex_t lock;

@@ -2,8 +2,10 @@
 //
 // Applies retention to all partitions, and compensates for jumps of the wall clock.
 #include "runtime/base/datetime.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/storage/partition_slots_scan.h"
+#include "runtime/broker/storage/retention_holds.h"
 #include "runtime/log/disk_space.h"
 
 struct pass {
@@ -13,20 +15,21 @@ struct pass {
 
 static void check_clock(struct slots *s);
 
-static void retain(struct slots *s, struct partition *p)
+int64_t slots_retain_below(struct slots *s, struct partition *p, int64_t limit)
 {
     int64_t freed = 0;
     struct err e = {0};
 
     if (partition_state(p, NULL) != PARTITION_READY)
-        return;
-    int rc = partition_retain(p, &freed, &e);
+        return 0;
+    int rc = partition_retain_below(p, limit, &freed, &e);
     if (rc == LEAT_ENOSPC && s->storage != NULL && disk_space_free_reserve(s->storage))
-        rc = partition_retain(p, &freed, &e);
+        rc = partition_retain_below(p, limit, &freed, &e);
     if (rc < 0)
         trace_about(TRACE_WARN, trace_partition("broker", partition_topic(p), partition_index(p)),
                     "topic %s/%d: retention failed: %s", partition_topic(p), partition_index(p),
                     e.text);
+    return freed;
 }
 
 static int64_t visit_to_retain(void *arg, struct slot *slot, const struct topic_config *config)
@@ -38,13 +41,14 @@ static int64_t visit_to_retain(void *arg, struct slot *slot, const struct topic_
     (void)config;
     check_clock(s); // a pass can take long, and the clock may jump meanwhile
     partition_expire_producers(slot->partition, pass->producer_expire_ms);
-    retain(s, slot->partition);
+    slots_retain_below(s, slot->partition,
+                       s->holds != NULL ? retention_holds_limit(s->holds, slot) : INT64_MAX);
     pass->n_shortened += partition_start(slot->partition) > start;
 
     int64_t due_ms = partition_retain_at(slot->partition);
     if (s->jump.ahead_ms >= CLOCK_JUMP_MS_MIN && due_ms <= clock_wall_ms(s->clock))
         clock_jump_note_held(&s->jump, HELD_RECORDS);
-    return due_ms;
+    return s->holds != NULL ? min_i64(due_ms, retention_holds_review(s->holds, slot)) : due_ms;
 }
 
 static int64_t visit_to_move(void *arg, struct slot *slot, const struct topic_config *config)
@@ -84,8 +88,12 @@ int slots_retain(struct slots *s, int64_t producer_expire_ms, const atomic_bool 
     char now[DATETIME_TEXT_SIZE];
 
     check_clock(s);
+    if (s->holds != NULL)
+        retention_holds_begin(s->holds);
 
     int n = slots_scan(s, &(struct visitor){VISIT_RETAIN, visit_to_retain, &pass}, stop);
+    if (s->holds != NULL)
+        retention_holds_end(s->holds);
     // A gap that is too short for a hold can come from a wrong clock too, so it is made visible.
     if (!s->has_retained && pass.n_shortened > 0) {
         datetime_format(clock_wall_ms(s->clock), now);

@@ -239,6 +239,7 @@ static void take_limits(const struct slots *s, const struct topic *t, struct par
     c->segment_ms = t->config.segment_ms;
     c->retention_bytes = deletes ? t->config.retention_bytes : -1;
     c->retention_ms = deletes ? t->config.retention_ms : -1;
+    c->retention_waits = !t->config.has_chosen_age;
 }
 
 void slots_configure(struct slots *s, struct topic *t)

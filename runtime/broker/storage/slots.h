@@ -64,7 +64,8 @@ struct slots {
         int64_t due_ms;
     } ends; // the state of partition_ends.h, under `lock`
     struct clock_jump jump;
-    bool has_retained; // retention has made its first pass
+    bool has_retained;             // retention has made its first pass
+    struct retention_holds *holds; // lets retention wait for jobs; may be NULL
 };
 
 void slots_init(struct slots *s);
@@ -93,6 +94,8 @@ void slots_sweep(struct slots *s);
 // Applies retention and forgets producers that have been silent for too long. Any thread; ends
 // early when `stop` is set. Returns how many partitions it looked at.
 int slots_retain(struct slots *s, int64_t producer_expire_ms, const atomic_bool *stop);
+// Calls partition_retain_below, and logs a failure. Returns the bytes freed.
+int64_t slots_retain_below(struct slots *s, struct partition *p, int64_t limit);
 // Returns by how much the clock has jumped ahead, if data is kept in spite of that; or 0. Sets
 // the time for which it is still kept.
 int64_t slots_doubted_jump(struct slots *s, int64_t *left_ms);

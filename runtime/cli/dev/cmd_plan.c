@@ -332,6 +332,8 @@ static int preview_shard(struct args *a, const struct site *site, const char *fi
     else if (rc == 0)
         print_text(&o);
     if (rc == 0 && !args_has(a, "--json")) {
+        if (o.partial.why != NULL)
+            terminal_printf(stdout, " Incomplete input: %s.\n", o.partial.why);
         print_sinks(&o);
         print_upgrade(&o);
     }

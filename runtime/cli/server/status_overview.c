@@ -251,6 +251,7 @@ static void append_job_notes(struct note_writer *r, size_t i)
     const struct value *job = &o->jobs[i].status;
     const char *name = overview_job_name(o, i), *serving = overview_text(o, job, "answers");
     struct value rebuild = json_get(job, "rebuild", &o->arena);
+    struct value incomplete = json_get(job, "incomplete", &o->arena);
 
     append_note(r, "!", name, "", overview_text(o, job, "why"));
     append_note(r, "!", name, "not reloaded: ", overview_text(o, job, "note"));
@@ -258,6 +259,7 @@ static void append_job_notes(struct note_writer *r, size_t i)
     append_note(r, "!", name, "", overview_text(o, job, "schema_why"));
     append_note(r, "- schema:", name, "", overview_text(o, job, "schema_note"));
     append_note(r, "-", name, "", overview_text(o, &rebuild, "sentence"));
+    append_note(r, "- incomplete:", name, "", overview_text(o, &incomplete, "why"));
     append_note(r, "- held:", name, "", overview_text(o, job, "held_why"));
     append_note(r, "- late:", name, "", overview_text(o, job, "late_why"));
     append_note(r, "- time:", name, "", overview_text(o, job, "time_why"));

@@ -4,6 +4,7 @@
 #include "projections/jobfile.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/plural.h"
 #include "runtime/record/json_put.h"
 #include "runtime/plan/plan_shard.h"
 
@@ -199,4 +200,73 @@ int input_gaps_of_build(const char *data_dir, const struct plan *p, int from, st
     heap_free(f.old);
     heap_free(f.built);
     return rc;
+}
+
+// --- results from incomplete input ---
+
+static void append_cause(const char *topic, struct missing_input m, struct buf *out)
+{
+    if (m.deleted > 0)
+        buf_printf(out, "%sthe first %lld record%s of topic %s had been deleted",
+                   out->n > 0 ? ", and " : "", COUNTED(m.deleted), topic);
+    if (m.skipped)
+        buf_printf(out, "%sunread records of topic %s were skipped", out->n > 0 ? ", and " : "",
+                   topic);
+}
+
+static void name_results(struct partial_results *r, const struct lineage *l,
+                         const enum input_loss *losses, struct buf *names)
+{
+    const bool *lacking = lineage_incomplete(l, losses);
+
+    r->tables = arena_alloc(l->arena, (size_t)l->n * sizeof *r->tables);
+    for (int k = 0; k < l->n; k++) {
+        int i = (k + l->plan->n_nodes) % l->n; // visits the tables before the operators
+        struct input_gaps_part x = {lineage_name(l, i), .table = i >= l->plan->n_nodes};
+
+        if (!lacking[i] || !(x.table || lineage_has_state(l, i)))
+            continue;
+        buf_append_str(names, names->n > 0 ? ", " : "");
+        append_name(&x, names);
+        if (x.table)
+            r->tables[r->n_tables++] = arena_strdup(l->arena, x.name);
+    }
+}
+
+int partial_results_find(struct partial_results *out, const struct plan *p,
+                         const struct missing_input *missing, struct arena *a, struct err *e)
+{
+    enum input_loss *losses = arena_zalloc(a, (size_t)p->n_nodes * sizeof *losses);
+    struct buf causes = BUF_EMPTY, names = BUF_EMPTY;
+    struct lineage l;
+
+    *out = (struct partial_results){0};
+    for (int i = 0; i < p->n_nodes; i++) {
+        if (missing[i].deleted == 0 && !missing[i].skipped)
+            continue;
+        losses[i] = LOSS_RECORDS;
+        append_cause(p->nodes[i].source.topic, missing[i], &causes);
+    }
+    int rc = causes.n > 0 ? missing_state_lineage(&l, p, NULL, a, e) : 0;
+    if (rc == 0 && causes.n > 0)
+        name_results(out, &l, losses, &names);
+    if (names.n > 0)
+        out->why =
+            arena_printf(a, "%s, so they are missing from %s", buf_cstr(&causes), buf_cstr(&names));
+    buf_deinit(&causes);
+    buf_deinit(&names);
+    return rc;
+}
+
+void partial_results_json(const struct partial_results *r, struct buf *out)
+{
+    if (r->why == NULL)
+        return;
+    json_put_open(out, "incomplete", '{');
+    json_put_text(out, "why", r->why);
+    json_put_open(out, "tables", '[');
+    for (int i = 0; i < r->n_tables; i++)
+        json_put_text(out, NULL, r->tables[i]);
+    json_put_close(out, ']');
+    json_put_close(out, '}');
 }

@@ -3,6 +3,7 @@
 // Finds the tables and state that a new job version cannot recompute, because input records have
 // been deleted, and tells which could be copied from the old version instead. Before the rebuild,
 // the answer is predicted from the inputs. Afterwards it is read from both databases.
+// It also names the results of any version that lack records of its topics.
 #ifndef LEAT_JOBS_REBUILD_INPUT_GAPS_H
 #define LEAT_JOBS_REBUILD_INPUT_GAPS_H
 
@@ -41,5 +42,19 @@ void input_gaps_json(const struct input_gaps *s, struct buf *out);
 // approve the switchover. The cost is independent of the table sizes.
 int input_gaps_of_build(const char *data_dir, const struct plan *p, int from,
                         struct err *why) LEAT_CHECKED;
+
+// The tables and state of a job version that are computed from incomplete input.
+struct partial_results {
+    const char *why; // a sentence that names the topics and the results; NULL: there are none
+    const char **tables;
+    int n_tables;
+};
+
+// Finds the results that depend on missing input. `missing` has an entry for each node.
+int partial_results_find(struct partial_results *out, const struct plan *p,
+                         const struct missing_input *missing, struct arena *a,
+                         struct err *e) LEAT_CHECKED;
+// Appends the member "incomplete", unless all results are complete.
+void partial_results_json(const struct partial_results *r, struct buf *out);
 
 #endif

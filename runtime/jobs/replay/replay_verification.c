@@ -81,6 +81,8 @@ void rerun_add_notes(struct replay_session *p, const struct rerun *r)
         p->file.plan->job, p->file.plan->version, from, COUNTED(r->replay.records),
         COUNTED(r->span.commit - p->base.end.commit),
         r->merged_to + r->split + r->lacking + r->surplus == 0 ? ", each as it was logged" : "");
+    if (r->partial.why != NULL) // the replay misses the same records as the job did
+        replay_note(p, REPLAY_BASIS, "Incomplete input: %s.", r->partial.why);
     if (r->merged_to > 0)
         replay_note(p, REPLAY_BASIS,
                     "The commits up to %lld (%s) are no longer logged. Their records were merged "

@@ -262,6 +262,15 @@ static int replay_all(struct replayer *m, struct err *e)
     return 0;
 }
 
+static int find_partial_results(struct replay_session *p, struct rerun *r, struct err *e)
+{
+    struct missing_input *missing =
+        arena_zalloc(&p->arena, (size_t)r->plan->n_nodes * sizeof *missing);
+    int rc = missing_state_input(r->plan, p->file.path, missing, e);
+
+    return rc != 0 ? rc : partial_results_find(&r->partial, r->plan, missing, &p->arena, e);
+}
+
 int rerun(struct replay_session *p, struct rerun *r, struct err *e)
 {
     struct replayer m = {.session = p, .r = r};
@@ -288,6 +297,8 @@ int rerun(struct replay_session *p, struct rerun *r, struct err *e)
         rc = load_code(&m, &code, e);
     if (rc == 0)
         rc = replay_all(&m, e);
+    if (rc == 0)
+        rc = find_partial_results(p, r, e);
     progress_end(&m.progress);
     close_job(r);
     r->replay.deadlines = NULL;

@@ -15,6 +15,7 @@
 #ifndef LEAT_JOBS_REPLAY_RERUN_STEPS_H
 #define LEAT_JOBS_REPLAY_RERUN_STEPS_H
 
+#include "runtime/jobs/rebuild/input_gaps.h"
 #include "runtime/jobs/replay/replay.h"
 #include "projections/inspect/job_schema_catalog.h"
 
@@ -41,6 +42,8 @@ struct rerun {
     int64_t split;            // original commits that the replay had to split in several
     int64_t codes, decisions; // replayed code changes, and retries, edits or skips
     int64_t undecided;        // retries, edits or skips that could not be replayed
+
+    struct partial_results partial;
 };
 
 // Runs the replay. Returns LEAT_ERANGE if r->until cannot be reached.

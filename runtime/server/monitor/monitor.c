@@ -14,6 +14,7 @@
 #include "runtime/base/host_port_address.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
+#include "runtime/broker/storage/retention_holds.h"
 #include "runtime/broker/traffic_stats.h"
 #include "runtime/engine/job_counters.h"
 #include "runtime/server/monitor/node_snapshot.h"
@@ -113,6 +114,7 @@ static void refresh_job(struct monitor *m, struct hosted_job *j, struct job_snap
     f->lag_grows = timeseries_grows(&m->history, TIMESERIES_LAG, f->name);
     f->outdated = sample != NULL && sample->outdated && sample->loaded == j->loaded;
     f->views = sample != NULL ? sample->views : NULL;
+    f->partial = sample != NULL && sample->partial.why != NULL ? &sample->partial : NULL;
     if (sample != NULL && f->status.outbox_waiting > 0) {
         f->outbox_ms = sample->outbox_ms;
         f->outbox_age_ms = sample->outbox_age_ms;
@@ -186,6 +188,7 @@ static void refresh(struct monitor *m)
     if (backend->broker != NULL) {
         broker_storage(backend->broker, &f->storage);
         scrubber_status(backend->broker, &f->scrub);
+        f->retention = broker_retention_notes(backend->broker, &m->arena, &f->n_retention);
     }
     f->clock = clock_jump_doubt(clock_jump_of_process());
     f->clock.held |= f->storage.clock.held;

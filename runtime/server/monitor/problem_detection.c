@@ -6,6 +6,7 @@
 #include "runtime/client/http_get.h"
 #include "runtime/base/array.h"
 #include "runtime/base/datetime.h"
+#include "runtime/broker/storage/retention_holds.h"
 #include "runtime/jobs/hosted_job.h"
 #include "runtime/record/json_put.h"
 #include "runtime/server/monitor/node_snapshot.h"
@@ -32,10 +33,12 @@ const char *const problem_codes[PROBLEM_KINDS] = {
     [PROBLEM_JOB_STOPPED] = "job-stopped",
     [PROBLEM_NO_OWNER] = "no-owner",
     [PROBLEM_DISK_FULL] = "disk-full",
+    [PROBLEM_RECORDS_AT_RISK] = "records-at-risk",
     [PROBLEM_RECORDS_REMOVED] = "records-removed",
     [PROBLEM_UNDER_REPLICATED] = "under-replicated",
     [PROBLEM_CLOCK_SKEW] = "clock-skew",
     [PROBLEM_JOB_WAITING] = "job-waiting",
+    [PROBLEM_RETENTION_WAITING] = "retention-waiting",
     [PROBLEM_TIME_AHEAD] = "time-ahead",
     [PROBLEM_KEYS_BLOCKED] = "keys-blocked",
     [PROBLEM_SINK_BLOCKED] = "sink-blocked",
@@ -601,6 +604,14 @@ static void find_in_blocked_job(struct search *s, const struct blocked_job *b)
     mark_job_outage(s, "does not run", b->why);
 }
 
+static void find_in_retention(struct search *s, const struct retention_note *note)
+{
+    s->job = note->job[0] != 0 ? note->job : NULL;
+    s->group = NULL;
+    s->shard = -1;
+    add(s, note->is_urgent ? PROBLEM_RECORDS_AT_RISK : PROBLEM_RETENTION_WAITING, "%s", note->text);
+}
+
 static void find_in_group(struct search *s, const struct group_snapshot *g)
 {
     for (size_t i = 0; i < g->n_topics; i++)
@@ -672,6 +683,8 @@ void problems_find(struct problems *ps, const struct server_snapshot *f)
     for (const struct blocked_job *b = f->node != NULL ? f->node->jobs.blocked : NULL; b != NULL;
          b = b->next)
         find_in_blocked_job(&s, b);
+    for (size_t i = 0; i < f->n_retention; i++)
+        find_in_retention(&s, &f->retention[i]);
     if (s.found.n > 0)
         qsort(s.found.list, s.found.n, sizeof *s.found.list, by_severity);
     carry_over(&s.found, ps, f->now);

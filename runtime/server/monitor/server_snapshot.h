@@ -15,6 +15,8 @@
 #include "runtime/server/node_state.h"
 
 struct node_snapshot;
+struct partial_results;
+struct retention_note;
 
 struct outbox_snapshot {
     const char *topic;
@@ -63,7 +65,8 @@ struct job_snapshot {
     const struct outbox_snapshot *outbox;
     size_t n_outbox;
     struct sink_list sinks;
-    const struct view_sample *views; // up to 5 s old
+    const struct view_sample *views;       // up to 5 s old
+    const struct partial_results *partial; // what is computed from incomplete input, or NULL
 };
 
 // Returns the name of the shard, or of the job if it has no shards.
@@ -119,7 +122,8 @@ struct server_snapshot {
     struct job_snapshot *jobs;
     const struct group_snapshot *groups; // consumer groups, up to 5 s old
     const struct tls_status *certificates;
-    size_t n_jobs, n_groups, n_certificates;
+    const struct retention_note *retention; // from the last retention pass
+    size_t n_jobs, n_groups, n_certificates, n_retention;
 };
 
 // Returns whether the disk is full now, as opposed to filling up.

@@ -6,6 +6,7 @@
 #include "runtime/server/monitor/timeseries.h"
 #include "runtime/jobs/watch.h"
 #include "runtime/base/array.h"
+#include "runtime/base/trace.h"
 #include "runtime/db/db.h"
 #include "runtime/db/db_query.h"
 
@@ -82,6 +83,54 @@ static void list_views(struct job_sample *j, const struct hosted_job *job, struc
     j->views_db = j->views != NULL ? arena_strdup(a, job->db) : NULL;
 }
 
+static bool misses_the_same(const struct job_sample *a, const struct job_sample *b)
+{
+    for (int i = 0; i < a->n_nodes; i++)
+        if (a->missing[i].deleted != b->missing[i].deleted ||
+            a->missing[i].skipped != b->missing[i].skipped)
+            return false;
+    return true;
+}
+
+static struct partial_results copy_results(struct partial_results r, struct arena *a)
+{
+    const char **tables = arena_alloc(a, ((size_t)r.n_tables + 1) * sizeof *tables);
+
+    for (int i = 0; i < r.n_tables; i++)
+        tables[i] = arena_strdup(a, r.tables[i]);
+    return (struct partial_results){r.why != NULL ? arena_strdup(a, r.why) : NULL, tables,
+                                    r.n_tables};
+}
+
+// Finds the results that lack input records, and logs them when they are new. The database is read
+// only after a commit, and the plan is analysed only if the answer has changed.
+static void read_missing_input(struct job_sample *j, const struct job_sample *was, struct arena *a)
+{
+    const struct plan *p = j->held->plan;
+    size_t size = (size_t)p->n_nodes * sizeof *j->missing;
+    bool is_known = was != NULL && was->missing != NULL && was->loaded == j->loaded &&
+                    was->n_nodes == p->n_nodes && strcmp(was->version_db, j->held->db) == 0;
+    struct err e = {0};
+
+    j->version_db = arena_strdup(a, j->held->db);
+    j->n_nodes = p->n_nodes;
+    j->missing = arena_zalloc(a, size);
+    if (is_known)
+        memcpy(j->missing, was->missing, size);
+    int rc = is_known && was->commits == j->commits
+                 ? 0
+                 : missing_state_input(p, j->version_db, j->missing, &e);
+    if (is_known && misses_the_same(j, was))
+        j->partial = copy_results(was->partial, a);
+    else if (rc != 0 || partial_results_find(&j->partial, p, j->missing, a, &e) != 0)
+        j->missing = NULL;
+    if (rc != 0)
+        j->commits = -1; // the next sample reads again
+    if (j->partial.why != NULL &&
+        (was == NULL || was->partial.why == NULL || strcmp(was->partial.why, j->partial.why) != 0))
+        trace_job(TRACE_INFO, plan_instance(p), "incomplete input: %s", j->partial.why);
+}
+
 static void list_jobs(struct slow_stats *out, struct server *s)
 {
     struct hosted_job **jobs;
@@ -95,7 +144,12 @@ static void list_jobs(struct slow_stats *out, struct server *s)
             .file = arena_strdup(&out->arena, jobs[i]->file),
             .shard = jobs[i]->shard,
             .db = status.outbox_waiting > 0 ? arena_strdup(&out->arena, jobs[i]->db) : NULL,
-            .loaded = jobs[i]->loaded};
+            .loaded = jobs[i]->loaded,
+            .commits = status.commits};
+        if (jobs[i]->instance != NULL && jobs[i]->plan != NULL && jobs[i]->db != NULL) {
+            http_job_hold(&jobs[i]->http);
+            out->jobs[i].held = jobs[i];
+        }
         list_views(&out->jobs[i], jobs[i], &out->arena);
     }
     server_jobs_unlock(s);
@@ -115,6 +169,10 @@ void slow_stats_take(struct slow_stats *out, struct server *s, const struct slow
             read_outbox(j, &out->arena);
         if (j->views_db != NULL)
             read_view_errors(j, &out->arena);
+        if (j->held != NULL)
+            read_missing_input(j, was, &out->arena);
+        hosted_job_release(j->held);
+        j->held = NULL;
     }
 }
 

@@ -5,6 +5,7 @@
 #ifndef LEAT_SERVER_MONITOR_SLOW_STATS_H
 #define LEAT_SERVER_MONITOR_SLOW_STATS_H
 
+#include "runtime/jobs/rebuild/input_gaps.h"
 #include "runtime/server/monitor/server_snapshot.h"
 #include "runtime/server/server.h"
 
@@ -18,6 +19,12 @@ struct job_sample {
     size_t n_outbox;
     const char *views_db; // the path of the database, if the job has materialized views
     struct view_sample *views;
+    struct hosted_job *held; // the job, while the sample is being taken; NULL if it has no file
+    const char *version_db;  // the path of the database that `missing` is from
+    int64_t commits;
+    struct missing_input *missing; // an entry for each node; NULL if it could not be read
+    int n_nodes;
+    struct partial_results partial;
 };
 
 // One sample of the statistics that are slow to collect. A zeroed struct is an empty sample.

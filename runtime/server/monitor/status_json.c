@@ -43,6 +43,8 @@ void status_write_job(const struct monitor *m, const struct job_snapshot *j, str
     json_put_real(json, "out_per_s", j->out_per_s);
     json_put_time(json, "quiet_since", quiet ? since : INT64_MIN);
     json_put_time(json, "event_time", j->status.watermark);
+    if (j->partial != NULL)
+        partial_results_json(j->partial, json);
 }
 
 bool status_shows_problem(const struct http_caller *caller, const struct problem *p)

@@ -9,6 +9,7 @@
 #include "runtime/server/monitor/node_snapshot.h"
 #include "runtime/server/monitor/problem_detection.h"
 #include "runtime/base/heap.h"
+#include "runtime/broker/storage/retention_holds.h"
 #include "tests/support/unit.h"
 
 enum { MINUTE = 60000, HOUR = 60 * MINUTE };
@@ -204,6 +205,14 @@ static void inject(struct fixture *x, enum problem_kind kind)
     case PROBLEM_INSECURE:
         x->facts.open_host = "0.0.0.0";
         break;
+    case PROBLEM_RECORDS_AT_RISK:
+    case PROBLEM_RETENTION_WAITING: {
+        static const struct retention_note notes[] = {{"shop", .text = "It waits"},
+                                                      {"shop", "Soon", .is_urgent = true}};
+        x->facts.retention = &notes[kind == PROBLEM_RECORDS_AT_RISK];
+        x->facts.n_retention = 1;
+        break;
+    }
     case PROBLEM_KINDS:
         fail();
     }

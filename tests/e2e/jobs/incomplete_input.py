@@ -1,0 +1,100 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""A result that lacks deleted records says so in `leat plan`, the log, status and `leat why`."""
+import json
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.server import Server, leat, main, until
+
+TOTALS = """job "%s" {}
+from "sales" { %s } :by "shop" :aggregate { total = sum "n" } :into "totals"
+from "shops" :into(table "shops" "id integer primary key")
+"""
+GROWS = """job "grows" {}
+from "shops" :into(table "shops" "id integer primary key")
+"""
+NEW_SOURCE = 'from "sales" :into(table "sales" "shop text primary key, n integer")\n'
+STATELESS = 'job "copies" {} from "sales" :select { "n" } :to "out"'
+BEGAN = "the first 4 records of topic sales had been deleted, so they are missing from table "
+
+
+class IncompleteInput(unittest.TestCase):
+    def setUp(self):
+        self.server = self.enterContext(Server("-t", "sales=1", "-t", "shops=1", "-t", "out=1"))
+
+    def run_jobs(self, **jobs):
+        self.server.terminate()
+        self.server.args[6:] = [self.server.file(f"{n}.lua", code) for n, code in jobs.items()]
+        self.server.start()
+
+    def sell_and_delete(self):
+        self.server.produce("sales", *[{"shop": "a", "n": 1}] * 6)
+        with self.server.connect() as c:
+            c.delete_records("sales", 0, 4)
+
+    def plan(self, code, *args):
+        return leat("plan", self.server.file("planned.lua", code), "--data", self.server.data,
+                    *args).out
+
+    def note(self, job):
+        return self.server.wait_job(job, lambda status: "incomplete" in status)["incomplete"]
+
+    def test_a_new_job(self):
+        jobs = {"fresh": TOTALS % ("fresh", ""), "latest": TOTALS % ("latest", 'from = "latest"'),
+                "copies": STATELESS}
+        expected = {"why": BEGAN + "totals", "tables": ["totals"]}
+        self.assertNotIn("Incomplete", self.plan(jobs["fresh"]))
+        self.sell_and_delete()
+        self.assertIn(f"Incomplete input: {BEGAN}totals.", self.plan(jobs["fresh"]))
+        self.assertEqual(json.loads(self.plan(jobs["fresh"], "--json"))["incomplete"], expected)
+        for starts in (1, 2):
+            self.run_jobs(**jobs)
+            self.assertEqual(self.note("fresh"), expected)
+            self.assertLessEqual(self.server.trace().count("incomplete input: " + BEGAN), starts)
+        self.assertIn("incomplete input: " + BEGAN, self.server.trace())
+        self.assertIn(BEGAN, " ".join(self.server.leat("status").out.split()))
+        self.assertIn(BEGAN, self.plan(jobs["fresh"]))
+        self.assertEqual(self.server.get("/healthz/jobs").status, 200)
+        why = leat("why", "fresh", "totals", "a", "--data", self.server.data)
+        self.assertIn(BEGAN, " ".join(why.out.split()))
+        for name in ("latest", "copies"):
+            self.assertNotIn("incomplete", self.server.job(name))
+            self.assertNotIn("Incomplete", self.plan(jobs[name]))
+
+    def test_a_job_on_an_external_cluster(self):
+        self.sell_and_delete()
+        with Server("--kafka", self.server.address) as other:
+            job = other.file("fresh.lua", TOTALS % ("fresh", ""))
+            plan = leat("plan", job, "--kafka", self.server.address, "--data", other.data)
+            self.assertIn(BEGAN + "totals", plan.out)
+            other.terminate()
+            other.args.append(job)
+            other.start()
+            status = other.wait_job("fresh", lambda status: "incomplete" in status)
+            self.assertEqual(status["incomplete"]["why"], BEGAN + "totals")
+
+    def test_a_gap_that_is_skipped_and_a_new_source(self):
+        skips = TOTALS % ("skips", 'on_gap = "skip"')
+        self.run_jobs(skips=skips, grows=GROWS)
+        self.server.produce("shops", {"id": 1})
+        for name in ("skips", "grows"):
+            self.server.wait_job(name, lambda status: status["records_in"] == 1)
+        self.run_jobs()
+        self.sell_and_delete()
+        self.run_jobs(skips=skips, grows=GROWS)
+        self.assertEqual(self.note("skips")["why"], "unread records of topic sales were skipped, "
+                                                    "so they are missing from table totals")
+        self.assertNotIn("incomplete", self.server.job("grows"))
+        plan = leat("plan", self.server.file("grows.lua", GROWS + NEW_SOURCE), "--data",
+                    self.server.data, code=None)
+        self.assertIn(BEGAN + "sales.", plan.out)
+        leat("reload", "grows", "--from-now", "--data", self.server.data)
+        until("the note", lambda: self.note("grows")["tables"] == ["sales"])
+
+
+if __name__ == "__main__":
+    main()
