@@ -94,6 +94,15 @@ tests:
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
   - interval: 1m
     input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="records-at-risk"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatRecordsAtRisk", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
       - series: 'leat_problem_start_timestamp_seconds{code="records-removed"}'
         values: 1 1 1 stale
     promql_expr_test:
@@ -127,15 +136,6 @@ tests:
       - expr: count by (alertname, alertstate) (ALERTS)
         eval_time: 2m
         exp_samples: [{labels: '{alertname="LeatJobWaiting", alertstate="firing"}', value: 1}]
-      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
-  - interval: 1m
-    input_series:
-      - series: 'leat_problem_start_timestamp_seconds{code="records-at-risk"}'
-        values: 1 1 1 stale
-    promql_expr_test:
-      - expr: count by (alertname, alertstate) (ALERTS)
-        eval_time: 2m
-        exp_samples: [{labels: '{alertname="LeatRecordsAtRisk", alertstate="firing"}', value: 1}]
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
   - interval: 1m
     input_series:
