@@ -271,6 +271,7 @@ const struct word word_lag = {
     .check = lag_check,
     .gives = lag_gives,
     .shape = lag_shape,
+    .state_has_own_hash = true,
     .details = lag_details,
     .shard = lag_shard,
     .lint = lint_mixed_keys,

@@ -362,7 +362,9 @@ int number_put(struct store *s, const char *name, int64_t v, struct err *e);
 int number_drop(struct store *s, const char *name, struct err *e);
 
 // compare.c
-int sketch_of_file(struct db *db, struct arena *a, struct sketch *o, struct err *e) LEAT_CHECKED;
+// Reads the stored plan for a comparison with `p`. Edits that cannot change results do not show.
+int sketch_of_file(struct db *db, const struct plan *p, struct arena *a, struct sketch *o,
+                   struct err *e) LEAT_CHECKED;
 // check_rows.c: a new column whose checks the existing rows would fail cannot be added in place.
 struct column_trial {
     struct db *file;

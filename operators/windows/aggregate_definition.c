@@ -9,6 +9,7 @@
 // The window's settings are in window.c, and each function describes itself in aggregates/.
 #include "operators/operators.h"
 #include "operators/support/mixed_keys.h"
+#include "operators/windows/widen.h"
 #include "operators/windows/window.h"
 #include "runtime/plan/plan_names.h"
 
@@ -264,6 +265,7 @@ const struct word word_aggregate = {
     .id = aggregate_id,
     .fingerprint = aggregate_means,
     .shape = fingerprint_node,
+    .widen = widen_row,
     .lint = aggregate_lint,
     .explain = aggregate_says,
     .explain_above = window_says,

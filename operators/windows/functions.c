@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "operators/windows/functions.h"
 
+#include "operators/cache/pack.h"
 #include "operators/support/cells.h"
 #include "runtime/base/heap.h"
 #include "runtime/expr/expr.h"
@@ -119,22 +120,28 @@ static int eval_object(struct functions *f, const struct plan_aggregate *a, stru
     return 0;
 }
 
-// Evaluates an argument that is carried. It stays a token only where decoding would lose something.
-// If a function computes with it too, functions_decode must be able to do without an arena.
+// Leaves a carried argument a token only where decoding would lose something. If a function
+// computes with it too, functions_decode must be able to do without an arena.
+static int settle_token(struct value *arg, bool computed, struct arena *a, struct err *e)
+{
+    struct value decoded = *arg;
+
+    if (arg->type != VALUE_LAZY || (!computed && !token_is_canonical(arg)))
+        return 0;
+    int rc = value_force(&decoded, a, e);
+    if (token_is_canonical(arg) || (decoded.type == VALUE_TEXT && !token_is_typed(arg)))
+        *arg = decoded;
+    return rc;
+}
+
 static int eval_carried(struct functions *f, const struct plan_expr *x, struct event *ev,
                         bool computed, struct value *out, struct err *e)
 {
     int rc = operator_eval_token(f->op, x, ev, out, e);
-    struct value decoded = *out;
 
     if (value_is_cleared(out))
         *out = VALUE_OF_MISSING;
-    if (rc < 0 || out->type != VALUE_LAZY || (!computed && !token_is_canonical(out)))
-        return rc;
-    rc = value_force(&decoded, run_arena(f->op->run), e);
-    if (token_is_canonical(out) || (decoded.type == VALUE_TEXT && !token_is_typed(out)))
-        *out = decoded;
-    return rc;
+    return rc < 0 ? rc : settle_token(out, computed, run_arena(f->op->run), e);
 }
 
 const struct value *functions_decode(const struct functions *f, int i, const struct value *arg,
@@ -280,4 +287,67 @@ void functions_drop(const struct functions *f, void *acc)
     for (int i = 0; i < f->n && f->drops; i++)
         if (f->types[i]->drop != NULL)
             f->types[i]->drop((uint8_t *)acc + f->at[i]);
+}
+
+// --- new results ---
+
+int functions_widen(const struct plan_node *n, const bool *is_new, struct bytes *in,
+                    struct buf *out)
+{
+    struct agg_env env = {0};
+    int rc = 0;
+
+    for (int i = 0; i < n->aggregate.n && rc == 0; i++) {
+        const struct agg_type *type = n->aggregate.aggs[i].function->code;
+        void *acc = heap_zalloc(type->size);
+        struct bytes start = *in;
+
+        env.spec = &n->aggregate.aggs[i];
+        rc = is_new[i] ? type->pack(acc, out, NULL) : type->unpack(&env, acc, in);
+        buf_append(out, start.p, start.n - in->n);
+        if (type->drop != NULL)
+            type->drop(acc);
+        heap_free(acc);
+    }
+    agg_env_deinit(&env);
+    return rc;
+}
+
+// Returns the first function that has the argument of function i, and is not flagged in `skipped`.
+static int first_with_argument(const struct plan_aggregate *specs, int i, const bool *skipped)
+{
+    for (int k = 0; k < i; k++)
+        if ((skipped == NULL || !skipped[k]) && is_same_argument(&specs[k], &specs[i]))
+            return k;
+    return i;
+}
+
+int functions_widen_arguments(const struct plan_node *n, const bool *is_new, struct bytes *in,
+                              struct buf *out)
+{
+    const struct plan_aggregate *specs = n->aggregate.aggs;
+    struct arena a = {0};
+    struct value(*args)[AGG_ARGS_MAX] = arena_alloc(&a, (size_t)n->aggregate.n * sizeof *args);
+    int rc = 0;
+
+    for (int i = 0; i < n->aggregate.n; i++) {
+        args[i][0] = args[i][1] = VALUE_OF_MISSING;
+        if (is_new[i] || first_with_argument(specs, i, is_new) != i)
+            continue;
+        struct value *arg = args[first_with_argument(specs, i, NULL)];
+
+        for (int k = 0; k <= has_second_value(&specs[i]) && rc == 0; k++)
+            rc = unpack_value(in, &arg[k]);
+    }
+    for (int i = 0; i < n->aggregate.n && rc == 0; i++)
+        if (is_new[i] && !specs[i].function->code->carries)
+            rc = settle_token(args[first_with_argument(specs, i, NULL)], true, &a, NULL);
+    for (int i = 0; i < n->aggregate.n; i++) {
+        if (first_with_argument(specs, i, NULL) != i)
+            continue;
+        for (int k = 0; k <= has_second_value(&specs[i]) && rc == 0; k++)
+            rc = pack_value(out, &args[i][k], NULL);
+    }
+    arena_deinit(&a);
+    return rc;
 }

@@ -57,4 +57,11 @@ int functions_pack(const struct functions *f, const void *acc, struct buf *out,
 int functions_unpack(struct functions *f, void *acc, struct bytes *in) LEAT_CHECKED;
 void functions_drop(const struct functions *f, void *acc);
 
+// Copies packed accumulators from `in`, and inserts an empty one for each flag in `is_new`.
+int functions_widen(const struct plan_node *n, const bool *is_new, struct bytes *in,
+                    struct buf *out) LEAT_CHECKED;
+// Does the same for packed arguments. A new function gets nil, unless it shares an old argument.
+int functions_widen_arguments(const struct plan_node *n, const bool *is_new, struct bytes *in,
+                              struct buf *out) LEAT_CHECKED;
+
 #endif

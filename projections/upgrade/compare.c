@@ -11,6 +11,7 @@
 #include "projections/sinks/sink_queues.h"
 #include "projections/upgrade/file_provenance.h"
 #include "runtime/db/db_query.h"
+#include "runtime/plan/plan_fingerprint.h"
 
 // --- the file ---
 
@@ -44,7 +45,42 @@ static int type_row(void *arg, struct db_stmt *s)
     return 0;
 }
 
-int sketch_of_file(struct db *db, struct arena *a, struct sketch *o, struct err *e)
+static bool is_sketch_of(const struct sketch *o, const struct plan *p)
+{
+    bool same = o->n_nodes == p->n_nodes;
+
+    for (int i = 0; same && i < o->n_nodes; i++)
+        same = o->nodes[i].fingerprint == p->nodes[i].fingerprint;
+    return same;
+}
+
+// Gives exactly the operators that behave as in `p` the hashes that they have there. If the file's
+// code is missing, or no longer gives the stored plan, the stored hashes decide.
+static void align_hashes(struct db *db, struct sketch *o, const struct plan *p)
+{
+    static const char sql[] =
+        "SELECT coalesce((SELECT content FROM _leat_journal WHERE kind = 'code' ORDER BY id DESC),"
+        " (SELECT value FROM _leat_meta WHERE name = 'code'))";
+    struct buf code = BUF_EMPTY;
+    struct plan *old = NULL;
+    struct err ignored = {0};
+
+    if (p->load_other != NULL && db_query_append(db, sql, NULL, &code, &ignored) == 1 &&
+        code.n > 0 && !bytes_eq(buf_bytes(&code), p->code) &&
+        p->load_other(p, buf_bytes(&code), o->edition, &old, &ignored) == 0 &&
+        is_sketch_of(o, old)) {
+        plan_fingerprint_align(old, p);
+        for (int i = 0; i < o->n_nodes; i++) {
+            o->nodes[i].own = old->nodes[i].own;
+            o->nodes[i].fingerprint = old->nodes[i].fingerprint;
+        }
+    }
+    plan_free(old);
+    buf_deinit(&code);
+}
+
+int sketch_of_file(struct db *db, const struct plan *p, struct arena *a, struct sketch *o,
+                   struct err *e)
 {
     struct reading r = {o, a};
     struct provenance provenance = {0};
@@ -67,6 +103,8 @@ int sketch_of_file(struct db *db, struct arena *a, struct sketch *o, struct err 
     if (rc == 0)
         rc = provenance_read(db, &provenance, e);
     o->edition = provenance.edition;
+    if (rc == 0)
+        align_hashes(db, o, p);
     return err_wrap(e, rc, "the plan stored in the job database");
 }
 
@@ -142,7 +180,7 @@ static int compare_with(struct db *db, const struct plan *p, struct arena *a,
     int rc = jf_scratch(p, a, &ddl, NULL, e);
 
     if (rc == 0)
-        rc = sketch_of_file(db, a, &was, e);
+        rc = sketch_of_file(db, p, a, &was, e);
     if (rc == 0)
         rc = sketch_of_plan(p, &ddl, a, &is, e);
     if (rc == 0)

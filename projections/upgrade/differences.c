@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "projections/upgrade/differences_parts.h"
+#include "projections/upgrade/new_results.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/plan/editions/edition_notes.h"
 #include "runtime/plan/job_language_declarations.h"
@@ -132,7 +133,8 @@ static void compare_columns(struct finding *f, const struct sketch_table *was,
             continue;
         }
         why = not_addable(c->line, f->arena);
-        if (why == NULL && seen < was->n_columns)
+        if (why == NULL && seen < was->n_columns &&
+            !new_results_may_insert(f->was, f->is, is, c->name, f->arena))
             why = "it comes before existing columns: add it after them";
         table_differs(f, is, '+', column_text(f, c), why);
         f->out->items[f->out->n - 1].new_column = why == NULL ? c : NULL;

@@ -8,6 +8,7 @@
 // The fingerprints have the last word: an operator that keeps rows and whose inputs mean something
 // else is a rebuild, whether or not a cause was found (streams that were joined up another way).
 #include "projections/upgrade/differences_parts.h"
+#include "projections/upgrade/new_results.h"
 #include "projections/upgrade/protobuf_names.h"
 #include "projections/upgrade/view_outputs.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
@@ -176,6 +177,24 @@ static void changed_keeper(struct finding *f, struct difference *d, const struct
     }
 }
 
+static void gains_results(struct finding *f, struct difference *d, int i)
+{
+    struct new_results found = new_results_find(f->was, f->is, i, f->arena);
+
+    if (found.is_new == NULL)
+        return;
+    d->from_now = found.refusal == NULL;
+    d->why = !d->from_now ? found.refusal
+                          : arena_printf(f->arena,
+                                         "%s--from-now keeps its results, and counts only records "
+                                         "from now on for %s; a new version recomputes all "
+                                         "results, even with carry",
+                                         found.has_other_changes
+                                             ? "its state comes from the old logic; "
+                                             : "",
+                                         found.names);
+}
+
 static void changed_node(struct finding *f, const struct sketch_node *was, int i)
 {
     const struct sketch_node *is = &f->is->nodes[i], *keeper = keeper_behind(f, f->is, f->was, i);
@@ -186,6 +205,7 @@ static void changed_node(struct finding *f, const struct sketch_node *was, int i
         d.text = "its logic has changed";
     if (is->stateful || was->stateful)
         changed_keeper(f, &d, was, is);
+    gains_results(f, &d, i);
     if (keeper != NULL && d.class != UPGRADE_REBUILD)
         feeds_keeper(&d, f, keeper);
     if (is_kind(is, "command")) {

@@ -35,7 +35,7 @@ int missing_state_lineage(struct lineage *out, const struct plan *p, const char 
     *out = (struct lineage){.plan = p, .arena = a};
     if (rc != 0)
         return rc;
-    rc = sketch_of_file(db, a, &out->was, e);
+    rc = sketch_of_file(db, p, a, &out->was, e);
     db_close(db);
     if (rc == 0)
         rc = jf_scratch(p, a, &out->ddl, NULL, e);

@@ -9,7 +9,7 @@
 //   removed     refused, or with `drop`: the rows go; the tables of operators go in the first step,
 //               when it is known which of them are still opened
 //   rebuild     refused, or with `from_now` where it can be: new tables begin empty, and what is
-//               kept goes on under the new meaning
+//               kept goes on under the new meaning; aggregates gain results (new_results.h)
 //
 // What was taken up stands in _leat_upgrades, with the commit after which it holds, and its time
 // in _leat_meta as upgrade:ID. The rows of
@@ -21,6 +21,7 @@
 #include "projections/sql/inferred_types.h"
 #include "projections/tables/history.h"
 #include "projections/jobfile_internal.h"
+#include "projections/upgrade/new_results.h"
 #include "projections/upgrade/view_upgrade.h"
 #include "projections/upgrade/watermark_floors.h"
 #include "runtime/base/sql_text.h"
@@ -72,6 +73,9 @@ static int put_plan(struct jobfile *jf, struct err *e)
         rc = jf_meta_put_int(jf, "fingerprint", (int64_t)jf->plan->fingerprint, e);
     if (rc == 0)
         rc = jf_meta_put_int(jf, "edition", jf->plan->edition, e);
+    if (rc == 0 && jf->path == NULL) // a database in memory has no journal for its code
+        rc = db_query_run(jf->db, "REPLACE INTO _leat_meta VALUES ('code', ?1)",
+                          DB_ARGS(db_blob(jf->plan->code)), e);
     buf_deinit(&json);
     return rc;
 }
@@ -133,9 +137,14 @@ static int add_column(struct jobfile *jf, const char *table, struct bytes line, 
 static int add_columns(struct jobfile *jf, const struct sketch_table *was,
                        const struct sketch_table *is, struct err *e)
 {
+    bool are_last = true;
     int rc = 0;
 
-    for (int i = 0; i < is->n_columns && rc == 0; i++)
+    for (int i = 0; i < was->n_columns && i < is->n_columns; i++)
+        are_last = are_last && sketch_find_column(was, is->columns[i].name) != NULL;
+    if (!are_last)
+        rc = new_results_recreate_table(jf->db, is, &jf->arena, e);
+    for (int i = 0; i < is->n_columns && rc == 0 && are_last; i++)
         if (sketch_find_column(was, is->columns[i].name) == NULL)
             rc = add_column(jf, is->name, is->columns[i].line, e);
     return err_wrap(e, rc, "table %s", is->name);
@@ -445,6 +454,8 @@ static int stage_operators(struct upgrading *u, struct err *e)
 {
     int rc = apply_shapes(u->jf, &u->was, &u->is, e);
 
+    if (rc == 0)
+        rc = new_results_widen_states(u->jf->db, &u->was, &u->is, &u->jf->arena, e);
     if (rc == 0 && !u->unused)
         rc = apply_rows(u->jf, &u->was, &u->is, e);
     if (rc == 0 && moves_watermarks(&u->differences))
@@ -481,7 +492,7 @@ static int take_up(struct upgrading *u, struct err *e)
 int upgrade_apply(struct jobfile *jf, const struct jobfile_options *o, struct err *e)
 {
     struct upgrading u = {.jf = jf};
-    int rc = sketch_of_file(jf->db, &jf->arena, &u.was, e);
+    int rc = sketch_of_file(jf->db, jf->plan, &jf->arena, &u.was, e);
 
     if (rc == 0)
         rc = sketch_of_plan(jf->plan, &jf->ddl, &jf->arena, &u.is, e);

@@ -72,6 +72,9 @@ struct fn_ops {
     int (*call)(struct fn *f, struct fn_call *c, struct err *e);
     // A stable description of the code (stripped bytecode and constants), for fingerprints.
     void (*fingerprint)(struct fn *f, struct buf *out);
+    // Like `fingerprint`, but only of what can affect a result. It is never stored. Returns false
+    // if that is not known. May be NULL.
+    bool (*behavior)(struct fn *f, struct buf *out);
     // Implements fn_facts (fn_facts.h). May be NULL.
     const struct fn_facts *(*facts)(struct fn *f);
     // Adds the fields that the function reads by constant names to `fields`. Returns false if it

@@ -82,6 +82,10 @@ struct word {
     void (*fingerprint)(const struct plan *p, const struct plan_node *n, struct buf *out);
     // Appends whatever determines the layout of state rows. Required for stateful operators.
     void (*shape)(const struct plan *p, const struct plan_node *n, struct buf *out);
+    bool state_has_own_hash; // state rows are valid only for one value of plan_node.own
+    // Converts a state row that was written without the aggregates flagged in `is_new`.
+    int (*widen)(const struct plan_node *n, const bool *is_new, struct bytes row, struct buf *out,
+                 struct err *e);
     // Describes what the node does with the partition key (plan_key_flow.h). NULL: a new value has
     // no field that holds the key, and any state is kept for each key of the stream.
     void (*shard)(struct key_flow_step *s);

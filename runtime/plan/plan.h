@@ -486,6 +486,9 @@ struct plan {
     // The Lua state that the plan's functions belong to, which is freed last. May be NULL.
     void *owner;
     void (*owner_free)(void *owner);
+    // Loads the `code` of another plan in the way that this one was loaded. May be NULL.
+    int (*load_other)(const struct plan *p, struct bytes code, int edition, struct plan **out,
+                      struct err *e);
 };
 
 // Creates an empty plan with the default job settings.

@@ -13,38 +13,62 @@
 // Neither do settings that control only timing (SETTING_WHEN).
 //
 // The hashes are persistent: a change to the algorithm requires a new FINGERPRINT_FORMAT.
-#include "runtime/plan/plan_passes.h"
+// They also cover code that cannot affect a result, and they omit the code of a function that
+// reaches a table with a float or a boolean as a key. plan_fingerprint_align corrects both for a
+// comparison, from what the functions of the two plans can reach (fn_ops.behavior).
+#include "runtime/plan/plan_fingerprint.h"
 
+#include "runtime/base/heap.h"
 #include "runtime/expr/expr.h"
+#include "runtime/plan/fn_facts.h"
+#include "runtime/plan/plan_passes.h"
 #include "runtime/plan/settings/setting_fingerprint.h"
 
-static int add_expr(void *arg, struct plan_expr *x)
-{
-    struct buf *b = arg;
-
-    if (x->compiled != NULL)
-        expr_normalised(x->compiled, b);
-    else if (x->fn != NULL)
-        x->fn->ops->fingerprint(x->fn, b);
-    else
-        fingerprint_value(b, &x->constant);
-    buf_append_byte(b, ';');
-    return 0;
-}
+struct description {
+    struct buf *out;
+    bool of_behavior;
+    bool is_unknown; // the behavior of a function is not known
+};
 
 static void add_fn(void *arg, struct fn *f)
 {
-    f->ops->fingerprint(f, arg);
-    buf_append_byte(arg, ';');
+    struct description *d = arg;
+
+    if (!d->of_behavior)
+        f->ops->fingerprint(f, d->out);
+    else if (f->ops->behavior == NULL || !f->ops->behavior(f, d->out))
+        d->is_unknown = true;
+    buf_append_byte(d->out, ';');
+}
+
+static int add_expr(void *arg, struct plan_expr *x)
+{
+    struct description *d = arg;
+
+    if (x->compiled == NULL && x->fn != NULL) {
+        add_fn(d, x->fn);
+        return 0;
+    }
+    if (x->compiled != NULL)
+        expr_normalised(x->compiled, d->out);
+    else
+        fingerprint_value(d->out, &x->constant);
+    buf_append_byte(d->out, ';');
+    return 0;
+}
+
+static void describe(struct description *d, const struct plan *p, struct plan_node *n)
+{
+    buf_clear(d->out);
+    buf_printf(d->out, "%s(", plan_node_word(n));
+    fingerprint_node(p, n, d->out);
+    (void)plan_node_exprs(n, add_expr, d);
+    plan_node_fns(n, add_fn, d);
 }
 
 static uint64_t own_of(struct buf *b, const struct plan *p, struct plan_node *n)
 {
-    buf_clear(b);
-    buf_printf(b, "%s(", plan_node_word(n));
-    fingerprint_node(p, n, b);
-    (void)plan_node_exprs(n, add_expr, b);
-    plan_node_fns(n, add_fn, b);
+    describe(&(struct description){.out = b}, p, n);
     return bytes_hash(buf_bytes(b), 0);
 }
 
@@ -86,4 +110,60 @@ void plan_pass_fingerprints(struct plan *p)
                    p->tables[i].select != NULL ? p->tables[i].select : p->tables[i].body);
     p->fingerprint = bytes_hash(buf_bytes(&b), 0);
     buf_deinit(&b);
+}
+
+// --- comparisons ---
+
+static enum fact behaves_alike(const struct plan *p, struct plan_node *n, const struct plan *q,
+                               struct plan_node *m)
+{
+    struct buf x = BUF_EMPTY, y = BUF_EMPTY;
+    struct description d = {.out = &x, .of_behavior = true};
+
+    describe(&d, p, n);
+    d.out = &y;
+    describe(&d, q, m);
+    enum fact alike = bytes_eq(buf_bytes(&x), buf_bytes(&y)) ? FACT_YES : FACT_NO;
+    buf_deinit(&x);
+    buf_deinit(&y);
+    return d.is_unknown ? FACT_UNKNOWN : alike;
+}
+
+void plan_fingerprint_align(struct plan *old, const struct plan *now)
+{
+    struct buf b = BUF_EMPTY;
+
+    for (struct plan_node *n = old->nodes; n < old->nodes + old->n_nodes; n++) {
+        for (struct plan_node *m = now->nodes; m < now->nodes + now->n_nodes; m++) {
+            enum fact alike =
+                strcmp(n->id, m->id) == 0 ? behaves_alike(old, n, now, m) : FACT_UNKNOWN;
+
+            if (alike == FACT_YES && !n->word->state_has_own_hash)
+                n->own = m->own;
+            else if (alike == FACT_NO && n->own == m->own)
+                n->own = ~m->own;
+        }
+        n->fingerprint = fingerprint_of(&b, old, n);
+    }
+    buf_deinit(&b);
+}
+
+struct node_hashes plan_fingerprint_without(const struct plan *p, const struct plan_node *n,
+                                            const bool *omitted)
+{
+    struct plan_aggregate *kept = heap_alloc((size_t)n->aggregate.n * sizeof *kept);
+    struct plan_node fewer = *n;
+    struct buf b = BUF_EMPTY;
+    struct node_hashes hashes;
+
+    fewer.aggregate.aggs = kept;
+    fewer.aggregate.n = 0;
+    for (int i = 0; i < n->aggregate.n; i++)
+        if (!omitted[i])
+            kept[fewer.aggregate.n++] = n->aggregate.aggs[i];
+    hashes.own = own_of(&b, p, &fewer);
+    hashes.shape = shape_of(&b, p, &fewer);
+    buf_deinit(&b);
+    heap_free(kept);
+    return hashes;
 }

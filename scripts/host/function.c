@@ -12,6 +12,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "scripts/host/behavior.h"
 #include "scripts/host/context.h"
 #include "scripts/host/direct_call.h"
 #include "scripts/host/entity_call.h"
@@ -180,7 +181,7 @@ static void lua_fn_fingerprint(struct fn *base, struct buf *out)
     size_t before = out->n;
 
     if (d.f->script->host.spent || host_run(&d.f->script->host, describe, &d, 0, &e) != 0) {
-        out->n = before; // a function that cannot be described equals no other
+        out->n = before; // only fn_ops.behavior shows a change of such a function
         buf_printf(out, "%s:%d", base->file, base->line);
     }
 }
@@ -192,6 +193,25 @@ static const struct fn_facts *lua_fn_facts(struct fn *base)
     if (f->facts == NULL)
         f->facts = function_facts(&f->script->host, f->index, &f->facts_memory);
     return f->facts;
+}
+
+static bool lua_fn_behavior(struct fn *base, struct buf *out)
+{
+    struct lua_fn *f = container_of(base, struct lua_fn, base);
+    struct host *h = &f->script->host;
+    struct buf ignored = BUF_EMPTY, assignments = BUF_EMPTY;
+    struct description d = {.f = f, .out = &ignored, .assignments = &assignments};
+    struct err e;
+
+    if (h->L == NULL || h->spent)
+        return false;
+    // As in analyse, the assignments that were found before an error count.
+    bool is_known =
+        (host_run(h, describe, &d, 0, &e) == 0 || !h->spent) &&
+        behavior_describe(h, f->index, lua_fn_facts(base), buf_bytes(&assignments), out);
+    buf_deinit(&ignored);
+    buf_deinit(&assignments);
+    return is_known;
 }
 
 static bool lua_fn_plan_fields(struct fn *base, struct fieldplan *fields)
@@ -252,6 +272,7 @@ static struct fn *lua_fn_copy_pure(struct fn *base)
 static const struct fn_ops lua_fn_ops = {
     .call = lua_fn_call,
     .fingerprint = lua_fn_fingerprint,
+    .behavior = lua_fn_behavior,
     .facts = lua_fn_facts,
     .plan_fields = lua_fn_plan_fields,
     .copy_pure = lua_fn_copy_pure,

@@ -129,6 +129,7 @@ int script_new(struct script **out, const struct script_options *o, struct err *
     ASSERT(o->language != NULL);
     arena_init(&s->arena);
     s->language = o->language;
+    s->type_views = o->type_views;
     s->time_ms = time_limit_call_ms();
     s->host.file = o->code.n > 0 ? NULL : arena_strdup(&s->arena, o->file);
     s->host.params = copy_params(&s->arena, o->params);
@@ -210,6 +211,20 @@ static void choose_edition(struct plan *p, const struct script_editions *from)
     }
 }
 
+static int load_other(const struct plan *p, struct bytes code, int edition, struct plan **out,
+                      struct err *e)
+{
+    const struct script *s = p->owner;
+    struct script_options o = {.code = code,
+                               .language = s->language,
+                               .type_views = s->type_views,
+                               .editions.fallback = edition,
+                               .shard_index = p->shard.index,
+                               .shard_count = p->shard.count};
+
+    return script_load(out, &o, e);
+}
+
 int script_load(struct plan **out, const struct script_options *o, struct err *e)
 {
     struct script *s;
@@ -221,6 +236,7 @@ int script_load(struct plan **out, const struct script_options *o, struct err *e
     p = plan_new(s->host.file);
     p->owner = s;
     p->owner_free = script_free;
+    p->load_other = load_other;
     rc = script_run_file(s, e);
     if (rc == 0)
         rc = plan_read(s, p, e);

@@ -33,6 +33,7 @@ struct script_proto {
 struct script {
     struct host host;
     const struct language *language;
+    void (*type_views)(struct plan *p); // see script_options.type_views
     struct arena arena; // holds file name, source and parameters, for running the file again
     struct bytes source;
     int64_t time_ms;      // the time limit of one call

@@ -72,6 +72,7 @@ leat_test(pipeline_keyed SOURCES test_keyed.c ${CMAKE_SOURCE_DIR}/tests/support/
           USES operators projections testkit engine SLICE LEAT_SLICE=1)
 leat_test(upgrades SOURCES test_upgrades.c USES scripts operators projections testkit engine)
 leat_test(lineage SOURCES test_version_lineage_changes.c USES scripts operators projections testkit engine)
+leat_test(harmless_edits SOURCES test_harmless_edits.c USES scripts operators projections testkit engine)
 # The examples in all their variations.
 file(GLOB examples CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/examples/*/job.lua)
 list(APPEND examples examples/bookshop/orders.lua examples/helpdesk/helpdesk.lua

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Aggregates that gain results in place, with --from-now.
+//
+// The upgrade's transaction rewrites every state row with an empty accumulator for each new result.
+// The database then looks as if the job had always had these results, so a crash leaves the old job
+// or the new one, and any release can read the state. Existing table rows have NULL or the default
+// in a new column. SQLite adds columns only at the end, so a table is recreated to put one
+// elsewhere.
+//
+// SQLite keeps the undo log of a statement in memory, so no statement changes more than a few rows.
+#ifndef LEAT_PROJECTIONS_UPGRADE_NEW_RESULTS_H
+#define LEAT_PROJECTIONS_UPGRADE_NEW_RESULTS_H
+
+#include "projections/upgrade/sketch.h"
+
+struct db;
+
+struct new_results {
+    const bool *is_new;  // for each result; NULL unless the layout differs only by new results
+    const char *names;   // those of the new results, with commas
+    const char *refusal; // why the state cannot gain them; NULL if it can
+    bool has_other_changes;
+};
+
+// Finds the results that node `i` of `is` has gained.
+struct new_results new_results_find(const struct sketch *was, const struct sketch *is, int i,
+                                    struct arena *a);
+// Tests whether a new column holds a new result, and its table can be recreated.
+bool new_results_may_insert(const struct sketch *was, const struct sketch *is,
+                            const struct sketch_table *t, const char *column, struct arena *a);
+
+// Rewrites the state of all aggregates that have gained results.
+int new_results_widen_states(struct db *db, const struct sketch *was, const struct sketch *is,
+                             struct arena *a, struct err *e) LEAT_CHECKED;
+// Recreates a table with the columns of `is`, and keeps its rows, indexes and hidden columns.
+int new_results_recreate_table(struct db *db, const struct sketch_table *is, struct arena *a,
+                               struct err *e) LEAT_CHECKED;
+
+#endif
