@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #define LAG                                                                                        \
-    "local k = 2 from 'in' :lag { n = function(v) return v.n * k end } :into(table 't' [[ n any "  \
-    "]])"
+    "local k = 2 from 'in' :lag { n = function(v) return v.n * k end }"                            \
+    " :into(table 't' [[ n integer primary key ]])"
 
 // Each @ is a place for an unused entry of a table, and each $ is part of a local's name.
 static const char *const declarations[] = {
