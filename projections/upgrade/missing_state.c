@@ -36,7 +36,7 @@ int missing_state_lineage(struct lineage *out, const struct plan *p, const char 
 
     *out = (struct lineage){.plan = p, .arena = a};
     if (rc == 0 && old_path != NULL) {
-        rc = sketch_of_file(db, a, &out->was, e);
+        rc = sketch_of_file(db, p, a, &out->was, e);
         db_close(db);
     }
     if (rc == 0)
