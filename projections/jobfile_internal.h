@@ -123,6 +123,8 @@
                      " AND id < (SELECT max(id) FROM _leat_results)")                              \
     X(RESULT_OLDEST, "SELECT expires_at FROM _leat_results ORDER BY id LIMIT 1")                   \
     X(NUMBER_GET, "SELECT value FROM _leat_numbers WHERE name = ?1")                               \
+    X(CORRECTIONS_FOLLOW, "UPDATE _leat_numbers SET value = ?1"                                    \
+                          " WHERE name = 'corrections-commit' AND value = ?1 - 1")                 \
     X(NUMBER_DROP, "DELETE FROM _leat_numbers WHERE name = ?1")                                    \
     X(NUMBER_PUT, "INSERT OR ABORT INTO _leat_numbers VALUES (?1, ?2)"                             \
                   " ON CONFLICT DO UPDATE SET value = excluded.value")

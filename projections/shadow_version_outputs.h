@@ -3,7 +3,7 @@
 // Stores the output records of a job version in shadow mode, which does not publish them:
 //
 //   _leat_unmatched   records that only the shadow version, or only the primary, has produced
-//   _leat_owed        pending outputs, whose input record or timer the primary version has yet to run
+//   _leat_owed        pending outputs, whose record or timer the primary version has yet to run
 //
 // On becoming primary, a shadow version publishes its pending outputs and empties both tables.
 #ifndef LEAT_PROJECTIONS_SHADOW_VERSION_OUTPUTS_H

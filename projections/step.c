@@ -222,6 +222,18 @@ static int check_owner(struct jobfile *jf, struct err *e)
     return rc;
 }
 
+// Keeps a queue of corrections valid (engine/output/corrections.h). Older releases do not.
+static int follow_corrections(struct jobfile *jf, int64_t id, struct err *e)
+{
+    struct db_stmt *s;
+    int rc = jf_own(jf, JF_CORRECTIONS_FOLLOW, &s, e);
+
+    if (rc < 0)
+        return rc;
+    db_bind_int(s, 1, id);
+    return db_run(s, e);
+}
+
 static int add_commit_row(struct jobfile *jf, const struct store_commit *c, int64_t id,
                           struct err *e)
 {
@@ -271,6 +283,8 @@ static int write_all(struct jobfile *jf, const struct store_commit *c, int64_t i
         rc = offsets_write(jf, c, e);
     if (rc == 0)
         rc = add_commit_row(jf, c, id, e);
+    if (rc == 0)
+        rc = follow_corrections(jf, id, e);
     if (rc == 0)
         rc = journal_after(jf, c, e);
     if (rc == 0) {

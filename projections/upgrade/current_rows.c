@@ -60,6 +60,11 @@ int current_rows_each_waiting(struct store *store, int table, current_rows_cb ea
     return rc;
 }
 
+int current_rows_last_commit(struct store *s, int64_t *id, struct err *e)
+{
+    return db_query_int(jobfile_of(s)->db, "SELECT coalesce(max(id), 0) FROM _leat_commits", id, e);
+}
+
 struct version_sorter *current_rows_new_sorter(struct store *s, struct arena *a)
 {
     return view_changes_new_sorter(jobfile_of(s), a);

@@ -17,5 +17,7 @@ int current_rows_each_waiting(struct store *s, int table, current_rows_cb each, 
                               struct err *e) LEAT_CHECKED;
 // Returns a sorter that spills beside the job database. `a` must outlive it, but `s` need not.
 struct version_sorter *current_rows_new_sorter(struct store *s, struct arena *a);
+// Reads the id of the commit that has left these rows, also while the store is being opened.
+int current_rows_last_commit(struct store *s, int64_t *id, struct err *e) LEAT_CHECKED;
 
 #endif

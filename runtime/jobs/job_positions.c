@@ -26,8 +26,12 @@ static int add_input(void *arg, const struct jobfile_input *in)
     struct listing *l = arg;
 
     if (!in->dropped)
-        positions_add_job(l->out, l->job, in->topic_id, in->partition, in->next, in->epoch,
-                          l->kept);
+        positions_add_job(l->out, l->job,
+                          (struct position){.topic = in->topic_id,
+                                            .partition = in->partition,
+                                            .next = in->next,
+                                            .epoch = in->epoch,
+                                            .kept = l->kept});
     return 0;
 }
 

@@ -129,7 +129,7 @@ static enum fact behaves_alike(const struct plan *p, struct plan_node *n, const 
     return d.is_unknown ? FACT_UNKNOWN : alike;
 }
 
-void plan_fingerprint_align(struct plan *old, const struct plan *now)
+static void align(struct plan *old, const struct plan *now)
 {
     struct buf b = BUF_EMPTY;
 
@@ -146,6 +146,18 @@ void plan_fingerprint_align(struct plan *old, const struct plan *now)
         n->fingerprint = fingerprint_of(&b, old, n);
     }
     buf_deinit(&b);
+}
+
+void plan_fingerprint_align(struct plan *old, const struct plan *now)
+{
+    struct plan *copy = NULL; // the functions of `now` may be running on another thread
+
+    if (now->load_other == NULL || now->code.n == 0 || bytes_eq(old->code, now->code) ||
+        now->load_other(now, now->code, now->edition, &copy, &(struct err){0}) != 0)
+        return;
+    if (copy->fingerprint == now->fingerprint)
+        align(old, copy);
+    plan_free(copy);
 }
 
 struct node_hashes plan_fingerprint_without(const struct plan *p, const struct plan_node *n,

@@ -7,7 +7,8 @@
 #include "runtime/plan/plan.h"
 
 // Changes the hashes of `old` so that a node has the `own` of its namesake in `now` exactly if the
-// two behave alike. Where that is not known, `own` stays as it is.
+// two behave alike. Where that is not known, `own` stays as it is. Only the functions of `old` must
+// belong to the calling thread.
 void plan_fingerprint_align(struct plan *old, const struct plan *now);
 
 struct node_hashes {

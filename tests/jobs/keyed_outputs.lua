@@ -109,6 +109,7 @@ end)
 
 test("code that fails on the rows does not delete their keys", function(t)
   given(t)
-  t:upgrade(file "failing")
+  t:upgrade(file "failing", { refused = "the new code fails on 3 stored rows" })
+  t:upgrade(file "failing", { from_now = true })
   expect_nothing(t)
 end)

@@ -8,12 +8,10 @@
 
 enum { VALID_MS = 1000, NAME_BYTES_MAX = 200 };
 
-void positions_add_job(struct positions *ps, const char *job, struct uuid topic, int32_t partition,
-                       int64_t next, int32_t epoch, int kept)
+void positions_add_job(struct positions *ps, const char *job, struct position at)
 {
-    const char *reader = arena_printf(&ps->names, "job %s", job);
-    struct position at = {topic, partition, next, reader, true, epoch, kept};
-
+    at.reader = arena_printf(&ps->names, "job %s", job);
+    at.holds = true;
     ARRAY_PUSH(ps->list, ps->n, ps->cap, at);
 }
 

@@ -48,7 +48,7 @@ void positions_deinit(struct positions *ps);
 int positions_of(struct positions *ps, struct uuid topic, int32_t partition,
                  const struct position **out, size_t *n, struct err *e) LEAT_CHECKED;
 void positions_expire(struct positions *ps);
-void positions_add_job(struct positions *ps, const char *job, struct uuid topic, int32_t partition,
-                       int64_t next, int32_t epoch, int kept);
+// Adds a job's position, and sets its `reader` and `holds`.
+void positions_add_job(struct positions *ps, const char *job, struct position at);
 
 #endif

@@ -71,6 +71,13 @@ static int open_existing(struct store *s, struct state **out, struct err *e)
     return rc <= 0 ? rc : open_state(s, out, e);
 }
 
+static int drop_numbers(struct store *s, struct err *e)
+{
+    int rc = s->ops->number_drop(s, CORRECTIONS, e);
+
+    return rc == 0 ? s->ops->number_drop(s, CORRECTIONS_COMMIT, e) : rc;
+}
+
 // --- writing ---
 
 static int begin_append(struct corrections_writer *w, struct err *e)
@@ -81,6 +88,8 @@ static int begin_append(struct corrections_writer *w, struct err *e)
     w->first = appends << (ORDINAL_BITS + 1);
     if (rc >= 0)
         rc = w->store->ops->number_put(w->store, CORRECTIONS, appends + 1, e);
+    if (rc == 0)
+        rc = w->store->ops->number_put(w->store, CORRECTIONS_COMMIT, w->last_commit, e);
     return rc == 0 ? open_state(w->store, &w->state, e) : rc;
 }
 
@@ -105,7 +114,29 @@ int corrections_clear(struct store *s, struct err *e)
     do
         rc = s->states->ops->purge(st, INT64_MAX, INT_MAX - 1, e);
     while (rc == 1);
-    return rc == 0 ? s->ops->number_drop(s, CORRECTIONS, e) : rc;
+    return rc == 0 ? drop_numbers(s, e) : rc;
+}
+
+static int count_one(void *arg, const struct outbox_row *r)
+{
+    (void)r;
+    ++*(int64_t *)arg;
+    return 0;
+}
+
+int corrections_drop_if_stale(struct store *s, int64_t last_commit, struct err *e)
+{
+    int64_t known = 0, dropped = 0;
+    int rc = s->ops->number_get(s, CORRECTIONS_COMMIT, &known, e);
+
+    if (rc <= 0 || known == last_commit)
+        return rc < 0 ? rc : 0;
+    rc = s->ops->number_get(s, CORRECTIONS_DROPPED, &dropped, e);
+    if (rc >= 0)
+        rc = corrections_each(s, count_one, &dropped, e);
+    if (rc == 0 && dropped > 0)
+        rc = s->ops->number_put(s, CORRECTIONS_DROPPED, dropped, e);
+    return rc == 0 ? corrections_clear(s, e) : rc;
 }
 
 // --- reading ---
@@ -185,7 +216,7 @@ int corrections_publish(struct run *r, struct err *e)
         return rc;
     if (x.last < 0) {
         r->has_corrections = false;
-        return r->store->ops->number_drop(r->store, CORRECTIONS, e);
+        return drop_numbers(r->store, e);
     }
     r->views_full = true; // the changes of views are later outputs
     rc = ops->purge(r->corrections, x.last + 1, INT_MAX - 1, e);

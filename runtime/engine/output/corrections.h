@@ -10,6 +10,9 @@
 //   queued   the job opens as a shadow   leave it: the next switchover replaces it       queued
 //   queued   a step begins               move some to the outputs; run nothing else      queued
 //   queued   a step finds it empty       delete the number, and run as usual             none
+//   queued   any commit                  advance CORRECTIONS_COMMIT with it              queued
+//   queued   it opens after a commit of  drop it, since it may be older than what was    none
+//            a release without queues    published; set CORRECTIONS_DROPPED
 //   either   an abort or a crash         roll back the queue with the outbox             as before
 //
 // So each is published once, and before any later output. The queue is a state table ordered by its
@@ -21,15 +24,20 @@
 #include "runtime/engine/store.h"
 
 #define CORRECTIONS "corrections"
+// The id of the last commit that has known of the queue. The store advances it (projections/step.c).
+#define CORRECTIONS_COMMIT "corrections-commit"
+// How many corrections this version has dropped.
+#define CORRECTIONS_DROPPED "corrections-dropped"
 
 struct run;
 
 // Appends the stored form of an output, or of a delivery as from delivery_to_row.
 void correction_encode(const struct outbox_row *r, struct buf *out);
 
-// One append. Set `store`, which must have an open step, and zero the rest.
+// One append. Set `store`, which must have an open step, and `last_commit`. Zero the rest.
 struct corrections_writer {
     struct store *store;
+    int64_t last_commit;
     struct state *state;
     int64_t first, n;
 };
@@ -39,6 +47,8 @@ int corrections_add(struct corrections_writer *w, struct bytes encoded, bool del
                     struct err *e) LEAT_CHECKED;
 // Empties the queue. Needs an open step.
 int corrections_clear(struct store *s, struct err *e) LEAT_CHECKED;
+// Drops the queue unless it is valid after `last_commit`. Needs an open step.
+int corrections_drop_if_stale(struct store *s, int64_t last_commit, struct err *e) LEAT_CHECKED;
 // Calls `each` for every queued correction.
 int corrections_each(struct store *s, int (*each)(void *arg, const struct outbox_row *r), void *arg,
                      struct err *e) LEAT_CHECKED;

@@ -28,7 +28,7 @@ static void add_stale_outputs(const struct handover *h, struct buf *out)
     struct output_handover outputs = outputs_of(h);
     struct buf stale = BUF_EMPTY;
 
-    output_handover_find_stale(&outputs, &stale);
+    output_handover_find_stale(&outputs, h->new_path, &stale);
     if (stale.n > 0)
         buf_append_bytes(add_objection(out), buf_bytes(&stale));
     buf_deinit(&stale);

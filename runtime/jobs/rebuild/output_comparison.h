@@ -58,7 +58,7 @@ int comparison_add_output(struct comparison *c, int dest, const struct outbox_ro
 int comparison_match(struct comparison *c, bool to_end, struct err *e) LEAT_CHECKED;
 void comparison_ended(struct comparison *c, bool committed);
 
-// Returns 1 if the old version is known to have published this record, and no output has matched it.
+// Returns 1 if the old version is known to have published this record, and it is still unmatched.
 int comparison_is_published(struct comparison *c, int dest, const struct outbox_row *r,
                             struct err *e) LEAT_CHECKED;
 // Tests whether all outputs of the node, which is a `to` or a sink, are compared.

@@ -52,6 +52,7 @@ struct differ {
     struct output_handover config;
     struct keyed_change change;
     bool in_place, is_preview, is_done;
+    bool only_checks;    // the outputs are computed, and not kept
     bool refuses;        // whether an output that cannot be corrected fails the change
     int64_t time;        // the event time of the corrections
     uint64_t occurrence; // tells their deliveries from those of any other change
@@ -67,6 +68,8 @@ struct differ {
     int64_t n_listed;
     int64_t new_failures; // how many more rows fail in the new code than in the old one
     struct err failure;
+    struct err unlisted; // why the old outputs cannot be listed, or the code 0
+    int64_t dropped;     // the number CORRECTIONS_DROPPED
 
     // While the difference is queued.
     struct corrections_writer writer;
@@ -104,6 +107,8 @@ static int add_output(void *arg, const struct listed_output *o, struct err *e)
     struct differ *d = arg;
     bool is_sink = bytes_starts(bytes_str(o->destination), BYTES_LIT(SINK_PREFIX));
 
+    if (d->only_checks)
+        return 0;
     if (d->is_preview && ++d->n_listed > PREVIEW_OUTPUTS_MAX)
         return err_set(e, LEAT_ECANCELED, "there are too many outputs");
     if (!keyed_change_covers(&d->change, d->config.plan, !is_sink,
@@ -206,7 +211,7 @@ static int list_old(struct differ *d, const struct plan *p, struct store *s, str
         d->time = d->config.now;
     if (rc == 0)
         rc = list_side(d, p, s, e);
-    if (rc == 0 && (rc = failpoint("outputs_listed")) != 0)
+    if (rc == 0 && !d->only_checks && (rc = failpoint("outputs_listed")) != 0)
         (void)err_set(e, rc, "failpoint outputs_listed");
     return rc;
 }
@@ -292,7 +297,9 @@ static int queue_difference(struct differ *d, const struct plan *p, struct store
 
     d->is_new = true;
     d->writer = (struct corrections_writer){.store = s};
-    int rc = list_side(d, p, s, e);
+    int rc = current_rows_last_commit(s, &d->writer.last_commit, e);
+    if (rc == 0)
+        rc = list_side(d, p, s, e);
     if (rc == 0)
         (void)version_sorter_take(d->sorter, 0);
     while (rc == 0 && (rc = version_sorter_next(d->sorter, &first, &last, e)) == 1)
@@ -305,19 +312,37 @@ static int queue_difference(struct differ *d, const struct plan *p, struct store
     return rc;
 }
 
+// Appends a sentence about what the listings have failed to do, if anything.
+static void add_failures(const struct differ *d, struct buf *out)
+{
+    const char *separator = out->n > 0 ? "; " : "";
+
+    if (d->unlisted.code != 0)
+        buf_printf(out,
+                   "%soutputs may keep old keys and values, because those cannot be listed: %s",
+                   separator, d->unlisted.text);
+    else if (d->new_failures > 0)
+        buf_printf(
+            out,
+            "%soutputs keep their old keys, because the new code fails on %lld stored row%s: %s",
+            separator, COUNTED(d->new_failures), d->failure.text);
+}
+
 static void report(struct differ *d)
 {
     const char *job = plan_instance(d->config.plan);
 
     if (d->summary.text.n > 0)
         trace_job(TRACE_INFO, job, "outputs are corrected (%s)", buf_cstr(&d->summary.text));
+    add_failures(d, &d->change.stale);
     if (d->change.stale.n > 0)
         trace_job(TRACE_WARN, job, "%s", buf_cstr(&d->change.stale));
-    if (d->new_failures > 0)
-        trace_job(
-            TRACE_WARN, job,
-            "outputs keep their old keys, because the new code fails on %lld stored row%s: %s",
-            COUNTED(d->new_failures), d->failure.text);
+    if (d->dropped > 0)
+        trace_job(TRACE_WARN, job,
+                  "outputs may keep old keys and values, because an older release has run the job "
+                  "before %lld correction%s could be published: to send all rows again, deploy a "
+                  "version with rebuild = { outputs = \"publish\" }",
+                  COUNTED(d->dropped));
 }
 
 // --- the old code ---
@@ -380,36 +405,48 @@ static int list_stored(struct differ *d, struct err *e)
         rc = list_old(d, old, snapshot, &why);
     jobfile_close(snapshot);
     plan_free(loaded);
-    if (rc == 0 || (rc == LEAT_ENOTFOUND && old == NULL && d->in_place))
+    if (rc == 0 || (rc == LEAT_ENOTFOUND && old == NULL && (d->in_place || d->only_checks)))
         return 0;
-    if (d->is_preview || rc == LEAT_EIO || class_is_passing(rc))
+    if (rc == LEAT_EIO || class_is_passing(rc))
         return err_forward(e, rc, &why);
     // A change must remain possible, since it may be the remedy for what has failed.
-    trace_job(TRACE_WARN, plan_instance(h->plan),
-              "outputs may keep old keys and values, because those cannot be listed: %s", why.text);
+    (void)err_set(&d->unlisted, rc, "%s", why.text);
     d->change.any = false;
     return 0;
 }
 
 // --- from one version to another ---
 
-void output_handover_find_stale(const struct output_handover *h, struct buf *out)
+// Lists both sides without changing anything.
+static int rehearse(struct differ *d, const char *new_path)
 {
-    struct keyed_change c;
-    struct plan *loaded;
-    struct err why = {0};
+    const struct output_handover *h = &d->config;
+    struct store *snapshot = NULL;
+    struct plan *copy = NULL;
+    struct err e = {0};
+    int rc = corrects(h->plan) ? list_stored(d, &e) : 0;
 
-    if (!corrects(h->plan))
-        return;
-    const struct plan *old = old_plan_of(h, false, &loaded, &why);
-    if (old == NULL && why.code != LEAT_ENOTFOUND)
-        buf_printf(out, "its keyed outputs cannot be corrected without the old code: %s", why.text);
-    if (old == NULL)
-        return;
-    keyed_change_find(&c, old, h->plan, false);
-    buf_append_bytes(out, buf_bytes(&c.stale));
-    keyed_change_deinit(&c);
-    plan_free(loaded);
+    if (rc == 0 && d->change.any) { // the functions of h->plan belong to the job's thread
+        rc = load_stored(&copy, h->plan, new_path, false, &e);
+        if (rc == 0)
+            rc = jobfile_open_snapshot(&snapshot, copy, new_path, &e);
+        if (rc == 0 && copy->n_nodes == h->plan->n_nodes)
+            rc = queue_difference(d, copy, snapshot, &e);
+    }
+    jobfile_close(snapshot);
+    plan_free(copy);
+    return rc;
+}
+
+void output_handover_find_stale(const struct output_handover *h, const char *new_path,
+                                struct buf *out)
+{
+    struct differ d = {.config = *h, .is_preview = true, .only_checks = true};
+
+    if (rehearse(&d, new_path) == 0) // any other error fails output_handover_queue too
+        add_failures(&d, &d.change.stale);
+    buf_append_bytes(out, buf_bytes(&d.change.stale));
+    differ_deinit(&d);
 }
 
 static int replace_queue(struct differ *d, struct store *s, struct err *e)
@@ -460,22 +497,9 @@ int output_handover_queue(const struct output_handover *h, struct store *s, stru
 void output_handover_preview(const struct output_handover *h, const char *new_path)
 {
     struct differ d = {.config = *h, .is_preview = true};
-    struct store *snapshot = NULL;
-    struct plan *copy = NULL;
-    struct err e = {0};
-    int rc = corrects(h->plan) ? list_stored(&d, &e) : 0;
 
-    if (rc == 0 && d.change.any) { // the functions of h->plan belong to the job's thread
-        rc = load_stored(&copy, h->plan, new_path, false, &e);
-        if (rc == 0)
-            rc = jobfile_open_snapshot(&snapshot, copy, new_path, &e);
-        if (rc == 0 && copy->n_nodes == h->plan->n_nodes)
-            rc = queue_difference(&d, copy, snapshot, &e);
-    }
-    give_summary(&d, rc == 0);
+    give_summary(&d, rehearse(&d, new_path) == 0);
     differ_deinit(&d);
-    jobfile_close(snapshot);
-    plan_free(copy);
 }
 
 // --- in place ---
@@ -543,16 +567,43 @@ void output_handover_mark(const struct plan *p, const char *path, struct jobfile
     keyed_change_deinit(&change);
 }
 
+static int refuse_failures(const struct differ *d, struct err *e)
+{
+    struct buf why = BUF_EMPTY;
+    int rc = 0;
+
+    add_failures(d, &why);
+    if (d->refuses && why.n > 0)
+        rc = err_set(e, LEAT_EINVAL, "%s: this change needs --from-now: %s", d->config.plan->file,
+                     buf_cstr(&why));
+    buf_deinit(&why);
+    return rc;
+}
+
+static int drop_stale_queue(struct differ *d, struct store *s, struct err *e)
+{
+    int64_t last_commit = 0;
+    int rc = current_rows_last_commit(s, &last_commit, e);
+
+    if (rc == 0)
+        rc = corrections_drop_if_stale(s, last_commit, e);
+    if (rc == 0)
+        rc = s->ops->number_get(s, CORRECTIONS_DROPPED, &d->dropped, e);
+    return rc < 0 ? rc : 0;
+}
+
 static int on_upgraded(void *arg, struct store *s, struct err *e)
 {
     struct differ *d = arg;
+    int rc = d->refuses ? refusal(d->config.plan, &d->change, e) : 0;
 
-    if (d->refuses && d->change.stale.n > 0)
-        return refusal(d->config.plan, &d->change, e);
-    if (d->is_done || !d->change.any) // a repair opens the file several times
-        return 0;
+    if (rc != 0 || d->is_done) // a repair opens the file several times
+        return rc;
     d->is_done = true;
-    return queue_difference(d, d->config.plan, s, e);
+    rc = drop_stale_queue(d, s, e);
+    if (rc == 0 && d->change.any)
+        rc = queue_difference(d, d->config.plan, s, e);
+    return rc == 0 ? refuse_failures(d, e) : rc;
 }
 
 static struct jobfile_options with_hook(const struct jobfile_options *o, struct differ *d)
@@ -568,7 +619,8 @@ int output_handover_open(struct store **out, const struct plan *p, const struct 
                          struct catalog *catalog, struct err *e)
 {
     struct differ d = {.config = {p, o->path, catalog, clock_wall_ms(clock_system()), NULL, NULL},
-                       .in_place = true};
+                       .in_place = true,
+                       .refuses = !o->from_now};
     struct jobfile_options options = with_hook(o, &d);
     int rc = corrects(p) && is_used(o->path) ? list_stored(&d, e) : 0;
 

@@ -31,8 +31,10 @@ struct output_handover {
     const struct plan *old_plan;         // NULL: the code that is stored at `old_path`
 };
 
-// Appends a sentence about the outputs whose code has changed and that cannot be corrected, if any.
-void output_handover_find_stale(const struct output_handover *h, struct buf *out);
+// Appends a sentence about the outputs that cannot be corrected, if any. Runs the code of both
+// versions on their rows; those of the new one are at `new_path`.
+void output_handover_find_stale(const struct output_handover *h, const char *new_path,
+                                struct buf *out);
 // Replaces the queue of the new version's store with the difference. Call it between two steps.
 int output_handover_queue(const struct output_handover *h, struct store *s,
                           struct err *e) LEAT_CHECKED;
@@ -47,9 +49,10 @@ int output_handover_refuse(const struct plan *p, const char *path, struct err *e
 void output_handover_mark(const struct plan *p, const char *path, struct jobfile_comparison *c,
                           struct arena *a);
 // Like jobfile_open, and queues the difference in the transaction that takes up the changed plan.
+// Without `from_now`, it refuses a change whose difference is incomplete or cannot be computed.
 int output_handover_open(struct store **out, const struct plan *p, const struct jobfile_options *o,
                          struct catalog *catalog, struct err *e) LEAT_CHECKED;
-// The same for jobfile_reopen. Without `from_now`, it refuses what output_handover_refuse does.
+// The same for jobfile_reopen.
 int output_handover_reopen(struct store **s, const struct plan *p, const struct jobfile_options *o,
                            struct err *e) LEAT_CHECKED;
 

@@ -12,7 +12,7 @@
 //                   or a name that is new           CONTINUES
 //
 // Muting is an objection too, unless the old version is known to have had the item. An item with a
-// debt (projections/shadow_pending_items.h) is never muted or lost, and is PUBLISHED if it has fired.
+// debt (projections/shadow_pending_items.h) is never muted or lost, and is PUBLISHED if fired.
 //
 // An operator is watched only if it or its upstream has changed, a parked record holds one of its
 // keys, or it has muted items. The outputs of its firings wait in _leat_owed. Whenever they have

@@ -20,6 +20,7 @@
 #include "runtime/engine/errors/parked_record_locks.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/output/routed_topics.h"
+#include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
@@ -245,6 +246,17 @@ static int recheck_owed(void *arg, const struct outbox_row *r)
     return rc < 0 ? rc : OWED_DELETE;
 }
 
+// Tests whether the switchover sends the current rows to this destination (output_handover.h).
+static bool is_corrected(struct shadow_host *u, const struct outbox_row *r)
+{
+    bool is_sink = topic_is_sink(r->topic);
+
+    buf_clear(&u->name);
+    buf_append_bytes(&u->name, r->topic);
+    return plan_corrects_destination(u->plan, !is_sink,
+                                     buf_cstr(&u->name) + (is_sink ? strlen(SINK_PREFIX) : 0));
+}
+
 // Keeps the step's output or delivery with index `i` and returns 1, if it may be owed.
 static int keep_if_owed(struct shadow_host *u, int dest, const struct outbox_row *r, size_t i,
                         struct err *e)
@@ -252,9 +264,11 @@ static int keep_if_owed(struct shadow_host *u, int dest, const struct outbox_row
     const struct pending_event *owner =
         pending_log_owner(u->shadow.log, topic_is_sink(r->topic), i);
     int kinds = kinds_of(u, dest, r);
-    // A buffered record is not the only cause of the row changes that follow it.
-    bool is_of_item = owner != NULL && !(kinds & OUTPUT_LETTERS) &&
-                      !(owner->item.kind == PENDING_RECORD && (kinds & OUTPUT_ROWS));
+    // A buffered record is not the only cause of the row changes that follow it. And a row that a
+    // timer has changed may change again before the switchover.
+    bool is_of_item =
+        owner != NULL && !(kinds & OUTPUT_LETTERS) &&
+        !((kinds & OUTPUT_ROWS) && (owner->item.kind == PENDING_RECORD || is_corrected(u, r)));
 
     if (is_owed(u, dest, r)) {
         u->owes_parked = true;

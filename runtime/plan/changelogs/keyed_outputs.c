@@ -5,6 +5,7 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/plan/effects/effects.h"
+#include "runtime/plan/plan_fingerprint.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_views.h"
 #include "runtime/plan/sinks/plan_sinks.h"
@@ -21,7 +22,8 @@ struct flow {
 
 struct side {
     const struct plan *plan;
-    struct flow *flows; // by node
+    const struct plan_node *hashed; // the nodes, with the hashes to compare
+    struct flow *flows;             // by node
     bool *listed;
 };
 
@@ -32,14 +34,15 @@ static uint64_t mix(uint64_t hash, uint64_t more)
 
 // --- one plan ---
 
-static struct flow flow_of_changes(const struct plan *p, const struct plan_node *n)
+static struct flow flow_of_changes(const struct side *s, const struct plan_node *n)
 {
+    const struct plan *p = s->plan;
     struct flow f = {.keyed = true};
 
     if (n->changes.table < 0) {
         const struct plan_node *of = &p->nodes[n->inputs[0].node];
 
-        f.path = of->fingerprint;
+        f.path = s->hashed[n->inputs[0].node].fingerprint;
         if (of->kind != NODE_AGGREGATE || of->aggregate.window.kind != WINDOW_NONE)
             f.unlisted = "the job does not keep closed windows";
         return f;
@@ -59,21 +62,22 @@ static bool is_output(const struct plan_node *n)
     return n->effects->of.deletions == DELETIONS_SENT;
 }
 
-static struct flow flow_of(const struct plan *p, int node, const struct flow *flows)
+static struct flow flow_of(const struct side *s, int node)
 {
+    const struct plan *p = s->plan;
     struct plan_node *n = &p->nodes[node];
     struct flow f = {0};
 
     if (n->kind == NODE_CHANGES)
-        return flow_of_changes(p, n);
+        return flow_of_changes(s, n);
     if (n->kind == NODE_SOURCE)
         return (struct flow){.keyed = n->source.changelog,
                              .unlisted = "the job does not store the rows of its changelog source",
-                             .path = n->fingerprint};
+                             .path = s->hashed[node].fingerprint};
     if (n->effects->of.deletions == DELETIONS_ENDED || plan_node_reads_old(n))
         return f;
     for (int i = 0; i < n->n_inputs; i++) {
-        const struct flow *in = &flows[n->inputs[i].node];
+        const struct flow *in = &s->flows[n->inputs[i].node];
 
         if (!in->keyed)
             continue;
@@ -83,7 +87,7 @@ static struct flow flow_of(const struct plan *p, int node, const struct flow *fl
         f.layout += in->layout;
         f.logic += in->logic;
     }
-    f.path = mix(f.path, n->own);
+    f.path = mix(f.path, s->hashed[node].own);
     if (plan_node_stores_records(n))
         f.unlisted = NULL;
     else if (is_output(n) ? plan_node_names_db(p, node)
@@ -92,12 +96,14 @@ static struct flow flow_of(const struct plan *p, int node, const struct flow *fl
     return f;
 }
 
-static struct side side_of(const struct plan *p)
+static struct side side_of(const struct plan *p, const struct plan_node *hashed)
 {
-    struct side s = {.plan = p, .flows = heap_zalloc(((size_t)p->n_nodes + 1) * sizeof *s.flows)};
+    struct side s = {.plan = p,
+                     .hashed = hashed,
+                     .flows = heap_zalloc(((size_t)p->n_nodes + 1) * sizeof *s.flows)};
 
     for (int i = 0; i < p->n_nodes; i++)
-        s.flows[i] = flow_of(p, i, s.flows);
+        s.flows[i] = flow_of(&s, i);
     return s;
 }
 
@@ -108,7 +114,7 @@ static bool is_keyed_output(const struct side *s, int node)
 
 bool plan_has_keyed_outputs(const struct plan *p)
 {
-    struct side s = side_of(p);
+    struct side s = side_of(p, p->nodes);
     bool any = false;
 
     for (int i = 0; i < p->n_nodes; i++)
@@ -154,6 +160,18 @@ static bool writes(const struct plan_node *output, bool is_topic, const char *na
            (is_topic && output->to.has_route && topic_pattern_matches(output->to.topic, name));
 }
 
+bool plan_corrects_destination(const struct plan *p, bool is_topic, const char *name)
+{
+    struct side s = side_of(p, p->nodes);
+    bool all = true;
+
+    for (int i = 0; i < p->n_nodes; i++)
+        if (is_output(&p->nodes[i]) && writes(&p->nodes[i], is_topic, name))
+            all = all && s.flows[i].keyed && s.flows[i].unlisted == NULL;
+    heap_free(s.flows);
+    return all;
+}
+
 static bool shares_destination(const struct side *s, int node, const struct plan_node *output)
 {
     const struct plan_node *n = &s->plan->nodes[node];
@@ -182,7 +200,7 @@ static struct writers writers_of(const struct side *s, const struct plan_node *o
         w.flow.unlisted = w.flow.unlisted != NULL ? w.flow.unlisted : f->unlisted;
         w.flow.path += f->path;
         w.flow.layout += f->layout;
-        w.flow.logic += mix(f->logic, n->fingerprint);
+        w.flow.logic += mix(f->logic, s->hashed[i].fingerprint);
         w.retract = w.retract || n->retracts;
         w.store_records = w.store_records || plan_node_stores_records(n);
     }
@@ -232,10 +250,24 @@ static void decide(struct keyed_change *c, const struct side sides[2], int node,
     list_writers(&sides[1], output);
 }
 
+// Returns a copy of the nodes of `before`, whose hashes differ from those in `after` only where the
+// behavior does. The caller frees it.
+static struct plan_node *aligned_nodes(const struct plan *before, const struct plan *after)
+{
+    struct plan copy = *before;
+
+    copy.nodes = heap_zalloc(((size_t)before->n_nodes + 1) * sizeof *copy.nodes);
+    for (int i = 0; i < before->n_nodes; i++)
+        copy.nodes[i] = before->nodes[i];
+    plan_fingerprint_align(&copy, after);
+    return copy.nodes;
+}
+
 void keyed_change_find(struct keyed_change *c, const struct plan *before, const struct plan *after,
                        bool in_place)
 {
-    struct side sides[2] = {side_of(before), side_of(after)};
+    struct plan_node *aligned = aligned_nodes(before, after);
+    struct side sides[2] = {side_of(before, aligned), side_of(after, after->nodes)};
 
     *c = (struct keyed_change){.before = heap_zalloc((size_t)before->n_nodes + 1),
                                .after = heap_zalloc((size_t)after->n_nodes + 1)};
@@ -246,6 +278,7 @@ void keyed_change_find(struct keyed_change *c, const struct plan *before, const 
             decide(c, sides, i, in_place);
     heap_free(sides[0].flows);
     heap_free(sides[1].flows);
+    heap_free(aligned);
 }
 
 void keyed_change_deinit(struct keyed_change *c)

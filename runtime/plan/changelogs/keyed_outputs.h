@@ -19,10 +19,13 @@ struct keyed_change {
 };
 
 bool plan_has_keyed_outputs(const struct plan *p);
+// Tests whether all outputs that write the topic or the sink of this name can be listed.
+bool plan_corrects_destination(const struct plan *p, bool is_topic, const char *name);
 // Tests whether the node is a `to` whose retraction state has each record that it has published.
 bool plan_node_stores_records(const struct plan_node *n);
 
 // With `in_place`, both plans use one database, so only an output whose path has changed is listed.
+// Edits that plan_fingerprint_align finds harmless are no change.
 void keyed_change_find(struct keyed_change *c, const struct plan *before, const struct plan *after,
                        bool in_place);
 void keyed_change_deinit(struct keyed_change *c);

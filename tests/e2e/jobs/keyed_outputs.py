@@ -3,8 +3,10 @@
 """Tests that keyed outputs equal their rows after a switch, a rollback or a reload."""
 import json
 import signal
+import sqlite3
 import sys
 import unittest
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -73,6 +75,10 @@ class Case(unittest.TestCase):
         self.n_records += len(counts)
         self.n_requests += len(counts)
 
+    def sql(self, script: str) -> None:
+        with closing(sqlite3.connect(Path(self.server.data, "jobs/j/1.db"), timeout=60)) as db:
+            db.executescript(script)
+
     def restart(self, fail: str = "") -> None:
         self.server.env = {"LEAT_FAIL": fail}
         self.server.start()
@@ -121,6 +127,41 @@ class Changes(Case):
         self.assertIn("does not keep closed windows", self.leat("plan", path, code=2))
         self.assertIn("readers of topic counts", self.leat("reload", "j", code=1))
         self.leat("reload", "j", "--from-now")
+
+    def test_a_change_waits_if_the_new_code_fails_on_the_rows(self) -> None:
+        failing = COUNTS % (':by "user"', ":map(function(v) return { n = v.no.field } end)")
+        self.given()
+        self.save(2, failing)
+        self.assertIn("the new code fails on", self.leat("switch", "j", code=4))
+        self.save(1, failing)
+        self.assertIn("the new code fails on", self.leat("reload", "j", code=1))
+        self.send({"user": "cy"})
+        self.expect(cy=1)
+        self.leat("reload", "j", "--from-now")
+
+    def test_a_change_waits_if_the_old_code_does_not_load(self) -> None:
+        self.given()
+        for version, command, code in (1, "reload", 1), (2, "switch", 4):
+            self.sql("update _leat_journal set content = x'28' where kind = 'code'")
+            self.save(version, TENFOLD)
+            self.assertIn("cannot be listed", self.leat(command, "j", code=code))
+
+    def test_a_queue_is_dropped_after_an_older_release_has_run_the_job(self) -> None:
+        self.given()
+        self.server.terminate()
+        self.save(1, TENFOLD)
+        self.server.env = {"LEAT_FAIL": "corrections_taken=kill"}
+        self.server.launch()
+        self.expect_kill()
+        self.sql("""create temp table last as select * from _leat_commits order by id desc limit 1;
+                    update last set id = id + 1; insert into _leat_commits select * from last""")
+        for starts in 1, 2:
+            self.restart()
+            self.send({"user": f"new{starts}"})
+            self.expect(**{f"new{starts}": 10})
+            self.server.terminate()
+            self.assertIn("before 4 corrections could be published",
+                          self.server.trace().rpartition("outputs may keep")[2])
 
 
 class Kills(Case):

@@ -50,14 +50,12 @@ def fresh_halves(edition):
 
 def check_entries(test: unittest.TestCase, *kinds: type[entries.Entry]) -> None:
     """Checks that each entry has its effect, and that the effect depends on the entry."""
-    kept = sorted(folders.HERE.glob("entries-*.tar.gz"))
-    test.assertGreater(len(kept), 0)
-    for path in kept:
-        for kind in kinds:
-            with test.subTest(path.name, kind=kind.__name__):
-                entries.check(path, kind)
-                with test.assertRaises(AssertionError):
-                    entries.check(path, kind, without_entry=True)
+    for kind in kinds:
+        path = folders.HERE / f"entries-{kind.archive}.tar.gz"
+        with test.subTest(path.name, kind=kind.__name__):
+            entries.check(path, kind)
+            with test.assertRaises(AssertionError):
+                entries.check(path, kind, without_entry=True)
 
 
 class Golden(unittest.TestCase):

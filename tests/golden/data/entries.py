@@ -4,10 +4,11 @@
 
     tests/golden/data/entries.py LEAT NAME    writes entries-NAME.tar.gz; LEAT has failpoints
 
-The archive has a data directory for each class below. Each class also has a statement that takes
-its entry away, after which its check must fail.
+The archive has a data directory for each class below whose `archive` is NAME. Each class also has
+a statement that takes its entry away, after which its check must fail.
 """
 import os
+import signal
 import sqlite3
 import sys
 import tarfile
@@ -26,22 +27,28 @@ from tests.support.server import Server, leat, until  # noqa: E402
 
 FOREVER = "return { topics = { %s } }" % ", ".join(
     f"{topic} = {{ partitions = 1, retention = 'forever' }}" for topic in ("a", "b", "out"))
-HEAD = 'job "j" { version = 1, edition = 4 }\n'
+HEAD = 'job "j" { version = %d, edition = 4 }\n'
 T0 = 1767225600000
 
 
 class Entry:
+    archive = "1"
     file = "1.db"  # the database that has the entry
+    version = 1
     job: str
     removal: str
 
     def __init__(self, folder: str) -> None:
         self.data = Path(folder, type(self).__name__)
 
-    def server(self, job: str | None = None, **env: str) -> Server:
+    def server(self, job: str | None = None, version: int = 0, **env: str) -> Server:
         s = Server(data=str(self.data), settings=FOREVER, env=env)
-        s.args.append(s.file("job.lua", HEAD + (job or self.job)))
+        s.args.append(s.file("job.lua", HEAD % (version or self.version) + (job or self.job)))
         return s
+
+    def switch(self, s: Server, flag: str) -> None:
+        s.file("job.lua", HEAD % self.version + self.job)
+        leat("switch", "j", flag, "--data", self.data, code=None)
 
     def sql(self, statement: str, file: str = "1.db") -> list[tuple[object, ...]]:
         with closing(sqlite3.connect(self.data / "jobs/j" / file)) as db, db:
@@ -59,6 +66,11 @@ def send(s: Server, topic: str, *records: dict[str, object]) -> None:
     s.settled("j")
 
 
+def published(s: Server, name: str, last: object) -> list[object]:
+    until("the last record is published", lambda: last in [r[name] for r in s.consume("out")])
+    return [r[name] for r in s.consume("out")]
+
+
 class Floor(Entry):
     """A window that was closed before its operator gained a source stays closed."""
     counts = """local o = { time = "at", idle = false }
@@ -71,7 +83,7 @@ from("a", o) %s :by "'x'" :window { size = "10s" } :name "tens"
     def leave(self) -> None:
         with self.server(self.counts % "") as s:
             send(s, "a", {"at": T0 + 1000}, {"at": T0 + 12000})
-            s.file("job.lua", HEAD + self.job)
+            s.file("job.lua", HEAD % 1 + self.job)
             leat("reload", "j", "--from-now", "--data", self.data)
             s.settled("j")
 
@@ -226,7 +238,83 @@ rows "u" :into(table "u" "id integer primary key, b integer")
                 assert self.sql("select b from u") == [(6,)], "the loss of b was waived"
 
 
-WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema)
+class Corrections(Entry):
+    """The corrections that a change in place has queued are published before later outputs."""
+    archive = "2"
+    rows = """local t = table "t" "id text primary key, n integer"
+from "a" :into(t) t:changes() %s :to "out"
+"""
+    job = rows % ':set { n = "n * 10" }'
+    removal = "delete from _leat_numbers where name = 'corrections'"
+
+    def leave(self) -> None:
+        with self.server(self.rows % "") as s:
+            send(s, "a", {"id": "x", "n": 1})
+        with closing(self.server(LEAT_FAIL="corrections_taken=kill")) as s:
+            s.launch()
+            assert s.process.wait(60) == -signal.SIGKILL
+
+    def check(self) -> None:
+        with self.server() as s:
+            send(s, "a", {"id": "x", "n": 2})
+            assert published(s, "n", 20) == [1, 10, 20]
+
+
+class ViewCorrections(Entry):
+    """Before there was a queue of corrections, a switch left them among the changes of views.
+    Only a release of that time can write this."""
+    archive = "views"
+    file = "2.db"
+    rows = """from "a" :into(table "t" "id text primary key, n integer")
+view "v" "select id, n * %d as n from t" { materialized = true, key = "id" } :changes() :to "out"
+"""
+    version, job = 2, rows % 10
+    removal = "delete from _leat_view_changes"
+
+    def leave(self) -> None:
+        with self.server(self.rows % 1, 1, LEAT_FAIL="switch_stored=kill") as s:
+            send(s, "a", {"id": "x", "n": 1})
+            self.switch(s, "--accept")
+            assert s.process.wait(60) == -signal.SIGKILL
+        assert self.sql("select count(*) from _leat_view_changes", self.file) == [(1,)]
+
+    check = Corrections.check
+
+
+class MutedTimer(Entry):
+    """A timer that version 1 has fired, and that version 2 has set for later, is not repeated."""
+    archive = "2"
+    file = "2.db"
+    timeout = """from "a" { time = "at", idle = false } :by "id" :process {
+  on = function(v, ctx) if v.id ~= "clock" then ctx:timer("due", ctx.time + %d) end end,
+  timer = function(_, ctx) return { id = ctx.key } end } :to "out"
+from "b" :to "copy"
+"""
+    version, job = 2, timeout % 60000
+    removal = "delete from _leat_numbers where name glob 'muted-item:*'"
+    old_job, flag = timeout % 1000, "--accept"
+
+    def leave(self) -> None:
+        with self.server(self.old_job, 1) as s:
+            send(s, "b", {})
+            send(s, "a", {"id": "x", "at": T0}, {"id": "clock", "at": T0 + 5000})
+            self.switch(s, self.flag)
+
+    def check(self) -> None:
+        with self.server() as s:
+            leat("switch", "j", "--accept", "--data", self.data, code=None)
+            send(s, "a", {"id": "last", "at": T0 + 6000}, {"id": "clock", "at": T0 + 99000})
+            assert published(s, "id", "last") == ["x", "last"]
+
+
+class FiredInShadow(MutedTimer):
+    """A version that has yet to take over knows that it has fired a timer, and publishes that."""
+    job, old_job, flag = MutedTimer.old_job, MutedTimer.job, "--hold"
+    removal = "delete from _leat_pending"
+
+
+WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema, Corrections,
+                    ViewCorrections, MutedTimer, FiredInShadow)
 
 
 def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:
@@ -241,7 +329,8 @@ def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None
 def make(name: str) -> None:
     with tempfile.TemporaryDirectory() as folder:
         for kind in *WITHOUT_POSTGRES, SpentRequests:
-            kind(folder).leave()
+            if kind.archive == name:
+                kind(folder).leave()
         pack(folder, f"entries-{name}")
 
 
