@@ -4,6 +4,7 @@
 #include "runtime/engine/state_blocks.h"
 #include "runtime/base/heap.h"
 #include "runtime/expr/expr.h"
+#include "runtime/engine/pending_items.h"
 #include "runtime/engine/routing.h"
 #include "runtime/plan/effects/effects.h"
 
@@ -318,6 +319,60 @@ int32_t run_schema_id(struct run *r, const struct plan_node *to, bool key)
 bool run_is_careful(const struct run *r)
 {
     return r->careful;
+}
+
+// This run lists no outputs, and neither watches nor mutes pending items.
+
+bool run_lists(const struct run *r)
+{
+    (void)r;
+    return false;
+}
+
+int run_listed(struct run *r, struct err *e)
+{
+    (void)r, (void)e;
+    return 0;
+}
+
+const uint8_t *pending_mode(const struct operator *o)
+{
+    static const uint8_t none = 0;
+
+    (void)o;
+    return &none;
+}
+
+struct pending_item pending_timer(const struct value *key, struct bytes name, bool deadline,
+                                  int64_t at, struct buf *scratch)
+{
+    (void)key, (void)name, (void)deadline, (void)at, (void)scratch;
+    return (struct pending_item){0};
+}
+
+struct pending_item pending_record(const struct event *ev, struct buf *scratch)
+{
+    (void)ev, (void)scratch;
+    return (struct pending_item){0};
+}
+
+int pending_change(struct operator *o, const struct pending_item *x, bool cancels,
+                   const struct event *ev, struct err *e)
+{
+    (void)o, (void)x, (void)cancels, (void)ev, (void)e;
+    return 0;
+}
+
+int pending_begin(struct operator *o, const struct pending_item *x, struct pending_scope *outer,
+                  struct err *e)
+{
+    (void)o, (void)x, (void)outer, (void)e;
+    return 0;
+}
+
+void pending_end(struct operator *o, struct pending_scope outer)
+{
+    (void)o, (void)outer;
 }
 
 int event_time_of(const struct plan_expr *x, const struct value *v, int64_t near, int64_t *t,
