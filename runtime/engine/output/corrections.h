@@ -24,7 +24,7 @@
 #include "runtime/engine/store.h"
 
 #define CORRECTIONS "corrections"
-// The id of the last commit that has known of the queue. The store advances it (projections/step.c).
+// The id of the last commit that knew of the queue. projections/step.c advances it.
 #define CORRECTIONS_COMMIT "corrections-commit"
 // How many corrections this version has dropped.
 #define CORRECTIONS_DROPPED "corrections-dropped"
