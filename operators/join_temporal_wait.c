@@ -38,6 +38,17 @@ struct item_header {
     int64_t arrival_wm; // the operator's watermark when the record arrived
 };
 
+// A function that computes a table's name counts, unless an operator stores the table's rows.
+static bool may_write(const struct plan *p, const struct plan_node *n, int table)
+{
+    bool is_stored = false;
+
+    for (int i = 0; i < p->n_nodes; i++)
+        is_stored = is_stored || plan_node_uses(&p->nodes[i], table, TABLE_STORE);
+    return plan_node_feeds(p, n, table) ||
+           (!is_stored && plan_node_uses(n, table, TABLE_FN_UNKNOWN));
+}
+
 int join_wait_open(struct join *j, struct err *e)
 {
     const struct plan *p = run_plan(j->op.run);
@@ -51,7 +62,7 @@ int join_wait_open(struct join *j, struct err *e)
         return rc;
     j->writers = heap_alloc((size_t)p->n_nodes * sizeof(*j->writers));
     for (int i = 0; i < p->n_nodes; i++) // waiting for a downstream writer would deadlock
-        if (plan_node_feeds(p, &p->nodes[i], join_settings(j->op.node)->table) &&
+        if (may_write(p, &p->nodes[i], join_settings(j->op.node)->table) &&
             !plan_reaches(p, self, i))
             j->writers[j->n_writers++] = i;
     return queue_open(&j->queue, &j->op, e);
