@@ -446,23 +446,25 @@ static void lint_lost_rows(struct plan *p, const struct plan_node *n)
 // Where the value of a record has been made, and the last sort that it has passed since.
 struct value_path {
     int maker, sort;
+    bool is_filtered;
 };
 
 static struct value_path path_to(const struct plan *p, int node)
 {
-    struct value_path path = {node, -1};
+    struct value_path path = {node, -1, false};
 
     for (const struct plan_node *n = &p->nodes[node];
          n->n_inputs == 1 && plan_node_has(n, TRAIT_SAME_VALUE); n = &p->nodes[path.maker]) {
         if (path.sort < 0 && plan_node_sorts(n))
             path.sort = path.maker;
+        path.is_filtered |= n->effects->of.deletions == DELETIONS_FILTERED;
         path.maker = n->inputs[0].node;
     }
     return path;
 }
 
 // Warns if a record can arrive twice with the same value, in different steps. Within a step, equal
-// deliveries are numbered.
+// deliveries are numbered. Two filters are taken to exclude each other; `leat test` checks that.
 static void lint_equal_ids(struct plan *p, const struct plan_node *n)
 {
     const struct plan_node *merge = n;
@@ -476,7 +478,7 @@ static void lint_equal_ids(struct plan *p, const struct plan_node *n)
             struct value_path a = path_to(p, merge->inputs[i].node);
             struct value_path b = path_to(p, merge->inputs[k].node);
 
-            if (a.maker != b.maker || a.sort == b.sort)
+            if (a.maker != b.maker || a.sort == b.sort || (a.is_filtered && b.is_filtered))
                 continue;
             plan_warn(p, n->line,
                       "in http: line %d merges a record with its sorted copy. Both can get one id, "

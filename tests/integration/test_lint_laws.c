@@ -452,6 +452,8 @@ static void keys_that_meet(void **state)
         {JOB T "from 'a' { key = 's' }" SLIDING ":into(t)", "overwrite newer rows of t"},
         {JOB T "from 'a' { key = 'id' }" SLIDING ":into(t)", NULL},
         {JOB "local a = from 'a' a:sort() :merge(a:where 'n > 0') :http 'h'", "can get one id"},
+        {JOB T "from 'a' :by 's'" SLIDING ":into(t)", NULL},
+        {JOB "local a = from 'a' a:where 'n == 0' :sort() :merge(a:where 'n > 0') :http 'h'", NULL},
         {JOB "local a = from 'a' a:sort() :merge(a:set { n = '1' }) :http 'h'", NULL},
         {JOB "local a = from 'a' :sort() a:merge(a:where 'n > 0') :http 'h'", NULL},
     };

@@ -389,6 +389,9 @@ static void lint_sorted_writes(struct plan *p, const struct plan_node *n, int ta
     if (sort == NULL || p->errors.park != PARK_KEY || p->tables[table].history != NULL ||
         may_store_key(p, n, key_giver(p, sort)))
         return;
+    // The records of a sliding window are mostly events, each of which has a row of its own.
+    if (plan_node_slides(sort) && bytes_is_null(key_field(plan_origin(p, sort))))
+        return;
     for (const struct type_field *f = row->fields; f < row->fields + row->n_fields; f++) {
         if (!plan_is_key_column(p, table, f->name))
             overwrites = overwrites || plan_node_overwrites(n, table, f->name);
@@ -400,9 +403,10 @@ static void lint_sorted_writes(struct plan *p, const struct plan_node *n, int ta
         plan_warn(p, n->line,
                   "in %s: line %d delays the records of a key that has a parked record, and they "
                   "then overwrite newer rows of %s from other keys. Give the table a history, or "
-                  "put :by with its primary key before the %s (law 3)",
+                  "%s (law 3)",
                   plan_node_word(n), sort->line, p->tables[table].name,
-                  plan_node_sorts(sort) ? ":sort()" : ":window");
+                  plan_node_sorts(sort) ? "put :by with its primary key before the :sort()"
+                                        : "add the window's key to its primary key");
 }
 
 void plan_lint_table_reads(struct plan *p)
