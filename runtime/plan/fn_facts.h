@@ -107,9 +107,10 @@ struct fn_copy {
 struct fn_row {
     const char *table;
     bool writes;
-    bool stores;        // the method is put or insert
-    bool patches;       // the method is patch
-    bool stores_record; // its argument may be the record, or a copy of it
+    bool stores;                // the method is put or insert
+    bool patches;               // the method is patch
+    bool stores_record;         // its argument may be the record, or a copy of it
+    struct name_set overwrites; // the columns that a put or a patch may replace
     // A field without a name is the whole primary key. NULL if the function stores a whole row that
     // it has not built itself.
     const struct plan_field *constants;

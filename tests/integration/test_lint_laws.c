@@ -433,6 +433,11 @@ static void lookups_of_own_rows(void **state)
     JOB T "from 'a' :process { on = function(v, ctx) ctx:timer('t', ctx.time) end, "               \
           "timer = function(_, ctx) return { id = " id ", n = 1 } end" options " } :into(t)"
 
+#define PUT_AT(id) ":map(function(v, ctx) ctx.db.t:put { id = " id ", n = 1 } end)"
+#define PATCH_OF(column) ":map(function(v, ctx) ctx.db.t:patch(v.id, { " column " = 2 }) end)"
+#define WAITED                                                                                     \
+    JOB T "local h = table 'h' 'id text primary key' { history = '1d' } from 'b' :into(h) "        \
+          "from 'a' :join(h, { as = 'h', at = '$time', wait = '1m' })"
 #define SLIDING ":window { last = '1m', grace = '1ms' } :aggregate { n = count() }"
 
 static void keys_that_meet(void **state)
@@ -452,6 +457,14 @@ static void keys_that_meet(void **state)
         {JOB T "from 'a' { key = 's' }" SLIDING ":into(t)", "overwrite newer rows of t"},
         {JOB T "from 'a' { key = 'id' }" SLIDING ":into(t)", NULL},
         {JOB "local a = from 'a' a:sort() :merge(a:where 'n > 0') :http 'h'", "can get one id"},
+        {JOB T "from 'a' { key = 's' } :sort()" PUT_AT("v.id"), "overwrite newer rows of t"},
+        {JOB T "from 'a' { key = 's' } :sort()" PUT_AT("ctx.key"), NULL},
+        {JOB T "from 'a' :merge(from 'b')" PUT_AT("ctx.key"), "may both overwrite t.n"},
+        {JOB T "from 'a'" PUT_AT("v.id") " from 'b'" PATCH_OF("n"), "may both overwrite t.n"},
+        {JOB T "from 'a'" PUT_AT("v.id") " from 'b'" PATCH_OF("at"), NULL},
+        {JOB T "from 'a' :merge(from 'b') :sort()" PUT_AT("ctx.key"), NULL},
+        {WAITED PUT_AT("v.id"), "is written after later records of other keys"},
+        {WAITED PUT_AT("ctx.key"), NULL},
         {JOB T "from 'a' :by 's'" SLIDING ":into(t)", NULL},
         {JOB "local a = from 'a' a:where 'n == 0' :sort() :merge(a:where 'n > 0') :http 'h'", NULL},
         {JOB "local a = from 'a' a:sort() :merge(a:set { n = '1' }) :http 'h'", NULL},

@@ -208,13 +208,33 @@ const struct field_write *plan_node_write(const struct plan_node *n, struct byte
     return NULL;
 }
 
-bool plan_node_overwrites(const struct plan_node *n, int table, struct bytes column)
+struct overwrite_search {
+    const char *table;
+    struct bytes column;
+    bool is_found;
+};
+
+static void find_overwrite(void *arg, const struct fn_facts *facts)
 {
+    struct overwrite_search *s = arg;
+
+    for (const struct fn_row *r = facts->rows; r < facts->rows + facts->n_rows; r++)
+        s->is_found |=
+            strcmp(r->table, s->table) == 0 && name_set_may_have(&r->overwrites, s->column);
+}
+
+bool plan_node_overwrites(const struct plan *p, const struct plan_node *n, int table,
+                          struct bytes column)
+{
+    struct overwrite_search s = {p->tables[table].name, column, false};
+
+    if (plan_node_uses(n, table, TABLE_FN_WRITE))
+        fn_facts_of_node(&p->nodes[n - p->nodes], find_overwrite, &s);
     for (size_t i = 0; i < n->effects->n_uses; i++) {
         const struct field_use *use = &n->effects->uses[i];
 
         if (use->overwrites && use->table == table && bytes_eq(use->name, column))
             return true;
     }
-    return plan_node_uses(n, table, TABLE_REPLACE);
+    return s.is_found || plan_node_uses(n, table, TABLE_REPLACE);
 }

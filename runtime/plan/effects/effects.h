@@ -136,8 +136,9 @@ bool plan_node_feeds(const struct plan *p, const struct plan_node *n, int table)
 const struct plan_node *plan_racing_source(const struct plan *p, int reader, int table);
 // Returns the write of the output field `name`, or NULL.
 const struct field_write *plan_node_write(const struct plan_node *n, struct bytes name);
-// Returns whether the node's operator may overwrite the column. Functions are left out.
-bool plan_node_overwrites(const struct plan_node *n, int table, struct bytes column);
+// Returns whether the node's operator, or a put or patch in its functions, may overwrite the column.
+bool plan_node_overwrites(const struct plan *p, const struct plan_node *n, int table,
+                          struct bytes column);
 
 static inline bool plan_node_sorts(const struct plan_node *n)
 {

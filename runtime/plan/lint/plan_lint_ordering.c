@@ -7,6 +7,7 @@
 // drivers interleave as they arrive, which differs between a live job and a backlog. That is
 // harmless until they reach an order-dependent operator, or overwrite the same column of a table.
 #include "runtime/plan/effects/lineage.h"
+#include "runtime/plan/lint/plan_lint_table_reads.h"
 #include "runtime/plan/plan_passes.h"
 
 // Up to two of the sources or buffering operators that determine the order of a stream's records.
@@ -181,8 +182,8 @@ static struct bytes overlap(struct plan *p, int a, int b, int table)
     for (size_t i = 0; i < row->n_fields; i++) {
         struct bytes column = row->fields[i].name;
 
-        if (plan_node_overwrites(&p->nodes[a], table, column) &&
-            plan_node_overwrites(&p->nodes[b], table, column) &&
+        if (plan_node_overwrites(p, &p->nodes[a], table, column) &&
+            plan_node_overwrites(p, &p->nodes[b], table, column) &&
             !plan_is_key_column(p, table, column))
             return column;
     }
@@ -231,7 +232,8 @@ static void lint_requeued(struct plan *p, const struct drivers *of, int node, in
 
     if (join == NULL || !plan_node_has(join, TRAIT_AS_OF) || !of[node].last_is_fixed ||
         p->tables[table].aggregate >= 0 || p->tables[table].history != NULL ||
-        bytes_is_null(overlap(p, node, node, table)) || writes_own_row(p, n))
+        bytes_is_null(overlap(p, node, node, table)) || writes_own_row(p, n) ||
+        plan_function_writes_own_rows(p, n, table))
         return;
     plan_warn(p, n->line,
               "in %s: a record that fails before the join of line %d is written after later "
@@ -262,7 +264,7 @@ static void lint_timer_rows(struct plan *p, const struct drivers *of, int node, 
     if (timers == NULL || !has_timers(timers) || plan_node_has(timers, TRAIT_DEADLINES) ||
         !of[node].last_is_fixed || p->tables[table].aggregate >= 0 ||
         p->tables[table].history != NULL || bytes_is_null(overlap(p, node, node, table)) ||
-        keeps_keys_apart(p, n, table))
+        keeps_keys_apart(p, n, table) || plan_function_writes_own_rows(p, n, table))
         return;
     plan_warn(p, n->line,
               "in %s: if the timers of line %d write one row of %s for different keys, the last "

@@ -231,6 +231,17 @@ static bool uses_own_rows(struct own_rows x)
     return x.holds && has_use;
 }
 
+bool plan_function_writes_own_rows(struct plan *p, const struct plan_node *n, int table)
+{
+    const struct type *row = plan_row_type(p, table);
+
+    for (const struct type_field *f = row->fields; f < row->fields + row->n_fields; f++)
+        if (plan_node_uses(n, table, TABLE_FN_WRITE) && plan_is_key_column(p, table, f->name) &&
+            uses_own_rows((struct own_rows){p, n, table, f->name, .writes = true}))
+            return true;
+    return false;
+}
+
 // Returns whether both nodes use only rows of the record's own key, and their records have the same
 // kind of key. The later writers of a blocked record's row are then blocked too. The key of a view
 // stands for that of its table; plan_lint_view_holds warns if it does not.
@@ -394,7 +405,7 @@ static void lint_sorted_writes(struct plan *p, const struct plan_node *n, int ta
         return;
     for (const struct type_field *f = row->fields; f < row->fields + row->n_fields; f++) {
         if (!plan_is_key_column(p, table, f->name))
-            overwrites = overwrites || plan_node_overwrites(n, table, f->name);
+            overwrites = overwrites || plan_node_overwrites(p, n, table, f->name);
         else if (uses_own_rows((struct own_rows){p, n, table, f->name, .writes = true}) &&
                  bytes_eq(key_field(key_giver(p, n)), key_field(key_giver(p, sort))))
             return;
@@ -418,7 +429,7 @@ void plan_lint_table_reads(struct plan *p)
         if (!has_warned)
             lint_expired(p, &p->nodes[i]);
         for (int t = 0; t < p->n_tables; t++)
-            if (plan_node_uses(n, t, TABLE_STORE))
+            if (plan_node_uses(n, t, TABLE_WRITES))
                 lint_sorted_writes(p, n, t);
         for (int t = 0; t < p->n_tables && !has_warned; t++)
             if (plan_node_uses(n, t, TABLE_LOOKUP | TABLE_FN_READ) ||

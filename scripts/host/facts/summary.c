@@ -226,6 +226,33 @@ static struct fn_row row_of(const struct atom *method, struct values key, struct
     return row;
 }
 
+// Returns the names of the fields that the tables may have.
+static struct name_set names_of_fields(struct values tables, struct arena *a)
+{
+    struct name_set set = {0};
+    struct buf names = BUF_EMPTY;
+
+    for (size_t i = 0; i < tables.n; i++) {
+        const struct built *t = tables.atoms[i]->built;
+
+        if (t == NULL || !has_known_fields(t)) {
+            set.is_open |= tables.atoms[i]->kind != ATOM_NIL;
+            continue;
+        }
+        for (const struct built_field *f = t->fields; f != NULL; f = f->next) {
+            set.names = (const void *)names.p;
+            if (name_set_has(&set, f->name))
+                continue;
+
+            struct bytes name = arena_copy(a, f->name);
+            buf_append(&names, &name, sizeof name);
+            qsort(names.p, ++set.n, sizeof name, compare_names);
+        }
+    }
+    set.names = keep_list(&names, a);
+    return set;
+}
+
 static void find_rows(const struct analysis *x, struct fn_facts *facts, struct arena *a)
 {
     struct buf rows = BUF_EMPTY;
@@ -237,6 +264,9 @@ static void find_rows(const struct analysis *x, struct fn_facts *facts, struct a
         }
 
         struct fn_row row = row_of(c->methods.atoms[0], c->key, a);
+
+        if (row.patches || bytes_eq_str(c->methods.atoms[0]->name, "put"))
+            row.overwrites = names_of_fields(row.patches ? c->columns : c->key, a);
         buf_append(&rows, &row, sizeof row);
     }
     facts->n_rows = rows.n / sizeof *facts->rows;
