@@ -231,6 +231,17 @@ static bool uses_own_rows(struct own_rows x)
     return x.holds && has_use;
 }
 
+bool plan_function_writes_own_rows(struct plan *p, const struct plan_node *n, int table)
+{
+    const struct type *row = plan_row_type(p, table);
+
+    for (const struct type_field *f = row->fields; f < row->fields + row->n_fields; f++)
+        if (plan_node_uses(n, table, TABLE_FN_WRITE) && plan_is_key_column(p, table, f->name) &&
+            uses_own_rows((struct own_rows){p, n, table, f->name, .writes = true}))
+            return true;
+    return false;
+}
+
 // Returns whether both nodes use only rows of the record's own key, and their records have the same
 // kind of key. The later writers of a blocked record's row are then blocked too. The key of a view
 // stands for that of its table; plan_lint_view_holds warns if it does not.
@@ -389,9 +400,12 @@ static void lint_sorted_writes(struct plan *p, const struct plan_node *n, int ta
     if (sort == NULL || p->errors.park != PARK_KEY || p->tables[table].history != NULL ||
         may_store_key(p, n, key_giver(p, sort)))
         return;
+    // The records of a sliding window are mostly events, each of which has a row of its own.
+    if (plan_node_slides(sort) && bytes_is_null(key_field(plan_origin(p, sort))))
+        return;
     for (const struct type_field *f = row->fields; f < row->fields + row->n_fields; f++) {
         if (!plan_is_key_column(p, table, f->name))
-            overwrites = overwrites || plan_node_overwrites(n, table, f->name);
+            overwrites = overwrites || plan_node_overwrites(p, n, table, f->name);
         else if (uses_own_rows((struct own_rows){p, n, table, f->name, .writes = true}) &&
                  bytes_eq(key_field(key_giver(p, n)), key_field(key_giver(p, sort))))
             return;
@@ -400,9 +414,10 @@ static void lint_sorted_writes(struct plan *p, const struct plan_node *n, int ta
         plan_warn(p, n->line,
                   "in %s: line %d delays the records of a key that has a parked record, and they "
                   "then overwrite newer rows of %s from other keys. Give the table a history, or "
-                  "put :by with its primary key before the %s (law 3)",
+                  "%s (law 3)",
                   plan_node_word(n), sort->line, p->tables[table].name,
-                  plan_node_sorts(sort) ? ":sort()" : ":window");
+                  plan_node_sorts(sort) ? "put :by with its primary key before the :sort()"
+                                        : "add the window's key to its primary key");
 }
 
 void plan_lint_table_reads(struct plan *p)
@@ -414,7 +429,7 @@ void plan_lint_table_reads(struct plan *p)
         if (!has_warned)
             lint_expired(p, &p->nodes[i]);
         for (int t = 0; t < p->n_tables; t++)
-            if (plan_node_uses(n, t, TABLE_STORE))
+            if (plan_node_uses(n, t, TABLE_WRITES))
                 lint_sorted_writes(p, n, t);
         for (int t = 0; t < p->n_tables && !has_warned; t++)
             if (plan_node_uses(n, t, TABLE_LOOKUP | TABLE_FN_READ) ||
