@@ -48,7 +48,7 @@ def _expected(inputs, delay, is_backlog):
 def _run_of(verdict):
     job = verdict.job
     source = find_source(job)
-    if not source or job.has_stragglers or 2 in verdict.exempt or verdict.results["live"].error:
+    if not source or job.has_stragglers or verdict.depends_on_pace or verdict.results["live"].error:
         return None
     (var, inputs), r = source, random.Random(f"deadlines {job.recipe.seed}")
     delay, is_backlog = r.choice((1, 3, 10, 40)) * SECOND, r.random() < 0.3

@@ -109,7 +109,7 @@ def _branched(job):
 
 def _run_of(verdict):
     job = verdict.job
-    if job.has_stragglers or 2 in verdict.exempt or verdict.results["live"].error:
+    if job.has_stragglers or verdict.depends_on_pace or verdict.results["live"].error:
         return None
     changed = _replaced(job) or _branched(job)
     if not changed:

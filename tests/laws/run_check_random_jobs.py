@@ -25,6 +25,10 @@ class Verdict(NamedTuple):
     results: dict
     notes: dict  # for each optional comparison, whether it was done, or why not
 
+    @property
+    def depends_on_pace(self):
+        return 2 in excused(self.job, self.exempt)
+
 
 def runs_of(job):
     r, chosen = random.Random(job.recipe.seed), [random_job_input_schedules.live]

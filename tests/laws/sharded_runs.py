@@ -56,7 +56,8 @@ def _why_not_compared(verdict, warnings):
     # A parked record without a key holds the watermark back, but only in its own shard.
     if 4 in verdict.exempt and verdict.results["live"].parked:
         return "with parked records"
-    return "exempt from law 2" if 2 in verdict.exempt or verdict.results["live"].error else None
+    has_no_result = verdict.depends_on_pace or verdict.results["live"].error
+    return "exempt from law 2" if has_no_result else None
 
 
 def _reorders_keys(job):
