@@ -136,7 +136,7 @@ bool plan_node_feeds(const struct plan *p, const struct plan_node *n, int table)
 const struct plan_node *plan_racing_source(const struct plan *p, int reader, int table);
 // Returns the write of the output field `name`, or NULL.
 const struct field_write *plan_node_write(const struct plan_node *n, struct bytes name);
-// Returns whether the node's operator, or a put or patch in its functions, may overwrite the column.
+// Returns whether the node's operator, or a put or patch in a function, may overwrite the column.
 bool plan_node_overwrites(const struct plan *p, const struct plan_node *n, int table,
                           struct bytes column);
 
