@@ -535,6 +535,10 @@ static int test_unknown(lua_State *L)
 {
     struct suggestion s = {.name = luaL_checkstring(L, 2)};
 
+    if (LEAT_TESTING && strcmp(s.name, "raw_records") == 0) { // not a method for users
+        lua_pushcfunction(L, test_raw_records);
+        return 1;
+    }
     for (int i = 0; test_methods[i].name != NULL; i++)
         suggest(&s, test_methods[i].name);
     for (int i = 0; test_expectations[i].name != NULL; i++)
@@ -548,10 +552,6 @@ void test_words_open(lua_State *L)
     lua_newtable(L); // its methods
     luaL_setfuncs(L, test_methods, 0);
     luaL_setfuncs(L, test_expectations, 0);
-#if LEAT_TESTING
-    lua_pushcfunction(L, test_raw_records);
-    lua_setfield(L, -2, "raw_records");
-#endif
     lua_newtable(L);
     lua_pushcfunction(L, test_unknown);
     lua_setfield(L, -2, "__index");
