@@ -134,6 +134,7 @@ class OutdatedMajority(Case):
         self.begin(LEAT_FAIL="raft_snapshot_often,raft_no_history")
         for _ in range(40):
             self.create()
+        self.kill_all()  # a running leader may remember that it has compared that very commit
         self.cluster.start()
         self.cluster.in_sync()
         self.cluster.until("the leader warns", lambda: any(
