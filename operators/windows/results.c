@@ -233,6 +233,20 @@ bool results_stored_key(const struct results *r, const struct value *key, struct
     return true;
 }
 
+// Looks for keys that need a warning. It is not inlined, so that results_key can be.
+static __attribute__((noinline)) void watch_key(struct results *r, const struct event *ev,
+                                                const struct value *parts)
+{
+    for (int i = 0; i < r->n_key; i++)
+        if (key_may_be_bit(&parts[i]))
+            key_spellings_note_bit(&r->spellings, i, &parts[i]);
+    if (r->base64.watched != NULL) {
+        struct event copy = *ev;
+
+        base64_columns_note(&r->base64, r->op, &copy);
+    }
+}
+
 int results_key(struct results *r, const struct event *ev, const struct value **parts,
                 struct err *e)
 {
@@ -242,14 +256,8 @@ int results_key(struct results *r, const struct event *ev, const struct value **
         return err_set(e, LEAT_EKEY, "a record without a key belongs to no group: use :by");
     if (n != r->n_key)
         return err_set(e, LEAT_EKEY, "the key has %d part%s instead of %d", n, plural(n), r->n_key);
-    for (int i = 0; i < n; i++)
-        if (key_may_be_bit(&(*parts)[i]))
-            key_spellings_note_bit(&r->spellings, i, &(*parts)[i]);
-    if (r->base64.watched != NULL) {
-        struct event copy = *ev;
-
-        base64_columns_note(&r->base64, r->op, &copy);
-    }
+    if (n > 1 || key_may_be_bit(*parts) || r->base64.watched != NULL)
+        watch_key(r, ev, *parts);
     return results_encode(r, *parts, e);
 }
 
