@@ -17,6 +17,7 @@
 #include "operators/aggregates/aggregates.h"
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
+#include "runtime/engine/pending_items.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
 
 #include <stdlib.h>
@@ -130,6 +131,18 @@ static int emit_row(struct operator *o, struct event *ev, struct err *e)
     return rc != 0 ? rc : operator_row_emitted(o, &row, e);
 }
 
+// A row that a muted timer has changed is still published, or its readers would lose the change.
+static int emit_change(struct operator *o, struct event *ev, struct err *e)
+{
+    struct pending_scope outer;
+    bool was_muted = pending_unmute(o, &outer);
+    int rc = operator_emit(o, OUT_MAIN, ev, e);
+
+    if (was_muted)
+        pending_end(o, outer);
+    return rc;
+}
+
 static int changes_process(struct operator *o, struct event *ev, int input, struct err *e)
 {
     struct event told;
@@ -148,7 +161,7 @@ static int changes_process(struct operator *o, struct event *ev, int input, stru
         return emit_of_view(o, ev, e);
     if (o->node->changes.latest)
         return keep((struct changes *)o, ev, e);
-    return operator_emit(o, OUT_MAIN, ev, e);
+    return emit_change(o, ev, e);
 }
 
 static int by_key(const void *a, const void *b)

@@ -49,6 +49,9 @@ int pending_change(struct operator *o, const struct pending_item *x, bool cancel
 int pending_begin(struct operator *o, const struct pending_item *x, struct pending_scope *outer,
                   struct err *e) LEAT_CHECKED;
 void pending_end(struct operator *o, struct pending_scope outer);
+// Lets the outputs of a muted timer through until pending_end, and returns true. Returns false if
+// no muted timer is firing. It may be called in any mode.
+bool pending_unmute(struct operator *o, struct pending_scope *outer);
 
 // Read-only access to the state tables of a job database, which may be that of another version.
 // A table that does not exist has no rows and no key parts.

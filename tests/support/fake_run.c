@@ -370,6 +370,12 @@ int pending_begin(struct operator *o, const struct pending_item *x, struct pendi
     return 0;
 }
 
+bool pending_unmute(struct operator *o, struct pending_scope *outer)
+{
+    (void)o, (void)outer;
+    return false;
+}
+
 void pending_end(struct operator *o, struct pending_scope outer)
 {
     (void)o, (void)outer;

@@ -3,6 +3,7 @@
 
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/hex.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 
@@ -105,13 +106,8 @@ struct pending_item pending_record(const struct event *ev, struct buf *scratch)
 
 static void append_hex(struct buf *out, struct bytes b)
 {
-    static const char digits[] = "0123456789abcdef";
-
     buf_append_byte(out, ':');
-    for (size_t i = 0; i < b.n; i++) {
-        buf_append_byte(out, (uint8_t)digits[b.p[i] / 16]);
-        buf_append_byte(out, (uint8_t)digits[b.p[i] % 16]);
-    }
+    hex_append(b, out);
 }
 
 const char *pending_muted_name(const char *op, const struct pending_item *x, struct buf *out)
@@ -280,6 +276,14 @@ int pending_begin(struct operator *o, const struct pending_item *x, struct pendi
     own.spends = rc == 1 && x->kind == PENDING_RECORD;
     change_scope(o->run, own);
     return rc < 0 ? rc : 0;
+}
+
+bool pending_unmute(struct operator *o, struct pending_scope *outer)
+{
+    *outer = o->run->pending->scope;
+    if (outer->drops)
+        change_scope(o->run, (struct pending_scope){0});
+    return outer->drops;
 }
 
 void pending_end(struct operator *o, struct pending_scope outer)
