@@ -45,7 +45,7 @@ def spellings(job, r):
     column = r.choice(sorted(COLUMNS))
     (pool, stored), as_decimal = COLUMNS[column], column != "text" and r.random() < 0.4
     pool = pool + QUOTED if as_decimal and column == "integer" else pool
-    # A text column takes an integer only from a schema that has read it as text.
+    # A text column accepts an integer only if a schema has converted it to text.
     field = ("key" if column == "text" else "json", r.sample(pool, 5))
     s = generate_random_input.source(job, r, False, field=field)
     s = job.call(s, "set", {"o": "dec(o)"}) if as_decimal else s

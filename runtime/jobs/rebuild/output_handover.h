@@ -48,7 +48,7 @@ int output_handover_refuse(const struct plan *p, const char *path, struct err *e
 // Adds such outputs to the differences, as a change that needs --from-now.
 void output_handover_mark(const struct plan *p, const char *path, struct jobfile_comparison *c,
                           struct arena *a);
-// Like jobfile_open, and queues the difference in the transaction that takes up the changed plan.
+// Like jobfile_open, and queues the difference in the transaction that applies the changed plan.
 // Without `from_now`, it refuses a change whose difference is incomplete or cannot be computed.
 int output_handover_open(struct store **out, const struct plan *p, const struct jobfile_options *o,
                          struct catalog *catalog, struct err *e) LEAT_CHECKED;
