@@ -666,6 +666,12 @@ static int list_group(void *arg, const struct state_key *k, struct bytes blob)
         return rc;
     uint64_t hash = aggregate_hash(buf_bytes(&g->r.key));
     struct group *group = group_add(&g->groups, l->window, buf_bytes(&g->r.key), hash);
+    if (g->ttl_ms > 0) { // unlike a get, a scan does not append the time of the last touch
+        buf_clear(&g->r.blob);
+        buf_append_bytes(&g->r.blob, blob);
+        pack_i64(&g->r.blob, 0);
+        blob = arena_copy(&g->r.arena, buf_bytes(&g->r.blob));
+    }
     rc = aggregate_unpack(g, group, blob, l->err);
     if (rc == 0)
         rc = aggregate_changed(g, group, 0, &VALUE_OF_MISSING, &(struct event){0}, l->err);
