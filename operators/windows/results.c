@@ -202,19 +202,25 @@ static struct value as_stored(enum logical column, struct value v, struct arena 
     return v;
 }
 
-int results_encode(struct results *r, const struct value *parts, struct err *e)
+// Encodes the parts as their columns convert them. Not inlined, so that results_encode can be.
+static __attribute__((noinline)) int encode_as_stored(struct results *r, const struct value *parts,
+                                                      struct err *e)
 {
     int rc = 0;
 
-    buf_clear(&r->key);
-    if (r->key_columns == NULL)
-        return group_key_encode(&r->key, parts, r->n_key, e);
     for (int i = 0; i < r->n_key && rc == 0; i++) {
         struct value stored = as_stored(r->key_columns[i], parts[i], &r->arena);
 
         rc = group_key_encode(&r->key, &stored, 1, e);
     }
     return rc;
+}
+
+int results_encode(struct results *r, const struct value *parts, struct err *e)
+{
+    buf_clear(&r->key);
+    return r->key_columns == NULL ? group_key_encode(&r->key, parts, r->n_key, e)
+                                  : encode_as_stored(r, parts, e);
 }
 
 bool results_stored_key(const struct results *r, const struct value *key, struct arena *a,
