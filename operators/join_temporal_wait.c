@@ -38,15 +38,10 @@ struct item_header {
     int64_t arrival_wm; // the operator's watermark when the record arrived
 };
 
-// A function that computes a table's name counts, unless an operator stores the table's rows.
+// A function that computes a table's name, or uses SQL, may write any table.
 static bool may_write(const struct plan *p, const struct plan_node *n, int table)
 {
-    bool is_stored = false;
-
-    for (int i = 0; i < p->n_nodes; i++)
-        is_stored = is_stored || plan_node_uses(&p->nodes[i], table, TABLE_STORE);
-    return plan_node_feeds(p, n, table) ||
-           (!is_stored && plan_node_uses(n, table, TABLE_FN_UNKNOWN));
+    return plan_node_feeds(p, n, table) || plan_node_uses(n, table, TABLE_FN_UNKNOWN);
 }
 
 int join_wait_open(struct join *j, struct err *e)

@@ -7,7 +7,7 @@ local busy = { idle = false }
 
 from("reads", busy) :join(rows, { as = "j", on = "k", at = "$time", wait = "10m" })
   :select { "j.id" } :to "out"
-from("named", busy) :map(function(v, ctx) ctx.db.rows:put(v) end)
+from("named", busy) :into(rows)
 from("computed", busy) :map(function(v, ctx) ctx.db[v.table]:put { k = v.k, id = v.id } end)
 
 test("the record gets the row of the slower function", function(t)
