@@ -7,6 +7,7 @@
 // supplies only whole path segments and header values, and is parked if one of them could be read
 // as anything else.
 #include "operators/operators.h"
+#include "operators/support/equal_ids.h"
 #include "operators/support/cells.h"
 
 #include <ctype.h>
@@ -443,52 +444,6 @@ static void lint_lost_rows(struct plan *p, const struct plan_node *n)
                   settings_of(n)->sink.name);
 }
 
-// Where the value of a record has been made, and the last sort that it has passed since.
-struct value_path {
-    int maker, sort;
-    bool is_filtered;
-};
-
-static struct value_path path_to(const struct plan *p, int node)
-{
-    struct value_path path = {node, -1, false};
-
-    for (const struct plan_node *n = &p->nodes[node];
-         n->n_inputs == 1 && plan_node_has(n, TRAIT_SAME_VALUE); n = &p->nodes[path.maker]) {
-        if (path.sort < 0 && plan_node_sorts(n))
-            path.sort = path.maker;
-        path.is_filtered |= n->effects->of.deletions == DELETIONS_FILTERED;
-        path.maker = n->inputs[0].node;
-    }
-    return path;
-}
-
-// Warns if a record can arrive twice with the same value, in different steps. Within a step, equal
-// deliveries are numbered. Two filters are taken to exclude each other; `leat test` checks that.
-static void lint_equal_ids(struct plan *p, const struct plan_node *n)
-{
-    const struct plan_node *merge = n;
-
-    while (merge->n_inputs == 1 && merge->kind != NODE_AGGREGATE && merge->kind != NODE_CHANGES)
-        merge = &p->nodes[merge->inputs[0].node];
-    if (settings_of(n)->has_id || !plan_node_has(merge, TRAIT_MERGES))
-        return;
-    for (int i = 0; i < merge->n_inputs; i++)
-        for (int k = 0; k < i; k++) {
-            struct value_path a = path_to(p, merge->inputs[i].node);
-            struct value_path b = path_to(p, merge->inputs[k].node);
-
-            if (a.maker != b.maker || a.sort == b.sort || (a.is_filtered && b.is_filtered))
-                continue;
-            plan_warn(p, n->line,
-                      "in http: line %d merges a record with its sorted copy. Both can get one id, "
-                      "and the receiver then discards the second: set a field that tells them "
-                      "apart (law 2)",
-                      merge->line);
-            return;
-        }
-}
-
 static void http_fields(struct declaring *d)
 {
     const struct plan_http *s = settings_of(d->node);
@@ -501,7 +456,8 @@ static void http_lint(struct plan *p, const struct plan_node *n)
 {
     lint_session_deletions(p, n);
     lint_lost_rows(p, n);
-    lint_equal_ids(p, n);
+    if (!settings_of(n)->has_id)
+        lint_equal_ids(p, n);
 }
 
 static const char *http_id(struct plan *p, const struct plan_node *n)

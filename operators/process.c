@@ -25,6 +25,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/engine/delivery.h"
 #include "runtime/engine/pending_items.h"
+#include "runtime/plan/effects/effects.h"
 #include "runtime/plan/fn_facts.h"
 
 struct process_settings {
@@ -584,6 +585,15 @@ static void process_refine(const struct plan_node *n, struct plan_traits *traits
         traits->flags |= TRAIT_DEADLINES;
 }
 
+static void process_tables(struct declaring *d)
+{
+    struct fn *timer = settings_of(d->node)->timer;
+
+    for (int i = 0; timer != NULL && i < d->plan->n_tables; i++)
+        if (name_set_has(&fn_facts(timer)->tables_written, bytes_str(d->plan->tables[i].name)))
+            declare_table(d, i, TABLE_ON_TIMER);
+}
+
 static void process_means(const struct plan *p, const struct plan_node *n, struct buf *out)
 {
     (void)p;
@@ -670,6 +680,7 @@ const struct word word_process = {
     .traits = {.flags = TRAIT_TIMERS, .rules = RULE_BIT(RULE_NULLS)},
     .effects = {.key = KEY_BY_FUNCTION, .order = ORDER_OF_KEY, .deletions = DELETIONS_ENDED},
     .refine = process_refine,
+    .tables = process_tables,
     .fingerprint = process_means,
     .shape = process_shape,
     .details = process_details,

@@ -110,7 +110,8 @@ struct fn_row {
     bool stores;                // the method is put or insert
     bool patches;               // the method is patch
     bool stores_record;         // its argument may be the record, or a copy of it
-    struct name_set overwrites; // the columns that a put or a patch may replace
+    bool puts_record;           // the method is put, and its argument is always the record itself
+    struct name_set overwrites; // the columns that a put, a patch or a delete may replace
     // A field without a name is the whole primary key. NULL if the function stores a whole row that
     // it has not built itself.
     const struct plan_field *constants;

@@ -438,6 +438,11 @@ static void lookups_of_own_rows(void **state)
 #define WAITED                                                                                     \
     JOB T "local h = table 'h' 'id text primary key' { history = '1d' } from 'b' :into(h) "        \
           "from 'a' :join(h, { as = 'h', at = '$time', wait = '1m' })"
+#define PUT_RECORD ":map(function(v, ctx) ctx.db.t:put(v) end)"
+#define TIMER_PUTS(id)                                                                             \
+    JOB T "from 'a' :process { on = function(v, ctx) ctx:timer('t', ctx.time) end, "               \
+          "timer = function(_, ctx) ctx.db.t:put { id = " id ", n = 1 } end }"
+#define TWO_PARTS "local u = table 'u' 'a text, b text, n integer, primary key (a, b)' "
 #define SLIDING ":window { last = '1m', grace = '1ms' } :aggregate { n = count() }"
 
 static void keys_that_meet(void **state)
@@ -465,6 +470,32 @@ static void keys_that_meet(void **state)
         {JOB T "from 'a' :merge(from 'b') :sort()" PUT_AT("ctx.key"), NULL},
         {WAITED PUT_AT("v.id"), "is written after later records of other keys"},
         {WAITED PUT_AT("ctx.key"), NULL},
+        {JOB T "from 'a' { key = 'id' } :sort()" PUT_RECORD, NULL},
+        {JOB T "from 'a' { key = 's' } :sort()" PUT_RECORD, "overwrite newer rows of t"},
+        {JOB TWO_PARTS "from 'a' :by('a', 'b') :sort() "
+                       ":map(function(v, ctx) ctx.db.u:put { a = v.a, b = v.b, n = 1 } end)",
+         NULL},
+        {JOB TWO_PARTS "from 'a' :by('a', 'c') :sort() "
+                       ":map(function(v, ctx) ctx.db.u:put { a = v.a, b = v.b, n = 1 } end)",
+         "overwrite newer rows of u"},
+        {JOB T "from 'a' :select { 'id', 'n' }" PUT_RECORD
+               " from 'b' :select { 'id', 'at' }" PUT_RECORD,
+         NULL},
+        {JOB T "from 'a' :select { 'id', 'n' }" PUT_RECORD " from 'b'" PUT_RECORD,
+         "may both overwrite t.n"},
+        {JOB T
+         "from 'a'" PUT_AT("v.id") " from 'b' :map(function(v, ctx) ctx.db.t:delete(v.id) end)",
+         "may both overwrite t.n"},
+        {JOB T TWO_PARTS "from 'a' :merge(from 'b') "
+                         ":map(function(v, ctx) (v.p and ctx.db.t or ctx.db.u):put(v) end)",
+         "may both overwrite"},
+        {TIMER_PUTS("'all'"), "write one row of t for different keys"},
+        {TIMER_PUTS("ctx.key"), NULL},
+        {JOB T "from 'a' :by 's' :sort()" SLIDING ":into(t)", "overwrite newer rows of t"},
+        {JOB "local a = from 'a' :where 'n > 0' a:sort() :merge(a) :http 'h'", "can get one id"},
+        {JOB "local a = from 'a' a:sort() :merge(a) :merge(from 'b') :http 'h'", "can get one id"},
+        {JOB "local a = from 'a' a:merge(from 'b') :merge(a:sort()) :http 'h'", "can get one id"},
+        {JOB "local a, b = from 'a' :split 'n > 0' a:sort() :merge(b) :http 'h'", NULL},
         {JOB T "from 'a' :by 's'" SLIDING ":into(t)", NULL},
         {JOB "local a = from 'a' a:where 'n == 0' :sort() :merge(a:where 'n > 0') :http 'h'", NULL},
         {JOB "local a = from 'a' a:sort() :merge(a:set { n = '1' }) :http 'h'", NULL},

@@ -211,6 +211,7 @@ const struct field_write *plan_node_write(const struct plan_node *n, struct byte
 struct overwrite_search {
     const char *table;
     struct bytes column;
+    bool may_be_in_record; // the node's records may have a field for the column
     bool is_found;
 };
 
@@ -218,15 +219,22 @@ static void find_overwrite(void *arg, const struct fn_facts *facts)
 {
     struct overwrite_search *s = arg;
 
+    s->is_found |=
+        facts->has_other_rows && name_set_has(&facts->tables_written, bytes_str(s->table));
     for (const struct fn_row *r = facts->rows; r < facts->rows + facts->n_rows; r++)
-        s->is_found |=
-            strcmp(r->table, s->table) == 0 && name_set_may_have(&r->overwrites, s->column);
+        if (strcmp(r->table, s->table) == 0)
+            s->is_found |=
+                r->puts_record ? s->may_be_in_record : name_set_may_have(&r->overwrites, s->column);
 }
 
 bool plan_node_overwrites(const struct plan *p, const struct plan_node *n, int table,
                           struct bytes column)
 {
-    struct overwrite_search s = {p->tables[table].name, column, false};
+    const struct type *in = n->in.value;
+    struct overwrite_search s = {.table = p->tables[table].name,
+                                 .column = column,
+                                 .may_be_in_record = in == NULL || in->kind != TYPE_OBJECT ||
+                                                     in->open || type_field(in, column) != NULL};
 
     if (plan_node_uses(n, table, TABLE_FN_WRITE))
         fn_facts_of_node(&p->nodes[n - p->nodes], find_overwrite, &s);

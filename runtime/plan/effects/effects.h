@@ -58,6 +58,7 @@ enum table_mode {
     TABLE_FN_WRITE = 1 << 7,
     TABLE_FN_UNKNOWN = 1 << 8,  // a function may write tables that it does not name, as with SQL
     TABLE_BEHIND_VIEW = 1 << 9, // the node reads a materialized view of the table
+    TABLE_ON_TIMER = 1 << 10,   // the function that its timers call may write rows
     TABLE_READS = TABLE_LOOKUP | TABLE_AS_OF | TABLE_FN_READ | TABLE_BEHIND_VIEW,
     TABLE_WRITES = TABLE_STORE | TABLE_FN_WRITE,
 };
@@ -136,7 +137,7 @@ bool plan_node_feeds(const struct plan *p, const struct plan_node *n, int table)
 const struct plan_node *plan_racing_source(const struct plan *p, int reader, int table);
 // Returns the write of the output field `name`, or NULL.
 const struct field_write *plan_node_write(const struct plan_node *n, struct bytes name);
-// Returns whether the node's operator, or a put or patch in a function, may overwrite the column.
+// Returns whether the node's operator or one of its functions may overwrite or delete the column.
 bool plan_node_overwrites(const struct plan *p, const struct plan_node *n, int table,
                           struct bytes column);
 

@@ -259,12 +259,16 @@ static bool keeps_keys_apart(struct plan *p, const struct plan_node *n, int tabl
 // partition that is ahead fires them before those of the other partitions.
 static void lint_timer_rows(struct plan *p, const struct drivers *of, int node, int table)
 {
-    const struct plan_node *n = &p->nodes[node], *timers = of[node].second;
+    const struct plan_node *n = &p->nodes[node];
+    struct drivers in = plan_node_uses(n, table, TABLE_ON_TIMER)
+                            ? drivers_of_output(n, OUT_MAIN, of[node])
+                            : of[node];
+    const struct plan_node *timers = in.second;
 
     if (timers == NULL || !has_timers(timers) || plan_node_has(timers, TRAIT_DEADLINES) ||
-        !of[node].last_is_fixed || p->tables[table].aggregate >= 0 ||
-        p->tables[table].history != NULL || bytes_is_null(overlap(p, node, node, table)) ||
-        keeps_keys_apart(p, n, table) || plan_function_writes_own_rows(p, n, table))
+        !in.last_is_fixed || p->tables[table].aggregate >= 0 || p->tables[table].history != NULL ||
+        bytes_is_null(overlap(p, node, node, table)) || keeps_keys_apart(p, n, table) ||
+        plan_function_writes_own_rows(p, n, table))
         return;
     plan_warn(p, n->line,
               "in %s: if the timers of line %d write one row of %s for different keys, the last "

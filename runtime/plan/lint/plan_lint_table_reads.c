@@ -199,7 +199,8 @@ static void test_function(void *arg, const struct fn_facts *facts)
     if (tables->is_open || facts->has_other_rows)
         x->holds = x->holds && !name_set_may_have(tables, bytes_str(table));
     for (const struct fn_row *r = facts->rows; r < facts->rows + facts->n_rows; r++) {
-        bool is_own = r->writes != x->writes || strcmp(r->table, table) != 0;
+        bool is_own = r->writes != x->writes || strcmp(r->table, table) != 0 ||
+                      (r->puts_record && field_is_record_key(x->plan, x->node, x->column));
 
         for (const struct fn_copy *c = r->copies; c < r->copies + r->n_copies && !is_own; c++)
             is_own = (bytes_is_null(c->column) || bytes_eq(c->column, x->column)) &&
@@ -263,16 +264,44 @@ static bool share_own_rows(struct plan *p, const struct plan_node *reader,
     return false;
 }
 
-// Returns whether the `into` fills a column of its table's primary key from the field.
-static bool writes_key_from(struct plan *p, const struct plan_node *into, struct bytes field)
-{
-    const struct node_effects *x = into->effects;
+// A search for a call that fills a column of a table's primary key from a field of the record.
+struct key_copy {
+    struct plan *plan;
+    int table;
+    struct bytes field;
+    bool is_found;
+};
 
+static void find_key_copy(void *arg, const struct fn_facts *facts)
+{
+    struct key_copy *x = arg;
+
+    for (const struct fn_row *r = facts->rows; r < facts->rows + facts->n_rows; r++) {
+        if (!r->writes || strcmp(r->table, x->plan->tables[x->table].name) != 0)
+            continue;
+        x->is_found |= r->puts_record && plan_is_key_column(x->plan, x->table, x->field);
+        for (const struct fn_copy *c = r->copies; c < r->copies + r->n_copies; c++)
+            x->is_found |=
+                bytes_eq(c->field, x->field) &&
+                (bytes_is_null(c->column) || plan_is_key_column(x->plan, x->table, c->column));
+    }
+}
+
+// Returns whether the node fills a column of the table's primary key from the field.
+static bool writes_key_from(struct plan *p, const struct plan_node *n, int table,
+                            struct bytes field)
+{
+    const struct node_effects *x = n->effects;
+    struct key_copy copy = {.plan = p, .table = table, .field = field};
+
+    if (bytes_is_null(field))
+        return false;
     for (const struct field_use *use = x->uses; use < x->uses + x->n_uses; use++)
-        if (plan_is_key_column(p, use->table, use->name) &&
+        if (use->table == table && plan_is_key_column(p, table, use->name) &&
             bytes_eq(use->expr != NULL ? plan_expr_path(use->expr) : use->name, field))
-            return !bytes_is_null(field);
-    return false;
+            return true;
+    fn_facts_of_node(&p->nodes[n - p->nodes], find_key_copy, &copy);
+    return copy.is_found;
 }
 
 // Returns whether each record that the join gets also writes the row that it looks up. A blocked
@@ -285,7 +314,8 @@ static bool writes_looked_up_row(struct plan *p, const struct plan_node *n,
     if (writer->kind != NODE_INTO || !plan_node_has(n, TRAIT_LOOKS_UP))
         return false;
     for (const struct field_use *use = x->uses; use < x->uses + x->n_uses; use++)
-        if (use->role == ROLE_LOOKUP_KEY && !writes_key_from(p, writer, plan_expr_path(use->expr)))
+        if (use->role == ROLE_LOOKUP_KEY &&
+            !writes_key_from(p, writer, writer->into.table, plan_expr_path(use->expr)))
             return false;
     for (; n->n_inputs == 1; n = &p->nodes[n->inputs[0].node])
         if (n->inputs[0].node == writer->inputs[0].node &&
@@ -380,12 +410,14 @@ static const struct plan_node *sort_of(const struct plan *p, const struct plan_n
 
 // Returns whether the key that `giver` gives may be in the primary key that the node writes. If a
 // source does not declare its key, any column may have it.
-static bool may_store_key(struct plan *p, const struct plan_node *n, const struct plan_node *giver)
+static bool may_store_key(struct plan *p, const struct plan_node *n, int table,
+                          const struct plan_node *giver)
 {
     if (giver->kind != NODE_BY)
         return bytes_is_null(key_field(giver));
     for (const struct plan_field *f = giver->by.parts; f < giver->by.parts + giver->by.n; f++)
-        if (!writes_key_from(p, n, f->name) && !writes_key_from(p, n, plan_expr_path(&f->expr)))
+        if (!writes_key_from(p, n, table, f->name) &&
+            !writes_key_from(p, n, table, plan_expr_path(&f->expr)))
             return false;
     return true;
 }
@@ -397,11 +429,11 @@ static void lint_sorted_writes(struct plan *p, const struct plan_node *n, int ta
     const struct type *row = plan_row_type(p, table);
     bool overwrites = false;
 
-    if (sort == NULL || p->errors.park != PARK_KEY || p->tables[table].history != NULL ||
-        may_store_key(p, n, key_giver(p, sort)))
-        return;
     // The records of a sliding window are mostly events, each of which has a row of its own.
-    if (plan_node_slides(sort) && bytes_is_null(key_field(plan_origin(p, sort))))
+    while (sort != NULL && plan_node_slides(sort) && bytes_is_null(key_field(plan_origin(p, sort))))
+        sort = sort_of(p, &p->nodes[sort->inputs[0].node]);
+    if (sort == NULL || p->errors.park != PARK_KEY || p->tables[table].history != NULL ||
+        may_store_key(p, n, table, key_giver(p, sort)))
         return;
     for (const struct type_field *f = row->fields; f < row->fields + row->n_fields; f++) {
         if (!plan_is_key_column(p, table, f->name))

@@ -264,9 +264,12 @@ static void find_rows(const struct analysis *x, struct fn_facts *facts, struct a
         }
 
         struct fn_row row = row_of(c->methods.atoms[0], c->key, a);
+        bool puts = bytes_eq_str(c->methods.atoms[0]->name, "put");
 
-        if (row.patches || bytes_eq_str(c->methods.atoms[0]->name, "put"))
+        row.puts_record = puts && (c->key.kinds & ~(unsigned)ATOM_NIL) == ATOM_RECORD;
+        if (row.patches || puts)
             row.overwrites = names_of_fields(row.patches ? c->columns : c->key, a);
+        row.overwrites.is_open |= bytes_eq_str(c->methods.atoms[0]->name, "delete");
         buf_append(&rows, &row, sizeof row);
     }
     facts->n_rows = rows.n / sizeof *facts->rows;
