@@ -123,6 +123,15 @@ static void capture(struct output_listing *l, struct bytes row_key, bool deletes
     delivery_buffer_clear(r->deliveries);
 }
 
+// Tests whether a later output of the same row replaces this one for a reader.
+static bool is_replaced(const struct output_listing *l, const struct listed_output *o)
+{
+    for (const struct listed_output *later = o + 1; later < l->outputs + l->n; later++)
+        if (bytes_eq(later->key, o->key) && strcmp(later->destination, o->destination) == 0)
+            return true;
+    return false;
+}
+
 int run_listed(struct run *r, struct err *e)
 {
     struct output_listing *l = listing_of(r);
@@ -130,7 +139,8 @@ int run_listed(struct run *r, struct err *e)
 
     capture(l, BYTES_NULL, l->config.deletions);
     for (size_t i = 0; i < l->n && rc == 0; i++)
-        rc = l->config.each(l->config.arg, &l->outputs[i], e);
+        if (!is_replaced(l, &l->outputs[i]))
+            rc = l->config.each(l->config.arg, &l->outputs[i], e);
     l->n = r->n_undo = r->undo_bytes.n = 0;
     arena_reset(&l->arena);
     return rc;
@@ -284,6 +294,19 @@ static int open_run(struct output_listing *l, struct err *e)
     return rc == 0 && has_subject ? schemas_register(l->run.schemas, e) : rc;
 }
 
+// A listing writes nothing, and an aggregate only lists its stored groups, so it gets no rows.
+static void restrict_routes(struct run_routes *port)
+{
+    int n = 0;
+
+    for (int i = 0; i < port->n; i++) {
+        port->routes[i].writes = false;
+        if (port->routes[i].op->node->kind != NODE_AGGREGATE)
+            port->routes[n++] = port->routes[i];
+    }
+    port->n = n;
+}
+
 int output_listing_open(struct output_listing **out, const struct output_listing_config *c,
                         struct err *e)
 {
@@ -303,8 +326,7 @@ int output_listing_open(struct output_listing **out, const struct output_listing
          i++) // the topic's own limit is checked when it is published
         r->out.dests[i].row_bytes_max = BATCH_BYTES_MAX_HARD;
     for (int i = 0; i < c->plan->n_nodes * OUT_PORTS; i++)
-        for (int k = 0; k < r->ports[i].n; k++)
-            r->ports[i].routes[k].writes = false;
+        restrict_routes(&r->ports[i]);
     return 0;
 }
 
