@@ -44,6 +44,31 @@ static bool may_write(const struct plan *p, const struct plan_node *n, int table
     return plan_node_feeds(p, n, table) || plan_node_uses(n, table, TABLE_FN_UNKNOWN);
 }
 
+// Tests whether the node follows another waiting join, which waits for a node after join `self`.
+static bool waits_in_turn(const struct plan *p, int node, int self)
+{
+    for (int other = 0; other < p->n_nodes; other++) {
+        const struct plan_node *join = &p->nodes[other];
+
+        if (!plan_node_has(join, TRAIT_AS_OF) || !join_waits(join) || !plan_reaches(p, other, node))
+            continue;
+        for (int i = self; i < p->n_nodes; i++)
+            if (plan_reaches(p, self, i) && may_write(p, &p->nodes[i], join_settings(join)->table))
+                return true;
+    }
+    return false;
+}
+
+// Waiting for a downstream writer would deadlock. So would two joins that wait for each other, which
+// a function that is not known to write the table must not cause.
+static bool awaits(const struct plan *p, int self, int node)
+{
+    int table = join_settings(&p->nodes[self])->table;
+
+    return may_write(p, &p->nodes[node], table) && !plan_reaches(p, self, node) &&
+           (plan_node_feeds(p, &p->nodes[node], table) || !waits_in_turn(p, node, self));
+}
+
 int join_wait_open(struct join *j, struct err *e)
 {
     const struct plan *p = run_plan(j->op.run);
@@ -56,9 +81,8 @@ int join_wait_open(struct join *j, struct err *e)
     if (rc < 0 || (rc == 0 && !join_waits(j->op.node)))
         return rc;
     j->writers = heap_alloc((size_t)p->n_nodes * sizeof(*j->writers));
-    for (int i = 0; i < p->n_nodes; i++) // waiting for a downstream writer would deadlock
-        if (may_write(p, &p->nodes[i], join_settings(j->op.node)->table) &&
-            !plan_reaches(p, self, i))
+    for (int i = 0; i < p->n_nodes; i++)
+        if (awaits(p, self, i))
             j->writers[j->n_writers++] = i;
     return queue_open(&j->queue, &j->op, e);
 }
