@@ -589,8 +589,16 @@ static void process_tables(struct declaring *d)
 {
     struct fn *timer = settings_of(d->node)->timer;
 
-    for (int i = 0; timer != NULL && i < d->plan->n_tables; i++)
-        if (name_set_has(&fn_facts(timer)->tables_written, bytes_str(d->plan->tables[i].name)))
+    if (timer == NULL)
+        return;
+
+    const struct fn_facts *facts = fn_facts(timer);
+
+    for (const struct fn_row *r = facts->rows; r < facts->rows + facts->n_rows; r++)
+        if (fn_row_overwrites(r))
+            declare_table(d, plan_table_find(d->plan, r->table), TABLE_ON_TIMER);
+    for (int i = 0; facts->has_other_overwrites && i < d->plan->n_tables; i++)
+        if (name_set_has(&facts->tables_written, bytes_str(d->plan->tables[i].name)))
             declare_table(d, i, TABLE_ON_TIMER);
 }
 

@@ -109,9 +109,11 @@ struct fn_row {
     bool writes;
     bool stores;                // the method is put or insert
     bool patches;               // the method is patch
+    bool deletes;               // the method is delete
     bool stores_record;         // its argument may be the record, or a copy of it
     bool puts_record;           // the method is put, and its argument is always the record itself
     struct name_set overwrites; // the columns that a put, a patch or a delete may replace
+    struct name_set from_key; // the columns that may be computed from ctx.key; open: the whole key
     // A field without a name is the whole primary key. NULL if the function stores a whole row that
     // it has not built itself.
     const struct plan_field *constants;
@@ -158,7 +160,8 @@ struct fn_facts {
     enum fact deletes_rows;
     const struct fn_row *rows;
     size_t n_rows;
-    bool has_other_rows; // `rows` lacks a call whose table or method is computed
+    bool has_other_rows;       // `rows` lacks a call whose table or method is computed
+    bool has_other_overwrites; // such a call may be a put, a patch or a delete
 
     struct name_set methods; // the methods of ctx that it uses
     enum fact sets_key;      // it calls ctx:emit with a key
@@ -190,6 +193,11 @@ static inline bool fact_may(enum fact f)
 static inline bool fn_may_write(const struct fn_facts *facts)
 {
     return facts->tables_written.n > 0 || facts->tables_written.is_open;
+}
+
+static inline bool fn_row_overwrites(const struct fn_row *r)
+{
+    return r->overwrites.n > 0 || r->overwrites.is_open;
 }
 
 bool name_set_has(const struct name_set *s, struct bytes name);

@@ -491,6 +491,16 @@ static void keys_that_meet(void **state)
          "may both overwrite"},
         {TIMER_PUTS("'all'"), "write one row of t for different keys"},
         {TIMER_PUTS("ctx.key"), NULL},
+        {TIMER_PUTS("ctx.state.id"), "write one row of t for different keys"},
+        {TIMER_PUTS("ctx.key[1]"), NULL},
+        {TIMER_PUTS("tostring(ctx.key) .. '/' .. ctx.time"), NULL},
+        {JOB T "from 'a' :process { on = function(v, ctx) ctx.db.t:put(v) ctx:timer('t', 1) end, "
+               "timer = function(_, ctx) ctx.db.t:add('all', { n = 1 }) end }",
+         NULL},
+        {JOB T "from 'a' :merge(from 'b') :map(function(v, ctx) ctx.db.t:delete(v.id) end)", NULL},
+        {JOB T TWO_PARTS "from 'a' :merge(from 'b') :map(function(v, ctx) "
+                         "(v.p and ctx.db.t or ctx.db.u):add(v.id, { n = 1 }) end)",
+         NULL},
         {JOB T "from 'a' :by 's' :sort()" SLIDING ":into(t)", "overwrite newer rows of t"},
         {JOB "local a = from 'a' :where 'n > 0' a:sort() :merge(a) :http 'h'", "can get one id"},
         {JOB "local a = from 'a' a:sort() :merge(a) :merge(from 'b') :http 'h'", "can get one id"},

@@ -220,7 +220,7 @@ static void find_overwrite(void *arg, const struct fn_facts *facts)
     struct overwrite_search *s = arg;
 
     s->is_found |=
-        facts->has_other_rows && name_set_has(&facts->tables_written, bytes_str(s->table));
+        facts->has_other_overwrites && name_set_has(&facts->tables_written, bytes_str(s->table));
     for (const struct fn_row *r = facts->rows; r < facts->rows + facts->n_rows; r++)
         if (strcmp(r->table, s->table) == 0)
             s->is_found |=

@@ -58,7 +58,7 @@ enum table_mode {
     TABLE_FN_WRITE = 1 << 7,
     TABLE_FN_UNKNOWN = 1 << 8,  // a function may write tables that it does not name, as with SQL
     TABLE_BEHIND_VIEW = 1 << 9, // the node reads a materialized view of the table
-    TABLE_ON_TIMER = 1 << 10,   // the function that its timers call may write rows
+    TABLE_ON_TIMER = 1 << 10,   // the function that its timers call may overwrite rows
     TABLE_READS = TABLE_LOOKUP | TABLE_AS_OF | TABLE_FN_READ | TABLE_BEHIND_VIEW,
     TABLE_WRITES = TABLE_STORE | TABLE_FN_WRITE,
 };

@@ -7,6 +7,7 @@
 // drivers interleave as they arrive, which differs between a live job and a backlog. That is
 // harmless until they reach an order-dependent operator, or overwrite the same column of a table.
 #include "runtime/plan/effects/lineage.h"
+#include "runtime/plan/fn_facts.h"
 #include "runtime/plan/lint/plan_lint_table_reads.h"
 #include "runtime/plan/plan_passes.h"
 
@@ -174,11 +175,57 @@ static void lint_waiting_retry(struct plan *p, const struct plan_node *n, struct
 
 // --- tables ---
 
+// What the functions of a node do to the rows of one table.
+struct function_writes {
+    struct plan *plan;
+    int table;
+    bool writes_values; // a call may do more than read or delete
+    bool mixes_keys;    // a call may overwrite a row whose primary key is not made of ctx.key
+};
+
+static bool is_row_of_key(const struct function_writes *w, const struct fn_row *r)
+{
+    for (size_t i = 0; i < r->from_key.n; i++)
+        if (plan_is_key_column(w->plan, w->table, r->from_key.names[i]))
+            return true;
+    return r->from_key.is_open;
+}
+
+static void add_writes(void *arg, const struct fn_facts *facts)
+{
+    struct function_writes *w = arg;
+
+    w->writes_values |= facts->has_other_rows;
+    w->mixes_keys |= facts->has_other_overwrites;
+    for (const struct fn_row *r = facts->rows; r < facts->rows + facts->n_rows; r++) {
+        if (strcmp(r->table, w->plan->tables[w->table].name) != 0)
+            continue;
+        w->writes_values |= r->writes && !r->deletes;
+        w->mixes_keys |= fn_row_overwrites(r) && !is_row_of_key(w, r);
+    }
+}
+
+static struct function_writes writes_of(struct plan *p, int node, int table)
+{
+    struct function_writes w = {.plan = p, .table = table};
+
+    fn_facts_of_node(&p->nodes[node], add_writes, &w);
+    return w;
+}
+
+static bool only_deletes(struct plan *p, int node, int table)
+{
+    return !plan_node_uses(&p->nodes[node], table, TABLE_STORE) &&
+           !writes_of(p, node, table).writes_values;
+}
+
 // Returns a non-key column of the table that nodes a and b may both overwrite, or BYTES_NULL.
 static struct bytes overlap(struct plan *p, int a, int b, int table)
 {
     const struct type *row = plan_row_type(p, table);
 
+    if (only_deletes(p, a, table) && only_deletes(p, b, table))
+        return BYTES_NULL;
     for (size_t i = 0; i < row->n_fields; i++) {
         struct bytes column = row->fields[i].name;
 
@@ -252,7 +299,8 @@ static bool keeps_keys_apart(struct plan *p, const struct plan_node *n, int tabl
             (bytes_is_null(use->name) || plan_is_key_column(p, table, use->name)) &&
             lineage_has_key(p, n, use, &p->arena))
             return true;
-    return false;
+    return !plan_node_uses(n, table, TABLE_STORE) &&
+           !writes_of(p, (int)(n - p->nodes), table).mixes_keys;
 }
 
 // Warns if the timers of several keys can write one row. Each key's timers are in order, but a

@@ -37,8 +37,9 @@ enum atom_kind {
     ATOM_SCALAR = 1 << 7,  // any result of the library, or of a concatenation
     ATOM_OTHER = 1 << 8,   // anything stored or escaped; `number`: it is a field, and may be nil
     ATOM_RECORD = 1 << 9,
-    ATOM_FIELD = 1 << 10,  // as in struct fn_move; `number` is never_nil; no name: any field
-    ATOM_SOURCE = 1 << 11, // marks a value as computed from the field `name`; `number`: scaled
+    ATOM_FIELD = 1 << 10, // as in struct fn_move; `number` is never_nil; no name: any field
+    // Marks a value as computed from the field `name`, or from ctx.key if it has `within`.
+    ATOM_SOURCE = 1 << 11, // `number`: scaled
     ATOM_CTX = 1 << 12,
     ATOM_CTX_METHOD = 1 << 13,
     ATOM_DB = 1 << 14,

@@ -243,6 +243,8 @@ struct values index_get(struct analysis *x, struct values table, struct values k
         for (size_t k = 0; k < key.n; k++)
             if (key.atoms[k]->kind != ATOM_FALSE || (table.atoms[i]->kind & TABLES_WITH_ANY_KEY))
                 v = values_join(x, v, get(x, table.atoms[i], key.atoms[k]));
+    if (v.n > 0 && (table.kinds & ATOM_KEY)) // a part of the key
+        v = values_join(x, v, values_sources(x, values_only(x, table, ATOM_OTHER), false));
     return v;
 }
 

@@ -253,13 +253,46 @@ static struct name_set names_of_fields(struct values tables, struct arena *a)
     return set;
 }
 
-static void find_rows(const struct analysis *x, struct fn_facts *facts, struct arena *a)
+static bool is_from_key(struct values v)
+{
+    for (size_t i = 0; i < v.n; i++)
+        if ((v.atoms[i]->kind & (ATOM_OTHER | ATOM_SOURCE)) && !bytes_is_null(v.atoms[i]->within))
+            return true;
+    return false;
+}
+
+static struct name_set columns_from_key(struct analysis *x, struct values key, struct arena *a)
+{
+    struct values names = {0};
+
+    for (size_t i = 0; i < key.n; i++)
+        for (const struct built_field *f = key.atoms[i]->built ? key.atoms[i]->built->fields : NULL;
+             f != NULL; f = f->next)
+            if (is_from_key(f->value))
+                values_add_name(x, &names, f->name);
+    return set_of(names, is_from_key(key), a);
+}
+
+static bool may_overwrite(struct values methods)
+{
+    for (size_t i = 0; i < methods.n; i++) {
+        struct bytes name = methods.atoms[i]->name;
+
+        if (bytes_is_null(name) || bytes_eq_str(name, "put") || bytes_eq_str(name, "patch") ||
+            bytes_eq_str(name, "delete"))
+            return true;
+    }
+    return false;
+}
+
+static void find_rows(struct analysis *x, struct fn_facts *facts, struct arena *a)
 {
     struct buf rows = BUF_EMPTY;
 
     for (const struct table_call *c = x->table_calls; c != NULL; c = c->next) {
         if (c->methods.n != 1 || bytes_is_null(c->methods.atoms[0]->within)) {
             facts->has_other_rows = true;
+            facts->has_other_overwrites |= may_overwrite(c->methods);
             continue;
         }
 
@@ -269,7 +302,9 @@ static void find_rows(const struct analysis *x, struct fn_facts *facts, struct a
         row.puts_record = puts && (c->key.kinds & ~(unsigned)ATOM_NIL) == ATOM_RECORD;
         if (row.patches || puts)
             row.overwrites = names_of_fields(row.patches ? c->columns : c->key, a);
-        row.overwrites.is_open |= bytes_eq_str(c->methods.atoms[0]->name, "delete");
+        row.deletes = bytes_eq_str(c->methods.atoms[0]->name, "delete");
+        row.overwrites.is_open |= row.deletes;
+        row.from_key = columns_from_key(x, c->key, a);
         buf_append(&rows, &row, sizeof row);
     }
     facts->n_rows = rows.n / sizeof *facts->rows;

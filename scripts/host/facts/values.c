@@ -151,6 +151,8 @@ struct values values_sources(struct analysis *x, struct values v, bool scales)
         bool is_scaled = scales || (a->kind == ATOM_SOURCE && a->number != 0);
         struct atom mark = {.kind = ATOM_SOURCE, .name = a->name, .number = is_scaled};
 
+        if (a->kind & (ATOM_SOURCE | ATOM_OTHER))
+            mark.within = a->within;
         if (a->kind & (ATOM_FIELD | ATOM_SOURCE | ATOM_RECORD | ATOM_OTHER))
             marks = values_join(x, marks, values_of(x, mark));
     }
