@@ -443,6 +443,10 @@ static void lookups_of_own_rows(void **state)
     JOB T "from 'a' :process { on = function(v, ctx) ctx:timer('t', ctx.time) end, "               \
           "timer = function(_, ctx) ctx.db.t:put { id = " id ", n = 1 } end }"
 #define TWO_PARTS "local u = table 'u' 'a text, b text, n integer, primary key (a, b)' "
+#define DISORDERED_COUNT                                                                           \
+    JOB "from 'a' { disorder = '3s' } :window { size = '1m' } :aggregate { n = count() }"
+#define QUIET                                                                                      \
+    ":process { on = function(v, ctx) ctx:timer('t', ctx.time) end, timer = function() end }"
 #define SLIDING ":window { last = '1m', grace = '1ms' } :aggregate { n = count() }"
 
 static void keys_that_meet(void **state)
@@ -491,6 +495,8 @@ static void keys_that_meet(void **state)
          "may both overwrite"},
         {TIMER_PUTS("'all'"), "write one row of t for different keys"},
         {TIMER_PUTS("ctx.key"), NULL},
+        {DISORDERED_COUNT ":changes()" QUIET, "whether a timer fires before a record"},
+        {DISORDERED_COUNT ":final()" QUIET, NULL},
         {TIMER_PUTS("ctx.state.id"), "write one row of t for different keys"},
         {TIMER_PUTS("ctx.key[1]"), NULL},
         {TIMER_PUTS("tostring(ctx.key) .. '/' .. ctx.time"), NULL},

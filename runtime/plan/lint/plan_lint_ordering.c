@@ -47,12 +47,17 @@ static bool has_timers(const struct plan_node *n)
     return plan_node_has(n, TRAIT_TIMERS) && n->traits.waits != NULL;
 }
 
+// Returns whether the port emits its records at a watermark, in the order of event time.
+static bool emits_sorted(const struct plan_node *n, enum plan_port port)
+{
+    return port == OUT_FINAL || plan_node_sorts(n) || (plan_node_slides(n) && port == OUT_MAIN);
+}
+
 // Returns the nodes that determine the order of the records on one of the node's output ports.
 static struct drivers drivers_of_output(const struct plan_node *n, enum plan_port port,
                                         struct drivers in)
 {
-    if (n->n_inputs == 0 || port == OUT_FINAL || plan_node_sorts(n) ||
-        (plan_node_slides(n) && port == OUT_MAIN))
+    if (n->n_inputs == 0 || emits_sorted(n, port))
         return single_driver(n);
     if (n->kind == NODE_BY && in.second != NULL)
         in.keys_in_order = in.last_is_fixed = false;
@@ -92,10 +97,8 @@ static bool compares_keys(const struct plan_node *n)
 
 static bool allows_disorder(const struct plan *p, const struct plan_node *n)
 {
-    if (plan_node_sorts(n) || n->kind == NODE_AGGREGATE)
-        return false;
-    for (int k = 0; k < n->n_inputs; k++)
-        if (allows_disorder(p, &p->nodes[n->inputs[k].node]))
+    for (const struct plan_input *in = n->inputs; in < n->inputs + n->n_inputs; in++)
+        if (!emits_sorted(&p->nodes[in->node], in->port) && allows_disorder(p, &p->nodes[in->node]))
             return true;
     return n->kind == NODE_SOURCE && n->source.disorder_ms > 0;
 }
