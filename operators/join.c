@@ -275,6 +275,8 @@ static int hold(struct join *j, struct event *ev, struct err *e)
 {
     int64_t at;
 
+    // A retried record joins the end of the queue, so later ones of its key must stay out of it.
+    operator_touch(&j->op, &ev->key, TOUCH_ORDER);
     if (time_wanted(j, ev, &at, e) != 0 || needs_no_wait(j, ev))
         at = INT64_MIN;
     return join_wait_push(j, ev, at, e);

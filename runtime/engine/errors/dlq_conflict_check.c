@@ -29,6 +29,8 @@ struct request parking_request(const struct parking *p)
     const struct tracer *t = &p->tracer;
     struct request q = {.own = p->own, .touches = &t->touches, .rank = RANK_LAST};
 
+    if (t->dequeuing) // it follows the records that left the queue before, even if they are parked
+        return q;
     if (t->releasing)
         q.rank.major = t->past->rank.major | 1;
     else if (t->past != NULL)

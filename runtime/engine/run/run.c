@@ -456,12 +456,17 @@ int operator_self(struct operator *o, struct event *ev, struct err *e)
 {
     struct run *r = o->run;
     struct arena *outer = r->arena;
+    struct tracer *tracer = r->tracer;
     int rc;
 
     ASSERT(r->closing);
     arena_reset(&r->born_arena);
     r->arena = &r->born_arena;
+    if (tracer != NULL)
+        tracer->dequeuing = plan_node_has(o->node, TRAIT_AS_OF);
     rc = enter_born(o, OUT_SELF, ev, e);
+    if (tracer != NULL)
+        tracer->dequeuing = false;
     r->arena = outer;
     return rc;
 }
