@@ -229,6 +229,11 @@ static void lag_shard(struct key_flow_step *s)
         key_flow_assign(s, x->fields[i].name, NULL);
 }
 
+static void lag_effects(struct declaring *d)
+{
+    d->effects->of.has_ttl = settings_of(d->node)->ttl_ms >= 0;
+}
+
 static void lag_fields(struct declaring *d)
 {
     const struct lag_settings *s = settings_of(d->node);
@@ -267,6 +272,7 @@ const struct word word_lag = {
                .for_events = "lag is",
                .rules = RULE_BIT(RULE_NULLS)},
     .effects = {.key = KEY_KEPT, .order = ORDER_OF_KEY, .deletions = DELETIONS_KEPT},
+    .tables = lag_effects,
     .fields = lag_fields,
     .check = lag_check,
     .gives = lag_gives,

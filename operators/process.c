@@ -589,6 +589,7 @@ static void process_tables(struct declaring *d)
 {
     struct fn *timer = settings_of(d->node)->timer;
 
+    d->effects->of.has_ttl = settings_of(d->node)->ttl_ms >= 0;
     if (timer == NULL)
         return;
 

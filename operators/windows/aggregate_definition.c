@@ -213,7 +213,8 @@ static const struct operator_type *aggregate_picks(const struct plan *p, const s
 // The rows are stored by the :into that follows.
 static void aggregate_tables(struct declaring *d)
 {
-    if (d->node->aggregate.ttl_ms >= 0)
+    d->effects->of.has_ttl = d->node->aggregate.ttl_ms >= 0;
+    if (d->effects->of.has_ttl)
         declare_table(d, d->node->aggregate.table, TABLE_DELETE);
 }
 

@@ -474,6 +474,13 @@ static void keys_that_meet(void **state)
         {JOB T "from 'a' :merge(from 'b') :sort()" PUT_AT("ctx.key"), NULL},
         {WAITED PUT_AT("v.id"), "is written after later records of other keys"},
         {WAITED PUT_AT("ctx.key"), NULL},
+        {WAITED ":dedupe { within = '1m' } :to 'o'", "its id may be forgotten"},
+        {WAITED ":lag({ p = 'n' }, { ttl = '1m' }) :to 'o'", "state of its key may expire"},
+        {WAITED ":process { ttl = '1m', on = function(v) return v end } :to 'o'",
+         "state of its key may expire"},
+        {WAITED ":aggregate({ n = count() }, { ttl = '1m' }) :into 'c'",
+         "state of its key may expire"},
+        {WAITED ":lag { p = 'n' } :to 'o'", NULL},
         {JOB T "from 'a' { key = 'id' } :sort()" PUT_RECORD, NULL},
         {JOB T "from 'a' { key = 's' } :sort()" PUT_RECORD, "overwrite newer rows of t"},
         {JOB TWO_PARTS "from 'a' :by('a', 'b') :sort() "
@@ -495,6 +502,15 @@ static void keys_that_meet(void **state)
          "may both overwrite"},
         {TIMER_PUTS("'all'"), "write one row of t for different keys"},
         {TIMER_PUTS("ctx.key"), NULL},
+        {JOB "from 'a'" SLIDING ":by 's' :lag { p = 'n' } :to 'o'", "others overtake them"},
+        {JOB "from 'a'" SLIDING ":by 's' :sort() :lag { p = 'n' } :to 'o'", NULL},
+        {JOB T "local a = from 'a' { key = 's' } :sort() a:set { n = '1' } :merge(a) :into(t)",
+         "overwrite newer rows of t"},
+        {JOB T
+         "local h = table 'h' 'id text primary key' { history = '1d' } from 'b' :into(h) "
+         "local function look(s) return s:join(h, { as = 'h', at = '$time', wait = '1m' }) end "
+         "local a = look(from 'a') look(a) :merge(a) :lag { p = 'n' } :to 'o'",
+         "interleave"},
         {DISORDERED_COUNT ":changes()" QUIET, "whether a timer fires before a record"},
         {DISORDERED_COUNT ":final()" QUIET, NULL},
         {TIMER_PUTS("ctx.state.id"), "write one row of t for different keys"},

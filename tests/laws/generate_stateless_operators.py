@@ -130,7 +130,7 @@ def rekey(job, s, names):
     order = "none" if s.order == "key" and not same else s.order
     kinds = tuple(s.fields[name] for name in names)
     new = {"keys": names, "key_kinds": kinds, "plain_key": False, "order": order}
-    new["window_key"] = False
+    new |= {"window_key": False, "regrouped": s.regrouped or s.held and not same}
     return job.call(s, "by", *names, records=records, **new)
 
 

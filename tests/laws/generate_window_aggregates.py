@@ -170,7 +170,7 @@ def changes(job, s, r):
     # Intermediate results are deterministic only if the order of events is known.
     latest = r.random() < 0.2 or None
     coalesced = bool(latest) or s.changelog or bool(w and w.kind == "gap")
-    coalesced |= results.order == "none"
+    coalesced |= results.order == "none" or s.regrouped
     records = s.records if coalesced or results.changes is None else results.changes
     new = {"kind": "Stream", "records": records, "coalesced": coalesced, "changelog": False}
     new |= {"modelled": s.modelled and (coalesced or results.changes is not None)}

@@ -68,6 +68,7 @@ class Stream:
     slack: int = 0  # how far times may be moved back before a record is late
     ahead: bool = False  # an operator has shifted event times later than the source's
     held: bool = False  # a join has buffered the records until its other input caught up
+    regrouped: bool = False  # the key has changed since, so a retry can lose its place
     changelog: bool = False
     versions: list | None = None  # for a changelog source: all its records
     tombstones: bool = False  # the stream may contain tombstones

@@ -45,6 +45,7 @@ struct operator_effects {
     enum deletion_effect deletions;
     bool sets_time;        // the node gives its records another event time
     bool drops_duplicates; // the node remembers ids for a limited time
+    bool has_ttl;          // the node forgets the state of a key that is not used for a time
 };
 
 enum table_mode {

@@ -17,7 +17,7 @@ struct drivers {
     bool keys_in_order;                     // the order of each key's records is deterministic
     bool last_is_fixed;                     // which record of a key comes last is deterministic
     const struct plan_node *latest;         // an upstream `changes { latest = true }`, or NULL
-    const struct plan_node *regrouped; // a node that has replaced the key since a sort, or NULL
+    const struct plan_node *regrouped; // a node that has replaced the key since `first`, or NULL
     const struct plan_node *waited;    // an upstream temporal join with `wait`, or NULL
 };
 
@@ -28,7 +28,7 @@ static struct drivers single_driver(const struct plan_node *n)
 
 static struct drivers drivers_merged(struct drivers a, struct drivers b)
 {
-    bool same = a.first == b.first && a.second == b.second;
+    bool same = a.first == b.first && a.second == b.second && a.waited == b.waited;
 
     if (a.first == NULL || b.first == NULL)
         return a.first != NULL ? a : b;
@@ -62,7 +62,7 @@ static struct drivers drivers_of_output(const struct plan_node *n, enum plan_por
     if (n->kind == NODE_BY && in.second != NULL)
         in.keys_in_order = in.last_is_fixed = false;
     if (n->kind == NODE_BY && n->effects->of.key == KEY_REPLACED && in.second == NULL &&
-        plan_node_sorts(in.first))
+        (plan_node_sorts(in.first) || plan_node_slides(in.first)))
         in.regrouped = n;
     if (plan_node_has(n, TRAIT_AS_OF) && n->traits.waits != NULL)
         in.waited = n;
@@ -161,19 +161,29 @@ static void lint_released(struct plan *p, struct plan_node *n, struct drivers in
             "their ids have expired. Dedupe before the operator that blocks them (law 3)");
 }
 
-// A retried record gives up its keys when it begins to wait for a table. A window then counts it as
-// late, but its partners in a join and its key's timers go on without it.
+// Returns what the node's watermark can do to a key that no parked record holds, or NULL. A window
+// is left out, because it counts the retried record as late.
+static const char *effect_of_time(const struct plan_node *n)
+{
+    if (n->n_inputs > 1 && plan_node_has(n, TRAIT_COUNTS_LATE))
+        return "its partners here may expire";
+    if (has_timers(n) && !plan_node_has(n, TRAIT_DEADLINES))
+        return "the timers of its key may fire";
+    if (n->effects->of.drops_duplicates)
+        return "its id may be forgotten here";
+    return n->effects->of.has_ttl ? "the state of its key may expire" : NULL;
+}
+
+// A retried record gives up its keys when it begins to wait for a table.
 static void lint_waiting_retry(struct plan *p, const struct plan_node *n, struct drivers in)
 {
-    bool joins = n->n_inputs > 1 && plan_node_has(n, TRAIT_COUNTS_LATE);
+    const char *effect = effect_of_time(n);
 
-    if (in.waited != NULL && p->errors.park == PARK_KEY &&
-        (joins || (has_timers(n) && !plan_node_has(n, TRAIT_DEADLINES))))
+    if (in.waited != NULL && p->errors.park == PARK_KEY && effect != NULL)
         plan_warn(p, n->line,
                   "in %s: while a retried record waits in the join on line %d, %s. Look the table "
                   "up after this operator (law 3)",
-                  plan_node_word(n), in.waited->line,
-                  joins ? "its partners here may expire" : "the timers of its key may fire");
+                  plan_node_word(n), in.waited->line, effect);
 }
 
 // --- tables ---

@@ -402,7 +402,7 @@ static void lint_expired(struct plan *p, struct plan_node *n)
 // Returns the sort or the sliding window that emits the node's records, or NULL.
 static const struct plan_node *sort_of(const struct plan *p, const struct plan_node *n)
 {
-    while (n->n_inputs == 1 && n->kind != NODE_CHANGES && n->kind != NODE_AGGREGATE &&
+    while (n->n_inputs > 0 && n->kind != NODE_CHANGES && n->kind != NODE_AGGREGATE &&
            !plan_node_sorts(n))
         n = &p->nodes[n->inputs[0].node];
     return plan_node_sorts(n) || plan_node_slides(n) ? n : NULL;
