@@ -65,6 +65,8 @@ static int emit_pair(struct join *j, struct event *ev, int side, struct waiting_
     out.time = ev->time > waiting_time(other) ? ev->time : waiting_time(other);
     out.headers = NULL;
     out.n_headers = 0;
+    if (ev->old != NULL) // a window's change has the name of its row there, and its partner has not
+        out.key_raw = BYTES_NULL;
     return operator_emit(&j->op, OUT_MAIN, &out, e);
 }
 

@@ -55,6 +55,7 @@ def merge(job, s, r):
     need(all(optional(s.fields).get(n, k) == k for n, k in optional(other.fields).items()))
     new = _together(s, other, s.records + other.records, True)
     new |= {"fields": fields, "keys": s.keys if s.keys == other.keys else ()}
+    new["window_key"] = s.window_key or other.window_key
     return job.call(s, "merge", Lua(other.var), other=other, **new)
 
 
