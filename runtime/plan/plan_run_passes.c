@@ -162,6 +162,7 @@ int plan_finish(struct plan *p, struct err *e)
         return rc;
     plan_pass_table_sets(p);
     plan_pass_field_sets(p);
+    plan_pass_key_order(p);
     if (plan_is_sharded(p))
         rc = plan_pass_shards(p, e);
     if (rc == 0)

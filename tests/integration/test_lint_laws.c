@@ -481,6 +481,9 @@ static void keys_that_meet(void **state)
         {WAITED ":aggregate({ n = count() }, { ttl = '1m' }) :into 'c'",
          "state of its key may expire"},
         {WAITED ":lag { p = 'n' } :to 'o'", NULL},
+        {WAITED ":map(function(v, ctx) return ctx.db.e:get(ctx.key) end) :to 'o' "
+                "table 'e' 'id text primary key, at time' { ttl = '1m after at' }",
+         "a row that it reads may expire"},
         {JOB T "from 'a' { key = 'id' } :sort()" PUT_RECORD, NULL},
         {JOB T "from 'a' { key = 's' } :sort()" PUT_RECORD, "overwrite newer rows of t"},
         {JOB TWO_PARTS "from 'a' :by('a', 'b') :sort() "

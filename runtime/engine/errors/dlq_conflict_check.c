@@ -29,7 +29,7 @@ struct request parking_request(const struct parking *p)
     const struct tracer *t = &p->tracer;
     struct request q = {.own = p->own, .touches = &t->touches, .rank = RANK_LAST};
 
-    if (t->dequeuing) // it follows the records that left the queue before, even if they are parked
+    if (t->dequeuing && record_locks_have(&p->holds, p->own)) // an older one has left the queue
         return q;
     if (t->releasing)
         q.rank.major = t->past->rank.major | 1;

@@ -30,7 +30,7 @@ struct tracer {
     int (*admitted)(struct tracer *t, struct err *e);
     const struct holder *past; // the failed record being retried or released, or NULL
     bool releasing; // true while timers and windows that a failed record delayed are fired
-    bool dequeuing; // true while a temporal join emits from its queue, whose order is what counts
+    bool dequeuing; // true while a temporal join emits from its queue
 
     struct touches touches;    // the keys and rows that the current or last record used
     struct arena arena;        // memory for the keys in `touches`

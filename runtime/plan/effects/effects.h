@@ -91,8 +91,16 @@ struct field_write {
     bool is_value;                // the field is the value of `expr` for this very record
 };
 
+// What the order of one key's records means downstream, for as long as they keep that key.
+enum key_order {
+    KEY_ORDER_FREE,
+    KEY_ORDER_NEEDED,
+    KEY_ORDER_OVERWRITES, // a record also replaces what the earlier ones have stored
+};
+
 struct node_effects {
     struct operator_effects of; // the operator's, refined for this node
+    enum key_order downstream;  // known only for a temporal join and the nodes after it
     uint16_t *tables;           // the enum table_mode bits of each of plan.tables
     int n_tables;
     struct field_use *uses;
@@ -126,6 +134,8 @@ void declare_write(struct declaring *d, struct field_write write);
 void plan_pass_table_sets(struct plan *p);
 // Fills the uses and writes of fields, once expressions are compiled and tables are complete.
 void plan_pass_field_sets(struct plan *p);
+// Fills node_effects.downstream, after both.
+void plan_pass_key_order(struct plan *p);
 
 // Returns whether the expression is `$key`.
 bool plan_expr_is_key(const struct plan_expr *x);

@@ -163,8 +163,11 @@ static void lint_released(struct plan *p, struct plan_node *n, struct drivers in
 
 // Returns what the node's watermark can do to a key that no parked record holds, or NULL. A window
 // is left out, because it counts the retried record as late.
-static const char *effect_of_time(const struct plan_node *n)
+static const char *effect_of_time(const struct plan *p, const struct plan_node *n)
 {
+    for (int t = 0; t < p->n_tables; t++)
+        if (p->tables[t].ttl != NULL && plan_node_uses(n, t, TABLE_LOOKUP | TABLE_FN_READ))
+            return "a row that it reads may expire";
     if (n->n_inputs > 1 && plan_node_has(n, TRAIT_COUNTS_LATE))
         return "its partners here may expire";
     if (has_timers(n) && !plan_node_has(n, TRAIT_DEADLINES))
@@ -177,7 +180,7 @@ static const char *effect_of_time(const struct plan_node *n)
 // A retried record gives up its keys when it begins to wait for a table.
 static void lint_waiting_retry(struct plan *p, const struct plan_node *n, struct drivers in)
 {
-    const char *effect = effect_of_time(n);
+    const char *effect = effect_of_time(p, n);
 
     if (in.waited != NULL && p->errors.park == PARK_KEY && effect != NULL)
         plan_warn(p, n->line,
@@ -275,16 +278,6 @@ static void lint_table(struct plan *p, const struct drivers *of, int table)
         }
 }
 
-// Returns whether the node is an `into` that writes $key to a primary key column.
-static bool writes_own_row(struct plan *p, const struct plan_node *n)
-{
-    for (int i = 0; n->kind == NODE_INTO && i < n->into.n; i++)
-        if (plan_expr_is_key(&n->into.columns[i].expr) &&
-            plan_is_key_column(p, n->into.table, n->into.columns[i].name))
-            return true;
-    return false;
-}
-
 // Warns if a failed record, once retried, could overwrite a row that a later record has written.
 static void lint_requeued(struct plan *p, const struct drivers *of, int node, int table)
 {
@@ -292,8 +285,7 @@ static void lint_requeued(struct plan *p, const struct drivers *of, int node, in
 
     if (join == NULL || !plan_node_has(join, TRAIT_AS_OF) || !of[node].last_is_fixed ||
         p->tables[table].aggregate >= 0 || p->tables[table].history != NULL ||
-        bytes_is_null(overlap(p, node, node, table)) || writes_own_row(p, n) ||
-        plan_function_writes_own_rows(p, n, table))
+        bytes_is_null(overlap(p, node, node, table)) || plan_writes_own_rows(p, n, table))
         return;
     plan_warn(p, n->line,
               "in %s: a record that fails before the join of line %d is written after later "
@@ -329,7 +321,7 @@ static void lint_timer_rows(struct plan *p, const struct drivers *of, int node, 
     if (timers == NULL || !has_timers(timers) || plan_node_has(timers, TRAIT_DEADLINES) ||
         !in.last_is_fixed || p->tables[table].aggregate >= 0 || p->tables[table].history != NULL ||
         bytes_is_null(overlap(p, node, node, table)) || keeps_keys_apart(p, n, table) ||
-        plan_function_writes_own_rows(p, n, table))
+        plan_writes_own_rows(p, n, table))
         return;
     plan_warn(p, n->line,
               "in %s: if the timers of line %d write one row of %s for different keys, the last "

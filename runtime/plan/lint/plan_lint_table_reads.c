@@ -232,12 +232,12 @@ static bool uses_own_rows(struct own_rows x)
     return x.holds && has_use;
 }
 
-bool plan_function_writes_own_rows(struct plan *p, const struct plan_node *n, int table)
+bool plan_writes_own_rows(struct plan *p, const struct plan_node *n, int table)
 {
     const struct type *row = plan_row_type(p, table);
 
     for (const struct type_field *f = row->fields; f < row->fields + row->n_fields; f++)
-        if (plan_node_uses(n, table, TABLE_FN_WRITE) && plan_is_key_column(p, table, f->name) &&
+        if (plan_node_uses(n, table, TABLE_WRITES) && plan_is_key_column(p, table, f->name) &&
             uses_own_rows((struct own_rows){p, n, table, f->name, .writes = true}))
             return true;
     return false;

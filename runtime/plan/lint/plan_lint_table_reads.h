@@ -8,7 +8,7 @@
 
 // Returns whether a function of the node calls ctx.db:sql, and so counts as a reader of all tables.
 bool plan_node_uses_sql(struct plan_node *n);
-// Returns whether the node's functions write only rows whose primary key has the record's key.
-bool plan_function_writes_own_rows(struct plan *p, const struct plan_node *n, int table);
+// Returns whether the node writes only rows whose primary key has the record's key.
+bool plan_writes_own_rows(struct plan *p, const struct plan_node *n, int table);
 
 #endif

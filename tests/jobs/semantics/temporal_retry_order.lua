@@ -24,3 +24,32 @@ for _, fails in ipairs { false, true } do
     t:parked {}
   end)
 end
+
+local last = table "last" [[ k text primary key, id integer ]]
+local as_of = { as = "j", on = "k", at = "$time", wait = "1m" }
+
+from "rows" :join(rates, as_of) :into(last, { k = "$key", id = "id" })
+from "events" :map(function(v) assert(not v.fails) return v end) :by "k" :join(rates, as_of) :to "rich"
+
+local function load_rates(t)
+  t:advance "12s"
+  t:send("rates", { k = "a", v = 1 }, { time = T0 + 1000 })
+  t:send("rates", { k = "c", v = 2 }, { time = T0 + 12900 })
+end
+
+test("a corrected record does not overwrite a later one", function(t)
+  load_rates(t)
+  t:send("rows", "{oops", { key = "a", raw = true, time = T0 + 11000 })
+  t:send("rows", { k = "a", id = 2 }, { key = "a", time = T0 + 12000 })
+  t:retry { value = { k = "a", id = 1 } }
+  t:rows("select id from last", { { id = 2 } })
+  t:parked { { state = "overtaken" } }
+end)
+
+test("the key is not held if nothing after the join needs its order", function(t)
+  load_rates(t)
+  t:send("events", { k = "a", id = 1, fails = true }, { key = "x", time = T0 + 11000 })
+  t:send("events", { k = "a", id = 2 }, { key = "y", time = T0 + 12000 })
+  t:expect("rich", { { id = 2 } })
+  t:parked { { class = "lua" } }
+end)
