@@ -4,6 +4,7 @@
 // it knows a request by its key, which several rows may share, so the row's own key is added.
 #include "runtime/engine/output/output_listing.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "runtime/base/array.h"
@@ -123,13 +124,21 @@ static void capture(struct output_listing *l, struct bytes row_key, bool deletes
     delivery_buffer_clear(r->deliveries);
 }
 
-// Tests whether a later output of the same row replaces this one for a reader.
-static bool is_replaced(const struct output_listing *l, const struct listed_output *o)
+static int compare_keys(const struct listed_output *a, const struct listed_output *b)
 {
-    for (const struct listed_output *later = o + 1; later < l->outputs + l->n; later++)
-        if (bytes_eq(later->key, o->key) && strcmp(later->destination, o->destination) == 0)
-            return true;
-    return false;
+    int c = strcmp(a->destination, b->destination);
+
+    return c != 0 ? c : bytes_cmp(a->key, b->key);
+}
+
+// Orders pointers to outputs by key, and those of one key as they were emitted.
+static int by_key_in_order(const void *a, const void *b)
+{
+    const struct listed_output *x = *(const struct listed_output *const *)a;
+    const struct listed_output *y = *(const struct listed_output *const *)b;
+    int c = compare_keys(x, y);
+
+    return c != 0 ? c : (x > y) - (x < y);
 }
 
 int run_listed(struct run *r, struct err *e)
@@ -138,9 +147,16 @@ int run_listed(struct run *r, struct err *e)
     int rc = 0;
 
     capture(l, BYTES_NULL, l->config.deletions);
-    for (size_t i = 0; i < l->n && rc == 0; i++)
-        if (!is_replaced(l, &l->outputs[i]))
-            rc = l->config.each(l->config.arg, &l->outputs[i], e);
+
+    const struct listed_output **sorted =
+        (const struct listed_output **)arena_alloc(&l->arena, (l->n + 1) * sizeof(void *));
+
+    for (size_t i = 0; i < l->n; i++)
+        sorted[i] = &l->outputs[i];
+    qsort((void *)sorted, l->n, sizeof(void *), by_key_in_order);
+    for (size_t i = 0; i < l->n && rc == 0; i++) // a reader keeps the last output of a key
+        if (i + 1 == l->n || compare_keys(sorted[i], sorted[i + 1]) != 0)
+            rc = l->config.each(l->config.arg, sorted[i], e);
     l->n = r->n_undo = r->undo_bytes.n = 0;
     arena_reset(&l->arena);
     return rc;
