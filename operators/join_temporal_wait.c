@@ -23,7 +23,6 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/plan/effects/effects.h"
-#include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/record/key_parts.h"
 
 #include <stdio.h>
@@ -44,46 +43,57 @@ static bool may_write(const struct plan *p, const struct plan_node *n, int table
     return plan_node_feeds(p, n, table) || plan_node_uses(n, table, TABLE_FN_UNKNOWN);
 }
 
-// Tests whether the node follows another waiting join, which waits for a node after join `self`.
-static bool waits_in_turn(const struct plan *p, int node, int self)
+// Tests whether the node is a waiting join that may wait for one of the flagged nodes.
+static bool may_await(const struct plan *p, const struct plan_node *n, const bool *flagged)
 {
-    for (int other = 0; other < p->n_nodes; other++) {
-        const struct plan_node *join = &p->nodes[other];
-
-        if (!plan_node_has(join, TRAIT_AS_OF) || !join_waits(join) || !plan_reaches(p, other, node))
-            continue;
-        for (int i = self; i < p->n_nodes; i++)
-            if (plan_reaches(p, self, i) && may_write(p, &p->nodes[i], join_settings(join)->table))
-                return true;
-    }
+    for (int i = 0; i < p->n_nodes && plan_node_has(n, TRAIT_AS_OF) && join_waits(n); i++)
+        if (flagged[i] && may_write(p, &p->nodes[i], join_settings(n)->table))
+            return true;
     return false;
 }
 
-// Waiting for a downstream writer would deadlock. So would two joins that wait for each other, which
-// a function that is not known to write the table must not cause.
-static bool awaits(const struct plan *p, int self, int node)
+static bool has_flagged_input(const struct plan_node *n, const bool *flagged)
 {
-    int table = join_settings(&p->nodes[self])->table;
+    for (int i = 0; i < n->n_inputs; i++)
+        if (flagged[n->inputs[i].node])
+            return true;
+    return false;
+}
 
-    return may_write(p, &p->nodes[node], table) && !plan_reaches(p, self, node) &&
-           (plan_node_feeds(p, &p->nodes[node], table) || !waits_in_turn(p, node, self));
+// Waiting for a downstream writer would deadlock. So would two joins that wait for each other,
+// which a function that is not known to write the table must not cause.
+static void find_writers(struct join *j, const struct plan *p)
+{
+    int table = join_settings(j->op.node)->table;
+    bool *downstream = heap_zalloc((size_t)p->n_nodes),
+         *waits_in_turn = heap_zalloc((size_t)p->n_nodes);
+
+    for (int i = 0; i < p->n_nodes; i++) // a node's inputs precede it
+        downstream[i] = &p->nodes[i] == j->op.node || has_flagged_input(&p->nodes[i], downstream);
+    j->writers = heap_alloc((size_t)p->n_nodes * sizeof(*j->writers));
+    for (int i = 0; i < p->n_nodes; i++) {
+        const struct plan_node *n = &p->nodes[i];
+
+        waits_in_turn[i] = has_flagged_input(n, waits_in_turn) || may_await(p, n, downstream);
+        if (!downstream[i] &&
+            (waits_in_turn[i] ? plan_node_feeds(p, n, table) : may_write(p, n, table)))
+            j->writers[j->n_writers++] = i;
+    }
+    heap_free(downstream);
+    heap_free(waits_in_turn);
 }
 
 int join_wait_open(struct join *j, struct err *e)
 {
-    const struct plan *p = run_plan(j->op.run);
-    int self = (int)(j->op.node - p->nodes), rc;
     char name[512];
     int64_t waited;
+    int rc;
 
     snprintf(name, sizeof name, WAITED_NUMBER, j->op.node->id);
     rc = run_number_get(j->op.run, name, &waited, e);
     if (rc < 0 || (rc == 0 && !join_waits(j->op.node)))
         return rc;
-    j->writers = heap_alloc((size_t)p->n_nodes * sizeof(*j->writers));
-    for (int i = 0; i < p->n_nodes; i++)
-        if (awaits(p, self, i))
-            j->writers[j->n_writers++] = i;
+    find_writers(j, run_plan(j->op.run));
     return queue_open(&j->queue, &j->op, e);
 }
 
