@@ -273,13 +273,16 @@ static int table_process(struct join *j, struct event *ev, struct err *e)
 // If `at` is no time, the lookup reports that when it is the record's turn.
 static int hold(struct join *j, struct event *ev, struct err *e)
 {
+    static const unsigned modes[] = {
+        [KEY_ORDER_NEEDED] = TOUCH_ORDER,
+        [KEY_ORDER_UPDATES] = TOUCH_ORDER | TOUCH_OVERWRITE | TOUCH_READ,
+        [KEY_ORDER_REPLACES] = TOUCH_ORDER | TOUCH_OVERWRITE};
     enum key_order order = j->op.node->effects->downstream;
     int64_t at;
 
     // A retried record joins the end of the queue, so later ones of its key must stay out of it.
     if (order != KEY_ORDER_FREE)
-        operator_touch(&j->op, &ev->key,
-                       TOUCH_ORDER | (order == KEY_ORDER_OVERWRITES ? TOUCH_OVERWRITE : 0));
+        operator_touch(&j->op, &ev->key, modes[order]);
     if (time_wanted(j, ev, &at, e) != 0 || needs_no_wait(j, ev))
         at = INT64_MIN;
     return join_wait_push(j, ev, at, e);

@@ -62,6 +62,7 @@ struct join {
     int *writers;        // the nodes whose watermarks make up the table's
     int n_writers;
     bool has_sinks; // with a stream: whether unmatched records need an occurrence
+    bool has_plain_keys; // with a stream: only one input names windows, so no pair does
 };
 
 // Builds the left value with the right one as its member `as`. A left value that is nil counts as
@@ -85,6 +86,8 @@ int join_wait_flush(struct join *j, struct err *e) LEAT_CHECKED;
 
 // Returns the advice for a changelog's join with a table: the materialized view to write instead.
 const char *join_view_advice(struct plan *p, const struct plan_node *n);
+// Returns how many inputs of a stream join have the changes of windows, whose key_raw names a row.
+int join_count_window_names(const struct plan *p, const struct plan_node *n);
 void join_lint(struct plan *p, const struct plan_node *n);
 // Finds the join of streams that gave the records of this input their event time; NULL: none.
 const struct plan_node *join_that_times(const struct plan *p, const struct plan_input *in);

@@ -6,6 +6,7 @@
 
 #include "runtime/base/datetime.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
+#include "runtime/plan/effects/effects.h"
 #include "runtime/plan/plan_lookup_joins.h"
 
 static void lint_lookup(struct plan *p, const struct plan_node *n)
@@ -65,10 +66,35 @@ static void lint_chain(struct plan *p, const struct plan_node *n, int side)
               first->line, x->kind == JOIN_INNER ? "" : ", or from the end of its wait", grace);
 }
 
+static bool names_windows(const struct plan *p, const struct plan_node *n)
+{
+    if (n->kind == NODE_CHANGES)
+        return n->changes.table < 0 &&
+               p->nodes[n->inputs[0].node].aggregate.window.kind != WINDOW_NONE;
+    if (n->effects->of.key == KEY_REPLACED || n->kind == NODE_AGGREGATE)
+        return false;
+    if (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES))
+        return join_count_window_names(p, n) == SIDES;
+    for (int i = 0; i < n->n_inputs; i++)
+        if (names_windows(p, &p->nodes[n->inputs[i].node]))
+            return true;
+    return false;
+}
+
+int join_count_window_names(const struct plan *p, const struct plan_node *n)
+{
+    return names_windows(p, &p->nodes[n->inputs[SIDE_LEFT].node]) +
+           names_windows(p, &p->nodes[n->inputs[SIDE_RIGHT].node]);
+}
+
 void join_lint(struct plan *p, const struct plan_node *n)
 {
     if (join_settings(n)->with != JOIN_STREAM)
         lint_lookup(p, n);
     for (int side = 0; join_settings(n)->with == JOIN_STREAM && side < SIDES; side++)
         lint_chain(p, n, side);
+    if (join_settings(n)->with == JOIN_STREAM && join_count_window_names(p, n) == SIDES)
+        plan_warn(p, n->line,
+                  "in join: a pair is published under the window of the change that arrives "
+                  "second. Give both streams their key with :by (law 2)");
 }

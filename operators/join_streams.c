@@ -65,7 +65,7 @@ static int emit_pair(struct join *j, struct event *ev, int side, struct waiting_
     out.time = ev->time > waiting_time(other) ? ev->time : waiting_time(other);
     out.headers = NULL;
     out.n_headers = 0;
-    if (ev->old != NULL) // a window's change has the name of its row there, and its partner has not
+    if (j->has_plain_keys && ev->old != NULL)
         out.key_raw = BYTES_NULL;
     return operator_emit(&j->op, OUT_MAIN, &out, e);
 }
@@ -277,6 +277,7 @@ int join_streams_open(struct join *j, struct err *e)
     if (x->lo_ms > x->hi_ms)
         return err_set(e, LEAT_EINVAL, "within = {from, to}: from is after to");
     j->has_sinks = plan_has_sinks(run_plan(j->op.run));
+    j->has_plain_keys = join_count_window_names(run_plan(j->op.run), n) == 1;
     j->buffer.fast = fast_path("join_blocks");
     j->buffer.finds_kinds = true;
     return waiting_open(&j->buffer, &j->op, &spec, e);

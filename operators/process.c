@@ -687,7 +687,7 @@ const struct word word_process = {
     .settings = settings,
     .size = sizeof(struct process_settings),
     .traits = {.flags = TRAIT_TIMERS, .rules = RULE_BIT(RULE_NULLS)},
-    .effects = {.key = KEY_BY_FUNCTION, .order = ORDER_OF_KEY, .deletions = DELETIONS_ENDED},
+    .effects = {.key = KEY_BY_FUNCTION, .order = ORDER_OF_KEY, .deletions = DELETIONS_ENDED, .state = KEY_ORDER_UPDATES},
     .refine = process_refine,
     .tables = process_tables,
     .fingerprint = process_means,

@@ -7,8 +7,7 @@
 //
 //   1. Records that are not late are emitted in the order (time, key, topic, partition, offset),
 //      regardless of the order of arrival. A record with exactly the watermark's time may still
-//      arrive, so a record waits until the watermark is past it, not only at it. The results of
-//      windows have no offset. With several sources, they are ordered by their window's node.
+//      arrive, so a record waits until the watermark is past it, not only at it.
 //   2. A record of time t is emitted while the downstream watermark is at most t. Downstream timers
 //      up to t have fired by then, and no later one has (runtime/engine/run/run_watermarks.c).
 //   3. Nothing is dropped. A late record is counted and passed on immediately.
@@ -27,7 +26,6 @@
 #include "runtime/base/plural.h"
 #include "runtime/engine/pending_items.h"
 #include "runtime/plan/plan_key_flow.h"
-#include "runtime/plan/plan_lookup_joins.h"
 
 #include <stdlib.h>
 
@@ -37,7 +35,6 @@ struct sort {
     struct arena arena; // memory for the unpacked records that are being emitted
     const uint8_t *pending_mode;
     struct buf item; // the name of a pending item
-    bool has_several_sources;
 };
 
 static struct waiting_records *buffer_of(struct operator *o)
@@ -93,12 +90,6 @@ static int sort_process(struct operator *o, struct event *ev, int input, struct 
         return err_set(e, LEAT_EKEY, "the record has no key: put :by before it");
     if (n != b->spec.n_key)
         return err_set(e, LEAT_EKEY, "the key has %d part%s, not %d", n, plural(n), b->spec.n_key);
-    if (ev->time >= o->watermark && ev->offset < 0 && ((struct sort *)o)->has_several_sources) {
-        struct event placed = *ev;
-
-        placed.offset = (int64_t)INT32_MIN + run_entry(o->run); // emit() takes this back
-        return add(buffer_of(o), &placed, parts, e);
-    }
     if (ev->time >= o->watermark)
         return add(buffer_of(o), ev, parts, e);
     run_late(o->run, o, ev, o->watermark);
@@ -129,8 +120,6 @@ static int by_origin(const void *a, const void *b)
 
 static int emit(struct sort *s, struct event *ev, struct err *e)
 {
-    if (ev->offset < 0)
-        ev->offset = -1;
     if (*s->pending_mode == 0)
         return operator_emit(&s->op, OUT_MAIN, ev, e);
 
@@ -205,12 +194,7 @@ static int sort_open(struct operator *o, struct err *e)
                               .n_key = n->n_key_names > 0 ? n->n_key_names : 1,
                               .encode = keyed_encode,
                               .kept = {true, false}};
-    const struct plan *p = run_plan(o->run);
-    int n_sources = 0;
 
-    for (int i = 0; i < p->n_nodes; i++)
-        n_sources += p->nodes[i].n_inputs == 0 && plan_reaches(p, i, (int)(n - p->nodes));
-    ((struct sort *)o)->has_several_sources = n_sources > 1;
     arena_init(&((struct sort *)o)->arena);
     ((struct sort *)o)->pending_mode = pending_mode(o);
     buffer_of(o)->fast = fast_path("sort_blocks");

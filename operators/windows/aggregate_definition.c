@@ -213,6 +213,10 @@ static const struct operator_type *aggregate_picks(const struct plan *p, const s
 // The rows are stored by the :into that follows.
 static void aggregate_tables(struct declaring *d)
 {
+    unsigned modes = window_node_touches(d->node);
+
+    if (modes & TOUCH_ORDER)
+        d->effects->of.state = modes & TOUCH_OVERWRITE ? KEY_ORDER_REPLACES : KEY_ORDER_NEEDED;
     d->effects->of.has_ttl = d->node->aggregate.ttl_ms >= 0;
     if (d->effects->of.has_ttl)
         declare_table(d, d->node->aggregate.table, TABLE_DELETE);

@@ -231,9 +231,8 @@ static unsigned function_touches(const char *name)
 }
 
 // Changes and sliding windows show the result after each record, and a ttl restarts a group.
-unsigned window_touches(const struct operator *o)
+unsigned window_node_touches(const struct plan_node *n)
 {
-    const struct plan_node *n = o->node;
     enum window_kind kind = n->aggregate.window.kind;
     unsigned modes = TOUCH_ADD;
 
@@ -244,6 +243,11 @@ unsigned window_touches(const struct operator *o)
     if (n->n_outs[OUT_CHANGES] > 0 || n->aggregate.ttl_ms > 0)
         modes |= TOUCH_ORDER;
     return kind == WINDOW_NONE && n->aggregate.ttl_ms <= 0 ? modes : modes | TOUCH_DEFERS;
+}
+
+unsigned window_touches(const struct operator *o)
+{
+    return window_node_touches(o->node);
 }
 
 // --- the words ---

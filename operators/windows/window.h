@@ -36,6 +36,7 @@ int64_t window_deadline(const struct plan_window *w, int64_t start);
 int64_t window_output_watermark(const struct operator *o, enum plan_port port, int64_t w);
 // The hook `touches` of the operators that run an aggregate.
 unsigned window_touches(const struct operator *o);
+unsigned window_node_touches(const struct plan_node *n);
 // No window that starts before it is open at that watermark.
 int64_t window_open_from(const struct plan_window *w, int64_t watermark);
 

@@ -180,7 +180,6 @@ int event_time_of(const struct plan_expr *x, const struct value *v, int64_t near
 int event_time_check(int64_t t, int64_t now, int64_t ahead_ms, struct err *e) LEAT_CHECKED;
 
 struct arena *run_arena(struct run *r); // memory of the record being processed
-int run_entry(const struct run *r);     // the source of that record, or the node that has made it
 struct tables *run_tables(struct run *r);
 struct states *run_states(struct run *r);
 const struct plan *run_plan(struct run *r);

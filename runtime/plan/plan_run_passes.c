@@ -15,6 +15,7 @@
 //   view readers  rejects joins with materialized views over the tables of aggregates
 //   changelog     finds the nodes that the rows of changelog sources reach
 //   field sets    completes the table sets, and finds the fields that each node takes and gives
+//   key order     finds the temporal joins after which the order of a key's records matters
 //   shards        checks that a job with shards groups its records by their partition key
 //   debezium      finds the fields whose units matter, for sources that may read Debezium's events
 //   uses          finds the fields of its subjects that the job uses

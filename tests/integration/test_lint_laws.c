@@ -447,6 +447,7 @@ static void lookups_of_own_rows(void **state)
     JOB "from 'a' { disorder = '3s' } :window { size = '1m' } :aggregate { n = count() }"
 #define QUIET                                                                                      \
     ":process { on = function(v, ctx) ctx:timer('t', ctx.time) end, timer = function() end }"
+#define WINDOWS_OF(source) source ":window { size = '1m' } :aggregate { n = count() }"
 #define SLIDING ":window { last = '1m', grace = '1ms' } :aggregate { n = count() }"
 
 static void keys_that_meet(void **state)
@@ -481,6 +482,22 @@ static void keys_that_meet(void **state)
         {WAITED ":aggregate({ n = count() }, { ttl = '1m' }) :into 'c'",
          "state of its key may expire"},
         {WAITED ":lag { p = 'n' } :to 'o'", NULL},
+        {WAITED
+         ":map(function(v, ctx) if not ctx.db.k:get(v.id) then ctx.db.k:put { id = v.id } end "
+         "end) table 'k' 'id text primary key'",
+         "is written after later records of other keys"},
+        {JOB WINDOWS_OF("from 'a'") ":final() :merge(" WINDOWS_OF(
+             "from 'b'") ":final()) :sort() :to 'o'",
+         "that end together"},
+        {JOB WINDOWS_OF("from 'a'") ":final() :time '$time + 1' :merge(" WINDOWS_OF(
+             "from 'b'") ":final()) :sort() :to 'o'",
+         NULL},
+        {JOB "local a = from 'a' " WINDOWS_OF("a") ":final() :merge(" WINDOWS_OF(
+             "a") ":final()) :sort() :to 'o'",
+         NULL},
+        {JOB "local a = " WINDOWS_OF(
+             "from 'a'") ":changes() a:join(a, { as = 'j', within = { '0s', '1m' } }) :to 'o'",
+         "under the window of the change that arrives second"},
         {WAITED ":map(function(v, ctx) return ctx.db.e:get(ctx.key) end) :to 'o' "
                 "table 'e' 'id text primary key, at time' { ttl = '1m after at' }",
          "a row that it reads may expire"},

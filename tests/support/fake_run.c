@@ -288,12 +288,6 @@ int operator_call(struct operator *o, struct fn *f, struct event *ev, struct fn_
     return fn_call(f, out, e);
 }
 
-int run_entry(const struct run *r)
-{
-    (void)r;
-    return 0;
-}
-
 struct arena *run_arena(struct run *r)
 {
     return &r->record;

@@ -84,9 +84,7 @@ struct pending_item pending_timer(const struct value *key, struct bytes name, bo
 
 static void append_position(struct buf *out, const struct event *ev)
 {
-    long long offset = ev->offset < 0 ? -1 : ev->offset; // a sort stores other negative ones
-
-    buf_printf(out, "%.*s:%d@%lld", BYTES_FMT(ev->topic), ev->partition, offset);
+    buf_printf(out, "%.*s:%d@%lld", BYTES_FMT(ev->topic), ev->partition, (long long)ev->offset);
 }
 
 // One input record can lead to several, so the name has the time and the key.

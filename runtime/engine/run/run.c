@@ -381,7 +381,6 @@ int run_enter(struct run *r, int node, enum plan_port port, struct event *ev, st
     if (r->witness != NULL)
         return r->witness(r, node, port, ev, e);
     ASSERT(!r->sp);
-    r->entry = node;
     r->guilty = NULL;
     r->wait_ms = -1;
     r->out_start = m.out;
@@ -622,11 +621,6 @@ int operator_call(struct operator *o, struct fn *f, struct event *ev, struct fn_
         .upgrade_from = out->upgrade_from,
         .seed = bytes_hash(ev->topic, (uint64_t)ev->partition << 48 ^ (uint64_t)ev->offset)};
     return o->run->probe & PROBE_NO_LUA ? LEAT_EBUDGET : fn_call(f, out, e);
-}
-
-int run_entry(const struct run *r)
-{
-    return r->entry;
 }
 
 struct arena *run_arena(struct run *r)

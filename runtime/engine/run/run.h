@@ -123,7 +123,6 @@ struct run {
     unsigned probe;        // enum probe (run_trace.h); 0: the record is run in earnest
     struct overrun overrun;
     int64_t wait_ms; // how long the last record waits for a missing row; -1: the job's retries
-    int entry;       // the node at which the running record has entered the plan
     const struct plan_node *guilty; // where the last error came from
 
     // For the changes of materialized views in the open step (run_views.c).

@@ -39,10 +39,19 @@ enum deletion_effect {
     DELETIONS_PARKED,      // the node fails
 };
 
+// What a retried record must respect, where the records of its key have an effect in order.
+enum key_order {
+    KEY_ORDER_FREE,
+    KEY_ORDER_NEEDED,
+    KEY_ORDER_UPDATES,  // a record also reads and overwrites what the earlier ones have stored
+    KEY_ORDER_REPLACES, // it overwrites that without reading it
+};
+
 struct operator_effects {
     enum key_effect key;
     enum order_effect order;
     enum deletion_effect deletions;
+    enum key_order state;  // of the node's own state or queue; `order` implies KEY_ORDER_NEEDED
     bool sets_time;        // the node gives its records another event time
     bool drops_duplicates; // the node remembers ids for a limited time
     bool has_ttl;          // the node forgets the state of a key that is not used for a time
@@ -91,16 +100,9 @@ struct field_write {
     bool is_value;                // the field is the value of `expr` for this very record
 };
 
-// What the order of one key's records means downstream, for as long as they keep that key.
-enum key_order {
-    KEY_ORDER_FREE,
-    KEY_ORDER_NEEDED,
-    KEY_ORDER_OVERWRITES, // a record also replaces what the earlier ones have stored
-};
-
 struct node_effects {
     struct operator_effects of; // the operator's, refined for this node
-    enum key_order downstream;  // known only for a temporal join and the nodes after it
+    enum key_order downstream;  // of the next nodes with the same key, from a temporal join on
     uint16_t *tables;           // the enum table_mode bits of each of plan.tables
     int n_tables;
     struct field_use *uses;
@@ -151,6 +153,9 @@ const struct field_write *plan_node_write(const struct plan_node *n, struct byte
 // Returns whether the node's operator or one of its functions may overwrite or delete the column.
 bool plan_node_overwrites(const struct plan *p, const struct plan_node *n, int table,
                           struct bytes column);
+
+// Returns whether the node may overwrite a column of the table, or delete one of its rows.
+bool plan_node_replaces(struct plan *p, const struct plan_node *n, int table);
 
 static inline bool plan_node_sorts(const struct plan_node *n)
 {

@@ -7,34 +7,41 @@
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"
 
-static bool overwrites_own_row(struct plan *p, const struct plan_node *n, int table)
+static enum key_order stricter(enum key_order a, enum key_order b)
 {
-    if (!plan_node_uses(n, table, TABLE_WRITES) || p->tables[table].history != NULL ||
-        p->tables[table].aggregate >= 0 || !plan_writes_own_rows(p, n, table))
-        return false;
+    return a > b ? a : b;
+}
 
-    const struct type *row = plan_row_type(p, table);
-
-    for (const struct type_field *f = row->fields; f < row->fields + row->n_fields; f++)
-        if (!plan_is_key_column(p, table, f->name) && plan_node_overwrites(p, n, table, f->name))
-            return true;
-    return false;
+// Rows that several keys share are left out; plan_lint_ordering.c warns of them.
+static enum key_order order_of_rows(struct plan *p, const struct plan_node *n, int table)
+{
+    if (!plan_node_uses(n, table, TABLE_WRITES) || p->tables[table].aggregate >= 0 ||
+        !plan_writes_own_rows(p, n, table))
+        return KEY_ORDER_FREE;
+    if (p->tables[table].history != NULL || !plan_node_replaces(p, n, table))
+        return KEY_ORDER_NEEDED;
+    return plan_node_uses(n, table, TABLE_FN_READ) ? KEY_ORDER_UPDATES : KEY_ORDER_REPLACES;
 }
 
 static enum key_order order_at(struct plan *p, const struct plan_node *n)
 {
     const struct operator_effects *of = &n->effects->of;
+    bool is_ordered = of->order == ORDER_OF_KEY || of->order == ORDER_OF_ALL;
+    enum key_order order = stricter(of->state, is_ordered ? KEY_ORDER_NEEDED : KEY_ORDER_FREE);
 
     for (int table = 0; table < p->n_tables; table++)
-        if (overwrites_own_row(p, n, table))
-            return KEY_ORDER_OVERWRITES;
-    if (of->order == ORDER_OF_KEY || of->order == ORDER_OF_ALL)
-        return of->drops_duplicates ? KEY_ORDER_NEEDED : KEY_ORDER_OVERWRITES;
-    if (n->kind == NODE_AGGREGATE && n->n_outs[OUT_CHANGES] > 0)
-        return KEY_ORDER_NEEDED;
-    // Unlike a topic of events, a sink gets each key's records in order, even after a failure.
-    return of->deletions == DELETIONS_SENT && n->kind != NODE_TO ? KEY_ORDER_NEEDED
-                                                                 : KEY_ORDER_FREE;
+        order = stricter(order, order_of_rows(p, n, table));
+    return order;
+}
+
+bool plan_node_replaces(struct plan *p, const struct plan_node *n, int table)
+{
+    const struct type *row = plan_row_type(p, table);
+
+    for (const struct type_field *f = row->fields; f < row->fields + row->n_fields; f++)
+        if (!plan_is_key_column(p, table, f->name) && plan_node_overwrites(p, n, table, f->name))
+            return true;
+    return plan_node_uses(n, table, TABLE_WRITES) && plan_node_uses(n, table, TABLE_DELETE);
 }
 
 static bool follows_temporal_join(const struct plan *p, int node)
@@ -54,14 +61,13 @@ void plan_pass_key_order(struct plan *p)
             !follows_temporal_join(p, i))
             continue;
 
-        enum key_order own = order_at(p, n);
-        enum key_order order = own > n->effects->downstream ? own : n->effects->downstream;
+        enum key_order order = stricter(order_at(p, n), n->effects->downstream);
 
         for (const struct plan_input *in = n->inputs; in < n->inputs + n->n_inputs; in++) {
             struct node_effects *before = p->nodes[in->node].effects;
 
-            if (in->port != OUT_FINAL && order > before->downstream)
-                before->downstream = order;
+            if (in->port != OUT_FINAL)
+                before->downstream = stricter(before->downstream, order);
         }
     }
 }

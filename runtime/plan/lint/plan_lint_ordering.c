@@ -9,6 +9,7 @@
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/lint/plan_lint_table_reads.h"
+#include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"
 
 // Up to two of the sources or buffering operators that determine the order of a stream's records.
@@ -189,6 +190,41 @@ static void lint_waiting_retry(struct plan *p, const struct plan_node *n, struct
                   plan_node_word(n), in.waited->line, effect);
 }
 
+static bool have_same_sources(const struct plan *p, int a, int b)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (p->nodes[i].n_inputs == 0 && plan_reaches(p, i, a) != plan_reaches(p, i, b))
+            return false;
+    return true;
+}
+
+// Warns if a sort gets the results of windows that different watermarks close. They have no offsets,
+// so those that end together stay in the order of arrival.
+static void lint_tied_windows(struct plan *p, const struct plan_node *sort)
+{
+    bool *feeds = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof *feeds);
+    int first = -1;
+
+    feeds[sort - p->nodes] = true;
+    for (const struct plan_node *n = sort; n > p->nodes; n--) { // a node's inputs precede it
+        if (!feeds[n - p->nodes] || plan_node_sets_time(n) ||
+            (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES)))
+            continue;
+        for (const struct plan_input *in = n->inputs; in < n->inputs + n->n_inputs; in++) {
+            feeds[in->node] |= in->port != OUT_FINAL;
+            if (in->port == OUT_FINAL && first < 0)
+                first = in->node;
+            if (in->port != OUT_FINAL || have_same_sources(p, first, in->node))
+                continue;
+            plan_warn(p, sort->line,
+                      "in sort: results of lines %d and %d that end together stay in the order of "
+                      "arrival. Join them, or put :time \"$time + 1\" after one of them (law 2)",
+                      p->nodes[first].line, p->nodes[in->node].line);
+            return;
+        }
+    }
+}
+
 // --- tables ---
 
 // What the functions of a node do to the rows of one table.
@@ -278,6 +314,13 @@ static void lint_table(struct plan *p, const struct drivers *of, int table)
         }
 }
 
+static bool depends_on_row_order(struct plan *p, const struct plan_node *n, int table)
+{
+    if (plan_node_uses(n, table, TABLE_FN_READ) && plan_node_uses(n, table, TABLE_FN_WRITE))
+        return true;
+    return plan_node_replaces(p, n, table) && !only_deletes(p, (int)(n - p->nodes), table);
+}
+
 // Warns if a failed record, once retried, could overwrite a row that a later record has written.
 static void lint_requeued(struct plan *p, const struct drivers *of, int node, int table)
 {
@@ -285,7 +328,7 @@ static void lint_requeued(struct plan *p, const struct drivers *of, int node, in
 
     if (join == NULL || !plan_node_has(join, TRAIT_AS_OF) || !of[node].last_is_fixed ||
         p->tables[table].aggregate >= 0 || p->tables[table].history != NULL ||
-        bytes_is_null(overlap(p, node, node, table)) || plan_writes_own_rows(p, n, table))
+        !depends_on_row_order(p, n, table) || plan_writes_own_rows(p, n, table))
         return;
     plan_warn(p, n->line,
               "in %s: a record that fails before the join of line %d is written after later "
@@ -355,6 +398,8 @@ void plan_lint_arrival(struct plan *p)
         lint_operator(p, n, of[i]);
         lint_released(p, &p->nodes[i], of[i]);
         lint_waiting_retry(p, n, of[i]);
+        if (plan_node_sorts(n))
+            lint_tied_windows(p, n);
         for (int t = 0; t < p->n_tables; t++) {
             lint_requeued(p, of, i, t);
             lint_timer_rows(p, of, i, t);
