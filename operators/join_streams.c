@@ -63,6 +63,8 @@ static int emit_pair(struct join *j, struct event *ev, int side, struct waiting_
         return rc;
     out = event_with_value(ev, v, a);
     out.time = ev->time > waiting_time(other) ? ev->time : waiting_time(other);
+    // Unlike the origin, this does not depend on which record came second. A sort breaks ties by it.
+    out.timestamp = (int64_t)(((__int128)ev->time + waiting_time(other)) / 2);
     out.headers = NULL;
     out.n_headers = 0;
     if (j->has_plain_keys && ev->old != NULL)

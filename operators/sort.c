@@ -7,7 +7,8 @@
 //
 //   1. Records that are not late are emitted in the order (time, key, topic, partition, offset),
 //      regardless of the order of arrival. A record with exactly the watermark's time may still
-//      arrive, so a record waits until the watermark is past it, not only at it.
+//      arrive, so a record waits until the watermark is past it, not only at it. The pairs of a
+//      stream join that have one time are first ordered by the times of their two records.
 //   2. A record of time t is emitted while the downstream watermark is at most t. Downstream timers
 //      up to t have fired by then, and no later one has (runtime/engine/run/run_watermarks.c).
 //   3. Nothing is dropped. A late record is counted and passed on immediately.
@@ -35,6 +36,7 @@ struct sort {
     struct arena arena; // memory for the unpacked records that are being emitted
     const uint8_t *pending_mode;
     struct buf item; // the name of a pending item
+    bool has_pairs;  // all records come from stream joins
 };
 
 static struct waiting_records *buffer_of(struct operator *o)
@@ -118,6 +120,14 @@ static int by_origin(const void *a, const void *b)
            (waiting_seq(x->record) < waiting_seq(y->record));
 }
 
+static int by_partners(const void *a, const void *b)
+{
+    int64_t x = ((const struct ready *)a)->event.timestamp;
+    int64_t y = ((const struct ready *)b)->event.timestamp;
+
+    return x != y ? (x > y) - (x < y) : by_origin(a, b);
+}
+
 static int emit(struct sort *s, struct event *ev, struct err *e)
 {
     if (*s->pending_mode == 0)
@@ -158,7 +168,7 @@ static int emit_peers(struct sort *s, struct waiting_record first, struct err *e
             return err_set(e, LEAT_ECORRUPT, "a state row of %s cannot be read", s->op.node->id);
     }
     if (n > 1)
-        qsort(ready, n, sizeof *ready, by_origin);
+        qsort(ready, n, sizeof *ready, s->has_pairs ? by_partners : by_origin);
     for (size_t i = 0; i < n && rc == 0; i++) {
         rc = emit(s, &ready[i].event, e);
         waiting_set_done(&s->buffer, ready[i].record);
@@ -186,6 +196,18 @@ static int64_t sort_due(struct operator *o)
 
 // --- steps ---
 
+static bool emits_pairs(const struct plan *p, const struct plan_node *n)
+{
+    if (n->n_inputs == 0 || n->kind == NODE_AGGREGATE || n->kind == NODE_CHANGES)
+        return false;
+    if (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES))
+        return true;
+    for (int i = 0; i < n->n_inputs; i++)
+        if (!emits_pairs(p, &p->nodes[n->inputs[i].node]))
+            return false;
+    return true;
+}
+
 static int sort_open(struct operator *o, struct err *e)
 {
     static const char *const own_key[] = {"key"};
@@ -196,6 +218,7 @@ static int sort_open(struct operator *o, struct err *e)
                               .kept = {true, false}};
 
     arena_init(&((struct sort *)o)->arena);
+    ((struct sort *)o)->has_pairs = emits_pairs(run_plan(o->run), n);
     ((struct sort *)o)->pending_mode = pending_mode(o);
     buffer_of(o)->fast = fast_path("sort_blocks");
     return waiting_open(buffer_of(o), o, &spec, e);

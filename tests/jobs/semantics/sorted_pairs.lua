@@ -1,0 +1,20 @@
+-- SPDX-License-Identifier: Apache-2.0
+-- Pairs with one event time are sorted alike, however their records interleave.
+job "sorted-pairs" { version = 1, edition = 4 }
+
+local T0 = 1767225600000
+local busy = { idle = false }
+
+from("a", busy) :join(from("b", busy), { as = "b", within = { "0s", "1m" } }) :sort() :to "out"
+
+for place = 1, 3 do
+  test("the right record arrives as number " .. place, function(t)
+    for i = 1, 3 do
+      if i == place then t:send("b", { n = 1 }, { key = "k", time = T0 - 300000 }) end
+      if i < 3 then t:send("a", { id = i }, { key = "k", time = T0 - 310000 + i * 1000 }) end
+    end
+    t:send("a", { id = 0 }, { key = "end a", time = T0 })
+    t:send("b", { n = 0 }, { key = "end b", time = T0 })
+    t:expect("out", { { id = 1 }, { id = 2 } })
+  end)
+end
