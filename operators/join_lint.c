@@ -6,7 +6,6 @@
 
 #include "runtime/base/datetime.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
-#include "runtime/plan/effects/effects.h"
 #include "runtime/plan/plan_lookup_joins.h"
 
 static void lint_lookup(struct plan *p, const struct plan_node *n)
@@ -71,7 +70,7 @@ static bool names_windows(const struct plan *p, const struct plan_node *n)
     if (n->kind == NODE_CHANGES)
         return n->changes.table < 0 &&
                p->nodes[n->inputs[0].node].aggregate.window.kind != WINDOW_NONE;
-    if (n->effects->of.key == KEY_REPLACED || n->kind == NODE_AGGREGATE)
+    if (n->kind == NODE_BY || n->kind == NODE_AGGREGATE)
         return false;
     if (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES))
         return join_count_window_names(p, n) == SIDES;
@@ -87,13 +86,26 @@ int join_count_window_names(const struct plan *p, const struct plan_node *n)
            names_windows(p, &p->nodes[n->inputs[SIDE_RIGHT].node]);
 }
 
+// Tests whether a topic gets the node's records under the key that they have there.
+static bool publishes_key(const struct plan *p, const struct plan_node *n)
+{
+    if (n->kind == NODE_TO)
+        return !n->to.has_key;
+    for (int port = 0; port < OUT_PORTS && n->kind != NODE_BY && n->kind != NODE_AGGREGATE; port++)
+        for (int i = 0; i < n->n_outs[port]; i++)
+            if (publishes_key(p, &p->nodes[n->outs[port][i].node]))
+                return true;
+    return false;
+}
+
 void join_lint(struct plan *p, const struct plan_node *n)
 {
     if (join_settings(n)->with != JOIN_STREAM)
         lint_lookup(p, n);
     for (int side = 0; join_settings(n)->with == JOIN_STREAM && side < SIDES; side++)
         lint_chain(p, n, side);
-    if (join_settings(n)->with == JOIN_STREAM && join_count_window_names(p, n) == SIDES)
+    if (join_settings(n)->with == JOIN_STREAM && join_count_window_names(p, n) == SIDES &&
+        publishes_key(p, n))
         plan_warn(p, n->line,
                   "in join: a pair is published under the window of the change that arrives "
                   "second. Give both streams their key with :by (law 2)");

@@ -63,7 +63,7 @@ static int emit_pair(struct join *j, struct event *ev, int side, struct waiting_
         return rc;
     out = event_with_value(ev, v, a);
     out.time = ev->time > waiting_time(other) ? ev->time : waiting_time(other);
-    // Unlike the origin, this does not depend on which record came second. A sort breaks ties by it.
+    // A sort breaks ties by this, because the origin is that of whichever record came second.
     out.timestamp = (int64_t)(((__int128)ev->time + waiting_time(other)) / 2);
     out.headers = NULL;
     out.n_headers = 0;

@@ -36,7 +36,7 @@ struct sort {
     struct arena arena; // memory for the unpacked records that are being emitted
     const uint8_t *pending_mode;
     struct buf item; // the name of a pending item
-    bool has_pairs;  // all records come from stream joins
+    bool has_pairs;  // some records may be pairs whose origin depends on the order of arrival
 };
 
 static struct waiting_records *buffer_of(struct operator *o)
@@ -196,16 +196,26 @@ static int64_t sort_due(struct operator *o)
 
 // --- steps ---
 
+// Returns the nearest node upstream that may delay, merge or make the records of this one.
+static const struct plan_node *driver_of(const struct plan *p, const struct plan_node *n)
+{
+    while (n->n_inputs == 1 && plan_node_has(n, TRAIT_IMMEDIATE))
+        n = &p->nodes[n->inputs[0].node];
+    return n;
+}
+
+// Tests whether the node may emit the pairs of a stream join whose inputs can interleave.
 static bool emits_pairs(const struct plan *p, const struct plan_node *n)
 {
-    if (n->n_inputs == 0 || n->kind == NODE_AGGREGATE || n->kind == NODE_CHANGES)
+    if (n->kind == NODE_AGGREGATE || n->kind == NODE_CHANGES)
         return false;
-    if (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES))
+    if (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES) &&
+        driver_of(p, &p->nodes[n->inputs[0].node]) != driver_of(p, &p->nodes[n->inputs[1].node]))
         return true;
     for (int i = 0; i < n->n_inputs; i++)
-        if (!emits_pairs(p, &p->nodes[n->inputs[i].node]))
-            return false;
-    return true;
+        if (emits_pairs(p, &p->nodes[n->inputs[i].node]))
+            return true;
+    return false;
 }
 
 static int sort_open(struct operator *o, struct err *e)

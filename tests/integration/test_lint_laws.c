@@ -498,6 +498,12 @@ static void keys_that_meet(void **state)
         {JOB "local a = " WINDOWS_OF(
              "from 'a'") ":changes() a:join(a, { as = 'j', within = { '0s', '1m' } }) :to 'o'",
          "under the window of the change that arrives second"},
+        {JOB "local a = " WINDOWS_OF("from 'a'") ":changes() a:join(a, { as = 'j', within = { "
+                                                 "'0s', '1m' } }) :by 'n' :to 'o'",
+         NULL},
+        {JOB WINDOWS_OF("from 'a'") ":final() :merge(" WINDOWS_OF(
+             "from 'b'") ":final()) :time '$time + 1' :sort() :to 'o'",
+         "that end together"},
         {WAITED ":map(function(v, ctx) return ctx.db.e:get(ctx.key) end) :to 'o' "
                 "table 'e' 'id text primary key, at time' { ttl = '1m after at' }",
          "a row that it reads may expire"},

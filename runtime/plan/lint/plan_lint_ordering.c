@@ -198,15 +198,18 @@ static bool have_same_sources(const struct plan *p, int a, int b)
     return true;
 }
 
-// Warns if a sort gets the results of windows that different watermarks close. They have no offsets,
-// so those that end together stay in the order of arrival.
+// Warns if a sort gets the results of windows that different watermarks close. They have no
+// offsets, so those that end together stay in the order of arrival.
 static void lint_tied_windows(struct plan *p, const struct plan_node *sort)
 {
     bool *feeds = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof *feeds);
+    const struct plan_node *merge = sort;
     int first = -1;
 
-    feeds[sort - p->nodes] = true;
-    for (const struct plan_node *n = sort; n > p->nodes; n--) { // a node's inputs precede it
+    while (merge->n_inputs == 1 && merge->inputs[0].port != OUT_FINAL)
+        merge = &p->nodes[merge->inputs[0].node];
+    feeds[merge - p->nodes] = true;
+    for (const struct plan_node *n = merge; n > p->nodes; n--) { // a node's inputs precede it
         if (!feeds[n - p->nodes] || plan_node_sets_time(n) ||
             (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES)))
             continue;

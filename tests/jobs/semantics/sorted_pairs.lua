@@ -18,3 +18,15 @@ for place = 1, 3 do
     t:expect("out", { { id = 1 }, { id = 2 } })
   end)
 end
+
+local both = from("both", busy)
+both:where "id > 2" :join(both:where "id < 3", { as = "b", within = { "-1m", "0s" } }) :sort() :to "one"
+
+test("the pairs of one stream are ordered by offset", function(t)
+  t:send("both", { id = 1 }, { key = "k", time = T0 - 302000 })
+  t:send("both", { id = 2 }, { key = "k", time = T0 - 301000 })
+  t:send("both", { id = 3 }, { key = "k", time = T0 - 300000 })
+  t:send("both", { id = 4 }, { key = "k", time = T0 - 300000 })
+  t:send("both", { id = 0 }, { key = "end", time = T0 })
+  t:expect("one", { { id = 3 }, { id = 3 }, { id = 4 }, { id = 4 } })
+end)
