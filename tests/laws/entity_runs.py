@@ -122,6 +122,20 @@ def _run_of(verdict):
     return Run(job, job.text(lines), {"entity": [*script, *checks, rebuild]})
 
 
+def _with_later_rebuild(engine, verdict, run, result):
+    """Returns the result without the rebuild in mid-run, if only that has failed as expected.
+
+    While a record waits in a temporal join, the windows after it have the watermark that the record
+    found on arrival. A rebuild finds an earlier one, so its tables lag, and a switch is held."""
+    *steps, last = run.scripts["entity"]
+    differs = re.search(r"t:rebuild: .* is different", result.error or "")
+    if not differs or not any(s.held for s in verdict.job.streams):
+        return result
+    steps = [step.replace("t:rebuild()", "t:restart()") for step in steps]
+    verdict.notes["lagging rebuild"] = True
+    return engine.run([run._replace(scripts={"entity": [*steps, last]})])[0]["entity"]
+
+
 def compare(engine, verdicts):
     """Runs the jobs that have a suitable source with an entity, and adds the differences to their
     Verdicts. Every other one reads its events back, as on an external cluster."""
@@ -130,7 +144,8 @@ def compare(engine, verdicts):
         chosen = [(v, run) for v in half if (run := _run_of(v))]
         answers = each.run([run for _, run in chosen]) if chosen else []
         for (verdict, run), results in zip(chosen, answers):
-            verdict.runs["entity"], result = run, results["entity"]
+            result = _with_later_rebuild(each, verdict, run, results["entity"])
+            verdict.runs["entity"] = run
             verdict.results["entity"], live = result, verdict.results["live"]
             if result.error or result.late or len(result.parked) != len(live.parked):
                 detail = result.error or f"{result.late} late, parked {result.parked}"
