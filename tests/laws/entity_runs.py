@@ -125,11 +125,11 @@ def _run_of(verdict):
 def _with_later_rebuild(engine, verdict, run, result):
     """Returns the result without the rebuild in mid-run, if only that has failed as expected.
 
-    While a record waits in a temporal join, the windows after it have the watermark that the record
-    found on arrival. A rebuild finds an earlier one, so its tables lag, and a switch is held."""
+    Where sources meet, an operator's watermark also depends on when they were idle. A rebuild does
+    not take that over yet, so its tables can lag until the next record, and a switch is held."""
     *steps, last = run.scripts["entity"]
     differs = re.search(r"t:rebuild: .* is different", result.error or "")
-    if not differs or not any(s.held for s in verdict.job.streams):
+    if not differs or verdict.job.sources == 1:
         return result
     steps = [step.replace("t:rebuild()", "t:restart()") for step in steps]
     verdict.notes["lagging rebuild"] = True

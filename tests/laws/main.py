@@ -81,7 +81,7 @@ class Totals:
         if self.shards:
             print("jobs with shards:", ", ".join(f"{n} {x}" for x, n in self.shards.most_common()))
         print(f"jobs also run with an entity, and rebuilt: {c['entities']} "
-              f"({c['lagging']} with the expected lag behind a waiting join)")
+              f"({c['lagging']} with the expected lag in mid-run)")
         print(f"jobs also run with deadlines, and rebuilt: {c['deadlines']}")
         print(f"jobs also run respelled: {c['respelled']}")
         injected = self.retries.total()
