@@ -5,6 +5,7 @@ give the same results with shards as without."""
 import copy
 import random
 import re
+import string
 
 import property_test_oracles
 import random_job_input_schedules
@@ -13,6 +14,7 @@ from property_test_oracles import Failure
 
 SHARDS = 3  # the keys a and c, the key b, and no key. Of two shards, one would get all three keys
 SOURCE = re.compile(r'^(local \w+ = from\("(\w+)", \{)(.*)$')
+KEY_SCHEMA = re.compile("key_schema|key_proto")
 
 
 def _with_key(line):
@@ -25,11 +27,13 @@ def _with_key(line):
 
 
 def _ended_in_every_shard(job):
-    """Returns the job with each record that ends a partition sent under all keys."""
+    """Returns the job with each record that ends a partition sent to every shard that has records.
+    A key with a schema goes to another shard than the same plain key, so that needs more keys."""
     ended = copy.copy(job)
+    every = string.ascii_lowercase if KEY_SCHEMA.search(job.text()) else "abc"
     ended.inputs = []
     for x in job.inputs:
-        keys = "abc" if x.options.get("key") == "end" else [x.options.get("key")]
+        keys = every if x.options.get("key") == "end" else [x.options.get("key")]
         ended.inputs += [x._replace(options=x.options | {"key": key}) for key in keys]
     return ended
 
@@ -62,7 +66,7 @@ def _why_not_compared(verdict, warnings):
 
 def _reorders_keys(job):
     """Tests whether an output can be read back in other shards than those that wrote it."""
-    return job.mixes_keys or bool(re.search("key_schema|key_proto", _text(job, True)))
+    return job.mixes_keys or bool(KEY_SCHEMA.search(_text(job, True)))
 
 
 def compare(engine, verdicts):
