@@ -7,7 +7,8 @@ from "in" :into(users)
 local rows = users:changelog()
 rows:to "rows"
 rows:aggregate { n = count() } :changes() :to "counts"
-users:changes() :flatmap(function(v) return v and { { i = v.g .. 1 }, { i = v.g .. 2 }, { i = v.g .. 3 } } end)
+users:changes()
+  :flatmap(function(v) return v and { { i = v.g .. 1 }, { i = v.g .. 2 }, { i = v.g .. 3 } } end)
   :to "last"
 
 test("each topic gets what its readers lack", function(t)

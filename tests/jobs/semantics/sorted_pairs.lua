@@ -20,7 +20,8 @@ for place = 1, 3 do
 end
 
 local both = from("both", busy)
-both:where "id > 2" :join(both:where "id < 3", { as = "b", within = { "-1m", "0s" } }) :sort() :to "one"
+both:where "id > 2" :join(both:where "id < 3", { as = "b", within = { "-1m", "0s" } })
+  :sort() :to "one"
 
 test("the pairs of one stream are ordered by offset", function(t)
   t:send("both", { id = 1 }, { key = "k", time = T0 - 302000 })

@@ -29,7 +29,8 @@ local last = table "last" [[ k text primary key, id integer ]]
 local as_of = { as = "j", on = "k", at = "$time", wait = "1m" }
 
 from "rows" :join(rates, as_of) :into(last, { k = "$key", id = "id" })
-from "events" :map(function(v) assert(not v.fails) return v end) :by "k" :join(rates, as_of) :to "rich"
+from "events" :map(function(v) assert(not v.fails) return v end)
+  :by "k" :join(rates, as_of) :to "rich"
 
 local function load_rates(t)
   t:advance "12s"
