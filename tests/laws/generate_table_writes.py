@@ -267,6 +267,7 @@ def table_changes(job, s, r):
     table, changes, modelled = s.extra
     latest = r.random() < 0.2 or None
     coalesced = bool(latest) or s.changelog or s.order == "none"
+    coalesced |= s.regrouped or s.held and (table.key not in ("k", "key") or job.mixes_keys)
     records = changes
     if coalesced:
         records = [x for x in {x.key: x for x in changes}.values() if x.value]

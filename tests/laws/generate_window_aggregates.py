@@ -154,6 +154,7 @@ def aggregate(job, s, r):
     new = {"kind": "Aggregated", "fields": fields, "records": records, "modelled": modelled}
     new |= {"order": "key", "known_order": s.in_order() or not tied, "extra": extra}
     new["window_key"] = extra.is_stream and s.window_key
+    new["slack"] = 0 if extra.is_stream else s.slack  # a sliding window emits at the watermark
     return job.call(s, "aggregate", texts, options={"ttl": duration(ttl)}, **new)
 
 
