@@ -91,6 +91,8 @@ static bool publishes_key(const struct plan *p, const struct plan_node *n)
 {
     if (n->kind == NODE_TO)
         return !n->to.has_key;
+    if (n->n_inputs > 1 && n->word == &word_join && join_count_window_names(p, n) != SIDES)
+        return false;
     for (int port = 0; port < OUT_PORTS && n->kind != NODE_BY && n->kind != NODE_AGGREGATE; port++)
         for (int i = 0; i < n->n_outs[port]; i++)
             if (publishes_key(p, &p->nodes[n->outs[port][i].node]))

@@ -30,13 +30,18 @@
 
 #include <stdlib.h>
 
+enum sorted_kind {
+    SORTS_PAIRS = 1, // of a stream join, whose origin depends on the order of arrival
+    SORTS_OTHERS = 2,
+};
+
 struct sort {
     struct operator op;
     struct waiting_records buffer;
     struct arena arena; // memory for the unpacked records that are being emitted
     const uint8_t *pending_mode;
     struct buf item; // the name of a pending item
-    bool has_pairs;  // some records may be pairs whose origin depends on the order of arrival
+    unsigned kinds;  // enum sorted_kind
 };
 
 static struct waiting_records *buffer_of(struct operator *o)
@@ -103,13 +108,16 @@ static int sort_process(struct operator *o, struct event *ev, int input, struct 
 struct ready {
     struct waiting_record record;
     struct event event;
+    int64_t rank; // what orders it before its origin does
 };
 
-static int by_origin(const void *a, const void *b)
+static int by_rank_and_origin(const void *a, const void *b)
 {
     const struct ready *x = a, *y = b;
     int c = bytes_cmp(x->event.topic, y->event.topic);
 
+    if (x->rank != y->rank)
+        return x->rank < y->rank ? -1 : 1;
     if (c != 0)
         return c;
     if (x->event.partition != y->event.partition)
@@ -120,12 +128,13 @@ static int by_origin(const void *a, const void *b)
            (waiting_seq(x->record) < waiting_seq(y->record));
 }
 
-static int by_partners(const void *a, const void *b)
+// A pair's timestamp is the mean time of its records. That of another record is rarely before its
+// event time, so all those get one rank.
+static int64_t rank_of(const struct sort *s, const struct event *ev)
 {
-    int64_t x = ((const struct ready *)a)->event.timestamp;
-    int64_t y = ((const struct ready *)b)->event.timestamp;
-
-    return x != y ? (x > y) - (x < y) : by_origin(a, b);
+    if (s->kinds == SORTS_PAIRS || ((s->kinds & SORTS_PAIRS) && ev->timestamp < ev->time))
+        return ev->timestamp;
+    return ev->time;
 }
 
 static int emit(struct sort *s, struct event *ev, struct err *e)
@@ -164,11 +173,13 @@ static int emit_peers(struct sort *s, struct waiting_record first, struct err *e
         if (waiting_is_done(x))
             continue;
         ready[n].record = x;
-        if (event_of(s, x, &ready[n++].event) < 0)
+        if (event_of(s, x, &ready[n].event) < 0)
             return err_set(e, LEAT_ECORRUPT, "a state row of %s cannot be read", s->op.node->id);
+        ready[n].rank = rank_of(s, &ready[n].event);
+        n++;
     }
     if (n > 1)
-        qsort(ready, n, sizeof *ready, s->has_pairs ? by_partners : by_origin);
+        qsort(ready, n, sizeof *ready, by_rank_and_origin);
     for (size_t i = 0; i < n && rc == 0; i++) {
         rc = emit(s, &ready[i].event, e);
         waiting_set_done(&s->buffer, ready[i].record);
@@ -204,18 +215,30 @@ static const struct plan_node *driver_of(const struct plan *p, const struct plan
     return n;
 }
 
-// Tests whether the node may emit the pairs of a stream join whose inputs can interleave.
-static bool emits_pairs(const struct plan *p, const struct plan_node *n)
+// Tests whether the records of a stream join's inputs can arrive in more than one order.
+static bool inputs_interleave(const struct plan *p, const struct plan_node *join)
 {
-    if (n->kind == NODE_AGGREGATE || n->kind == NODE_CHANGES)
-        return false;
-    if (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES) &&
-        driver_of(p, &p->nodes[n->inputs[0].node]) != driver_of(p, &p->nodes[n->inputs[1].node]))
+    const struct plan_node *n = driver_of(p, &p->nodes[join->inputs[0].node]);
+
+    if (n != driver_of(p, &p->nodes[join->inputs[1].node]))
         return true;
+    while (n->n_inputs == 1)
+        n = &p->nodes[n->inputs[0].node];
+    return n->n_inputs > 0;
+}
+
+// Returns what the node may emit, as a mask of enum sorted_kind.
+static unsigned kinds_of(const struct plan *p, const struct plan_node *n)
+{
+    unsigned kinds = 0;
+
+    if (n->n_inputs == 0 || n->kind == NODE_AGGREGATE || n->kind == NODE_CHANGES)
+        return SORTS_OTHERS;
+    if (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES) && inputs_interleave(p, n))
+        return SORTS_PAIRS;
     for (int i = 0; i < n->n_inputs; i++)
-        if (emits_pairs(p, &p->nodes[n->inputs[i].node]))
-            return true;
-    return false;
+        kinds |= kinds_of(p, &p->nodes[n->inputs[i].node]);
+    return kinds;
 }
 
 static int sort_open(struct operator *o, struct err *e)
@@ -228,7 +251,7 @@ static int sort_open(struct operator *o, struct err *e)
                               .kept = {true, false}};
 
     arena_init(&((struct sort *)o)->arena);
-    ((struct sort *)o)->has_pairs = emits_pairs(run_plan(o->run), n);
+    ((struct sort *)o)->kinds = kinds_of(run_plan(o->run), n);
     ((struct sort *)o)->pending_mode = pending_mode(o);
     buffer_of(o)->fast = fast_path("sort_blocks");
     return waiting_open(buffer_of(o), o, &spec, e);

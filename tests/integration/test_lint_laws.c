@@ -482,6 +482,9 @@ static void keys_that_meet(void **state)
         {WAITED ":aggregate({ n = count() }, { ttl = '1m' }) :into 'c'",
          "state of its key may expire"},
         {WAITED ":lag { p = 'n' } :to 'o'", NULL},
+        {JOB WINDOWS_OF("from 'a'") ":final() :merge(" WINDOWS_OF(
+             "from 'b'") ":final()) :time '$time + 1' :merge(from 'c') :sort() :to 'o'",
+         "that end together"},
         {WAITED
          ":map(function(v, ctx) if not ctx.db.k:get(v.id) then ctx.db.k:put { id = v.id } end "
          "end) table 'k' 'id text primary key'",

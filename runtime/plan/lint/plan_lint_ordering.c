@@ -198,34 +198,54 @@ static bool have_same_sources(const struct plan *p, int a, int b)
     return true;
 }
 
-// Warns if a sort gets the results of windows that different watermarks close. They have no
-// offsets, so those that end together stay in the order of arrival.
-static void lint_tied_windows(struct plan *p, const struct plan_node *sort)
+// Flags the nodes whose records reach `last` with their origins and, unless `through_time`, with
+// their event times.
+static bool *find_feeders(struct plan *p, const struct plan_node *last, bool through_time)
 {
     bool *feeds = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof *feeds);
-    const struct plan_node *merge = sort;
+
+    feeds[last - p->nodes] = true;
+    for (const struct plan_node *n = last; n > p->nodes; n--) { // a node's inputs precede it
+        bool *own = &feeds[n - p->nodes];
+
+        *own = *own && (through_time || !plan_node_sets_time(n)) &&
+               (n->n_inputs <= 1 || plan_node_has(n, TRAIT_MERGES));
+        for (const struct plan_input *in = n->inputs; *own && in < n->inputs + n->n_inputs; in++)
+            feeds[in->node] |= in->port != OUT_FINAL;
+    }
+    return feeds;
+}
+
+// Warns if the merge gets the results of windows that different watermarks close. They have no
+// offsets, so a sort leaves those that end together in the order of arrival.
+static bool lint_tied_merge(struct plan *p, const struct plan_node *merge, int line)
+{
+    const bool *feeds = find_feeders(p, merge, false);
     int first = -1;
 
-    while (merge->n_inputs == 1 && merge->inputs[0].port != OUT_FINAL)
-        merge = &p->nodes[merge->inputs[0].node];
-    feeds[merge - p->nodes] = true;
-    for (const struct plan_node *n = merge; n > p->nodes; n--) { // a node's inputs precede it
-        if (!feeds[n - p->nodes] || plan_node_sets_time(n) ||
-            (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES)))
-            continue;
+    for (const struct plan_node *n = p->nodes; n <= merge; n++)
         for (const struct plan_input *in = n->inputs; in < n->inputs + n->n_inputs; in++) {
-            feeds[in->node] |= in->port != OUT_FINAL;
-            if (in->port == OUT_FINAL && first < 0)
-                first = in->node;
-            if (in->port != OUT_FINAL || have_same_sources(p, first, in->node))
+            if (!feeds[n - p->nodes] || in->port != OUT_FINAL)
                 continue;
-            plan_warn(p, sort->line,
+            first = first < 0 ? in->node : first;
+            if (have_same_sources(p, first, in->node))
+                continue;
+            plan_warn(p, line,
                       "in sort: results of lines %d and %d that end together stay in the order of "
                       "arrival. Join them, or put :time \"$time + 1\" after one of them (law 2)",
                       p->nodes[first].line, p->nodes[in->node].line);
-            return;
+            return true;
         }
-    }
+    return false;
+}
+
+static void lint_tied_windows(struct plan *p, const struct plan_node *sort)
+{
+    const bool *feeds = find_feeders(p, sort, true);
+
+    for (const struct plan_node *n = p->nodes; n < sort; n++)
+        if (feeds[n - p->nodes] && n->n_inputs > 1 && lint_tied_merge(p, n, sort->line))
+            return;
 }
 
 // --- tables ---

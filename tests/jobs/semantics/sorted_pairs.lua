@@ -31,3 +31,25 @@ test("the pairs of one stream are ordered by offset", function(t)
   t:send("both", { id = 0 }, { key = "end", time = T0 })
   t:expect("one", { { id = 3 }, { id = 3 }, { id = 4 }, { id = 4 } })
 end)
+
+local within = { as = "b", within = { "-1m", "0s" } }
+local late = { disorder = "1m" }
+local merged = from("m", late) :merge(from("n", late))
+merged:where "id > 2" :join(merged:where "id < 3", within) :sort() :select { "b.id" } :to "merged"
+
+test("the pairs of merged streams are ordered by time", function(t)
+  t:send("n", { id = 3 }, { key = "k", time = T0 })
+  t:send("m", { id = 1 }, { key = "k", time = T0 - 1000 })
+  t:send("m", { id = 2 }, { key = "k", time = T0 - 2000 })
+  t:advance "1h"
+  t:expect("merged", { { id = 2 }, { id = 1 } })
+end)
+
+from "x" :join(from "y", within) :merge(from("z", { time = "at" })) :sort() :to "mixed"
+
+test("other records beside pairs are ordered by offset", function(t)
+  t:send("z", { id = 1, at = T0 - 10 }, { key = "k", time = T0 })
+  t:send("z", { id = 2, at = T0 - 10 }, { key = "k", time = T0 - 5 })
+  t:advance "1h"
+  t:expect("mixed", { { id = 1 }, { id = 2 } })
+end)
