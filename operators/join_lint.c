@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The warnings of `leat check` about joins: table lookups that depend on the order of arrival, and
-// chained stream joins, where `within` counts from the later of the two records joined before.
+// The warnings of `leat check` about joins: table lookups that depend on the order of arrival,
+// chained stream joins, where `within` counts from the later of the two records joined before, and
+// pairs of the changes of two windows.
 #include "operators/join.h"
 
 #include "runtime/base/datetime.h"
+#include "runtime/base/heap.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/plan_lookup_joins.h"
 
@@ -65,39 +67,62 @@ static void lint_chain(struct plan *p, const struct plan_node *n, int side)
               first->line, x->kind == JOIN_INNER ? "" : ", or from the end of its wait", grace);
 }
 
-static bool names_windows(const struct plan *p, const struct plan_node *n)
+static int count_flagged_inputs(const struct plan_node *n, const bool *flagged)
 {
-    if (n->kind == NODE_CHANGES)
-        return n->changes.table < 0 &&
-               p->nodes[n->inputs[0].node].aggregate.window.kind != WINDOW_NONE;
-    if (n->kind == NODE_BY || n->kind == NODE_AGGREGATE)
-        return false;
-    if (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES))
-        return join_count_window_names(p, n) == SIDES;
+    int count = 0;
+
     for (int i = 0; i < n->n_inputs; i++)
-        if (names_windows(p, &p->nodes[n->inputs[i].node]))
-            return true;
-    return false;
+        count += flagged[n->inputs[i].node];
+    return count;
+}
+
+static bool is_stream_join(const struct plan_node *n)
+{
+    return n->n_inputs > 1 && n->kind != NODE_CHANGES && !plan_node_has(n, TRAIT_MERGES);
+}
+
+// Flags the nodes whose records have a key_raw that names a window's row. The caller frees that.
+static bool *find_window_names(const struct plan *p)
+{
+    bool *names = heap_zalloc((size_t)p->n_nodes);
+
+    for (int i = 0; i < p->n_nodes; i++) { // a node's inputs precede it
+        const struct plan_node *n = &p->nodes[i];
+
+        if (n->kind == NODE_CHANGES)
+            names[i] = n->changes.table < 0 &&
+                       p->nodes[n->inputs[0].node].aggregate.window.kind != WINDOW_NONE;
+        else if (n->kind != NODE_BY && n->kind != NODE_AGGREGATE)
+            names[i] = count_flagged_inputs(n, names) >= (is_stream_join(n) ? SIDES : 1);
+    }
+    return names;
 }
 
 int join_count_window_names(const struct plan *p, const struct plan_node *n)
 {
-    return names_windows(p, &p->nodes[n->inputs[SIDE_LEFT].node]) +
-           names_windows(p, &p->nodes[n->inputs[SIDE_RIGHT].node]);
+    bool *names = find_window_names(p);
+    int count = count_flagged_inputs(n, names);
+
+    heap_free(names);
+    return count;
 }
 
-// Tests whether a topic gets the node's records under the key that they have there.
-static bool publishes_key(const struct plan *p, const struct plan_node *n)
+// Tests whether a topic gets the join's pairs under the name of a window's row.
+static bool publishes_window_name(struct plan *p, const struct plan_node *join)
 {
-    if (n->kind == NODE_TO)
-        return !n->to.has_key;
-    if (n->n_inputs > 1 && n->word == &word_join && join_count_window_names(p, n) != SIDES)
-        return false;
-    for (int port = 0; port < OUT_PORTS && n->kind != NODE_BY && n->kind != NODE_AGGREGATE; port++)
-        for (int i = 0; i < n->n_outs[port]; i++)
-            if (publishes_key(p, &p->nodes[n->outs[port][i].node]))
-                return true;
-    return false;
+    bool *names = find_window_names(p);
+    bool *keeps = arena_zalloc(&p->arena, (size_t)p->n_nodes);
+    bool is_published = false;
+
+    for (const struct plan_node *n = join; n < p->nodes + p->n_nodes; n++) {
+        bool *own = &keeps[n - p->nodes];
+
+        *own = names[n - p->nodes] && n->kind != NODE_CHANGES &&
+               (n == join || count_flagged_inputs(n, keeps) > 0);
+        is_published = is_published || (*own && n->kind == NODE_TO && !n->to.has_key);
+    }
+    heap_free(names);
+    return is_published;
 }
 
 void join_lint(struct plan *p, const struct plan_node *n)
@@ -106,8 +131,7 @@ void join_lint(struct plan *p, const struct plan_node *n)
         lint_lookup(p, n);
     for (int side = 0; join_settings(n)->with == JOIN_STREAM && side < SIDES; side++)
         lint_chain(p, n, side);
-    if (join_settings(n)->with == JOIN_STREAM && join_count_window_names(p, n) == SIDES &&
-        publishes_key(p, n))
+    if (join_settings(n)->with == JOIN_STREAM && publishes_window_name(p, n))
         plan_warn(p, n->line,
                   "in join: a pair is published under the window of the change that arrives "
                   "second. Give both streams their key with :by (law 2)");

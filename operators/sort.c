@@ -24,6 +24,7 @@
 #include "operators/cache/buffered_event_codec.h"
 #include "operators/operators.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/engine/pending_items.h"
 #include "runtime/plan/plan_key_flow.h"
@@ -108,7 +109,7 @@ static int sort_process(struct operator *o, struct event *ev, int input, struct 
 struct ready {
     struct waiting_record record;
     struct event event;
-    int64_t rank; // what orders it before its origin does
+    int64_t rank; // orders records of one time and key, ahead of their origins
 };
 
 static int by_rank_and_origin(const void *a, const void *b)
@@ -227,17 +228,26 @@ static bool inputs_interleave(const struct plan *p, const struct plan_node *join
     return n->n_inputs > 0;
 }
 
-// Returns what the node may emit, as a mask of enum sorted_kind.
-static unsigned kinds_of(const struct plan *p, const struct plan_node *n)
+// Returns what the sort may get, as a mask of enum sorted_kind.
+static unsigned kinds_of(const struct plan *p, const struct plan_node *sort)
 {
-    unsigned kinds = 0;
+    unsigned *emits = heap_zalloc((size_t)p->n_nodes * sizeof *emits);
 
-    if (n->n_inputs == 0 || n->kind == NODE_AGGREGATE || n->kind == NODE_CHANGES)
-        return SORTS_OTHERS;
-    if (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES) && inputs_interleave(p, n))
-        return SORTS_PAIRS;
-    for (int i = 0; i < n->n_inputs; i++)
-        kinds |= kinds_of(p, &p->nodes[n->inputs[i].node]);
+    for (const struct plan_node *n = p->nodes; n <= sort; n++) { // a node's inputs precede it
+        unsigned *own = &emits[n - p->nodes];
+
+        if (n->n_inputs == 0 || n->kind == NODE_AGGREGATE || n->kind == NODE_CHANGES)
+            *own = SORTS_OTHERS;
+        else if (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES) && inputs_interleave(p, n))
+            *own = SORTS_PAIRS;
+        else
+            for (int i = 0; i < n->n_inputs; i++)
+                *own |= emits[n->inputs[i].node];
+    }
+
+    unsigned kinds = emits[sort - p->nodes];
+
+    heap_free(emits);
     return kinds;
 }
 
