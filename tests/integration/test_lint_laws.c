@@ -473,6 +473,15 @@ static void keys_that_meet(void **state)
         {JOB T "from 'a'" PUT_AT("v.id") " from 'b'" PATCH_OF("n"), "may both overwrite t.n"},
         {JOB T "from 'a'" PUT_AT("v.id") " from 'b'" PATCH_OF("at"), NULL},
         {JOB T "from 'a' :merge(from 'b') :sort()" PUT_AT("ctx.key"), NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+static void waiting_joins_and_windows(void **state)
+{
+    static const struct lint list[] = {
         {WAITED PUT_AT("v.id"), "is written after later records of other keys"},
         {WAITED PUT_AT("ctx.key"), NULL},
         {WAITED ":dedupe { within = '1m' } :to 'o'", "its id may be forgotten"},
@@ -510,6 +519,15 @@ static void keys_that_meet(void **state)
         {WAITED ":map(function(v, ctx) return ctx.db.e:get(ctx.key) end) :to 'o' "
                 "table 'e' 'id text primary key, at time' { ttl = '1m after at' }",
          "a row that it reads may expire"},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+static void writes_of_functions_and_timers(void **state)
+{
+    static const struct lint list[] = {
         {JOB T "from 'a' { key = 'id' } :sort()" PUT_RECORD, NULL},
         {JOB T "from 'a' { key = 's' } :sort()" PUT_RECORD, "overwrite newer rows of t"},
         {JOB TWO_PARTS "from 'a' :by('a', 'b') :sort() "
@@ -606,6 +624,8 @@ int main(void)
         cmocka_unit_test(table_reads),
         cmocka_unit_test(lookups_of_own_rows),
         cmocka_unit_test(keys_that_meet),
+        cmocka_unit_test(waiting_joins_and_windows),
+        cmocka_unit_test(writes_of_functions_and_timers),
         cmocka_unit_test(many_paths),
     };
 
