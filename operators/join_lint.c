@@ -39,15 +39,23 @@ static void lint_lookup(struct plan *p, const struct plan_node *n)
 
 const struct plan_node *join_that_times(const struct plan *p, const struct plan_input *in)
 {
-    const struct plan_node *n = &p->nodes[in->node], *found = NULL;
+    int *join_of = heap_alloc((size_t)p->n_nodes * sizeof *join_of);
 
-    if (n->word->check == word_join.check && join_settings(n)->with == JOIN_STREAM)
-        return n;
-    if (n->kind == NODE_AGGREGATE || n->kind == NODE_CHANGES || plan_node_sets_time(n))
-        return NULL;
-    for (int i = 0; i < n->n_inputs && found == NULL; i++)
-        found = join_that_times(p, &n->inputs[i]);
-    return found;
+    for (int i = 0; i <= in->node; i++) { // a node's inputs precede it
+        const struct plan_node *n = &p->nodes[i];
+        bool has_own_time =
+            n->kind == NODE_AGGREGATE || n->kind == NODE_CHANGES || plan_node_sets_time(n);
+
+        join_of[i] =
+            n->word->check == word_join.check && join_settings(n)->with == JOIN_STREAM ? i : -1;
+        for (int k = 0; k < n->n_inputs && join_of[i] < 0 && !has_own_time; k++)
+            join_of[i] = join_of[n->inputs[k].node];
+    }
+
+    int found = join_of[in->node];
+
+    heap_free(join_of);
+    return found >= 0 ? &p->nodes[found] : NULL;
 }
 
 static void lint_chain(struct plan *p, const struct plan_node *n, int side)
