@@ -34,6 +34,7 @@
 enum sorted_kind {
     SORTS_PAIRS = 1, // of a stream join, whose origin depends on the order of arrival
     SORTS_OTHERS = 2,
+    SORTS_RETIMED = 4, // pairs that have got another event time
 };
 
 struct sort {
@@ -130,10 +131,11 @@ static int by_rank_and_origin(const void *a, const void *b)
 }
 
 // A pair's timestamp is the mean time of its records. That of another record is rarely before its
-// event time, so all those get one rank.
+// event time, so all those get one rank. After :time the two kinds cannot be told apart.
 static int64_t rank_of(const struct sort *s, const struct event *ev)
 {
-    if (s->kinds == SORTS_PAIRS || ((s->kinds & SORTS_PAIRS) && ev->timestamp < ev->time))
+    if (s->kinds == SORTS_PAIRS || (s->kinds & SORTS_RETIMED) ||
+        ((s->kinds & SORTS_PAIRS) && ev->timestamp < ev->time))
         return ev->timestamp;
     return ev->time;
 }
@@ -243,6 +245,8 @@ static unsigned kinds_of(const struct plan *p, const struct plan_node *sort)
         else
             for (int i = 0; i < n->n_inputs; i++)
                 *own |= emits[n->inputs[i].node];
+        if ((*own & SORTS_PAIRS) && plan_node_sets_time(n))
+            *own |= SORTS_RETIMED;
     }
 
     unsigned kinds = emits[sort - p->nodes];

@@ -53,3 +53,17 @@ test("other records beside pairs are ordered by offset", function(t)
   t:advance "1h"
   t:expect("mixed", { { id = 1 }, { id = 2 } })
 end)
+
+from("p", late) :join(from("q", late), { as = "b", within = { "0s", "1m" } }) :time "at"
+  :merge(from("r", late)) :sort() :select { "b.id" } :to "retimed"
+
+for _, place in ipairs { "first", "last" } do
+  test("pairs with a new time keep their order if the left record is " .. place, function(t)
+    if place == "first" then t:send("p", { at = T0 }, { key = "k", time = T0 }) end
+    t:send("q", { id = 2 }, { key = "k", time = T0 + 2000 })
+    t:send("q", { id = 1 }, { key = "k", time = T0 + 1000 })
+    if place == "last" then t:send("p", { at = T0 }, { key = "k", time = T0 }) end
+    t:advance "1h"
+    t:expect("retimed", { { id = 1 }, { id = 2 } })
+  end)
+end
