@@ -26,6 +26,7 @@
 #include "runtime/engine/delivery.h"
 #include "runtime/engine/pending_items.h"
 #include "runtime/plan/effects/effects.h"
+#include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/fn_facts.h"
 
 struct process_settings {
@@ -60,16 +61,23 @@ struct process {
 #define GENERATION_SHIFT 32
 #define JOB_VERSION(v) ((v) & ((INT64_C(1) << GENERATION_SHIFT) - 1))
 
+static enum search_step add_disorder(const struct plan *p, struct plan_edge edge, void *arg)
+{
+    int64_t *most = arg;
+
+    (void)p;
+    if (edge.from->kind == NODE_SOURCE && edge.from->source.disorder_ms > *most)
+        *most = edge.from->source.disorder_ms;
+    return plan_node_sorts(edge.from) ? SEARCH_SKIP : SEARCH_CONTINUE;
+}
+
 // The largest disorder of the sources whose records reach the node without being sorted.
 static int64_t disorder_of(const struct plan *p, const struct plan_node *n)
 {
-    int64_t most = n->kind == NODE_SOURCE ? n->source.disorder_ms : 0;
+    int64_t most = 0;
 
-    for (int i = 0; i < n->n_inputs && !plan_node_sorts(n); i++) {
-        int64_t ms = disorder_of(p, &p->nodes[n->inputs[i].node]);
-
-        most = ms > most ? ms : most;
-    }
+    if (!plan_node_sorts(n))
+        (void)plan_search_upstream(p, n, add_disorder, &most);
     return most;
 }
 

@@ -11,6 +11,7 @@
 #include "operators/operators.h"
 #include "operators/windows/window.h"
 #include "runtime/base/datetime.h"
+#include "runtime/plan/effects/plan_search.h"
 
 struct time_settings {
     struct plan_expr time;
@@ -27,23 +28,24 @@ struct timing {
     const struct plan_window *starts; // the upstream window for :time "window_start", or NULL
 };
 
+static enum search_step step_to_final(const struct plan *p, struct plan_edge edge, void *arg)
+{
+    bool *unchanged = arg;
+
+    (void)p;
+    *unchanged = *unchanged && edge.to->n_inputs == 1;
+    if (edge.port == OUT_FINAL)
+        return SEARCH_FOUND;
+    *unchanged = *unchanged && plan_node_has(edge.from, TRAIT_SAME_VALUE | TRAIT_KEEPS_FIELDS);
+    return SEARCH_CONTINUE;
+}
+
 // Finds the aggregate whose closed windows reach n; NULL: none. Clears *unchanged if an operator on
 // the way may have changed their fields.
 static const struct plan_node *closed_by(const struct plan *p, const struct plan_node *n,
                                          bool *unchanged)
 {
-    const struct plan_node *found = NULL;
-
-    *unchanged = *unchanged && n->n_inputs == 1;
-    for (int i = 0; i < n->n_inputs && found == NULL; i++) {
-        const struct plan_node *from = &p->nodes[n->inputs[i].node];
-
-        if (n->inputs[i].port == OUT_FINAL)
-            return from;
-        *unchanged = *unchanged && plan_node_has(from, TRAIT_SAME_VALUE | TRAIT_KEEPS_FIELDS);
-        found = closed_by(p, from, unchanged);
-    }
-    return found;
+    return plan_search_upstream(p, n, step_to_final, unchanged);
 }
 
 static bool is_field(const struct plan_node *n, const char *name)
@@ -108,23 +110,22 @@ static const struct operator_type operator_time = {
     .output_watermark = time_output_watermark,
 };
 
+static enum search_step step_to_no_grace(const struct plan *p, struct plan_edge edge, void *arg)
+{
+    const struct plan_node *to = edge.to;
+
+    (void)p, (void)arg;
+    if (to->kind == NODE_AGGREGATE && to->aggregate.window.kind != WINDOW_NONE)
+        return to->aggregate.window.grace_ms == 0 ? SEARCH_FOUND : SEARCH_SKIP;
+    if (to->word->runs == word_join.runs && to->n_inputs > 1)
+        return join_settings(to)->grace_ms == 0 ? SEARCH_FOUND : SEARCH_SKIP;
+    return SEARCH_CONTINUE;
+}
+
 // Finds an operator downstream of n that drops late records and has no grace; NULL: none.
 static const struct plan_node *without_grace(const struct plan *p, const struct plan_node *n)
 {
-    const struct plan_node *found = NULL;
-
-    for (int port = 0; port < OUT_PORTS; port++)
-        for (int i = 0; i < n->n_outs[port] && found == NULL; i++) {
-            const struct plan_node *to = &p->nodes[n->outs[port][i].node];
-
-            if (to->kind == NODE_AGGREGATE && to->aggregate.window.kind != WINDOW_NONE)
-                found = to->aggregate.window.grace_ms == 0 ? to : NULL;
-            else if (to->word->runs == word_join.runs && to->n_inputs > 1)
-                found = join_settings(to)->grace_ms == 0 ? to : NULL;
-            else
-                found = without_grace(p, to);
-        }
-    return found;
+    return plan_search_downstream(p, n, step_to_no_grace, NULL);
 }
 
 static void lint_closed(struct plan *p, const struct plan_node *n, const struct plan_node *from)

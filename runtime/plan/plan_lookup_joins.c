@@ -1,32 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/plan/plan_lookup_joins.h"
 
-#include "runtime/base/heap.h"
 #include "runtime/plan/effects/effects.h"
+#include "runtime/plan/effects/plan_search.h"
 
-// `seen` marks the nodes that have been searched, since a chain of merges has very many paths.
-static bool search_upstream(const struct plan *p, int from, int to, bool *seen)
+// A node's inputs precede it, so nothing before `node` leads to it.
+static enum search_step step_to_node(const struct plan *p, struct plan_edge edge, void *node)
 {
-    if (from >= to || seen[to])
-        return from == to;
-    seen[to] = true;
-    for (int k = 0; k < p->nodes[to].n_inputs; k++)
-        if (search_upstream(p, from, p->nodes[to].inputs[k].node, seen))
-            return true;
-    return false;
+    (void)p;
+    if (edge.from == node)
+        return SEARCH_FOUND;
+    return edge.from < (const struct plan_node *)node ? SEARCH_SKIP : SEARCH_CONTINUE;
 }
 
 bool plan_reaches(const struct plan *p, int from, int to)
 {
     while (from < to && p->nodes[to].n_inputs == 1)
         to = p->nodes[to].inputs[0].node;
-    if (from >= to || p->nodes[to].n_inputs == 0)
+    if (from >= to)
         return from == to;
-
-    bool *seen = heap_zalloc((size_t)p->n_nodes * sizeof *seen);
-    bool reaches = search_upstream(p, from, to, seen);
-    heap_free(seen);
-    return reaches;
+    return plan_search_upstream(p, &p->nodes[to], step_to_node, &p->nodes[from]) != NULL;
 }
 
 static bool has_native_writer(const struct plan *p, int table)
@@ -144,14 +137,22 @@ bool plan_joins_history(const struct plan *p, int node)
     return false;
 }
 
+static bool writes_history(const struct plan *p, const struct plan_node *n)
+{
+    return n->kind == NODE_INTO && n->on_changelog && p->tables[n->into.table].history != NULL;
+}
+
+static enum search_step step_to_history(const struct plan *p, struct plan_edge edge, void *arg)
+{
+    (void)arg;
+    // OUT_CHANGES leads to a table's changelog(), which has rows of its own.
+    if (edge.port >= OUT_CHANGES || edge.from->kind == NODE_AGGREGATE ||
+        edge.from->kind == NODE_INTO)
+        return SEARCH_SKIP;
+    return writes_history(p, edge.to) ? SEARCH_FOUND : SEARCH_CONTINUE;
+}
+
 bool plan_feeds_history(const struct plan *p, const struct plan_node *n)
 {
-    if (n->kind == NODE_INTO)
-        return n->on_changelog && p->tables[n->into.table].history != NULL;
-    // OUT_CHANGES leads to a table's changelog(), which has rows of its own.
-    for (int port = 0; port < OUT_CHANGES && n->kind != NODE_AGGREGATE; port++)
-        for (int i = 0; i < n->n_outs[port]; i++)
-            if (plan_feeds_history(p, &p->nodes[n->outs[port][i].node]))
-                return true;
-    return false;
+    return writes_history(p, n) || plan_search_downstream(p, n, step_to_history, NULL) != NULL;
 }

@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "runtime/expr/expr.h"
+#include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/plan_errors.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/plan/outbox_settings.h"
@@ -113,20 +114,28 @@ bool plan_postgres_is_untyped_table(const struct plan_source *s)
     return s->postgres.address != NULL && s->changelog && s->schema.type == NULL;
 }
 
+static enum search_step step_to_untyped_table(const struct plan *p, struct plan_edge edge,
+                                              void *arg)
+{
+    const struct plan_source *s = &edge.from->source;
+
+    (void)arg;
+    if (edge.from->kind != NODE_SOURCE)
+        return SEARCH_CONTINUE;
+    if (plan_postgres_is_untyped_table(s) && plan_follows(p, RULE_CAPTURED_DECIMALS))
+        return SEARCH_SKIP;
+    if ((s->postgres.address != NULL || s->debezium.on) && s->outbox.table == NULL &&
+        s->schema.type == NULL)
+        return SEARCH_FOUND;
+    return SEARCH_SKIP;
+}
+
 // Returns a CDC source that is upstream of the node and delivers numerics as strings, or NULL.
 static const struct plan_source *untyped_table(const struct plan *p, const struct plan_node *n)
 {
-    const struct plan_source *table = NULL;
+    const struct plan_node *found = plan_search_upstream(p, n, step_to_untyped_table, NULL);
 
-    if (n->kind == NODE_SOURCE && plan_postgres_is_untyped_table(&n->source) &&
-        plan_follows(p, RULE_CAPTURED_DECIMALS))
-        return NULL;
-    if (n->kind == NODE_SOURCE && (n->source.postgres.address != NULL || n->source.debezium.on) &&
-        n->source.outbox.table == NULL && n->source.schema.type == NULL)
-        return &n->source;
-    for (int i = 0; i < n->n_inputs && table == NULL; i++)
-        table = untyped_table(p, &p->nodes[n->inputs[i].node]);
-    return table;
+    return found != NULL ? &found->source : NULL;
 }
 
 static int find_untyped_order(void *arg, struct plan_expr *x)

@@ -7,6 +7,7 @@
 //              it, and the first shard delivers to the sinks
 //   operators  state must be grouped by the partition key (plan_key_flow.h)
 //   tables     a table that partitioned records use needs the job's promise, shards = "by key"
+#include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/plan_passes.h"
 
 #include "runtime/base/failpoint.h"
@@ -154,18 +155,18 @@ static void warn_of_broadcast_writes(struct plan *p)
                           plan_node_word(n), p->tables[t].name);
 }
 
+static enum search_step step_to_source(const struct plan *p, struct plan_edge edge, void *arg)
+{
+    (void)p, (void)arg;
+    if (is_table_changes(edge.to) && !plan_node_writes(edge.from, edge.to->changes.table))
+        return SEARCH_SKIP;
+    return is_source(edge.from) ? SEARCH_FOUND : SEARCH_CONTINUE;
+}
+
 // Returns any source whose records reach the node other than through ctx.db, or NULL.
 static const struct plan_node *any_source(const struct plan *p, const struct plan_node *n)
 {
-    const struct plan_node *found = is_source(n) ? n : NULL;
-
-    for (int k = 0; k < n->n_inputs && found == NULL; k++) {
-        const struct plan_node *from = &p->nodes[n->inputs[k].node];
-
-        if (!is_table_changes(n) || plan_node_writes(from, n->changes.table))
-            found = any_source(p, from);
-    }
-    return found;
+    return is_source(n) ? n : plan_search_upstream(p, n, step_to_source, NULL);
 }
 
 // One source decides, because broadcast records never meet partitioned ones.

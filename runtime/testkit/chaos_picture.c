@@ -23,6 +23,7 @@
 // not what anybody wants to be told.
 #include "runtime/testkit/chaos_picture.h"
 
+#include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/sinks/plan_http_settings.h"
 #include "runtime/record/json_put.h"
 #include "runtime/testkit/driver_log.h"
@@ -253,19 +254,17 @@ static bool is_http_node_of(const struct plan_node *n, const char *name)
            strcmp(plan_node_sink(n)->name, name + strlen(SINK_PREFIX)) == 0;
 }
 
+static bool publishes_to(const struct plan_node *n, const char *topic)
+{
+    return (n->kind == NODE_TO && strcmp(n->to.topic, topic) == 0) || is_http_node_of(n, topic) ||
+           (plan_postgres_append(n) != NULL && strcmp(plan_postgres_append(n)->table, topic) == 0);
+}
+
 static bool reaches(const struct plan *p, int node, const char *topic)
 {
-    const struct plan_node *n = &p->nodes[node];
-
-    if (n->kind == NODE_TO && strcmp(n->to.topic, topic) == 0)
-        return true;
-    if (is_http_node_of(n, topic) ||
-        (plan_postgres_append(n) != NULL && strcmp(plan_postgres_append(n)->table, topic) == 0))
-        return true;
-    for (int port = 0; port < OUT_PORTS; port++)
-        for (int i = 0; i < n->n_outs[port]; i++)
-            if (reaches(p, n->outs[port][i].node, topic))
-                return true;
+    for (int i = node; i < p->n_nodes; i++)
+        if (publishes_to(&p->nodes[i], topic) && plan_reaches(p, node, i))
+            return true;
     return false;
 }
 

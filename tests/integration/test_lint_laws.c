@@ -504,6 +504,9 @@ static void waiting_joins_and_windows(void **state)
         {JOB WINDOWS_OF("from 'a'") ":final() :time '$time + 1' :merge(" WINDOWS_OF(
              "from 'b'") ":final()) :sort() :to 'o'",
          NULL},
+        {JOB WINDOWS_OF("from 'a'") ":final() :time 'window_start' :merge(" WINDOWS_OF(
+             "from 'b'") ":final() :time 'window_start') :sort() :to 'o'",
+         "that end together"},
         {JOB "local a = from 'a' " WINDOWS_OF("a") ":final() :merge(" WINDOWS_OF(
              "a") ":final()) :sort() :to 'o'",
          NULL},
@@ -597,6 +600,11 @@ static void many_paths(void **state)
         {LOOKUP_AFTER("s:where('n > 1'):merge(s:where('n <= 1'))"), NULL},
         {JOB "local s = from 'a' for i = 1, 40 do s = s:where('n > 1'):merge(s:where('n <= 1')) "
              "end s:by 'id' :lag { p = 'n' } :to 'out'",
+         NULL},
+        {JOB
+         "local function split(s) for i = 1, 40 do s = s:where('n > 1'):merge(s:where('n <= 1'))"
+         " end return s end split(split(from 'a'):process { timer = function() return {} end, "
+         "on = function(v, ctx) ctx:deadline('due', ctx.time + 1000) end }) :to 'out'",
          NULL},
         {JOB T "from 'a' :into(t) for i = 1, 40 do "
                "local c = table('c' .. i)('id text primary key references t(id)') "

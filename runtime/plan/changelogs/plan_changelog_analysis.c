@@ -11,6 +11,7 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/expr/expr.h"
+#include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/plan_passes.h"
 
 static bool passes_rows(const struct plan_node *n, enum plan_port port)
@@ -132,14 +133,16 @@ int plan_pass_changelog(struct plan *p, struct err *e)
     return 0;
 }
 
+static enum search_step step_to_source_of_rows(const struct plan *p, struct plan_edge edge,
+                                               void *source)
+{
+    if (!edge.to->on_changelog)
+        return SEARCH_SKIP;
+    return edge.from == &p->nodes[*(int *)source] ? SEARCH_FOUND : SEARCH_CONTINUE;
+}
+
 bool plan_rows_reach(const struct plan *p, int node, int source)
 {
-    const struct plan_node *n = &p->nodes[node];
-
-    if (node == source)
-        return true;
-    for (int i = 0; i < n->n_inputs && n->on_changelog; i++)
-        if (plan_rows_reach(p, n->inputs[i].node, source))
-            return true;
-    return false;
+    return node == source ||
+           plan_search_upstream(p, &p->nodes[node], step_to_source_of_rows, &source) != NULL;
 }

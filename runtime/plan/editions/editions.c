@@ -7,6 +7,7 @@
 #include "runtime/expr/expr.h"
 #include "runtime/plan/editions/constant_keys.h"
 #include "runtime/plan/effects/lineage.h"
+#include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_columns.h"
@@ -151,19 +152,22 @@ static int line_unknown(const struct plan *p, enum language_rule rule)
     return 0;
 }
 
+static enum search_step step_to_outbox_tombstones(const struct plan *p, struct plan_edge edge,
+                                                  void *arg)
+{
+    const struct plan_node *from = edge.from;
+
+    (void)p, (void)arg;
+    if (from->kind == NODE_SOURCE)
+        return from->source.outbox.payload_only ? SEARCH_FOUND : SEARCH_SKIP;
+    return plan_node_has(from, TRAIT_SAME_VALUE | TRAIT_SAME_CHANGE) ? SEARCH_CONTINUE
+                                                                     : SEARCH_SKIP;
+}
+
 // Tests whether the tombstones of an outbox can reach the node.
 static bool gets_outbox_tombstones(const struct plan *p, const struct plan_node *n)
 {
-    for (int i = 0; i < n->n_inputs; i++) {
-        const struct plan_node *from = &p->nodes[n->inputs[i].node];
-        bool passes =
-            plan_node_has(from, TRAIT_SAME_VALUE) || plan_node_has(from, TRAIT_SAME_CHANGE);
-
-        if (from->kind == NODE_SOURCE ? from->source.outbox.payload_only
-                                      : passes && gets_outbox_tombstones(p, from))
-            return true;
-    }
-    return false;
+    return plan_search_upstream(p, n, step_to_outbox_tombstones, NULL) != NULL;
 }
 
 static int line_of_revived_tombstone(const struct plan *p, enum language_rule rule)

@@ -3,6 +3,7 @@
 // The warnings of `leat check` about plans that are valid but probably mistaken. This file has the
 // warnings that involve several nodes. Warnings about one operator are in its `lint` hook, and
 // warnings about tables are in projections/tables/check.c.
+#include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/lint/plan_lint_changes.h"
 #include "runtime/plan/lint/plan_lint_table_reads.h"
@@ -122,18 +123,20 @@ static void lint_order(struct plan *p, struct plan_node *n)
         plan_warn(p, n->line, "%s", warning.text);
 }
 
-static bool is_rekeyed_changelog(const struct plan *p, const struct plan_node *n)
+static enum search_step step_to_rekeyed_changelog(const struct plan *p, struct plan_edge edge,
+                                                  void *arg)
 {
-    for (int k = 0; k < n->n_inputs && n->on_changelog; k++)
-        if (n->kind == NODE_BY || is_rekeyed_changelog(p, &p->nodes[n->inputs[k].node]))
-            return true;
-    return false;
+    (void)p, (void)arg;
+    if (!edge.to->on_changelog)
+        return SEARCH_SKIP;
+    return edge.to->kind == NODE_BY ? SEARCH_FOUND : SEARCH_CONTINUE;
 }
 
 // Warns about :by on a changelog: a tombstone has no fields from which to compute the new key.
 static void lint_keyless(struct plan *p, const struct plan_node *n)
 {
-    if (plan_node_has(n, TRAIT_TIMERS) && is_rekeyed_changelog(p, n))
+    if (plan_node_has(n, TRAIT_TIMERS) &&
+        plan_search_upstream(p, n, step_to_rekeyed_changelog, NULL) != NULL)
         plan_warn(p, n->line,
                   "in %s: after :by a tombstone of the changelog has no key, and is parked. Write "
                   "the changelog :into(t), and read t:changes(), which has the deleted row (law 4)",

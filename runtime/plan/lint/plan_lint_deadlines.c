@@ -2,74 +2,61 @@
 //
 // Warnings about deadlines that may fire although a record has cancelled them in time, or whose
 // effect depends on how processing time and event time interleave (law 5 in docs/jobs/laws.md).
+#include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_passes.h"
 
-// Returns an upstream operator in which records wait for the watermark, or NULL.
-static const struct plan_node *find_buffer(const struct plan *p, const struct plan_node *n)
+// Finds an upstream operator in which records wait for the watermark.
+static enum search_step step_to_buffer(const struct plan *p, struct plan_edge edge, void *arg)
 {
-    for (int i = 0; i < n->n_inputs; i++) {
-        const struct plan_node *from = &p->nodes[n->inputs[i].node], *found;
+    const struct plan_node *from = edge.from;
 
-        if (from->traits.waits != NULL && !plan_node_has(from, TRAIT_TIMERS) &&
-            (from->kind != NODE_AGGREGATE || n->inputs[i].port == OUT_FINAL ||
-             from->aggregate.window.kind == WINDOW_LAST))
-            return from;
-        found = find_buffer(p, from);
-        if (found != NULL)
-            return found;
-    }
-    return NULL;
+    (void)p, (void)arg;
+    if (from->traits.waits != NULL && !plan_node_has(from, TRAIT_TIMERS) &&
+        (from->kind != NODE_AGGREGATE || edge.port == OUT_FINAL ||
+         from->aggregate.window.kind == WINDOW_LAST))
+        return SEARCH_FOUND;
+    return SEARCH_CONTINUE;
 }
 
-static bool has_computed_value(const struct plan *p, const struct plan_node *n)
+static enum search_step step_to_computed_value(const struct plan *p, struct plan_edge edge,
+                                               void *arg)
 {
-    for (int i = 0; i < n->n_inputs; i++) {
-        struct plan_node *from = &p->nodes[n->inputs[i].node];
+    struct plan_node *from = &p->nodes[edge.from - p->nodes];
 
-        // An entity passes on the event as it is stored, and a failure in it parks no event.
-        if (from->n_inputs > 0 && plan_node_entity(from) == NULL &&
-            (plan_node_has_fn(from) || !plan_node_has(from, TRAIT_SAME_VALUE | TRAIT_MERGES) ||
-             has_computed_value(p, from)))
-            return true;
-    }
-    return false;
+    (void)arg;
+    // An entity passes on the event as it is stored, and a failure in it parks no event.
+    if (from->n_inputs == 0 || plan_node_entity(from) != NULL)
+        return SEARCH_SKIP;
+    if (plan_node_has_fn(from) || !plan_node_has(from, TRAIT_SAME_VALUE | TRAIT_MERGES))
+        return SEARCH_FOUND;
+    return SEARCH_CONTINUE;
 }
 
-// Returns an upstream :by whose key is unknown for a record that fails before or in it, or NULL. A
-// key that an expression takes from the record as it came is found despite the failure.
-static const struct plan_node *find_computed_key(const struct plan *p, const struct plan_node *n)
+// Finds an upstream :by whose key is unknown for a record that fails before or in it. A key that an
+// expression takes from the record as it came is found despite the failure.
+static enum search_step step_to_computed_key(const struct plan *p, struct plan_edge edge, void *arg)
 {
-    for (int i = 0; i < n->n_inputs; i++) {
-        struct plan_node *from = &p->nodes[n->inputs[i].node];
-        const struct plan_node *found = NULL;
+    struct plan_node *from = &p->nodes[edge.from - p->nodes];
 
-        if (from->kind != NODE_BY)
-            found = find_computed_key(p, from);
-        else if (plan_node_calls_lua(from) || has_computed_value(p, from))
-            found = from;
-        if (found != NULL)
-            return found;
-    }
-    return NULL;
+    (void)arg;
+    if (from->kind != NODE_BY)
+        return SEARCH_CONTINUE;
+    if (plan_node_calls_lua(from) ||
+        plan_search_upstream(p, from, step_to_computed_value, NULL) != NULL)
+        return SEARCH_FOUND;
+    return SEARCH_SKIP;
 }
 
-// Returns a downstream operator that drops late records, or NULL.
-static const struct plan_node *find_window(const struct plan *p, const struct plan_node *n)
+// Finds a downstream operator that drops late records.
+static enum search_step step_to_window(const struct plan *p, struct plan_edge edge, void *arg)
 {
-    for (int port = 0; port < OUT_PORTS; port++)
-        for (int i = 0; i < n->n_outs[port]; i++) {
-            const struct plan_node *to = &p->nodes[n->outs[port][i].node];
-            bool has_no_window =
-                to->kind == NODE_AGGREGATE && to->aggregate.window.kind == WINDOW_NONE;
-            const struct plan_node *found =
-                plan_node_has(to, TRAIT_COUNTS_LATE) && !has_no_window ? to : find_window(p, to);
+    const struct plan_node *to = edge.to;
+    bool has_no_window = to->kind == NODE_AGGREGATE && to->aggregate.window.kind == WINDOW_NONE;
 
-            if (found != NULL)
-                return found;
-        }
-    return NULL;
+    (void)p, (void)arg;
+    return plan_node_has(to, TRAIT_COUNTS_LATE) && !has_no_window ? SEARCH_FOUND : SEARCH_CONTINUE;
 }
 
 static void find_timer_call(void *found, struct fn *f)
@@ -80,8 +67,9 @@ static void find_timer_call(void *found, struct fn *f)
 
 static void lint_node(struct plan *p, struct plan_node *n)
 {
-    const struct plan_node *buffer = find_buffer(p, n), *by = find_computed_key(p, n);
-    const struct plan_node *window = find_window(p, n);
+    const struct plan_node *buffer = plan_search_upstream(p, n, step_to_buffer, NULL);
+    const struct plan_node *by = plan_search_upstream(p, n, step_to_computed_key, NULL);
+    const struct plan_node *window = plan_search_downstream(p, n, step_to_window, NULL);
     bool has_timers = false;
 
     plan_node_fns(n, find_timer_call, &has_timers);

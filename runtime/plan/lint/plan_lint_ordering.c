@@ -6,7 +6,9 @@
 // until a watermark. The order of one driver's records is the same at any speed. The records of two
 // drivers interleave as they arrive, which differs between a live job and a backlog. That is
 // harmless until they reach an order-dependent operator, or overwrite the same column of a table.
+#include "runtime/base/heap.h"
 #include "runtime/plan/effects/lineage.h"
+#include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/lint/plan_lint_table_reads.h"
 #include "runtime/plan/plan_lookup_joins.h"
@@ -96,12 +98,17 @@ static bool compares_keys(const struct plan_node *n)
     return n->effects->of.order == ORDER_OF_ALL;
 }
 
+static enum search_step step_to_disorder(const struct plan *p, struct plan_edge edge, void *arg)
+{
+    (void)p, (void)arg;
+    if (edge.from->kind == NODE_SOURCE && edge.from->source.disorder_ms > 0)
+        return SEARCH_FOUND;
+    return emits_sorted(edge.from, edge.port) ? SEARCH_SKIP : SEARCH_CONTINUE;
+}
+
 static bool allows_disorder(const struct plan *p, const struct plan_node *n)
 {
-    for (const struct plan_input *in = n->inputs; in < n->inputs + n->n_inputs; in++)
-        if (!emits_sorted(&p->nodes[in->node], in->port) && allows_disorder(p, &p->nodes[in->node]))
-            return true;
-    return n->kind == NODE_SOURCE && n->source.disorder_ms > 0;
+    return plan_search_upstream(p, n, step_to_disorder, NULL) != NULL;
 }
 
 static void lint_operator(struct plan *p, struct plan_node *n, struct drivers in)
@@ -143,7 +150,7 @@ static void lint_released(struct plan *p, struct plan_node *n, struct drivers in
 {
     if (needs_order(n) && in.keys_in_order && in.second != NULL &&
         (in.second->n_inputs > 1 || plan_node_has(in.second, TRAIT_LOOKS_UP)) &&
-        allows_disorder(p, n))
+        p->errors.park == PARK_KEY && allows_disorder(p, n))
         plan_warn(p, n->line,
                   "in %s: with an out-of-order source (disorder), a retried record may overtake a "
                   "record that waits in the join on line %d. Write :sort() before it (law 3)",
@@ -198,54 +205,92 @@ static bool have_same_sources(const struct plan *p, int a, int b)
     return true;
 }
 
-// Flags the nodes whose records reach `last` with their origins and, unless `through_time`, with
-// their event times.
-static bool *find_feeders(struct plan *p, const struct plan_node *last, bool through_time)
+// How the records of a node reach another one.
+struct feeder {
+    bool feeds;                   // they reach it with their origins
+    const struct plan_expr *time; // that of the last :time on the way, or NULL
+};
+
+static const struct plan_expr *time_given_by(const struct plan_node *n)
 {
-    bool *feeds = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof *feeds);
+    for (size_t i = 0; plan_node_sets_time(n) && i < n->effects->n_uses; i++)
+        if (n->effects->uses[i].role == ROLE_EVENT_TIME)
+            return n->effects->uses[i].expr;
+    return NULL;
+}
 
-    feeds[last - p->nodes] = true;
+// Returns how each node feeds `last`. The caller frees the array.
+static struct feeder *find_feeders(const struct plan *p, const struct plan_node *last)
+{
+    struct feeder *all = heap_zalloc((size_t)p->n_nodes * sizeof *all);
+
+    all[last - p->nodes].feeds = true;
     for (const struct plan_node *n = last; n > p->nodes; n--) { // a node's inputs precede it
-        bool *own = &feeds[n - p->nodes];
+        struct feeder *own = &all[n - p->nodes];
 
-        *own = *own && (through_time || !plan_node_sets_time(n)) &&
-               (n->n_inputs <= 1 || plan_node_has(n, TRAIT_MERGES));
-        for (const struct plan_input *in = n->inputs; *own && in < n->inputs + n->n_inputs; in++)
-            feeds[in->node] |= in->port != OUT_FINAL;
+        own->feeds = own->feeds && (n->n_inputs <= 1 || plan_node_has(n, TRAIT_MERGES));
+        own->time = own->time != NULL ? own->time : time_given_by(n);
+        for (int i = 0; own->feeds && i < n->n_inputs; i++)
+            if (n->inputs[i].port != OUT_FINAL)
+                all[n->inputs[i].node] = *own;
     }
-    return feeds;
+    return all;
+}
+
+static bool is_same_time(const struct plan_expr *a, const struct plan_expr *b)
+{
+    if (a == NULL || b == NULL || a->text == NULL || b->text == NULL)
+        return a == b;
+    return strcmp(a->text, b->text) == 0;
+}
+
+// Returns an aggregate whose results get the same times as those of `windows`, which `reader` gets,
+// but are closed by another watermark; or NULL.
+static const struct plan_node *tied_with(const struct plan *p, const struct feeder *all, int reader,
+                                         int windows)
+{
+    for (const struct plan_node *n = p->nodes; n <= &p->nodes[reader]; n++) {
+        struct feeder other = all[n - p->nodes];
+
+        for (int i = 0; other.feeds && i < n->n_inputs; i++)
+            if (n->inputs[i].port == OUT_FINAL && is_same_time(other.time, all[reader].time) &&
+                !have_same_sources(p, n->inputs[i].node, windows))
+                return &p->nodes[n->inputs[i].node];
+    }
+    return NULL;
 }
 
 // Warns if the merge gets the results of windows that different watermarks close. They have no
 // offsets, so a sort leaves those that end together in the order of arrival.
 static bool lint_tied_merge(struct plan *p, const struct plan_node *merge, int line)
 {
-    const bool *feeds = find_feeders(p, merge, false);
-    int first = -1;
+    struct feeder *all = find_feeders(p, merge);
+    const struct plan_node *one = NULL, *other = NULL;
 
-    for (const struct plan_node *n = p->nodes; n <= merge; n++)
-        for (const struct plan_input *in = n->inputs; in < n->inputs + n->n_inputs; in++) {
-            if (!feeds[n - p->nodes] || in->port != OUT_FINAL)
-                continue;
-            first = first < 0 ? in->node : first;
-            if (have_same_sources(p, first, in->node))
-                continue;
-            plan_warn(p, line,
-                      "in sort: results of lines %d and %d that end together stay in the order of "
-                      "arrival. Join them, or put :time \"$time + 1\" after one of them (law 2)",
-                      p->nodes[first].line, p->nodes[in->node].line);
-            return true;
+    for (int i = 0; i <= merge - p->nodes && other == NULL; i++)
+        for (int k = 0; all[i].feeds && k < p->nodes[i].n_inputs && other == NULL; k++) {
+            struct plan_input in = p->nodes[i].inputs[k];
+
+            one = &p->nodes[in.node];
+            other = in.port == OUT_FINAL ? tied_with(p, all, i, in.node) : NULL;
         }
-    return false;
+    heap_free(all);
+    if (other != NULL)
+        plan_warn(p, line,
+                  "in sort: results of lines %d and %d that end together stay in the order of "
+                  "arrival. Join them, or put :time \"$time + 1\" after one of them (law 2)",
+                  (one < other ? one : other)->line, (one < other ? other : one)->line);
+    return other != NULL;
 }
 
 static void lint_tied_windows(struct plan *p, const struct plan_node *sort)
 {
-    const bool *feeds = find_feeders(p, sort, true);
+    struct feeder *all = find_feeders(p, sort);
 
     for (const struct plan_node *n = p->nodes; n < sort; n++)
-        if (feeds[n - p->nodes] && n->n_inputs > 1 && lint_tied_merge(p, n, sort->line))
-            return;
+        if (all[n - p->nodes].feeds && n->n_inputs > 1 && lint_tied_merge(p, n, sort->line))
+            break;
+    heap_free(all);
 }
 
 // --- tables ---
