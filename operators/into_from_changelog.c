@@ -157,9 +157,10 @@ static int put_outdated(struct into *in, struct err *e)
 int into_rows_apply(struct into *in, const struct event *row, struct err *e)
 {
     struct retraction *s = &in->retraction;
+    struct tables *t = run_tables(in->op.run);
     int rc;
 
-    if (run_tables(in->op.run)->outdated)
+    if (t->outdated)
         return put_outdated(in, e);
     rc = retraction_begin(s, row, e);
     if (rc == 0)
@@ -168,8 +169,11 @@ int into_rows_apply(struct into *in, const struct event *row, struct err *e)
         if (retraction_find(s->now, s->n_now, s->was[i].key) == NULL)
             rc = retract_row(in, &s->was[i], e);
     for (size_t i = 0; i < s->n_now && rc == 0; i++)
-        if (retraction_find(s->now, s->n_now, s->now[i].key) == &s->now[i])
+        if (retraction_find(s->now, s->n_now, s->now[i].key) == &s->now[i]) {
+            t->change_time = &s->now[i].time;
             rc = upsert_row(in, &s->now[i], e);
+            t->change_time = NULL;
+        }
     retraction_done(s);
     return rc;
 }

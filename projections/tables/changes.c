@@ -26,7 +26,7 @@ struct change {
     int table;
     struct value old, row;
     bool stamped; // tables.stamps when the change was made
-    int64_t time; // tables.time when the change was made
+    int64_t time; // the event time of the write
     // A value of the new row that can only be read after the write (preupdate_row.h).
     struct {
         struct preupdate_row *from; // NULL: there is none
@@ -194,7 +194,10 @@ static void changes_note(struct jobfile *jf, struct preupdate_row *w, int table)
 {
     struct changes *ch = jf->changes;
     const struct jobtable *t = &jf->ddl.tables[table];
-    struct change c = {.table = table, .stamped = jf->tables.stamps, .time = jf->tables.time};
+    const int64_t *time = jf->tables.change_time;
+    struct change c = {.table = table,
+                       .stamped = jf->tables.stamps,
+                       .time = time != NULL && !jf->tables.stamps ? *time : jf->tables.time};
 
     complete_last(ch);
     int rc = read_change(jf, w, &c);

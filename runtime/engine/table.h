@@ -31,7 +31,7 @@ struct table_change {
     struct value old, row; // objects of all columns
     struct value key;      // the primary key: a scalar, or an array of its parts
     bool stamped;          // it was made while tables.stamps was set
-    int64_t time;          // if `stamped`: its event time
+    int64_t time;          // the event time of the write; in a view, only if `stamped`
 };
 
 // A row of a table at a moment.
@@ -158,12 +158,14 @@ struct tables {
     // Set by the engine, for jobs whose tables keep time: the event time of what is going on, and
     // the smallest watermark of the sources.
     int64_t time, watermark;
+    // While an earlier version of a row is written at its own `time`: the time of the change.
+    const int64_t *change_time;
     // If `joined`, the least watermark of the sources of temporal joins. Histories wait for it.
     int64_t joined_watermark;
     bool joined;
     bool outdated; // the record is a changelog's, and a newer version of its row has been applied
     bool read_only; // `sql` refuses statements that write
-    bool stamps; // `time` is not the record's but a timer's or an expiry's, and changes keep it
+    bool stamps; // `time` is a timer's or an expiry's, and also the timestamp of changes
     int64_t *expired; // `expire` adds the rows that it deletes, by table; may be NULL; not owned
     struct table_tap *tap; // NULL unless a dry run listens
     struct table_trace *trace; // NULL unless records are traced

@@ -41,13 +41,13 @@ static int send(struct run *r, int node, const struct event *cause, const struct
                        .partition = cause->partition,
                        .offset = cause->offset,
                        .timestamp = cause->timestamp,
-                       .time = cause->time,
+                       .time = c->time,
                        .key = c->key};
     struct view old;
     int rc;
 
     if (c->stamped)
-        ev.time = ev.timestamp = c->time;
+        ev.timestamp = c->time;
     view_of(&ev.view, NULL, c->row, r->arena);
     view_of(&old, NULL, c->old, r->arena);
     ev.old = &old;
