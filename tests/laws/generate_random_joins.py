@@ -80,6 +80,7 @@ def _join_stream(job, s, r):
             records.append(y._replace(value={name: y.value}, time=y.time + max(grace - low, 0)))
     new = _together(s, other, records, kind in (None, "inner"))
     new["modelled"] &= not job.has_stragglers
+    new["slack"] *= kind in (None, "inner")  # unmatched records are emitted at the watermark
     new["fields"] = (optional(s.fields) if kind == "outer" else s.fields) | {name: other.fields}
     options = {"as": name, "kind": kind, "within": [duration(low), duration(high)]}
     options["grace"] = duration(grace or None)

@@ -120,7 +120,7 @@ def _timeout(s, r, name, expiry):
         records += [pending] if pending else []
     records.sort(key=lambda x: x.time)
     order = "none" if s.order == "none" else "key"
-    changes = {"records": records, "order": order, "slack": 0, "ahead": False}
+    changes = {"records": records, "order": order, "slack": 0}
     changes["timed_apart"] = s.partitioned
     return body, {"state": {"n": 0}, "timer": Lua(timer)}, changes
 

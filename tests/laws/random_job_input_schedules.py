@@ -177,7 +177,8 @@ def with_failure(job):
     if not (s := _stream_to_fail(job, r)):
         return None
     x, wait = r.choice(s.records), r.choice((2, 6, 15)) * SECOND
-    condition = f"ctx.time == {x.time} and ctx.now < {x.arrival[0] + wait}"
+    start = x.arrival[0]  # pairs of a join that arrive far apart can have one event time
+    condition = f"ctx.time == {x.time} and ctx.now >= {start} and ctx.now < {start + wait}"
     # Do not use `t:retry` with a changelog: it fails if a newer version of the row has replaced the
     # failed record.
     by_hand = job.language.retries and r.random() < 0.5 and not job.reads_changelog
@@ -188,4 +189,4 @@ def with_failure(job):
         errors = errors | {"hold_constant_keys": True}
     errors = job.settings("job.errors", errors | {"retry": [f"{wait}ms"] * 3})
     job.use("job.errors")
-    return job.text(lines, errors=errors), live(job, x.arrival[0] + wait if by_hand else None)
+    return job.text(lines, errors=errors), live(job, start + wait if by_hand else None)
