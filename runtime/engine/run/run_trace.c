@@ -22,6 +22,7 @@
 #include "runtime/engine/class.h"
 #include "runtime/engine/run/run_event_time.h"
 #include "runtime/expr/expr.h"
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/editions/constant_keys.h"
 #include "runtime/record/key_parts.h"
 #include "runtime/record/passthrough_token.h"
@@ -188,19 +189,34 @@ static struct touch *note_key(struct tracer *t, uint64_t scope, const struct val
                 lock_of(t, -1, key, 1, modes));
 }
 
+// Tests whether every intermediate row of the table becomes an event, so that adds do not commute.
+static bool emits_each_change(const struct run *r, int table)
+{
+    const struct plan *p = r->plan;
+
+    for (const struct plan_node *n = p->nodes; r->watches && n < p->nodes + p->n_nodes; n++)
+        if (n->kind == NODE_CHANGES && n->changes.table == table && !n->changes.latest &&
+            !plan_is_table_changelog(n))
+            return true;
+    return false;
+}
+
 static void note_row(struct table_trace *tables, const struct table_touch *row)
 {
     struct tracer *t = container_of(tables, struct tracer, tables);
+    unsigned modes = row->modes;
     uint64_t scope;
 
     if (row->table >= 0) {
+        if ((modes & TOUCH_ADD) && row->version == NULL && emits_each_change(t->run, row->table))
+            modes |= TOUCH_ORDER;
         scope = bytes_hash(bytes_str(t->run->plan->tables[row->table].name), SEED_TABLE);
         if (row->version != NULL)
             scope ^= (uint64_t)*row->version << 1 | 1;
-        (void)note(t, entity_of(t, scope, row->key, (size_t)row->n_key), row->modes, row->columns,
-                   lock_of(t, row->table, row->key, (size_t)row->n_key, row->modes));
+        (void)note(t, entity_of(t, scope, row->key, (size_t)row->n_key), modes, row->columns,
+                   lock_of(t, row->table, row->key, (size_t)row->n_key, modes));
     } else if (t->event != NULL) {
-        (void)note_key(t, SEED_STATEMENT, &t->event->key, row->modes);
+        (void)note_key(t, SEED_STATEMENT, &t->event->key, modes);
     }
 }
 
