@@ -49,9 +49,13 @@ tally:events() :select { "id", n = "data.n" }
 def _find_source(job):
     """Returns the line number, variable and topic of a source whose records arrive at their event
     time, which is the time that a decision gives to its events."""
+    # Commands go to one partition, and a sort breaks ties between a new key's records by partition.
+    sorts_partitions = job.mixes_keys and {"sort", "process.ordered"} & job.used
     for i, line in enumerate(job.lines):
         found = SOURCE.match(line)
         inputs = [x for x in job.inputs if found and x.topic == found[2]]
+        if sorts_partitions and any(x.partition for x in inputs):
+            continue
         if inputs and all(x.record.arrival[0] == x.record.time for x in inputs):
             return i, found[1], found[2]
     return None

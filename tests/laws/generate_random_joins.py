@@ -42,6 +42,8 @@ def _together(s, other, records, by_arrival):
         "disorder": max(s.disorder, other.disorder),
         "slack": min(s.slack, other.slack),
         "ahead": s.ahead or other.ahead,
+        "paired": s.paired or other.paired,
+        "partitioned": s.partitioned or other.partitioned,
     }
 
 
@@ -80,6 +82,7 @@ def _join_stream(job, s, r):
             records.append(y._replace(value={name: y.value}, time=y.time + max(grace - low, 0)))
     new = _together(s, other, records, kind in (None, "inner"))
     new["modelled"] &= not job.has_stragglers
+    new["paired"] = True
     new["slack"] *= kind in (None, "inner")  # unmatched records are emitted at the watermark
     new["fields"] = (optional(s.fields) if kind == "outer" else s.fields) | {name: other.fields}
     options = {"as": name, "kind": kind, "within": [duration(low), duration(high)]}

@@ -58,7 +58,7 @@ def lag(job, s, r):
     records, before = [], {}
     for x in s.records:
         time, values = before.get(x.key, (x.time, {}))
-        if ttl and x.time - time >= ttl:
+        if ttl and x.time > time + ttl:
             values = {}
         records.append(x._replace(value=x.value | values))
         now = {new: x.value[old] for new, old in sources.items() if x.value.get(old) is not None}
@@ -126,10 +126,12 @@ def _timeout(s, r, name, expiry):
 
 
 def _sorted(s):
-    """Returns the stream in event time order. Equal times keep their read order."""
+    """Returns the stream in event time order. Equal times mostly keep their read order."""
     records = sorted(s.records, key=lambda x: (x.time, x.key))
     tied = len({(x.time, x.key) for x in records}) < len(records)
-    known = not tied or s.in_order() and len({(x.time, x.arrival) for x in records}) == len(records)
+    # A sort orders pairs by their mean time, and the partitions of one key by their numbers.
+    as_read = s.in_order() and not s.paired and (s.plain_key or not s.partitioned)
+    known = not tied or as_read and len({(x.time, x.arrival) for x in records}) == len(records)
     s = s.but(disorder=0, slack=0, ahead=False, timed_apart=False)
     return s.but(records=records, order="key", known_order=known)
 

@@ -76,6 +76,7 @@ class Stream:
     plain_key: bool = True  # the stream still has the topic's key; `:by` has not replaced it
     timed_apart: bool = False  # timer firing depends on the progress of several partitions
     partitioned: bool = False
+    paired: bool = False  # some records are pairs of a stream join
     window_key: str | bool = False  # the kind of window that is a part of the published key
     before: object = None  # the Stream that this stream's operator reads
     extra: object = None  # details of a window, aggregate or table that the next operator needs

@@ -69,6 +69,12 @@ def _reorders_keys(job):
     return job.mixes_keys or bool(KEY_SCHEMA.search(_text(job, True)))
 
 
+def _reorders_sources(job):
+    """Tests whether a backlog can be merged in another order. A shard has other partitions, so a
+    record that is out of order can be at the head of one, where its event time counts."""
+    return job.sources > 1 and any(x.record.time < x.timestamp for x in job.inputs)
+
+
 def compare(engine, verdicts):
     """Runs the jobs that can be split with shards, and adds the differences to their Verdicts.
     Notes the outcome for each job in its `notes`."""
@@ -81,7 +87,7 @@ def compare(engine, verdicts):
             continue
         job = _ended_in_every_shard(verdict.job)
         # The changes of a window are published under its key and its start.
-        if _reorders_keys(job) or {"window", "changes"} <= job.used:
+        if _reorders_keys(job) or _reorders_sources(job) or {"window", "changes"} <= job.used:
             job.copies = [c._replace(ordered=c.key is not None) for c in job.copies]
         pace = random.Random(f"shards {job.recipe.seed}").choice(
             [random_job_input_schedules.live, random_job_input_schedules.backlog,
@@ -99,6 +105,6 @@ def compare(engine, verdicts):
                                             detail=f"{result.late} late, parked {result.parked}"))
         else:
             # Law 2 also compares the order of each output key, which holds only within a shard.
-            law = 4 if _reorders_keys(verdict.job) else 2
+            law = 4 if _reorders_keys(verdict.job) or _reorders_sources(verdict.job) else 2
             verdict.failures.extend(
                 property_test_oracles.against_itself(verdict.job, law, "shards", live, result))
