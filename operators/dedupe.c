@@ -20,6 +20,7 @@
 #include "operators/operators.h"
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
+#include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/plan_key_flow.h"
 
 struct dedupe_settings {
@@ -480,6 +481,40 @@ static void dedupe_fields(struct declaring *d)
             d->effects->of.order = ORDER_OF_ALL;
 }
 
+// Returns the aggregate whose running result the id is made of, or NULL.
+static const struct plan_node *aggregate_behind(struct plan *p, const struct plan_node *n,
+                                                const struct plan_expr *id)
+{
+    const struct lineage_origin *x =
+        lineage_of_use(p, n, &(struct field_use){.expr = id, .table = -1}, &p->arena);
+
+    for (; x != NULL; x = x->next) {
+        if (x->node->kind != NODE_CHANGES || x->node->changes.table >= 0 || bytes_is_null(x->field))
+            continue;
+
+        const struct plan_node *of = &p->nodes[x->node->inputs[0].node];
+
+        if (plan_node_write(of, x->field) != NULL)
+            return of;
+    }
+    return NULL;
+}
+
+// A blocked record cannot hold an id that depends on the records before it.
+static void dedupe_lint(struct plan *p, const struct plan_node *n)
+{
+    const struct plan_node *aggregate = NULL;
+
+    for (int i = 0; i < settings_of(n)->n && aggregate == NULL; i++)
+        aggregate = aggregate_behind(p, n, &settings_of(n)->by[i].expr);
+    if (aggregate != NULL && p->errors.park == PARK_KEY)
+        plan_warn(p, n->line,
+                  "in dedupe: the id is a running result of line %d, which is unknown for a record "
+                  "that a parked one blocks. To drop unchanged results, compare them with $old in "
+                  "a :where (law 3)",
+                  aggregate->line);
+}
+
 static const struct setting settings[] = {
     {SETTING_ARRAY("by", EXPRS, struct dedupe_settings, by, n),
      .flags = SETTING_OWN_HASH | SETTING_QUIET, .default_expr = "$key",
@@ -501,6 +536,7 @@ const struct word word_dedupe = {
     .effects = {.key = KEY_KEPT, .order = ORDER_OF_KEY, .deletions = DELETIONS_FILTERED,
                 .drops_duplicates = true},
     .fields = dedupe_fields,
+    .lint = dedupe_lint,
     .shape = dedupe_shape,
     .explain = dedupe_says,
     .details = dedupe_details,

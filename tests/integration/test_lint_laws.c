@@ -491,6 +491,12 @@ static void waiting_joins_and_windows(void **state)
         {WAITED ":aggregate({ n = count() }, { ttl = '1m' }) :into 'c'",
          "state of its key may expire"},
         {WAITED ":lag { p = 'n' } :to 'o'", NULL},
+        {JOB "from 'a' :aggregate { n = count() } :changes() :dedupe { by = 'n', within = '1m' } "
+             ":to 'o'",
+         "the id is a running result"},
+        {JOB "from 'a' :by 'k' :aggregate({ n = count() }, { ttl = '1d' }) :changes() "
+             ":where '$old ~= nil' :dedupe { by = 'k', within = '1m' } :to 'o'",
+         NULL},
         {JOB WINDOWS_OF("from 'a'") ":final() :merge(" WINDOWS_OF(
              "from 'b'") ":final()) :time '$time + 1' :merge(from 'c') :sort() :to 'o'",
          "that end together"},

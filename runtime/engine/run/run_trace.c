@@ -189,6 +189,16 @@ static struct touch *note_key(struct tracer *t, uint64_t scope, const struct val
                 lock_of(t, -1, key, 1, modes));
 }
 
+// Notes that a probe uses state whose earlier users are parked, so that its output is a guess.
+static void note_doubt(struct tracer *t, struct touch *x)
+{
+    struct request q = {.touches = &(struct touches){.items = x, .n = 1},
+                        .rank = t->past != NULL ? t->past->rank : RANK_LAST};
+
+    if (t->run->probe != 0 && x != NULL && record_locks_block(t->holds, &q))
+        t->run->probe |= PROBE_UNSURE;
+}
+
 // Tests whether every intermediate row of the table becomes an event, so that adds do not commute.
 static bool emits_each_change(const struct run *r, int table)
 {
@@ -213,8 +223,11 @@ static void note_row(struct table_trace *tables, const struct table_touch *row)
         scope = bytes_hash(bytes_str(t->run->plan->tables[row->table].name), SEED_TABLE);
         if (row->version != NULL)
             scope ^= (uint64_t)*row->version << 1 | 1;
-        (void)note(t, entity_of(t, scope, row->key, (size_t)row->n_key), modes, row->columns,
-                   lock_of(t, row->table, row->key, (size_t)row->n_key, modes));
+        struct touch *x =
+            note(t, entity_of(t, scope, row->key, (size_t)row->n_key), modes, row->columns,
+                 lock_of(t, row->table, row->key, (size_t)row->n_key, modes));
+        if (modes & TOUCH_READ)
+            note_doubt(t, x);
     } else if (t->event != NULL) {
         (void)note_key(t, SEED_STATEMENT, &t->event->key, modes);
     }
@@ -279,6 +292,8 @@ static void touch_key(struct tracer *t, struct operator *o, const struct value *
 {
     struct touch *x = note_key(t, scope_of(t, o->node), key, modes);
 
+    if (modes & TOUCH_ORDER)
+        note_doubt(t, x);
     if (x == NULL || !(modes & TOUCH_DEFERS))
         return;
     rewind_watermark(t, x->entity, o);
@@ -427,8 +442,8 @@ static int probe_operator(struct tracer *t, struct run_route *to, struct event *
     *failed = *failed || rc != 0;
     if (o->node->kind == NODE_AGGREGATE && o->node->aggregate.window.kind != WINDOW_LAST)
         return probe_final(t, o, ev, e);
-    guesses = t->deliveries == deliveries &&
-              (rc != 0 || t->failures > failures || waits || (t->run->probe & PROBE_LATER));
+    guesses = t->deliveries == deliveries && (rc != 0 || t->failures > failures || waits ||
+                                              (t->run->probe & (PROBE_LATER | PROBE_UNSURE)));
     rc = guesses ? pass_on(o, OUT_MAIN, ev, e) : 0;
     if (rc == 0 && guesses)
         rc = pass_on(o, OUT_REST, ev, e);
@@ -442,6 +457,7 @@ int tracer_deliver(struct tracer *t, struct run_route *to, struct event *ev, str
     bool rewound = o->rewound, keyless = t->keyless, derived = t->derived;
     int64_t watermark = o->watermark;
     bool is_after_draw = t->policy.is_after_draw;
+    unsigned probe = t->run->probe;
     int outer_node = t->node, rc;
 
     if (run_leaves_out(t->run, o->node))
@@ -456,6 +472,7 @@ int tracer_deliver(struct tracer *t, struct run_route *to, struct event *ev, str
     rc = t->run->probe != 0 ? probe_operator(t, to, ev, e) : to->process(o, ev, to->input, e);
     o->watermark = watermark;
     o->rewound = rewound;
+    t->run->probe = probe;
     t->event = outer;
     t->node = outer_node;
     t->policy.is_after_draw = is_after_draw;

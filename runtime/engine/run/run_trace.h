@@ -16,6 +16,7 @@ enum probe {
     PROBE_NO_TIME = 4, // the record's event time is unknown
     PROBE_LATER = 8,   // the event represents what a timer or a closing window will emit
     PROBE_AGAIN = 16,  // the record runs a second time, to draw another number
+    PROBE_UNSURE = 32, // the event comes from state that an earlier parked record may still change
 };
 
 struct tracer {

@@ -1,0 +1,58 @@
+-- SPDX-License-Identifier: Apache-2.0
+-- A blocked record holds the keys that it will reach once the records before it have changed the
+-- state, although it would reach none of them now.
+job "blocked-after-state" { version = 1, edition = 4 }
+
+local T0 = 1767225600000
+
+local function source(topic)
+  return from(topic) :map(function(v, ctx)
+    if v.fails and ctx.now < T0 + 10000 then error "not yet" end
+    return v
+  end)
+end
+
+source "counted" :aggregate { n = count() } :changes() :where "n > 1"
+  :dedupe { within = "2s" } :to "counted.out"
+
+source "numbered" :process { state = { n = 0 }, on = function(v, ctx)
+  ctx.state.n = ctx.state.n + 1
+  return with(v, { n = ctx.state.n })
+end } :where "n > 1" :dedupe { by = "team", within = "1d" } :to "numbered.out"
+
+source "delayed" :process { state = {}, on = function(v, ctx)
+  local before = ctx.state.before
+  ctx.state.before = copy(v)
+  return before
+end } :process {
+  state = { n = 0 },
+  on = function(_, ctx)
+    ctx.state.n = ctx.state.n + 1
+    ctx:timer("quiet", ctx.time + 2000)
+  end,
+  timer = function(_, ctx)
+    local n = ctx.state.n
+    ctx.state = nil
+    return { n = n }
+  end,
+} :to "delayed.out"
+
+local cases = {
+  counted = { sent = { { "a", 0 }, { "a", 500 }, { "a", 1000 }, { "b", 9000 } }, want = { n = 2 } },
+  numbered = { sent = { { "a", 0 }, { "a", 5 }, { "b", 10 }, { "b", 15 } }, want = { who = "a" } },
+  delayed = { sent = { { "a", 0 }, { "a", 500 }, { "a", 1000 }, { "b", 9000 } }, want = { n = 2 } },
+}
+for _, topic in ipairs { "counted", "numbered", "delayed" } do
+  for _, fails in ipairs { false, true } do
+    test(topic .. (fails and ", after a retry" or ""), function(t)
+      for i, x in ipairs(cases[topic].sent) do
+        local record = { who = x[1], team = "red", fails = fails and i == 1 }
+        t:send(topic, record, { key = x[1], time = T0 + x[2] })
+      end
+      t:advance "15s"
+      if fails then t:retry() end
+      t:advance "10m"
+      t:expect(topic .. ".out", { cases[topic].want })
+    end)
+  end
+end
