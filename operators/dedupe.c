@@ -20,7 +20,9 @@
 #include "operators/operators.h"
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
+#include "runtime/expr/expr.h"
 #include "runtime/plan/effects/lineage.h"
+#include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/plan_key_flow.h"
 
 struct dedupe_settings {
@@ -481,6 +483,14 @@ static void dedupe_fields(struct declaring *d)
             d->effects->of.order = ORDER_OF_ALL;
 }
 
+static enum search_step step_to_changed(const struct plan *p, struct plan_edge edge, void *arg)
+{
+    (void)p, (void)arg;
+    if (edge.to->kind != NODE_CHANGES)
+        return SEARCH_CONTINUE;
+    return edge.to->changes.table < 0 ? SEARCH_FOUND : SEARCH_SKIP;
+}
+
 // Returns the aggregate whose running result the id is made of, or NULL.
 static const struct plan_node *aggregate_behind(struct plan *p, const struct plan_node *n,
                                                 const struct plan_expr *id)
@@ -488,6 +498,8 @@ static const struct plan_node *aggregate_behind(struct plan *p, const struct pla
     const struct lineage_origin *x =
         lineage_of_use(p, n, &(struct field_use){.expr = id, .table = -1}, &p->arena);
 
+    if (id->compiled != NULL && expr_reads_old(id->compiled))
+        return plan_search_upstream(p, n, step_to_changed, NULL);
     for (; x != NULL; x = x->next) {
         if (x->node->kind != NODE_CHANGES || x->node->changes.table >= 0 || bytes_is_null(x->field))
             continue;

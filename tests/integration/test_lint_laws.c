@@ -494,6 +494,13 @@ static void waiting_joins_and_windows(void **state)
         {JOB "from 'a' :aggregate { n = count() } :changes() :dedupe { by = 'n', within = '1m' } "
              ":to 'o'",
          "the id is a running result"},
+        {JOB "from 'a' :aggregate { n = count() } :changes() :dedupe { by = '$old.n', within = "
+             "'1m' } :to 'o'",
+         "the id is a running result"},
+        {JOB
+         "local a = " WINDOWS_OF("from 'a'") ":final() a:time '$time + 1' :merge(a, " WINDOWS_OF(
+             "from 'b'") ":final()) :sort() :to 'o'",
+         "that end together"},
         {JOB "from 'a' :by 'k' :aggregate({ n = count() }, { ttl = '1d' }) :changes() "
              ":where '$old ~= nil' :dedupe { by = 'k', within = '1m' } :to 'o'",
          NULL},

@@ -264,6 +264,7 @@ def match(job, s, r):
 @rule("changes")
 def table_changes(job, s, r):
     need(s.word in ("into", "match") and isinstance(s.extra, Written))
+    need(job.options.get("edition") == 4 or "time" not in job.used)  # the rule change-times
     table, changes, modelled = s.extra
     latest = r.random() < 0.2 or None
     coalesced = bool(latest) or s.changelog or s.order == "none"

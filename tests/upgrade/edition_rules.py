@@ -77,6 +77,11 @@ CASES = [
      't:send("in", { id = 1, x = 5 }) t:send("in", { id = 1, x = null })',
      't:rows("select count(x) as n from rows", { { n = 1 } })',
      't:rows("select count(x) as n from rows", { { n = 0 } })'),
+    ("change-times",
+     """from "in" :time "$time + 5" :into(rows)
+        rows:changes() :select { after = "$time % 1000" } :to "out" """,
+     't:send("in", { id = 1 })',
+     't:expect("out", { { after = 0 } })', 't:expect("out", { { after = 5 } })'),
     *(("binary-keys",
        f'from "in" :map(function(v, ctx) return {{ id = "n-" .. {part} }} end) :to "out"',
        r't:send("in", { x = "YWI=" }, { key = "\xffab", headers = { h = "\xffab" } })',

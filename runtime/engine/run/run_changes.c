@@ -48,6 +48,8 @@ static int send(struct run *r, int node, const struct event *cause, const struct
 
     if (c->stamped)
         ev.timestamp = c->time;
+    else if (c->time != cause->time && plan_changes_keep_input_time(r->plan, o->node))
+        ev.time = cause->time;
     view_of(&ev.view, NULL, c->row, r->arena);
     view_of(&old, NULL, c->old, r->arena);
     ev.old = &old;

@@ -27,7 +27,8 @@
 #include "runtime/record/key_parts.h"
 #include "runtime/record/passthrough_token.h"
 
-enum { MERGED_MAX = 64 }; // how many recent entries are searched to merge a repeated key or row
+enum { MERGED_MAX = 64 };  // how many recent entries are searched to merge a repeated key or row
+enum { GUESSES_MAX = 16 }; // per node and probe, since each filter before a merge adds a path
 enum { SEED_TABLE = 2, SEED_TOPIC, SEED_STATEMENT };
 
 // --- names of entities ---
@@ -189,14 +190,16 @@ static struct touch *note_key(struct tracer *t, uint64_t scope, const struct val
                 lock_of(t, -1, key, 1, modes));
 }
 
-// Notes that a probe uses state whose earlier users are parked, so that its output is a guess.
-static void note_doubt(struct tracer *t, struct touch *x)
+// Tests whether a probe uses a key or a row that an earlier parked record may still change.
+static bool is_unsure(const struct tracer *t, struct touch *x)
 {
+    if (t->run->probe == 0 || x == NULL)
+        return false;
+
     struct request q = {.touches = &(struct touches){.items = x, .n = 1},
                         .rank = t->past != NULL ? t->past->rank : RANK_LAST};
 
-    if (t->run->probe != 0 && x != NULL && record_locks_block(t->holds, &q))
-        t->run->probe |= PROBE_UNSURE;
+    return record_locks_block(t->holds, &q);
 }
 
 // Tests whether every intermediate row of the table becomes an event, so that adds do not commute.
@@ -226,8 +229,10 @@ static void note_row(struct table_trace *tables, const struct table_touch *row)
         struct touch *x =
             note(t, entity_of(t, scope, row->key, (size_t)row->n_key), modes, row->columns,
                  lock_of(t, row->table, row->key, (size_t)row->n_key, modes));
-        if (modes & TOUCH_READ)
-            note_doubt(t, x);
+        if (!is_unsure(t, x))
+            return;
+        t->run->probe |= modes & TOUCH_READ ? PROBE_UNSURE : 0;
+        t->has_unsure_rows |= (modes & TOUCH_ORDER) != 0;
     } else if (t->event != NULL) {
         (void)note_key(t, SEED_STATEMENT, &t->event->key, modes);
     }
@@ -292,8 +297,10 @@ static void touch_key(struct tracer *t, struct operator *o, const struct value *
 {
     struct touch *x = note_key(t, scope_of(t, o->node), key, modes);
 
-    if (modes & TOUCH_ORDER)
-        note_doubt(t, x);
+    if ((modes & TOUCH_ORDER) && is_unsure(t, x)) {
+        t->probed[o->node - t->run->plan->nodes].is_unsure = true;
+        t->run->probe |= plan_node_has(o->node, TRAIT_SAME_VALUE) ? 0 : PROBE_UNSURE;
+    }
     if (x == NULL || !(modes & TOUCH_DEFERS))
         return;
     rewind_watermark(t, x->entity, o);
@@ -428,22 +435,38 @@ static int probe_postponed(struct tracer *t, struct operator *o, const struct ev
     return rc;
 }
 
+// Tests whether to pass on an event that the operator has dropped, but may not drop in the end. The
+// first probe only notes that, so that a guess cannot make an operator fail for the real event.
+static bool guesses_output(struct tracer *t, const struct operator *o, struct probed_node *probed)
+{
+    bool has_readers = o->node->n_outs[OUT_MAIN] + o->node->n_outs[OUT_REST] > 0;
+
+    if (!has_readers || (!probed->is_unsure && !(t->run->probe & PROBE_UNSURE)))
+        return false;
+    t->needs_guess = true;
+    if (!(t->run->probe & PROBE_GUESS) || probed->guesses == GUESSES_MAX)
+        return false;
+    probed->guesses++;
+    return true;
+}
+
 // Runs an operator to find a failed record's keys. An operator that has failed is not run again.
 static int probe_operator(struct tracer *t, struct run_route *to, struct event *ev, struct err *e)
 {
     struct operator *o = to->op;
-    bool *failed = &t->failed[o->node - t->run->plan->nodes];
+    struct probed_node *probed = &t->probed[o->node - t->run->plan->nodes];
     bool waits = o->node->traits.waits != NULL, guesses;
     int64_t deliveries = ++t->deliveries, failures = t->failures;
-    int rc = *failed ? LEAT_ELUA : o->type->process(o, ev, to->input, e);
+    int rc = probed->has_failed ? LEAT_ELUA : o->type->process(o, ev, to->input, e);
 
     if (rc != 0 && class_of(rc) == 0)
         return rc;
-    *failed = *failed || rc != 0;
+    probed->has_failed |= rc != 0;
     if (o->node->kind == NODE_AGGREGATE && o->node->aggregate.window.kind != WINDOW_LAST)
         return probe_final(t, o, ev, e);
-    guesses = t->deliveries == deliveries && (rc != 0 || t->failures > failures || waits ||
-                                              (t->run->probe & (PROBE_LATER | PROBE_UNSURE)));
+    guesses = t->deliveries == deliveries &&
+              (rc != 0 || t->failures > failures || waits || (t->run->probe & PROBE_LATER) ||
+               guesses_output(t, o, probed));
     rc = guesses ? pass_on(o, OUT_MAIN, ev, e) : 0;
     if (rc == 0 && guesses)
         rc = pass_on(o, OUT_REST, ev, e);
@@ -468,6 +491,8 @@ int tracer_deliver(struct tracer *t, struct run_route *to, struct event *ev, str
     t->node = (int)(o->node - t->run->plan->nodes);
     note_delivery(t, to, ev);
     t->keyless = value_is_nil(&ev->key);
+    if (t->has_unsure_rows && derived)
+        t->run->probe |= PROBE_UNSURE;
     t->derived = derived || (o->node->kind == NODE_CHANGES && to->input != INPUT_SELF);
     rc = t->run->probe != 0 ? probe_operator(t, to, ev, e) : to->process(o, ev, to->input, e);
     o->watermark = watermark;
@@ -483,10 +508,13 @@ int tracer_deliver(struct tracer *t, struct run_route *to, struct event *ev, str
 
 void tracer_begin(struct tracer *t)
 {
-    t->touches.n = t->n_routes = 0;
+    t->n_routes = 0;
     t->derived = false;
     t->counters = NULL;
     lock_policy_begin(&t->policy);
+    if (t->run->probe & PROBE_GUESS) // it adds to the touches of the first probe
+        return;
+    t->touches.n = 0;
     arena_reset(&t->arena);
 }
 
@@ -504,7 +532,7 @@ static int draw_again(struct tracer *t, struct event ev, struct err *e)
     int rc = read_counters(t, e);
 
     for (int i = 0; i < r->plan->n_nodes; i++) // a failed operator has not stored its state
-        t->failed[i] = t->failed[i] && r->ops[i]->type->touches != NULL;
+        t->probed[i].has_failed &= r->ops[i]->type->touches != NULL;
     t->policy.is_after_draw = false;
     r->probe |= PROBE_AGAIN;
     if (rc == 1 && (rc = run_reenter(r, t->entry, &ev, e)) == 0)
@@ -582,14 +610,15 @@ void tracer_enable(struct tracer *t, bool on)
         t->run->store->tables->trace = on ? &t->tables : NULL;
 }
 
-int tracer_probe(struct tracer *t, struct plan_input from, struct event *ev, unsigned how,
-                 struct err *e)
+static int probe_once(struct tracer *t, struct plan_input from, struct event *ev, unsigned how,
+                      struct err *e)
 {
     struct run *r = t->run, before = *r;
     struct err why = {0};
     int rc;
 
-    t->failed = heap_zalloc((size_t)r->plan->n_nodes * sizeof *t->failed);
+    t->probed = heap_zalloc((size_t)r->plan->n_nodes * sizeof *t->probed);
+    t->needs_guess = false;
     t->entry = from;
     t->run->probe = how | PROBE_ON;
     t->tables.lenient = true;
@@ -614,8 +643,20 @@ int tracer_probe(struct tracer *t, struct plan_input from, struct event *ev, uns
     tracer_enable(t, before.tracer != NULL);
     t->tables.lenient = false;
     t->run->probe = 0;
-    heap_free(t->failed);
+    t->has_unsure_rows = false;
+    heap_free(t->probed);
     return class_of(rc) != 0 ? 0 : err_set(e, rc, "%s", why.text);
+}
+
+int tracer_probe(struct tracer *t, struct plan_input from, struct event *ev, unsigned how,
+                 struct err *e)
+{
+    int rc = probe_once(t, from, ev, how, e);
+
+    // A guess after a draw from a counter could not be told from the drawn keys.
+    if (rc == 0 && t->needs_guess && t->policy.n_draws == 0)
+        rc = probe_once(t, from, ev, how | PROBE_GUESS, e);
+    return rc;
 }
 
 // Returns the operator whose timers or windows the lock postpones; NULL if the plan lacks it.

@@ -17,6 +17,14 @@ enum probe {
     PROBE_LATER = 8,   // the event represents what a timer or a closing window will emit
     PROBE_AGAIN = 16,  // the record runs a second time, to draw another number
     PROBE_UNSURE = 32, // the event comes from state that an earlier parked record may still change
+    PROBE_GUESS = 64,  // a second probe, in which such an event passes every filter
+};
+
+// What one probe has seen of a node.
+struct probed_node {
+    bool has_failed;
+    bool is_unsure;  // an earlier parked record may still change the operator's state
+    uint8_t guesses; // the events that the operator has passed on only because of PROBE_GUESS
 };
 
 struct tracer {
@@ -45,7 +53,9 @@ struct tracer {
 
     struct plan_input entry;      // where the current probe's event enters the plan
     struct counter *counters;     // the rows that the current probe has drawn from, in `arena`
-    bool *failed;                 // per node: whether the operator has failed in the current probe
+    struct probed_node *probed;   // per node, in the current probe
+    bool has_unsure_rows;         // the probe has written a row that an earlier parked record holds
+    bool needs_guess;             // the probe has dropped an event that it is unsure of
     int64_t deliveries, failures; // counters of operator calls and failed expressions in probes
 };
 

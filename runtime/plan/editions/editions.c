@@ -224,6 +224,32 @@ static int line_of_untyped_bytes(const struct plan *p, enum language_rule rule)
     return 0;
 }
 
+static enum search_step step_to_new_time(const struct plan *p, struct plan_edge edge, void *arg)
+{
+    int table = edge.to->kind == NODE_CHANGES ? edge.to->changes.table : -1;
+
+    (void)arg;
+    if (table >= 0 && !plan_node_feeds(p, edge.from, table)) // every function is an input
+        return SEARCH_SKIP;
+    return plan_node_sets_time(edge.from) ? SEARCH_FOUND : SEARCH_CONTINUE;
+}
+
+static bool are_retimed_changes(const struct plan *p, const struct plan_node *n)
+{
+    return n->kind == NODE_CHANGES && n->changes.table >= 0 &&
+           p->tables[n->changes.table].select == NULL &&
+           plan_search_upstream(p, n, step_to_new_time, NULL) != NULL;
+}
+
+static int line_of_retimed_changes(const struct plan *p, enum language_rule rule)
+{
+    (void)rule;
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (are_retimed_changes(p, n))
+            return n->line;
+    return 0;
+}
+
 // --- the rules ---
 
 const struct edition_rule edition_rules[EDITION_RULES] = {
@@ -290,6 +316,10 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
          "a key or header that is not UTF-8, and the result of unbase64() or unhex(), is a string "
          "in Lua unless the job's file has a word such as `bytes` or `schema`",
          "it is binary data, and so are its parts", false, line_of_untyped_bytes},
+    [RULE_CHANGE_TIMES] =
+        {"change-times", 4,
+         "the changes of a table that is written after :time have the time of the input record",
+         "they have the time that :time gave", true, line_of_retimed_changes},
 };
 
 bool edition_has(int edition, enum language_rule rule)
@@ -305,6 +335,11 @@ bool plan_follows(const struct plan *p, enum language_rule rule)
 bool plan_holds_rows(const struct plan *p)
 {
     return plan_follows(p, RULE_ROW_HOLDS) || needs_row_holds(p);
+}
+
+bool plan_changes_keep_input_time(const struct plan *p, const struct plan_node *changes)
+{
+    return !plan_follows(p, RULE_CHANGE_TIMES) && are_retimed_changes(p, changes);
 }
 
 int plan_rule_line(const struct plan *p, enum language_rule rule)

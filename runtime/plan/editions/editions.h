@@ -9,6 +9,7 @@
 #include <stdbool.h>
 
 struct plan;
+struct plan_node;
 
 enum { EDITION_OLDEST = 2, EDITION_DEFAULT = 3, EDITION_NEWEST = 4 };
 
@@ -30,6 +31,7 @@ enum language_rule {
     RULE_DECLARED_UNITS,
     RULE_CAPTURED_DECIMALS,
     RULE_BINARY_KEYS,
+    RULE_CHANGE_TIMES,
     EDITION_RULES
 };
 
@@ -51,6 +53,8 @@ bool plan_follows(const struct plan *p, enum language_rule rule);
 // Returns whether RULE_ROW_HOLDS applies. Entities and deadlines are newer than that rule, and need
 // it in every edition.
 bool plan_holds_rows(const struct plan *p);
+// Returns whether a table's changes() have the time of the input record, and not that of the write.
+bool plan_changes_keep_input_time(const struct plan *p, const struct plan_node *changes);
 // Returns the first line of a finished plan that the rule may affect, or 0.
 int plan_rule_line(const struct plan *p, enum language_rule rule);
 // Returns the feature level that all processes need in order to run the job as this one does.

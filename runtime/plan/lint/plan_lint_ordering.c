@@ -208,7 +208,7 @@ static bool have_same_sources(const struct plan *p, int a, int b)
 // How the records of a node reach another one.
 struct feeder {
     bool feeds;                   // they reach it with their origins
-    const struct plan_expr *time; // that of the last :time on the way, or NULL
+    const struct plan_expr *time; // that of the last :time on the way; NULL if a way has none
 };
 
 static const struct plan_expr *time_given_by(const struct plan_node *n)
@@ -230,9 +230,12 @@ static struct feeder *find_feeders(const struct plan *p, const struct plan_node 
 
         own->feeds = own->feeds && (n->n_inputs <= 1 || plan_node_has(n, TRAIT_MERGES));
         own->time = own->time != NULL ? own->time : time_given_by(n);
-        for (int i = 0; own->feeds && i < n->n_inputs; i++)
-            if (n->inputs[i].port != OUT_FINAL)
-                all[n->inputs[i].node] = *own;
+        for (int i = 0; own->feeds && i < n->n_inputs; i++) {
+            struct feeder *input = &all[n->inputs[i].node];
+
+            if (n->inputs[i].port != OUT_FINAL && (!input->feeds || own->time == NULL))
+                *input = *own;
+        }
     }
     return all;
 }

@@ -37,12 +37,18 @@ end } :process {
   end,
 } :to "delayed.out"
 
+local visits = table "visits" "who text primary key, n integer"
+source "added" :match "'any'" { any = { visits:add("who", { n = "1" }) } }
+visits:changes() :where "n > 1 and $old ~= nil" :dedupe { by = "'first'", within = "1d" }
+  :to "added.out"
+
 local cases = {
+  added = { sent = { { "a", 0 }, { "a", 5 }, { "b", 10 }, { "b", 15 } }, want = { who = "a" } },
   counted = { sent = { { "a", 0 }, { "a", 500 }, { "a", 1000 }, { "b", 9000 } }, want = { n = 2 } },
   numbered = { sent = { { "a", 0 }, { "a", 5 }, { "b", 10 }, { "b", 15 } }, want = { who = "a" } },
   delayed = { sent = { { "a", 0 }, { "a", 500 }, { "a", 1000 }, { "b", 9000 } }, want = { n = 2 } },
 }
-for _, topic in ipairs { "counted", "numbered", "delayed" } do
+for _, topic in ipairs { "added", "counted", "numbered", "delayed" } do
   for _, fails in ipairs { false, true } do
     test(topic .. (fails and ", after a retry" or ""), function(t)
       for i, x in ipairs(cases[topic].sent) do
@@ -56,3 +62,43 @@ for _, topic in ipairs { "counted", "numbered", "delayed" } do
     end)
   end
 end
+
+local captains = table "captains" "team text primary key, who text"
+source "unique" :dedupe { by = "id", within = "1d" } :where "is_captain" :select { "team", "who" }
+  :into(captains)
+
+test("a filter that does not depend on the state is no guess", function(t)
+  t:send("unique", { id = 1, team = "red", who = "a", fails = true }, { key = "a" })
+  t:send("unique", { id = 1, team = "red", who = "a" }, { key = "a" })
+  t:send("unique", { id = 2, team = "red", who = "b", is_captain = true }, { key = "b" })
+  t:rows("select who from captains", { { who = "b" } })
+  t:advance "15s"
+  t:retry()
+end)
+
+local sides = source "sides" :lag { before = "who" }
+sides:where "home ~= nil" :select { team = "home", "who" }
+  :merge(sides:where "away ~= nil" :select { team = "away", "who" })
+  :map(function(v, ctx) ctx.db.captains:put { team = v.team:lower(), who = v.who or null } end)
+
+test("a guess that fails in a function does not hide the record's own row", function(t)
+  t:send("sides", { home = "blue", who = "a", fails = true }, { key = "a" })
+  t:send("sides", { away = "red", who = "a" }, { key = "a" })
+  t:send("sides", { away = "red", who = "b" }, { key = "b" })
+  t:advance "15s"
+  t:retry()
+  t:rows("select who from captains where team = 'red'", { { who = "b" } })
+  t:parked {}
+end)
+
+local paths = source "paths" :lag { before = "n" }
+for _ = 1, 40 do paths = paths:where "n > 1" :merge(paths:where "n <= 1") end
+paths:select { "n" } :to "paths.out"
+
+test("the guesses do not take each of 2^40 paths", function(t)
+  t:send("paths", { n = 1, fails = true }, { key = "a" })
+  t:send("paths", { n = 2 }, { key = "a" })
+  t:advance "15s"
+  t:retry()
+  t:expect("paths.out", { { n = 1 }, { n = 2 } })
+end)
