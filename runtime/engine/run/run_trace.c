@@ -58,6 +58,8 @@ static uint64_t entity_of(struct tracer *t, uint64_t scope, const struct value *
 
         if (v.type == VALUE_LAZY && token_force_key(&v, &t->arena, NULL) != 0)
             v = parts[i];
+        if (v.type == VALUE_FLOAT && v.f >= -0x1p63 && v.f < 0x1p63 && (double)(int64_t)v.f == v.f)
+            v = value_int((int64_t)v.f); // -0.0 and 1e18 are written with other digits
         buf_clear(&t->part);
         if (value_key_bytes(&v, &t->part, NULL) != 0)
             return 0;
