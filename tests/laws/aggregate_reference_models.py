@@ -6,6 +6,7 @@ import statistics
 from collections.abc import Callable
 from typing import NamedTuple
 
+from random_job_builder import need
 from random_record_value_forms import Lua
 
 WIDE = 10**24 - 1  # in cents: a decimal that neither a double nor 64 bits can hold
@@ -56,6 +57,8 @@ def draw(job, s, r, word):
         return job.name("a"), Aggregate(
             text, "decimal", lambda g: _cents(sum(v % 10 for v in _values(g, n)) * WIDE)
         )
+    # A float holds fewer than the nine compared digits of the deviation of timestamps.
+    need(word != "stddev" or all(abs(x.value.get(n) or 0) < 10**9 for x in s.records if x.value))
     if word in _OF_NUMBERS:
         kind, f = _OF_NUMBERS[word]
         text = Lua(f'quantile(0.5, "{n}")' if word == "quantile" else f'{word} "{n}"')
