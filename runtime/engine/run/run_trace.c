@@ -174,6 +174,10 @@ static struct touch *note(struct tracer *t, uint64_t entity, unsigned modes, uin
         return NULL;
     for (size_t i = all->n; x == NULL && i > 0 && all->n - i < MERGED_MAX; i--)
         x = all->items[i - 1].entity == entity ? &all->items[i - 1] : NULL;
+    // A guess must add to the modes that the first probe has found, and not replace them.
+    for (size_t i = 0; x == NULL && (t->run->probe & PROBE_GUESS) && i < all->n && i < HOLDS_MAX;
+         i++)
+        x = all->items[i].entity == entity ? &all->items[i] : NULL;
     if (x == NULL) {
         ARRAY_PUSH(all->items, all->n, all->cap, decided);
         x = &all->items[all->n - 1];
@@ -445,6 +449,8 @@ static bool guesses_output(struct tracer *t, const struct operator *o, struct pr
 
     if (!has_readers || (!probed->is_unsure && !(t->run->probe & PROBE_UNSURE)))
         return false;
+    if (t->policy.is_after_draw) // the guessed keys could not be told from the drawn ones
+        return false;
     t->needs_guess = true;
     if (!(t->run->probe & PROBE_GUESS) || probed->guesses == GUESSES_MAX)
         return false;
@@ -655,8 +661,7 @@ int tracer_probe(struct tracer *t, struct plan_input from, struct event *ev, uns
 {
     int rc = probe_once(t, from, ev, how, e);
 
-    // A guess after a draw from a counter could not be told from the drawn keys.
-    if (rc == 0 && t->needs_guess && t->policy.n_draws == 0)
+    if (rc == 0 && t->needs_guess)
         rc = probe_once(t, from, ev, how | PROBE_GUESS, e);
     return rc;
 }

@@ -231,6 +231,8 @@ static enum search_step step_to_new_time(const struct plan *p, struct plan_edge 
     (void)arg;
     if (table >= 0 && !plan_node_feeds(p, edge.from, table)) // every function is an input
         return SEARCH_SKIP;
+    if (edge.port == OUT_FINAL) // a window's result is an input record of its own
+        return SEARCH_SKIP;
     return plan_node_sets_time(edge.from) ? SEARCH_FOUND : SEARCH_CONTINUE;
 }
 

@@ -91,6 +91,24 @@ test("a guess that fails in a function does not hide the record's own row", func
   t:parked {}
 end)
 
+local series = table "series" "name text primary key, n integer"
+local drawing = source "drawing"
+drawing:map(function(_, ctx)
+  local row = ctx.db.series:get("ticket")
+  ctx.db.series:put { name = "ticket", n = (row and row.n or 0) + 1 }
+end)
+drawing:lag { before = "who" } :where "before ~= nil" :dedupe { by = "team", within = "1d" }
+  :to "drawing.out"
+
+test("a counter in another branch does not prevent a guess", function(t)
+  for i, who in ipairs { "a", "a", "b", "b" } do
+    t:send("drawing", { who = who, team = "red", fails = i == 1 }, { key = who })
+  end
+  t:advance "15s"
+  t:retry()
+  t:expect("drawing.out", { { who = "a" } })
+end)
+
 local paths = source "paths" :lag { before = "n" }
 for _ = 1, 40 do paths = paths:where "n > 1" :merge(paths:where "n <= 1") end
 paths:select { "n" } :to "paths.out"
@@ -101,4 +119,22 @@ test("the guesses do not take each of 2^40 paths", function(t)
   t:advance "15s"
   t:retry()
   t:expect("paths.out", { { n = 1 }, { n = 2 } })
+end)
+
+local wide = source "wide" :lag { before = "who" }
+wide:map(function(v, ctx)
+  for i = 1, v.reads or 0 do ctx.db.captains:get(i < v.reads and "team " .. i or v.away) end
+end)
+wide:where "home ~= nil" :select { team = "home", "who" }
+  :merge(wide:where "away ~= nil" :select { team = "away", "who" })
+  :map(function(v, ctx) ctx.db.captains:put { team = v.team:lower(), who = v.who or null } end)
+
+test("a guess does not weaken the locks of a record with many rows", function(t)
+  t:send("wide", { home = "blue", who = "a", fails = true }, { key = "a" })
+  t:send("wide", { away = "red", who = "a", reads = 70 }, { key = "a" })
+  t:send("wide", { away = "red", who = "b" }, { key = "b" })
+  t:advance "15s"
+  t:retry()
+  t:rows("select who from captains where team = 'red'", { { who = "b" } })
+  t:parked {}
 end)
