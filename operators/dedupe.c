@@ -24,6 +24,8 @@
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/plan_key_flow.h"
+#include "runtime/plan/plan_passes.h"
+#include "runtime/plan/plan_type_inference.h"
 
 struct dedupe_settings {
     struct plan_field *by; // the parts of the id
@@ -491,9 +493,27 @@ static enum search_step step_to_changed(const struct plan *p, struct plan_edge e
     return edge.to->changes.table < 0 ? SEARCH_FOUND : SEARCH_SKIP;
 }
 
-// Returns the aggregate whose running result the id is made of, or NULL.
-static const struct plan_node *aggregate_behind(struct plan *p, const struct plan_node *n,
-                                                const struct plan_expr *id)
+// Tests whether a column's next value depends on its present one, as after `add`.
+static bool is_running_column(struct plan *p, int table, struct bytes column)
+{
+    bool is_overwritten = false;
+
+    if (p->tables[table].select != NULL || plan_is_key_column(p, table, column) ||
+        type_member(plan_row_type(p, table), column) == NULL)
+        return false;
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        if (!plan_node_overwrites(p, n, table, column))
+            continue;
+        if (plan_node_uses(n, table, TABLE_FN_READ))
+            return true;
+        is_overwritten = true;
+    }
+    return !is_overwritten;
+}
+
+// Returns the node whose running result the id is made of, or NULL.
+static const struct plan_node *running_result_of(struct plan *p, const struct plan_node *n,
+                                                 const struct plan_expr *id)
 {
     const struct lineage_origin *x =
         lineage_of_use(p, n, &(struct field_use){.expr = id, .table = -1}, &p->arena);
@@ -501,13 +521,14 @@ static const struct plan_node *aggregate_behind(struct plan *p, const struct pla
     if (id->compiled != NULL && expr_reads_old(id->compiled))
         return plan_search_upstream(p, n, step_to_changed, NULL);
     for (; x != NULL; x = x->next) {
-        if (x->node->kind != NODE_CHANGES || x->node->changes.table >= 0 || bytes_is_null(x->field))
+        if (x->node->kind != NODE_CHANGES || bytes_is_null(x->field))
             continue;
 
-        const struct plan_node *of = &p->nodes[x->node->inputs[0].node];
+        int table = x->node->changes.table;
 
-        if (plan_node_write(of, x->field) != NULL)
-            return of;
+        if (table >= 0 ? is_running_column(p, table, x->field)
+                       : plan_node_write(&p->nodes[x->node->inputs[0].node], x->field) != NULL)
+            return x->node;
     }
     return NULL;
 }
@@ -515,16 +536,16 @@ static const struct plan_node *aggregate_behind(struct plan *p, const struct pla
 // A blocked record cannot hold an id that depends on the records before it.
 static void dedupe_lint(struct plan *p, const struct plan_node *n)
 {
-    const struct plan_node *aggregate = NULL;
+    const struct plan_node *running = NULL;
 
-    for (int i = 0; i < settings_of(n)->n && aggregate == NULL; i++)
-        aggregate = aggregate_behind(p, n, &settings_of(n)->by[i].expr);
-    if (aggregate != NULL && p->errors.park == PARK_KEY)
+    for (int i = 0; i < settings_of(n)->n && running == NULL; i++)
+        running = running_result_of(p, n, &settings_of(n)->by[i].expr);
+    if (running != NULL && p->errors.park == PARK_KEY)
         plan_warn(p, n->line,
                   "in dedupe: the id is a running result of line %d, which is unknown for a record "
                   "that a parked one blocks. To drop unchanged results, compare them with $old in "
                   "a :where (law 3)",
-                  aggregate->line);
+                  running->line);
 }
 
 static const struct setting settings[] = {

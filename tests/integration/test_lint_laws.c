@@ -494,6 +494,13 @@ static void waiting_joins_and_windows(void **state)
         {JOB "from 'a' :aggregate { n = count() } :changes() :dedupe { by = 'n', within = '1m' } "
              ":to 'o'",
          "the id is a running result"},
+        {JOB "local c = table 'c' 'id text primary key, n integer' "
+             "from 'a' :match 'kind' { one = { c:add('id', { n = '1' }) } } "
+             "c:changes() :dedupe { by = 'n', within = '1m' } :to 'o'",
+         "the id is a running result"},
+        {JOB "local c = table 'c' 'id text primary key, n integer' from 'a' :into(c) "
+             "c:changes() :where '$old ~= nil' :dedupe { by = 'n', within = '1m' } :to 'o'",
+         NULL},
         {JOB "from 'a' :aggregate { n = count() } :changes() :dedupe { by = '$old.n', within = "
              "'1m' } :to 'o'",
          "the id is a running result"},

@@ -174,9 +174,8 @@ static struct touch *note(struct tracer *t, uint64_t entity, unsigned modes, uin
         return NULL;
     for (size_t i = all->n; x == NULL && i > 0 && all->n - i < MERGED_MAX; i--)
         x = all->items[i - 1].entity == entity ? &all->items[i - 1] : NULL;
-    // A guess must add to the modes that the first probe has found, and not replace them.
-    for (size_t i = 0; x == NULL && (t->run->probe & PROBE_GUESS) && i < all->n && i < HOLDS_MAX;
-         i++)
+    // Of two entries for one entity, a parked record would keep only the modes of the last.
+    for (size_t i = 0; x == NULL && t->run->probe != 0 && i < all->n && i < HOLDS_MAX; i++)
         x = all->items[i].entity == entity ? &all->items[i] : NULL;
     if (x == NULL) {
         ARRAY_PUSH(all->items, all->n, all->cap, decided);
@@ -448,8 +447,6 @@ static bool guesses_output(struct tracer *t, const struct operator *o, struct pr
     bool has_readers = o->node->n_outs[OUT_MAIN] + o->node->n_outs[OUT_REST] > 0;
 
     if (!has_readers || (!probed->is_unsure && !(t->run->probe & PROBE_UNSURE)))
-        return false;
-    if (t->policy.is_after_draw) // the guessed keys could not be told from the drawn ones
         return false;
     t->needs_guess = true;
     if (!(t->run->probe & PROBE_GUESS) || probed->guesses == GUESSES_MAX)

@@ -109,6 +109,38 @@ test("a counter in another branch does not prevent a guess", function(t)
   t:expect("drawing.out", { { who = "a" } })
 end)
 
+local tallies = table "tallies" "who text primary key, n integer"
+local tallied = source "tallied"
+tallied:map(function(_, ctx)
+  local row = ctx.db.series:get("ticket")
+  ctx.db.series:put { name = "ticket", n = (row and row.n or 0) + 1 }
+end)
+tallied:match "'any'" { any = { tallies:add("who", { n = "1" }) } }
+tallies:changes() :where "$old ~= nil" :dedupe { by = "len(who)", within = "1d" } :to "tallied.out"
+
+test("nor does it prevent one after changes()", function(t)
+  for i, who in ipairs { "a", "a", "b", "b" } do
+    t:send("tallied", { who = who, fails = i == 1 }, { key = who })
+  end
+  t:advance "15s"
+  t:retry()
+  t:expect("tallied.out", { { who = "a" } })
+end)
+
+source "reread" :map(function(v, ctx)
+  ctx.db.captains:put { team = v.team, who = v.who or null }
+  for i = 1, v.reads or 0 do ctx.db.captains:get(i < v.reads and "team " .. i or v.team) end
+end)
+
+test("a late read of a row does not replace the lock of its write", function(t)
+  t:send("reread", { team = "red", who = "a", reads = 70, fails = true }, { key = "a" })
+  t:send("reread", { team = "red", who = "b" }, { key = "b" })
+  t:advance "15s"
+  t:retry()
+  t:rows("select who from captains where team = 'red'", { { who = "b" } })
+  t:parked {}
+end)
+
 local paths = source "paths" :lag { before = "n" }
 for _ = 1, 40 do paths = paths:where "n > 1" :merge(paths:where "n <= 1") end
 paths:select { "n" } :to "paths.out"
