@@ -35,7 +35,7 @@ static const struct plan_node *enter(const struct search *s, const struct plan_n
 
     for (int i = 0; s->is_upstream && i < n->n_inputs && found == NULL; i++)
         found = follow(s, (struct plan_edge){&nodes[n->inputs[i].node], n, n->inputs[i].port});
-    for (int port = 0; !s->is_upstream && port < OUT_PORTS; port++)
+    for (enum plan_port port = 0; !s->is_upstream && port < OUT_PORTS; port++)
         for (int i = 0; i < n->n_outs[port] && found == NULL; i++)
             found = follow(s, (struct plan_edge){n, &nodes[n->outs[port][i].node], port});
     return found;
