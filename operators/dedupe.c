@@ -23,9 +23,9 @@
 #include "runtime/expr/expr.h"
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/effects/plan_search.h"
+#include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_key_flow.h"
 #include "runtime/plan/plan_passes.h"
-#include "runtime/plan/plan_type_inference.h"
 
 struct dedupe_settings {
     struct plan_field *by; // the parts of the id
@@ -493,22 +493,47 @@ static enum search_step step_to_changed(const struct plan *p, struct plan_edge e
     return edge.to->changes.table < 0 ? SEARCH_FOUND : SEARCH_SKIP;
 }
 
-// Tests whether a column's next value depends on its present one, as after `add`.
+struct add_search {
+    const char *table;
+    bool is_found;
+};
+
+static void find_add(void *arg, const struct fn_facts *facts)
+{
+    struct add_search *s = arg;
+
+    for (const struct fn_row *r = facts->rows; r < facts->rows + facts->n_rows; r++)
+        s->is_found |= strcmp(r->table, s->table) == 0 && r->writes && !r->stores && !r->patches &&
+                       !r->deletes;
+}
+
+static bool adds_to(const struct plan *p, struct plan_node *n, int table)
+{
+    struct add_search s = {.table = p->tables[table].name};
+
+    fn_facts_of_node(n, find_add, &s);
+    for (int i = 0; n->kind == NODE_MATCH && i < n->match.n; i++)
+        for (int k = 0; k < n->match.cases[i].n_actions; k++) {
+            const struct plan_action *a = &n->match.cases[i].actions[k];
+
+            s.is_found |= a->table == table && a->verb == VERB_ADD;
+        }
+    return s.is_found;
+}
+
+// Tests whether the column is a counter: the job adds to its table, and never overwrites it.
 static bool is_running_column(struct plan *p, int table, struct bytes column)
 {
-    bool is_overwritten = false;
+    bool has_add = false;
 
-    if (p->tables[table].select != NULL || plan_is_key_column(p, table, column) ||
-        type_member(plan_row_type(p, table), column) == NULL)
+    if (plan_is_key_column(p, table, column))
         return false;
-    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
-        if (!plan_node_overwrites(p, n, table, column))
-            continue;
-        if (plan_node_uses(n, table, TABLE_FN_READ))
-            return true;
-        is_overwritten = true;
+    for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        if (plan_node_overwrites(p, n, table, column))
+            return false;
+        has_add = has_add || adds_to(p, n, table);
     }
-    return !is_overwritten;
+    return has_add;
 }
 
 // Returns the node whose running result the id is made of, or NULL.

@@ -498,6 +498,14 @@ static void waiting_joins_and_windows(void **state)
              "from 'a' :match 'kind' { one = { c:add('id', { n = '1' }) } } "
              "c:changes() :dedupe { by = 'n', within = '1m' } :to 'o'",
          "the id is a running result"},
+        {JOB "local c = table 'c' 'id text primary key, n integer' "
+             "from 'a' :map(function(v, ctx) ctx.db.c:add(ctx.key, { n = 1 }) end) "
+             "c:changes() :dedupe { by = 'n', within = '1m' } :to 'o'",
+         "the id is a running result"},
+        {JOB "local c = table 'c' 'id text primary key, n integer' "
+             "from 'a' :map(function(v, ctx) ctx.db.c:insert { id = ctx.key, n = 1 } end) "
+             "c:changes() :where '$old == nil' :dedupe { by = 'n', within = '1m' } :to 'o'",
+         NULL},
         {JOB "local c = table 'c' 'id text primary key, n integer' from 'a' :into(c) "
              "c:changes() :where '$old ~= nil' :dedupe { by = 'n', within = '1m' } :to 'o'",
          NULL},

@@ -178,6 +178,9 @@ static struct touch *note(struct tracer *t, uint64_t entity, unsigned modes, uin
     for (size_t i = 0; x == NULL && t->run->probe != 0 && i < all->n && i < HOLDS_MAX; i++)
         x = all->items[i].entity == entity ? &all->items[i] : NULL;
     if (x == NULL) {
+        // A guessed key may be a drawn number, so it is held only if the next draw repeats it.
+        if ((t->run->probe & PROBE_GUESS) && decided.maybe_drawn != 0 && !t->derived)
+            decided.lock = LOCK_AWAITED;
         ARRAY_PUSH(all->items, all->n, all->cap, decided);
         x = &all->items[all->n - 1];
     }
@@ -302,9 +305,12 @@ static void touch_key(struct tracer *t, struct operator *o, const struct value *
 {
     struct touch *x = note_key(t, scope_of(t, o->node), key, modes);
 
-    if ((modes & TOUCH_ORDER) && is_unsure(t, x)) {
-        t->probed[o->node - t->run->plan->nodes].is_unsure = true;
-        t->run->probe |= plan_node_has(o->node, TRAIT_SAME_VALUE) ? 0 : PROBE_UNSURE;
+    if (t->run->probe != 0 && (modes & TOUCH_ORDER)) {
+        struct probed_node *probed = &t->probed[o->node - t->run->plan->nodes];
+
+        probed->is_unsure = probed->is_unsure || is_unsure(t, x);
+        if (probed->is_unsure && !plan_node_has(o->node, TRAIT_SAME_VALUE))
+            t->run->probe |= PROBE_UNSURE;
     }
     if (x == NULL || !(modes & TOUCH_DEFERS))
         return;

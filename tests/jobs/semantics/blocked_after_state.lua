@@ -127,6 +127,23 @@ test("nor does it prevent one after changes()", function(t)
   t:expect("tallied.out", { { who = "a" } })
 end)
 
+source "tickets" :map(function(v, ctx)
+  local row = ctx.db.series:get("ticket")
+  local n = (row and row.n or 0) + 1
+  ctx.db.series:put { name = "ticket", n = n }
+  return with(v, { ticket = n })
+end) :lag { before = "who" } :where "is_vip" :dedupe { by = "ticket", within = "1d" }
+  :to "tickets.out"
+
+test("a guess does not hold a drawn number", function(t)
+  t:send("tickets", { who = "a", fails = true }, { key = "a" })
+  t:send("tickets", { who = "a" }, { key = "a" })
+  t:send("tickets", { who = "b", is_vip = true }, { key = "b" })
+  t:expect("tickets.out", { { who = "b", ticket = 1 } })
+  t:advance "15s"
+  t:retry()
+end)
+
 source "reread" :map(function(v, ctx)
   ctx.db.captains:put { team = v.team, who = v.who or null }
   for i = 1, v.reads or 0 do ctx.db.captains:get(i < v.reads and "team " .. i or v.team) end
