@@ -491,34 +491,10 @@ static void waiting_joins_and_windows(void **state)
         {WAITED ":aggregate({ n = count() }, { ttl = '1m' }) :into 'c'",
          "state of its key may expire"},
         {WAITED ":lag { p = 'n' } :to 'o'", NULL},
-        {JOB "from 'a' :aggregate { n = count() } :changes() :dedupe { by = 'n', within = '1m' } "
-             ":to 'o'",
-         "the id is a running result"},
-        {JOB "local c = table 'c' 'id text primary key, n integer' "
-             "from 'a' :match 'kind' { one = { c:add('id', { n = '1' }) } } "
-             "c:changes() :dedupe { by = 'n', within = '1m' } :to 'o'",
-         "the id is a running result"},
-        {JOB "local c = table 'c' 'id text primary key, n integer' "
-             "from 'a' :map(function(v, ctx) ctx.db.c:add(ctx.key, { n = 1 }) end) "
-             "c:changes() :dedupe { by = 'n', within = '1m' } :to 'o'",
-         "the id is a running result"},
-        {JOB "local c = table 'c' 'id text primary key, n integer' "
-             "from 'a' :map(function(v, ctx) ctx.db.c:insert { id = ctx.key, n = 1 } end) "
-             "c:changes() :where '$old == nil' :dedupe { by = 'n', within = '1m' } :to 'o'",
-         NULL},
-        {JOB "local c = table 'c' 'id text primary key, n integer' from 'a' :into(c) "
-             "c:changes() :where '$old ~= nil' :dedupe { by = 'n', within = '1m' } :to 'o'",
-         NULL},
-        {JOB "from 'a' :aggregate { n = count() } :changes() :dedupe { by = '$old.n', within = "
-             "'1m' } :to 'o'",
-         "the id is a running result"},
         {JOB
          "local a = " WINDOWS_OF("from 'a'") ":final() a:time '$time + 1' :merge(a, " WINDOWS_OF(
              "from 'b'") ":final()) :sort() :to 'o'",
          "that end together"},
-        {JOB "from 'a' :by 'k' :aggregate({ n = count() }, { ttl = '1d' }) :changes() "
-             ":where '$old ~= nil' :dedupe { by = 'k', within = '1m' } :to 'o'",
-         NULL},
         {JOB WINDOWS_OF("from 'a'") ":final() :merge(" WINDOWS_OF(
              "from 'b'") ":final()) :time '$time + 1' :merge(from 'c') :sort() :to 'o'",
          "that end together"},
@@ -550,6 +526,39 @@ static void waiting_joins_and_windows(void **state)
         {WAITED ":map(function(v, ctx) return ctx.db.e:get(ctx.key) end) :to 'o' "
                 "table 'e' 'id text primary key, at time' { ttl = '1m after at' }",
          "a row that it reads may expire"},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+static void running_results_as_ids(void **state)
+{
+    static const struct lint list[] = {
+        {JOB "from 'a' :aggregate { n = count() } :changes() :dedupe { by = 'n', within = '1m' } "
+             ":to 'o'",
+         "the id is a running result"},
+        {JOB "local c = table 'c' 'id text primary key, n integer' "
+             "from 'a' :match 'kind' { one = { c:add('id', { n = '1' }) } } "
+             "c:changes() :dedupe { by = 'n', within = '1m' } :to 'o'",
+         "the id is a running result"},
+        {JOB "local c = table 'c' 'id text primary key, n integer' "
+             "from 'a' :map(function(v, ctx) ctx.db.c:add(ctx.key, { n = 1 }) end) "
+             "c:changes() :dedupe { by = 'n', within = '1m' } :to 'o'",
+         "the id is a running result"},
+        {JOB "local c = table 'c' 'id text primary key, n integer' "
+             "from 'a' :map(function(v, ctx) ctx.db.c:insert { id = ctx.key, n = 1 } end) "
+             "c:changes() :where '$old == nil' :dedupe { by = 'n', within = '1m' } :to 'o'",
+         NULL},
+        {JOB "local c = table 'c' 'id text primary key, n integer' from 'a' :into(c) "
+             "c:changes() :where '$old ~= nil' :dedupe { by = 'n', within = '1m' } :to 'o'",
+         NULL},
+        {JOB "from 'a' :aggregate { n = count() } :changes() :dedupe { by = '$old.n', within = "
+             "'1m' } :to 'o'",
+         "the id is a running result"},
+        {JOB "from 'a' :by 'k' :aggregate({ n = count() }, { ttl = '1d' }) :changes() "
+             ":where '$old ~= nil' :dedupe { by = 'k', within = '1m' } :to 'o'",
+         NULL},
     };
 
     (void)state;
@@ -661,6 +670,7 @@ int main(void)
         cmocka_unit_test(lookups_of_own_rows),
         cmocka_unit_test(keys_that_meet),
         cmocka_unit_test(waiting_joins_and_windows),
+        cmocka_unit_test(running_results_as_ids),
         cmocka_unit_test(writes_of_functions_and_timers),
         cmocka_unit_test(many_paths),
     };
