@@ -15,7 +15,7 @@ struct plan_edge {
 
 enum search_step {
     SEARCH_CONTINUE, // follow the edges beyond this one
-    SEARCH_SKIP,     // do not
+    SEARCH_SKIP,     // ignore the edges beyond this one
     SEARCH_FOUND,
 };
 
