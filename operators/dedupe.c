@@ -23,7 +23,6 @@
 #include "runtime/expr/expr.h"
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/effects/plan_search.h"
-#include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_key_flow.h"
 #include "runtime/plan/plan_passes.h"
 
@@ -493,34 +492,6 @@ static enum search_step step_to_changed(const struct plan *p, struct plan_edge e
     return edge.to->changes.table < 0 ? SEARCH_FOUND : SEARCH_SKIP;
 }
 
-struct add_search {
-    const char *table;
-    bool is_found;
-};
-
-static void find_add(void *arg, const struct fn_facts *facts)
-{
-    struct add_search *s = arg;
-
-    for (const struct fn_row *r = facts->rows; r < facts->rows + facts->n_rows; r++)
-        s->is_found |= strcmp(r->table, s->table) == 0 && r->writes && !r->stores && !r->patches &&
-                       !r->deletes;
-}
-
-static bool adds_to(const struct plan *p, struct plan_node *n, int table)
-{
-    struct add_search s = {.table = p->tables[table].name};
-
-    fn_facts_of_node(n, find_add, &s);
-    for (int i = 0; n->kind == NODE_MATCH && i < n->match.n; i++)
-        for (int k = 0; k < n->match.cases[i].n_actions; k++) {
-            const struct plan_action *a = &n->match.cases[i].actions[k];
-
-            s.is_found |= a->table == table && a->verb == VERB_ADD;
-        }
-    return s.is_found;
-}
-
 // Tests whether the column is a counter: the job adds to its table, and never overwrites it.
 static bool is_running_column(struct plan *p, int table, struct bytes column)
 {
@@ -531,7 +502,7 @@ static bool is_running_column(struct plan *p, int table, struct bytes column)
     for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
         if (plan_node_overwrites(p, n, table, column))
             return false;
-        has_add = has_add || adds_to(p, n, table);
+        has_add = has_add || plan_node_adds(p, n, table);
     }
     return has_add;
 }

@@ -283,6 +283,8 @@ static int hold(struct join *j, struct event *ev, struct err *e)
     // A retried record joins the end of the queue, so later ones of its key must stay out of it.
     if (order != KEY_ORDER_FREE)
         operator_touch(&j->op, &ev->key, modes[order]);
+    if (j->op.node->effects->ties != TIES_FREE) // those of other keys may be ahead of it
+        operator_watch_time(&j->op, j->op.node->effects->ties == TIES_OF_TIME ? ev->time : 0);
     if (time_wanted(j, ev, &at, e) != 0 || needs_no_wait(j, ev))
         at = INT64_MIN;
     return join_wait_push(j, ev, at, e);
@@ -408,6 +410,7 @@ static void join_close(struct operator *o)
 
     heap_free(j->pk_of);
     heap_free(j->writers);
+    heap_free(j->partitions);
     queue_close(&j->queue);
     buf_deinit(&j->item);
     if (of_streams(o))

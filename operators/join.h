@@ -7,6 +7,7 @@
 
 #include "operators/cache/persistent_queue.h"
 #include "operators/cache/waiting_records.h"
+#include "operators/support/pair_order.h"
 #include "operators/support/rowkey.h"
 
 extern const struct word word_join;
@@ -56,6 +57,7 @@ struct join {
     bool has_any_key; // with a table: one of those columns has the type any
     struct rowkey key;   // with a table and without `on`: reads the record's own key
     struct waiting_records buffer; // with a stream: the records that wait for partners
+    struct key_partitions *partitions; // with a stream; NULL unless the order of pairs needs it
     struct arena arena;  // memory of the record that is being emitted after its wait
     struct queue queue;  // with a table: the records that wait for it; zeroed if none ever has
     struct buf item;     // scratch space for an item of the queue

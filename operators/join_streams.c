@@ -158,6 +158,8 @@ int join_streams_process(struct join *j, struct event *ev, int side, struct err 
         run_late(j->op.run, &j->op, ev, j->op.watermark);
         return 0;
     }
+    if (j->partitions != NULL)
+        pair_order_note(j->partitions, &j->op, ev);
     rc = meet_other_forms(j, k.parts, ev, side, &met, e);
     rc = rc < 0 ? rc : meet(j, &k, ev, side, &met, e);
     return rc < 0 ? rc : wait_for_others(j, &k, ev, side, met, e);
@@ -280,6 +282,7 @@ int join_streams_open(struct join *j, struct err *e)
         return err_set(e, LEAT_EINVAL, "within = {from, to}: from is after to");
     j->has_sinks = plan_has_sinks(run_plan(j->op.run));
     j->has_plain_keys = join_count_window_names(run_plan(j->op.run), n) == 1;
+    j->partitions = pair_order_watch(run_plan(j->op.run), n);
     j->buffer.fast = fast_path("join_blocks");
     j->buffer.finds_kinds = true;
     return waiting_open(&j->buffer, &j->op, &spec, e);

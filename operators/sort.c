@@ -23,19 +23,13 @@
 #include "operators/cache/waiting_records.h"
 #include "operators/cache/buffered_event_codec.h"
 #include "operators/operators.h"
+#include "operators/support/pair_order.h"
 #include "runtime/base/failpoint.h"
-#include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/engine/pending_items.h"
 #include "runtime/plan/plan_key_flow.h"
 
 #include <stdlib.h>
-
-enum sorted_kind {
-    SORTS_PAIRS = 1, // of a stream join, whose origin depends on the order of arrival
-    SORTS_OTHERS = 2,
-    SORTS_RETIMED = 4, // pairs that have got another event time
-};
 
 struct sort {
     struct operator op;
@@ -140,6 +134,21 @@ static int64_t rank_of(const struct sort *s, const struct event *ev)
     return ev->time;
 }
 
+// Warns if only the order of arrival separates two different pairs. `ready` is sorted.
+static void check_ties(struct sort *s, const struct ready *ready, size_t n)
+{
+    for (size_t i = 1; i < n && (s->kinds & SORTS_PAIRS); i++) {
+        const struct event *a = &ready[i - 1].event, *b = &ready[i].event;
+
+        if (ready[i - 1].rank != ready[i].rank || value_eq(&a->view.root, &b->view.root, &s->arena))
+            continue;
+        run_reordered(&s->op, "pairs of a stream join have the same key and the same times, so "
+                              "they stay in the order of arrival. If the order matters, give them "
+                              "different times with :time (law 2)");
+        return;
+    }
+}
+
 static int emit(struct sort *s, struct event *ev, struct err *e)
 {
     if (*s->pending_mode == 0)
@@ -181,8 +190,10 @@ static int emit_peers(struct sort *s, struct waiting_record first, struct err *e
         ready[n].rank = rank_of(s, &ready[n].event);
         n++;
     }
-    if (n > 1)
+    if (n > 1) {
         qsort(ready, n, sizeof *ready, by_rank_and_origin);
+        check_ties(s, ready, n);
+    }
     for (size_t i = 0; i < n && rc == 0; i++) {
         rc = emit(s, &ready[i].event, e);
         waiting_set_done(&s->buffer, ready[i].record);
@@ -210,51 +221,6 @@ static int64_t sort_due(struct operator *o)
 
 // --- steps ---
 
-// Returns the nearest node upstream that may delay, merge or make the records of this one.
-static const struct plan_node *driver_of(const struct plan *p, const struct plan_node *n)
-{
-    while (n->n_inputs == 1 && plan_node_has(n, TRAIT_IMMEDIATE))
-        n = &p->nodes[n->inputs[0].node];
-    return n;
-}
-
-// Tests whether the records of a stream join's inputs can arrive in more than one order.
-static bool inputs_interleave(const struct plan *p, const struct plan_node *join)
-{
-    const struct plan_node *n = driver_of(p, &p->nodes[join->inputs[0].node]);
-
-    if (n != driver_of(p, &p->nodes[join->inputs[1].node]))
-        return true;
-    while (n->n_inputs == 1)
-        n = &p->nodes[n->inputs[0].node];
-    return n->n_inputs > 0;
-}
-
-// Returns what the sort may get, as a mask of enum sorted_kind.
-static unsigned kinds_of(const struct plan *p, const struct plan_node *sort)
-{
-    unsigned *emits = heap_zalloc((size_t)p->n_nodes * sizeof *emits);
-
-    for (const struct plan_node *n = p->nodes; n <= sort; n++) { // a node's inputs precede it
-        unsigned *own = &emits[n - p->nodes];
-
-        if (n->n_inputs == 0 || n->kind == NODE_AGGREGATE || n->kind == NODE_CHANGES)
-            *own = SORTS_OTHERS;
-        else if (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES) && inputs_interleave(p, n))
-            *own = SORTS_PAIRS;
-        else
-            for (int i = 0; i < n->n_inputs; i++)
-                *own |= emits[n->inputs[i].node];
-        if ((*own & SORTS_PAIRS) && plan_node_sets_time(n))
-            *own |= SORTS_RETIMED;
-    }
-
-    unsigned kinds = emits[sort - p->nodes];
-
-    heap_free(emits);
-    return kinds;
-}
-
 static int sort_open(struct operator *o, struct err *e)
 {
     static const char *const own_key[] = {"key"};
@@ -265,7 +231,7 @@ static int sort_open(struct operator *o, struct err *e)
                               .kept = {true, false}};
 
     arena_init(&((struct sort *)o)->arena);
-    ((struct sort *)o)->kinds = kinds_of(run_plan(o->run), n);
+    ((struct sort *)o)->kinds = pair_order_kinds(run_plan(o->run), n);
     ((struct sort *)o)->pending_mode = pending_mode(o);
     buffer_of(o)->fast = fast_path("sort_blocks");
     return waiting_open(buffer_of(o), o, &spec, e);

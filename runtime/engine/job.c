@@ -526,6 +526,8 @@ static void publish_status(struct job *j)
         s.time_ahead_ms = time_ahead_ms(j);
     if (j->ready)
         inputs_tell_slowest(&j->in, s.watermark_by, sizeof s.watermark_by);
+    s.reordered = number(j, j->run.reordered, j->status.reordered);
+    snprintf(s.order_why, sizeof s.order_why, "%s", j->run.reordering.why);
     run_tell_late(&j->run, s.late_why, sizeof s.late_why);
     inputs_tell_seconds(&j->in, j->now, s.time_why, sizeof s.time_why);
     for (int i = 0; i < j->in.n_parts; i++)

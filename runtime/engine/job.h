@@ -131,6 +131,8 @@ struct job_status {
     int64_t stable_ends;
     int64_t watermark;      // the smallest stored watermark of the sources; INT64_MIN: none yet
     int64_t time_ahead_ms;  // how far the job's time has run ahead of the clock, or 0
+    int64_t reordered;      // parked records that were applied out of order
+    char order_why[400];    // the last warning that the order of records may have changed a result
     char late_why[400];     // the last late record and what had moved time past it, or ""
     char time_why[300];     // a warning that timestamps seem to be in seconds; "": none
     char watermark_by[128]; // topic:partition@offset of the input that holds `watermark`

@@ -199,6 +199,10 @@ int run_output(struct run *r, const struct plan_node *to, struct event *ev, stru
                struct err *e) LEAT_CHECKED;
 // Counts a record that came after its window had closed, and keeps it as a sample.
 void run_late(struct run *r, struct operator *o, struct event *ev, int64_t watermark);
+// Warns, in the log and the job's status, that the order of records may have changed a result.
+LEAT_PRINTF(2, 3) void run_reordered(struct operator *o, const char *fmt, ...);
+// Has a retried record reported if a later one has called this with the same time.
+void operator_watch_time(struct operator *o, int64_t time);
 // Counts a record of a type that match does not know.
 void run_skipped(struct run *r, struct operator *o);
 

@@ -728,6 +728,8 @@ static void write_figures(const struct job_status *s, struct buf *out)
     json_put_int(out, "parked", s->parked);
     json_put_int(out, "late", s->late);
     json_put_text(out, "late_why", s->late_why);
+    json_put_int(out, "reordered", s->reordered);
+    json_put_text(out, "order_why", s->order_why);
     json_put_text(out, "time_why", s->time_why);
     json_put_text(out, "compacted_why", s->compacted_why);
     json_put_text(out, "schema_why", s->schema_why);

@@ -93,6 +93,7 @@ class Result(NamedTuple):
     parked: list = []  # the state and error of each dead-letter record
     raw: dict = {}  # for each output's name, its rows (sorted) or records (in order), not decoded
     objections: list = []  # those of each switch and rollback; "" if it was not held
+    reordered: int = 0  # the parked records that the job reports as applied out of order
 
 
 class Run(NamedTuple):
@@ -111,7 +112,9 @@ def _topics(job):
 def _statement(job, page, with_objections):
     """Returns SQL for one string: lists are separated by `|`, their items by `;`."""
     reason = "state || ' ' || coalesce(class || ': ' || message, '')"
-    lists = ["select count(*) as x from _leat_late", f"select hex({reason}) as x from _leat_parked"]
+    lists = ["select count(*) as x from _leat_late union all "
+             "select total(value) from _leat_numbers where name = 'reordered'",
+             f"select hex({reason}) as x from _leat_parked"]
     for o in job.outputs:
         if o.format == "table":
             cells = (f"iif([{c}] is null, '!', hex([{c}]))" for c in o.columns)
@@ -221,7 +224,7 @@ def _result(job, text):
     # A Lua error names the job's directory, whose number differs between the job's runs.
     reasons = [re.sub(r"\b\d+/job\.lua", "job.lua", _cell("key", x)) for x in parked]
     heard = [_cell("key", x).strip() for items in outputs[len(job.outputs) :] for x in items]
-    return Result(None, found, int(late[0]), reasons, raw, heard)
+    return Result(None, found, int(late[0]), reasons, raw, heard, int(float(late[1])))
 
 
 def _copies_check(copies, result):

@@ -154,6 +154,8 @@ def reported(result):
         return "late"
     if any("overtaken" in reason for reason in result.parked):
         return "overtaken"
+    if result.reordered:
+        return "reordered"
     return "replaced" if any(reason.startswith("skipped") for reason in result.parked) else None
 
 

@@ -257,6 +257,7 @@ static void append_job_notes(struct note_writer *r, size_t i)
     append_note(r, "!", name, "not reloaded: ", overview_text(o, job, "note"));
     append_note(r, "!", name, "", overview_text(o, job, "compacted_why"));
     append_note(r, "!", name, "", overview_text(o, job, "schema_why"));
+    append_note(r, "!", name, "", overview_text(o, job, "order_why"));
     append_note(r, "- schema:", name, "", overview_text(o, job, "schema_note"));
     append_note(r, "-", name, "", overview_text(o, &rebuild, "sentence"));
     append_note(r, "- incomplete:", name, "", overview_text(o, &incomplete, "why"));

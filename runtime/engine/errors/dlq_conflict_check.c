@@ -15,6 +15,7 @@
 #include "runtime/engine/errors/parking.h"
 
 #include "runtime/base/heap.h"
+#include "runtime/engine/run/run_reordering.h"
 
 enum { WRITTEN_CACHED = 1 << 15 };
 
@@ -114,6 +115,13 @@ static int note_version(struct parking *p, uint64_t row, int64_t rank, struct er
     return p->store->ops->write_note(p->store, &(struct entity_write){mark, 1, rank}, e);
 }
 
+// Tests whether the current record was parked, and nobody has allowed it to run out of order.
+static bool is_promised_order(const struct parking *p)
+{
+    return p->tracer.past != NULL && !p->tracer.releasing && !p->may_overwrite &&
+           p->plan->errors.park == PARK_KEY && !run_leaves_out(p->run, NULL);
+}
+
 int parking_admitted(struct tracer *t, struct err *e)
 {
     struct parking *p = container_of(t, struct parking, tracer);
@@ -127,7 +135,10 @@ int parking_admitted(struct tracer *t, struct err *e)
         rank = p->holds.last->rank.major + 1;
     if (p->written == NULL)
         p->written = heap_zalloc(WRITTEN_CACHED * sizeof *p->written);
-    rc = note_version(p, p->own, rank, e);
+    if (is_promised_order(p))
+        rc = reordering_check(t, q.rank.major, e);
+    if (rc == 0)
+        rc = note_version(p, p->own, rank, e);
     for (size_t i = 0; i < t->touches.n && rc == 0; i++)
         if (t->touches.items[i].modes == TOUCH_ORDER) // the row may be known by its decoded key
             rc = note_version(p, t->touches.items[i].entity, rank, e);

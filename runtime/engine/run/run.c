@@ -104,6 +104,7 @@ static void make_counters(struct run *r)
 
     r->skipped = number_of(r, "skipped");
     r->late = number_of(r, "late");
+    r->reordered = number_of(r, "reordered");
     for (int i = 0; i < r->plan->n_nodes; i++) {
         snprintf(name, sizeof name, "late:%s", r->plan->nodes[i].id);
         if (plan_node_has(&r->plan->nodes[i], TRAIT_COUNTS_LATE))

@@ -70,6 +70,13 @@ struct run_last_late {
     int32_t partition;
 };
 
+// The last warning of run_reordered, kept for the job's status.
+struct run_reordering {
+    char why[400]; // "" while there was none
+    bool is_logged;
+    int64_t logged_at;
+};
+
 // What the job does around a record that an operator makes when its watermark moves. `enter` is
 // called first, and returns 1 if it has parked the record or 0 to let it run. `left` is called when
 // it has run. `failed` parks a record that failed, or returns the error that ends the step.
@@ -146,10 +153,11 @@ struct run {
     struct run_number **numbers;
     size_t n_numbers;
     struct run_number **late_of; // by node: its counter of late records, or NULL
-    struct run_number *skipped, *late;
+    struct run_number *skipped, *late, *reordered;
     // The watermark of the source that had the latest record, or NULL.
     const struct watermark *source;
     struct run_last_late last_late;
+    struct run_reordering reordering;
     struct run_sample *samples;
     size_t n_samples, cap_samples;
     struct buf sample_bytes;

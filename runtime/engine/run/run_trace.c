@@ -14,13 +14,14 @@
 // key that does not depend on the failure. A probe also follows the paths on which timers, windows
 // and buffers will emit later, and holds back the watermark of an operator that they reach with an
 // unknown key. A wrong guess blocks other records needlessly; a missed key or row is protected by
-// dlq_conflict_check.c.
+// dlq_conflict_check.c, or reported by run_reordering.c.
 #include "runtime/engine/run/run_trace.h"
 
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/run/run_event_time.h"
+#include "runtime/engine/run/run_reordering.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/editions/constant_keys.h"
@@ -237,6 +238,10 @@ static void note_row(struct table_trace *tables, const struct table_touch *row)
         struct touch *x =
             note(t, entity_of(t, scope, row->key, (size_t)row->n_key), modes, row->columns,
                  lock_of(t, row->table, row->key, (size_t)row->n_key, modes));
+        if (x != NULL && x->lock != LOCK_NONE && t->run->probe == 0) {
+            reordering_watch_row(t, x->entity, row);
+            return;
+        }
         if (!is_unsure(t, x))
             return;
         t->run->probe |= modes & TOUCH_READ ? PROBE_UNSURE : 0;
@@ -312,6 +317,8 @@ static void touch_key(struct tracer *t, struct operator *o, const struct value *
         if (probed->is_unsure && !plan_node_has(o->node, TRAIT_SAME_VALUE))
             t->run->probe |= PROBE_UNSURE;
     }
+    if (x != NULL && (modes & TOUCH_ORDER))
+        reordering_watch_key(t, x, o);
     if (x == NULL || !(modes & TOUCH_DEFERS))
         return;
     rewind_watermark(t, x->entity, o);
@@ -597,6 +604,7 @@ void tracer_init(struct tracer *t, const struct plan *p, struct run *r, const st
     *t = (struct tracer){.tables = {.touch = note_row}, .run = r, .holds = h, .node = -1};
     arena_init(&t->arena);
     init_policy(t, p);
+    t->added_tables = reordering_added_tables(p);
     t->scopes = heap_zalloc((size_t)p->n_nodes * sizeof *t->scopes);
     for (int i = 0; i < p->n_nodes; i++)
         t->scopes[i] = record_locks_operator(bytes_str(p->nodes[i].id));

@@ -32,7 +32,8 @@ struct tracer {
     struct run *run;
     const struct holds *holds;
     struct lock_policy policy;
-    uint64_t *scopes; // a hash of each node's id
+    uint64_t *scopes;      // a hash of each node's id
+    uint64_t added_tables; // from reordering_added_tables
     // Called when a record has passed through the whole plan. An error rolls the record back.
     int (*admit)(struct tracer *t, struct err *e);
     // Called after `admit` has accepted a record, whose changes are therefore kept.

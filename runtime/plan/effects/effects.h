@@ -47,6 +47,13 @@ enum key_order {
     KEY_ORDER_REPLACES, // it overwrites that without reading it
 };
 
+// Which records of different keys have an effect in the order of their arrival.
+enum key_ties {
+    TIES_FREE,
+    TIES_OF_TIME, // those of one event time
+    TIES_OF_ALL,  // any, because they get another event time first
+};
+
 struct operator_effects {
     enum key_effect key;
     enum order_effect order;
@@ -103,6 +110,7 @@ struct field_write {
 struct node_effects {
     struct operator_effects of; // the operator's, refined for this node
     enum key_order downstream;  // of the next nodes with the same key, from a temporal join on
+    enum key_ties ties;         // at the next nodes, from a temporal join on
     uint16_t *tables;           // the enum table_mode bits of each of plan.tables
     int n_tables;
     struct field_use *uses;
@@ -153,6 +161,9 @@ const struct field_write *plan_node_write(const struct plan_node *n, struct byte
 // Returns whether the node's operator or one of its functions may overwrite or delete the column.
 bool plan_node_overwrites(const struct plan *p, const struct plan_node *n, int table,
                           struct bytes column);
+
+// Returns whether a case or a function of the node adds to a row of the table.
+bool plan_node_adds(const struct plan *p, struct plan_node *n, int table);
 
 // Returns whether the node may overwrite a column of the table, or delete one of its rows.
 bool plan_node_replaces(struct plan *p, const struct plan_node *n, int table);

@@ -1,0 +1,135 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a job warns if a retry, or the order of arrival, may have changed a result."""
+
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.server import Server, leat, main
+
+HEAD = """job "j" { edition = 4 }
+local T0 = 1767225600000
+local function source()
+  return from "in" :map(function(v, ctx)
+    if v.fails and ctx.now < T0 + 10000 then error "not yet" end
+    return v.hidden and { g = v.hidden, n = v.n } or v
+  end)
+end
+"""
+PREVIOUS = """source() :process { state = {}, on = function(v, ctx)
+  local before = ctx.state.before
+  ctx.state.before = copy(v)
+  return before
+end }"""
+GROUPS = ':by "g" :aggregate({ n = count() }, { ttl = "%s" }) :changes() :to "out"'
+PRICES = """local prices = table "prices" [[ id text primary key, price integer ]] { history = "1d" }
+from "prices" :into(prices)
+source() :join(prices, { on = "'p'", at = "$time", wait = "1s", as = "price", kind = "left" })"""
+PAIRS = """local other = from "other"
+source() :join(other, { within = { "-1m", "1m" }, as = "other" }) :sort() :to "out" """
+LATER, WATERMARK = "later records had passed", "the watermark had passed"
+
+
+def send(key, ms, fields="", topic="in", partition=0):
+    return (f't:send("{topic}", {{ {fields} }}, '
+            f'{{ key = "{key}", time = T0 + {ms}, partition = {partition} }}) ')
+
+
+class Reordered(unittest.TestCase):
+    def setUp(self):
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def check(self, job, sends, warning):
+        """Checks for the warning, or for none."""
+        path = self.directory / "j.lua"
+        retry = "t:retry()" if "fails" in sends else ""
+        path.write_text(f"""{HEAD}{job}
+          test("it", function(t)
+            {sends} t:advance "15s" {retry} t:advance "10m"
+            t:parked {{}}
+          end)""")
+        with self.subTest(job=job, sends=sends):
+            done = leat("test", path)
+            text = done.out + done.err
+            self.assertIn("1 passed", text)
+            found = [line for line in text.splitlines() if " WARN " in line.upper()]
+            self.assertEqual(len(found), int(warning is not None), text)
+            self.assertIn(warning or "", text)
+
+    def test_a_key_that_comes_from_the_blocking_state(self):
+        blocked = send("a", 0, 'g = "x", fails = true') + send("a", 100, 'g = "y"')
+        others = send("b", 200, 'g = "%s"') + send("b", 300, 'g = "z"')
+        self.check(PREVIOUS + GROUPS % "1d", blocked + others % "x", LATER)
+        self.check(PREVIOUS + GROUPS % "2s", blocked + others % "w", WATERMARK)
+        self.check(PREVIOUS + ':by "g" :aggregate { n = count() } :into "t"',
+                   blocked + others % "x", None)
+
+    def test_an_id_that_comes_from_the_blocking_state(self):
+        sends = (send("a", 0, 'g = "x", fails = true') + send("a", 100, 'g = "y"')
+                 + send("b", 200, 'g = "x"') + send("b", 300, 'g = "z"'))
+        self.check(PREVIOUS + ':dedupe { by = "g", within = "1d" } :to "out"', sends, LATER)
+
+    def test_a_key_that_is_held_gets_no_warning(self):
+        sends = send("a", 0, 'g = "x", fails = true') + send("b", 200, 'g = "x"')
+        self.check("source()" + GROUPS % "2s", sends, None)
+        self.check('source() :dedupe { by = "g", within = "2s" } :to "out"', sends, None)
+
+    def test_an_add_after_a_later_overwrite(self):
+        job = """local stock = table "stock" "g text primary key, n integer"
+          source() :match "n > 1 and 'counted' or 'sold'" {
+            counted = { stock:put { g = "g", n = "n" } },
+            sold = { stock:add("g", { n = "n" }) } }"""
+        first = send("a", 0, 'hidden = "x", n = 1, fails = true')
+        self.check(job, first + send("b", 5, 'g = "x", n = 9'), LATER)
+        self.check(job, first + send("b", 5, 'g = "x", n = 1'), None)
+        self.check(job, first + send("b", 5, 'g = "y", n = 9'), None)
+
+    def test_equal_times_in_a_waiting_join(self):
+        last = ' :by "g" :aggregate { n = last "n" } :into "t"'
+        first = send("a", 0, 'g = "x", n = 1, fails = true')
+        self.check(PRICES + last, first + send("b", 0, 'g = "x", n = 2'), LATER)
+        self.check(PRICES + last, first + send("b", 1, 'g = "x", n = 2'), None)
+        self.check(PRICES + ' :time "$time // 1000 * 1000"' + last,
+                   first + send("b", 1, 'g = "x", n = 2'), LATER)
+        self.check(PRICES + last.replace("last", "sum"), first + send("b", 0, 'g = "x", n = 2'),
+                   None)
+        self.check(PRICES + last.replace(':by "g"', ""), first + send("b", 0, 'g = "x", n = 2'),
+                   None)
+
+    def test_sorted_pairs_with_the_same_times(self):
+        first = send("a", 0, "n = 0") + send("a", 5, "n = 1", "other")
+        self.check(PAIRS, first + send("a", 5, "n = 2", "other"), "in sort: pairs")
+        self.check(PAIRS, first + send("a", 5, "n = 1", "other"), None)
+        self.check(PAIRS, first + send("a", 7, "n = 2", "other"), None)
+
+    def test_a_self_join_across_partitions(self):
+        job = """local s = from "in" :by "g"
+          s:join(s, { within = { "-1m", "1m" }, as = "other" })%s :to "out" """
+        first = send("a", 0, 'g = "x"')
+        self.check(job % ":sort()", first + send("b", 5, 'g = "x"', partition=1), "partitions 0")
+        self.check(job % ":sort()", first + send("b", 5, 'g = "y"', partition=1), None)
+        self.check(job % "", first + send("b", 5, 'g = "x"', partition=1), None)
+
+    def test_the_status_shows_the_warning_and_keeps_the_count(self):
+        path = self.directory / "j.lua"
+        path.write_text("""job "j" { edition = 4 }
+          from "in" :by "g" :dedupe { within = "1d" } :to "out" """)
+        server = self.enterContext(Server(path))
+        server.leat("topics", "create", "in")
+        server.produce("in", {"k": "a"}, key="k")
+        server.produce("in", {"k": "b", "g": "x"}, key="k")
+        self.assertEqual(server.wait_job("j", lambda j: j["records_out"] == 1)["reordered"], 0)
+        server.leat("dlq", "edit", "j", "1", "--retry", stdin='{"g":"x"}')
+        server.wait_job("j", lambda j: LATER in (j["order_why"] or ""))
+        self.assertIn(LATER, server.leat("status").out)
+        server.terminate()
+        server.start()
+        server.wait_job("j", lambda j: j["reordered"] == 1)
+
+
+if __name__ == "__main__":
+    main()
