@@ -159,7 +159,7 @@ int join_streams_process(struct join *j, struct event *ev, int side, struct err 
         return 0;
     }
     if (j->partitions != NULL)
-        pair_order_note(j->partitions, &j->op, ev);
+        pair_order_note(j->partitions, &j->op, ev, b->spec.ahead[0] > b->spec.ahead[1] ? b->spec.ahead[0] : b->spec.ahead[1]);
     rc = meet_other_forms(j, k.parts, ev, side, &met, e);
     rc = rc < 0 ? rc : meet(j, &k, ev, side, &met, e);
     return rc < 0 ? rc : wait_for_others(j, &k, ev, side, met, e);

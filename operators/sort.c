@@ -134,16 +134,26 @@ static int64_t rank_of(const struct sort *s, const struct event *ev)
     return ev->time;
 }
 
+// Tests whether two tied records come from one input record, or look like two records of one
+// partition that no join has paired.
+static bool are_ordered_by_input(const struct sort *s, const struct event *a, const struct event *b)
+{
+    if (!bytes_eq(a->topic, b->topic) || a->partition != b->partition)
+        return false;
+    return a->offset == b->offset || ((s->kinds & SORTS_OTHERS) && a->timestamp >= a->time);
+}
+
 // Warns if only the order of arrival separates two different pairs. `ready` is sorted.
 static void check_ties(struct sort *s, const struct ready *ready, size_t n)
 {
     for (size_t i = 1; i < n && (s->kinds & SORTS_PAIRS); i++) {
         const struct event *a = &ready[i - 1].event, *b = &ready[i].event;
 
-        if (ready[i - 1].rank != ready[i].rank || value_eq(&a->view.root, &b->view.root, &s->arena))
+        if (ready[i - 1].rank != ready[i].rank || are_ordered_by_input(s, a, b) ||
+            value_eq(&a->view.root, &b->view.root, &s->arena))
             continue;
         run_reordered(&s->op, "pairs of a stream join have the same key and the same times, so "
-                              "they stay in the order of arrival. If the order matters, give them "
+                              "their order may depend on arrival. If the order matters, give them "
                               "different times with :time (law 2)");
         return;
     }

@@ -286,7 +286,7 @@ static int bind_write(struct jobfile *jf, enum jf_statement which, const struct 
         rc = jf_own(jf, which, s, e);
     if (rc < 0)
         return rc;
-    db_bind_int(*s, 1, (int64_t)(w->entity >> 1) % WRITE_SLOTS);
+    db_bind_int(*s, 1, (int64_t)(w->entity >> 1) % WRITE_SLOTS + (w->is_watch ? WRITE_SLOTS : 0));
     db_bind_int(*s, 2, (int64_t)w->columns);
     db_bind_int(*s, 3, (int64_t)w->entity);
     db_bind_int(*s, 4, w->rank);

@@ -2,6 +2,7 @@
 #include "operators/support/pair_order.h"
 
 #include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
 #include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/plan_passes.h"
 
@@ -56,6 +57,7 @@ unsigned pair_order_kinds(const struct plan *p, const struct plan_node *sort)
 struct key_partitions {
     struct {
         uint64_t key; // its hash; 0 in an unused slot
+        int64_t time;
         int32_t partition;
     } slots[KEYS_KEPT];
 };
@@ -81,18 +83,22 @@ struct key_partitions *pair_order_watch(const struct plan *p, const struct plan_
     return heap_zalloc(sizeof(struct key_partitions));
 }
 
-void pair_order_note(struct key_partitions *seen, struct operator *join, const struct event *ev)
+void pair_order_note(struct key_partitions *seen, struct operator *join, const struct event *ev,
+                     int64_t span_ms)
 {
     struct buf key = BUF_EMPTY;
     uint64_t hash = value_key_bytes(&ev->key, &key, NULL) == 0 ? bytes_hash(buf_bytes(&key), 0) : 0;
     size_t i = hash % KEYS_KEPT;
 
     buf_deinit(&key);
-    if (hash != 0 && seen->slots[i].key == hash && seen->slots[i].partition != ev->partition)
+    if (hash != 0 && seen->slots[i].key == hash && seen->slots[i].partition != ev->partition &&
+        ev->time <= add_saturated(seen->slots[i].time, span_ms) &&
+        seen->slots[i].time <= add_saturated(ev->time, span_ms))
         run_reordered(join,
                       "one key arrives in partitions %d and %d, so :sort() leaves its pairs of one "
                       "event time in the order of arrival. Put :sort() before the join (law 2)",
                       (int)seen->slots[i].partition, (int)ev->partition);
     seen->slots[i].key = hash;
+    seen->slots[i].time = ev->time;
     seen->slots[i].partition = ev->partition;
 }

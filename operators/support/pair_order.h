@@ -21,7 +21,8 @@ struct key_partitions;
 
 // Returns NULL unless the node is such a join, and a sort follows it. heap_free frees the result.
 struct key_partitions *pair_order_watch(const struct plan *p, const struct plan_node *join);
-// Warns if the record's key has also come from another partition.
-void pair_order_note(struct key_partitions *seen, struct operator *join, const struct event *ev);
+// Warns if the record's key has also come from another partition, within span_ms of its time.
+void pair_order_note(struct key_partitions *seen, struct operator *join, const struct event *ev,
+                     int64_t span_ms);
 
 #endif

@@ -119,6 +119,7 @@ struct parked_row {
 struct entity_write {
     uint64_t entity, columns;
     int64_t rank;
+    bool is_watch; // the note only leads to a warning (run_reordering.c), and has other slots
 };
 
 struct late_row {

@@ -17,13 +17,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/engine/run/run_reordering.h"
 
-enum { WRITTEN_CACHED = 1 << 15 };
-
-// A cache entry for a write that the database has already noted, to avoid noting it again.
-struct written {
-    uint64_t entity, columns;
-    int64_t rank;
-};
+enum { WRITTEN_CACHED = 1 << 15 }; // the writes that are remembered, to avoid noting them again
 
 struct request parking_request(const struct parking *p)
 {
@@ -52,7 +46,7 @@ static int is_overtaken(struct parking *p, int64_t rank, struct err *e)
     int rc = 0;
 
     for (size_t i = 0; i < all->n && rc == 0; i++) {
-        struct entity_write w = {all->items[i].entity, all->items[i].overwritten, rank};
+        struct entity_write w = {all->items[i].entity, all->items[i].overwritten, rank, false};
 
         if (w.columns != 0 && !continues_from_newest(&all->items[i]))
             rc = p->store->ops->write_find(p->store, &w, e);
@@ -102,7 +96,7 @@ int parking_is_outdated(struct parking *p, const struct holder *x, struct err *e
     if (!holder_is_bypassed(x) || p->store->ops->write_find == NULL)
         return 0;
     return p->store->ops->write_find(
-        p->store, &(struct entity_write){x->touches.items[0].entity, 1, x->rank.major}, e);
+        p->store, &(struct entity_write){x->touches.items[0].entity, 1, x->rank.major, false}, e);
 }
 
 // Records that a changelog row has a newer version, if an older version of it failed and is parked.
@@ -112,7 +106,19 @@ static int note_version(struct parking *p, uint64_t row, int64_t rank, struct er
 
     if (!record_locks_have(&p->holds, mark))
         return 0;
-    return p->store->ops->write_note(p->store, &(struct entity_write){mark, 1, rank}, e);
+    return p->store->ops->write_note(p->store, &(struct entity_write){mark, 1, rank, false}, e);
+}
+
+static int note_write(struct parking *p, struct entity_write w, struct err *e)
+{
+    struct entity_write *known =
+        &p->written[((w.entity >> 1) + w.columns + w.is_watch) % WRITTEN_CACHED];
+
+    if (w.columns == 0 || (known->entity == w.entity && known->columns == w.columns &&
+                           known->is_watch == w.is_watch && known->rank >= w.rank))
+        return 0;
+    *known = w;
+    return p->store->ops->write_note(p->store, &w, e);
 }
 
 // Tests whether the current record was parked, and nobody has allowed it to run out of order.
@@ -144,14 +150,13 @@ int parking_admitted(struct tracer *t, struct err *e)
             rc = note_version(p, t->touches.items[i].entity, rank, e);
     for (size_t i = 0; i < t->touches.n && rc == 0; i++) {
         const struct touch *x = &t->touches.items[i];
-        struct written *known = &p->written[((x->entity >> 1) + x->written) % WRITTEN_CACHED];
 
-        if (x->written == 0 ||
-            (known->entity == x->entity && known->columns == x->written && known->rank >= rank))
-            continue;
-        rc = p->store->ops->write_note(p->store,
-                                       &(struct entity_write){x->entity, x->written, rank}, e);
-        *known = (struct written){x->entity, x->written, rank};
+        rc = note_write(p, (struct entity_write){x->entity, x->written, rank, false}, e);
+    }
+    for (size_t i = 0; i < t->watches.n && rc == 0; i++) {
+        const struct watch *x = &t->watches.items[i];
+
+        rc = note_write(p, (struct entity_write){x->entity, x->noted, rank, true}, e);
     }
     return rc;
 }

@@ -29,9 +29,6 @@ struct touch {
     bool is_repeated;     // whether a second run of the record has used that key too
     uint64_t written;     // the columns that the record writes, as bits; all bits for other state
     uint64_t overwritten; // the written columns whose previous value is lost
-    uint64_t watched;     // the columns whose later writes are reported (run_reordering.c)
-    const struct plan_node *watcher; // the node that such a report names
-    bool is_behind;                  // the watermark has passed the record at a key it did not hold
     // The remaining fields are set if the operator postpones a locked key's timers or windows.
     uint64_t op;       // a hash of the operator's id; 0: the operator postpones nothing
     int64_t watermark; // the operator's watermark when the record first reached it

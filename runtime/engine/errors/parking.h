@@ -10,7 +10,6 @@
 // This prefix and the id of a parked row name a number that lets its next try overwrite newer data.
 #define MAY_OVERWRITE "overwrite:"
 
-struct written;
 
 // The result of record_locks_worst_blocker.
 struct worst_blocker {
@@ -28,7 +27,7 @@ struct parking {
     int64_t blocker;    // the id of the parked record that the last one has to wait for; 0: none
     bool may_overwrite; // the running record is applied even if it has been overtaken
     bool overtaken;     // the last record was rolled back because it has been overtaken
-    struct written *written; // a cache over the writes that the store has noted, or NULL
+    struct entity_write *written; // a cache over the writes that the store has noted, or NULL
     struct touches merged;   // room for the touches of a row that is being parked
     struct buf encoded;      // room for their stored form
     int64_t now;             // the clock that waits go by: set by the job, it never stands still

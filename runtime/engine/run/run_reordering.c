@@ -6,11 +6,12 @@
 // nothing, and it is reported here if
 //
 //   a later record has used an order-dependent state that it uses
-//   a later record has overwritten a column that it adds to
+//   a later record has read a row that it writes
+//   a later record has overwritten a column that it adds to, or changes() shows their order
 //   a later record of the same event time has entered the waiting join that it enters
 //   the watermark has passed it, at a key that it did not hold and whose state can expire
 //
-// The first three are found in the notes of later writes, under the touch's `watched` columns.
+// The first four are found in the notes of later writes, under the watch's `watched` columns.
 #include "runtime/engine/run/run_reordering.h"
 
 #include "runtime/base/array.h"
@@ -21,7 +22,8 @@
 #include <stdio.h>
 
 enum { LOG_EVERY_MS = 60 * 1000 };
-enum { SEED_OVERWRITE = 1, SEED_TIME };
+enum { READS_BIT = 2 };   // turns a row's hash into that of the notes of its readers
+enum { MERGED_MAX = 64 }; // how many recent watches are searched to merge a repeated one
 
 void run_reordered(struct operator *o, const char *fmt, ...)
 {
@@ -56,13 +58,22 @@ uint64_t reordering_added_tables(const struct plan *p)
     return bits;
 }
 
-// Adds a touch that takes no lock, and is only compared with the notes of later writes.
-static void watch(struct tracer *t, uint64_t entity, uint64_t seed, struct touch x)
+static void add_watch(struct tracer *t, struct watch w)
 {
-    x.entity = bytes_hash(bytes_of(&entity, sizeof entity), seed) | 1;
-    x.lock = LOCK_NONE;
-    if (t->run->probe == 0)
-        ARRAY_PUSH(t->touches.items, t->touches.n, t->touches.cap, x);
+    struct watches *all = &t->watches;
+
+    for (size_t i = all->n; i > 0 && all->n - i < MERGED_MAX; i--) {
+        struct watch *x = &all->items[i - 1];
+
+        if (x->entity != w.entity || x->has_own_note != w.has_own_note)
+            continue;
+        x->noted |= w.noted;
+        x->watched |= w.watched;
+        x->is_behind |= w.is_behind;
+        x->node = x->node != NULL ? x->node : w.node;
+        return;
+    }
+    ARRAY_PUSH(all->items, all->n, all->cap, w);
 }
 
 // A window is left out, because it counts the record as late.
@@ -82,35 +93,66 @@ static bool is_held(const struct holder *h, uint64_t entity)
     return false;
 }
 
-void reordering_watch_key(struct tracer *t, struct touch *x, const struct operator *o)
+// The note of an overwritten key exists anyway.
+void reordering_watch_key(struct tracer *t, const struct touch *x, const struct operator *o)
 {
+    struct watch w = {.entity = x->entity, .watched = UINT64_MAX, .node = o->node};
+
     if (x->lock == LOCK_NONE || t->run->probe != 0)
         return;
-    x->written = x->watched = UINT64_MAX;
-    x->watcher = o->node;
-    if (t->past != NULL && (x->modes & TOUCH_DEFERS) && o->watermark > t->event->time &&
-        acts_on_watermark(o->node) && !is_held(t->past, x->entity))
-        x->is_behind = true;
+    w.has_own_note = x->written == 0;
+    w.noted = w.has_own_note ? UINT64_MAX : 0;
+    w.is_behind = t->past != NULL && (x->modes & TOUCH_DEFERS) && o->watermark > t->event->time &&
+                  acts_on_watermark(o->node) && !is_held(t->past, x->entity);
+    add_watch(t, w);
 }
 
-void reordering_watch_row(struct tracer *t, uint64_t entity, const struct table_touch *row)
+// Watches a row that a record adds to, and another overwrites.
+static void watch_add(struct tracer *t, const struct touch *x, const struct table_touch *row,
+                      const struct plan_node *n)
 {
-    if (row->version != NULL || t->node < 0 || !(t->added_tables >> row->table % 64 & 1))
+    struct watch w = {.entity = x->entity, .node = n, .has_own_note = true};
+
+    if (row->modes & TOUCH_OVERWRITE) {
+        w.noted = row->columns;
+    } else if (x->modes & TOUCH_ORDER) { // with changes(), any later write counts
+        w.has_own_note = false;
+        w.watched = UINT64_MAX;
+    } else {
+        w.watched = row->columns;
+    }
+    add_watch(t, w);
+}
+
+void reordering_watch_row(struct tracer *t, const struct touch *x, const struct table_touch *row)
+{
+    const struct plan_node *n = &t->run->plan->nodes[t->node >= 0 ? t->node : 0];
+    struct watch reads = {.entity = x->entity ^ READS_BIT, .node = n, .has_own_note = true};
+
+    if (x->lock == LOCK_NONE || t->run->probe != 0 || row->version != NULL)
         return;
-    if (row->modes & TOUCH_OVERWRITE)
-        watch(t, entity, SEED_OVERWRITE, (struct touch){.written = row->columns});
-    else if (row->modes & TOUCH_ADD)
-        watch(t, entity, SEED_OVERWRITE,
-              (struct touch){.watched = row->columns, .watcher = &t->run->plan->nodes[t->node]});
+    if ((row->modes & (TOUCH_ADD | TOUCH_OVERWRITE)) && (t->added_tables >> row->table % 64 & 1))
+        watch_add(t, x, row, n);
+    reads.noted = (row->modes & TOUCH_READ) != 0;
+    reads.watched = t->past != NULL && (row->modes & (TOUCH_ADD | TOUCH_ORDER));
+    if (reads.noted != 0 || reads.watched != 0)
+        add_watch(t, reads);
 }
 
 void operator_watch_time(struct operator *o, int64_t time)
 {
     struct tracer *t = o->run->tracer;
 
-    if (t != NULL && t->policy.locks)
-        watch(t, t->scopes[o->node - t->run->plan->nodes] + (uint64_t)time, SEED_TIME,
-              (struct touch){.written = 1, .watched = 1, .watcher = o->node});
+    if (t == NULL || !t->policy.locks || t->run->probe != 0)
+        return;
+
+    uint64_t scope = t->scopes[o->node - t->run->plan->nodes];
+
+    add_watch(t, (struct watch){.entity = bytes_hash(bytes_of(&time, sizeof time), scope) | 1,
+                                .noted = 1,
+                                .watched = 1,
+                                .node = o->node,
+                                .has_own_note = true});
 }
 
 // --- checking ---
@@ -119,9 +161,9 @@ int reordering_check(struct tracer *t, int64_t rank, struct err *e)
 {
     struct run *r = t->run;
 
-    for (size_t i = 0; i < t->touches.n; i++) {
-        const struct touch *x = &t->touches.items[i];
-        struct entity_write later = {x->entity, x->watched, rank};
+    for (size_t i = 0; i < t->watches.n; i++) {
+        const struct watch *x = &t->watches.items[i];
+        struct entity_write later = {x->entity, x->watched, rank, x->has_own_note};
         int rc = x->watched == 0 ? 0 : r->store->ops->write_find(r->store, &later, e);
 
         if (rc < 0)
@@ -129,12 +171,11 @@ int reordering_check(struct tracer *t, int64_t rank, struct err *e)
         if (rc == 0 && !x->is_behind)
             continue;
         run_count(r, r->reordered);
-        run_reordered(r->ops[x->watcher - r->plan->nodes],
+        run_reordered(r->ops[x->node - r->plan->nodes],
                       "%s had passed parked record %lld before it was applied, so results that "
-                      "depend on the order may differ. To compute them again, run `leat rebuild "
-                      "%s` (law 3)",
-                      rc == 1 ? "later records" : "the watermark", (long long)t->past->rank.id,
-                      r->plan->job);
+                      "depend on the order may differ. A new version of the job computes them "
+                      "again (law 3)",
+                      rc == 1 ? "later records" : "the watermark", (long long)t->past->rank.id);
         break;
     }
     return 0;

@@ -238,10 +238,8 @@ static void note_row(struct table_trace *tables, const struct table_touch *row)
         struct touch *x =
             note(t, entity_of(t, scope, row->key, (size_t)row->n_key), modes, row->columns,
                  lock_of(t, row->table, row->key, (size_t)row->n_key, modes));
-        if (x != NULL && x->lock != LOCK_NONE && t->run->probe == 0) {
-            reordering_watch_row(t, x->entity, row);
-            return;
-        }
+        if (x != NULL)
+            reordering_watch_row(t, x, row);
         if (!is_unsure(t, x))
             return;
         t->run->probe |= modes & TOUCH_READ ? PROBE_UNSURE : 0;
@@ -527,6 +525,7 @@ int tracer_deliver(struct tracer *t, struct run_route *to, struct event *ev, str
 void tracer_begin(struct tracer *t)
 {
     t->n_routes = 0;
+    t->watches.n = 0;
     t->derived = false;
     t->counters = NULL;
     lock_policy_begin(&t->policy);
@@ -617,6 +616,7 @@ void tracer_deinit(struct tracer *t)
     arena_deinit(&t->arena);
     buf_deinit(&t->part);
     heap_free(t->touches.items);
+    heap_free(t->watches.items);
     heap_free(t->routes);
     heap_free(t->scopes);
     heap_free(t->policy.constants);

@@ -27,6 +27,21 @@ struct probed_node {
     uint8_t guesses; // the events that the operator has passed on only because of PROBE_GUESS
 };
 
+// A key or row on which other records may pass the current one (run_reordering.c).
+struct watch {
+    uint64_t entity;
+    uint64_t noted;               // the columns that the record notes as written, as bits
+    uint64_t watched;             // those of which a later note gets a retried record reported
+    const struct plan_node *node; // the one that the report names
+    bool has_own_note;            // the notes are not those by which a record is overtaken
+    bool is_behind;               // the watermark has passed the record, which did not hold the key
+};
+
+struct watches {
+    struct watch *items;
+    size_t n, cap;
+};
+
 struct tracer {
     struct table_trace tables; // the callback by which tables report the rows used
     struct run *run;
@@ -43,6 +58,7 @@ struct tracer {
     bool dequeuing; // true while a temporal join emits from its queue
 
     struct touches touches;    // the keys and rows that the current or last record used
+    struct watches watches;    // those among them that it watches
     struct arena arena;        // memory for the keys in `touches`
     struct buf part;           // scratch space for one part of a key
     struct run_route **routes; // the routes whose record counters include the current record

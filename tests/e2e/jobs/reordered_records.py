@@ -88,6 +88,31 @@ class Reordered(unittest.TestCase):
         self.check(job, first + send("b", 5, 'g = "x", n = 1'), None)
         self.check(job, first + send("b", 5, 'g = "y", n = 9'), None)
 
+    def test_a_row_that_others_have_used(self):
+        table = 'local stock = table "stock" "g text primary key, n integer" '
+        add = "ctx.db.stock:add(v.g, { n = v.n })"
+        read = f"""source() :map(function(v, ctx)
+          if v.n == 1 then {add} else return ctx.db.stock:get(v.g) end end) :to "out" """
+        changes = f'source() :map(function(v, ctx) {add} end) stock:changes() :to "out"'
+        timer = f"""source() :process {{
+          on = function(v, ctx) if v.n == 1 then {add} else ctx:timer(v.g, ctx.time + 9) end end,
+          timer = function(g, ctx) ctx.db.stock:put {{ g = g, n = 0 }} end }}"""
+        first = send("a", 0, 'hidden = "x", n = 1, fails = true')
+        for job in (read, changes, timer):
+            later = send("b", 5, 'g = "x", n = 9') + send("c", 8000, 'g = "z", n = 9')
+            self.check(table + job, first + later, LATER)
+            self.check(table + job, first.replace("hidden", "g") + later, None)
+
+    def test_watches_do_not_hide_that_a_counter_was_read(self):
+        job = """local counts = table "counts" "id text primary key, n integer"
+          local rows = table "rows" "id integer primary key, n integer"
+          source() :map(function(v, ctx)
+            local count = ctx.db.counts:get("all") or { n = 0 }
+            for i = 1, 40 do ctx.db.rows:add(i, { n = 1 }) end
+            ctx.db.counts:put { id = "all", n = count.n + 1 }
+          end)"""
+        self.check(job, send("a", 0, "fails = true") + send("b", 5), None)
+
     def test_equal_times_in_a_waiting_join(self):
         last = ' :by "g" :aggregate { n = last "n" } :into "t"'
         first = send("a", 0, 'g = "x", n = 1, fails = true')
@@ -105,6 +130,8 @@ class Reordered(unittest.TestCase):
         self.check(PAIRS, first + send("a", 5, "n = 2", "other"), "in sort: pairs")
         self.check(PAIRS, first + send("a", 5, "n = 1", "other"), None)
         self.check(PAIRS, first + send("a", 7, "n = 2", "other"), None)
+        twice = PAIRS.replace(":sort()", ":flatmap(function() return { { 1 }, { 2 } } end) :sort()")
+        self.check(twice, first, None)
 
     def test_a_self_join_across_partitions(self):
         job = """local s = from "in" :by "g"
@@ -112,6 +139,7 @@ class Reordered(unittest.TestCase):
         first = send("a", 0, 'g = "x"')
         self.check(job % ":sort()", first + send("b", 5, 'g = "x"', partition=1), "partitions 0")
         self.check(job % ":sort()", first + send("b", 5, 'g = "y"', partition=1), None)
+        self.check(job % ":sort()", first + send("b", 99000, 'g = "x"', partition=1), None)
         self.check(job % "", first + send("b", 5, 'g = "x"', partition=1), None)
 
     def test_the_status_shows_the_warning_and_keeps_the_count(self):
