@@ -484,6 +484,7 @@ void run_begin(struct run *r, int64_t now)
     r->now = now;
     r->latest_time = INT64_MIN;
     r->view_changes = 0;
+    r->knows_view_time = false;
     r->views_full = false;
     outputs_begin(&r->out);
     DEBUG_ASSERT(run_is_sound(r));
@@ -546,6 +547,7 @@ void run_spilled(struct run *r)
     outputs_spilled(&r->out);
     release_written(r);
     r->view_changes = 0;
+    r->knows_view_time = false;
     r->views_full = false;
 }
 

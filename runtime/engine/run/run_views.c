@@ -27,6 +27,10 @@
 // How often the memory of a step is measured, in changes.
 enum { CHECK_MEMORY_EVERY = 64 };
 
+// Numbers in the file of a job with sinks.
+#define LATEST_NUMBER "view-changes:latest"   // the latest event time of a change
+#define REPEATS_NUMBER "view-changes:repeats" // how many changes have been numbered
+
 static bool is_view_changes(const struct plan *p, const struct plan_node *n)
 {
     return n->kind == NODE_CHANGES && n->changes.table >= 0 &&
@@ -44,6 +48,42 @@ static bool has_room(const struct run *r)
            !delivery_buffer_is_full(r->deliveries);
 }
 
+// A row can return to an earlier value at one event time, and its delivery then needs another id.
+// So a change is numbered unless it is later than those of all earlier steps.
+static int number_change(struct run *r, int64_t at, uint64_t *occurrence, struct err *e)
+{
+    int64_t latest = INT64_MIN, n = 0;
+    int rc = r->deliveries != NULL ? run_number_get(r, LATEST_NUMBER, &n, e) : 0;
+
+    *occurrence = 0;
+    if (rc < 0 || r->deliveries == NULL)
+        return rc;
+    latest = rc == 1 ? n : latest;
+    if (!r->knows_view_time)
+        r->view_time = latest;
+    r->knows_view_time = true;
+    if (at > r->view_time)
+        return at > latest ? run_number_put(r, LATEST_NUMBER, at, e) : 0;
+    rc = run_number_get(r, REPEATS_NUMBER, &n, e);
+    if (rc < 0)
+        return rc;
+    *occurrence = (uint64_t)(rc == 1 ? n : 0) + 1;
+    return run_number_put(r, REPEATS_NUMBER, (int64_t)*occurrence, e);
+}
+
+static int emit_at(struct operator *o, const struct table_change *c, int64_t at, struct err *e)
+{
+    uint64_t occurrence;
+    int rc = number_change(o->run, at, &occurrence, e);
+
+    if (rc < 0)
+        return rc;
+    occurrence = run_set_occurrence(o->run, occurrence);
+    rc = run_emit_change(o, c, at, o->run->arena, e);
+    (void)run_set_occurrence(o->run, occurrence);
+    return rc;
+}
+
 // Emits a change from each changes() of its view. It is never late there, although a watermark can
 // pass the step's latest record, or the step may have none.
 static int emit(struct run *r, const struct table_change *c, struct err *e)
@@ -58,7 +98,7 @@ static int emit(struct run *r, const struct table_change *c, struct err *e)
         if (o->node->kind != NODE_CHANGES || o->node->changes.table != c->table)
             continue;
         int64_t at = max_i64(c->stamped ? c->time : r->latest_time, o->watermark);
-        rc = run_emit_change(o, c, at > INT64_MIN ? at : r->now, r->arena, e);
+        rc = emit_at(o, c, at > INT64_MIN ? at : r->now, e);
     }
     r->closing = r->corrects = false;
     return rc;
