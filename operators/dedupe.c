@@ -20,6 +20,7 @@
 #include "operators/operators.h"
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/effects/plan_search.h"
@@ -265,6 +266,16 @@ static void remember(struct dedupe *d, struct seen *s, int64_t time)
     rowcache_list(&d->cache, &s->cached);
 }
 
+// Tests whether a record may count as the first only because the watermark has passed it.
+static bool may_be_forgotten(const struct dedupe *d, const struct seen *s, int64_t time)
+{
+    int64_t since = add_saturated(time, -settings_of(d->op.node)->within_ms);
+
+    if (s->now.there)
+        return s->now.time >= since;
+    return since > INT64_MIN + d->bucket_ms && is_bucket_over(d, bucket_of(d, since), d->op.watermark);
+}
+
 static int dedupe_process(struct operator *o, struct event *ev, int input, struct err *e)
 {
     struct dedupe *d = (struct dedupe *)o;
@@ -282,6 +293,8 @@ static int dedupe_process(struct operator *o, struct event *ev, int input, struc
     DEBUG_ASSERT(seen_is_sound(s));
     if (s->now.there && !is_over(d, s->now.time, ev->time))
         return 0;
+    if (operator_may_defer(o) && may_be_forgotten(d, s, ev->time))
+        operator_watch_forgotten(o, &(struct value){.type = VALUE_BYTES, .s = buf_bytes(&d->id)});
     remember(d, s, ev->time);
     return operator_emit(o, OUT_MAIN, ev, e);
 }

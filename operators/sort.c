@@ -128,19 +128,20 @@ static int by_rank_and_origin(const void *a, const void *b)
 // event time, so all those get one rank. After :time the two kinds cannot be told apart.
 static int64_t rank_of(const struct sort *s, const struct event *ev)
 {
-    if (s->kinds == SORTS_PAIRS || (s->kinds & SORTS_RETIMED) ||
+    if ((s->kinds & (SORTS_PAIRS | SORTS_OTHERS)) == SORTS_PAIRS || (s->kinds & SORTS_RETIMED) ||
         ((s->kinds & SORTS_PAIRS) && ev->timestamp < ev->time))
         return ev->timestamp;
     return ev->time;
 }
 
-// Tests whether two tied records come from one input record, or look like two records of one
+// Tests whether two tied records may be made of one pair, or look like two records of one
 // partition that no join has paired.
 static bool are_ordered_by_input(const struct sort *s, const struct event *a, const struct event *b)
 {
     if (!bytes_eq(a->topic, b->topic) || a->partition != b->partition)
         return false;
-    return a->offset == b->offset || ((s->kinds & SORTS_OTHERS) && a->timestamp >= a->time);
+    return ((s->kinds & SORTS_COPIES) && a->offset >= 0 && a->offset == b->offset) ||
+           ((s->kinds & SORTS_OTHERS) && a->timestamp >= a->time);
 }
 
 // Warns if only the order of arrival separates two different pairs. `ready` is sorted.

@@ -44,6 +44,9 @@ unsigned pair_order_kinds(const struct plan *p, const struct plan_node *sort)
                 *own |= emits[n->inputs[i].node];
         if ((*own & SORTS_PAIRS) && plan_node_sets_time(n))
             *own |= SORTS_RETIMED;
+        if ((*own & SORTS_PAIRS) && n->n_inputs == 1 && !plan_node_has(n, TRAIT_SAME_CHANGE) &&
+            !plan_node_has(n, TRAIT_SAME_VALUE))
+            *own |= SORTS_COPIES;
     }
 
     unsigned kinds = emits[sort - p->nodes];

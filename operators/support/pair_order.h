@@ -11,6 +11,7 @@ enum sorted_kind {
     SORTS_PAIRS = 1, // of a stream join, whose origin depends on the order of arrival
     SORTS_OTHERS = 2,
     SORTS_RETIMED = 4, // pairs that have got another event time
+    SORTS_COPIES = 8,  // several records that are made of one pair
 };
 
 // Returns what the sort may get, as a mask of enum sorted_kind.

@@ -483,6 +483,7 @@ void run_begin(struct run *r, int64_t now)
 {
     r->now = now;
     r->latest_time = INT64_MIN;
+    r->view_occurrence = 0;
     r->view_changes = 0;
     r->knows_view_time = false;
     r->views_full = false;

@@ -136,6 +136,7 @@ struct run {
     int64_t latest_time;  // the latest event time of a record, or INT64_MIN
     int64_t view_changes; // the number that have been emitted
     int64_t view_time;    // the latest event time of one in an earlier step
+    uint64_t view_occurrence; // that of the last one that was numbered, or 0
     bool knows_view_time; // view_time has been read
     bool corrects;        // the running change is for outputs only (view_store.is_correction)
     bool views_full;      // the step has no room for more

@@ -76,12 +76,12 @@ static void add_watch(struct tracer *t, struct watch w)
     ARRAY_PUSH(all->items, all->n, all->cap, w);
 }
 
-// A window is left out, because it counts the record as late.
+// A window is left out, because it counts the record as late. A dedupe knows better itself.
 static bool acts_on_watermark(const struct plan_node *n)
 {
     const struct operator_effects *of = &n->effects->of;
 
-    return of->has_ttl || of->drops_duplicates || plan_node_slides(n) ||
+    return of->has_ttl || plan_node_slides(n) ||
            (n->traits.waits != NULL && n->kind != NODE_AGGREGATE);
 }
 
@@ -128,15 +128,29 @@ void reordering_watch_row(struct tracer *t, const struct touch *x, const struct 
 {
     const struct plan_node *n = &t->run->plan->nodes[t->node >= 0 ? t->node : 0];
     struct watch reads = {.entity = x->entity ^ READS_BIT, .node = n, .has_own_note = true};
+    bool writes = row->modes & (TOUCH_ADD | TOUCH_ORDER);
 
     if (x->lock == LOCK_NONE || t->run->probe != 0 || row->version != NULL)
         return;
     if ((row->modes & (TOUCH_ADD | TOUCH_OVERWRITE)) && (t->added_tables >> row->table % 64 & 1))
         watch_add(t, x, row, n);
-    reads.noted = (row->modes & TOUCH_READ) != 0;
-    reads.watched = t->past != NULL && (row->modes & (TOUCH_ADD | TOUCH_ORDER));
+    reads.noted = (row->modes & TOUCH_READ) && !writes; // a write with a ttl also reads
+    reads.watched = t->past != NULL && writes;
     if (reads.noted != 0 || reads.watched != 0)
         add_watch(t, reads);
+}
+
+void operator_watch_forgotten(struct operator *o, const struct value *key)
+{
+    struct tracer *t = o->run->tracer;
+
+    if (t == NULL || t->past == NULL || t->run->probe != 0)
+        return;
+
+    uint64_t entity = tracer_entity(t, o->node, key);
+
+    for (size_t i = 0; i < t->watches.n && !is_held(t->past, entity); i++)
+        t->watches.items[i].is_behind |= t->watches.items[i].entity == entity;
 }
 
 void operator_watch_time(struct operator *o, int64_t time)

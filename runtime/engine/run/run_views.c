@@ -67,8 +67,11 @@ static int number_change(struct run *r, int64_t at, uint64_t *occurrence, struct
     rc = run_number_get(r, REPEATS_NUMBER, &n, e);
     if (rc < 0)
         return rc;
-    *occurrence = (uint64_t)(rc == 1 ? n : 0) + 1;
-    return run_number_put(r, REPEATS_NUMBER, (int64_t)*occurrence, e);
+    n = rc == 1 ? n + 1 : 1;
+    // Each version of the job counts for itself.
+    r->view_occurrence = *occurrence =
+        bytes_hash(BYTES_LIT(""), (uint64_t)r->plan->version) + (uint64_t)n;
+    return run_number_put(r, REPEATS_NUMBER, n, e);
 }
 
 static int emit_at(struct operator *o, const struct table_change *c, int64_t at, struct err *e)

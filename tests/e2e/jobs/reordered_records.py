@@ -73,6 +73,20 @@ class Reordered(unittest.TestCase):
                  + send("b", 200, 'g = "x"') + send("b", 300, 'g = "z"'))
         self.check(PREVIOUS + ':dedupe { by = "g", within = "1d" } :to "out"', sends, LATER)
 
+    def test_an_id_that_has_been_forgotten(self):
+        job = 'source() :dedupe { by = "g", within = "%s" } :to "out"'
+        sends = send("a", 0, 'g = "x"') + send("b", 100, 'hidden = "x", fails = true')
+        sends += send("c", 9000, 'g = "y"')
+        self.check(job % "2s", sends, WATERMARK)
+        self.check(job % "1d", sends, None)
+        self.check(job % "1d", sends.replace('hidden = "x"', 'hidden = "z"'), None)
+
+    def test_adds_to_a_row_with_a_ttl_commute(self):
+        job = """local stock = table "stock" "g text primary key, n integer, at time"
+            { ttl = "1d after at" }
+          source() :map(function(v, ctx) ctx.db.stock:add(v.g, { n = 1 }) end)"""
+        self.check(job, send("a", 0, 'hidden = "x", fails = true') + send("b", 5, 'g = "x"'), None)
+
     def test_a_key_that_is_held_gets_no_warning(self):
         sends = send("a", 0, 'g = "x", fails = true') + send("b", 200, 'g = "x"')
         self.check("source()" + GROUPS % "2s", sends, None)
@@ -130,6 +144,8 @@ class Reordered(unittest.TestCase):
         self.check(PAIRS, first + send("a", 5, "n = 2", "other"), "in sort: pairs")
         self.check(PAIRS, first + send("a", 5, "n = 1", "other"), None)
         self.check(PAIRS, first + send("a", 7, "n = 2", "other"), None)
+        both = send("a", 5, "n = 1", "other") + send("a", 5, "n = 2", "other", partition=1)
+        self.check(PAIRS, both + send("a", 9, "n = 0"), "in sort: pairs")
         twice = PAIRS.replace(":sort()", ":flatmap(function() return { { 1 }, { 2 } } end) :sort()")
         self.check(twice, first, None)
 
