@@ -273,7 +273,8 @@ static bool may_be_forgotten(const struct dedupe *d, const struct seen *s, int64
 
     if (s->now.there)
         return s->now.time >= since;
-    return since > INT64_MIN + d->bucket_ms && is_bucket_over(d, bucket_of(d, since), d->op.watermark);
+    return since > INT64_MIN + d->bucket_ms &&
+           is_bucket_over(d, bucket_of(d, since), d->op.watermark);
 }
 
 static int dedupe_process(struct operator *o, struct event *ev, int input, struct err *e)

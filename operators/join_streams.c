@@ -22,6 +22,7 @@
 #include "operators/cache/pack.h"
 #include "operators/join_key_forms.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
 #include "runtime/engine/delivery.h"
 #include "runtime/plan/sinks/plan_sinks.h"
@@ -159,7 +160,7 @@ int join_streams_process(struct join *j, struct event *ev, int side, struct err 
         return 0;
     }
     if (j->partitions != NULL)
-        pair_order_note(j->partitions, &j->op, ev, b->spec.ahead[0] > b->spec.ahead[1] ? b->spec.ahead[0] : b->spec.ahead[1]);
+        pair_order_note(j->partitions, &j->op, ev, max_i64(b->spec.ahead[0], b->spec.ahead[1]));
     rc = meet_other_forms(j, k.parts, ev, side, &met, e);
     rc = rc < 0 ? rc : meet(j, &k, ev, side, &met, e);
     return rc < 0 ? rc : wait_for_others(j, &k, ev, side, met, e);

@@ -201,7 +201,7 @@ int run_output(struct run *r, const struct plan_node *to, struct event *ev, stru
 void run_late(struct run *r, struct operator *o, struct event *ev, int64_t watermark);
 // Warns, in the log and the job's status, that the order of records may have changed a result.
 LEAT_PRINTF(2, 3) void run_reordered(struct operator *o, const char *fmt, ...);
-// Has a retried record reported, unless it held the key, whose state the watermark may have removed.
+// Has a retried record reported, unless it held the key. The watermark may have ended its state.
 void operator_watch_forgotten(struct operator *o, const struct value *key);
 // Has a retried record reported if a later one has called this with the same time.
 void operator_watch_time(struct operator *o, int64_t time);

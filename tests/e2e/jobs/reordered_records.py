@@ -26,7 +26,8 @@ PREVIOUS = """source() :process { state = {}, on = function(v, ctx)
   return before
 end }"""
 GROUPS = ':by "g" :aggregate({ n = count() }, { ttl = "%s" }) :changes() :to "out"'
-PRICES = """local prices = table "prices" [[ id text primary key, price integer ]] { history = "1d" }
+PRICES = """local prices = table "prices" [[ id text primary key, price integer ]]
+  { history = "1d" }
 from "prices" :into(prices)
 source() :join(prices, { on = "'p'", at = "$time", wait = "1s", as = "price", kind = "left" })"""
 PAIRS = """local other = from "other"
