@@ -5,6 +5,7 @@ Each call is one attempt, and raises Unavailable if it may be repeated. Writes a
 """
 
 import base64
+import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from itertools import count
@@ -47,6 +48,7 @@ class Kafka:
         self.open: dict[Machine, Connection] = {}
         self.producer: tuple[int, int] | None = None
         self.acknowledged: Counter[tuple[str, int]] = Counter()
+        self.clock_offset_s = 0
 
     def close(self):
         for c in self.open.values():
@@ -77,7 +79,9 @@ class Kafka:
                     raise Unavailable(f"InitProducerId: error {error}")
                 self.producer = tuple(producer)
             producer_id, epoch = self.producer
-            data = batch([(key, value)], producer_id=producer_id, epoch=epoch, sequence=expected)
+            sender = {"producer_id": producer_id, "epoch": epoch, "sequence": expected}
+            now_ms = int((time.time() + self.clock_offset_s) * 1000)
+            data = batch([(key, value)], timestamp=now_ms, **sender)
             error, offset = c.produce(topic, partition, data)
             if error == OUT_OF_ORDER_SEQUENCE or (error == 0 and offset != expected):
                 raise Violation(

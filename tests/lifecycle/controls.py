@@ -11,6 +11,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.lifecycle import plans
+from tests.lifecycle.changes import Reload, Switch
 from tests.lifecycle.events import RevokeToken
 from tests.lifecycle.hostings import Hosting
 from tests.lifecycle.machines import Response, Site
@@ -169,13 +170,67 @@ def exit_without_advice(life):
     life.traffic(1)
 
 
+def sabotage_file(life, old: str, new: str):
+    """Makes the operator deploy code that differs from what the model is told."""
+    m = life.choose("leader")
+    real = m.write
+    m.write = lambda name, text: real(name, text.replace(old, new))
+
+
+def deploy(life, event):
+    event.prepare(life)
+    event.begin(life)
+    life.load.allow(0)
+
+
+@control("owed", "has 0 of 1 entries")
+def lost_deadline(life):
+    sabotage_file(life, '"400ms"', '"400d"')
+    deploy(life, Switch("shorter-timeout"))
+    life.service.outputs = [output(life, "topic orders.events")]
+    hurry(life)
+    life.check_outputs()
+
+
+@control("owed", "repeats Placed at 2")
+def more_repeats_than_announced(life):
+    life.service.expect_change()
+    life.service.allow_repeats("orders", "appended")
+    row = "select * from order_log where id = 'o1' and type = 'Placed'"
+    life.bi.sql(f"insert into order_log {row}")
+    life.check_outputs()
+    life.bi.sql(f"insert into order_log select * from ({row} limit 1) again")
+    life.check_outputs()
+
+
+@control("keyed", "changelog ratings")
+def stale_changelog(life):
+    sabotage_file(life, ':to "ratings"', ':to "elsewhere"')
+    deploy(life, Switch("filter"))
+    life.traffic(8)
+    life.service.outputs = [output(life, "changelog ratings")]
+    hurry(life)
+    life.check_outputs()
+
+
+@control("advice", "leat reload")
+def refused_change(life):
+    sabotage_file(life, "as top", "as as")
+    hurry(life)
+    deploy(life, Reload("column"))
+
+
 def main() -> int:
-    options = plans.parse_options(argparse.ArgumentParser(description=__doc__))
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--invariants", nargs="+", choices=INVARIANTS, default=list(INVARIANTS))
+    options = plans.parse_options(parser)
     assert {invariant for _, invariant, _ in CONTROLS} == set(INVARIANTS)
     missed = 0
     with ExitStack() as stack:
         site = Site(stack)
         for sabotage, invariant, message in CONTROLS:
+            if invariant not in options.invariants:
+                continue
             with plans.new_life(site, plans.Plan(options.seed, Shop, Hosting, []), options) as life:
                 life.start()
                 try:

@@ -20,6 +20,12 @@ class Event:
     # What it disturbs. Events overlap only if their subjects differ, and neither is "everything".
     subject = "everything"
     weight = 1
+    turn = 1  # overlapping events begin in this order, and end in the opposite one
+    is_first = False  # whether it can only be the first event of a life
+
+    @classmethod
+    def draw_for(cls, rng: random.Random, service, hosting) -> "Event | None":
+        return cls.draw(rng, hosting)
 
     @classmethod
     def draw(cls, rng: random.Random, hosting) -> "Event | None":
@@ -208,6 +214,7 @@ def decide(life, job: str, record: str, action: str, **fields):
     body = {"job": job, "id": record, "do": action, **fields}
 
     def send(m, seconds):
+        life.operator.remember(m, body)
         response = life.clients.request(m, "/v1/parked/decisions", seconds, body)
         items = life.clients.get(m, f"/v1/parked?job={job}&state=final", seconds)["items"]
         if any(item["id"] == record for item in items):
@@ -219,7 +226,7 @@ def decide(life, job: str, record: str, action: str, **fields):
 class RecordFault(Event):
     """A record is parked, and the operator decides about it once all other faults have ended."""
 
-    subject = "records"
+    subject, turn = "records", 0  # its repair needs a working service
 
     def begin(self, life):
         with life.model() as service:
@@ -265,8 +272,7 @@ class InvalidReview(RecordFault):
     def add_product(self, life):
         with life.model() as shop:
             shop.add_product(self.product)
-        life.load.allow(0)
-        life.check_outputs()
+        life.rest()
 
     def send(self, life, shop):
         self.first = {"id": 1, "product": self.product, "stars": 4}
@@ -315,7 +321,7 @@ class FailingReceiver(Event):
 class RejectedDelivery(Event):
     """The receiver rejects one delivery, which the operator retries."""
 
-    subject = "records"
+    subject, turn = "records", 0
 
     def begin(self, life):
         self.job, path = life.service.webhook

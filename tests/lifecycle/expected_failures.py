@@ -5,4 +5,30 @@ Each entry is a regular expression for the first line of the failure, and what i
 with the fix.
 """
 
-EXPECTED: list[tuple[str, str]] = []
+# Without a state log, the only copy of a job's database is the one that is lost.
+ONE_COPY = r"^\w+ on (single|shards|kafka), "
+LOST = ONE_COPY + r"\[LostDatabase\(job='(%s)'\)\]: "
+
+EXPECTED: list[tuple[str, str]] = [
+    (
+        LOST % "billing" + r"owed: topic orders\.events\[\('o\d+', '\w+'\)\] repeats Billed",
+        "a saga that has lost its database sends its commands again",
+    ),
+    (
+        LOST % "reviews|usage|fleet" + r"owed: topic \S+ repeats",
+        "a job that has lost its database publishes its records again",
+    ),
+    (
+        LOST % "relay|scanners" + r"owed: topic \S+ repeats",
+        "a job that has lost its database publishes the undeleted rows of an outbox again",
+    ),
+    (
+        ONE_COPY + r"\[(LostDatabase|Restore)\(job='(scanners|all)'\)\]: progress: after \d+ s, "
+        r"query scanners/gates",
+        "a table that lacks the deleted rows of an outbox is not reported as incomplete",
+    ),
+    (
+        r"Rollback.*: advice: rollback returns to a version that was rolled back",
+        "a rollback takes the highest kept version, not the one that has served before",
+    ),
+]

@@ -2,6 +2,7 @@
 """The five ways to host a service, behind one interface. All use TLS and logins."""
 
 import json
+import os
 import re
 import shutil
 from contextlib import ExitStack
@@ -244,9 +245,11 @@ CAPABILITIES = dict.fromkeys(
     "serving-probe clock-skew token-rotation peer-secrets read-repair table-changelog".split(),
     (0, 3, 0),
 )
+CAPABILITIES["previous-release"] = (0, 3, 0)  # it also needs that binary, in LEAT_BEFORE
 
 
 def capabilities() -> set[str]:
     """Returns the interfaces of the binary under test."""
     release = tuple(map(int, re.search(r"(\d+)\.(\d+)\.(\d+)", leat("--version").out).groups()))
-    return {name for name, since in CAPABILITIES.items() if release >= since}
+    found = {name for name, since in CAPABILITIES.items() if release >= since}
+    return found if "LEAT_BEFORE" in os.environ else found - {"previous-release"}

@@ -18,7 +18,7 @@ from pathlib import Path
 from tests.lifecycle.clients import Clients
 from tests.lifecycle.machines import SERVICES, Machine, Site, Unavailable
 from tests.lifecycle.on_call import Operator
-from tests.lifecycle.oracle import Behind, Violation
+from tests.lifecycle.oracle import Behind, Log, Violation
 from tests.lifecycle.partner import Partner
 
 ROUND_PAUSE_S, POLL_S = 0.1, 0.25
@@ -72,7 +72,7 @@ class Load:
 
 class Life:
     def __init__(self, site: Site, plan, folder: Path, stack: ExitStack, options):
-        self.site, self.folder, self.stack = site, folder, stack
+        self.site, self.folder, self.stack, self.options = site, folder, stack, options
         self.limit_s, self.capabilities = options.limit, options.capabilities
         self.verbose, self.started, self.journal = options.verbose, time.monotonic(), []
         self.rng = random.Random(f"{plan.seed} choices")
@@ -174,6 +174,11 @@ class Life:
         else:
             self.wait("progress", self.load.check_done)
 
+    def rest(self):
+        """Stops the load, and waits until the jobs have processed all of it."""
+        self.load.allow(0)
+        self.check_outputs()
+
     @contextmanager
     def model(self) -> Iterator:
         """Lets an event generate inputs between two rounds."""
@@ -187,7 +192,9 @@ class Life:
 
     def check_outputs(self):
         self.wait("progress", self.load.check_done)
-        for output in self.service.outputs:
+        # After a change, a lost or repeated effect comes before the wrong rows that it causes.
+        outputs = self.service.outputs
+        for output in sorted(outputs, key=lambda o: not (o.is_changing and isinstance(o, Log))):
             if output.place not in self.outages:
                 self.wait("progress", lambda: output.compare(output.read()))
 

@@ -23,11 +23,13 @@ class Coverage:
 
     def __init__(self):
         self.hostings, self.features = defaultdict(set), defaultdict(set)
+        self.holds: list[bool] = []
 
     def add(self, plan: plans.Plan, events: list):
         for event in events:
             self.hostings[type(event)].add(plan.hosting.name)
             self.features[type(event)] |= plan.service.features_on(plan.hosting)
+            self.holds += getattr(event, "holds", ())
 
     def print(self):
         features = {f for s in SERVICES.values() for job in s.jobs for f in job.features}
@@ -40,6 +42,7 @@ class Coverage:
             for event in plans.EVENTS:
                 names = "all" if found[event] == every else " ".join(sorted(found[event]))
                 print(f"  {event.__name__:20} {names or '-'}")
+        print(f"held: {sum(self.holds)} of {len(self.holds)} switches and rollbacks")
 
 
 def seeds(options):

@@ -67,7 +67,8 @@ class Site:
         month_ago = self.folder / "month-ago"
         month_ago.write_bytes(struct.pack("qq", -30 * DAY_S, 0))
         hosts = [SERVICES, *map(host_of, range(4))]
-        leat("tls", "init", *hosts, "--dir", self.tls, env=self.environment(month_ago))
+        options = ["--dir", self.tls, "--days", 3000]  # they outlast the weeks that pass
+        leat("tls", "init", *hosts, *options, env=self.environment(month_ago))
         self.trust = ssl.create_default_context(cafile=self.tls / "ca.pem")
         self.postgres = Postgres(listen_addresses=f"127.0.0.1,{SERVICES}")
         with open(self.postgres.data / "pg_hba.conf", "a") as file:
@@ -95,6 +96,7 @@ class Machine:
         self.inside = self.plug_in(f"10.77.{index + 1}.1", stack)
         self.process: subprocess.Popen | None = None
         self.is_paused, self.log_start = False, 0
+        self.program, self.age_s = binary(), 0  # the latter is what a right clock is ahead by
         stack.callback(self.kill)
 
     def __repr__(self) -> str:
@@ -126,11 +128,11 @@ class Machine:
 
     def start(self, *options: str):
         """Starts the server, and does not wait for it."""
-        command = [*self.inside, "setpriv", "--pdeathsig", "KILL", binary(), "serve", "leat.lua"]
+        command = [*self.inside, "setpriv", "--pdeathsig", "KILL", self.program, "serve"]
         with open(self.folder / "log", "ab") as log:
             self.log_start = log.tell()
             self.process = subprocess.Popen(
-                [*command, *options],
+                [*command, "leat.lua", *options],
                 cwd=self.folder,
                 env=self.env,
                 stdin=subprocess.DEVNULL,
@@ -174,7 +176,7 @@ class Machine:
             os.pwrite(file.fileno(), struct.pack("q", value), 8 * field)
 
     def set_clock(self, offset_s: int):
-        self.set_fault(0, offset_s)
+        self.set_fault(0, self.age_s + offset_s)
 
     def hang_disk(self, hangs: bool):
         self.set_fault(1, hangs)
@@ -197,7 +199,7 @@ class Machine:
         """Runs a command of leat on the machine, as its administrator."""
         try:
             done = subprocess.run(
-                [*self.inside, binary(), *args],
+                [*self.inside, self.program, *args],
                 cwd=self.folder,
                 env=self.env,
                 input=stdin,

@@ -1,23 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
 """The services: for each, its jobs in services/NAME, its load, and a model of its outputs.
 
-A method that generates input updates the model, and appends the writes to `self.unsent`.
+A method that generates input updates the model, and appends the writes to `self.unsent`. What an
+edit or the passing of time can change is computed from the inputs so far, by `derive`.
 """
 
 import json
 import random
 import sqlite3
 import struct
-from collections import Counter, defaultdict, deque
+from collections import defaultdict, deque
 from collections.abc import Callable
 from contextlib import closing
 from decimal import Decimal
+from itertools import count
 from pathlib import Path
 from typing import NamedTuple
 
 from tests.lifecycle import formats
+from tests.lifecycle.edits import Edit, Version
 from tests.lifecycle.hostings import CAPABILITIES
-from tests.lifecycle.machines import Unavailable
+from tests.lifecycle.machines import DAY_S, Unavailable
 from tests.lifecycle.oracle import Log, Rows
 from tests.support.postgres_test_server import SqlError
 
@@ -39,6 +42,13 @@ def as_bytes(record) -> tuple:
     return record.key.decode(), record.value
 
 
+def grouped(pairs) -> dict[object, list]:
+    groups = defaultdict(list)
+    for key, value in pairs:
+        groups[key].append(value)
+    return groups
+
+
 class Service:
     name: str
     jobs: list[Job]
@@ -46,6 +56,8 @@ class Service:
     partitioner = staticmethod(formats.murmur2)
     strict_input: tuple[str, str]  # a job, and a topic of which it parks undecodable records
     webhook: tuple[str, str]  # a job, and the path that it calls in every round
+    edits: dict[str, Edit]
+    logs: dict[str, str]  # for each job, the topics and PostgreSQL tables that it appends to
 
     def __init__(self, life, rng: random.Random):
         self.life, self.rng, self.round = life, rng, 0
@@ -53,6 +65,9 @@ class Service:
         self.unsent: deque[Callable[[], None]] = deque()
         self.outputs: list[Rows | Log] = []
         self.inputs: dict[str, Log] = {}
+        self.versions: dict[str, Version] = defaultdict(Version)  # that serve, by job
+        self.numbers = count(2)  # of further versions
+        self.age_s = 0  # the sum of the weeks that have passed
 
     @classmethod
     def jobs_on(cls, hosting) -> list[Job]:
@@ -77,6 +92,31 @@ class Service:
     def next_inputs(self):
         """Generates one round, which reaches every job."""
         raise NotImplementedError
+
+    def derive(self):
+        """Computes the outputs that depend on edits, or on the time."""
+
+    def has(self, edit: str, record=None) -> bool:
+        """Returns whether an edit is in force, or was when the serving version read a record."""
+        version = self.versions[self.edits[edit].job]
+        return edit in version.edits if record is None else version.had(edit, record)
+
+    def expect_change(self, job: str | None = None, goes_back: bool = False):
+        """Holds the outputs to law 6. With `goes_back`, the job computes its rows again."""
+        edited = [getattr(self, e.rows) for e in self.edits.values() if e.job == job and e.rows]
+        for output in self.outputs:
+            output.is_changing = True
+            if isinstance(output, Rows):
+                is_edited = any(output.versions is rows.versions for rows in edited)
+                output.is_redefined |= goes_back or is_edited
+        self.derive()
+
+    def allow_repeats(self, job: str, kind: str):
+        """Follows leat's announcement that a job repeats a "topic" or an "appended" table."""
+        names = [f"{kind} {name}" for name in self.logs.get(job, "").split()]
+        for output in self.outputs:
+            if output.name in names:
+                output.allow_repeats()
 
     def produce(self, topic: str, key: str, value: dict | bytes | None):
         value = json.dumps(value).encode() if isinstance(value, dict) else value
@@ -105,6 +145,18 @@ class Service:
 
         return self.output(Log(f"topic {name}", "topic", read))
 
+    def changelog(self, name: str, of: Rows, columns: Callable[[], str]) -> Rows:
+        """Declares a topic which, read by key, has the same rows as `of`."""
+
+        def read():
+            records = self.life.clients.consumer.records(name, self.topics[name])
+            last = {r.key.decode(): r.value and json.loads(r.value) for r in records}
+            return [(k, *map(v.get, columns().split())) for k, v in last.items() if v]
+
+        rows = Rows(f"changelog {name}", "topic", read, of.ordered)
+        rows.versions = of.versions
+        return self.output(rows)
+
     def select(self, sql: str) -> list[tuple]:
         try:
             rows = self.life.bi.sql(sql)
@@ -114,10 +166,13 @@ class Service:
             return []
         return [tuple(int(v) if v and v.isdigit() else v for v in row) for row in rows]
 
-    def mirror(self, table: str, columns: str, of: Rows | None = None, ordered=True) -> Rows:
+    def mirror(self, table: str, columns: str | Callable[[], str], of: Rows | None = None) -> Rows:
         """Declares a table in PostgreSQL, which has the same rows as `of`."""
-        sql = f"select {columns} from {table}"
-        rows = Rows(f"mirror {table}", "postgres", lambda: self.select(sql), ordered)
+
+        def read():
+            return self.select(f"select {columns() if callable(columns) else columns} from {table}")
+
+        rows = Rows(f"mirror {table}", "postgres", read)
         if of:
             rows.versions, rows.ordered = of.versions, of.ordered
         return self.output(rows)
@@ -139,10 +194,29 @@ class Shop(Service):
         job("orders", "entity saga deadline view mirror append webhook"),
         job("reviews", "json changelog lookup-join aggregate webhook validation shards"),
         job("auctions", "entity typed-events table-changelog aggregate"),
+        job("billing", "saga deadline"),
     ]
-    topics = {"products": 1, "reviews": 2, "reviews.published": 2}
+    topics = {"products": 1, "reviews": 2, "reviews.published": 2, "ratings": 1}
     strict_input, webhook = ("reviews", "reviews"), ("reviews", "/reviews")
     ACCOUNTS, PRODUCTS = ("ann", "bob", "cy"), ("fern", "ivy", "moss", "oak")
+    # These products get no later reviews, which would overwrite a stale row in the changelog.
+    EARLY_REVIEWS = (("elm", 1), ("yew", 2), ("yew", 5))
+    LONG_TIMEOUT_S = 55 * DAY_S
+    logs = {"orders": "order_log", "reviews": "reviews.published"}
+    edits = {
+        "longer-timeout": Edit(
+            "billing",
+            {'"fee", ctx.time + dur "300ms"': '"fee", ctx.time + dur "1320h"'},
+            has_effects=True,
+        ),
+        "shorter-timeout": Edit("billing", {'dur "55d"': 'dur "400ms"'}, has_effects=True),
+        "rename": Edit("billing", {':name "bills"': ':name "letters"'}, in_place=False),
+        "filter": Edit(
+            "reviews", {'reviews:by "$key"': 'reviews:where "stars > 2" :by "$key"'}, rows="ratings"
+        ),
+        "column": Edit("orders", {"as cents": "as cents, max(price) as top"}, rows="revenue"),
+        "view": Edit("orders", {"= 'Confirmed'": "= 'Confirmed' and price > 40"}, rows="revenue"),
+    }
 
     def prepare(self):
         if self.life.hosting.name != "cluster":
@@ -152,6 +226,9 @@ class Shop(Service):
         self.orders, self.revenue = self.table("orders/orders"), self.table("orders/revenue")
         self.ratings, self.products = self.table("reviews/ratings"), self.table("reviews/products")
         self.mirror("orders", "id, account, price, status", self.orders)
+        self.changelog("ratings", self.ratings, lambda: "n stars")
+        self.sales, self.reviews = [], []
+        self.deadlines: dict[tuple[str, str], int] = {}  # when each pending one was set
         self.order_log = self.appended("order_log", "id", "type")
         self.order_hooks = self.hook("/orders", "id")
         self.review_hooks = self.hook("/reviews", "product")
@@ -163,8 +240,10 @@ class Shop(Service):
 
     @staticmethod
     def decode_event(record) -> tuple:
-        """Separates the events of clients from those of the saga, which may overtake them."""
+        """Separates the events of clients and of each saga, which may overtake each other."""
         e = json.loads(record.value)
+        if e["type"] == "Billed":
+            return (e["data"]["order"], e["data"]["item"]), "Billed"
         return (e["id"], e["type"] == "Rewarded"), (e["type"], e["data"] or {})
 
     def command(self, name: str, params: dict, **expected):
@@ -177,7 +256,7 @@ class Shop(Service):
             self.accounts.put(account, (cents, 0))
             self.events.append((account, False), ("Opened", {"cents": cents}))
             self.command("open", {"id": account, "cents": cents}, version=1)
-        for product in self.PRODUCTS:
+        for product in (*self.PRODUCTS, "elm", "yew"):
             self.add_product(product)
 
     def add_product(self, product: str):
@@ -188,9 +267,31 @@ class Shop(Service):
         self.place_order(by_transfer=self.round % 2 == 0)
         if self.round % 3 == 0:
             self.reward()
-        self.review(self.rng.choice(self.PRODUCTS))
+        self.review(self.rng.choice(self.PRODUCTS), self.rng.randint(1, 5))
+        if self.round <= len(self.EARLY_REVIEWS):
+            self.review(*self.EARLY_REVIEWS[self.round - 1])
         if self.has_auctions:
             self.bid(self.rng.choice(self.PRODUCTS), self.rng.choice(self.ACCOUNTS))
+
+    def derive(self):
+        for (order, item), set_at in list(self.deadlines.items()):
+            if item == "fee":
+                is_long = self.has("longer-timeout", order)
+            else:
+                is_long = not self.has("shorter-timeout", order)
+            if not is_long or self.age_s - set_at > self.LONG_TIMEOUT_S:
+                del self.deadlines[order, item]
+                self.events.append((order, item), "Billed")
+        sales = grouped(sale for sale in self.sales if sale[1] > 40 or not self.has("view"))
+        self.revenue.replace(
+            {k: (len(v), sum(v), max(v))[: 2 + self.has("column")] for k, v in sales.items()}
+        )
+        stars = grouped(
+            review
+            for i, review in enumerate(self.reviews)
+            if not self.has("filter", i) or review[1] > 2
+        )
+        self.ratings.replace({k: (len(v), sum(v)) for k, v in stars.items()})
 
     def bid(self, lot: str, bidder: str):
         """Bids more than the best bid. As strings, 9.50 would stay above 10.25."""
@@ -225,21 +326,25 @@ class Shop(Service):
             outcome = "Confirmed"
             self.events.append((account, False), ("Charged", {"order": order, "cents": -price}))
             self.accounts.add(account, -price, 0)
-            self.revenue.add(account, 1, price)
+            self.sales.append((account, price))
         for status, data in (("Placed", params), (outcome, {})):
             self.orders.put(order, (account, price, status))
             self.events.append((order, False), (status, data))
             self.order_log.append(order, status)
             self.order_hooks.append(order, {"id": order, "type": status})
+        self.events.append((order, "invoice"), "Billed")
+        self.deadlines[order, "fee" if by_transfer else "statement"] = self.age_s
+        self.derive()
         self.command("place", {"id": order, **params}, version=1)
 
-    def review(self, product: str):
-        review = {"id": self.round, "product": product, "stars": self.rng.randint(1, 5)}
+    def review(self, product: str, stars: int):
+        review = {"id": self.round, "product": product, "stars": stars}
         self.expect_review(review)
         self.produce("reviews", product, review)
 
     def expect_review(self, review: dict):
-        self.ratings.add(review["product"], 1, review["stars"])
+        self.reviews.append((review["product"], review["stars"]))
+        self.derive()
         self.published.append(review["product"], review)
         self.review_hooks.append(review["product"], review)
 
@@ -251,7 +356,7 @@ class Grid(Service):
         job("fleet", "msgpack json-schema protobuf text bytes dedupe changelog view mirror every"),
     ]
     FAULT_FORMATS = ("msgpack", "json-schema", "protobuf", "text", "bytes")
-    topics = {"readings": 2, "receipts": 2, "sites": 1}
+    topics = {"readings": 2, "receipts": 2, "sites": 1, "faults.by-site": 1}
     topics |= dict.fromkeys(("bills", "bills.sent", "losses", "peaks", "tickets", "pager"), 1)
     topics |= {f"faults.{name}": 1 for name in FAULT_FORMATS}
     partitioner = staticmethod(formats.crc32)
@@ -259,6 +364,15 @@ class Grid(Service):
     METERS = ("m1", "m4")  # one in each partition
     START_MS, ROUND_MS, WINDOW_MS = 1_700_000_040_000, 20_000, 60_000
     READING = [("meter", "string"), ("seq", "long"), ("wh", "long"), ("at", "long")]
+    logs = {"usage": "bills losses peaks", "fleet": "tickets pager"}
+    edits = {
+        "longer-timeout": Edit("usage", {'{ "0s", "2s" }': '{ "0s", "5s" }'}, in_place=False),
+        "shorter-timeout": Edit("fleet", {'"30d"': '"10d"'}, in_place=False),
+        "filter": Edit("usage", {'"wh > 70"': '"wh > 40"'}, has_effects=True),
+        "column": Edit("fleet", {"as n from": "as n, max(code) as worst from"}, rows="by_site"),
+        "view": Edit("fleet", {"(meter) group": "(meter) where code > 50 group"}, rows="by_site"),
+        "rename": Edit("fleet", {'view "by_site"': 'view "per_site"', "m by_site": "m per_site"}),
+    }
     SCHEMAS = {
         "readings": (
             "AVRO",
@@ -280,7 +394,8 @@ class Grid(Service):
     def prepare(self):
         self.minutes, self.faults = self.table("usage/minutes"), self.table("fleet/faults")
         self.by_site = self.table("fleet/by_site", ordered=False)
-        self.mirror("faults_by_site", "site, n", self.by_site)
+        self.mirror("faults_by_site", lambda: ", ".join(["site", *self.counts()]), self.by_site)
+        self.changelog("faults.by-site", self.by_site, lambda: " ".join(self.counts()))
         self.table("fleet/heartbeat").put(1, (1,))
         self.bills = self.topic("bills", lambda r: (r.key.decode(), r.value[5:]))
         self.bill_hooks = self.hook("/bills", "meter")
@@ -290,7 +405,10 @@ class Grid(Service):
         self.loss_log = self.appended("losses", "meter", "seq || ':' || loss")
         self.tickets = self.topic("tickets", lambda r: (r.key.decode(), json.loads(r.value[5:])))
         self.pager = self.topic("pager", as_bytes)
-        self.sites, self.fault_counts, self.ids = {}, Counter(), {}
+        self.sites, self.codes, self.ids = {}, [], {}
+
+    def counts(self) -> list[str]:
+        return ["n", "worst"] if self.has("column") else ["n"]
 
     def first_inputs(self):
         for topic, (kind, text) in self.SCHEMAS.items():
@@ -307,10 +425,15 @@ class Grid(Service):
             meter, site = self.rng.choice(self.METERS), self.rng.choice(("north", "south"))
             self.sites[meter] = site
             self.produce("sites", meter, {"meter": meter, "site": site})
-        by_site = Counter()
-        for meter, site in self.sites.items():
-            by_site[site] += self.fault_counts[meter]
-        self.by_site.replace({site: (n,) for site, n in by_site.items() if n})
+        self.derive()
+
+    def derive(self):
+        codes = grouped(
+            (self.sites[meter], code)
+            for meter, code in self.codes
+            if meter in self.sites and (code > 50 or not self.has("view"))
+        )
+        self.by_site.replace({k: (len(v), max(v))[: len(self.counts())] for k, v in codes.items()})
 
     def measure(self, meter: str, at: int):
         wh, loss, start = self.rng.randint(10, 99), self.rng.randint(0, 9), at - at % self.WINDOW_MS
@@ -325,7 +448,7 @@ class Grid(Service):
             meter, formats.msgpack({"meter": meter, "seq": self.round, "loss": loss})
         )
         self.loss_log.append(meter, f"{self.round}:{loss}")
-        if wh > 70:
+        if wh > (40 if self.has("filter") else 70):
             self.peaks.append(meter, formats.protobuf(meter, wh))
         reading = formats.avro(meter, self.round, wh, at)
         self.produce("readings", meter, formats.framed(self.ids["readings"], reading))
@@ -335,7 +458,7 @@ class Grid(Service):
         """Sends a fault in one format, or in two, of which the job drops the second."""
         fault = {"id": self.round, "meter": meter, "code": self.rng.randint(1, 99)}
         self.faults.put(self.round, (meter, fault["code"]))
-        self.fault_counts[meter] += 1
+        self.codes.append((meter, fault["code"]))
         self.tickets.append(str(self.round), fault)
         self.pager.append(str(self.round), f"{meter} {fault['code']}".encode())
         encoded = {
@@ -363,6 +486,16 @@ class Depot(Service):
     strict_input, webhook = ("stock", "erp.suppliers"), ("carriers", "/parcels")
     OUTBOX = "id text, aggregatetype text, aggregateid text, type text"
     INSERT = "insert into outbox (id, aggregatetype, aggregateid, type, payload) values "
+    logs = {"relay": "depot.inbound depot.outbound dispatch_log", "scanners": "scans"}
+    edits = {
+        "longer-timeout": Edit("stock", {'"200ms"': '"700ms"'}),
+        "filter": Edit(
+            "carriers", {'parcels:by "': 'parcels:where "grams > 300" :by "'}, rows="weights"
+        ),
+        "column": Edit("stock", {'"units" }': '"units", widest = max "units" }'}, False, "items"),
+        "view": Edit("stock", {"units < 30": "units < 60"}, rows="low"),
+        "rename": Edit("stock", {'view "labels"': 'view "tags"', "from labels": "from tags"}),
+    }
 
     def prepare(self):
         self.life.app.sql(
@@ -375,19 +508,20 @@ class Depot(Service):
             self.table("carriers/weights"),
             self.hook("/parcels", "parcel"),
         )
-        self.mirror("items", "item, bins, units", self.items)
+        columns = "item, bins, units"
+        self.mirror("items", lambda: columns + ", widest" * self.has("column"), self.items)
         self.low = self.mirror("low", "id, units")
         self.dispatched = self.appended("dispatch_log", "parcel", "n")
         self.routed = {kind: self.topic(f"depot.{kind}") for kind in ("inbound", "outbound")}
-        self.stock, self.suppliers = {}, {}
+        self.stock, self.suppliers, self.parcels = {}, {}, []
         self.scanners = None
         if "sqlite-outbox" in self.features_on(self.life.hosting):
             self.scanners = self.life.folder / "scanners.db"
             self.life.hosting.options += ["-p", f"scans={self.scanners}"]
             self.gates, self.scans = self.table("scanners/gates"), self.topic("scans", as_bytes)
             self.sqlite("pragma journal_mode = wal")
-            columns = f"seq integer primary key autoincrement, {self.OUTBOX}, payload text"
-            self.sqlite(f"create table outbox ({columns})")
+            layout = f"seq integer primary key autoincrement, {self.OUTBOX}, payload text"
+            self.sqlite(f"create table outbox ({layout})")
 
     def sqlite(self, sql: str):
         try:
@@ -399,6 +533,7 @@ class Depot(Service):
     def next_inputs(self):
         statements = f"{self.change_bin()}; {self.dispatch('outbound')}; {self.dispatch('inbound')}"
         self.unsent.append(lambda: self.life.app.sql(statements))
+        self.derive()
         if self.round % 2:
             self.rename_supplier(self.rng.randint(1, 3))
         self.labels.replace(
@@ -427,14 +562,22 @@ class Depot(Service):
                 f"insert into bins values {(number, *row)} "
                 f"on conflict (id) do update set (item, supplier, units) = {row}"
             )
-        items = {}
-        for item, _, units in self.stock.values():
-            bins, total = items.get(item, (0, 0))
-            items[item] = (bins + 1, total + units)
         self.bins.replace(self.stock)
-        self.items.replace(items)
-        self.low.replace({n: (units,) for n, (_, _, units) in self.stock.items() if units < 30})
         return sql
+
+    def derive(self):
+        items = grouped((item, units) for item, _, units in self.stock.values())
+        self.items.replace(
+            {k: (len(v), sum(v), max(v))[: 2 + self.has("column")] for k, v in items.items()}
+        )
+        limit = 60 if self.has("view") else 30
+        self.low.replace({n: (units,) for n, (_, _, units) in self.stock.items() if units < limit})
+        grams = grouped(
+            parcel
+            for i, parcel in enumerate(self.parcels)
+            if not self.has("filter", i) or parcel[1] > 300
+        )
+        self.weights.replace({k: (len(v), sum(v)) for k, v in grams.items()})
 
     def dispatch(self, kind: str) -> str:
         parcel = f"{kind}{self.rng.randint(1, 4)}"
@@ -442,7 +585,7 @@ class Depot(Service):
         self.routed[kind].append(parcel, {"aggregatetype": kind, "parcel": parcel, **payload})
         self.dispatched.append(parcel, self.round)
         if kind == "outbound":
-            self.weights.add(parcel, 1, payload["grams"])
+            self.parcels.append((parcel, payload["grams"]))
             self.parcel_hooks.append(parcel, {"parcel": parcel, "n": self.round})
         return self.INSERT + str(
             (f"{kind}{self.round}", kind, parcel, "Moved", json.dumps(payload))

@@ -6,18 +6,27 @@ import re
 import shutil
 from collections import Counter
 from contextlib import suppress
+from pathlib import Path
 
+from tests.lifecycle.edits import Version
 from tests.lifecycle.machines import Machine, Unavailable
 from tests.lifecycle.oracle import Violation
+from tests.support.server import Result
 
 # Advice that has been followed this often in one episode does not work.
 TRIES_MAX = 3
+# The words by which leat announces that a job's topics may get records a second time.
+REPEATS = r"may repeat|may create duplicates|(publishes [\w ]+|published) again"
 
 
 class Operator:
     def __init__(self, life):
         self.life = life
         self.followed: Counter[tuple] = Counter()
+        self.recovering: set[str] = set()  # the jobs that are known to have lost recent files
+        self.rolled_back: set[int] = set()  # versions, whose numbers no two jobs share
+        self.trusts_clocks = False
+        self.decisions: dict[tuple, dict] = {}  # about parked records, by job and position
 
     def work(self, reads_status: bool) -> bool:
         """Attends to every machine. Returns whether it has done something."""
@@ -56,8 +65,57 @@ class Operator:
                 self.set_time_back(m, problem["job"])
             elif problem["code"] == "outbox-old":
                 self.admit_future_records(m)
+            elif problem["code"] == "clock-skew" and self.trusts_clocks:
+                return self.end_hold(m)
+            elif problem["code"] == "parked":
+                self.decide_again(m, problem["job"])
+            elif problem["job"] in self.recovering:
+                self.reconcile(m, problem)
             elif self.follow(m, problem["sentence"]):
                 return
+
+    def end_hold(self, m: Machine):
+        """Follows the runbook for a clock that has jumped ahead and is right."""
+        if self.may_try(m, "delete the file `clock`"):
+            m.kill()
+            (m.data / "clock").unlink(missing_ok=True)
+            self.restart(m)
+
+    def parked(self, m: Machine, job: str) -> dict[tuple, int]:
+        """Returns the ids of a job's parked records, by job and position."""
+        items = self.life.clients.get(m, f"/v1/parked?job={job}&state=final")["items"]
+        return {(job, i["topic"], i["partition"], i["offset"]): i["id"] for i in items}
+
+    def remember(self, m: Machine, decision: dict):
+        for position, record in self.parked(m, decision["job"]).items():
+            if record == decision["id"]:
+                self.decisions[position] = decision
+
+    def decide_again(self, m: Machine, job: str):
+        """Repeats decisions that were lost with a database. A rebuild also forgets a retry, whose
+        record may fail again, but it must keep a skip and an edit."""
+        for position, record in self.parked(m, job).items():
+            decision = self.decisions.get(position)
+            is_forgotten = decision and (job in self.recovering or decision["do"] == "retry")
+            if is_forgotten and self.may_try(m, f"{decision['do']} {position} again"):
+                self.life.clients.request(m, "/v1/parked/decisions", 30, decision | {"id": record})
+
+    def reconcile(self, m: Machine, problem: dict):
+        """Runs the first of a problem's commands that leat does not refuse. The model allows the
+        repeats that the sentence announces for it."""
+        job, sentence = problem["job"], problem["sentence"]
+        for offer in re.finditer(rf"leat (\w+ (match|accept|resume) {job}( [\w.]+)?)", sentence):
+            if not self.may_try(m, offer[0]):
+                continue
+            self.life.note(f"because: {sentence}")
+            if self.command(m, *offer[1].split(), "--reason", "lost files").code:
+                continue
+            with self.life.model() as service:
+                if offer[2] == "accept" and offer[3] and "appends that may repeat" in sentence:
+                    service.allow_repeats(job, "appended")
+                elif re.search(REPEATS, sentence[offer.end() :].partition("`leat ")[0]):
+                    service.allow_repeats(job, "topic")
+            return
 
     def set_time_back(self, m: Machine, job: str):
         """Follows the runbook. The services' timeouts are far shorter than 10 minutes."""
@@ -93,6 +151,70 @@ class Operator:
     def restart(self, m: Machine):
         m.kill()
         self.life.hosting.start(m)
+
+    # --- changes ---
+
+    def save(self, job: str, version: Version):
+        """Writes a job's file on every node."""
+        service = self.life.service
+        text = version.text((service.folder / f"{job}.lua").read_text(), service.edits)
+        for m in self.life.hosting.nodes:
+            m.write(f"{job}.lua", text)
+
+    def command(self, m: Machine, *args: str) -> Result:
+        result = m.run(*args, "--data", str(m.data))
+        self.life.note(f"{m}: leat {' '.join(args)}: exit {result.code} {result.err.strip()}")
+        return result
+
+    def reload(self, job: str) -> bool:
+        """Reloads a job. Returns whether leat has said that the stored rows stay as they are."""
+        options = []
+
+        def attempt():
+            result = self.command(self.life.choose("leader"), "reload", job, *options)
+            if result.code and not options and "--from-now" in result.out + result.err:
+                options.append("--from-now")
+            if result.code:
+                raise Unavailable(str(result))
+
+        self.life.wait("advice", attempt)
+        return bool(options)
+
+    def switch(self, command: str, job: str, number: int) -> bool:
+        """Switches or rolls back to a version. Returns whether leat has asked for --accept."""
+        options = []
+
+        def attempt():
+            result = self.command(self.life.choose("leader"), command, job, "--json", *options)
+            reports = [json.loads(line) for line in result.out.splitlines() if line.strip()]
+            if result.code == 4 and not options:
+                self.life.note(f"because: {[r['rebuild']['sentence'] for r in reports]}")
+                options.append("--accept")
+            if result.code:
+                raise Unavailable(str(result))
+            runs = {report["runs"] for report in reports}
+            if runs != {number} and runs <= self.rolled_back:
+                raise Violation("advice", f"{command} returns to a version that was rolled back")
+            if runs != {number}:
+                raise Violation("advice", f"{command} gives the versions {runs}, not {number}")
+
+        self.life.wait("advice", attempt)
+        return bool(options)
+
+    def restore(self, backups: Path, job: str) -> bool:
+        """Restores a job, or "all", on the first node. Returns whether sinks are paused."""
+        options = [] if job == "all" else ["--job", job]
+        m = self.life.hosting.nodes[0]
+        result = self.command(m, "restore", str(backups), "--json", *options)
+        if result.code:
+            raise Violation("advice", str(result))
+        return json.loads(result.out).get("sinks_paused", False)
+
+    def resume_sinks(self, job: str):
+        """Resumes the HTTP sinks after a restore, since the receiver remembers all ids."""
+        if any(j.name == job and "webhook" in j.features for j in self.life.service.jobs):
+            words = ("outbox", "resume", job, "--reason", "restored")
+            self.life.wait("advice", lambda: self.life.choose("leader").admin(*words))
 
 
 def is_named(m: Machine, message: str) -> bool:

@@ -6,7 +6,7 @@ updates the outputs below before an input is sent. A comparison has three outcom
 or a `Violation` that no waiting can cure.
 """
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
 
 from tests.lifecycle.machines import Unavailable
@@ -21,6 +21,9 @@ INVARIANTS = {
     "probe": "A node passes the load balancer's probe if and only if it serves.",
     "login": "A valid secret is never refused, and a removed one is.",
     "alive": "No server crashes, and one that exits says what to do.",
+    "owed": "Across a change, each owed effect happens once, unless leat has said otherwise.",
+    "keyed": "After a change, every keyed output becomes equal to the table that serves.",
+    "advice": "A change or a restore succeeds if the operator does what leat says.",
 }
 
 
@@ -50,6 +53,8 @@ class Rows:
         self.name, self.place, self.read, self.ordered = name, place, read, ordered
         self.versions: dict[object, list[tuple | None]] = defaultdict(lambda: [None])
         self.floor: dict[object, int] = {}  # the oldest version that may still be served
+        self.is_changing = False  # from a change of the service until all is complete again
+        self.is_redefined = False  # meanwhile, rows of other code or of an earlier time may appear
 
     def get(self, key) -> tuple | None:
         return self.versions[key][-1] if key in self.versions else None
@@ -68,23 +73,25 @@ class Rows:
 
     def raise_floor(self):
         self.floor = {key: len(versions) - 1 for key, versions in self.versions.items()}
+        self.is_changing = self.is_redefined = False
 
     def compare(self, rows: Iterable[tuple]):
         rows = list(rows)
         found = {row[0]: tuple(row[1:]) for row in rows}
         if len(found) != len(rows):
             raise Violation("correct", f"{self.name} has a key twice: {rows}")
-        behind = None
+        behind, ordered = None, self.ordered and not self.is_redefined
+        invariant = "keyed" if self.is_changing and self.place != "table" else None
         for key in [*found, *self.versions]:
             row, versions = found.get(key), self.versions.get(key, [None])
             if row == versions[-1]:
                 continue
             detail = f"{self.name}[{key}] is {row} instead of {versions[-1]}"
-            if self.ordered and row not in versions:
+            if ordered and row not in versions:
                 raise Violation("correct", detail)
-            if self.ordered and row not in versions[self.floor.get(key, 0) :]:
+            if ordered and row not in versions[self.floor.get(key, 0) :]:
                 raise Violation("durable", f"{detail}, although a later version was served")
-            behind = behind or Behind(detail)
+            behind = behind or Behind(detail, invariant)
         if behind:
             raise behind
 
@@ -96,29 +103,49 @@ class Log:
         self.name, self.place, self.read = name, place, read
         self.values: dict[object, list] = defaultdict(list)
         self.floor: dict[object, int] = {}
+        self.is_changing = False
+        self.repeats: dict[object, Counter] = defaultdict(Counter)  # that leat has announced
 
     def append(self, key, value):
         self.values[key].append(value)
 
     def raise_floor(self):
         self.floor = {key: len(values) for key, values in self.values.items()}
+        self.is_changing = False
+
+    def allow_repeats(self):
+        """Lets each entry so far appear once more."""
+        for key, values in self.values.items():
+            self.repeats[key].update(map(repr, values))
+
+    def without_repeats(self, key, got: list) -> list:
+        allowed, expected, rest = self.repeats[key].copy(), self.values.get(key, []), []
+        for value in got:
+            is_next = expected[len(rest) : len(rest) + 1] == [value]
+            if not is_next and allowed[repr(value)] and value in rest:
+                allowed[repr(value)] -= 1
+            else:
+                rest.append(value)
+        return rest
 
     def compare(self, pairs: Iterable[tuple]):
         found = defaultdict(list)
         for key, value in pairs:
             found[key].append(value)
-        behind = []
+        behind, owed = [], "owed" if self.is_changing else None
         for key in [*found, *self.values]:
-            got, expected = found.get(key, []), self.values.get(key, [])
+            got, expected = self.without_repeats(key, found.get(key, [])), self.values.get(key, [])
             for i, value in enumerate(got):
                 if expected[i : i + 1] != [value]:
                     detail = f"{self.name}[{key}] has {value} at {i}, not {expected[i : i + 1]}"
+                    if value in got[:i]:
+                        detail = f"{self.name}[{key}] repeats {value} at {i}"
                     is_gap = value in expected[i:] and i < self.floor.get(key, 0)
-                    raise Violation("durable" if is_gap else "correct", detail)
+                    raise Violation("durable" if is_gap else owed or "correct", detail)
             if len(got) < len(expected):
                 detail = f"{self.name}[{key}] has {len(got)} of {len(expected)} entries"
                 if len(got) < self.floor.get(key, 0):
                     raise Behind(f"{detail}, and had more before", "durable")
-                behind.append(Behind(detail))
+                behind.append(Behind(detail, owed))
         if behind:
             raise behind[0]

@@ -12,7 +12,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from tests.lifecycle import events
+from tests.lifecycle import changes, events
 from tests.lifecycle.damage import Damage, DamageWhileRunning
 from tests.lifecycle.expected_failures import EXPECTED
 from tests.lifecycle.hostings import CAPABILITIES, HOSTINGS, capabilities
@@ -39,6 +39,13 @@ EVENTS = [
     events.RotateToken,
     events.RevokeToken,
     events.RotatePeerSecret,
+    changes.Reload,
+    changes.Switch,
+    changes.Rollback,
+    changes.LostDatabase,
+    changes.Restore,
+    changes.Upgrade,
+    changes.WeeksPass,
 ]
 # The hostings with several machines have more ways to fail.
 HOSTING_WEIGHTS = {"single": 1, "shards": 1, "kafka": 1, "replicate": 2, "cluster": 4}
@@ -71,11 +78,13 @@ def generate(seed: int, length: int, has: set[str]) -> Plan:
     rng = random.Random(seed)
     service = rng.choice(list(SERVICES.values()))
     hosting = HOSTINGS[rng.choices(*zip(*HOSTING_WEIGHTS.items()))[0]]
-    possible = [e for e in EVENTS if e.needs <= service.features_on(hosting) | set(CAPABILITIES)]
+    offered = service.features_on(hosting) | set(CAPABILITIES)
+    possible = [e for e in EVENTS if e.needs <= offered]
     episodes, runnable, number = [], [], 0
     while number < length:
-        event = rng.choices(possible, [e.weight for e in possible])[0].draw(rng, hosting)
-        if event is None:
+        kind = rng.choices(possible, [e.weight for e in possible])[0]
+        event = kind.draw_for(rng, service, hosting)
+        if event is None or (event.is_first and number):
             continue
         number += 1
         subjects = [e.subject for e in (*episodes[-1].values(), event)] if episodes else []
@@ -135,11 +144,12 @@ def run(
     begun = 0
     with new_life(site, plan, options) as life:
         try:
+            if any(isinstance(e, changes.Upgrade) for ep in plan.episodes for e in ep.values()):
+                changes.Upgrade.install_previous(life)
             life.start()
             for begun, episode in enumerate(plan.episodes, 1):
-                # A record's fault ends last, because its repair needs a working service.
-                ordered = sorted(episode.values(), key=lambda e: e.subject != "records")
-                life.live_through([copy.copy(event) for event in ordered])
+                ordered = sorted(map(copy.copy, episode.values()), key=lambda e: e.turn)
+                life.live_through(ordered)
                 survived(ordered)
         except Violation as violation:
             return failure_of(life, violation, begun, options)

@@ -23,5 +23,5 @@ view "low" [[ select id, units from bins where units < 30 ]]
   :postgres("bi", { table = "low", key = "id", every = "200ms" })
 
 query "bins" { sql = "select id, item, supplier, units from bins" }
-query "items" { sql = "select item, bins, units from items" }
+query "items" { sql = "select * from items" }
 query "labels" { sql = "select id, item, name from labels" }

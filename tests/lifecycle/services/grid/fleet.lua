@@ -31,13 +31,15 @@ faults:to("tickets", { format = "json-schema", schema = fault, key = "text(id)" 
 faults:by "text(id)" :map(function(f) return f.meter .. " " .. f.code end)
   :to("pager", { format = "text" })
 
-view "by_site" [[ select site, count(*) as n from faults join sites using (meter) group by site ]]
-  { materialized = true, key = "site" }
-  :postgres("bi", { table = "faults_by_site" })
+local by_site = view "by_site" [[
+  select site, count(*) as n from faults join sites using (meter) group by site
+]] { materialized = true, key = "site" }
+by_site:postgres("bi", { table = "faults_by_site" })
+by_site:changes() :to "faults.by-site"
 
 every "500ms" :select { id = 1, at = "$time" }
   :into(table "heartbeat" [[ id integer primary key, at time ]])
 
 query "faults" { sql = "select id, meter, code from faults" }
-query "by_site" { sql = "select site, n from by_site" }
+query "by_site" { sql = "select * from by_site" }
 query "heartbeat" { sql = "select id, at is not null as beats from heartbeat" }

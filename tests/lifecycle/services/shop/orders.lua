@@ -31,6 +31,9 @@ step(account, "charge", { order = "text", price = "integer" }, function(c, s, ct
   if s.cents < c.price then return ctx:event("Declined", { order = c.order }) end
   ctx:event("Charged", { order = c.order, cents = -c.price })
 end)
+step(account, "bill", { order = "text", item = "text" }, function(c, s, ctx)
+  ctx:event("Billed", { order = c.order, item = c.item })
+end)
 step(order, "finish", { outcome = "text" }, function(c, s, ctx)
   if s.status == "Placed" then ctx:event(c.outcome) end
 end)
@@ -80,4 +83,4 @@ changes:http("partner", { path = "/orders" })
 
 query "accounts" { sql = "select id, cents, points from accounts" }
 query "orders" { sql = "select id, account, price, status from orders" }
-query "revenue" { sql = "select account, n, cents from revenue" }
+query "revenue" { sql = "select * from revenue" }

@@ -12,7 +12,9 @@ local reviews = from "reviews" { key = "product" }
     return { id = r.id, product = r.product, stars = r.stars }
   end)
 
-reviews:by "$key" :aggregate { n = count(), stars = sum "stars" } :into "ratings"
+local ratings = reviews:by "$key" :aggregate { n = count(), stars = sum "stars" }
+ratings:into "ratings"
+ratings:changes() :to "ratings"
 reviews:to "reviews.published"
 reviews:http("partner", { path = "/reviews" })
 

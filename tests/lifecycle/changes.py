@@ -1,0 +1,238 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The events of law 6: edits, lost databases, restores, upgrades and passing weeks.
+
+The model expects that none of them loses or repeats anything. It makes an exception only for what
+leat has announced to the operator: rows that a reload keeps, and outputs that are sent again.
+"""
+
+import os
+import shutil
+from dataclasses import dataclass
+
+from tests.lifecycle.edits import Version
+from tests.lifecycle.events import Event
+from tests.lifecycle.hostings import External, ThreeNodes
+from tests.lifecycle.machines import DAY_S
+from tests.support.server import binary
+
+# --- edits ---
+
+
+@dataclass
+class Deployment(Event):
+    """A job gets an edit, or loses it if it has it."""
+
+    edit: str
+    # Commands need a healthy machine. Parked records and queued deliveries are there before it.
+    subject, weight, turn = "machine", 3, 2
+    holds = ()  # for each switch and rollback, whether leat has held it
+
+    @classmethod
+    def draw_for(cls, rng, service, hosting):
+        return cls(rng.choice([name for name, edit in service.edits.items() if cls.suits(edit)]))
+
+    @staticmethod
+    def suits(edit) -> bool:
+        return True
+
+    def prepare(self, life):
+        self.change = life.service.edits[self.edit]
+        self.job = self.change.job
+        self.old = life.service.versions[self.job]
+
+    def serve(self, life, version: Version):
+        """Tells the model that the job has this version from now on."""
+        with life.model() as service:
+            service.versions[self.job] = version
+            service.expect_change(self.job)
+
+    def switch(self, life, command: str, version: Version):
+        if self.change.has_effects:
+            life.rest()
+        self.serve(life, version)
+        self.holds += (life.operator.switch(command, self.job, version.number),)
+        life.load.allow(20)
+
+    def begin(self, life):
+        new = Version(next(life.service.numbers), self.old.edits ^ {self.edit})
+        life.operator.save(self.job, new)
+        self.switch(life, "switch", new)
+
+
+class Switch(Deployment):
+    pass
+
+
+class Rollback(Deployment):
+    """The new version serves for a while, and then the previous one returns."""
+
+    def end(self, life):
+        life.operator.rolled_back.add(life.service.versions[self.job].number)
+        self.switch(life, "rollback", self.old)
+        life.operator.save(self.job, self.old)
+        life.operator.reload(self.job)
+
+
+class Reload(Deployment):
+    @staticmethod
+    def suits(edit) -> bool:
+        return edit.in_place
+
+    def begin(self, life):
+        new = Version(self.old.number, self.old.edits ^ {self.edit}, self.old.history)
+        if self.change.has_effects or new.history[self.edit]:
+            life.rest()
+        life.operator.save(self.job, new)
+        keeps_rows = life.operator.reload(self.job)
+        if not keeps_rows and not self.change.has_effects:  # pending deadlines keep their times
+            new.history[self.edit].clear()
+        self.serve(life, new)
+        life.load.allow(20)
+
+
+# --- lost files ---
+
+
+class Recovery(Event):
+    """Jobs lose their recent files while all nodes are stopped. The operator attends to them."""
+
+    weight = 2
+
+    def jobs(self, life) -> list[str]:
+        return [j.name for j in life.service.deployed_jobs() if self.job in (j.name, "all")]
+
+    def begin(self, life):
+        for m in life.hosting.nodes:
+            m.kill()
+        life.operator.recovering = set(self.jobs(life))
+        self.while_down(life)
+        with life.model() as service:
+            for job in self.jobs(life):
+                service.expect_change(job, goes_back=True)
+        life.hosting.start_all(life.hosting.nodes[0])
+
+    def afterwards(self, life):
+        life.operator.recovering = set()
+
+
+@dataclass
+class LostDatabase(Recovery):
+    """Every node loses the directory of a job."""
+
+    job: str
+
+    @classmethod
+    def draw_for(cls, rng, service, hosting):
+        return cls(rng.choice(service.jobs_on(hosting)).name)
+
+    def while_down(self, life):
+        for m in life.hosting.nodes:
+            shutil.rmtree(m.data / "jobs" / self.job, ignore_errors=True)
+        if life.hosting.size == 1:  # there is no state log, so the job reads its inputs again
+            with life.model() as service:
+                service.versions[self.job].history.clear()
+
+
+@dataclass
+class Restore(Recovery):
+    """A job, or the whole data directory, is restored from a backup.
+
+    No input arrives after a backup of the topics, since the restore would lose it. Deadlines and
+    deliveries do continue.
+    """
+
+    job: str
+
+    @classmethod
+    def draw_for(cls, rng, service, hosting):
+        if issubclass(hosting, ThreeNodes):
+            return cls("all")
+        if hosting.size == 1:
+            return cls(rng.choice(["all", rng.choice(service.jobs_on(hosting)).name]))
+        return None
+
+    def begin(self, life):
+        self.backups = life.folder / "backups"
+        has_topics = self.job == "all" and not isinstance(life.hosting, External)
+        if has_topics:
+            life.traffic(2)
+        life.wait("advice", lambda: life.choose("leader").admin("backup", str(self.backups)))
+        if not has_topics:
+            life.traffic(4)
+        life.check_outputs()
+        self.paused = False
+        super().begin(life)
+        if self.paused:
+            for job in self.jobs(life):
+                life.operator.resume_sinks(job)
+
+    def while_down(self, life):
+        if self.job == "all":
+            for m in life.hosting.nodes:
+                shutil.rmtree(m.data)
+        if self.jobs(life):
+            self.paused = life.operator.restore(self.backups, self.job)
+
+    def afterwards(self, life):
+        super().afterwards(life)
+        shutil.rmtree(self.backups, ignore_errors=True)
+
+
+# --- releases and time ---
+
+
+@dataclass
+class Upgrade(Event):
+    """The life has begun under the release in LEAT_BEFORE. Its nodes restart one at a time."""
+
+    needs, weight, is_first = frozenset({"previous-release"}), 6, True
+
+    @staticmethod
+    def install_previous(life):
+        for m in life.hosting.nodes:
+            m.program = os.environ["LEAT_BEFORE"]
+        life.capabilities = set()
+
+    def begin(self, life):
+        hosting, leader = life.hosting, life.choose("leader")
+        with life.model() as service:
+            service.expect_change()
+        for m in sorted(hosting.nodes, key=lambda m: m is leader):
+            m.program = binary()
+            life.operator.restart(m)
+            life.traffic(1)
+            life.wait("progress", hosting.check_redundancy)
+            life.load.allow(20)
+        if hosting.size > 1:
+            life.wait("advice", lambda: leader.admin("nodes", "raise"))
+        life.capabilities = life.options.capabilities
+
+
+@dataclass
+class WeeksPass(Event):
+    """All machines are off for some weeks, in which deadlines become due and data expires."""
+
+    weeks: int
+    weight = 2
+
+    @classmethod
+    def draw(cls, rng, hosting):
+        # No sum of these is near a timeout of the services, even with a wrong clock.
+        return cls(rng.choice((2, 8, 8)))
+
+    def begin(self, life):
+        life.rest()
+        for m in life.hosting.machines:
+            m.kill()
+        with life.model() as service:
+            service.age_s += self.weeks * 7 * DAY_S
+            service.expect_change()
+        life.clients.producer.clock_offset_s = service.age_s
+        for m in life.hosting.machines:
+            m.age_s = service.age_s
+            m.set_clock(0)
+        life.operator.trusts_clocks = True
+        life.hosting.start_all(life.hosting.nodes[0])
+
+    def afterwards(self, life):
+        life.operator.trusts_clocks = False
