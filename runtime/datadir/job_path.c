@@ -106,6 +106,14 @@ bool job_roles_name(const struct job_roles *roles, int version)
            roles->of[JOB_BUILDS] == version;
 }
 
+// The times of kept versions also give their order, even if the clock has been set back.
+static int64_t after_all_kept(const struct job_roles *r, int64_t now)
+{
+    for (int i = 0; i < r->n_kept; i++)
+        now = r->kept[i].since >= now ? r->kept[i].since + 1 : now;
+    return now;
+}
+
 void job_roles_cast(struct job_roles *r, int answers, int runs, int64_t now)
 {
     int were[] = {r->of[JOB_ANSWERS], r->of[JOB_RUNS] != r->of[JOB_ANSWERS] ? r->of[JOB_RUNS] : 0};
@@ -121,7 +129,7 @@ void job_roles_cast(struct job_roles *r, int answers, int runs, int64_t now)
             r->kept[i] = r->kept[--r->n_kept];
     for (size_t i = 0; i < ARRAY_LEN(were); i++)
         if (were[i] != 0 && !job_roles_name(r, were[i]) && r->n_kept < JOB_KEPT_MAX)
-            r->kept[r->n_kept++] = (struct job_kept){were[i], now};
+            r->kept[r->n_kept++] = (struct job_kept){were[i], after_all_kept(r, now)};
 }
 
 static size_t count(const char *const *names)

@@ -514,7 +514,7 @@ int driver_upgrade(struct driver *d, const struct driver_version *v, struct err 
 
 // --- switching versions ---
 
-// Returns the highest kept version below the running one, or NULL.
+// Returns the version below the running one that has served last, or NULL.
 static const struct plan *previous_version(const struct driver *d)
 {
     const struct plan *best = NULL;
@@ -522,7 +522,7 @@ static const struct plan *previous_version(const struct driver *d)
     for (size_t i = 0; i < d->n_kept; i++) {
         const struct plan *p = d->kept[i].plan;
 
-        if (p->version < d->config.plan->version && (best == NULL || p->version > best->version))
+        if (p->version < d->config.plan->version)
             best = p;
     }
     return best;
@@ -557,7 +557,7 @@ static int replace_version(struct driver *d, const struct driver_handover *h, st
     for (size_t i = d->n_kept; i-- > 0;)
         if (d->kept[i].plan->version == h->job.plan->version) {
             d->config.stores.close(d->config.stores.arg, d->kept[i].store);
-            d->kept[i] = d->kept[--d->n_kept];
+            memmove(&d->kept[i], &d->kept[i + 1], (--d->n_kept - i) * sizeof *d->kept);
         }
     ARRAY_PUSH(d->kept, d->n_kept, d->cap_kept, h->running);
     d->config.plan = h->job.plan;

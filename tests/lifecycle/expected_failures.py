@@ -27,8 +27,4 @@ EXPECTED: list[tuple[str, str]] = [
         r"query scanners/gates",
         "a table that lacks the deleted rows of an outbox is not reported as incomplete",
     ),
-    (
-        r"Rollback.*: advice: rollback returns to a version that was rolled back",
-        "a rollback takes the highest kept version, not the one that has served before",
-    ),
 ]

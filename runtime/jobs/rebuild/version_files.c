@@ -147,10 +147,14 @@ int version_files_prune(const char *data_dir, const struct plan *p, int64_t now,
 
 int version_files_previous(const struct job_roles *roles)
 {
-    int best = roles->of[JOB_ANSWERS] < roles->of[JOB_RUNS] ? roles->of[JOB_ANSWERS] : 0;
+    const struct job_kept *last = NULL;
 
-    for (int i = 0; i < roles->n_kept; i++)
-        if (roles->kept[i].version < roles->of[JOB_RUNS] && roles->kept[i].version > best)
-            best = roles->kept[i].version;
-    return best;
+    if (roles->of[JOB_ANSWERS] != 0 && roles->of[JOB_ANSWERS] < roles->of[JOB_RUNS])
+        return roles->of[JOB_ANSWERS];
+    for (const struct job_kept *x = roles->kept; x < roles->kept + roles->n_kept; x++)
+        if (x->version < roles->of[JOB_RUNS] &&
+            (last == NULL || x->since > last->since ||
+             (x->since == last->since && x->version > last->version)))
+            last = x;
+    return last != NULL ? last->version : 0;
 }

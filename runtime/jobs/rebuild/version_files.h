@@ -25,7 +25,7 @@ int version_files_end_build(const char *data_dir, const char *job, int declined,
 // Deletes an old job version once it has been kept for the time that rebuild.keep sets.
 int version_files_prune(const char *data_dir, const struct plan *p, int64_t now,
                         struct err *e) LEAT_CHECKED;
-// Returns the highest retained version below the running one, or 0.
+// Returns the version below the running one that has served last, or 0.
 int version_files_previous(const struct job_roles *roles);
 
 #endif

@@ -98,6 +98,14 @@ class Switching(Case):
         self.assertIn("is kept", self.run_leat("rollback", "j", code=1))
         self.expect([2, 3, 4, 6, -9, 12])
 
+    def test_a_rollback_passes_over_a_version_that_was_rolled_back(self) -> None:
+        self.start(COPY)
+        self.send(1)
+        for version in (2, 3):
+            self.save(version, PICKY % (90 + version))
+            self.switch()
+            self.assertIn("version 1 has taken over", self.run_leat("rollback", "j"))
+
     def test_a_draft_is_fixed_or_abandoned_and_old_files_are_removed(self) -> None:
         self.start(COPY)
         self.send(1)
