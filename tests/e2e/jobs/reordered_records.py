@@ -123,7 +123,7 @@ class Reordered(unittest.TestCase):
         server.produce("in", {"k": "a"}, key="k")
         server.produce("in", {"k": "b", "g": "x"}, key="k")
         self.assertEqual(server.wait_job("j", lambda j: j["records_out"] == 1)["reordered"], 0)
-        server.leat("dlq", "edit", "j", "1", "--retry", stdin='{"g":"x"}')
+        leat("dlq", "edit", "j", "1", "--retry", "--data", server.data, stdin='{"g":"x"}')
         server.wait_job("j", lambda j: LATER in (j["order_why"] or ""))
         self.assertIn(LATER, server.leat("status").out)
         server.terminate()
