@@ -17,6 +17,8 @@
 // With from = "latest" the first snapshot goes to the baseline, a stream that the job does not
 // read. It supplies TOAST values, and lets a later snapshot find the changes that were missed. A
 // key has a value in at most one of the two streams, and leaves the baseline with its first record.
+// If the table gets another key, the snapshot finds a baseline row by the values that it has in the
+// new key's columns.
 //
 // Some statements change rows without appearing in the replication stream: adding a column with a
 // default, changing a type, renaming an enum label, and attaching, detaching or truncating a
@@ -25,6 +27,7 @@
 // next catalog check.
 #include "runtime/connect/postgres/source_table.h"
 
+#include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/connect/postgres/pg_conn.h"
 #include "runtime/connect/postgres/type_conversion.h"
@@ -260,7 +263,7 @@ static int replace(struct pg_table *t, const struct stored *s, struct spool_stre
     return rc == 0 ? spool_append(to, time_ms, &r, BYTES_NULL, e) : rc;
 }
 
-// --- snapshots ---
+// --- comparing rows across schema changes ---
 
 static bool is_same(const struct pg_table *t, const struct value *x, const struct value *y)
 {
@@ -312,6 +315,142 @@ static bool agree(const struct pg_table *t, struct bytes was, struct bytes now)
     return same;
 }
 
+// --- another key for the baseline ---
+//
+// For the duration of the snapshot, each row is moved to a lookup key, and its value is preceded by
+// its former key and that key's 32-bit length. A stored row does not show its columns' types, so
+// the new key itself cannot be computed from it.
+
+#define LOOKUP_PREFIX "\xff" // no key begins with this, since it is not UTF-8
+
+// Finds the next column of `row`, from *position on, whose name the table no longer has.
+static bool find_renamed(const struct pg_table *t, struct bytes row, int *position,
+                         struct value *out)
+{
+    struct value object;
+    struct value_iter it;
+    struct bytes name;
+
+    if (value_decode(FORMAT_JSON, row, t->arena, &object, NULL) != 0)
+        return false;
+    value_iter_init(&it, &object, t->arena);
+    for (int i = 0; value_iter_token(&it, &name, out, NULL) == 1; i++)
+        if (i >= *position && !is_column(t, name)) {
+            *position = i + 1;
+            return true;
+        }
+    return false;
+}
+
+static bool find_fill(const struct pg_table *t, struct bytes name, struct value *out)
+{
+    return find_column(t->snapshot.fills, name, t->arena, out) && !is_same(t, out, &VALUE_OF_NULL);
+}
+
+// Builds the lookup key of a row. Returns false if the row lacks a column of the key. A single
+// column that was renamed needs no lookup key, since the record key has no name in it.
+static bool lookup_key(const struct pg_table *t, struct bytes row, struct bytes *out)
+{
+    struct buf key = BUF_EMPTY;
+    int n = 0, position = 0;
+    bool found = true;
+
+    for (int i = 0; i < t->n_columns; i++)
+        n += t->columns[i].key != 0;
+    for (int i = 0; i < t->n_columns && found; i++) {
+        struct bytes name = bytes_str(t->columns[i].name);
+        struct value v;
+
+        if (t->columns[i].key == 0)
+            continue;
+        buf_append_str(&key, LOOKUP_PREFIX);
+        found = (find_column(row, name, t->arena, &v) || find_fill(t, name, &v) ||
+                 (n > 1 && find_renamed(t, row, &position, &v))) &&
+                value_write_json(&v, &key, NULL) == 0;
+    }
+    *out = arena_move(t->arena, &key);
+    return found;
+}
+
+static struct bytes former_key_of(struct bytes moved)
+{
+    return bytes_of(moved.p + sizeof(uint32_t), load_be32(moved.p));
+}
+
+static int move_row(struct pg_table *t, const struct stored *s, int64_t time_ms, struct err *e)
+{
+    struct buf moved = BUF_EMPTY;
+    struct stored to = *s;
+
+    if (!lookup_key(t, s->row.value, &to.key))
+        return 0;
+    buf_append_be32(&moved, (uint32_t)s->key.n);
+    buf_append_bytes(&moved, s->key);
+    buf_append_bytes(&moved, s->row.value);
+    return replace(t, &to, t->baseline, time_ms, arena_move(t->arena, &moved), e);
+}
+
+// Removes a moved row that the snapshot has not found unchanged, and deletes its former key.
+static int delete_moved(struct pg_table *t, const struct stored *s, int64_t time_ms, struct err *e)
+{
+    struct stored former = {.key = former_key_of(s->row.value)};
+    int rc = spool_remove(t->baseline, s->row.offset, e);
+
+    if (rc == 0)
+        rc = find_stored(t, &former, e);
+    return rc == 0 ? replace(t, &former, &t->stream, time_ms, BYTES_NULL, e) : rc < 0 ? rc : 0;
+}
+
+// Calls `visit` for the baseline's rows at the offsets [from, to).
+static int visit_baseline(struct pg_table *t, int64_t from, int64_t to, int64_t time_ms,
+                          int (*visit)(struct pg_table *, const struct stored *, int64_t,
+                                       struct err *),
+                          struct err *e)
+{
+    struct stored s = {.in_baseline = true};
+    int rc = 0;
+
+    while (rc == 0 && (rc = spool_first(t->baseline, from, to, t->arena, &s.key, &s.row, e)) == 1) {
+        rc = visit(t, &s, time_ms, e);
+        from = s.row.offset + 1;
+        arena_reset(t->arena);
+    }
+    return rc;
+}
+
+int cdc_snapshot_change_key(struct pg_table *t, int64_t time_ms, struct err *e)
+{
+    if (t->baseline == NULL || !t->plan->postgres.changes_only || t->snapshot.is_first)
+        return 0;
+    int rc = visit_baseline(t, 1, t->snapshot.baseline_first, time_ms, move_row, e);
+
+    t->snapshot.moved_end = t->baseline->end;
+    return rc;
+}
+
+// Takes a row of the snapshot whose key is not stored. It stays in the baseline if it was there
+// under its former key, and is unchanged.
+static int take_rekeyed(struct pg_table *t, struct stored *s, int64_t time_ms, struct bytes value,
+                        struct err *e)
+{
+    struct spool_row moved;
+    struct bytes key;
+    int rc = lookup_key(t, value, &key) ? spool_latest(t->baseline, key, t->arena, &moved, e) : 0;
+
+    if (rc < 0)
+        return rc;
+    if (rc == 1) {
+        size_t skipped = sizeof(uint32_t) + former_key_of(moved.value).n;
+
+        s->in_baseline =
+            agree(t, bytes_of(moved.value.p + skipped, moved.value.n - skipped), value);
+        s->row.offset = s->in_baseline ? moved.offset : 0;
+    }
+    return replace(t, s, s->in_baseline ? t->baseline : &t->stream, time_ms, value, e);
+}
+
+// --- the rows of a snapshot ---
+
 // Marks a stored row as present in the snapshot. PostgreSQL does not keep keys unique across a
 // table and its children, so that is checked here.
 static int mark_present(struct pg_table *t, const struct stored *s, struct err *e)
@@ -339,6 +478,8 @@ static int take_read(struct pg_table *t, const struct pg_change *c, struct err *
         rc = value_of(t, &c->row, BYTES_NULL, &value, e);
     if (rc == 0 && (!t->snapshot.is_first || t->with_children))
         rc = find_stored(t, &s, e);
+    if (rc == 0 && t->snapshot.moved_end != 0)
+        return take_rekeyed(t, &s, c->time_ms, value, e);
     if (rc == 0)
         return replace(t, &s, hides && t->snapshot.is_first ? t->baseline : &t->stream, c->time_ms,
                        value, e);
@@ -424,7 +565,12 @@ int cdc_snapshot_find_fills(struct pg_table *t, const char *former_shape, struct
 
 int cdc_snapshot_end(struct pg_table *t, int64_t time_ms, struct err *e)
 {
-    return delete_older(t, &t->snapshot, time_ms, e);
+    const struct pg_snapshot *s = &t->snapshot;
+    int rc = delete_older(t, s, time_ms, e);
+
+    if (rc == 0 && s->moved_end != 0)
+        rc = visit_baseline(t, s->baseline_first, s->moved_end, time_ms, delete_moved, e);
+    return rc;
 }
 
 // --- changes ---
@@ -469,6 +615,25 @@ static int captured_take(struct pg_table *t, const struct pg_change *c, struct e
     if (rc == 0 && exists && t->with_children) // another member may have the key
         rc = expect_stored(t, &after, false, e);
     return rc == 0 && exists ? replace(t, &after, &t->stream, c->time_ms, value, e) : rc;
+}
+
+int cdc_take_missed(struct pg_table *t, const struct pg_change *c, int64_t first, struct err *e)
+{
+    struct stored s = {0};
+    int64_t newest = 0;
+
+    if (c->kind == PG_TRUNCATE)
+        return inconsistent(t, e);
+    if (c->old.cells == NULL)
+        return 0;
+    int rc = key_of(t, &c->old, &c->old, &s.key, e);
+    if (rc == 0)
+        rc = find_stored(t, &s, e);
+    if (rc == 0)
+        rc = spool_key_offset(&t->stream, s.key, &newest, e);
+    if (rc != 0 || newest >= first)
+        return rc < 0 ? rc : 0;
+    return replace(t, &s, &t->stream, c->time_ms, BYTES_NULL, e);
 }
 
 const struct pg_table_kind pg_captured_kind = {

@@ -391,6 +391,31 @@ int spool_latest(struct spool_stream *l, struct bytes key, struct arena *a, stru
     return rc;
 }
 
+int spool_key_offset(struct spool_stream *l, struct bytes key, int64_t *offset, struct err *e)
+{
+    struct db_stmt *s = by_key(l, LATEST, key);
+    int rc = db_next(s, e);
+
+    *offset = rc == 1 ? db_column_int(s, 1) - at(l, 0) : 0;
+    db_reset(s);
+    return rc < 0 ? rc : 0;
+}
+
+int spool_first(struct spool_stream *l, int64_t from, int64_t to, struct arena *a,
+                struct bytes *key, struct spool_row *out, struct err *e)
+{
+    struct db_stmt *s = ranged(l, READ, from, to);
+    int rc = db_next(s, e);
+
+    if (rc == 1) {
+        *key = arena_copy(a, db_column_blob(s, 2));
+        *out =
+            (struct spool_row){db_column_int(s, 0) - at(l, 0), arena_copy(a, db_column_blob(s, 4))};
+    }
+    db_reset(s);
+    return rc;
+}
+
 int spool_newest_row(struct spool_stream *l, struct arena *a, struct bytes *value, struct err *e)
 {
     struct db_stmt *s = ranged(l, NEWEST_ROW, 1, l->end);

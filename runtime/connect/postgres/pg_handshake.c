@@ -6,7 +6,8 @@
 // job stops until `leat inputs resume`, and the affected tables get a new snapshot. Outbox rows
 // that were already read are deleted or marked first, so the snapshot has exactly the unread rows.
 // CDC tables lose nothing by a new snapshot, so they get one automatically, unless another reader
-// may own the slot or the address may be wrong.
+// may own the slot or the address may be wrong. A slot that is merely ahead of the job is kept,
+// since it has deletions and messages that no snapshot shows.
 //
 // The replication slot's name is stored locally before the slot is created, and its position
 // afterwards. After a crash in between, leat recognizes the slot as its own and recreates it.
@@ -454,7 +455,7 @@ int pg_handshake(struct pg_session *v, struct err *e)
     if (verdict != PG_CONTINUE)
         rc = note_repeats(v, &f, e);
     if (verdict != PG_CONTINUE) {
-        v->lsn = 0;
+        v->lsn = verdict == PG_SLOT_AHEAD && !f.other_publication ? f.slot.confirmed : 0;
         buf_clear(&v->notes[NOTE_REDATED]);
     }
     for (int i = 0; i < v->n_tables && v->plan->polls; i++)

@@ -71,6 +71,7 @@ enum table_note {
     TABLE_COLUMNS,    // the columns that the spool may hold (column_selection.c)
     TABLE_CHILDREN,   // the child tables of an outbox that are read (outbox_children.c)
     TABLE_REPEATS,    // set if the next snapshot must publish unchanged rows too
+    TABLE_MISSED,     // "LSN OFFSET" of the last such snapshot; deletions before it are still taken
     TABLE_NOTES
 };
 

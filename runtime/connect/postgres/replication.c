@@ -9,6 +9,10 @@
 // commit waits until the stream has brought them to that LSN, and their changes get the snapshot's
 // timestamp. So the job applies both as one transaction (engine/job_whole_transactions.h).
 //
+// Restores. A restored spool does not know the rows that were published after its backup, so a
+// snapshot cannot find their deletions. The handshake therefore keeps a slot that has survived, and
+// the deletions that the slot has from before the snapshot are not skipped (cdc_take_missed).
+//
 // Streaming. Whole transactions are appended to the local queue, which is committed when the server
 // pauses. An LSN, even a keepalive's, is confirmed to the server only after that commit. So if the
 // slot is ahead of the local queue, another client must have read from the slot. In a replicated
@@ -75,6 +79,7 @@ struct stream {
     bool rechecked;                 // the catalog has been checked since that result
     bool in_transaction;
     bool unchecked;      // other sessions may not see the incoming transaction yet
+    uint32_t warned_of;  // the last table of which on_missed has warned
     uint32_t xid;        // id of the transaction being received
     uint64_t commit_lsn; // the commit LSN of the transaction being received
     int64_t commit_time_ms;
@@ -110,14 +115,20 @@ static int snapshot_table(struct pg_session *v, struct pg_session_table *t, cons
                           struct err *e)
 {
     struct spool_stream *l = &t->table.stream;
-    int rc = l->keyed && !has_same_key(t) ? spool_delete_older(l, l->end, l, v->time_ms, e) : 0;
+    bool has_new_key = l->keyed && !has_same_key(t);
+    int rc = has_new_key ? spool_delete_older(l, l->end, l, v->time_ms, e) : 0;
 
+    if (t->notes[TABLE_REPEATS].n > 0)
+        pg_session_set_note(&t->notes[TABLE_MISSED],
+                            arena_printf(&v->scratch, "%s %lld", lsn, (long long)l->end));
     cdc_snapshot_begin(&t->table, t->notes[TABLE_MEMBERSHIP].n == 0, t->notes[TABLE_REPEATS].n > 0);
     buf_clear(&t->notes[TABLE_REPEATS]);
     pg_receiver_report(v->receiver, PG_RECEIVER_WORKING,
                        arena_printf(&v->scratch, "reading %s", t->table.name));
     if (rc == 0)
         rc = cdc_snapshot_find_fills(&t->table, buf_cstr(&t->notes[TABLE_SHAPE]), &v->scratch, e);
+    if (rc == 0 && has_new_key)
+        rc = cdc_snapshot_change_key(&t->table, v->time_ms, e);
     if (rc == 0)
         rc = pg_session_read(v, t, v->stream, "true", e);
     if (rc == 0 && l->keyed)
@@ -253,6 +264,33 @@ static int skip_repeat(struct stream *s, struct err *e)
     return rc != 0 ? rc : LEAT_EAGAIN;
 }
 
+// Takes a change that the table's snapshot already reflects, if the spool may have missed its row.
+static int on_missed(struct stream *s, int i, const struct pg_relation *r, enum pg_change_kind kind,
+                     const struct pgoutput_message *m, struct err *e)
+{
+    struct pg_session *v = s->session;
+    struct pg_table then = v->tables[i].table;
+
+    if (s->commit_lsn >= s->relations[i].missed_lsn || s->commit_lsn < v->lsn)
+        return 0;
+    struct pg_change c = {kind, v->time_ms, .old = relation_row(r, &m->old, then.arena)};
+    then.columns = r->columns;
+    then.n_columns = r->n_columns;
+    int rc = cdc_take_missed(&then, &c, s->relations[i].missed_offset, e);
+    s->has_records = s->has_records || then.stream.end != v->tables[i].table.stream.end;
+    v->tables[i].table.stream = then.stream;
+    arena_reset(then.arena);
+    if (rc == LEAT_EAGAIN && s->warned_of != then.oid)
+        trace_job(TRACE_WARN, v->receiver->plan->job,
+                  "PostgreSQL: %s was truncated or got another key while the job was not reading. "
+                  "Rows that were published after the backup and are gone now get no deletion: "
+                  "remove them from the job's receivers",
+                  then.name);
+    if (rc == LEAT_EAGAIN)
+        s->warned_of = then.oid;
+    return rc == LEAT_EAGAIN ? 0 : rc;
+}
+
 static int on_change(struct stream *s, int i, const struct pg_relation *r, enum pg_change_kind kind,
                      const struct pgoutput_message *m, struct err *e)
 {
@@ -261,8 +299,9 @@ static int on_change(struct stream *s, int i, const struct pg_relation *r, enum 
 
     if (!s->in_transaction || !relation_fits(r, &m->row) || !relation_fits(r, &m->old))
         return err_set(e, LEAT_EPROTO, "the stream has an unexpected change of %s", then.name);
-    if (s->commit_lsn < s->relations[i].read_lsn || s->commit_lsn >= r->until ||
-        (kind != PG_INSERT && !then.kind->keyed))
+    if (s->commit_lsn < s->relations[i].read_lsn)
+        return on_missed(s, i, r, kind, m, e);
+    if (s->commit_lsn >= r->until || (kind != PG_INSERT && !then.kind->keyed))
         return 0;
     if (s->commit_lsn < v->lsn)
         return skip_repeat(s, e);

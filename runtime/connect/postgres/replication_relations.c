@@ -17,11 +17,14 @@ void relations_init(struct pg_relations *rs, struct pg_session *v, struct pg_ses
 {
     const char *children = buf_cstr(&t->notes[TABLE_CHILDREN]);
     size_t room = (size_t)t->table.n_members + 1;
+    const char *missed = buf_cstr(&t->notes[TABLE_MISSED]);
     struct pg_relation child = {0};
 
     for (const char *c = children; outbox_children_next(&c, &child.oid, &child.until);)
         room++;
     *rs = (struct pg_relations){.all = arena_alloc(&v->arena, room * sizeof *rs->all),
+                                .missed_lsn = continuity_lsn(missed),
+                                .missed_offset = strtoll(missed + strcspn(missed, " "), NULL, 10),
                                 .read_lsn = continuity_lsn(buf_cstr(&t->notes[TABLE_READ]))};
     for (int i = 0; i < t->table.n_members; i++)
         rs->all[rs->n++] =

@@ -23,6 +23,9 @@ struct pg_relation {
 struct pg_relations {
     struct pg_relation *all; // sorted by oid
     size_t n;
+    // The table's TABLE_MISSED, or zeros.
+    uint64_t missed_lsn;
+    int64_t missed_offset;
     uint64_t read_lsn; // the LSN of the table's snapshot
 };
 

@@ -60,6 +60,7 @@ struct pg_snapshot {
     int64_t first, baseline_first; // the ends of the two streams when the snapshot began
     bool is_first;                 // the table has never been read
     bool repeats;                  // unchanged rows are published too
+    int64_t moved_end; // the end of the baseline's rows that await their new key; 0: none do
     // A row with the values that ADD COLUMN has left in older rows; BYTES_NULL: not known.
     struct bytes fills;
 };
@@ -124,7 +125,14 @@ void cdc_snapshot_begin(struct pg_table *t, bool is_first, bool repeats);
 // the last snapshot.
 int cdc_snapshot_find_fills(struct pg_table *t, const char *former_shape, struct arena *a,
                             struct err *e) LEAT_CHECKED;
+// Prepares the baseline, if there is one, for a snapshot with another key. It needs the fills.
+int cdc_snapshot_change_key(struct pg_table *t, int64_t time_ms, struct err *e) LEAT_CHECKED;
 // Ends a snapshot: appends a tombstone for each stored row that the snapshot did not have.
 int cdc_snapshot_end(struct pg_table *t, int64_t time_ms, struct err *e) LEAT_CHECKED;
+// Takes a change that precedes the snapshot which began at the offset `first`. If it removes a key
+// that the snapshot has neither found nor deleted, this appends a tombstone. Returns LEAT_EAGAIN if
+// the change does not say which keys it removes.
+int cdc_take_missed(struct pg_table *t, const struct pg_change *c, int64_t first,
+                    struct err *e) LEAT_CHECKED;
 
 #endif
