@@ -108,6 +108,9 @@ struct source_partition_ops {
     // Set if records come in transactions that the job must apply whole (job_whole_transactions.h).
     // Gives the offset below which compaction may have removed parts of them.
     int64_t (*compacted_end)(struct source_partition *p);
+    // Set for an outbox whose offsets a restore does not reproduce. Gives the offset from which
+    // the rows' ids identify the records instead, or 0 if they never do.
+    int64_t (*identified_from)(struct source_partition *p);
     // What held `stable` back when `bounds` was last called. NULL without transactions.
     struct source_hold (*hold)(struct source_partition *p);
     // Whether more records are known to come after `stable`. Such a partition does not turn idle,

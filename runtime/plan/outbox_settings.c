@@ -25,6 +25,15 @@ void outbox_record_make(const struct plan_source *s, const struct value *row, st
         row_record_make(row, a, out);
 }
 
+// The column becomes the first header, and no operator adds one.
+struct bytes outbox_row_id(const struct plan_source *s, const struct event *ev)
+{
+    if (ev->n_headers == 0 || !bytes_eq_str(ev->headers[0].name, "id") ||
+        ev->headers[0].value.n == 0 || bytes_is_null(plan_postgres_column(&s->postgres, "id")))
+        return BYTES_NULL;
+    return ev->headers[0].value;
+}
+
 // Lists the columns of `headers` as those that the job reads, and returns whether they are valid.
 static bool want_header_columns(struct plan *p, struct plan_outbox *o)
 {

@@ -20,5 +20,7 @@ bool outbox_names_mark(const struct plan_source *s);
 // Converts a row of the outbox to the record that the source reads, as row_record_make does.
 void outbox_record_make(const struct plan_source *s, const struct value *row, struct arena *a,
                         struct row_record *out);
+// Returns the id of the row from which the event's record was made, or BYTES_NULL if it has none.
+struct bytes outbox_row_id(const struct plan_source *s, const struct event *ev);
 
 #endif

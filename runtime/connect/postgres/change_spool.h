@@ -24,12 +24,13 @@ struct spool_stream {
     struct spool *spool;
     int64_t number;
     struct uuid id;
-    bool keyed;       // compacted: the newest record of each key is kept, even a tombstone
-    int64_t end;      // the offset of the next record
-    int64_t trimmed;  // records below this offset have been deleted, or compacted if `keyed`
-    int64_t bytes;    // the size of the records from `trimmed` on
-    bool as_base64;   // spool_read leaves FIELDS_BINARY out of BINARY_FIELDS_HEADER
-    bool as_decimals; // spool_read adds FIELDS_DECIMAL to that header
+    bool keyed;              // compacted: the newest record of each key is kept, even a tombstone
+    int64_t end;             // the offset of the next record
+    int64_t trimmed;         // records below this offset have been deleted, or compacted if `keyed`
+    int64_t bytes;           // the size of the records from `trimmed` on
+    bool as_base64;          // spool_read leaves FIELDS_BINARY out of BINARY_FIELDS_HEADER
+    bool as_decimals;        // spool_read adds FIELDS_DECIMAL to that header
+    int64_t identified_from; // see source_partition_ops; the session stores it in a note
     struct spool_stream *next; // next stream of the same spool
 };
 

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "runtime/base/failpoint.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/trace.h"
 #include "runtime/connect/postgres/outbox.h"
 #include "runtime/connect/postgres/outbox_messages.h"
@@ -357,6 +358,29 @@ static int note_repeats(struct pg_session *v, const struct pg_facts *f, struct e
     return rc;
 }
 
+// Lets the ids of an outbox's rows identify its next records, unless that could change the id of a
+// delivery that has been sent. A backup from before this decision does not contain it, so it is
+// made only where the offsets could not be reproduced from such a backup either:
+//
+//   the outbox is about to                    its records are identified by
+//   be read for the first time                the rows' ids
+//   have all its kept rows read again         the rows' ids, from here on
+//   continue, or have its unread rows read    what has identified them so far
+//
+// An older release would use the offsets after a takeover, so none may be left.
+static void choose_identity(struct pg_session *v, struct pg_session_table *t)
+{
+    struct spool_stream *l = &t->table.stream;
+    bool is_new = t->notes[TABLE_MEMBERSHIP].n == 0 && l->end == 1;
+
+    if (l->keyed || l->identified_from != 0 || t->notes[TABLE_READ].n > 0 ||
+        (!is_new && pg_outbox_is_cleaned(&t->table)) || feature_level() < LEVEL_OF_OUTBOX_IDS)
+        return;
+    l->identified_from = l->end;
+    pg_session_set_note(&t->notes[TABLE_IDENTIFIED],
+                        arena_printf(&v->scratch, "%lld", (long long)l->end));
+}
+
 // --- continuing ---
 
 static int store_server(struct pg_session *v, const struct pg_position *server, struct err *e)
@@ -452,6 +476,8 @@ int pg_handshake(struct pg_session *v, struct err *e)
     if (rc != 0)
         return waivers_note_failure(v, rc, e);
     waivers_end(v);
+    for (int i = 0; i < v->n_tables; i++)
+        choose_identity(v, &v->tables[i]);
     if (verdict != PG_CONTINUE)
         rc = note_repeats(v, &f, e);
     if (verdict != PG_CONTINUE) {

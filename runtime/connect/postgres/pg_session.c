@@ -28,7 +28,8 @@ static const char *const session_note_names[PG_SESSION_NOTES] = {
     "database", "slot",    "timeline", "lsn",     "time",  "went back", "publication",
     "options",  "sources", "stuck",    "redated", "shown", "waived",    "spent"};
 static const char *const table_note_names[TABLE_NOTES] = {
-    "read", "tie", "shape", "handles", "stuck", "columns", "children", "repeats", "missed"};
+    "read",    "tie",      "shape",   "handles", "stuck",
+    "columns", "children", "repeats", "missed",  "ids from"};
 
 // --- notes and commits ---
 
@@ -416,6 +417,7 @@ static int open_spool(struct pg_session *v, struct err *e)
         t->first_end = t->table.stream.end;
         if (rc == 0)
             rc = load_notes(v, t, e);
+        t->table.stream.identified_from = strtoll(buf_cstr(&t->notes[TABLE_IDENTIFIED]), NULL, 10);
         if (rc == 0)
             rc = open_baseline(v, t, e);
     }

@@ -72,6 +72,7 @@ enum table_note {
     TABLE_CHILDREN,   // the child tables of an outbox that are read (outbox_children.c)
     TABLE_REPEATS,    // set if the next snapshot must publish unchanged rows too
     TABLE_MISSED,     // "LSN OFFSET" of the last such snapshot; deletions before it are still taken
+    TABLE_IDENTIFIED, // the stored value of spool_stream.identified_from
     TABLE_NOTES
 };
 

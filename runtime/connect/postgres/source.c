@@ -56,6 +56,11 @@ static int64_t stream_compacted_end(struct source_partition *p)
     return stream_of(p)->source->streams[stream_of(p)->i].trimmed;
 }
 
+static int64_t stream_identified_from(struct source_partition *p)
+{
+    return stream_of(p)->source->streams[stream_of(p)->i].identified_from;
+}
+
 static bool stream_coming(struct source_partition *p)
 {
     struct pg_receiver *f = &stream_of(p)->source->receiver;
@@ -113,6 +118,7 @@ static void stream_close(struct source_partition *p)
 static const struct source_partition_ops stream_ops = {
     .bounds = stream_bounds,
     .fetch = stream_fetch,
+    .identified_from = stream_identified_from,
     .coming = stream_coming,
     .committed = stream_committed,
     .confirmed = stream_confirmed,

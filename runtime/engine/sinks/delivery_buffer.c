@@ -10,6 +10,7 @@
 #include "runtime/engine/input/input.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/sinks/delivery_id.h"
+#include "runtime/plan/outbox_settings.h"
 #include "runtime/plan/plan_key_flow.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
@@ -118,6 +119,28 @@ static void write_cause(struct delivery_buffer *b, const struct event *ev)
         buf_append_be64(&b->input, b->occurrence);
 }
 
+// Replaces the position in the id's input by the record's identity, if its source supplies one.
+static void write_identity(struct delivery_buffer *b, const struct event *ev)
+{
+    const struct input_source *s = source_of(b, ev->topic);
+
+    if (s == NULL || s->plan->outbox.table == NULL)
+        return;
+    const struct input_part *p = b->inputs->parts, *end = p + b->inputs->n_parts;
+    while (p < end && &b->inputs->sources[p->source] != s)
+        p++;
+    if (p == end || p->log->ops->identified_from == NULL)
+        return;
+    int64_t from = p->log->ops->identified_from(p->log);
+    struct bytes id = outbox_row_id(s->plan, ev);
+    if (from == 0 || ev->offset < from || bytes_is_null(id))
+        return;
+    buf_clear(&b->input);
+    delivery_id_field(&b->input, BYTES_NULL); // no other cause begins like this
+    delivery_id_field(&b->input, ev->topic);
+    delivery_id_field(&b->input, id);
+}
+
 uint64_t run_set_occurrence(struct run *r, uint64_t occurrence)
 {
     if (r->deliveries == NULL)
@@ -183,6 +206,11 @@ void delivery_buffer_number(struct delivery_buffer *b)
             hashmap_add_borrowed(&firsts, id, x);
             continue;
         }
+        if (first->cause != x->cause) { // the source has repeated the record, and so its ids repeat
+            first->cause = x->cause;
+            first->nth = 0;
+            continue;
+        }
         store_be64(ordinal, ++first->nth);
         delivery_id_derive(x->d.id, bytes_of(ordinal, sizeof ordinal));
     }
@@ -236,8 +264,10 @@ int run_deliver(struct run *r, const struct plan_node *n, struct event *ev,
     // An earlier version of the job has delivered the events of a spent record.
     if (rc != 0 || (r->out.spent && !b->carries_rows[n - r->plan->nodes]))
         return rc;
-    if (b->inputs != NULL)
+    if (b->inputs != NULL) {
+        write_identity(b, ev);
         set_id(b, &x, d->business_id);
+    }
     run_undo_bytes(r, &b->n, sizeof b->n);
     push(b, &x);
     return 0;

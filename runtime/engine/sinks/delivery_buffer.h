@@ -5,8 +5,9 @@
 //
 // A delivery's id covers the job, the sink and the target, and either its business id, or its key,
 // cause and body. The cause is the input's topic id and position, or the operator, key and time of
-// a window, timer or tick, with its occurrence. Deliveries of one step that agree in all of that
-// are told apart by their ordinal.
+// a window, timer or tick, with its occurrence. Where a source supplies an identity, that replaces
+// the position. Deliveries of one step and one position that agree in all of that are told apart by
+// their ordinal.
 #ifndef LEAT_ENGINE_SINKS_DELIVERY_BUFFER_H
 #define LEAT_ENGINE_SINKS_DELIVERY_BUFFER_H
 
@@ -25,7 +26,7 @@ struct buffered_delivery {
     struct delivery d;
     const struct plan_node *node; // NULL for a delivery that a shadow version has kept
     bool numbered;                // whether its id needs no ordinal
-    uint64_t cause;               // a hash of its cause
+    uint64_t cause;               // a hash of its cause, always by position
     size_t nth;                   // its number among the adjacent deliveries of that cause
 };
 
