@@ -226,7 +226,7 @@ static void from_details(const struct plan *p, const struct plan_node *n, struct
         buf_append_str(out, "  from=latest");
 }
 
-static const char *const after_names[] = {"delete", "mark", "keep", NULL};
+static const char *const after_names[] = {"delete", "mark", "keep", "backup", NULL};
 static const char *const start_names[] = {"earliest", "latest", NULL};
 static const char *const by_names[] = {"replication", "polling", NULL};
 static const char *const check_names[] = {"all", "types", NULL};
@@ -266,7 +266,8 @@ static const struct setting settings[] = {
     {SETTING("after", CHOICE, struct plan_node, source.outbox.after),
      .flags = SETTING_WHEN | SETTING_ALWAYS | SETTING_QUIET, .choices = after_names,
      .only = "from.outbox", .applies = is_outbox,
-     .about = "What happens to a row once the job has committed its results.",
+     .about = "What happens to a row once the job has committed its results. With `\"backup\"`, it "
+              "is deleted when a backup contains them.",
      .example = "from.outbox { name = \"shop\", sqlite = \"app.db\", table = \"outbox\", after = "
                 "\"keep\" }"},
     {SETTING("time", EXPR, struct plan_node, source.time),

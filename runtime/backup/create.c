@@ -8,6 +8,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/broker/metadata/rows_checksum.h"
+#include "runtime/connect/backed_up_offsets.h"
 #include "runtime/db/db_copy.h"
 #include "runtime/log/segment.h"
 
@@ -283,4 +284,35 @@ int backup_create_run(struct backup_create *t, struct err *e)
         rc = add_file(t, &s->files[i], e);
     progress_end(&t->repo->progress);
     return rc == 0 ? repository_add_backup(t->repo, &t->created, e) : rc;
+}
+
+static bool is_newest_version(const struct manifest *m, const struct manifest_job *j)
+{
+    for (const struct manifest_job *other = m->jobs; other < m->jobs + m->n_jobs; other++)
+        if (other->version > j->version && strcmp(other->name, j->name) == 0)
+            return false;
+    return true;
+}
+
+// A job that deletes its outbox's rows cannot be rolled back, so its newest version reads them.
+int backup_release_outboxes(const struct backup_create *t, struct err *e)
+{
+    const struct manifest *m = &t->created;
+    struct buf lines = BUF_EMPTY;
+    int rc = 0;
+
+    for (const struct manifest_job *j = m->jobs; j < m->jobs + m->n_jobs; j++) {
+        if (!is_newest_version(m, j))
+            continue;
+        const char *path = arena_printf(&t->snapshot->arena, PATH_JOB_FILE, t->snapshot->dir,
+                                        j->name, (int)j->version, "db");
+
+        buf_clear(&lines);
+        for (size_t i = 0; i < j->inputs.n; i++)
+            backed_up_add_line(&lines, j->inputs.list[i].topic_id, j->inputs.list[i].to);
+        int stored = backed_up_store(path, buf_bytes(&lines), e);
+        rc = stored != 0 ? stored : rc;
+    }
+    buf_deinit(&lines);
+    return rc;
 }

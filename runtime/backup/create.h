@@ -27,5 +27,8 @@ struct backup_create {
 
 // Fills t->created. LEAT_ESTOPPED: the repository holds backups of a different data directory.
 int backup_create_run(struct backup_create *t, struct err *e) LEAT_CHECKED;
+// Lets the outboxes with after = "backup" delete the rows whose results the new backup contains.
+// Call it once the backup is known to be intact, while its snapshot is open.
+int backup_release_outboxes(const struct backup_create *t, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -17,6 +17,7 @@
 #include "runtime/base/array.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/broker/reserved_topics.h"
+#include "runtime/connect/backed_up_offsets.h"
 #include "runtime/datadir/datadir.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/db/db_query.h"
@@ -43,6 +44,7 @@ static const struct {
     {DATADIR_JOBS "/*/owner", EXCLUDED},
     {DATADIR_JOBS "/*/submitted", EXCLUDED},
     {DATADIR_JOBS "/*/" JOB_UNRESTORED, EXCLUDED},
+    {DATADIR_JOBS "/*/" BACKED_UP_FILE, EXCLUDED},
     {DATADIR_JOBS "/*/deployed.db", EXCLUDED},
     {"*.db", BACKUP_SNAPSHOT_DATABASE},
     {DATADIR_TOPICS "/*[0-9].index", BACKUP_SNAPSHOT_INDEX},

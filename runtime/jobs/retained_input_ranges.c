@@ -100,7 +100,7 @@ static enum input_loss inspect_input(struct retained_input *l, const char *data_
         l->there += (i.read > i.end ? i.read : i.end) - i.first;
     } else { // an outbox table: its offsets are row numbers, which begin at 1
         rows = i.read + i.read_elsewhere > 0 ? i.read + i.read_elsewhere - 1 : 0;
-        bool unreadable = s->outbox.after == OUTBOX_DELETE || outbox_names_mark(s);
+        bool unreadable = outbox_deletes(&s->outbox) || outbox_names_mark(s);
         gone = unreadable || s->outbox.path == NULL ? rows : 0;
         l->there += rows - gone;
     }

@@ -85,6 +85,10 @@ static const char *messages_fault(const struct plan_source *s)
     if (s->outbox.messages[0] == 0 || strcmp(s->outbox.messages, "leat") == 0)
         return "`messages` takes the prefix of the application's messages, which cannot be empty "
                "or \"leat\"";
+    if (s->outbox.after == OUTBOX_BACKUP)
+        return "after = \"backup\" keeps the rows of a table, and a message has none: use an "
+               "outbox "
+               "table";
     if (s->postgres.columns.type != VALUE_MISSING)
         return "`columns` is for a table; a message must use the standard names for its fields";
     if (s->format != FORMAT_JSON && s->format != FORMAT_TEXT && s->format != FORMAT_BYTES)

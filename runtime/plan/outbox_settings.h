@@ -13,6 +13,12 @@
 // Checks the settings `value`, `format`, `headers` and `messages`, and the mark in `columns`.
 int outbox_settings_check(struct plan *p, struct plan_node *n, struct err *e) LEAT_CHECKED;
 
+// Tests whether processed rows are deleted, at once or after a backup.
+static inline bool outbox_deletes(const struct plan_outbox *o)
+{
+    return o->after == OUTBOX_DELETE || o->after == OUTBOX_BACKUP;
+}
+
 // Tests whether `columns` names the column that after = "mark" sets. Such a column may have the
 // marks of another program, so marked rows are never read.
 bool outbox_names_mark(const struct plan_source *s);

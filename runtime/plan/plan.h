@@ -76,7 +76,7 @@ enum node_kind {
 };
 
 // What happens to a row of an application's outbox table once the job has committed its results.
-enum outbox_after { OUTBOX_DELETE, OUTBOX_MARK, OUTBOX_KEEP };
+enum outbox_after { OUTBOX_DELETE, OUTBOX_MARK, OUTBOX_KEEP, OUTBOX_BACKUP };
 
 // The settings of from.outbox. The outbox's name is kept as the source's topic.
 struct plan_outbox {

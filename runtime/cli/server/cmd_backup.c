@@ -260,6 +260,15 @@ static void report_uncompared(const struct args *a, const struct checked_backup 
     json_put_close(out, ']');
 }
 
+static void release_outboxes(const struct backup_create *t)
+{
+    struct err why = {0};
+
+    if (backup_release_outboxes(t, &why) != 0)
+        terminal_printf(stderr, "warning: an outbox keeps its rows until the next backup: %s\n",
+                        why.text);
+}
+
 static int create(const struct args *a, struct repository *s, struct buf *out, struct err *e)
 {
     struct backup_snapshot snapshot;
@@ -307,12 +316,16 @@ static int create(const struct args *a, struct repository *s, struct buf *out, s
         partition_damage_print_warning(snapshot.damage.text);
         was_damaged = true;
     }
+    was_damaged =
+        rc == 0 && (was_damaged || b.damaged != NULL || partition_damage_warn(endpoint_data(a)));
+    if (rc == 0 && !was_damaged)
+        release_outboxes(&b.create);
     backup_snapshot_close(&snapshot);
     if (rc == 0 && is_inside(s->dir, endpoint_data(a)))
         terminal_printf(stderr,
                         "warning: %s is inside the data directory, and would be lost with it\n",
                         s->dir);
-    if (rc == 0 && (was_damaged || b.damaged != NULL || partition_damage_warn(endpoint_data(a))))
+    if (was_damaged)
         return 0;
     return rc == 0 && args_has(a, "--keep") ? remove_marked(a, s, false, out, e) : rc;
 }

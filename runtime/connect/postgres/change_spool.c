@@ -624,18 +624,28 @@ int spool_forget_handles(struct spool_stream *l, struct err *e)
     return change(l->spool, ranged(l, FORGET, l->trimmed, l->end), e);
 }
 
+int spool_add_size(struct spool_stream *l, int64_t from, int64_t to, int64_t *bytes, struct err *e)
+{
+    struct db_stmt *size = ranged(l, SIZE, from, to);
+    int rc = db_next(size, e);
+
+    if (rc == 1)
+        *bytes += db_column_int(size, 0);
+    db_reset(size);
+    return rc < 0 ? rc : 0;
+}
+
 int spool_trim(struct spool_stream *l, int64_t offset, struct err *e)
 {
-    struct db_stmt *size = ranged(l, SIZE, l->trimmed, offset);
     struct db_stmt *trim = ranged(l, l->keyed ? COMPACT : TRIM, l->trimmed, offset);
-    int rc = db_next(size, e);
+    int64_t bytes = 0;
+    int rc = spool_add_size(l, l->trimmed, offset, &bytes, e);
 
     ASSERT(offset >= l->trimmed && offset <= l->end);
     if (rc < 0)
         return rc;
-    l->bytes -= db_column_int(size, 0);
+    l->bytes -= bytes;
     l->trimmed = offset;
-    db_reset(size);
     return change(l->spool, trim, e);
 }
 

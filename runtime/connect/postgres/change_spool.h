@@ -119,6 +119,9 @@ int spool_empty_wal(struct spool *s, struct err *e) LEAT_CHECKED;
 int spool_handles(struct spool_stream *l, int64_t from, int64_t to, struct buf *out,
                   struct err *e) LEAT_CHECKED;
 int spool_forget_handles(struct spool_stream *l, struct err *e) LEAT_CHECKED;
+// Adds the size of the records at the offsets [from, to) to *bytes.
+int spool_add_size(struct spool_stream *l, int64_t from, int64_t to, int64_t *bytes,
+                   struct err *e) LEAT_CHECKED;
 // Deletes the records below `offset`, or compacts them if the stream is keyed.
 int spool_trim(struct spool_stream *l, int64_t offset, struct err *e) LEAT_CHECKED;
 

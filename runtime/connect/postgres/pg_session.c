@@ -8,6 +8,7 @@
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
 #include "runtime/base/plural.h"
+#include "runtime/connect/backed_up_offsets.h"
 #include "runtime/connect/postgres/outbox.h"
 #include "runtime/connect/postgres/outbox_messages.h"
 #include "runtime/connect/postgres/session_fencing.h"
@@ -290,6 +291,20 @@ static void set_clean_error(struct pg_receiver *f, const char *text)
     pthread_mutex_unlock(&f->lock);
 }
 
+// Lowers *done, the end of the processed records, to the end of those that a backup contains.
+static int keep_for_backup(struct pg_session *v, struct pg_session_table *t, int64_t *done,
+                           struct err *e)
+{
+    struct spool_stream *l = &t->table.stream;
+    int64_t from = max_i64(t->kept_end, l->trimmed);
+
+    if (t->table.plan->outbox.after != OUTBOX_BACKUP)
+        return 0;
+    t->kept_end = max_i64(from, *done);
+    *done = min_i64(*done, backed_up_offset(v->receiver->path, l->id));
+    return spool_add_size(l, from, t->kept_end, &t->kept_bytes, e);
+}
+
 // Removes the records that the job has committed from the outbox table and from the local queue. If
 // PostgreSQL refuses, the records stay queued for a retry, and reading continues.
 static int trim(struct pg_session *v, struct err *e)
@@ -298,12 +313,17 @@ static int trim(struct pg_session *v, struct err *e)
     bool trimmed = false, more = false;
 
     for (int i = 0; i < v->n_tables; i++) {
-        struct spool_stream *l = &v->tables[i].table.stream;
-        int64_t done = processed(v, i), to = min_i64(l->trimmed + TRIM_ROWS, done);
+        struct pg_session_table *t = &v->tables[i];
+        struct spool_stream *l = &t->table.stream;
+        int64_t done = processed(v, i), bytes = l->bytes;
+        int rc = keep_for_backup(v, t, &done, e);
+        int64_t to = min_i64(l->trimmed + TRIM_ROWS, done);
 
+        if (rc != 0)
+            return rc;
         if (to <= l->trimmed)
             continue;
-        int rc = clean(v, &v->tables[i], l->trimmed, to, e);
+        rc = clean(v, t, l->trimmed, to, e);
         if (rc == LEAT_ESQL) {
             clean_error = *e;
             continue;
@@ -312,6 +332,8 @@ static int trim(struct pg_session *v, struct err *e)
             rc = spool_trim(l, to, e);
         if (rc != 0)
             return rc;
+        if (t->kept_end != 0)
+            t->kept_bytes -= bytes - l->bytes;
         trimmed = true;
         more = more || to < done;
     }
@@ -322,12 +344,13 @@ static int trim(struct pg_session *v, struct err *e)
     return trimmed ? pg_session_commit(v, e) : 0;
 }
 
+// Records that only await a backup do not count, so that the job continues without one.
 static int64_t spool_bytes(const struct pg_session *v)
 {
     int64_t bytes = 0;
 
     for (int i = 0; i < v->n_tables; i++)
-        bytes += v->tables[i].table.stream.bytes;
+        bytes += v->tables[i].table.stream.bytes - v->tables[i].kept_bytes;
     return bytes;
 }
 

@@ -81,7 +81,9 @@ struct pg_session_table {
     const char *stream_name;
     struct buf notes[TABLE_NOTES];
     int64_t first_end; // the end of the table's queue when the session began
-    bool withheld;     // the job may not read the queue until its binary columns are known
+    // With after = "backup": the end and the size of the processed records that await a backup.
+    int64_t kept_end, kept_bytes;
+    bool withheld; // the job may not read the queue until its binary columns are known
     // The following fields are read from PostgreSQL's catalog.
     bool partitioned;
     int n_entries; // how many of the members need an entry in the publication: no partition does

@@ -23,6 +23,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
+#include "runtime/plan/outbox_settings.h"
 
 enum { PAUSE_MS = 20, BUSY_MS = 50 };
 enum { HOLD_NS = 1000 * 1000, SLICE_MIN = 100, JOURNAL_ROWS = 8 * OUTBOX_SLICE_ROWS };
@@ -34,9 +35,10 @@ enum { FAIR_MS = 60 * 1000, DIRTY_MS_MAX = 10 * 60 * 1000 };
 
 static int64_t clean_end(const struct outbox_file *f)
 {
-    bool newest_stays = f->plan->after == OUTBOX_DELETE && !f->rowid.autoincrement;
+    bool newest_stays = outbox_deletes(f->plan) && !f->rowid.autoincrement;
+    int64_t end = newest_stays ? min_i64(f->end - 1, f->committed) : f->committed;
 
-    return newest_stays ? min_i64(f->end - 1, f->committed) : f->committed;
+    return f->plan->after == OUTBOX_BACKUP ? min_i64(end, f->backed_up) : end;
 }
 
 // Recovers f->cleaned after a restart, as the rowid after the last row that is marked published.

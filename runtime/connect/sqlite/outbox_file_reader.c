@@ -534,7 +534,7 @@ static int check_least(struct outbox_file *f, const struct seen *s, struct err *
     if (s->least < 1)
         return outbox_stop(f, e, "it has a row with the number %lld; they are read from 1 up",
                            (long long)s->least);
-    if (f->plan->after != OUTBOX_DELETE || !f->rowid.autoincrement || s->least >= gone)
+    if (!outbox_deletes(f->plan) || !f->rowid.autoincrement || s->least >= gone)
         return 0;
     return outbox_stop(f, e,
                        "row %lld appeared below row %lld, which has been read already: row numbers "

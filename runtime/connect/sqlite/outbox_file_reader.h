@@ -48,6 +48,7 @@ struct outbox_file {
     int64_t end;       // rows below this rowid may be read; never decreases
     int64_t committed; // the job has committed all rows below this rowid; -1: not known yet
     int64_t cleaned;   // rows below this rowid are deleted or marked; -1: not known yet
+    int64_t backed_up; // with after = "backup": a backup has the results of the rows below this
     int column[5];     // result column indexes of the five required outbox columns
     // The rowid and hash of the last committed row and of all rows read since, in rowid order.
     struct source_mark *marks;

@@ -6,8 +6,9 @@
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/connect/backed_up_offsets.h"
 
-enum { POLL_MS = 20, POLL_QUIET_MS = 100, QUIET_AFTER_MS = 2000 };
+enum { POLL_MS = 20, POLL_QUIET_MS = 100, QUIET_AFTER_MS = 2000, BACKUP_POLL_MS = 1000 };
 
 // --- the rows of one outbox, as a partition ---
 
@@ -77,6 +78,8 @@ static const struct source_partition_ops rows_ops = {
 struct outbox_source {
     struct source_link link;
     struct clock *clock;
+    char *job_file;         // NULL if the host has none
+    int64_t backup_poll_ms; // when to next look for a new backup
     struct outbox_file *files;
     int n_files;
 };
@@ -106,6 +109,18 @@ static struct uuid id_of(const struct outbox_file *f)
     return id;
 }
 
+static void poll_backups(struct outbox_source *s)
+{
+    int64_t now = clock_mono_ms(s->clock);
+
+    if (s->job_file == NULL || now < s->backup_poll_ms)
+        return;
+    s->backup_poll_ms = now + BACKUP_POLL_MS;
+    for (struct outbox_file *f = s->files; f < s->files + s->n_files; f++)
+        if (f->plan->after == OUTBOX_BACKUP)
+            f->backed_up = backed_up_offset(s->job_file, id_of(f));
+}
+
 static int source_topic(struct source *src, const char *topic, struct source_topic *out,
                         struct err *e)
 {
@@ -114,6 +129,7 @@ static int source_topic(struct source *src, const char *topic, struct source_top
 
     if (f == NULL)
         return s->link.next->ops->topic(s->link.next, topic, out, e);
+    poll_backups(s);
     int rc = outbox_file_poll(f, e);
     *out = (struct source_topic){.id = id_of(f), .n_partitions = 1};
     return rc;
@@ -138,10 +154,15 @@ static void source_forget(struct source *src, const char *topic, int64_t request
     struct outbox_file *f = find(of(src), topic);
     struct source *next = of(src)->link.next;
 
-    if (f != NULL)
-        outbox_file_forget(f);
-    else if (next->ops->forget != NULL)
-        next->ops->forget(next, topic, request);
+    if (f == NULL) {
+        if (next->ops->forget != NULL)
+            next->ops->forget(next, topic, request);
+        return;
+    }
+    outbox_file_forget(f);
+    f->backed_up = 0; // other rows may now have the numbers that the last backup covers
+    if (of(src)->job_file != NULL)
+        (void)backed_up_store(of(src)->job_file, BYTES_LIT(""), NULL);
 }
 
 static int64_t source_poll(struct source *src)
@@ -173,6 +194,7 @@ static void destroy(struct source_link *link)
 
     for (int i = 0; i < s->n_files; i++)
         outbox_file_deinit(&s->files[i]);
+    heap_free(s->job_file);
     heap_free(s->files);
     heap_free(s);
 }
@@ -185,6 +207,7 @@ struct source_link *outbox_source_new(const struct plan *p, const struct sources
     struct outbox_source *s = heap_alloc(sizeof *s);
 
     *s = (struct outbox_source){.link = {{&outbox_source_ops}, .destroy = destroy}, .clock = clock};
+    s->job_file = host->job_file != NULL ? heap_printf("%s", host->job_file) : NULL;
     s->files = heap_zalloc((size_t)p->n_nodes * sizeof *s->files);
     for (int i = 0; i < p->n_nodes; i++)
         if (outbox_of(&p->nodes[i]) != NULL)

@@ -357,8 +357,8 @@ static bool declares_bytes(const struct type *t)
     return t != NULL && (t->kind == TYPE_BYTES || declares_bytes(t->element));
 }
 
-// Level 1 rejects the setting `edition` and the type `bytes`, and runs every job under the default
-// edition.
+// Level 1 rejects the setting `edition`, the type `bytes` and after = "backup", and runs every job
+// under the default edition.
 int plan_feature_level(const struct plan *p)
 {
     bool uses_editions = p->edition_origin == EDITION_DECLARED || p->edition != EDITION_DEFAULT;
@@ -371,6 +371,9 @@ int plan_feature_level(const struct plan *p)
     for (int i = 0; i < p->n_nodes; i++) {
         const struct plan_entity *entity = plan_node_entity(&p->nodes[i]);
 
+        if (p->nodes[i].kind == NODE_SOURCE && p->nodes[i].source.outbox.after == OUTBOX_BACKUP &&
+            level < LEVEL_OF_JOB_LANGUAGE)
+            level = LEVEL_OF_JOB_LANGUAGE;
         if (p->nodes[i].word->level > level)
             level = p->nodes[i].word->level;
         if (entity != NULL && (entity->events.type != NULL || plan_follows(p, RULE_EVENT_TYPES)) &&

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/connect/backed_up_offsets.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "runtime/base/heap.h"
+#include "runtime/io/file.h"
+
+enum { FILE_BYTES_MAX = 1024 * 1024 };
+
+static char *path_beside(const char *job_file)
+{
+    const char *slash = strrchr(job_file, '/');
+
+    ASSERT(slash != NULL);
+    return heap_printf("%.*s/" BACKED_UP_FILE, (int)(slash - job_file), job_file);
+}
+
+// A line that is still being written has fewer digits, which gives a lower offset.
+int64_t backed_up_offset(const char *job_file, struct uuid topic)
+{
+    char id[UUID_TEXT_SIZE], *path = path_beside(job_file);
+    int fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+    struct buf lines = BUF_EMPTY;
+    const char *line = NULL;
+
+    uuid_text(topic, id);
+    if (fd >= 0 && io_file_read_all(fd, FILE_BYTES_MAX, &lines, NULL) == 0)
+        line = strstr(buf_cstr(&lines), id);
+    int64_t next = line != NULL ? strtoll(line + strlen(id), NULL, 10) : 0;
+    if (fd >= 0)
+        (void)close(fd);
+    buf_deinit(&lines);
+    heap_free(path);
+    return next;
+}
+
+void backed_up_add_line(struct buf *lines, const char *topic_id, int64_t next)
+{
+    buf_printf(lines, "%s %lld\n", topic_id, (long long)next);
+}
+
+// The file is written in place, so that it keeps its owner if root takes the backup.
+int backed_up_store(const char *job_file, struct bytes lines, struct err *e)
+{
+    char *path = path_beside(job_file);
+    int fd = open(path, O_WRONLY | O_TRUNC | O_NOFOLLOW | O_CLOEXEC);
+    int rc = fd >= 0 || errno == ENOENT ? 0 : err_errno(e, errno, "%s", path);
+
+    if (fd >= 0) {
+        rc = io_file_append(fd, path, lines, e);
+        (void)close(fd);
+    }
+    heap_free(path);
+    return rc;
+}

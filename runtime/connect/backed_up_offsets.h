@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Tells an outbox with after = "backup" which of its rows a backup contains. The file `backed-up`
+// beside the job's databases has a line "TOPIC_ID NEXT_OFFSET" for each input of the newest backup.
+//
+//   event                                     the file
+//   such an outbox looks for its offset       is created empty, if it is missing
+//   a backup has finished without damage      is overwritten, if it exists
+//   the outbox's offsets begin anew           is emptied
+//   a restore                                 is missing, since no backup contains it
+//
+// It is neither synced nor replicated, because a missing line only keeps rows for longer.
+#ifndef LEAT_CONNECT_BACKED_UP_OFFSETS_H
+#define LEAT_CONNECT_BACKED_UP_OFFSETS_H
+
+#include "runtime/base/buf.h"
+#include "runtime/base/err.h"
+#include "runtime/base/uuid.h"
+
+#define BACKED_UP_FILE "backed-up"
+
+// In these functions, `job_file` is the path of any file in the job's directory.
+
+// Returns the offset below which a backup has the results of an input's records, or 0.
+int64_t backed_up_offset(const char *job_file, struct uuid topic);
+void backed_up_add_line(struct buf *lines, const char *topic_id, int64_t next);
+// Replaces the file's contents. Does nothing if no outbox has created it.
+int backed_up_store(const char *job_file, struct bytes lines, struct err *e);
+
+#endif
