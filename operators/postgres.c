@@ -11,6 +11,7 @@
 
 #include "operators/cache/groupkey.h"
 #include "operators/support/base64_columns.h"
+#include "operators/support/equal_ids.h"
 #include "operators/support/unfilled_columns.h"
 #include "runtime/base/datetime.h"
 #include "runtime/engine/delivery.h"
@@ -57,7 +58,7 @@ static int append_open(struct operator *o, struct err *e)
     struct append *x = (struct append *)o;
     struct postgres_column *listed;
 
-    x->n = postgres_parse_columns(plan_postgres_append(o->node)->columns, &x->arena, &listed, e);
+    x->n = postgres_parse_fields(plan_postgres_append(o->node)->columns, &x->arena, &listed, e);
     if (x->n < 0)
         return x->n;
     unfilled_columns_open(&x->unfilled, o, plan_postgres_append(o->node)->table, false);
@@ -223,7 +224,7 @@ static int postgres_check_types(struct plan *p, const struct plan_node *n, struc
     if (record == NULL || record->kind != TYPE_OBJECT || record->open || t->columns == NULL)
         return 0;
     // plan_check_postgres_targets reports a list that cannot be parsed.
-    int n_columns = postgres_parse_columns(t->columns, &p->arena, &columns, &(struct err){0});
+    int n_columns = postgres_parse_fields(t->columns, &p->arena, &columns, &(struct err){0});
     for (int i = 0; i < n_columns; i++) {
         struct bytes name = bytes_str(columns[i].name);
 
@@ -249,6 +250,8 @@ static void postgres_lint(struct plan *p, const struct plan_node *n)
             "is parked. To keep the current rows there, store them with :into(t) and write "
             "t:postgres(\"%s\") (law 4)",
             t->table, t->sink.name);
+    if (plan_appends_ids(n))
+        lint_equal_ids(p, n);
 }
 
 #define EXAMPLE_VIEW                                                                               \
@@ -260,7 +263,7 @@ static void postgres_fields(struct declaring *d)
     const struct postgres_target *t = d->node->settings;
     struct arena *a = &d->plan->arena;
     struct postgres_column *columns;
-    int n = postgres_parse_columns(t->columns, a, &columns, &(struct err){0});
+    int n = postgres_parse_fields(t->columns, a, &columns, &(struct err){0});
 
     for (int i = 0; i < n; i++) {
         struct field_use use = {
@@ -285,7 +288,7 @@ static const struct setting settings[] = {
     {SETTING("columns", TEXT, struct postgres_target, columns), .flags = SETTING_QUIET,
      .about =
          "For a stream: the columns with their leat types. Each gets the field of its name, or "
-         "NULL.",
+         "NULL. One of the type `delivery_id` gets the row's id, by which repeats are discarded.",
      .example = ":postgres(\"bi\", { table = \"log\", columns = \"customer text, amount real\" })"},
     {SETTING("key", TEXT, struct postgres_target, key),
      .about = "For a view: the columns that identify a row, separated by commas.",

@@ -95,10 +95,10 @@ void lint_equal_ids(struct plan *p, const struct plan_node *n)
             continue;
         if (merges && merges_sorted_copy(p, i)) {
             plan_warn(p, n->line,
-                      "in http: line %d merges a record with its sorted copy. Both can get one id, "
+                      "in %s: line %d merges a record with its sorted copy. Both can get one id, "
                       "and the receiver then discards the second: set a field that tells them "
                       "apart (law 2)",
-                      m->line);
+                      n->word->name, m->line);
             return;
         }
         for (int k = 0; k < m->n_inputs && (merges || m->n_inputs == 1); k++)

@@ -158,6 +158,9 @@ static int deliver_append(struct job_feed *f, struct db_stmt *s, struct delivery
     struct feed_cell *cells =
         arena_alloc(&f->row, (size_t)source->target.n_columns * sizeof *cells);
     feed_cells_parse(source, db_column_blob(s, 4), cells, &row, &f->row);
+    for (int i = 0; i < source->target.n_columns; i++)
+        if (source->target.columns[i].key)
+            cells[i] = (struct feed_cell){.text = db_column_text(s, 5)};
     row.cells = cells;
     return to.each(to.arg, &row, e);
 }

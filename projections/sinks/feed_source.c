@@ -94,15 +94,19 @@ static int describe_append(struct builder *b, const struct postgres_target *t, s
     make_room(b, n);
     for (int i = 0; i < n && rc == 0; i++) {
         struct column c = {.type_text = listed[i].type != NULL ? listed[i].type : ""};
+        bool is_id = postgres_column_is_id(&listed[i]);
 
+        if (is_id)
+            c.type_text = "text";
         if (!logical_parse(bytes_str(c.type_text), &c.type, &c.precision, &c.scale))
             return err_set(
                 e, LEAT_EINVAL,
                 "column %s has the unknown type \"%s\": write text, integer, real, bool, "
-                "time, time(6), decimal(p,s), blob, json or any. Other types and "
+                "time, time(6), decimal(p,s), blob, json, any or delivery_id. Other types and "
                 "constraints belong to the table in PostgreSQL",
                 listed[i].name, c.type_text);
         rc = add_column(b, &c, listed[i].name, i, e);
+        b->described[i].key = is_id;
     }
     return rc;
 }

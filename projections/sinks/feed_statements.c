@@ -22,7 +22,7 @@ static const char *const statements[FEED_STATEMENTS] = {
     [FEED_SQL_GENERATION] = "SELECT generation FROM _leat_mirrors WHERE id = ?2",
     [FEED_SQL_BLOCKERS] =
         "SELECT key, min(seq)" LETTERS " AND parked AND NOT mirror AND key NOT NULL GROUP BY key",
-    [FEED_SQL_APPENDS] = "SELECT seq, key, target, options, body" QUEUED
+    [FEED_SQL_APPENDS] = "SELECT seq, key, target, options, body, id" QUEUED
                          " AND NOT parked AND NOT mirror ORDER BY seq",
     [FEED_SQL_KEYS] =
         "SELECT key FROM _leat_mirror_keys WHERE mirror = ?2 AND change > ?4"

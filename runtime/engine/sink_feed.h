@@ -48,7 +48,7 @@ struct feed_column {
     enum logical type; // never LOGICAL_WIDE: every decimal is a LOGICAL_DECIMAL
     int precision;     // a decimal's digits; 0: any number
     int scale;         // the digits after the point of a decimal, or of a time's seconds
-    bool key;
+    bool key;          // for an append: the column gets the delivery's id
 };
 
 enum feed_kind { FEED_APPEND, FEED_TABLE, FEED_VIEW };

@@ -491,7 +491,8 @@ static void append_restored(const struct restore *r, struct buf *out)
     if (r->paused_sinks > 0)
         wrap_append(out, stdout, 0,
                     "HTTP sinks are paused, since they will repeat the requests made after the "
-                    "backup, with the same ids. `leat outbox resume %s` resumes them.",
+                    "backup, with the same ids unless a captured table or an outbox of an earlier "
+                    "release is read again. `leat outbox resume %s` resumes them.",
                     r->job != NULL ? r->job : "JOB");
     if (r->replaced != NULL)
         wrap_append(out, stdout, 0, "Its previous files are in %s.", r->replaced);

@@ -72,8 +72,7 @@ int binary_columns_note(struct pg_table *t, const struct pg_column *columns, int
 static bool appends_blobs(const struct postgres_target *target, struct arena *a)
 {
     struct postgres_column *columns = NULL;
-    int n =
-        target->columns != NULL ? postgres_parse_columns(target->columns, a, &columns, NULL) : 0;
+    int n = target->columns != NULL ? postgres_parse_fields(target->columns, a, &columns, NULL) : 0;
 
     for (int i = 0; i < n; i++)
         if (columns[i].type != NULL && strcasecmp(columns[i].type, "blob") == 0)

@@ -14,6 +14,7 @@
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/plan_schema_subjects.h"
+#include "runtime/plan/sinks/plan_postgres_targets.h"
 
 // --- the jobs that a rule affects ---
 
@@ -357,8 +358,13 @@ static bool declares_bytes(const struct type *t)
     return t != NULL && (t->kind == TYPE_BYTES || declares_bytes(t->element));
 }
 
-// Level 1 rejects the setting `edition`, the type `bytes` and after = "backup", and runs every job
-// under the default edition.
+static bool has_new_setting(const struct plan_node *n)
+{
+    return n->kind == NODE_SOURCE ? n->source.outbox.after == OUTBOX_BACKUP : plan_appends_ids(n);
+}
+
+// Level 1 rejects the setting `edition`, after = "backup" and the types `bytes` and `delivery_id`,
+// and runs every job under the default edition.
 int plan_feature_level(const struct plan *p)
 {
     bool uses_editions = p->edition_origin == EDITION_DECLARED || p->edition != EDITION_DEFAULT;
@@ -371,8 +377,7 @@ int plan_feature_level(const struct plan *p)
     for (int i = 0; i < p->n_nodes; i++) {
         const struct plan_entity *entity = plan_node_entity(&p->nodes[i]);
 
-        if (p->nodes[i].kind == NODE_SOURCE && p->nodes[i].source.outbox.after == OUTBOX_BACKUP &&
-            level < LEVEL_OF_JOB_LANGUAGE)
+        if (has_new_setting(&p->nodes[i]) && level < LEVEL_OF_JOB_LANGUAGE)
             level = LEVEL_OF_JOB_LANGUAGE;
         if (p->nodes[i].word->level > level)
             level = p->nodes[i].word->level;

@@ -4,6 +4,7 @@
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 
 #include <ctype.h>
+#include <strings.h>
 
 #include "runtime/base/sql_text.h"
 #include "runtime/plan/plan_errors.h"
@@ -96,6 +97,22 @@ int postgres_parse_columns(const char *text, struct arena *a, struct postgres_co
     return err_set(e, LEAT_EINVAL, "expected the name of column %d in \"%s\"", n + 1, text);
 }
 
+bool postgres_column_is_id(const struct postgres_column *c)
+{
+    return c->type != NULL && strcasecmp(c->type, POSTGRES_ID_TYPE) == 0;
+}
+
+int postgres_parse_fields(const char *text, struct arena *a, struct postgres_column **out,
+                          struct err *e)
+{
+    int n = postgres_parse_columns(text, a, out, e), kept = 0;
+
+    for (int i = 0; i < n; i++)
+        if (!postgres_column_is_id(&(*out)[i]))
+            (*out)[kept++] = (*out)[i];
+    return n < 0 ? n : kept;
+}
+
 // --- the plan's targets ---
 
 static const struct postgres_target *mirror_at(const struct plan *p, int i)
@@ -107,6 +124,21 @@ const struct postgres_target *plan_postgres_append(const struct plan_node *n)
 {
     return plan_node_sink(n) != NULL && plan_node_sink_kind(n) == SINK_POSTGRES ? n->settings
                                                                                 : NULL;
+}
+
+bool plan_appends_ids(const struct plan_node *n)
+{
+    const struct postgres_target *t = plan_postgres_append(n);
+    struct postgres_column *columns;
+    struct arena a = {0};
+    bool found = false;
+
+    if (t == NULL || t->columns == NULL)
+        return false;
+    for (int i = postgres_parse_columns(t->columns, &a, &columns, NULL); i-- > 0;)
+        found = found || postgres_column_is_id(&columns[i]);
+    arena_deinit(&a);
+    return found;
 }
 
 const struct postgres_target *plan_postgres_target(const struct plan *p, int i)
@@ -123,9 +155,14 @@ const struct postgres_target *plan_postgres_target(const struct plan *p, int i)
 static int check_list(const char *text, bool typed, struct arena *a, struct err *e)
 {
     struct postgres_column *columns;
-    int n = postgres_parse_columns(text, a, &columns, e);
+    int n = postgres_parse_columns(text, a, &columns, e), ids = 0;
 
     for (int i = 0; i < n; i++) {
+        if (typed && postgres_column_is_id(&columns[i]) && (++ids > 1 || n == 1))
+            return err_set(e, LEAT_EINVAL,
+                           "column %s: list one column of the type " POSTGRES_ID_TYPE
+                           ", beside those for the record's fields",
+                           columns[i].name);
         if (typed && columns[i].type == NULL)
             return err_set(e, LEAT_EINVAL, "column %s has no type: write \"%s text\"",
                            columns[i].name, columns[i].name);

@@ -28,6 +28,9 @@ struct postgres_target {
     int line;
 };
 
+// The type of an append's column that gets the delivery's id instead of a field.
+#define POSTGRES_ID_TYPE "delivery_id"
+
 struct postgres_table_name {
     const char *schema; // NULL: the connection's search_path decides
     const char *name;
@@ -38,6 +41,12 @@ struct postgres_column {
     const char *type; // a leat type, such as "decimal(10,2)"; NULL if the list gives none
 };
 
+bool postgres_column_is_id(const struct postgres_column *c);
+// Like postgres_parse_columns, but lists only the columns that get a field of the record.
+int postgres_parse_fields(const char *text, struct arena *a, struct postgres_column **out,
+                          struct err *e) LEAT_CHECKED;
+// Tests whether the node is an append with a column for the delivery's id.
+bool plan_appends_ids(const struct plan_node *n);
 // Parses "name" or "schema.name" as PostgreSQL does: a part without quotes becomes lower case.
 int postgres_parse_table(const char *text, struct arena *a, struct postgres_table_name *out,
                          struct err *e) LEAT_CHECKED;

@@ -177,6 +177,26 @@ class Options(CaptureCase):
         self.expect_records(("2", {"id": 2, "m": 2, "tags": None, "note": "", "more": None}),
                             ("3", {"id": 3, "m": 3, "tags": [5], "note": "", "more": 1}))
 
+    def test_latest_does_not_take_another_key_for_a_change(self) -> None:
+        self.app.sql("""create table t (id int primary key, code int not null, n int);
+                        insert into t values (1, 2, 0), (2, 1, 0), (3, 13, 0), (4, 14, 0)""")
+        self.start('rows("t", { from = "latest" }) :to "out"')
+        self.await_stream()
+        rekey = "alter table t drop constraint t_pkey, add primary key (%s)"
+        self.app.sql(f"""delete from t where id = 3; update t set n = 1 where id = 4;
+                         {rekey % "code"}""")
+        changed = {"id": 4, "code": 14, "n": 1}
+        self.expect_records(("14", changed), ("3", None), ("4", None))
+        self.app.sql("delete from t where id = 4")
+        self.expect_records(("14", None))
+        for n, change in enumerate(("alter table t add site bytea not null default 'a';"
+                                    + rekey % "site, id", "alter table t rename id to ref"), 2):
+            self.app.sql(change)
+            until(self.server.trace, lambda n=n: self.server.trace().count("is read again") >= n)
+            self.await_stream()
+        self.app.sql("delete from t where ref = 1")
+        self.expect_records(('{"ref":1,"site":"YQ=="}', None))
+
     def test_latest_does_not_take_a_wider_list_for_a_change(self) -> None:
         self.app.sql(LOGINS)
         self.start('rows("t", { from = "latest", columns = { "id" } }) :to "out"')

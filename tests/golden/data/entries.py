@@ -24,6 +24,7 @@ from tests.support.avro_records import Registry, encode, field, framed, record  
 from tests.support.postgres_test_server import Postgres  # noqa: E402
 from tests.support.raw_kafka import batch  # noqa: E402
 from tests.support.server import Server, leat, until  # noqa: E402
+from tests.support.webhook_receiver import Receiver  # noqa: E402
 
 FOREVER = "return { topics = { %s } }" % ", ".join(
     f"{topic} = {{ partitions = 1, retention = 'forever' }}" for topic in ("a", "b", "out"))
@@ -238,6 +239,36 @@ rows "u" :into(table "u" "id integer primary key, b integer")
                 assert self.sql("select b from u") == [(6,)], "the loss of b was waived"
 
 
+class OutboxIds(Entry):
+    """An outbox's row gets the id that it had, although it is read at another offset."""
+    archive = "ids"
+    file = "postgres.db"
+    job = """from.outbox { name = "o", postgres = "env:APP", table = "o" } :http "web" """
+    removal = "delete from notes where name = 'outbox o: ids from'"
+    table = """create table o (seq serial primary key, id text, aggregatetype text,
+               aggregateid text, type text, payload json); insert into o (id) values ('e1')"""
+
+    def deliver(self, resumes: bool) -> str:
+        with Postgres() as pg, Receiver() as receiver:
+            app = pg.database()
+            app.sql(self.table)
+            s = self.server(APP=app.url)
+            s.file("leat.lua", "return { sinks = { web = { http = '%s' } } }" % receiver.url)
+            with s:
+                if resumes:
+                    s.wait_job("j", lambda job: "not the database" in job["why"])
+                    leat("inputs", "resume", "j", "o", "--reason", "x", "--data", self.data)
+                receiver.wait(1)
+                until("it is complete", lambda: not self.sql("select 1 from _leat_deliveries"))
+            return receiver.requests[0].id
+
+    def leave(self) -> None:
+        (self.data / "sent").write_text(self.deliver(resumes=False))
+
+    def check(self) -> None:
+        assert self.deliver(resumes=True) == (self.data / "sent").read_text(), "the id has changed"
+
+
 class Corrections(Entry):
     """The corrections that a change in place has queued are published before later outputs."""
     archive = "2"
@@ -328,7 +359,7 @@ def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None
 
 def make(name: str) -> None:
     with tempfile.TemporaryDirectory() as folder:
-        for kind in *WITHOUT_POSTGRES, SpentRequests:
+        for kind in *WITHOUT_POSTGRES, SpentRequests, OutboxIds:
             if kind.archive == name:
                 kind(folder).leave()
         pack(folder, f"entries-{name}")

@@ -296,7 +296,8 @@ static int put_in_bulk(struct writer *w, int target, struct err *e)
     const struct target_table *t = &w->session->tables[target];
     struct pass p = pass_over(w, target, PASS_PUT);
 
-    if (!copies_rows(w, target))
+    // COPY cannot skip the rows whose ids the table has already.
+    if (!copies_rows(w, target) || (t->target->kind == FEED_APPEND && target_table_has_key(t)))
         return queue_pass(w, p, e);
     if (t->target->kind == FEED_APPEND)
         return copy_pass(w, p, t->sql.copy, e);

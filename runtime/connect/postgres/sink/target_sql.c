@@ -4,6 +4,14 @@
 // PostgreSQL parses each value as the type of its column.
 #include "runtime/connect/postgres/sink/target_table.h"
 
+bool target_table_has_key(const struct target_table *t)
+{
+    for (int i = 0; i < t->target->n_columns; i++)
+        if (t->target->columns[i].key)
+            return true;
+    return false;
+}
+
 const char *target_table_columns(const struct target_table *t, bool only_key, const char *prefix,
                                  struct arena *a)
 {
@@ -71,9 +79,11 @@ static const char *insert(const struct target_table *t, const char *rows, bool i
 
     buf_printf(&sql, "insert into %s as t (%s) overriding system value %s", t->name,
                target_table_columns(t, false, "", a), rows);
+    if (target_table_has_key(t))
+        buf_printf(&sql, " on conflict (%s) do%s", target_table_columns(t, true, "", a),
+                   t->target->kind == FEED_APPEND ? " nothing" : "");
     if (t->target->kind == FEED_APPEND)
         return arena_move_str(a, &sql);
-    buf_printf(&sql, " on conflict (%s) do", target_table_columns(t, true, "", a));
     for (int i = 0; i < t->target->n_columns; i++) {
         const char *name = pg_conn_identifier(a, t->target->columns[i].name);
 

@@ -190,7 +190,7 @@ static const char *create_sql(const struct inspection *x, bool with_schema, size
         if (t->columns[i].key || sql.n < most)
             buf_printf(&sql, "%s%s %s", n++ > 0 ? ", " : "",
                        pg_conn_identifier(a, t->columns[i].name), new_type(&t->columns[i], a));
-    if (t->kind != FEED_APPEND)
+    if (target_table_has_key(x->table))
         buf_printf(&sql, ", primary key (%s)", target_table_columns(x->table, true, "", a));
     buf_append_byte(&sql, ')');
     return arena_move_str(a, &sql);
@@ -401,7 +401,9 @@ static int check_key(const struct inspection *x, struct err *e)
                      arena_printf(a, "drop index %s", cells[0]), e);
     if (rc != 0)
         return rc < 0 ? rc : 0;
-    return needs(x, "has no unique index on the mirror's key",
+    return needs(x,
+                 t->kind == FEED_APPEND ? "has no unique index on the column for the rows' ids"
+                                        : "has no unique index on the mirror's key",
                  arena_printf(a, "create unique index on %s (%s)", x->table->name,
                               target_table_columns(x->table, true, "", a)),
                  e);
@@ -451,8 +453,7 @@ int target_table_migrate(struct target_table *t, struct pg_connection *conn, str
         .table = t, .conn = conn, .arena = a, .columns = arena_zalloc(a, n * sizeof *x.columns)};
     int rc = ensure_columns(&x, e);
 
-    if (rc != 0 || t->target->kind == FEED_APPEND)
-        return rc;
-    rc = check_childless(&x, e);
-    return rc == 0 ? check_key(&x, e) : rc;
+    if (rc == 0 && t->target->kind != FEED_APPEND)
+        rc = check_childless(&x, e);
+    return rc == 0 && target_table_has_key(t) ? check_key(&x, e) : rc;
 }

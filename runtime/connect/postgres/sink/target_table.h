@@ -72,6 +72,8 @@ int target_table_prepare(struct target_table *t, struct pg_connection *conn, str
 // Returns why a mirrored row's key is not spelled as PostgreSQL prints it, or NULL. Such a key
 // could overwrite the row of another spelling.
 const char *target_table_misspelling(const struct target_table *t, const struct feed_row *row);
+// Tests whether the table is a mirror, or an append with a column for the delivery's id.
+bool target_table_has_key(const struct target_table *t);
 // Lists all columns, or only those of the key, as in `prefix"a", prefix"b"`.
 const char *target_table_columns(const struct target_table *t, bool only_key, const char *prefix,
                                  struct arena *a);

@@ -1,0 +1,321 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""After a restore, a job that reads a database loses no row or deletion, and repeats its ids."""
+import shutil
+import sqlite3
+import sys
+import unittest
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.postgres_outbox_fixture import POLLING, RelayTest
+from tests.support.server import Server, leat, main, until
+from tests.support.webhook_receiver import Receiver
+
+OUTBOX = 'from.outbox { name = "shop", postgres = "env:SHOP", %s }'
+KEPT = OUTBOX % 'table = "outbox", after = "keep"'
+SELECT = ' :select { n = "payload.n" }'
+SINKS = "return { sinks = { web = { http = '%s' }, bi = { postgres = 'env:SHOP' } } }"
+
+
+def back_up(server: Server) -> None:
+    leat("backup", server.folder + "/backups", "--data", server.data)
+
+
+def restore_files(server: Server) -> None:
+    shutil.rmtree(server.data)
+    leat("restore", server.folder + "/backups", "--data", server.data)
+
+
+class RestoreCase(RelayTest):
+    def setUp(self) -> None:
+        super().setUp()
+        self.receiver = self.enterContext(Receiver())
+        self.server.args.insert(0, self.server.file("leat.lua", SINKS % self.receiver.url))
+
+    def write(self, body: str, version: int = 1) -> None:
+        self.server.file("job.lua", f'job "relay" {{ version = {version} }}\n{body}')
+
+    def start(self, body: str) -> None:
+        self.write(body)
+        self.server.start().settled("relay")
+
+    def command(self, *args: str) -> None:
+        leat(*args, "--data", self.server.data)
+
+    def lose_the_server(self) -> None:
+        """Stops the server when its slot, if it has one, is past all that was written."""
+        self.server.settled("relay")
+        self.stop()
+        self.app.sql("select pg_logical_emit_message(true, 'filler', '')")
+        self.app.sql("select pg_replication_slot_advance(slot_name, pg_current_wal_lsn())"
+                     " from pg_replication_slots")
+        restore_files(self.server)
+
+    def come_back(self) -> None:
+        self.server.start()
+        self.resume("")
+
+    def spool(self, statement: str) -> list[Any]:
+        with closing(sqlite3.connect(self.server.data + "/jobs/relay/postgres.db")) as db, db:
+            return db.execute(statement).fetchall()
+
+
+class Deletions(RestoreCase):
+    def records(self) -> list[tuple[str, Any]]:
+        return [(r["key"], r["value"]) for r in self.server.consume("out", "--json")]
+
+    def restore(self, options: str, meanwhile: str) -> list[tuple[str, Any]]:
+        """Loses rows 3 to 6 with the server; returns the records since the restore."""
+        self.app.sql("create table t (id int primary key); insert into t values (1), (2)")
+        self.start('from.table { name = "shop", postgres = "env:SHOP", table = "t", %s } :to "out"'
+                   % options)
+        self.app.sql("insert into t values (0), (6); delete from t where id = 6")
+        until("row 6 is deleted", lambda: ("6", None) in self.records())
+        before = len(self.records())
+        back_up(self.server)
+        self.app.sql("insert into t select generate_series(3, 6)")
+        until("they are published", lambda: len(self.records()) == before + 4)
+        self.lose_the_server()
+        self.app.sql(meanwhile)
+        self.come_back()
+        self.app.sql("insert into t values (9)")
+        until(self.server.trace, lambda: ("9", {"id": 9}) in self.records())
+        return self.records()[before:]
+
+    def expect_deletions(self, options: str) -> None:
+        records = self.restore(options, """delete from t where id in (2, 3, 5, 6);
+            update t set id = 7 where id = 4; insert into t values (5)""")
+        self.assertEqual(sorted(key for key, row in records if row is None), ["2", "3", "4", "6"])
+        self.assertLessEqual({"0", "5", "7"}, {key for key, row in records if row})
+
+    def test_the_slot_supplies_each_deletion_once(self) -> None:
+        self.expect_deletions("")
+
+    def test_the_same_with_only_changes(self) -> None:
+        self.expect_deletions('from = "latest"')
+
+    def test_a_truncation_is_warned_of(self) -> None:
+        self.restore("", "truncate t")
+        self.assertIn("public.t was truncated", self.server.trace())
+
+    def test_messages_that_the_slot_has_are_read(self) -> None:
+        emit = """select pg_logical_emit_message(true, 'outbox', '{"payload": {"n": %d}}')"""
+        self.start(OUTBOX % 'messages = "outbox"' + SELECT + ' :to "out"')
+        back_up(self.server)
+        self.app.sql(emit % 1)
+        self.expect(1)
+        self.lose_the_server()
+        self.app.sql(emit % 2)
+        self.come_back()
+        self.app.sql(emit % 3)
+        until(self.server.trace, lambda: {"n": 3} in self.server.consume("out"))
+        self.expect(2, 3)
+
+
+class Ids(RestoreCase):
+    def ids(self, n: int) -> list[str]:
+        return [r.id for r in self.receiver.wait(n)]
+
+    def restore_and_resume(self) -> None:
+        self.lose_the_server()
+        self.come_back()
+        self.command("outbox", "resume", "relay")
+
+    def test_a_row_that_is_read_again_has_its_ids(self) -> None:
+        self.insert(1)
+        self.start(f'local s = {KEPT}{SELECT} s:http "web" s:http "web"')
+        self.ids(2)
+        self.server.settled("relay")
+        back_up(self.server)
+        self.insert(2)
+        sent = self.ids(4)
+        self.restore_and_resume()
+        self.insert(3)
+        self.receiver.wait_accepted(6)
+        until("row 3 arrives", lambda: self.receiver.requests[-1].json == {"n": 3})
+        self.assertEqual([r.json["n"] for r in self.receiver.accepted()], [1, 1, 2, 2, 3, 3])
+        self.assertEqual(self.ids(10)[-6:-2], sent)
+
+    def test_only_the_id_column_identifies_a_row(self) -> None:
+        self.app.sql("""alter table outbox add headers jsonb default '{"id": "same"}'""")
+        self.start(OUTBOX % 'table = "outbox", columns = { id = false, type = false }'
+                   + ' :select { n = "1" } :http "web"')
+        self.insert(1, 2)
+        self.assertEqual(len(set(self.ids(2))), 2)
+
+    def test_equal_rows_with_different_ids_or_none_are_told_apart(self) -> None:
+        self.start(KEPT + ' :select { n = "1" } :http "web"')
+        self.app.sql("insert into outbox (id) values ('a'), ('b'), (null), (null), ('a')")
+        self.assertEqual(len(set(self.ids(5))), 4)
+
+    def start_as_older_release(self, options: str) -> None:
+        """Leaves a running job whose spool lacks the position, and a backup of it."""
+        self.start(OUTBOX % f'table = "outbox", {options}' + SELECT + ' :http "web"')
+        self.stop()
+        self.spool("delete from notes where name glob '*: ids from'")
+        back_up(self.server)
+        self.server.start()
+
+    def test_an_older_job_that_continues_keeps_its_ids(self) -> None:
+        self.start_as_older_release(POLLING + ', after = "keep"')
+        self.insert(1, 2)
+        sent = self.ids(2)
+        self.lose_the_server()
+        self.server.start()
+        self.command("outbox", "resume", "relay")
+        self.assertEqual(self.ids(4)[2:4], sent)
+        self.assertEqual(self.spool("select text from notes where name glob '*: ids from'"),
+                         [("",)])
+
+    def test_an_older_job_that_reads_unmarked_rows_keeps_its_ids(self) -> None:
+        self.start_as_older_release('after = "mark"')
+        self.insert(1, 2)
+        sent = self.ids(2)
+        self.await_cleaned()
+        self.lose_the_server()
+        self.app.sql("update outbox set published_at = null")
+        self.come_back()
+        self.command("outbox", "resume", "relay")
+        self.assertEqual(self.ids(4)[2:4], sent)
+
+    def test_an_older_job_changes_over_when_it_reads_all_rows_again(self) -> None:
+        self.insert(1)
+        self.start_as_older_release('after = "keep"')
+        self.ids(1)
+        self.restore_and_resume()
+        self.insert(2)
+        until("row 2 arrives", lambda: self.receiver.requests[-1].json == {"n": 2})
+        back_up(self.server)
+        sent = len(self.receiver.accepted())
+        self.insert(3)
+        self.receiver.wait_accepted(sent + 1)
+        self.restore_and_resume()
+        self.insert(4)
+        until("row 4 arrives", lambda: self.receiver.requests[-1].json == {"n": 4})
+        self.assertEqual([r.json["n"] for r in self.receiver.accepted()[sent:]], [3, 4])
+
+
+class Appends(RestoreCase):
+    APPEND = ' :postgres("bi", { table = "log", columns = "event delivery_id, n integer" })'
+
+    def await_rows(self, n: int) -> None:
+        until(self.server.trace, lambda: self.app.sql("select where to_regclass('log') notnull")
+              and self.app.sql(f"select from log where n = {n}"))
+        self.assertEqual(self.app.sql("select count(*), count(distinct n) from log"),
+                         [(str(n), str(n))])
+
+    def test_a_row_with_an_id_is_appended_once(self) -> None:
+        self.insert(1, 150)
+        self.start(KEPT + SELECT + self.APPEND)
+        self.await_rows(150)
+        back_up(self.server)
+        self.insert(151, 300)
+        self.await_rows(300)
+        self.lose_the_server()
+        self.insert(301)
+        self.come_back()
+        self.server.wait_job("relay", lambda job: "leat outbox accept" in str(job))
+        self.command("outbox", "accept", "relay", "bi", "--reason", "restored")
+        self.await_rows(301)
+
+    def test_an_existing_table_needs_a_unique_index(self) -> None:
+        self.app.sql("create table log (n int)")
+        self.insert(1)
+        self.start(KEPT + SELECT + self.APPEND)
+        self.server.wait_job("relay", lambda job: "has no unique index" in str(job))
+        self.app.sql("alter table log add if not exists event uuid;"
+                     "create unique index on log (event)")
+        self.await_rows(1)
+
+    def test_one_id_column_is_allowed(self) -> None:
+        self.write(KEPT + self.APPEND.replace("integer", "delivery_id"))
+        self.assertIn("list one column", leat("check", self.server.args[1], code=None).err)
+
+
+class KeptForBackup(RestoreCase):
+    JOB = OUTBOX % 'table = "outbox", after = "backup", %s' + SELECT + ' :to "out"'
+
+    def await_left(self, *numbers: int) -> None:
+        until("the backed-up rows are deleted", lambda: self.app.sql(
+            "select id from outbox order by seq") == [(f"e{n}",) for n in numbers])
+
+    def restore(self, options: str) -> None:
+        self.insert(1)
+        self.start(self.JOB % options)
+        self.expect(1)
+        back_up(self.server)
+        self.insert(2)
+        self.expect(1, 2)
+        self.await_left(2)
+        self.lose_the_server()
+        self.insert(3)
+        self.come_back()
+        self.expect(1, 2, 3)
+        self.await_left(2, 3)
+        back_up(self.server)
+        self.await_left()
+
+    def test_a_restore_loses_and_repeats_no_row(self) -> None:
+        self.restore("")
+
+    def test_the_same_when_polling(self) -> None:
+        self.restore(POLLING)
+
+    def test_kept_rows_neither_fill_the_spool_nor_are_published_by_a_new_version(self) -> None:
+        self.start(self.JOB % "")
+        for n in range(1, 7):  # a test build's spool holds 4 MiB
+            self.insert(n, pad=1 << 20)
+        self.expect(*range(1, 7))
+        self.stop()
+        self.insert(7)
+        self.server.start()
+        self.expect(*range(1, 8))
+        self.write(self.JOB % "", version=2)
+        self.command("switch", "relay", "--accept")
+        self.insert(8)
+        self.expect(*range(1, 9))
+        self.await_left(*range(1, 9))
+        back_up(self.server)
+        self.await_left()
+
+
+class KeptInSqlite(unittest.TestCase):
+    def test_a_restore_loses_and_repeats_no_row(self) -> None:
+        server = Server("--topic", "out=1")
+        self.addCleanup(server.close)
+        app = self.enterContext(closing(sqlite3.connect(server.folder + "/app.db", timeout=30,
+                                                        isolation_level=None)))
+        app.executescript("""pragma journal_mode = wal; create table outbox (seq integer primary
+            key autoincrement, id text, aggregatetype text, aggregateid text, type, payload)""")
+        server.args.append(server.file("job.lua", f"""job "relay" from.outbox {{ name = "shop",
+            sqlite = "{server.folder}/app.db", table = "outbox", after = "backup" }} :to "out" """))
+
+        def relay(n: int) -> None:
+            app.execute("insert into outbox (id) values (?)", (f"e{n}",))
+            until(server.trace, lambda: len(server.consume("out")) >= n)
+
+        def await_left(*numbers: int) -> None:
+            until("the backed-up rows are deleted", lambda: list(numbers) == [
+                n for (n,) in app.execute("select seq from outbox").fetchall()])
+
+        server.start()
+        relay(1)
+        back_up(server)
+        relay(2)
+        await_left(2)
+        server.terminate()
+        restore_files(server)
+        server.start()
+        relay(3)
+        self.assertEqual([row["seq"] for row in server.consume("out")], [1, 2, 3])
+        await_left(2, 3)
+        back_up(server)
+        await_left()
+
+
+if __name__ == "__main__":
+    main()
