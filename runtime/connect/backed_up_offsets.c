@@ -7,9 +7,8 @@
 #include <unistd.h>
 
 #include "runtime/base/heap.h"
-#include "runtime/io/file.h"
 
-enum { FILE_BYTES_MAX = 1024 * 1024 };
+enum { READ_BYTES = 4096 };
 
 static char *path_beside(const char *job_file)
 {
@@ -25,11 +24,12 @@ int64_t backed_up_offset(const char *job_file, struct uuid topic)
     char id[UUID_TEXT_SIZE], *path = path_beside(job_file);
     int fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
     struct buf lines = BUF_EMPTY;
-    const char *line = NULL;
+    char chunk[READ_BYTES];
 
     uuid_text(topic, id);
-    if (fd >= 0 && io_file_read_all(fd, FILE_BYTES_MAX, &lines, NULL) == 0)
-        line = strstr(buf_cstr(&lines), id);
+    for (ssize_t n; fd >= 0 && (n = read(fd, chunk, sizeof chunk)) > 0;)
+        buf_append(&lines, chunk, (size_t)n);
+    const char *line = strstr(buf_cstr(&lines), id);
     int64_t next = line != NULL ? strtoll(line + strlen(id), NULL, 10) : 0;
     if (fd >= 0)
         (void)close(fd);
@@ -50,10 +50,11 @@ int backed_up_store(const char *job_file, struct bytes lines, struct err *e)
     int fd = open(path, O_WRONLY | O_TRUNC | O_NOFOLLOW | O_CLOEXEC);
     int rc = fd >= 0 || errno == ENOENT ? 0 : err_errno(e, errno, "%s", path);
 
-    if (fd >= 0) {
-        rc = io_file_append(fd, path, lines, e);
+    errno = ENOSPC; // the cause of a short write
+    if (fd >= 0 && lines.n > 0 && write(fd, lines.p, lines.n) != (ssize_t)lines.n)
+        rc = err_errno(e, errno, "%s", path);
+    if (fd >= 0)
         (void)close(fd);
-    }
     heap_free(path);
     return rc;
 }

@@ -410,7 +410,9 @@ static int visit_baseline(struct pg_table *t, int64_t from, int64_t to, int64_t 
     struct stored s = {.in_baseline = true};
     int rc = 0;
 
-    while (rc == 0 && (rc = spool_first(t->baseline, from, to, t->arena, &s.key, &s.row, e)) == 1) {
+    while (rc == 0 && (rc = spool_first(t->baseline, from, t->arena, &s.key, &s.row, e)) == 1) {
+        if (s.row.offset >= to)
+            return 0;
         rc = visit(t, &s, time_ms, e);
         from = s.row.offset + 1;
         arena_reset(t->arena);

@@ -401,10 +401,10 @@ int spool_key_offset(struct spool_stream *l, struct bytes key, int64_t *offset, 
     return rc < 0 ? rc : 0;
 }
 
-int spool_first(struct spool_stream *l, int64_t from, int64_t to, struct arena *a,
-                struct bytes *key, struct spool_row *out, struct err *e)
+int spool_first(struct spool_stream *l, int64_t from, struct arena *a, struct bytes *key,
+                struct spool_row *out, struct err *e)
 {
-    struct db_stmt *s = ranged(l, READ, from, to);
+    struct db_stmt *s = ranged(l, READ, from, l->end);
     int rc = db_next(s, e);
 
     if (rc == 1) {

@@ -72,9 +72,9 @@ int spool_latest(struct spool_stream *l, struct bytes key, struct arena *a, stru
 // Gets the offset of a key's newest record, which may be a tombstone; 0 if it has none.
 int spool_key_offset(struct spool_stream *l, struct bytes key, int64_t *offset,
                      struct err *e) LEAT_CHECKED;
-// Copies the first record of the offsets [from, to) to the arena and returns 1, or returns 0.
-int spool_first(struct spool_stream *l, int64_t from, int64_t to, struct arena *a,
-                struct bytes *key, struct spool_row *out, struct err *e) LEAT_CHECKED;
+// Copies the first record from the offset `from` on to the arena and returns 1, or returns 0.
+int spool_first(struct spool_stream *l, int64_t from, struct arena *a, struct bytes *key,
+                struct spool_row *out, struct err *e) LEAT_CHECKED;
 // Copies the newest value that no later record has replaced, like spool_latest.
 int spool_newest_row(struct spool_stream *l, struct arena *a, struct bytes *value,
                      struct err *e) LEAT_CHECKED;

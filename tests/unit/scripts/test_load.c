@@ -240,7 +240,8 @@ static const struct refused refusals[] = {
          ":by 'n' :set { Id = 'n' } :select { 'Id', 'PAYLOAD.x' }",
      "jobs/t.lua:3: in select: an outbox has no column 'PAYLOAD' (did you mean 'payload'?)"},
     {JOB "from.outbox { name = 'a', sqlite = 'x', table = 'b', after = 'drop' }",
-     "jobs/t.lua:2: in from.outbox: after is \"delete\", \"mark\", \"keep\" or \"backup\", not \"drop\""},
+     "jobs/t.lua:2: in from.outbox: after is \"delete\", \"mark\", \"keep\" or \"backup\", "
+     "not \"drop\""},
     {JOB "from.outbox { name = 'a', sqlite = 'x', tabel = 'b' }",
      "jobs/t.lua:2: unknown option 'tabel' of from.outbox (did you mean 'table'?)"},
     {JOB "from.outbox { name = 'b', sqlite = 'x', table = 'b' } :to 'b'",
