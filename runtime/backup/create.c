@@ -9,6 +9,7 @@
 #include "runtime/base/minmax.h"
 #include "runtime/broker/metadata/rows_checksum.h"
 #include "runtime/connect/backed_up_offsets.h"
+#include "runtime/datadir/job_path.h"
 #include "runtime/db/db_copy.h"
 #include "runtime/log/segment.h"
 
@@ -286,15 +287,20 @@ int backup_create_run(struct backup_create *t, struct err *e)
     return rc == 0 ? repository_add_backup(t->repo, &t->created, e) : rc;
 }
 
-static bool is_newest_version(const struct manifest *m, const struct manifest_job *j)
+// Only the version that runs counts: one that is built or held may stay behind for any time.
+static int64_t running_version(const struct backup_create *t, const char *job)
 {
-    for (const struct manifest_job *other = m->jobs; other < m->jobs + m->n_jobs; other++)
-        if (other->version > j->version && strcmp(other->name, j->name) == 0)
-            return false;
-    return true;
+    const struct manifest *m = &t->created;
+    struct job_roles roles;
+    int64_t newest = 0;
+
+    job_roles_read(t->snapshot->dir, job, &roles);
+    for (const struct manifest_job *j = m->jobs; j < m->jobs + m->n_jobs; j++)
+        if (strcmp(j->name, job) == 0)
+            newest = max_i64(newest, j->version);
+    return roles.of[JOB_RUNS] != 0 ? roles.of[JOB_RUNS] : newest;
 }
 
-// A job that deletes its outbox's rows cannot be rolled back, so its newest version reads them.
 int backup_release_outboxes(const struct backup_create *t, struct err *e)
 {
     const struct manifest *m = &t->created;
@@ -302,7 +308,7 @@ int backup_release_outboxes(const struct backup_create *t, struct err *e)
     int rc = 0;
 
     for (const struct manifest_job *j = m->jobs; j < m->jobs + m->n_jobs; j++) {
-        if (!is_newest_version(m, j))
+        if (j->version != running_version(t, j->name))
             continue;
         const char *path = arena_printf(&t->snapshot->arena, PATH_JOB_FILE, t->snapshot->dir,
                                         j->name, (int)j->version, "db");
