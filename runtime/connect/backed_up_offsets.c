@@ -3,12 +3,15 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "runtime/base/heap.h"
 
-enum { READ_BYTES = 4096 };
+enum { READ_BYTES = 4096, DAY_SECONDS = 24 * 60 * 60 };
+enum { OVERDUE_DAYS = 2 }; // a daily backup that is late causes no warning
 
 static char *path_beside(const char *job_file)
 {
@@ -36,6 +39,22 @@ int64_t backed_up_offset(const char *job_file, struct uuid topic)
     buf_deinit(&lines);
     heap_free(path);
     return next;
+}
+
+void backed_up_warn(const char *job_file, const char *outbox, int64_t wall_ms, char *out,
+                    size_t size)
+{
+    char *path = path_beside(job_file);
+    struct stat file;
+    int64_t days = stat(path, &file) == 0 ? (wall_ms / 1000 - file.st_mtime) / DAY_SECONDS : 0;
+    size_t n = strlen(out);
+
+    if (days >= OVERDUE_DAYS)
+        snprintf(out + n, size - n,
+                 "%soutbox %s has had no backup for %lld days, so its table keeps growing: run "
+                 "`leat backup` regularly, or set after = \"delete\"",
+                 n > 0 ? "; " : "", outbox, (long long)days);
+    heap_free(path);
 }
 
 void backed_up_add_line(struct buf *lines, const char *topic_id, int64_t next)

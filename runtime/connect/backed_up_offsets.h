@@ -7,9 +7,11 @@
 //   such an outbox looks for its offset       is created empty, if it is missing
 //   a backup has finished without damage      is overwritten, if it exists
 //   the outbox's offsets begin anew           is emptied
+//   a SQLite row below its offset is read     is emptied, since it may be another row by now
 //   a restore                                 is missing, since no backup contains it
 //
-// It is neither synced nor replicated, because a missing line only keeps rows for longer.
+// It is neither synced nor replicated, because a missing line only keeps rows for longer. Its
+// modification time says since when rows have waited for a backup.
 #ifndef LEAT_CONNECT_BACKED_UP_OFFSETS_H
 #define LEAT_CONNECT_BACKED_UP_OFFSETS_H
 
@@ -23,6 +25,9 @@
 
 // Returns the offset below which a backup has the results of an input's records, or 0.
 int64_t backed_up_offset(const char *job_file, struct uuid topic);
+// For an outbox that has kept rows: writes a warning if the next backup is long overdue.
+void backed_up_warn(const char *job_file, const char *outbox, int64_t wall_ms, char *out,
+                    size_t size);
 void backed_up_add_line(struct buf *lines, const char *topic_id, int64_t next);
 // Replaces the file's contents. Does nothing if no outbox has created it.
 int backed_up_store(const char *job_file, struct bytes lines, struct err *e);

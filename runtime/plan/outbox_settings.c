@@ -87,8 +87,7 @@ static const char *messages_fault(const struct plan_source *s)
                "or \"leat\"";
     if (s->outbox.after == OUTBOX_BACKUP)
         return "after = \"backup\" keeps the rows of a table, and a message has none: use an "
-               "outbox "
-               "table";
+               "outbox table";
     if (s->postgres.columns.type != VALUE_MISSING)
         return "`columns` is for a table; a message must use the standard names for its fields";
     if (s->format != FORMAT_JSON && s->format != FORMAT_TEXT && s->format != FORMAT_BYTES)

@@ -5,6 +5,7 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
+#include "runtime/connect/backed_up_offsets.h"
 #include "runtime/connect/postgres/pg_receiver.h"
 #include "runtime/plan/plan_postgres_validation.h"
 
@@ -98,7 +99,10 @@ static void stream_warning(struct source_partition *p, char *out, size_t size)
     if (s->warning[0] != 0 || s->base64_warning[0] != 0)
         snprintf(out, size, "%s%s%s", s->base64_warning,
                  s->warning[0] != 0 && s->base64_warning[0] != 0 ? "; " : "", s->warning);
+    bool has_rows = s->stream.trimmed < s->stream.end;
     pthread_mutex_unlock(&f->lock);
+    if (has_rows && s->plan->outbox.after == OUTBOX_BACKUP)
+        backed_up_warn(f->path, s->plan->topic, clock_wall_ms(f->host.clock), out, size);
 }
 
 static void stream_lost_columns(struct source_partition *p, char *out, size_t size)

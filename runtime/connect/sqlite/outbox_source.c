@@ -6,6 +6,7 @@
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
 #include "runtime/connect/backed_up_offsets.h"
 
 enum { POLL_MS = 20, POLL_QUIET_MS = 100, QUIET_AFTER_MS = 2000, BACKUP_POLL_MS = 1000 };
@@ -15,11 +16,25 @@ enum { POLL_MS = 20, POLL_QUIET_MS = 100, QUIET_AFTER_MS = 2000, BACKUP_POLL_MS 
 struct outbox_partition {
     struct source_partition base;
     struct outbox_file *file; // belongs to the source, and stays open when the handle is closed
+    const char *job_file;     // the source's
 };
 
 static struct outbox_file *file_of(struct source_partition *p)
 {
     return container_of(p, struct outbox_partition, base)->file;
+}
+
+// Other rows may now have the numbers that the last backup covers.
+static void forget_backup(struct outbox_file *f, const char *job_file)
+{
+    f->backed_up = 0;
+    if (job_file != NULL)
+        (void)backed_up_store(job_file, BYTES_LIT(""), NULL);
+}
+
+static const char *job_file_of(struct source_partition *p)
+{
+    return container_of(p, struct outbox_partition, base)->job_file;
 }
 
 static int rows_bounds(struct source_partition *p, int64_t *start, int64_t *stable, struct err *e)
@@ -35,8 +50,10 @@ static int rows_fetch(struct source_partition *p, int64_t offset, size_t bytes_m
                       int64_t *next, struct err *e)
 {
     struct outbox_file *f = file_of(p);
-    int rc = outbox_file_read(f, offset, bytes_max, out, next, e);
 
+    if (offset < f->backed_up) // the job has started over, as a new version does
+        forget_backup(f, job_file_of(p));
+    int rc = outbox_file_read(f, offset, bytes_max, out, next, e);
     if (rc == 0 && fail_switch("outbox_early")) { // tests: break exactly-once on purpose
         outbox_file_committed(f, *next);
         rc = outbox_file_clean(f, e);
@@ -59,6 +76,15 @@ static int rows_resume(struct source_partition *p, struct source_mark m, struct 
     return outbox_file_resume(file_of(p), m, e);
 }
 
+static void rows_warning(struct source_partition *p, char *out, size_t size)
+{
+    const struct outbox_file *f = file_of(p);
+
+    if (f->plan->after == OUTBOX_BACKUP && job_file_of(p) != NULL &&
+        f->committed > max_i64(f->backed_up, 1))
+        backed_up_warn(job_file_of(p), f->name, clock_wall_ms(f->clock), out, size);
+}
+
 static void rows_close(struct source_partition *p)
 {
     heap_free(container_of(p, struct outbox_partition, base));
@@ -70,6 +96,7 @@ static const struct source_partition_ops rows_ops = {
     .committed = rows_committed,
     .mark = rows_mark,
     .resume = rows_resume,
+    .warning = rows_warning,
     .close = rows_close,
 };
 
@@ -145,7 +172,7 @@ static struct source_partition *source_open(struct source *src, const char *topi
         return s->link.next->ops->open(s->link.next, topic, id, partition);
     ASSERT(partition == 0);
     struct outbox_partition *p = heap_alloc(sizeof *p);
-    *p = (struct outbox_partition){.base = {&rows_ops}, .file = f};
+    *p = (struct outbox_partition){.base = {&rows_ops}, .file = f, .job_file = s->job_file};
     return &p->base;
 }
 
@@ -160,9 +187,7 @@ static void source_forget(struct source *src, const char *topic, int64_t request
         return;
     }
     outbox_file_forget(f);
-    f->backed_up = 0; // other rows may now have the numbers that the last backup covers
-    if (of(src)->job_file != NULL)
-        (void)backed_up_store(of(src)->job_file, BYTES_LIT(""), NULL);
+    forget_backup(f, of(src)->job_file);
 }
 
 static int64_t source_poll(struct source *src)

@@ -1,9 +1,11 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """After a restore, a job that reads a database loses no row or deletion, and repeats its ids."""
+import os
 import shutil
 import sqlite3
 import sys
+import time
 import unittest
 from contextlib import closing
 from pathlib import Path
@@ -28,6 +30,16 @@ def back_up(server: Server) -> None:
 def restore_files(server: Server) -> None:
     shutil.rmtree(server.data)
     leat("restore", server.folder + "/backups", "--data", server.data)
+
+
+def expect_backup_warning(server: Server) -> None:
+    assert not server.settled("relay")["schema_why"]
+    file, then = Path(server.data, "jobs/relay/backed-up"), time.time() - 3.5 * 24 * 3600
+    until("the job looks for a backup", file.exists)
+    os.utime(file, (then, then))
+    server.wait_job("relay", lambda job: "shop has had no backup for 3 days" in job["schema_why"])
+    back_up(server)
+    server.wait_job("relay", lambda job: not job["schema_why"])
 
 
 class RestoreCase(RelayTest):
@@ -265,6 +277,25 @@ class KeptForBackup(RestoreCase):
     def test_the_same_when_polling(self) -> None:
         self.restore(POLLING)
 
+    def test_an_overdue_backup_is_warned_of(self) -> None:
+        self.insert(1)
+        self.start(self.JOB % "")
+        self.expect(1)
+        expect_backup_warning(self.server)
+
+    def test_a_version_that_does_not_run_keeps_no_rows(self) -> None:
+        self.start(self.JOB % "")
+        self.stop()
+        folder = self.server.data + "/jobs/relay/"
+        with closing(sqlite3.connect(folder + "1.db")) as db:
+            db.execute("vacuum into ?", (folder + "2.db",))
+        Path(folder, "versions").write_text(f"answers 1\nruns 1\nkept 2 {int(time.time())}000\n")
+        self.insert(1)
+        self.server.start()
+        self.expect(1)
+        back_up(self.server)
+        self.await_left()
+
     def test_kept_rows_neither_fill_the_spool_nor_are_published_by_a_new_version(self) -> None:
         self.start(self.JOB % "")
         for n in range(1, 7):  # a test build's spool holds 4 MiB
@@ -284,37 +315,65 @@ class KeptForBackup(RestoreCase):
 
 
 class KeptInSqlite(unittest.TestCase):
+    TABLE = """create table outbox (seq integer primary key autoincrement, id text,
+               aggregatetype text, aggregateid text, type text, payload text)"""
+
+    def setUp(self) -> None:
+        self.server = Server("--topic", "out=1")
+        self.addCleanup(self.server.close)
+        self.app = self.enterContext(closing(sqlite3.connect(
+            self.server.folder + "/app.db", timeout=30, isolation_level=None)))
+        self.app.executescript("pragma journal_mode = wal;" + self.TABLE)
+        self.server.args.append(self.write(""))
+        self.server.start()
+
+    def write(self, settings: str) -> str:
+        return self.server.file("job.lua", f"""job "relay" {{ {settings} }} from.outbox {{
+            name = "shop", sqlite = "{self.server.folder}/app.db", table = "outbox",
+            after = "backup" }} :to "out" """)
+
+    def relay(self, n: int) -> None:
+        self.app.execute("insert into outbox (id) values (?)", (f"e{n}",))
+        until(self.server.trace, lambda: len(self.server.consume("out")) >= n)
+
+    def left(self) -> list[int]:
+        return [n for (n,) in self.app.execute("select seq from outbox").fetchall()]
+
+    def await_left(self, *numbers: int) -> None:
+        until("the backed-up rows are deleted", lambda: self.left() == list(numbers))
+
     def test_a_restore_loses_and_repeats_no_row(self) -> None:
-        server = Server("--topic", "out=1")
-        self.addCleanup(server.close)
-        app = self.enterContext(closing(sqlite3.connect(server.folder + "/app.db", timeout=30,
-                                                        isolation_level=None)))
-        app.executescript("""pragma journal_mode = wal; create table outbox (seq integer primary
-            key autoincrement, id text, aggregatetype text, aggregateid text, type, payload)""")
-        server.args.append(server.file("job.lua", f"""job "relay" from.outbox {{ name = "shop",
-            sqlite = "{server.folder}/app.db", table = "outbox", after = "backup" }} :to "out" """))
+        self.relay(1)
+        back_up(self.server)
+        self.relay(2)
+        self.await_left(2)
+        self.server.terminate()
+        restore_files(self.server)
+        self.server.start()
+        self.relay(3)
+        self.assertEqual([row["seq"] for row in self.server.consume("out")], [1, 2, 3])
+        self.await_left(2, 3)
+        back_up(self.server)
+        self.await_left()
 
-        def relay(n: int) -> None:
-            app.execute("insert into outbox (id) values (?)", (f"e{n}",))
-            until(server.trace, lambda: len(server.consume("out")) >= n)
+    def test_a_backup_does_not_release_the_rows_of_a_recreated_table(self) -> None:
+        self.relay(1)
+        self.relay(2)
+        back_up(self.server)
+        self.await_left()
+        self.server.terminate()
+        self.app.executescript("drop table outbox;" + self.TABLE)
+        self.write('version = 2, rebuild = { outputs = "publish" }')
+        self.server.start()
+        for n in (3, 4, 5):
+            self.relay(n)
+        self.assertEqual(self.left(), [1, 2, 3])
+        back_up(self.server)
+        self.await_left()
 
-        def await_left(*numbers: int) -> None:
-            until("the backed-up rows are deleted", lambda: list(numbers) == [
-                n for (n,) in app.execute("select seq from outbox").fetchall()])
-
-        server.start()
-        relay(1)
-        back_up(server)
-        relay(2)
-        await_left(2)
-        server.terminate()
-        restore_files(server)
-        server.start()
-        relay(3)
-        self.assertEqual([row["seq"] for row in server.consume("out")], [1, 2, 3])
-        await_left(2, 3)
-        back_up(server)
-        await_left()
+    def test_an_overdue_backup_is_warned_of(self) -> None:
+        self.relay(1)
+        expect_backup_warning(self.server)
 
 
 if __name__ == "__main__":
