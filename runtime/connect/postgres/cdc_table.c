@@ -381,9 +381,14 @@ static int move_row(struct pg_table *t, const struct stored *s, int64_t time_ms,
 {
     struct buf moved = BUF_EMPTY;
     struct stored to = *s;
+    int64_t taken;
 
     if (!lookup_key(t, s->row.value, &to.key))
         return 0;
+    // Stored rows can agree in the new key's columns. Replacing one would lose its deletion.
+    int rc = spool_key_offset(t->baseline, to.key, &taken, e);
+    if (rc != 0 || taken != 0)
+        return rc;
     buf_append_be32(&moved, (uint32_t)s->key.n);
     buf_append_bytes(&moved, s->key);
     buf_append_bytes(&moved, s->row.value);

@@ -197,6 +197,15 @@ class Options(CaptureCase):
         self.app.sql("delete from t where ref = 1")
         self.expect_records(('{"ref":1,"site":"YQ=="}', None))
 
+    def test_latest_deletes_a_duplicate_of_another_key(self) -> None:
+        self.app.sql("""create table t (id int primary key, code int not null);
+                        insert into t values (1, 7), (2, 7)""")
+        self.start('rows("t", { from = "latest" }) :to "out"')
+        self.await_stream()
+        self.app.sql("""delete from t where id = 1;
+                        alter table t drop constraint t_pkey, add primary key (code)""")
+        self.expect_records(("7", {"id": 2, "code": 7}), ("2", None), ("1", None))
+
     def test_latest_does_not_take_a_wider_list_for_a_change(self) -> None:
         self.app.sql(LOGINS)
         self.start('rows("t", { from = "latest", columns = { "id" } }) :to "out"')
