@@ -8,6 +8,8 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/broker/metadata/rows_checksum.h"
+#include "runtime/connect/backed_up_offsets.h"
+#include "runtime/datadir/job_path.h"
 #include "runtime/db/db_copy.h"
 #include "runtime/log/segment.h"
 
@@ -283,4 +285,40 @@ int backup_create_run(struct backup_create *t, struct err *e)
         rc = add_file(t, &s->files[i], e);
     progress_end(&t->repo->progress);
     return rc == 0 ? repository_add_backup(t->repo, &t->created, e) : rc;
+}
+
+// Only the version that runs counts: one that is built or held may stay behind for any time.
+static int64_t running_version(const struct backup_create *t, const char *job)
+{
+    const struct manifest *m = &t->created;
+    struct job_roles roles;
+    int64_t newest = 0;
+
+    job_roles_read(t->snapshot->dir, job, &roles);
+    for (const struct manifest_job *j = m->jobs; j < m->jobs + m->n_jobs; j++)
+        if (strcmp(j->name, job) == 0)
+            newest = max_i64(newest, j->version);
+    return roles.of[JOB_RUNS] != 0 ? roles.of[JOB_RUNS] : newest;
+}
+
+int backup_release_outboxes(const struct backup_create *t, struct err *e)
+{
+    const struct manifest *m = &t->created;
+    struct buf lines = BUF_EMPTY;
+    int rc = 0;
+
+    for (const struct manifest_job *j = m->jobs; j < m->jobs + m->n_jobs; j++) {
+        if (j->version != running_version(t, j->name))
+            continue;
+        const char *path = arena_printf(&t->snapshot->arena, PATH_JOB_FILE, t->snapshot->dir,
+                                        j->name, (int)j->version, "db");
+
+        buf_clear(&lines);
+        for (size_t i = 0; i < j->inputs.n; i++)
+            backed_up_add_line(&lines, j->inputs.list[i].topic_id, j->inputs.list[i].to);
+        int stored = backed_up_store(path, buf_bytes(&lines), e);
+        rc = stored != 0 ? stored : rc;
+    }
+    buf_deinit(&lines);
+    return rc;
 }

@@ -25,6 +25,15 @@ void outbox_record_make(const struct plan_source *s, const struct value *row, st
         row_record_make(row, a, out);
 }
 
+// The column becomes the first header, and no operator adds one.
+struct bytes outbox_row_id(const struct plan_source *s, const struct event *ev)
+{
+    if (ev->n_headers == 0 || !bytes_eq_str(ev->headers[0].name, "id") ||
+        ev->headers[0].value.n == 0 || bytes_is_null(plan_postgres_column(&s->postgres, "id")))
+        return BYTES_NULL;
+    return ev->headers[0].value;
+}
+
 // Lists the columns of `headers` as those that the job reads, and returns whether they are valid.
 static bool want_header_columns(struct plan *p, struct plan_outbox *o)
 {
@@ -76,6 +85,9 @@ static const char *messages_fault(const struct plan_source *s)
     if (s->outbox.messages[0] == 0 || strcmp(s->outbox.messages, "leat") == 0)
         return "`messages` takes the prefix of the application's messages, which cannot be empty "
                "or \"leat\"";
+    if (s->outbox.after == OUTBOX_BACKUP)
+        return "after = \"backup\" keeps the rows of a table, and a message has none: use an "
+               "outbox table";
     if (s->postgres.columns.type != VALUE_MISSING)
         return "`columns` is for a table; a message must use the standard names for its fields";
     if (s->format != FORMAT_JSON && s->format != FORMAT_TEXT && s->format != FORMAT_BYTES)

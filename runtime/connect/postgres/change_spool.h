@@ -24,12 +24,13 @@ struct spool_stream {
     struct spool *spool;
     int64_t number;
     struct uuid id;
-    bool keyed;       // compacted: the newest record of each key is kept, even a tombstone
-    int64_t end;      // the offset of the next record
-    int64_t trimmed;  // records below this offset have been deleted, or compacted if `keyed`
-    int64_t bytes;    // the size of the records from `trimmed` on
-    bool as_base64;   // spool_read leaves FIELDS_BINARY out of BINARY_FIELDS_HEADER
-    bool as_decimals; // spool_read adds FIELDS_DECIMAL to that header
+    bool keyed;              // compacted: the newest record of each key is kept, even a tombstone
+    int64_t end;             // the offset of the next record
+    int64_t trimmed;         // records below this offset have been deleted, or compacted if `keyed`
+    int64_t bytes;           // the size of the records from `trimmed` on
+    bool as_base64;          // spool_read leaves FIELDS_BINARY out of BINARY_FIELDS_HEADER
+    bool as_decimals;        // spool_read adds FIELDS_DECIMAL to that header
+    int64_t identified_from; // see source_partition_ops; the session stores it in a note
     struct spool_stream *next; // next stream of the same spool
 };
 
@@ -68,6 +69,12 @@ int spool_replace(struct spool_stream *l, int64_t offset, int64_t time_ms,
 // Copies a key's newest record to the arena and returns 1. Returns 0 if the key has no value.
 int spool_latest(struct spool_stream *l, struct bytes key, struct arena *a, struct spool_row *out,
                  struct err *e) LEAT_CHECKED;
+// Gets the offset of a key's newest record, which may be a tombstone; 0 if it has none.
+int spool_key_offset(struct spool_stream *l, struct bytes key, int64_t *offset,
+                     struct err *e) LEAT_CHECKED;
+// Copies the first record from the offset `from` on to the arena and returns 1, or returns 0.
+int spool_first(struct spool_stream *l, int64_t from, struct arena *a, struct bytes *key,
+                struct spool_row *out, struct err *e) LEAT_CHECKED;
 // Copies the newest value that no later record has replaced, like spool_latest.
 int spool_newest_row(struct spool_stream *l, struct arena *a, struct bytes *value,
                      struct err *e) LEAT_CHECKED;
@@ -112,6 +119,9 @@ int spool_empty_wal(struct spool *s, struct err *e) LEAT_CHECKED;
 int spool_handles(struct spool_stream *l, int64_t from, int64_t to, struct buf *out,
                   struct err *e) LEAT_CHECKED;
 int spool_forget_handles(struct spool_stream *l, struct err *e) LEAT_CHECKED;
+// Adds the size of the records at the offsets [from, to) to *bytes.
+int spool_add_size(struct spool_stream *l, int64_t from, int64_t to, int64_t *bytes,
+                   struct err *e) LEAT_CHECKED;
 // Deletes the records below `offset`, or compacts them if the stream is keyed.
 int spool_trim(struct spool_stream *l, int64_t offset, struct err *e) LEAT_CHECKED;
 

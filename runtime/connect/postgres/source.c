@@ -5,6 +5,7 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
+#include "runtime/connect/backed_up_offsets.h"
 #include "runtime/connect/postgres/pg_receiver.h"
 #include "runtime/plan/plan_postgres_validation.h"
 
@@ -56,6 +57,11 @@ static int64_t stream_compacted_end(struct source_partition *p)
     return stream_of(p)->source->streams[stream_of(p)->i].trimmed;
 }
 
+static int64_t stream_identified_from(struct source_partition *p)
+{
+    return stream_of(p)->source->streams[stream_of(p)->i].identified_from;
+}
+
 static bool stream_coming(struct source_partition *p)
 {
     struct pg_receiver *f = &stream_of(p)->source->receiver;
@@ -93,7 +99,10 @@ static void stream_warning(struct source_partition *p, char *out, size_t size)
     if (s->warning[0] != 0 || s->base64_warning[0] != 0)
         snprintf(out, size, "%s%s%s", s->base64_warning,
                  s->warning[0] != 0 && s->base64_warning[0] != 0 ? "; " : "", s->warning);
+    bool has_rows = s->stream.trimmed < s->stream.end;
     pthread_mutex_unlock(&f->lock);
+    if (has_rows && s->plan->outbox.after == OUTBOX_BACKUP)
+        backed_up_warn(f->path, s->plan->topic, clock_wall_ms(f->host.clock), out, size);
 }
 
 static void stream_lost_columns(struct source_partition *p, char *out, size_t size)
@@ -113,6 +122,7 @@ static void stream_close(struct source_partition *p)
 static const struct source_partition_ops stream_ops = {
     .bounds = stream_bounds,
     .fetch = stream_fetch,
+    .identified_from = stream_identified_from,
     .coming = stream_coming,
     .committed = stream_committed,
     .confirmed = stream_confirmed,

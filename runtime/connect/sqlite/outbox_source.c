@@ -6,19 +6,35 @@
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
+#include "runtime/connect/backed_up_offsets.h"
 
-enum { POLL_MS = 20, POLL_QUIET_MS = 100, QUIET_AFTER_MS = 2000 };
+enum { POLL_MS = 20, POLL_QUIET_MS = 100, QUIET_AFTER_MS = 2000, BACKUP_POLL_MS = 1000 };
 
 // --- the rows of one outbox, as a partition ---
 
 struct outbox_partition {
     struct source_partition base;
     struct outbox_file *file; // belongs to the source, and stays open when the handle is closed
+    const char *job_file;     // the source's
 };
 
 static struct outbox_file *file_of(struct source_partition *p)
 {
     return container_of(p, struct outbox_partition, base)->file;
+}
+
+// Other rows may now have the numbers that the last backup covers.
+static void forget_backup(struct outbox_file *f, const char *job_file)
+{
+    f->backed_up = 0;
+    if (job_file != NULL)
+        (void)backed_up_store(job_file, BYTES_LIT(""), NULL);
+}
+
+static const char *job_file_of(struct source_partition *p)
+{
+    return container_of(p, struct outbox_partition, base)->job_file;
 }
 
 static int rows_bounds(struct source_partition *p, int64_t *start, int64_t *stable, struct err *e)
@@ -34,8 +50,10 @@ static int rows_fetch(struct source_partition *p, int64_t offset, size_t bytes_m
                       int64_t *next, struct err *e)
 {
     struct outbox_file *f = file_of(p);
-    int rc = outbox_file_read(f, offset, bytes_max, out, next, e);
 
+    if (offset < f->backed_up) // the job has started over, as a new version does
+        forget_backup(f, job_file_of(p));
+    int rc = outbox_file_read(f, offset, bytes_max, out, next, e);
     if (rc == 0 && fail_switch("outbox_early")) { // tests: break exactly-once on purpose
         outbox_file_committed(f, *next);
         rc = outbox_file_clean(f, e);
@@ -58,6 +76,15 @@ static int rows_resume(struct source_partition *p, struct source_mark m, struct 
     return outbox_file_resume(file_of(p), m, e);
 }
 
+static void rows_warning(struct source_partition *p, char *out, size_t size)
+{
+    const struct outbox_file *f = file_of(p);
+
+    if (f->plan->after == OUTBOX_BACKUP && job_file_of(p) != NULL &&
+        f->committed > max_i64(f->backed_up, 1))
+        backed_up_warn(job_file_of(p), f->name, clock_wall_ms(f->clock), out, size);
+}
+
 static void rows_close(struct source_partition *p)
 {
     heap_free(container_of(p, struct outbox_partition, base));
@@ -69,6 +96,7 @@ static const struct source_partition_ops rows_ops = {
     .committed = rows_committed,
     .mark = rows_mark,
     .resume = rows_resume,
+    .warning = rows_warning,
     .close = rows_close,
 };
 
@@ -77,6 +105,8 @@ static const struct source_partition_ops rows_ops = {
 struct outbox_source {
     struct source_link link;
     struct clock *clock;
+    char *job_file;         // NULL if the host has none
+    int64_t backup_poll_ms; // when to next look for a new backup
     struct outbox_file *files;
     int n_files;
 };
@@ -106,6 +136,18 @@ static struct uuid id_of(const struct outbox_file *f)
     return id;
 }
 
+static void poll_backups(struct outbox_source *s)
+{
+    int64_t now = clock_mono_ms(s->clock);
+
+    if (s->job_file == NULL || now < s->backup_poll_ms)
+        return;
+    s->backup_poll_ms = now + BACKUP_POLL_MS;
+    for (struct outbox_file *f = s->files; f < s->files + s->n_files; f++)
+        if (f->plan->after == OUTBOX_BACKUP)
+            f->backed_up = backed_up_offset(s->job_file, id_of(f));
+}
+
 static int source_topic(struct source *src, const char *topic, struct source_topic *out,
                         struct err *e)
 {
@@ -114,6 +156,7 @@ static int source_topic(struct source *src, const char *topic, struct source_top
 
     if (f == NULL)
         return s->link.next->ops->topic(s->link.next, topic, out, e);
+    poll_backups(s);
     int rc = outbox_file_poll(f, e);
     *out = (struct source_topic){.id = id_of(f), .n_partitions = 1};
     return rc;
@@ -129,7 +172,7 @@ static struct source_partition *source_open(struct source *src, const char *topi
         return s->link.next->ops->open(s->link.next, topic, id, partition);
     ASSERT(partition == 0);
     struct outbox_partition *p = heap_alloc(sizeof *p);
-    *p = (struct outbox_partition){.base = {&rows_ops}, .file = f};
+    *p = (struct outbox_partition){.base = {&rows_ops}, .file = f, .job_file = s->job_file};
     return &p->base;
 }
 
@@ -138,10 +181,13 @@ static void source_forget(struct source *src, const char *topic, int64_t request
     struct outbox_file *f = find(of(src), topic);
     struct source *next = of(src)->link.next;
 
-    if (f != NULL)
-        outbox_file_forget(f);
-    else if (next->ops->forget != NULL)
-        next->ops->forget(next, topic, request);
+    if (f == NULL) {
+        if (next->ops->forget != NULL)
+            next->ops->forget(next, topic, request);
+        return;
+    }
+    outbox_file_forget(f);
+    forget_backup(f, of(src)->job_file);
 }
 
 static int64_t source_poll(struct source *src)
@@ -173,6 +219,7 @@ static void destroy(struct source_link *link)
 
     for (int i = 0; i < s->n_files; i++)
         outbox_file_deinit(&s->files[i]);
+    heap_free(s->job_file);
     heap_free(s->files);
     heap_free(s);
 }
@@ -185,6 +232,7 @@ struct source_link *outbox_source_new(const struct plan *p, const struct sources
     struct outbox_source *s = heap_alloc(sizeof *s);
 
     *s = (struct outbox_source){.link = {{&outbox_source_ops}, .destroy = destroy}, .clock = clock};
+    s->job_file = host->job_file != NULL ? heap_printf("%s", host->job_file) : NULL;
     s->files = heap_zalloc((size_t)p->n_nodes * sizeof *s->files);
     for (int i = 0; i < p->n_nodes; i++)
         if (outbox_of(&p->nodes[i]) != NULL)
