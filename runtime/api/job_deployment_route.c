@@ -11,7 +11,7 @@ int api_submit_file(struct http_call *c, const struct hosted_job *j, const struc
 {
     struct buf *out = &c->answer.body;
     struct buf fields = BUF_EMPTY;
-    int rc = server_submit_file(api_server(c), j, how, &fields, e);
+    int rc = server_deploy_file(api_server(c), j, how, &fields, e);
 
     if (rc > 0) {
         json_put_open(out, NULL, '{');

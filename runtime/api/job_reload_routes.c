@@ -4,9 +4,6 @@
 // server's disk only: no public route accepts code. For a replicated job, they submit this
 // process's file to the owners.
 #include "runtime/api/route_helpers.h"
-#include "runtime/base/trace.h"
-#include "runtime/record/json_put.h"
-#include "runtime/server/deploy_report.h"
 #include "runtime/server/failover/code_submission.h"
 
 static int submit_file(struct http_call *c, struct hosted_job *j, enum submission_action action,
@@ -23,52 +20,12 @@ static int submit_file(struct http_call *c, struct hosted_job *j, enum submissio
 
 static int get_changes(struct http_call *c, struct hosted_job *j, struct err *e)
 {
-    if (server_replicates(api_server(c), j))
-        return submit_file(c, j, SUBMISSION_PREVIEW, e);
-    buf_append_byte(&c->answer.body, '{');
-    deploy_report_changes(j, server_settings(api_server(c)), BYTES_NULL, &c->answer.body);
-    int rc = deploy_report_upgrades(j, &c->answer.body, e);
-    json_put_close(&c->answer.body, '}');
-    return rc;
-}
-
-struct reload {
-    const char *file;
-    bool from_now;
-    struct buf *out;
-};
-
-static int reload_on_main(struct server *s, void *arg, struct err *e)
-{
-    const struct reload *r = arg;
-    struct hosted_job **jobs;
-    size_t i = server_slot(s, r->file, 0);
-    int rc = server_reload_file(s, i, r->from_now, e);
-    if (rc != 0)
-        return rc;
-    (void)server_jobs(s, &jobs); // the reload may have added shards to the list
-    trace_job(TRACE_INFO, jobs[i]->plan->job, "reloaded");
-    json_put_open(r->out, NULL, '{');
-    deploy_report_reloaded(jobs[i], r->out);
-    return 0;
+    return submit_file(c, j, SUBMISSION_PREVIEW, e);
 }
 
 static int reload_job(struct http_call *c, struct hosted_job *j, struct err *e)
 {
-    struct buf saved = BUF_EMPTY, *out = &c->answer.body;
-    struct reload r = {.file = j->file, .from_now = http_bool(c, "from_now"), .out = out};
-
-    if (server_replicates(api_server(c), j))
-        return submit_file(c, j, SUBMISSION_RELOAD, e);
-    // Describe the job file's changes before the reload, since afterwards there are none.
-    deploy_report_changes(j, server_settings(api_server(c)), BYTES_NULL, &saved);
-    int rc = server_on_main(api_server(c), reload_on_main, &r, e);
-    if (rc != 0)
-        http_answer_problem(&c->answer, rc == LEAT_ECLOSED || hosted_job_passing(rc) ? 503 : 409,
-                            NULL, "%s", e->text);
-    buf_printf(out, ",%s%s", buf_cstr(&saved), rc == 0 ? "}" : "");
-    buf_deinit(&saved);
-    return rc;
+    return submit_file(c, j, SUBMISSION_RELOAD, e);
 }
 
 const struct http_route route_job_changes = {

@@ -77,7 +77,7 @@ static void run_command(struct http_call *c, struct version_command o)
 
 // Handles a switch of a replicated job whose file has changed here, or which runs elsewhere.
 // Returns false if this process is to switch to the code that is deployed already.
-static bool switch_replicated(struct http_call *c, struct hosted_job *j)
+static bool switch_elsewhere(struct http_call *c, struct hosted_job *j)
 {
     struct submission how = {.action = SUBMISSION_SWITCH,
                              .accept = http_bool(c, "accept"),
@@ -85,13 +85,13 @@ static bool switch_replicated(struct http_call *c, struct hosted_job *j)
 
     if (!http_is_forwarded(c) && api_submit_file(c, j, &how, &(struct err){0}) != 0)
         return true;
-    return http_forward(c, hosted_job_name(j), j->shard);
+    return j->plan != NULL && http_forward(c, hosted_job_name(j), j->shard);
 }
 
 static void switch_job(struct http_call *c)
 {
     struct hosted_job *j = api_job(c);
-    bool handled = j == NULL || (server_replicates(api_server(c), j) && switch_replicated(c, j));
+    bool handled = j == NULL || switch_elsewhere(c, j);
 
     hosted_job_release(j);
     if (handled)

@@ -38,7 +38,7 @@ const char *api_operator_name(const struct http_call *c);
 struct deserializer *api_deserializer(struct http_call *c, const struct hosted_job *j);
 
 struct submission;
-// Calls server_submit_file and returns its result. Writes the response unless that is 0.
+// Calls server_deploy_file and returns its result. Writes the response unless that is 0.
 int api_submit_file(struct http_call *c, const struct hosted_job *j, const struct submission *how,
                     struct err *e) LEAT_CHECKED;
 

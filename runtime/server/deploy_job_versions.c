@@ -15,6 +15,7 @@
 #include <stdio.h>
 
 #include "runtime/jobs/job_versions.h"
+#include "runtime/server/deployed_job.h"
 #include "runtime/server/failover/failover.h"
 #include "runtime/server/server_internal.h"
 #include "runtime/jobs/watch.h"
@@ -100,17 +101,13 @@ int deploy_open(struct server *s, size_t i, struct err *e)
 static void install(struct server *s, size_t i, struct hosted_job *j)
 {
     struct job_host host = server_host(s);
-    struct err e = {0};
 
     pthread_rwlock_wrlock(&s->lock);
     if (s->jobs[i]->rebuild != NULL)
         rebuild_suspend(s->jobs[i]->rebuild);
     hosted_job_end(s->jobs[i]);
     (void)failpoint("switch_ended");
-    if (j->state != HOSTED_QUERIES_ONLY && hosted_job_start(j, &host, &e) != 0) {
-        hosted_job_end(j);
-        hosted_job_failed(j, &e);
-    }
+    (void)deployed_shard_start_or_fail(j, &host);
     (void)failpoint("switch_started");
     server_replace(s, i, j);
     pthread_rwlock_unlock(&s->lock);
@@ -167,6 +164,11 @@ int deploy_reload(struct server *s, size_t i, struct hosted_job *j, const struct
     return 1;
 }
 
+const struct plan *server_newest_plan(const struct hosted_job *j)
+{
+    return rebuild_is_active(j->rebuild) ? rebuild_wanted(j->rebuild)->plan : j->plan;
+}
+
 void deploy_tick(struct server *s, size_t i)
 {
     struct hosted_job *j = s->jobs[i];
@@ -193,7 +195,7 @@ void deploy_tick(struct server *s, size_t i)
 // Skips a job that has stopped or is rebuilding, since a rollback may need its old versions.
 void deploy_name_jobs(struct server *s)
 {
-    struct deployed_job *jobs = NULL;
+    struct holding_job *jobs = NULL;
     size_t n = 0, cap = 0;
 
     if (s->backend->broker == NULL)
@@ -203,10 +205,10 @@ void deploy_name_jobs(struct server *s)
 
         if (s->jobs[i]->shard > 0)
             continue;
-        ARRAY_PUSH(jobs, n, cap, ((struct deployed_job){.name = p != NULL ? p->job : NULL}));
+        ARRAY_PUSH(jobs, n, cap, ((struct holding_job){.name = p != NULL ? p->job : NULL}));
         for (int k = 0; p != NULL && k < p->n_nodes; k++)
             if (missing_state_needs_start(&p->nodes[k]))
-                ARRAY_PUSH(jobs, n, cap, ((struct deployed_job){p->job, p->nodes[k].source.topic}));
+                ARRAY_PUSH(jobs, n, cap, ((struct holding_job){p->job, p->nodes[k].source.topic}));
     }
     broker_set_deployed_jobs(s->backend->broker, jobs, n);
     heap_free(jobs);
@@ -260,7 +262,7 @@ int server_go_forward(struct server *s, size_t i, struct err *e)
     struct job_roles roles;
 
     if (j->plan == NULL)
-        return server_reload(s, i, false, e);
+        return server_reload(s, i, e);
     if (j->placeholder)
         return failover_reload_deployed(s, i, e);
     job_roles_read(s->config.data_dir, plan_instance(j->plan), &roles);
@@ -278,7 +280,7 @@ int server_go_forward(struct server *s, size_t i, struct err *e)
     int rc = deploy_clear_declined(s, i, e);
     if (rc != 0)
         return rc;
-    return replicated ? failover_reload_deployed(s, i, e) : server_reload(s, i, false, e);
+    return replicated ? failover_reload_deployed(s, i, e) : server_reload(s, i, e);
 }
 
 int server_approve_rebuild(struct server *s, size_t i, bool waited, bool accept, bool hold,

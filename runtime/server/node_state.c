@@ -119,9 +119,9 @@ static void note_owner(void *arg, const struct peer_report *report)
 
 static void count_shards(struct server *s, struct node_facts *f)
 {
-    const struct replicated_shard *shard = s->failover != NULL ? s->failover->first : NULL;
+    const struct replicated_shard *shard = failover_first(s);
 
-    for (; shard != NULL; shard = shard->next) {
+    for (; shard != NULL; shard = failover_next(shard)) {
         struct job_location at = server_locate(s, shard->job, shard->shard.index);
         struct owner_search search = {.address = at.peer.text,
                                       .responds = at.place == JOB_PLACE_HERE};

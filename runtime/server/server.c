@@ -12,6 +12,8 @@
 #include "runtime/io/tls.h"
 #include "runtime/jobs/stored_edition.h"
 #include "runtime/server/certificates.h"
+#include "runtime/server/deployed_job.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/io/privileges.h"
 #include "runtime/jobs/parallel_load.h"
 #include "runtime/jobs/unused_param_check.h"
@@ -274,10 +276,10 @@ static int start_jobs(struct server *s, struct err *e)
         server_audit_job(s, i, "StartJob");
         int rc = deploy_open(s, i, &why);
         struct hosted_job *j = s->jobs[i];
-        if (rc == 0 && (j->state == HOSTED_QUERIES_ONLY || hosted_job_start(j, &host, &why) == 0))
+        if (rc != 0)
+            hosted_job_failed(j, &why);
+        else if (deployed_shard_start_or_fail(j, &host))
             continue;
-        hosted_job_end(j);
-        hosted_job_failed(j, &why);
         if (s->config.all_or_none)
             return err_set(e, LEAT_ESTOPPED, "a job has not started; see the line above");
     }
@@ -453,6 +455,7 @@ void server_stop(struct server *s)
     server_peers_close(s);
     http_free(s->http);
     failover_free(s);
+    deployed_jobs_free(s);
     http_logins_deinit(&s->logins);
     if (s->validator != NULL) // the broker's loop uses it, and it uses the registries
         broker_stop(s->backend->broker);
@@ -511,7 +514,6 @@ void server_replace(struct server *s, size_t i, struct hosted_job *j)
 static void run_again(struct server *s, size_t i, const struct job_host *host)
 {
     struct hosted_job *old = s->jobs[i], *again = hosted_job_new_like(old);
-    struct err e = {0};
 
     if (old->plan == NULL || old->placeholder ||
         (old->state == HOSTED_QUERIES_ONLY && old->instance == NULL)) {
@@ -519,10 +521,7 @@ static void run_again(struct server *s, size_t i, const struct job_host *host)
         return;
     }
     hosted_job_adopt(again, old);
-    if (hosted_job_start(again, host, &e) != 0) {
-        hosted_job_end(again);
-        hosted_job_failed(again, &e);
-    }
+    (void)deployed_shard_start_or_fail(again, host);
     server_replace(s, i, again);
 }
 
@@ -538,8 +537,10 @@ static int change_over(struct server *s, size_t i, struct hosted_job *j,
     rc = failover_check_outbox(s, i, j, e);
     if (rc == 0)
         rc = version_files_end_build(host->data_dir, plan_instance(j->plan), 0, e);
+    if (rc == 0 && (rc = failpoint("reload_start")) != 0)
+        (void)err_set(e, rc, "the job's database cannot be opened");
     if (rc == 0)
-        rc = hosted_job_start(j, host, e);
+        rc = deployed_shard_start(j, host, e);
     if (rc != 0) {
         server_discard(j);
         run_again(s, i, host);
@@ -557,16 +558,8 @@ void server_add(struct server *s, const char *file)
     pthread_rwlock_wrlock(&s->lock);
     s->jobs = heap_realloc(s->jobs, (s->n_jobs + 1) * sizeof *s->jobs);
     s->jobs[s->n_jobs++] = j;
+    (void)deployed_job_add(s, NULL, s->n_jobs - 1);
     pthread_rwlock_unlock(&s->lock);
-}
-
-int server_reload(struct server *s, size_t i, bool from_now, struct err *e)
-{
-    struct job_host host = server_host(s);
-
-    ASSERT(!failover_hosts(s, i));
-    host.from_now = host.from_now || from_now;
-    return server_reload_with(s, i, &s->config.script, &host, e);
 }
 
 int server_reload_with(struct server *s, size_t i, const struct script_options *options,
@@ -596,13 +589,8 @@ int server_reload_with(struct server *s, size_t i, const struct script_options *
     } else {
         server_discard(j);
     }
-    if (rc != 0) {
-        pthread_rwlock_wrlock(&s->lock);
-        snprintf(s->jobs[i]->note, sizeof s->jobs[i]->note, "%s", e->text);
-        if (s->jobs[i]->plan == NULL)
-            hosted_job_step(s->jobs[i], HOSTED_ON_FAILED, e->text);
-        pthread_rwlock_unlock(&s->lock);
-    }
+    if (rc != 0)
+        server_note_shard(s, i, e);
     DEBUG_ASSERT(server_is_sound(s));
     return rc;
 }
@@ -620,7 +608,7 @@ static void start_again(struct server *s, size_t i)
     again->rests = old->rests && rebuild_is_active(old->rebuild);
     rc = http_check_job(s->http, &again->http, hosted_job_face(old), &e);
     if (rc == 0)
-        rc = hosted_job_start(again, &host, &e);
+        rc = deployed_shard_start(again, &host, &e);
     pthread_rwlock_wrlock(&s->lock);
     if (rc == 0) {
         server_replace(s, i, again);
@@ -676,9 +664,9 @@ static void load_when_there(struct server *s, size_t i)
     pthread_rwlock_unlock(&s->lock);
     if (!job_subjects_available(s->jobs[i], &s->config.script))
         return;
-    if (server_reload(s, i, false, &e) == 0) {
+    if (server_reload(s, i, &e) == 0) {
         server_audit_job(s, i, "StartJob");
-        server_complete_shards(s, i);
+        server_complete_shards(deployed_job_of_slot(s, i));
         return;
     }
     if (s->jobs[i]->state != HOSTED_AWAITS_SUBJECT) // an older version has taken the slot
@@ -693,6 +681,9 @@ static void load_when_there(struct server *s, size_t i)
 void server_look(struct server *s)
 {
     deploy_prune(s);
+    for (struct deployed_job *job = s->deployed; job != NULL; job = job->next)
+        if (!deployed_job_is_replicated(job))
+            deployed_job_retry(job);
     for (size_t i = 0; i < s->n_jobs; i++) {
         size_t at = (s->last_retried + 1 + i) % s->n_jobs;
         struct hosted_job *j = s->jobs[at];

@@ -13,8 +13,8 @@
 //
 // A job is reloaded from its file beside the one that runs: whatever can be found wrong with it is
 // found before the old one is ended, which happens after its current step. Until the new one runs,
-// queries are answered by what the old one has left. (server_reload) Another version
-// is built beside the old one first (jobs/rebuild/rebuild.h).
+// queries are answered by what the old one has left. (server_reload_file) Another
+// version is built beside the old one first (jobs/rebuild/rebuild.h).
 #ifndef LEAT_SERVER_SERVER_H
 #define LEAT_SERVER_SERVER_H
 
@@ -110,13 +110,10 @@ struct backend *server_home(struct server *s);
 // Gives the list of jobs and returns its length. Only for the thread that started the server.
 size_t server_jobs(const struct server *s, struct hosted_job ***jobs);
 
-// Loads the i-th job's file again and lets it take the place of the one that runs, on the thread
-// that started the server. When it cannot, the old one goes on, the error says why, and the job's
-// note does. `from_now` allows for this once what server_config.from_now allows always.
-int server_reload(struct server *s, size_t i, bool from_now, struct err *e) LEAT_CHECKED;
-// Calls server_reload for all shards of a job, whose shard 0 is in slot `first`. A change that one
-// running shard refuses is applied to none.
-int server_reload_file(struct server *s, size_t first, bool from_now, struct err *e) LEAT_CHECKED;
+// Rolls the file of a job out to its shards (deployed_job.h), on the thread that started the server.
+// When a shard cannot take it, the old code goes on, the error says why, and the job's note does.
+// Returns 1 for a replicated job, whose owners get a changed file in the background.
+int server_reload_file(struct server *s, const char *file, struct err *e) LEAT_CHECKED;
 // Returns the index of the slot for that shard of a job file. Other threads than the main one need
 // server_jobs_lock.
 size_t server_slot(const struct server *s, const char *file, int shard);
@@ -128,7 +125,7 @@ int server_go_back(struct server *s, size_t i, struct err *e) LEAT_CHECKED;
 // is whether a rebuild required intervention before.
 int server_approve_rebuild(struct server *s, size_t i, bool waited, bool accept, bool hold,
                            struct err *e) LEAT_CHECKED;
-// Appends a job that is not loaded yet, for server_reload to start.
+// Appends a job that is not loaded yet, for server_reload_file to start.
 void server_add(struct server *s, const char *file);
 
 // Returns 0, or the reason why the server must stop: its cluster has refused or removed the node.

@@ -15,6 +15,9 @@
 #include "runtime/base/list.h"
 #include "runtime/http/login_sessions.h"
 
+struct deployed_job;
+struct submission;
+
 struct server {
     struct server_config config;
     struct backend *backend;
@@ -33,6 +36,7 @@ struct server {
     pthread_rwlock_t lock; // guards `jobs`: the main thread writes, other threads read
     struct hosted_job **jobs;
     size_t n_jobs;
+    _Atomic(struct deployed_job *) deployed; // the first job; `jobs` has a slot for each shard
     int64_t started_ms;
     pthread_mutex_t gate; // held while a job reruns a record suspected of a crash (suspect.c)
     char token[SECRET_SIZE];
@@ -59,19 +63,30 @@ void server_discard(struct hosted_job *j);
 // Replaces the stopped i-th job by `j`, which takes over its HTTP routes and any rebuild. The
 // caller holds s->lock for writing.
 void server_replace(struct server *s, size_t i, struct hosted_job *j);
-// Like server_reload, with the job file or stored code of `options`, and the flags of `host`.
+// Loads the job file or stored code of `options`, and lets it replace the i-th job.
 int server_reload_with(struct server *s, size_t i, const struct script_options *options,
                        const struct job_host *host, struct err *e) LEAT_CHECKED;
 
 // --- server_shards.c ---
 
-// At startup, adds and loads the slots of all shards but the first, after that shard's slot.
+// At startup, loads all shards but the first into the slots after it, and lists the deployed jobs.
 int server_load_shards(struct server *s, struct err *e) LEAT_CHECKED;
 // Checks that the loaded job `j` has the stored number of shards, and may take the i-th slot.
 int server_check_shards(const struct server *s, size_t i, const struct hosted_job *j,
                         struct err *e) LEAT_CHECKED;
-// Appends and starts the missing shards of the i-th job, which has loaded only after startup.
-void server_complete_shards(struct server *s, size_t i);
+// Appends and starts the missing shards of a job that has loaded only after startup.
+void server_complete_shards(struct deployed_job *job);
+// Checks or applies code for the i-th job, which is not replicated. Empty code stands for its file.
+int server_ask_shard(struct server *s, size_t i, const struct submission *how,
+                     struct err *e) LEAT_CHECKED;
+// Reloads the i-th job, which is not replicated, from its file.
+int server_reload(struct server *s, size_t i, struct err *e) LEAT_CHECKED;
+// Rolls the file out to the shards of a job that is not replicated.
+int server_roll_out(struct deployed_job *job, const struct submission *how,
+                    struct err *e) LEAT_CHECKED;
+// Show why a reload has failed, in the status of one shard or of all.
+void server_note_shard(struct server *s, size_t i, const struct err *why);
+void server_note_refusal(const struct deployed_job *job, const struct err *why);
 
 // --- deploy_job_versions.c ---
 
@@ -82,6 +97,8 @@ int deploy_reload(struct server *s, size_t i, struct hosted_job *j, const struct
                   struct err *e) LEAT_CHECKED;
 // Allows the version that was rolled back to be built again.
 int deploy_clear_declined(struct server *s, size_t i, struct err *e) LEAT_CHECKED;
+// Returns the plan that the slot is to run: that of a rebuild, or else its own, which may be NULL.
+const struct plan *server_newest_plan(const struct hosted_job *j);
 void deploy_tick(struct server *s, size_t i);
 // Tells the broker which jobs are deployed, so that retention waits for no others.
 void deploy_name_jobs(struct server *s);

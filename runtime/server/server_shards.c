@@ -12,13 +12,8 @@
 #include "runtime/base/trace.h"
 #include "runtime/jobs/job_shards.h"
 #include "runtime/jobs/job_subjects.h"
+#include "runtime/server/deployed_job.h"
 #include "runtime/server/failover/failover.h"
-#include "runtime/server/failover/failover.h"
-
-static bool has_file(const struct hosted_job *j, const char *file)
-{
-    return strcmp(j->file, file) == 0;
-}
 
 // Returns how many slots the job of slot `i` needs, which is 1 unless it is a loaded shard 0.
 static int slots_needed(const struct server *s, size_t i)
@@ -37,14 +32,12 @@ static struct hosted_job *new_shard(const struct hosted_job *first, int shard)
     return j;
 }
 
-// Inserts a slot. Indexes may change only before the server's jobs have started.
+// Inserts a slot, under the jobs' lock. Indexes may change only before the jobs have started.
 static void insert_slot(struct server *s, size_t at, struct hosted_job *j)
 {
-    pthread_rwlock_wrlock(&s->lock);
     s->jobs = heap_realloc(s->jobs, (s->n_jobs + 1) * sizeof *s->jobs);
     memmove(&s->jobs[at + 1], &s->jobs[at], (s->n_jobs++ - at) * sizeof *s->jobs);
     s->jobs[at] = j;
-    pthread_rwlock_unlock(&s->lock);
 }
 
 // --- at startup ---
@@ -78,7 +71,9 @@ int server_load_shards(struct server *s, struct err *e)
 
             if (rc != 0 && failover_load_outline(s, j, &why))
                 rc = 0;
+            pthread_rwlock_wrlock(&s->lock);
             insert_slot(s, i + (size_t)shard, j);
+            pthread_rwlock_unlock(&s->lock);
             if (rc == 0)
                 rc = failover_check_job(s, i + (size_t)shard, j, &why);
             if (rc != 0 && s->config.all_or_none)
@@ -87,6 +82,9 @@ int server_load_shards(struct server *s, struct err *e)
                 hosted_job_failed(j, &why);
         }
     }
+    struct deployed_job *job = NULL;
+    for (size_t i = 0; i < s->n_jobs; i++)
+        job = deployed_job_add(s, s->jobs[i]->shard > 0 ? job : NULL, i);
     return 0;
 }
 
@@ -105,89 +103,103 @@ int server_check_shards(const struct server *s, size_t i, const struct hosted_jo
     return job_shards_check_stored(s->config.data_dir, j->plan, e);
 }
 
-void server_complete_shards(struct server *s, size_t i)
+void server_complete_shards(struct deployed_job *job)
 {
-    int present = 0;
+    struct server *s = job->server;
+    size_t first = job->shards[0].slot;
 
-    for (size_t k = 0; k < s->n_jobs && slots_needed(s, i) > 1; k++)
-        present += has_file(s->jobs[k], s->jobs[i]->file);
-    for (int shard = present; shard > 0 && shard < slots_needed(s, i); shard++) {
-        struct hosted_job *j = new_shard(s->jobs[i], shard);
+    for (int shard = job->n_shards; shard < slots_needed(s, first); shard++) {
+        struct hosted_job *j = new_shard(s->jobs[first], shard);
         struct err e = {0};
 
         hosted_job_step(j, HOSTED_ON_ADDED, NULL);
+        pthread_rwlock_wrlock(&s->lock);
         insert_slot(s, s->n_jobs, j);
-        if (server_reload(s, s->n_jobs - 1, false, &e) != 0)
-            trace_job(TRACE_ERROR, hosted_job_name(s->jobs[i]), "shard %d has not started: %s",
+        (void)deployed_job_add(s, job, s->n_jobs - 1);
+        pthread_rwlock_unlock(&s->lock);
+        if (server_reload(s, s->n_jobs - 1, &e) != 0)
+            trace_job(TRACE_ERROR, hosted_job_name(s->jobs[first]), "shard %d has not started: %s",
                       shard, e.text);
     }
 }
 
-// Checks that a running shard would accept the saved file as a change of its version.
-static int check_in_place(struct server *s, const struct hosted_job *running, bool from_now,
-                          struct err *e)
+// Checks that a running shard would accept the code as a change of its version.
+static int check_in_place(const struct hosted_job *running, const struct script_options *options,
+                          const struct job_host *host, struct err *e)
 {
-    if (running->state != HOSTED_RUNNING || !plan_is_sharded(running->plan))
+    if (running->state != HOSTED_RUNNING)
         return 0;
 
     struct hosted_job *j = hosted_job_new_like(running);
-    struct job_host host = server_host(s);
-    int rc = hosted_job_load(j, &s->config.script, e);
+    int rc = hosted_job_load(j, options, e);
 
-    host.from_now = host.from_now || from_now;
     if (rc == 0 && j->plan->version == running->plan->version &&
         strcmp(j->plan->job, running->plan->job) == 0)
-        rc = hosted_job_check(j, &host, e);
+        rc = hosted_job_check(j, host, e);
     server_discard(j);
     return rc;
 }
 
-// Asks all shards before any of them changes, since one that has read nothing yet would accept a
-// change that the others refuse.
-static int check_all_shards(struct server *s, const char *file, bool from_now, struct err *e)
+int server_ask_shard(struct server *s, size_t i, const struct submission *how, struct err *e)
 {
-    int rc = 0;
+    struct script_options options = s->config.script;
+    struct job_host host = server_host(s);
 
-    for (size_t i = 0; i < s->n_jobs && rc == 0; i++)
-        if (has_file(s->jobs[i], file))
-            rc = check_in_place(s, s->jobs[i], from_now, e);
+    ASSERT(!failover_hosts(s, i));
+    options.code = how->code;
+    host.from_now = host.from_now || how->from_now;
+    if (how->action == SUBMISSION_CHECK)
+        return check_in_place(s->jobs[i], &options, &host, e);
+    return server_reload_with(s, i, &options, &host, e);
+}
+
+int server_reload(struct server *s, size_t i, struct err *e)
+{
+    return server_ask_shard(s, i, &(struct submission){.action = SUBMISSION_RELOAD}, e);
+}
+
+void server_note_shard(struct server *s, size_t i, const struct err *why)
+{
     pthread_rwlock_wrlock(&s->lock);
-    for (size_t i = 0; i < s->n_jobs && rc != 0; i++)
-        if (has_file(s->jobs[i], file))
-            snprintf(s->jobs[i]->note, sizeof s->jobs[i]->note, "%s", e->text);
+    snprintf(s->jobs[i]->note, sizeof s->jobs[i]->note, "%s", why->text);
+    if (s->jobs[i]->plan == NULL)
+        hosted_job_step(s->jobs[i], HOSTED_ON_FAILED, why->text);
     pthread_rwlock_unlock(&s->lock);
+}
+
+void server_note_refusal(const struct deployed_job *job, const struct err *why)
+{
+    for (int i = 0; i < job->n_shards; i++)
+        server_note_shard(job->server, job->shards[i].slot, why);
+}
+
+int server_roll_out(struct deployed_job *job, const struct submission *how, struct err *e)
+{
+    struct server *s = job->server;
+    struct hosted_job *saved = hosted_job_new(job->file);
+    struct submission same = *how;
+    struct buf unused = BUF_EMPTY;
+    // The file is read once, so that all shards get the same code.
+    int rc = job->n_shards > 1 ? hosted_job_load(saved, &s->config.script, e) : 0;
+
+    if (saved->plan != NULL)
+        same.code = saved->plan->code;
+    if (rc == 0)
+        rc = deployed_job_roll_out(job, &same, &unused, e);
+    else
+        server_note_refusal(job, e);
+    server_complete_shards(job);
+    server_discard(saved);
+    buf_deinit(&unused);
     return rc;
 }
 
-int server_reload_file(struct server *s, size_t first, bool from_now, struct err *e)
+int server_reload_file(struct server *s, const char *file, struct err *e)
 {
-    if (failover_hosts(s, first))
-        return failover_reload_file(s, first, e);
+    struct deployed_job *job = deployed_job_of_file(s, file);
+    int rc = deployed_job_is_replicated(job)
+                 ? failover_reload_file(s, job->shards[0].slot, e)
+                 : server_roll_out(job, &(struct submission){.action = SUBMISSION_RELOAD}, e);
 
-    char *file = heap_strdup(s->jobs[first]->file);
-    int rc = check_all_shards(s, file, from_now, e);
-    size_t n = rc == 0 ? s->n_jobs : 0;
-
-    ASSERT(s->jobs[first]->shard == 0);
-    for (size_t i = first; i < n; i++) {
-        struct err later = {0};
-
-        if (!has_file(s->jobs[i], file) || failover_hosts(s, i))
-            continue;
-        int result = server_reload(s, i, from_now, rc == 0 ? e : &later);
-        rc = rc != 0 ? rc : result;
-    }
-    heap_free(file);
-    server_complete_shards(s, first);
-    return rc;
-}
-
-size_t server_slot(const struct server *s, const char *file, int shard)
-{
-    size_t i = 0;
-
-    while (i < s->n_jobs && (s->jobs[i]->shard != shard || !has_file(s->jobs[i], file)))
-        i++;
-    ASSERT(i < s->n_jobs);
-    return i;
+    return rc != 0 ? rc : deployed_job_is_replicated(job);
 }

@@ -13,7 +13,7 @@ set(need_test_build job_consuming.py state_log.py)
 leat_outside_tests(external ${scripts} failover_guide.py probes.py damaged_copies.py)
 leat_outside_tests(external ${need_test_build} WITH TIER optimised sanitizers)
 leat_outside_tests(external ${scripts} ${need_test_build} VARIANT kafka WITH ${on_kafka})
-leat_outside_tests(external lease.py)
+leat_outside_tests(external lease.py rollouts.py)
 leat_outside_tests(external tls_sasl_acls.py replication_acls.py WITH --cluster kafka TIER kafka)
 
 # How soon the lag is 0 depends on the machine. --fan 4 keeps one job from dominating the outputs.

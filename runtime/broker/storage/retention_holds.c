@@ -12,7 +12,7 @@ enum { MINUTE_MS = 60 * 1000, KIB = 1024, MIB = 1024 * KIB };
 
 void retention_holds_init(struct retention_holds *h, struct broker *b)
 {
-    static const struct deployed_job any_job;
+    static const struct holding_job any_job;
 
     *h = (struct retention_holds){.deployed = &any_job,
                                   .n_deployed = 1,
@@ -43,10 +43,10 @@ void retention_holds_deinit(struct retention_holds *h)
 
 // --- readers ---
 
-static const struct deployed_job *copy_jobs(const struct deployed_job *jobs, size_t n,
-                                            struct arena *a)
+static const struct holding_job *copy_jobs(const struct holding_job *jobs, size_t n,
+                                           struct arena *a)
 {
-    struct deployed_job *copy = arena_zalloc(a, (n + 1) * sizeof *copy);
+    struct holding_job *copy = arena_zalloc(a, (n + 1) * sizeof *copy);
 
     for (size_t i = 0; i < n; i++) {
         copy[i].name = jobs[i].name != NULL ? arena_strdup(a, jobs[i].name) : NULL;
@@ -55,7 +55,7 @@ static const struct deployed_job *copy_jobs(const struct deployed_job *jobs, siz
     return copy;
 }
 
-void broker_set_deployed_jobs(struct broker *b, const struct deployed_job *jobs, size_t n)
+void broker_set_deployed_jobs(struct broker *b, const struct holding_job *jobs, size_t n)
 {
     struct retention_holds *h = &b->keeper.holds;
 
@@ -153,7 +153,7 @@ static size_t readers_of(struct retention_holds *h, struct slot *slot, const str
     *out = &h->unknown;
     if (h->why_unknown.code != 0)
         return 1;
-    for (const struct deployed_job *j = h->jobs; j < h->jobs + h->n_jobs; j++) {
+    for (const struct holding_job *j = h->jobs; j < h->jobs + h->n_jobs; j++) {
         if (j->topic == NULL || strcmp(j->topic, partition_topic(p)) != 0 ||
             has_position(j->name, stored, n_stored))
             continue;

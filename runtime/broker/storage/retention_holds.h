@@ -33,7 +33,7 @@ struct retention_notes {
 };
 
 // A job of the server, with one of the topics that it reads from the start, if any.
-struct deployed_job {
+struct holding_job {
     const char *name; // NULL for a file that does not load, which may be any job
     const char *topic;
 };
@@ -49,7 +49,7 @@ struct retention_holds {
     struct broker *broker;
     // The state of the current pass.
     struct positions positions;
-    const struct deployed_job *jobs; // a copy of `deployed`
+    const struct holding_job *jobs; // a copy of `deployed`
     size_t n_jobs;
     struct position *readers; // those of one partition
     size_t cap_readers;
@@ -62,7 +62,7 @@ struct retention_holds {
     pthread_mutex_t lock; // guards the fields below
     struct retention_notes notes;
     struct arena names;
-    const struct deployed_job *deployed; // in `names`
+    const struct holding_job *deployed; // in `names`
     size_t n_deployed;
 };
 
@@ -83,7 +83,7 @@ void retention_holds_end(struct retention_holds *h);
 
 // Sets the jobs that retention waits for. Until then, and while one has no name, it waits for every
 // job that has files. In a cluster it also waits for each job that has a state log.
-void broker_set_deployed_jobs(struct broker *b, const struct deployed_job *jobs, size_t n);
+void broker_set_deployed_jobs(struct broker *b, const struct holding_job *jobs, size_t n);
 // Copies the lasting notes of the last pass.
 const struct retention_note *broker_retention_notes(struct broker *b, struct arena *a, size_t *n);
 

@@ -5,7 +5,6 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
-#include "runtime/server/failover/code_submission.h"
 #include "runtime/server/server_hardening.h"
 
 void job_reload_init(struct job_reload *r, struct serve_settings *s)
@@ -29,16 +28,16 @@ static void reload(struct job_reload *r, size_t i)
     struct hosted_job **jobs;
     struct err e = {0};
     size_t slot = server_slot(r->server, r->watches[i].file, 0);
-    int rc = server_reload_file(r->server, slot, false, &e);
+    int rc = server_reload_file(r->server, r->watches[i].file, &e);
 
     (void)server_jobs(r->server, &jobs);
-    if (rc == 0 && !server_replicates(r->server, jobs[slot])) { // else its owner reports it
+    if (rc == 0) { // the owner of a replicated job reports it
         server_audit_job(r->server, slot, "ReloadJob");
         live_say(r->live, hosted_job_name(jobs[slot]), "reloaded");
     }
-    if (rc != 0 && hosted_job_passing(rc))
+    if (rc < 0 && hosted_job_passing(rc))
         watch_again(&r->watches[i]);
-    if (rc != 0 && !live_draws(r->live))
+    if (rc < 0 && !live_draws(r->live))
         trace_job(TRACE_ERROR, hosted_job_name(jobs[slot]), "not reloaded: %s", e.text);
 }
 

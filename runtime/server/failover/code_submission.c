@@ -183,17 +183,6 @@ void submission_record_first(struct replicated_shard *shard)
     buf_deinit(&code);
 }
 
-// Returns the job's next shard after `shard`, or NULL.
-static struct replicated_shard *next_of_job(const struct replicated_shard *shard)
-{
-    struct replicated_shard *next = shard->next;
-
-    while (next != NULL && strcmp(next->job, shard->job) != 0) {
-        next = next->next;
-    }
-    return next;
-}
-
 // Loads the file for all shards of the job. `arg` is the first of them.
 static int read_file_on_main(struct server *s, void *arg, struct err *e)
 {
@@ -204,7 +193,8 @@ static int read_file_on_main(struct server *s, void *arg, struct err *e)
     if (rc == 0) {
         rc = failover_check_job(s, first->slot, j, e);
     }
-    for (struct replicated_shard *shard = first; shard != NULL; shard = next_of_job(shard)) {
+    for (struct replicated_shard *shard = first; shard != NULL;
+         shard = failover_next_of_job(shard)) {
         if (rc == 0) {
             shard->pending = shard->pending || shard->outlined;
             set_file(shard, j);
@@ -234,7 +224,7 @@ int failover_reload_file(struct server *s, size_t i, struct err *e)
     int rc = read_file_on_main(s, first, e);
 
     for (struct replicated_shard *shard = first; shard != NULL && rc == 0;
-         shard = next_of_job(shard)) {
+         shard = failover_next_of_job(shard)) {
         struct job_status status;
 
         shard->pending = shard->pending || is_due(shard);
@@ -257,7 +247,8 @@ static void adopt_saved(struct replicated_shard *first)
         return;
     }
     (void)copy_file(first, &code);
-    for (struct replicated_shard *shard = first; shard != NULL; shard = next_of_job(shard)) {
+    for (struct replicated_shard *shard = first; shard != NULL;
+         shard = failover_next_of_job(shard)) {
         if (script_code_digest(buf_bytes(&code), false) == shard->deployed_digest) {
             (void)!record(shard, buf_bytes(&code), &ignored);
         }
@@ -270,13 +261,14 @@ static void adopt_saved(struct replicated_shard *first)
 void submission_watch_file(struct replicated_shard *first)
 {
     struct server *s = first->server;
-    uint64_t state = watch_state(first->file);
+    uint64_t state = watch_state(first->deployed->file);
     bool is_deployed = false;
 
     pthread_mutex_lock(&s->failover->submit_lock);
     uint64_t digest = first->saved_digest;
     if (state != first->saved_state || first->outlined) {
-        struct plan *saved = preview_load(first->file, &s->config.script, &(struct err){0});
+        struct plan *saved =
+            preview_load(first->deployed->file, &s->config.script, &(struct err){0});
 
         if (saved != NULL && first->outlined) {
             (void)!server_on_main(s, read_file_on_main, first, &(struct err){0});
@@ -287,7 +279,8 @@ void submission_watch_file(struct replicated_shard *first)
         first->saved_state = state;
         plan_free(saved);
     }
-    for (struct replicated_shard *shard = first; shard != NULL; shard = next_of_job(shard)) {
+    for (struct replicated_shard *shard = first; shard != NULL;
+         shard = failover_next_of_job(shard)) {
         shard->saved_digest = digest;
         is_deployed = is_deployed || (digest != 0 && digest == shard->deployed_digest &&
                                       digest != shard->submitted_digest && !shard->pending);
@@ -396,93 +389,63 @@ static int send_to_next_owner(struct replicated_shard *shard, const struct submi
 
 // --- submitting to all shards ---
 
-// The submission of one job file to some shards of its job.
-struct batch {
-    struct submission how;
-    struct replicated_shard *shards[SHARDS_MAX];
-    int n_shards;
-    bool automatic; // whether startup or SIGHUP has caused it, and not a command
-    struct buf code;
-    struct buf json; // the first shard's response, or that of the shard that has refused
-};
-
-static int send_in_batch(struct batch *b, int i, enum submission_action action, struct err *e)
+int submission_ask(struct replicated_shard *shard, const struct submission *how, struct buf *out,
+                   struct err *e)
 {
-    struct submission how = b->how;
-    struct buf json = BUF_EMPTY;
+    bool is_automatic = how->occasion == SUBMISSION_AT_START;
+    struct submission sent = *how;
 
-    how.action = action;
-    how.code = buf_bytes(&b->code);
-    if (b->automatic) {
-        how.condition =
-            submission_file_has_changed(b->shards[i]) ? DEPLOY_UNLESS_LOWER : DEPLOY_IF_NEWEST;
+    if (is_automatic) {
+        sent.condition =
+            submission_file_has_changed(shard) ? DEPLOY_UNLESS_LOWER : DEPLOY_IF_NEWEST;
     }
-    int rc = b->automatic ? submission_send(b->shards[i], &how, &json, e)
-                          : send_to_next_owner(b->shards[i], &how, &json, e);
-    if (rc != 0 || i == 0) {
-        buf_clear(&b->json);
-        buf_append_bytes(&b->json, buf_bytes(&json));
+    int rc = how->occasion == SUBMISSION_BY_COMMAND ? send_to_next_owner(shard, &sent, out, e)
+                                                    : submission_send(shard, &sent, out, e);
+    if (rc != 0 || how->action == SUBMISSION_CHECK) {
+        return rc;
     }
-    buf_deinit(&json);
-    return rc;
-}
-
-// Asks all shards before any of them changes, since one that has read nothing yet would accept a
-// change that the others refuse.
-static int run_batch(struct batch *b, struct err *e)
-{
-    uint64_t digest = script_code_digest(buf_bytes(&b->code), false);
-    int rc = 0;
-
-    for (int i = 0; i < b->n_shards && b->n_shards > 1 && rc == 0; i++) {
-        rc = send_in_batch(b, i, SUBMISSION_CHECK, e);
+    if (sent.condition != DEPLOY_IF_NEWEST) { // else it may have been ignored
+        shard->deployed_digest = script_code_digest(how->code, false);
     }
-    for (int i = 0; i < b->n_shards && rc == 0; i++) {
-        struct replicated_shard *shard = b->shards[i];
-
-        rc = send_in_batch(b, i, b->how.action, e);
-        if (rc == 0 && (!b->automatic ||
-                        submission_file_has_changed(shard))) { // else it may have been ignored
-            shard->deployed_digest = digest;
-        }
-        if (rc == 0) {
-            rc = record(shard, buf_bytes(&b->code), e);
-        }
-        if (rc == 0 && !submission_file_has_changed(shard)) {
-            shard->pending = false;
-        }
+    rc = record(shard, how->code, e);
+    if (rc == 0 && !submission_file_has_changed(shard)) {
+        shard->pending = false;
     }
     return rc;
 }
 
 struct refusal {
-    struct batch *batch;
+    struct replicated_shard *first, *only;
+    uint64_t digest;
     const char *text;
 };
 
-static int note_on_main(struct server *s, void *arg, struct err *e)
+static int give_up_on_main(struct server *s, void *arg, struct err *e)
 {
     const struct refusal *r = arg;
 
     (void)s, (void)e;
-    for (int i = 0; i < r->batch->n_shards; i++) {
-        failover_set_note(r->batch->shards[i], r->text);
+    for (struct replicated_shard *shard = r->first; shard != NULL;
+         shard = failover_next_of_job(shard)) {
+        if ((r->only != NULL && shard != r->only) || !(shard->pending || is_due(shard))) {
+            continue;
+        }
+        shard->pending = shard->pending && shard->file_digest != r->digest;
+        if (!shard->deployed->shards[shard->shard.index].is_behind) { // else a retry may succeed
+            failover_set_note(shard, r->text);
+        }
     }
     return 0;
 }
 
-// Gives up a submission that an owner has refused. The file still counts as changed.
-static void give_up(struct batch *b, const struct err *why)
+// Gives up a submission that an owner has refused, for one shard or else for all that lack it. The
+// file still counts as changed.
+static void give_up(struct replicated_shard *first, struct replicated_shard *only,
+                    struct bytes code, const struct err *why)
 {
-    uint64_t digest = script_code_digest(buf_bytes(&b->code), false);
+    struct refusal r = {first, only, script_code_digest(code, false), why->text};
 
-    for (int i = 0; i < b->n_shards; i++) {
-        if (b->shards[i]->file_digest == digest) {
-            b->shards[i]->pending = false;
-        }
-    }
-    (void)!server_on_main(b->shards[0]->server, note_on_main, &(struct refusal){b, why->text},
-                          &(struct err){0});
+    (void)!server_on_main(first->server, give_up_on_main, &r, &(struct err){0});
 }
 
 static bool may_submit(struct replicated_shard *shard)
@@ -507,64 +470,74 @@ static bool try_settle(struct replicated_shard *shard)
     return shard->suspect_digest == 0;
 }
 
-void submission_send_pending(struct replicated_shard *first)
+static void send_pending(struct replicated_shard *first, bool changed)
 {
-    struct server *s = first->server;
-    struct batch b = {.how = {.from_now = s->config.from_now, .drop = s->config.drop},
-                      .automatic = true};
+    const struct server_config *c = &first->server->config;
+    struct submission how = {
+        .from_now = c->from_now, .drop = c->drop, .occasion = SUBMISSION_AT_START};
+    struct buf code = BUF_EMPTY, json = BUF_EMPTY;
     struct err e = {0};
     int64_t began_ms = clock_mono_ms(clock_system());
-    bool reachable = began_ms >= first->submit_ms;
 
-    pthread_mutex_lock(&s->failover->submit_lock);
-    for (struct replicated_shard *shard = first; shard != NULL; shard = next_of_job(shard)) {
+    how.version = copy_file(first, &code);
+    how.code = buf_bytes(&code);
+    int rc = deployed_job_roll_out(first->deployed, &how, &json, &e);
+    int64_t now = clock_mono_ms(clock_system());
+    first->submit_ms = rc == 0 ? 0 : now + (now - began_ms); // an attempt may pause the job
+    if (rc == 0 && json.n > 0) {
+        trace_job(TRACE_INFO, first->job, "the changed job file is deployed");
+    } else if (rc != 0 && !submission_may_retry(rc)) {
+        trace_job(TRACE_ERROR, first->job, "not reloaded: %s", e.text);
+        give_up(first, NULL, how.code, &e);
+    } else if (rc != 0 && changed && strcmp(first->said, e.text) != 0) {
+        trace_job(TRACE_WARN, first->job, "the changed job file waits to be deployed: %s", e.text);
+    }
+    memcpy(first->said, e.text, sizeof first->said);
+    buf_deinit(&code);
+    buf_deinit(&json);
+}
+
+void submission_send_pending(struct replicated_shard *first)
+{
+    struct failover *f = first->server->failover;
+    const struct replicated_shard *pending = NULL;
+    bool reachable = clock_mono_ms(clock_system()) >= first->submit_ms;
+
+    pthread_mutex_lock(&f->submit_lock);
+    for (struct replicated_shard *shard = first; shard != NULL;
+         shard = failover_next_of_job(shard)) {
         reachable = try_settle(shard) && reachable; // all shards are asked together
         if (shard->pending) {
-            b.shards[b.n_shards++] = shard;
+            pending = pending != NULL ? pending : shard;
             reachable = reachable && may_submit(shard);
         }
     }
-    if (b.n_shards > 0 && reachable) {
-        bool changed = submission_file_has_changed(b.shards[0]);
-
-        b.how.version = copy_file(first, &b.code);
-        int rc = run_batch(&b, &e);
-        int64_t now = clock_mono_ms(clock_system());
-        first->submit_ms = rc == 0 ? 0 : now + (now - began_ms); // an attempt may pause the job
-        if (rc == 0 && b.json.n > 0) {
-            trace_job(TRACE_INFO, first->job, "the changed job file is deployed");
-        } else if (rc != 0 && !submission_may_retry(rc)) {
-            trace_job(TRACE_ERROR, first->job, "not reloaded: %s", e.text);
-            give_up(&b, &e);
-        } else if (rc != 0 && changed && strcmp(first->said, e.text) != 0) {
-            trace_job(TRACE_WARN, first->job, "the changed job file waits to be deployed: %s",
-                      e.text);
-        }
-        memcpy(first->said, e.text, sizeof first->said);
+    if (pending != NULL && reachable) {
+        send_pending(first, submission_file_has_changed(pending));
     }
-    pthread_mutex_unlock(&s->failover->submit_lock);
-    buf_deinit(&b.code);
-    buf_deinit(&b.json);
+    deployed_job_retry(first->deployed);
+    pthread_mutex_unlock(&f->submit_lock);
 }
 
 // --- commands ---
 
-bool server_replicates(struct server *s, const struct hosted_job *j)
+static int submit_loaded(struct replicated_shard *first, struct replicated_shard *own,
+                         struct submission how, struct buf *json, struct err *e)
 {
-    return failover_find(s, hosted_job_name(j), j->shard) != NULL;
-}
+    bool switches = how.action == SUBMISSION_SWITCH;
+    struct buf code = BUF_EMPTY;
 
-static int submit_loaded(struct batch *b, struct buf *json, struct err *e)
-{
-    if (b->how.action == SUBMISSION_SWITCH && !submission_file_has_changed(b->shards[0])) {
+    if (switches && !submission_file_has_changed(own)) {
         return 0;
     }
-    b->how.version = copy_file(b->shards[0], &b->code);
-    int rc = run_batch(b, e);
-    if (rc != 0 && !submission_may_retry(rc) && submission_file_has_changed(b->shards[0])) {
-        give_up(b, e);
+    how.version = copy_file(own, &code);
+    how.code = buf_bytes(&code);
+    int rc = switches ? submission_ask(own, &how, json, e)
+                      : deployed_job_roll_out(own->deployed, &how, json, e);
+    if (rc != 0 && !submission_may_retry(rc)) {
+        give_up(first, switches ? own : NULL, how.code, e);
     }
-    buf_append_bytes(json, buf_bytes(&b->json));
+    buf_deinit(&code);
     return rc != 0 ? rc : 1;
 }
 
@@ -588,32 +561,23 @@ static int preview(struct replicated_shard *shard, const struct hosted_job *j, s
     return rc != 0 ? rc : 1;
 }
 
-int server_submit_file(struct server *s, const struct hosted_job *j, const struct submission *how,
-                       struct buf *json, struct err *e)
+int submission_run_command(struct replicated_shard *own, const struct hosted_job *j,
+                           const struct submission *how, struct buf *json, struct err *e)
 {
-    struct replicated_shard *own = failover_find(s, hosted_job_name(j), j->shard);
+    struct server *s = own->server;
     struct replicated_shard *first = failover_find(s, own->job, 0);
-    struct batch b = {.how = *how, .shards = {own}, .n_shards = 1};
 
     if (how->action == SUBMISSION_PREVIEW) {
         return preview(own, j, json, e);
     }
     first = first != NULL ? first : own;
-    if (how->action == SUBMISSION_RELOAD) {
-        b.n_shards = 0;
-        for (struct replicated_shard *shard = first; shard != NULL; shard = next_of_job(shard)) {
-            b.shards[b.n_shards++] = shard;
-        }
-    }
     pthread_mutex_lock(&s->failover->submit_lock);
     int rc = server_on_main(s, read_file_on_main, first, e);
     if (rc == 0) {
-        rc = submit_loaded(&b, json, e);
+        rc = submit_loaded(first, own, *how, json, e);
     } else if (how->action != SUBMISSION_SWITCH) {
         deploy_report_changes(j, &s->config, BYTES_NULL, json);
     }
     pthread_mutex_unlock(&s->failover->submit_lock);
-    buf_deinit(&b.code);
-    buf_deinit(&b.json);
     return rc;
 }

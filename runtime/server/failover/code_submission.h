@@ -34,26 +34,32 @@ enum submission_action {
 
 enum submission_outcome { SUBMISSION_DONE, SUBMISSION_REFUSED, SUBMISSION_RETRY };
 
+enum submission_occasion {
+    SUBMISSION_BY_COMMAND,
+    SUBMISSION_AT_START, // or at SIGHUP
+    SUBMISSION_ON_RETRY, // of a shard that is behind the others
+};
+
 struct submission {
     enum submission_action action;
     struct bytes code; // a plan's `code`
     int version;       // the job version that the code declares, for the condition
     enum deploy_condition condition;
-    bool from_now, drop; // as in struct jobfile_options
-    bool accept, hold;   // for SUBMISSION_SWITCH, as in rebuild_request_switch
+    bool from_now, drop;               // as in struct jobfile_options
+    bool accept, hold;                 // for SUBMISSION_SWITCH, as in rebuild_request_switch
+    enum submission_occasion occasion; // it is not sent
 };
 
-// Returns whether the job is replicated. Any thread may call this.
-bool server_replicates(struct server *s, const struct hosted_job *j);
 // Returns whether a submission that has failed with `rc` may succeed when it is repeated.
 bool submission_may_retry(int rc);
 
 // The next two functions block, and are not for the server's main thread.
 
-// Reads the file of the replicated job again, and submits it instead of `how->code`: for a reload
-// to all shards, and otherwise to that of `j`. Appends the JSON fields of the route's response,
-// also after a refusal. Returns 1, an error, or 0 for a switch if the file has not changed.
-int server_submit_file(struct server *s, const struct hosted_job *j, const struct submission *how,
+// Reads the job's file, and deploys it instead of `how->code`, whether the job is replicated or not:
+// for a reload to all shards, and otherwise to that of `j`. Appends the JSON fields of the route's
+// response, also after a refusal. Returns 1 or an error, or 0 if a switch is left to the owner's
+// server_go_forward.
+int server_deploy_file(struct server *s, const struct hosted_job *j, const struct submission *how,
                        struct buf *json, struct err *e) LEAT_CHECKED;
 // Handles another process's request to the owner of a shard. Returns LEAT_EFENCED instead of a
 // response if this process has lost the shard before the request could have any effect.

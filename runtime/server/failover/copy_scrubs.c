@@ -15,14 +15,10 @@
 #include "runtime/record/json_put.h"
 #include "runtime/server/failover/failover_internal.h"
 
-static struct replicated_shard *first_copy(const struct server *s)
-{
-    return s->failover != NULL ? s->failover->first : NULL;
-}
-
 void copy_scrubs_start(struct server *s)
 {
-    for (struct replicated_shard *shard = first_copy(s); shard != NULL; shard = shard->next)
+    for (struct replicated_shard *shard = failover_first(s); shard != NULL;
+         shard = failover_next(shard))
         replica_scrub(shard->replica);
 }
 
@@ -41,7 +37,8 @@ void copy_scrubs_write(struct server *s, struct buf *out)
     json_put_open(out, NULL, '{');
     json_put_text(out, "data", data_dir != NULL ? data_dir : s->config.data_dir);
     json_put_open(out, "copies", '[');
-    for (struct replicated_shard *shard = first_copy(s); shard != NULL; shard = shard->next) {
+    for (struct replicated_shard *shard = failover_first(s); shard != NULL;
+         shard = failover_next(shard)) {
         struct err e = {0};
         int rc = replica_scrub_result(shard->replica, &e);
 
@@ -75,11 +72,11 @@ static bool append_checksums(const char *path, const char *file, uint32_t page, 
 void copy_scrubs_write_checksums(struct server *s, const char *instance, const char *file,
                                  uint32_t page, struct buf *out)
 {
-    struct replicated_shard *shard = first_copy(s);
+    struct replicated_shard *shard = failover_first(s);
     struct buf values = BUF_EMPTY, text = BUF_EMPTY;
 
     while (shard != NULL && strcmp(shard->instance, instance) != 0)
-        shard = shard->next;
+        shard = failover_next(shard);
     char *path = heap_printf(PATH_JOB "/%s", s->config.data_dir, instance, file);
     bool is_owned = shard != NULL && append_checksums(path, file, page, &values);
 

@@ -38,15 +38,16 @@ static void install_code(struct replicated_shard *shard, struct bytes code)
     }
 }
 
-static void poll_owner(struct replicated_shard *shard)
+bool submission_poll(struct replicated_shard *shard)
 {
     struct buf known = BUF_EMPTY;
     struct buf response = BUF_EMPTY;
 
     buf_append_be64(&known, shard->mirrored);
     struct submission how = {.action = SUBMISSION_DESCRIBE, .code = buf_bytes(&known)};
-    if (submission_send(shard, &how, &response, &(struct err){0}) == 0 &&
-        response.n >= sizeof(uint64_t) && !shard->here) {
+    bool has_responded = submission_send(shard, &how, &response, &(struct err){0}) == 0 &&
+                         response.n >= sizeof(uint64_t);
+    if (has_responded && !shard->here) {
         shard->deployed_digest = load_be64(response.p);
         if (response.n > sizeof(uint64_t)) {
             install_code(shard,
@@ -55,6 +56,7 @@ static void poll_owner(struct replicated_shard *shard)
     }
     buf_deinit(&response);
     buf_deinit(&known);
+    return has_responded;
 }
 
 static void visit(struct replicated_shard *shard)
@@ -82,7 +84,7 @@ static void visit(struct replicated_shard *shard)
         shard->noted = where.peer;
     }
     if (now >= shard->poll_ms) {
-        poll_owner(shard);
+        (void)submission_poll(shard);
         shard->poll_ms = now + POLL_MS;
     }
 }
@@ -92,8 +94,8 @@ void *deployment_thread_run(void *failover)
     struct failover *f = failover;
 
     while (wakeup_wait(&f->wakeup, ROUND_MS)) {
-        for (struct replicated_shard *shard = f->first; shard != NULL && !wakeup_ended(&f->wakeup);
-             shard = shard->next) {
+        for (struct replicated_shard *shard = failover_first(f->server);
+             shard != NULL && !wakeup_ended(&f->wakeup); shard = failover_next(shard)) {
             visit(shard);
         }
     }

@@ -27,27 +27,56 @@ enum {
 
 // --- finding shards ---
 
-static struct replicated_shard *first_shard(const struct server *s)
+// Returns the job's first replicated shard from index `i` on, or NULL.
+static struct replicated_shard *first_of_job(const struct deployed_job *job, int i)
 {
-    return s->failover != NULL ? s->failover->first : NULL;
+    while (i < job->n_shards && job->shards[i].replica == NULL) {
+        i++;
+    }
+    return i < job->n_shards ? job->shards[i].replica : NULL;
+}
+
+static struct replicated_shard *first_from(const struct deployed_job *job)
+{
+    while (job != NULL && first_of_job(job, 0) == NULL) {
+        job = job->next;
+    }
+    return job != NULL ? first_of_job(job, 0) : NULL;
+}
+
+struct replicated_shard *failover_first(const struct server *s)
+{
+    return s->failover != NULL ? first_from(s->deployed) : NULL;
+}
+
+struct replicated_shard *failover_next_of_job(const struct replicated_shard *shard)
+{
+    return first_of_job(shard->deployed, shard->shard.index + 1);
+}
+
+struct replicated_shard *failover_next(const struct replicated_shard *shard)
+{
+    struct replicated_shard *next = failover_next_of_job(shard);
+
+    return next != NULL ? next : first_from(shard->deployed->next);
 }
 
 struct replicated_shard *failover_find(const struct server *s, const char *job, int shard)
 {
-    struct replicated_shard *at = first_shard(s);
+    struct replicated_shard *at = failover_first(s);
 
     while (at != NULL && (at->shard.index != shard || strcmp(at->job, job) != 0)) {
-        at = at->next;
+        at = failover_next(at);
     }
     return at;
 }
 
 struct replicated_shard *failover_shard_at(const struct server *s, size_t slot)
 {
-    struct replicated_shard *at = first_shard(s);
+    struct replicated_shard *at = failover_first(s);
 
     while (at != NULL && at->slot != slot) {
-        at = at->next;
+        at = failover_next(at);
     }
     return at;
 }
@@ -89,7 +118,8 @@ bool failover_is_taking_over(const struct server *s)
 {
     struct replica_status status;
 
-    for (struct replicated_shard *shard = first_shard(s); shard != NULL; shard = shard->next) {
+    for (struct replicated_shard *shard = failover_first(s); shard != NULL;
+         shard = failover_next(shard)) {
         replica_status(shard->replica, &status);
         if (!shard->here && status.reason == REPLICA_REASON_NONE) {
             return true;
@@ -258,7 +288,6 @@ static void shard_free(struct replicated_shard *shard)
     reader_admission_free(shard->readers);
     buf_deinit(&shard->wanted);
     buf_deinit(&shard->file_code);
-    heap_free(shard->file);
     heap_free(shard->job);
     heap_free(shard->instance);
     heap_free(shard);
@@ -276,12 +305,11 @@ static int add_shard(struct server *s, size_t i, struct err *e)
 {
     struct hosted_job *j = s->jobs[i];
     struct replicated_shard *shard = heap_zalloc(sizeof *shard);
-    _Atomic(struct replicated_shard *) *last = &s->failover->first;
 
     ASSERT(j->placeholder && !failover_hosts(s, i));
     shard->server = s;
+    shard->deployed = deployed_job_of_slot(s, i);
     shard->slot = i;
-    shard->file = heap_strdup(j->file);
     shard->job = heap_strdup(j->plan->job);
     shard->instance = heap_strdup(plan_instance(j->plan));
     shard->shard = http_job_shard(&j->http);
@@ -299,10 +327,7 @@ static int add_shard(struct server *s, size_t i, struct err *e)
         shard_free(shard);
         return rc;
     }
-    while (*last != NULL) {
-        last = &(*last)->next;
-    }
-    *last = shard;
+    shard->deployed->shards[j->shard].replica = shard;
     return 0;
 }
 
@@ -487,7 +512,8 @@ void failover_tick(struct server *s)
     if (s->failover != NULL) {
         log_lease(s->failover);
     }
-    for (struct replicated_shard *shard = first_shard(s); shard != NULL; shard = shard->next) {
+    for (struct replicated_shard *shard = failover_first(s); shard != NULL;
+         shard = failover_next(shard)) {
         (void)shard_tick(shard);
     }
 }
@@ -526,12 +552,14 @@ void failover_stop(struct server *s)
         return;
     }
     wakeup_end(&f->wakeup);
-    for (struct replicated_shard *shard = f->first; shard != NULL; shard = shard->next) {
+    for (struct replicated_shard *shard = failover_first(s); shard != NULL;
+         shard = failover_next(shard)) {
         replica_close(shard->replica);
     }
     while (!closed && clock_mono_ms(clock_system()) < deadline) {
         closed = true;
-        for (struct replicated_shard *shard = f->first; shard != NULL; shard = shard->next) {
+        for (struct replicated_shard *shard = failover_first(s); shard != NULL;
+             shard = failover_next(shard)) {
             closed = shard_tick(shard) == REPLICA_CLOSED && closed;
         }
         (void)poll(NULL, 0, closed ? 0 : STOP_POLL_MS);
@@ -548,10 +576,8 @@ void failover_free(struct server *s)
     if (f == NULL) {
         return;
     }
-    while (f->first != NULL) {
-        struct replicated_shard *shard = f->first;
-
-        f->first = shard->next;
+    for (struct replicated_shard *shard; (shard = failover_first(s)) != NULL;) {
+        shard->deployed->shards[shard->shard.index].replica = NULL;
         if (shard->gate != NULL) { // a reader outlasted failover_stop, and has been closed since
             perform(shard, OWNERSHIP_RELEASE);
         }

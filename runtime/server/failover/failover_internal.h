@@ -5,7 +5,7 @@
 #define LEAT_SERVER_FAILOVER_FAILOVER_INTERNAL_H
 
 #include "runtime/base/thread_wakeup.h"
-#include "runtime/server/failover/code_submission.h"
+#include "runtime/server/deployed_job.h"
 #include "runtime/server/failover/failover.h"
 #include "runtime/server/failover/job_location.h"
 #include "runtime/server/failover/ownership.h"
@@ -17,8 +17,9 @@ enum { SUBMISSION_CONFIRM_MS = 10000 }; // the time that an owner waits for a co
 struct replicated_shard {
     // These fields never change.
     struct server *server;
-    size_t slot; // the index in the server's list of jobs
-    char *job, *instance, *file;
+    struct deployed_job *deployed; // the job that it belongs to
+    size_t slot;                   // the index in the server's list of jobs
+    char *job, *instance;
     struct plan_shard shard;
     struct state_log *log;
     struct replica *replica;
@@ -34,7 +35,6 @@ struct replicated_shard {
     uint64_t loaded;          // the watch_state of the job file when it was last read
     struct buf wanted;        // an owner's deployed code, which is not always the running version's
 
-    _Atomic(struct replicated_shard *) next;
     atomic_bool here; // whether this process answers the shard's requests
     // Digests of sources, from script_code_digest.
     _Atomic uint64_t saved_digest;     // the job file as it is on disk; 0 if it does not load
@@ -61,8 +61,6 @@ struct replicated_shard {
 
 struct failover {
     struct server *server;
-    // The shards, in the order of their slots. The list only grows, so readers need no lock.
-    _Atomic(struct replicated_shard *) first;
     pthread_mutex_t code_lock;
     pthread_mutex_t
         submit_lock;  // held during a submission, so that an older one cannot overtake it
@@ -75,6 +73,10 @@ struct failover {
 
 // --- failover.c ---
 
+// Iterate over the replicated shards of all jobs, or of one. Any thread may call them.
+struct replicated_shard *failover_first(const struct server *s);
+struct replicated_shard *failover_next(const struct replicated_shard *shard);
+struct replicated_shard *failover_next_of_job(const struct replicated_shard *shard);
 // Return a shard, or NULL if it is not replicated. Any thread may call them.
 struct replicated_shard *failover_find(const struct server *s, const char *job, int shard);
 struct replicated_shard *failover_shard_at(const struct server *s, size_t slot);
@@ -112,6 +114,13 @@ void submission_watch_file(struct replicated_shard *first);
 // Returns LEAT_EFENCED if no owner has begun to apply the request.
 int submission_send(struct replicated_shard *shard, const struct submission *how, struct buf *out,
                     struct err *e) LEAT_CHECKED;
+// Like submission_send, for a rollout: adds the occasion's condition, and records a file as submitted.
+int submission_ask(struct replicated_shard *shard, const struct submission *how, struct buf *out,
+                   struct err *e) LEAT_CHECKED;
+// Submits the job file, as server_deploy_file does for a replicated job.
+int submission_run_command(struct replicated_shard *own, const struct hosted_job *j,
+                           const struct submission *how, struct buf *json,
+                           struct err *e) LEAT_CHECKED;
 // Submits the job file to the shards of the job for which it is pending, once. `first` is shard 0.
 void submission_send_pending(struct replicated_shard *first);
 
@@ -127,6 +136,8 @@ void submission_encode(const struct submission *how, struct buf *out);
 
 // --- deployment_thread.c ---
 
+// Asks the owner for the deployed code, and returns whether it has responded.
+bool submission_poll(struct replicated_shard *shard);
 // Runs the thread that submits changed job files, and fetches the owners' code for placeholders.
 void *deployment_thread_run(void *failover);
 

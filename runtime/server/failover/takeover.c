@@ -23,12 +23,6 @@ static struct hosted_job *job_of(const struct replicated_shard *shard)
     return shard->server->jobs[shard->slot];
 }
 
-// Returns the plan that the slot is to run: that of a rebuild, or else its own.
-static const struct plan *newest_plan(const struct hosted_job *j)
-{
-    return rebuild_is_active(j->rebuild) ? rebuild_wanted(j->rebuild)->plan : j->plan;
-}
-
 static void set_wanted(struct replicated_shard *shard, struct bytes code)
 {
     struct buf copy = BUF_EMPTY; // `code` may be the old value
@@ -58,7 +52,7 @@ int takeover_apply(struct replicated_shard *shard, const struct submission *how,
 
     if (rc == 0) {
         rc = deployed_code_store(shard->server->config.data_dir, shard->instance,
-                                 newest_plan(job_of(shard))->version, how->code, e);
+                                 server_newest_plan(job_of(shard))->version, how->code, e);
     }
     if (rc == 0) {
         set_wanted(shard, how->code);

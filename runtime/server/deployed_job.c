@@ -1,0 +1,257 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/server/deployed_job.h"
+
+#include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
+#include "runtime/base/trace.h"
+#include "runtime/server/failover/failover_internal.h"
+#include "runtime/server/server_hardening.h"
+
+enum { RETRY_MS = 1000, RETRY_MS_MAX = 60 * 1000 };
+
+// --- the list of jobs ---
+
+struct deployed_job *deployed_job_add(struct server *s, struct deployed_job *job, size_t slot)
+{
+    _Atomic(struct deployed_job *) *last = &s->deployed;
+    bool is_new = job == NULL;
+
+    if (is_new) {
+        job = heap_zalloc(sizeof *job);
+        job->server = s;
+        job->file = heap_strdup(s->jobs[slot]->file);
+    }
+    ASSERT(s->jobs[slot]->shard == job->n_shards);
+    job->shards[job->n_shards].slot = slot;
+    job->n_shards++;
+    while (*last != NULL) {
+        last = &(*last)->next;
+    }
+    *last = is_new ? job : NULL;
+    return job;
+}
+
+struct deployed_job *deployed_job_of_file(const struct server *s, const char *file)
+{
+    struct deployed_job *job = s->deployed;
+
+    while (job != NULL && strcmp(job->file, file) != 0) {
+        job = job->next;
+    }
+    ASSERT(job != NULL);
+    return job;
+}
+
+struct deployed_job *deployed_job_of_slot(const struct server *s, size_t slot)
+{
+    for (struct deployed_job *job = s->deployed; job != NULL; job = job->next) {
+        for (int i = 0; i < job->n_shards; i++) {
+            if (job->shards[i].slot == slot) {
+                return job;
+            }
+        }
+    }
+    return NULL; // the server is still loading its job files
+}
+
+size_t server_slot(const struct server *s, const char *file, int shard)
+{
+    const struct deployed_job *job = deployed_job_of_file(s, file);
+
+    ASSERT(shard < job->n_shards);
+    return job->shards[shard].slot;
+}
+
+bool deployed_job_is_replicated(const struct deployed_job *job)
+{
+    return job->shards[0].replica != NULL;
+}
+
+void deployed_jobs_free(struct server *s)
+{
+    while (s->deployed != NULL) {
+        struct deployed_job *job = s->deployed;
+
+        s->deployed = job->next;
+        buf_deinit(&job->wanted_code);
+        heap_free(job->file);
+        heap_free(job);
+    }
+}
+
+// --- starting a shard ---
+
+int deployed_shard_start(struct hosted_job *j, const struct job_host *host, struct err *e)
+{
+    int rc = j->state == HOSTED_QUERIES_ONLY ? 0 : hosted_job_start(j, host, e);
+
+    if (rc != 0) {
+        hosted_job_end(j);
+    }
+    return rc;
+}
+
+bool deployed_shard_start_or_fail(struct hosted_job *j, const struct job_host *host)
+{
+    struct err e = {0};
+    int rc = deployed_shard_start(j, host, &e);
+
+    if (rc != 0) {
+        hosted_job_failed(j, &e);
+    }
+    return rc == 0;
+}
+
+// --- rollouts ---
+
+static int ask(struct deployed_job *job, int i, const struct submission *how, struct buf *out,
+               struct err *e)
+{
+    struct deployed_shard *shard = &job->shards[i];
+
+    return shard->replica != NULL ? submission_ask(shard->replica, how, out, e)
+                                  : server_ask_shard(job->server, shard->slot, how, e);
+}
+
+// Lists the shards that a rollout concerns, and returns their number.
+static int choose_shards(const struct deployed_job *job, const struct submission *how,
+                         int out[SHARDS_MAX])
+{
+    int n = 0;
+
+    for (int i = 0; i < job->n_shards; i++) {
+        const struct replicated_shard *replica = job->shards[i].replica;
+
+        if (deployed_job_is_replicated(job)
+                ? replica != NULL && (how->occasion != SUBMISSION_AT_START || replica->pending)
+                : replica == NULL) {
+            out[n++] = i;
+        }
+    }
+    return n;
+}
+
+static void want(struct deployed_job *job, const struct submission *how, int ahead)
+{
+    buf_clear(&job->wanted_code);
+    buf_append_bytes(&job->wanted_code, how->code);
+    job->wanted = *how;
+    job->wanted.code = buf_bytes(&job->wanted_code);
+    job->wanted.occasion = SUBMISSION_ON_RETRY;
+    job->ahead = ahead;
+    job->delay_ms = RETRY_MS;
+    job->retry_ms = clock_mono_ms(clock_system()) + RETRY_MS;
+}
+
+// Asks all shards before any of them changes, since one that has read nothing yet would accept a
+// change that the others refuse.
+static int check_all(struct deployed_job *job, const struct submission *how, const int *shards,
+                     int n, struct buf *json, struct err *e)
+{
+    struct submission check = *how;
+    int rc = 0;
+
+    check.action = SUBMISSION_CHECK;
+    for (int k = 0; k < n && n > 1 && rc == 0; k++) {
+        buf_clear(json);
+        rc = ask(job, shards[k], &check, json, e);
+    }
+    if (rc != 0 && !deployed_job_is_replicated(job)) {
+        server_note_refusal(job, e);
+    }
+    return rc;
+}
+
+static int apply_all(struct deployed_job *job, const struct submission *how, const int *shards,
+                     int n, struct buf *json, struct err *e)
+{
+    bool was_replicated = deployed_job_is_replicated(job), has_failed[SHARDS_MAX] = {0};
+    struct buf result = BUF_EMPTY;
+    int rc = 0, ahead = -1, failed = -1;
+
+    for (int k = 0; k < n; k++) {
+        struct err why = {0};
+
+        buf_clear(&result);
+        int shard_rc = ask(job, shards[k], how, &result, &why);
+        if (k == 0 || (shard_rc != 0 && rc == 0)) {
+            buf_clear(json);
+            buf_append_bytes(json, buf_bytes(&result));
+        }
+        if (shard_rc != 0 && rc == 0) {
+            rc = shard_rc;
+            *e = why;
+            failed = shards[k];
+        }
+        has_failed[shards[k]] = shard_rc != 0;
+        ahead = ahead < 0 && shard_rc == 0 ? shards[k] : ahead;
+    }
+    buf_deinit(&result);
+    if (ahead < 0 || was_replicated != deployed_job_is_replicated(job)) {
+        return rc;
+    }
+    want(job, how, ahead);
+    for (int k = 0; k < n; k++) {
+        job->shards[shards[k]].is_behind = has_failed[shards[k]];
+    }
+    return rc == 0 ? 0
+                   : err_wrap(e, rc, "shard %d has the code, and shard %d keeps trying to take it",
+                              ahead, failed);
+}
+
+int deployed_job_roll_out(struct deployed_job *job, const struct submission *how, struct buf *json,
+                          struct err *e)
+{
+    int shards[SHARDS_MAX];
+    int n = choose_shards(job, how, shards);
+    int rc = check_all(job, how, shards, n, json, e);
+
+    return rc == 0 ? apply_all(job, how, shards, n, json, e) : rc;
+}
+
+// Returns the digest of the code that the shard is to run, or 0 if its owner does not respond.
+static uint64_t deployed_digest(const struct deployed_job *job, int i)
+{
+    const struct deployed_shard *shard = &job->shards[i];
+
+    if (shard->replica != NULL) {
+        return submission_poll(shard->replica) ? shard->replica->deployed_digest : 0;
+    }
+    const struct plan *p = server_newest_plan(job->server->jobs[shard->slot]);
+    return p != NULL ? script_code_digest(p->code, false) : 0;
+}
+
+static void retry_shard(struct deployed_job *job, int i)
+{
+    struct deployed_shard *shard = &job->shards[i];
+    uint64_t deployed = deployed_digest(job, job->ahead);
+    struct buf result = BUF_EMPTY;
+    struct err e = {0};
+
+    if (deployed != script_code_digest(job->wanted.code, false)) {
+        shard->is_behind = deployed == 0;
+        return;
+    }
+    shard->is_behind = ask(job, i, &job->wanted, &result, &e) != 0;
+    if (shard->is_behind) {
+        trace_job(TRACE_WARN, job->file, "shard %d still lacks the deployed code: %s", i, e.text);
+    } else if (shard->replica == NULL) { // else its owner reports it
+        trace_job(TRACE_INFO, hosted_job_instance(job->server->jobs[shard->slot]), "reloaded");
+        server_audit_job(job->server, shard->slot, "ReloadJob");
+    }
+    buf_deinit(&result);
+}
+
+void deployed_job_retry(struct deployed_job *job)
+{
+    if (clock_mono_ms(clock_system()) < job->retry_ms) {
+        return;
+    }
+    for (int i = 0; i < job->n_shards; i++) {
+        if (job->shards[i].is_behind) {
+            retry_shard(job, i);
+        }
+    }
+    job->delay_ms = min_i64(2 * job->delay_ms, RETRY_MS_MAX);
+    job->retry_ms = clock_mono_ms(clock_system()) + job->delay_ms;
+}
