@@ -42,8 +42,8 @@ static const struct {
     {DATADIR_JOBS "/*/base", EXCLUDED}, // a restored directory is not replicated yet
     {DATADIR_JOBS "/*/owner", EXCLUDED},
     {DATADIR_JOBS "/*/submitted", EXCLUDED},
+    {DATADIR_JOBS "/*/seen", EXCLUDED},
     {DATADIR_JOBS "/*/" JOB_UNRESTORED, EXCLUDED},
-    {DATADIR_JOBS "/*/deployed.db", EXCLUDED},
     {"*.db", BACKUP_SNAPSHOT_DATABASE},
     {DATADIR_TOPICS "/*[0-9].index", BACKUP_SNAPSHOT_INDEX},
     {DATADIR_TOPICS "/*-point", BACKUP_SNAPSHOT_SMALL},

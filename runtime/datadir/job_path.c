@@ -25,17 +25,22 @@ static char *roles_path(const char *data_dir, const char *job)
     return heap_printf(PATH_JOB_ROLES, data_dir, job);
 }
 
-static const char *const role_words[] = {"answers", "runs", "builds", "draft", "declined", "held"};
+static const char *const role_words[] = {"answers", "runs", "builds", "draft", "declined", "held", "revision"};
+static const char *const digest_words[] = {"code", "accepted"};
 
 static void read_role(char *line, struct job_roles *r)
 {
     int *fields[] = {&r->of[JOB_ANSWERS], &r->of[JOB_RUNS], &r->of[JOB_BUILDS],
-                     &r->draft,           &r->declined,     &r->held};
+                     &r->draft,           &r->declined,     &r->held, &r->revision};
+    uint64_t *digests[] = {&r->code, &r->accepted};
     char *rest = strchr(line, ' ');
 
     if (rest == NULL)
         return;
     *rest = 0;
+    for (size_t i = 0; i < ARRAY_LEN(digests); i++)
+        if (strcmp(line, digest_words[i]) == 0)
+            *digests[i] = strtoull(rest + 1, NULL, 16);
     int version = (int)strtol(rest + 1, &rest, 10);
     for (size_t i = 0; i < ARRAY_LEN(fields); i++)
         if (strcmp(line, role_words[i]) == 0)
@@ -69,11 +74,15 @@ void job_roles_read(const char *data_dir, const char *job, struct job_roles *out
 static void put_roles(struct buf *text, const struct job_roles *r)
 {
     int fields[] = {r->of[JOB_ANSWERS], r->of[JOB_RUNS], r->of[JOB_BUILDS],
-                    r->draft,           r->declined,     r->held};
+                    r->draft,           r->declined,     r->held, r->revision};
+    uint64_t digests[] = {r->code, r->accepted};
 
     for (size_t i = 0; i < ARRAY_LEN(fields); i++)
         if (fields[i] != 0)
             buf_printf(text, "%s %d\n", role_words[i], fields[i]);
+    for (size_t i = 0; i < ARRAY_LEN(digests); i++)
+        if (digests[i] != 0)
+            buf_printf(text, "%s %016llx\n", digest_words[i], (unsigned long long)digests[i]);
     for (int i = 0; i < r->n_kept; i++)
         buf_printf(text, "kept %d %lld\n", r->kept[i].version, (long long)r->kept[i].since);
 }
@@ -110,8 +119,10 @@ void job_roles_cast(struct job_roles *r, int answers, int runs, int64_t now)
 {
     int were[] = {r->of[JOB_ANSWERS], r->of[JOB_RUNS] != r->of[JOB_ANSWERS] ? r->of[JOB_RUNS] : 0};
 
-    if (r->of[JOB_RUNS] != runs)
+    if (r->of[JOB_RUNS] != runs) {
         r->held = 0;
+        r->accepted = 0;
+    }
     r->of[JOB_ANSWERS] = answers;
     r->of[JOB_RUNS] = runs;
     if (r->of[JOB_BUILDS] == runs)

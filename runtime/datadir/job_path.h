@@ -14,6 +14,12 @@
 //     declined 4             version 4 was rolled back, and does not start when the job names it
 //     kept 1 1767225600000   version 1 was left at that time
 //
+// The same file has the job's deployment record (server/deployment_record.h):
+//
+//     revision 7             the number of the last deployment
+//     code 5be0cd19137e2179      the digest of its code
+//     accepted 1f83d9abfb41bd6b  a person has accepted the switch to the code with this digest
+//
 // The first two lines are always there. Without the file, as in folders of older programs, both
 // roles are those of the highest number.
 #ifndef LEAT_DATADIR_JOB_PATH_H
@@ -35,6 +41,8 @@ enum { JOB_KEPT_MAX = 256 }; // the files of further versions stay until a perso
 struct job_roles {
     int of[JOB_ROLES];
     int draft, declined, held;
+    int revision;
+    uint64_t code, accepted;
     struct job_kept {
         int version;
         int64_t since;

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -20,7 +21,7 @@
 #include "runtime/io/file.h"
 #include "scripts/script.h"
 
-enum { DEPLOYED_FORMAT = VERSION_OF_DEPLOYED_CODE };
+enum { DEPLOYED_FORMAT = VERSION_OF_DEPLOYED_CODE, SEEN_BYTES_MAX = 16 };
 
 #define PATH_DEPLOYED PATH_JOB "/deployed.db"
 #define SUBMITTED_HEADER_1 "leat submitted code 1\n"
@@ -173,14 +174,31 @@ static int create_parents(char *path, size_t known, struct err *e)
     return rc;
 }
 
+static int replace_file(const char *data_dir, const char *instance, char *path, struct bytes text,
+                        struct err *e)
+{
+    struct arena arena = {0};
+    const char *temporary = arena_printf(&arena, "%s.tmp", path);
+    int rc = create_parents(path, strlen(data_dir), e);
+
+    if (rc == 0) {
+        rc = io_file_store(temporary, text, e);
+    }
+    if (rc == 0 && rename(temporary, path) != 0) {
+        rc = err_errno(e, errno, "%s", path);
+    }
+    if (rc == 0) {
+        rc = io_file_sync(arena_printf(&arena, PATH_JOB, data_dir, instance), e);
+    }
+    arena_deinit(&arena);
+    return rc;
+}
+
 int submitted_code_store(const char *data_dir, const char *instance, struct bytes code,
                          struct err *e)
 {
-    struct arena arena = {0};
-    char *path = arena_printf(&arena, PATH_JOB_SUBMITTED, data_dir, instance);
-    const char *temporary = arena_printf(&arena, "%s.tmp", path);
+    char *path = heap_printf(PATH_JOB_SUBMITTED, data_dir, instance);
     struct buf text = BUF_EMPTY;
-    int rc = create_parents(path, strlen(data_dir), e);
 
     if (feature_level() >= LEVEL_OF_SUBMITTED_CODE) {
         uint8_t crc[sizeof(uint32_t)];
@@ -192,17 +210,9 @@ int submitted_code_store(const char *data_dir, const char *instance, struct byte
         buf_append_str(&text, SUBMITTED_HEADER_1);
     }
     buf_append_bytes(&text, code);
-    if (rc == 0) {
-        rc = io_file_store(temporary, buf_bytes(&text), e);
-    }
-    if (rc == 0 && rename(temporary, path) != 0) {
-        rc = err_errno(e, errno, "%s", path);
-    }
-    if (rc == 0) {
-        rc = io_file_sync(arena_printf(&arena, PATH_JOB, data_dir, instance), e);
-    }
+    int rc = replace_file(data_dir, instance, path, buf_bytes(&text), e);
     buf_deinit(&text);
-    arena_deinit(&arena);
+    heap_free(path);
     return rc;
 }
 
@@ -266,4 +276,32 @@ bool submitted_code_find(const char *data_dir, const char *file, struct buf *cod
     }
     arena_deinit(&arena);
     return found;
+}
+
+// --- seen ---
+
+int seen_revision_store(const char *data_dir, const char *instance, int revision, struct err *e)
+{
+    char *path = heap_printf(PATH_JOB_SEEN, data_dir, instance);
+    char *text = heap_printf("%d\n", revision);
+    int rc = replace_file(data_dir, instance, path, bytes_str(text), e);
+
+    heap_free(text);
+    heap_free(path);
+    return rc;
+}
+
+int seen_revision_load(const char *data_dir, const char *instance)
+{
+    char *path = heap_printf(PATH_JOB_SEEN, data_dir, instance), *end = NULL;
+    struct buf text = BUF_EMPTY;
+    long revision = 0;
+
+    if (io_file_load(path, SEEN_BYTES_MAX, &text, NULL) == 0) {
+        revision = strtol(buf_cstr(&text), &end, 10);
+    }
+    bool is_intact = revision > 0 && revision <= INT_MAX && strcmp(end, "\n") == 0;
+    buf_deinit(&text);
+    heap_free(path);
+    return is_intact ? (int)revision : 0;
 }

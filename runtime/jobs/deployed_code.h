@@ -50,4 +50,10 @@ bool submitted_code_has_checksum(const char *data_dir, const char *instance);
 // there is one.
 bool submitted_code_find(const char *data_dir, const char *file, struct buf *code);
 
+// The local file `seen` has the newest revision of the deployment that this process has known.
+int seen_revision_store(const char *data_dir, const char *instance, int revision,
+                        struct err *e) LEAT_CHECKED;
+// Returns 0 if the file is missing or damaged.
+int seen_revision_load(const char *data_dir, const char *instance);
+
 #endif

@@ -15,7 +15,7 @@
 #include <stdio.h>
 
 #include "runtime/jobs/job_versions.h"
-#include "runtime/server/deployed_job.h"
+#include "runtime/server/deployment_record.h"
 #include "runtime/server/failover/failover.h"
 #include "runtime/server/server_internal.h"
 #include "runtime/jobs/watch.h"
@@ -342,5 +342,7 @@ int server_go_back(struct server *s, size_t i, struct err *e)
         set_rebuild(s, i, rebuild_new(earlier, roles.of[JOB_RUNS], true, &host));
     if (rc != 0)
         server_discard(earlier);
+    else
+        deployment_record_try(s, i);
     return rc;
 }

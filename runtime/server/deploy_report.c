@@ -131,6 +131,7 @@ void deploy_report_versions(const struct hosted_job *j, const char *data_dir, bo
         json_put_int(out, "shard", j->shard);
         json_put_int(out, "shards", j->plan->shard.count);
     }
+    json_put_int(out, "revision", roles.revision);
     json_put_int(out, "runs", roles.of[JOB_RUNS]);
     json_put_int(out, "previous", version_files_previous(&roles));
     json_put_int(out, "declined", roles.declined);

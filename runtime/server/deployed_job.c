@@ -139,6 +139,7 @@ static void want(struct deployed_job *job, const struct submission *how, int ahe
     job->wanted.code = buf_bytes(&job->wanted_code);
     job->wanted.occasion = SUBMISSION_ON_RETRY;
     job->ahead = ahead;
+    job->ahead_revision = job->shards[ahead].revision;
     job->delay_ms = RETRY_MS;
     job->retry_ms = clock_mono_ms(clock_system()) + RETRY_MS;
 }
@@ -228,7 +229,8 @@ static void retry_shard(struct deployed_job *job, int i)
     struct buf result = BUF_EMPTY;
     struct err e = {0};
 
-    if (deployed != script_code_digest(job->wanted.code, false)) {
+    if (deployed != script_code_digest(job->wanted.code, false) ||
+        job->shards[job->ahead].revision != job->ahead_revision) {
         shard->is_behind = deployed == 0;
         return;
     }

@@ -21,7 +21,8 @@
 struct deployed_shard {
     size_t slot;                                // the index in the server's list of hosted jobs
     _Atomic(struct replicated_shard *) replica; // NULL if this process is the owner for good
-    bool is_behind;                             // whether it has yet to take the wanted code
+    atomic_int revision; // of its deployment record, as far as this process knows; or 0
+    bool is_behind;      // whether it has yet to take the wanted code
 };
 
 // Jobs and their shards are only added, so any thread may follow them without a lock.
@@ -35,7 +36,8 @@ struct deployed_job {
     // These matter while a shard is behind.
     struct submission wanted;
     struct buf wanted_code;
-    int ahead; // a shard that has taken the wanted code
+    int ahead;          // a shard that has taken the wanted code
+    int ahead_revision; // its revision then
     int64_t retry_ms, delay_ms;
 };
 

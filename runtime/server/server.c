@@ -12,7 +12,7 @@
 #include "runtime/io/tls.h"
 #include "runtime/jobs/stored_edition.h"
 #include "runtime/server/certificates.h"
-#include "runtime/server/deployed_job.h"
+#include "runtime/server/deployment_record.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/io/privileges.h"
 #include "runtime/jobs/parallel_load.h"
@@ -278,8 +278,10 @@ static int start_jobs(struct server *s, struct err *e)
         struct hosted_job *j = s->jobs[i];
         if (rc != 0)
             hosted_job_failed(j, &why);
-        else if (deployed_shard_start_or_fail(j, &host))
+        if (rc == 0 && deployed_shard_start_or_fail(j, &host)) {
+            deployment_record_try(s, i);
             continue;
+        }
         if (s->config.all_or_none)
             return err_set(e, LEAT_ESTOPPED, "a job has not started; see the line above");
     }
@@ -618,6 +620,8 @@ static void start_again(struct server *s, size_t i)
             hosted_job_failed(old, &e);
     }
     pthread_rwlock_unlock(&s->lock);
+    if (rc == 0)
+        deployment_record_try(s, i);
     DEBUG_ASSERT(server_is_sound(s));
 }
 

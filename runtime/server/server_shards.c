@@ -12,7 +12,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/jobs/job_shards.h"
 #include "runtime/jobs/job_subjects.h"
-#include "runtime/server/deployed_job.h"
+#include "runtime/server/deployment_record.h"
 #include "runtime/server/failover/failover.h"
 
 // Returns how many slots the job of slot `i` needs, which is 1 unless it is a loaded shard 0.
@@ -150,7 +150,10 @@ int server_ask_shard(struct server *s, size_t i, const struct submission *how, s
     host.from_now = host.from_now || how->from_now;
     if (how->action == SUBMISSION_CHECK)
         return check_in_place(s->jobs[i], &options, &host, e);
-    return server_reload_with(s, i, &options, &host, e);
+    int rc = server_reload_with(s, i, &options, &host, e);
+    if (rc == 0)
+        deployment_record_try(s, i);
+    return rc;
 }
 
 int server_reload(struct server *s, size_t i, struct err *e)

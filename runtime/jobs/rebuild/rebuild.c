@@ -560,6 +560,7 @@ struct rebuild *rebuild_new(struct hosted_job *next, int from, bool back,
     *r = (struct rebuild){.host = *host, .wanted = next, .from = from, .back = back};
     job_roles_read(host->data_dir, plan_instance(next->plan), &roles);
     r->hold = roles.held == next->plan->version;
+    r->accepted = roles.accepted == script_code_digest(next->plan->code, true);
     r->host.committed = ignore_commit;
     pthread_mutex_init(&r->lock, NULL);
     trace_job(TRACE_INFO, plan_instance(next->plan), "version %d is being built beside version %d",
@@ -604,11 +605,12 @@ void rebuild_free(struct rebuild *r)
 
 int rebuild_request_switch(struct rebuild *r, bool accept, bool hold, struct err *e)
 {
-    int rc = version_files_hold(r->host.data_dir, plan_of(r), r->from, hold, e);
+    bool accepted = !hold && (r->accepted || accept);
+    int rc = version_files_hold(r->host.data_dir, plan_of(r), r->from, hold, accepted, e);
 
     if (rc != 0 && !hold) // `hold` pauses the switchover even if it could not be stored
         return rc;
-    r->accepted = !hold && (r->accepted || accept);
+    r->accepted = accepted;
     r->hold = hold;
     if (r->switchover.state == SWITCHOVER_HELD)
         drop_check(r);

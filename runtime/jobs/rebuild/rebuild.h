@@ -44,7 +44,7 @@ enum rebuild_do rebuild_tick(struct rebuild *r, struct hosted_job *old, struct h
 // Stops the new version and closes its database, until the next rebuild_tick.
 void rebuild_suspend(struct rebuild *r);
 // Makes a waiting switchover compare the versions again. With `accept`, it proceeds even if they
-// differ. With `hold`, it waits even if they are equal, and a restart does not end the wait.
+// differ. With `hold`, it waits even if they are equal, and a restart undoes neither.
 int rebuild_request_switch(struct rebuild *r, bool accept, bool hold, struct err *e) LEAT_CHECKED;
 // Creates a job with the new version's plan, but does not start it.
 struct hosted_job *rebuild_successor(struct rebuild *r);

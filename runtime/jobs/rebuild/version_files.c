@@ -13,6 +13,8 @@
 #include "runtime/db/db.h"
 #include "runtime/db/db_capture.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/base/formats.h"
+#include "scripts/script.h"
 
 // Deletes a job version's files. The database goes first, since a leftover WAL is harmless.
 static int delete_version(const char *data_dir, const char *job, int version, struct err *e)
@@ -76,17 +78,20 @@ int version_files_begin(const char *data_dir, const struct plan *p, int from, st
     return rc != 0 ? rc : job_roles_write(data_dir, plan_instance(p), &roles, e);
 }
 
-int version_files_hold(const char *data_dir, const struct plan *p, int from, bool hold,
+int version_files_hold(const char *data_dir, const struct plan *p, int from, bool hold, bool accept,
                        struct err *e)
 {
+    bool is_stored = accept && feature_level() >= LEVEL_OF_DEPLOYMENT_RECORD;
+    uint64_t accepted = is_stored ? script_code_digest(p->code, true) : 0;
     struct job_roles roles;
 
     job_roles_read(data_dir, plan_instance(p), &roles);
-    if (!hold && roles.held == 0)
+    if (!hold && roles.held == 0 && roles.accepted == accepted)
         return 0;
     if (roles.of[JOB_RUNS] == 0)
         roles.of[JOB_RUNS] = roles.of[JOB_ANSWERS] = from;
     roles.held = hold ? p->version : 0;
+    roles.accepted = accepted;
     return job_roles_write(data_dir, plan_instance(p), &roles, e);
 }
 
@@ -115,6 +120,7 @@ int version_files_end_build(const char *data_dir, const char *job, int declined,
         return 0;
     roles.declined = declined;
     roles.held = 0;
+    roles.accepted = 0;
     int rc = drop_draft(data_dir, job, &roles, e);
     return rc != 0 ? rc : job_roles_write(data_dir, job, &roles, e);
 }

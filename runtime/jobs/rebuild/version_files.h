@@ -13,7 +13,8 @@
 int version_files_begin(const char *data_dir, const struct plan *p, int from,
                         struct err *e) LEAT_CHECKED;
 // Records whether the switchover from version `from` to p->version waits for a user's approval.
-int version_files_hold(const char *data_dir, const struct plan *p, int from, bool hold,
+// With `accept`, it also records that a person has accepted the switch to exactly this code.
+int version_files_hold(const char *data_dir, const struct plan *p, int from, bool hold, bool accept,
                        struct err *e) LEAT_CHECKED;
 // Records that p->version is now the running version. May be called again after a failure.
 int version_files_switch(const char *data_dir, const struct plan *p, int from, bool back,

@@ -13,7 +13,7 @@
 #include "runtime/server/peers.h"
 #include "runtime/server/server_hardening.h"
 
-enum { REQUEST_FORMAT = VERSION_OF_DEPLOY_REQUEST, REQUEST_HEAD_BYTES = 8 };
+enum { FIRST_FORMAT = 1, REQUEST_FORMAT = VERSION_OF_DEPLOY_REQUEST, REQUEST_HEAD_BYTES = 8 };
 enum { FLAG_FROM_NOW = 1, FLAG_DROP = 2, FLAG_ACCEPT = 4, FLAG_HOLD = 8 };
 
 // A submission in progress.
@@ -33,6 +33,29 @@ bool submission_may_retry(int rc)
 
 // --- on the main thread ---
 
+// Refuses a changed job file of a process that has missed a deployment.
+static int check_seen(const struct replicated_shard *shard, const struct submission *how,
+                      struct err *e)
+{
+    const char *data_dir = shard->server->config.data_dir;
+    struct job_roles roles;
+
+    job_roles_read(data_dir, shard->instance, &roles);
+    if (roles.revision == 0 || how->seen == roles.revision || how->seen == SUBMISSION_BLIND ||
+        script_code_digest(how->code, false) == roles.code || fail_switch("submit_unseen")) {
+        return 1;
+    }
+    int newest = deployed_code_lowest_version(data_dir, shard->instance, DEPLOY_IF_NEWEST, e);
+    if (newest < 0 || how->version >= newest) {
+        return newest < 0 ? newest : 1;
+    }
+    return err_set(e, LEAT_EINVAL,
+                   "%.*s may be older than the deployed code, since this process had not seen "
+                   "revision %d: copy the current file here, or deploy this one with `leat reload "
+                   "%s`",
+                   BYTES_FMT(script_code_file(how->code)), roles.revision, shard->job);
+}
+
 int submission_check_condition(const struct replicated_shard *shard, const struct submission *how,
                                struct err *e)
 {
@@ -42,8 +65,11 @@ int submission_check_condition(const struct replicated_shard *shard, const struc
     if (lowest < 0) {
         return lowest;
     }
-    if (how->version >= lowest || fail_switch("submit_any_version")) {
+    if (fail_switch("submit_any_version")) {
         return 1;
+    }
+    if (how->version >= lowest) {
+        return how->condition == DEPLOY_UNLESS_LOWER ? check_seen(shard, how, e) : 1;
     }
     if (how->condition == DEPLOY_IF_NEWEST) {
         return 0;
@@ -265,21 +291,31 @@ int submission_accept(struct replicated_shard *shard, const struct submission *h
 
 // --- the messages between processes ---
 
-void submission_encode(const struct submission *how, struct buf *out)
+void submission_encode(const struct submission *how, bool has_revisions, struct buf *out)
 {
-    buf_append_byte(out, REQUEST_FORMAT);
+    buf_append_byte(out, has_revisions ? REQUEST_FORMAT : FIRST_FORMAT);
     buf_append_byte(out, (uint8_t)how->action);
     buf_append_byte(out,
                     (uint8_t)((how->from_now ? FLAG_FROM_NOW : 0) | (how->drop ? FLAG_DROP : 0) |
                               (how->accept ? FLAG_ACCEPT : 0) | (how->hold ? FLAG_HOLD : 0)));
     buf_append_byte(out, (uint8_t)how->condition);
     buf_append_be32(out, (uint32_t)how->version);
+    if (has_revisions) {
+        buf_append_be32(out, (uint32_t)how->seen);
+    }
     buf_append_bytes(out, how->code);
+}
+
+static bool has_revision(struct bytes request)
+{
+    return request.n > 0 && request.p[0] == REQUEST_FORMAT;
 }
 
 static int decode_request(struct bytes request, struct submission *how, struct err *e)
 {
-    if (request.n <= REQUEST_HEAD_BYTES || request.p[0] != REQUEST_FORMAT ||
+    size_t head = REQUEST_HEAD_BYTES + (has_revision(request) ? sizeof(uint32_t) : 0);
+
+    if (request.n <= head || (request.p[0] != FIRST_FORMAT && !has_revision(request)) ||
         request.p[1] >= SUBMISSION_ACTIONS || request.p[3] >= DEPLOY_CONDITIONS ||
         load_be32(request.p + 4) > INT32_MAX) {
         return err_set(e, LEAT_EUNSUPPORTED,
@@ -287,19 +323,21 @@ static int decode_request(struct bytes request, struct submission *how, struct e
                        "request: use the same release in all processes");
     }
     uint8_t flags = request.p[2];
-    *how = (struct submission){
-        .action = (enum submission_action)request.p[1],
-        .code = bytes_of(request.p + REQUEST_HEAD_BYTES, request.n - REQUEST_HEAD_BYTES),
-        .version = (int)load_be32(request.p + 4),
-        .condition = (enum deploy_condition)request.p[3],
-        .from_now = (flags & FLAG_FROM_NOW) != 0,
-        .drop = (flags & FLAG_DROP) != 0,
-        .accept = (flags & FLAG_ACCEPT) != 0,
-        .hold = (flags & FLAG_HOLD) != 0};
+    *how = (struct submission){.action = (enum submission_action)request.p[1],
+                               .code = bytes_of(request.p + head, request.n - head),
+                               .seen = has_revision(request)
+                                           ? (int)load_be32(request.p + REQUEST_HEAD_BYTES)
+                                           : SUBMISSION_BLIND,
+                               .version = (int)load_be32(request.p + 4),
+                               .condition = (enum deploy_condition)request.p[3],
+                               .from_now = (flags & FLAG_FROM_NOW) != 0,
+                               .drop = (flags & FLAG_DROP) != 0,
+                               .accept = (flags & FLAG_ACCEPT) != 0,
+                               .hold = (flags & FLAG_HOLD) != 0};
     return 0;
 }
 
-static void encode_response(int rc, const struct err *e, struct bytes result, struct buf *out)
+static void encode_outcome(int rc, const struct err *e, struct buf *out)
 {
     struct bytes message = bytes_str(rc != 0 ? e->text : "");
     enum submission_outcome failure =
@@ -308,7 +346,15 @@ static void encode_response(int rc, const struct err *e, struct bytes result, st
     buf_append_byte(out, (uint8_t)(rc == 0 ? SUBMISSION_DONE : failure));
     buf_append_be32(out, (uint32_t)message.n);
     buf_append_bytes(out, message);
-    buf_append_bytes(out, result);
+}
+
+// Appends what the deployment record says. The revision is 0 unless this process is the owner.
+static void encode_record(const struct replicated_shard *shard, struct buf *out)
+{
+    bool is_owner = shard != NULL && shard->here;
+
+    buf_append_be32(out, is_owner ? (uint32_t)failover_deployed(shard)->revision : 0);
+    buf_append_byte(out, 0);
 }
 
 int server_answer_submission(struct server *s, const char *job, int shard, struct bytes request,
@@ -326,7 +372,11 @@ int server_answer_submission(struct server *s, const char *job, int shard, struc
         rc = submission_accept(found, &how, &result, e);
     }
     if (rc != LEAT_EFENCED) {
-        encode_response(rc, e, buf_bytes(&result), response);
+        encode_outcome(rc, e, response);
+        if (has_revision(request)) {
+            encode_record(found, response);
+        }
+        buf_append_bytes(response, buf_bytes(&result));
     }
     buf_deinit(&result);
     return rc == LEAT_EFENCED ? rc : 0;

@@ -9,6 +9,7 @@
 
 #include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/http_escape.h"
 #include "runtime/base/trace.h"
@@ -132,6 +133,7 @@ int submission_init(struct replicated_shard *shard, const struct hosted_job *j, 
     }
     set_file(shard, j);
     shard->saved_state = j->loaded;
+    shard->seen = shard->seen_stored = seen_revision_load(data_dir, shard->instance);
     shard->seed = rc != 0 && *job_databases(data_dir, shard->instance, &arena) != 0 &&
                   replica_inspect(directory, NULL) == REPLICA_DIRECTORY_PLAIN;
     // A new process cannot tell whether its file is older or newer than the deployed code.
@@ -150,6 +152,33 @@ int submission_init(struct replicated_shard *shard, const struct hosted_job *j, 
     buf_deinit(&code);
     arena_deinit(&arena);
     return rc == LEAT_ENOTFOUND ? 0 : rc;
+}
+
+static void note_seen(struct replicated_shard *shard)
+{
+    int revision = failover_deployed(shard)->revision;
+
+    if (revision != 0 && !shard->pending && !shard->outlined && shard->suspect_digest == 0) {
+        shard->seen = revision;
+    }
+}
+
+static void store_seen(struct replicated_shard *shard)
+{
+    note_seen(shard);
+    int seen = shard->seen;
+    if (seen != shard->seen_stored && // after a failure, the next round tries again
+        seen_revision_store(shard->server->config.data_dir, shard->instance, seen,
+                            &(struct err){0}) == 0) {
+        shard->seen_stored = seen;
+    }
+}
+
+void submission_store_seen(struct replicated_shard *shard)
+{
+    pthread_mutex_lock(&shard->server->failover->submit_lock);
+    store_seen(shard);
+    pthread_mutex_unlock(&shard->server->failover->submit_lock);
 }
 
 static int record(struct replicated_shard *shard, struct bytes code, struct err *e)
@@ -227,6 +256,7 @@ int failover_reload_file(struct server *s, size_t i, struct err *e)
          shard = failover_next_of_job(shard)) {
         struct job_status status;
 
+        note_seen(shard);
         shard->pending = shard->pending || is_due(shard);
         hosted_job_read(s->jobs[shard->slot], &status);
         if (!shard->pending && shard->here && status.state == JOB_STOPPED) {
@@ -293,17 +323,32 @@ void submission_watch_file(struct replicated_shard *first)
 
 // --- one request ---
 
-static int decode_response(struct bytes body, struct buf *out, struct err *e)
+static void decode_record(struct replicated_shard *shard, const uint8_t *record)
+{
+    int revision = (int)load_be32(record);
+
+    if (revision > 0 && !shard->here) {
+        failover_deployed(shard)->revision = revision;
+    }
+}
+
+// Notes the revision in `shard`, which is NULL for format 1.
+static int decode_response(struct replicated_shard *shard, struct bytes body, struct buf *out,
+                           struct err *e)
 {
     static const int codes[] = {
         [SUBMISSION_DONE] = 0, [SUBMISSION_REFUSED] = LEAT_EINVAL, [SUBMISSION_RETRY] = LEAT_EBUSY};
-    const size_t head = 1 + sizeof(uint32_t);
+    const size_t head = 1 + sizeof(uint32_t), extra = shard != NULL ? sizeof(uint32_t) + 1 : 0;
 
-    if (body.n < head || body.p[0] >= ARRAY_LEN(codes) || load_be32(body.p + 1) > body.n - head) {
+    if (body.n < head + extra || body.p[0] >= ARRAY_LEN(codes) ||
+        load_be32(body.p + 1) > body.n - head - extra) {
         return err_set(e, LEAT_EINVAL, "the owner's response is malformed");
     }
     struct bytes message = bytes_of(body.p + head, load_be32(body.p + 1));
-    buf_append(out, message.p + message.n, body.n - head - message.n);
+    if (shard != NULL) {
+        decode_record(shard, message.p + message.n);
+    }
+    buf_append(out, message.p + message.n + extra, body.n - head - message.n - extra);
     return codes[body.p[0]] == 0 ? 0 : err_set(e, codes[body.p[0]], "%.*s", BYTES_FMT(message));
 }
 
@@ -328,12 +373,13 @@ static int send_to_peer(struct replicated_shard *shard, const char *address,
     struct buf target = BUF_EMPTY;
     struct buf request = BUF_EMPTY;
     struct buf response = BUF_EMPTY;
+    bool has_revisions = feature_level() >= LEVEL_OF_DEPLOY_REQUEST;
     int status = 0;
 
     buf_append_str(&target, "/v1/jobs/");
     http_escape(bytes_str(shard->job), &target);
     buf_printf(&target, "/deployment?shard=%d", shard->shard.index);
-    submission_encode(how, &request);
+    submission_encode(how, has_revisions, &request);
     struct peer_request call = {.address = address,
                                 .verb = "POST",
                                 .target = buf_cstr(&target),
@@ -349,7 +395,7 @@ static int send_to_peer(struct replicated_shard *shard, const char *address,
     } else if (status != 200) {
         rc = explain_status(address, status, buf_bytes(&response), e);
     } else {
-        rc = decode_response(buf_bytes(&response), out, e);
+        rc = decode_response(has_revisions ? shard : NULL, buf_bytes(&response), out, e);
     }
     buf_deinit(&response);
     buf_deinit(&request);
@@ -395,6 +441,7 @@ int submission_ask(struct replicated_shard *shard, const struct submission *how,
     bool is_automatic = how->occasion == SUBMISSION_AT_START;
     struct submission sent = *how;
 
+    sent.seen = shard->seen;
     if (is_automatic) {
         sent.condition =
             submission_file_has_changed(shard) ? DEPLOY_UNLESS_LOWER : DEPLOY_IF_NEWEST;
@@ -411,6 +458,7 @@ int submission_ask(struct replicated_shard *shard, const struct submission *how,
     if (rc == 0 && !submission_file_has_changed(shard)) {
         shard->pending = false;
     }
+    store_seen(shard);
     return rc;
 }
 
@@ -431,7 +479,7 @@ static int give_up_on_main(struct server *s, void *arg, struct err *e)
             continue;
         }
         shard->pending = shard->pending && shard->file_digest != r->digest;
-        if (!shard->deployed->shards[shard->shard.index].is_behind) { // else a retry may succeed
+        if (!failover_deployed(shard)->is_behind) { // else a retry may succeed
             failover_set_note(shard, r->text);
         }
     }
@@ -470,6 +518,19 @@ static bool try_settle(struct replicated_shard *shard)
     return shard->suspect_digest == 0;
 }
 
+// Records a refused file as submitted wherever this process has missed a deployment.
+static void dismiss_stale(struct replicated_shard *first, struct bytes code)
+{
+    for (struct replicated_shard *shard = first; shard != NULL;
+         shard = failover_next_of_job(shard)) {
+        int revision = failover_deployed(shard)->revision;
+
+        if (revision != 0 && revision != shard->seen) {
+            (void)!record(shard, code, &(struct err){0});
+        }
+    }
+}
+
 static void send_pending(struct replicated_shard *first, bool changed)
 {
     const struct server_config *c = &first->server->config;
@@ -489,6 +550,7 @@ static void send_pending(struct replicated_shard *first, bool changed)
     } else if (rc != 0 && !submission_may_retry(rc)) {
         trace_job(TRACE_ERROR, first->job, "not reloaded: %s", e.text);
         give_up(first, NULL, how.code, &e);
+        dismiss_stale(first, how.code);
     } else if (rc != 0 && changed && strcmp(first->said, e.text) != 0) {
         trace_job(TRACE_WARN, first->job, "the changed job file waits to be deployed: %s", e.text);
     }

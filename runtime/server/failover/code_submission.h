@@ -10,12 +10,17 @@
 //   startup or SIGHUP    is this process's first                 DEPLOY_IF_NEWEST
 //   startup or SIGHUP    equals this process's last one          it is not submitted
 //
+// With DEPLOY_UNLESS_LOWER, the process must also have seen the current revision before it read the
+// file. Otherwise the file may be older than the deployed code, and is refused unless it meets
+// DEPLOY_IF_NEWEST. It then counts as submitted, so that a later start does not deploy it either.
+//
 // At feature level 1 the record of the last file has no checksum. If it may differ from the job
 // file by damage alone, it counts only if it equals the deployed code. Else the file is the first.
 //
 // A request between processes consists of four bytes (the format, the action, the flags and the
 // condition), the 32-bit job version, and the code. The response has one byte for the outcome, an
-// error message with its 32-bit length, and the result.
+// error message with its 32-bit length, and the result. Format 2 adds the 32-bit revision that the
+// sender has seen before the code, and the shard's revision and a byte of flags before the result.
 #ifndef LEAT_SERVER_FAILOVER_CODE_SUBMISSION_H
 #define LEAT_SERVER_FAILOVER_CODE_SUBMISSION_H
 
@@ -34,6 +39,8 @@ enum submission_action {
 
 enum submission_outcome { SUBMISSION_DONE, SUBMISSION_REFUSED, SUBMISSION_RETRY };
 
+enum { SUBMISSION_BLIND = -1 }; // stands for the revision in a request of format 1
+
 enum submission_occasion {
     SUBMISSION_BY_COMMAND,
     SUBMISSION_AT_START, // or at SIGHUP
@@ -45,6 +52,7 @@ struct submission {
     struct bytes code; // a plan's `code`
     int version;       // the job version that the code declares, for the condition
     enum deploy_condition condition;
+    int seen; // for DEPLOY_UNLESS_LOWER: the revision that the sender has seen, or SUBMISSION_BLIND
     bool from_now, drop;               // as in struct jobfile_options
     bool accept, hold;                 // for SUBMISSION_SWITCH, as in rebuild_request_switch
     enum submission_occasion occasion; // it is not sent

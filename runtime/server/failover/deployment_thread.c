@@ -64,6 +64,7 @@ static void visit(struct replicated_shard *shard)
     int64_t now = clock_mono_ms(clock_system());
 
     submission_record_first(shard);
+    submission_store_seen(shard);
     if (shard->shard.index == 0) {
         submission_send_pending(shard);
     }
@@ -98,6 +99,10 @@ void *deployment_thread_run(void *failover)
              shard != NULL && !wakeup_ended(&f->wakeup); shard = failover_next(shard)) {
             visit(shard);
         }
+    }
+    for (struct replicated_shard *shard = failover_first(f->server); shard != NULL;
+         shard = failover_next(shard)) {
+        submission_store_seen(shard);
     }
     return NULL;
 }

@@ -484,6 +484,9 @@ static enum replica_role shard_tick(struct replicated_shard *shard)
         perform(shard, action);
     } while (action != OWNERSHIP_WAIT);
     ASSERT(shard->gate != NULL || shard->server->jobs[shard->slot]->placeholder);
+    if (shard->here && failover_deployed(shard)->revision == 0) { // the level may have risen
+        (void)!deployment_record_write(shard->server, shard->slot, &(struct err){0});
+    }
     show(shard, &status);
     return status.role;
 }

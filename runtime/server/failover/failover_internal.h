@@ -5,7 +5,7 @@
 #define LEAT_SERVER_FAILOVER_FAILOVER_INTERNAL_H
 
 #include "runtime/base/thread_wakeup.h"
-#include "runtime/server/deployed_job.h"
+#include "runtime/server/deployment_record.h"
 #include "runtime/server/failover/failover.h"
 #include "runtime/server/failover/job_location.h"
 #include "runtime/server/failover/ownership.h"
@@ -42,6 +42,8 @@ struct replicated_shard {
     _Atomic uint64_t submitted_digest; // the code that this process last submitted
     _Atomic uint64_t deployed_digest;  // the deployed code; 0 while that is unknown
     _Atomic uint64_t suspect_digest;   // a `submitted` that may be damaged; 0 once that is settled
+    atomic_int seen;      // the revision that this process had seen when it last read the job file
+    int seen_stored;      // the one in the file `seen`; under `submit_lock`
     atomic_bool pending;  // whether the job file is yet to be submitted in the background
     atomic_bool recorded; // whether the file `submitted` exists
     atomic_bool outlined; // whether the job file has not loaded yet, for lack of a schema
@@ -70,6 +72,11 @@ struct failover {
     const char *logged_fault; // the last result of lease_disk_fault, for the main thread
     bool has_logged_expiry;
 };
+
+static inline struct deployed_shard *failover_deployed(const struct replicated_shard *shard)
+{
+    return &shard->deployed->shards[shard->shard.index];
+}
 
 // --- failover.c ---
 
@@ -108,6 +115,8 @@ void submission_settle_as_owner(struct replicated_shard *shard);
 bool submission_file_has_changed(const struct replicated_shard *shard);
 // Records a new process's job file as submitted, once the replica has found its state log in order.
 void submission_record_first(struct replicated_shard *shard);
+// Records the shard's revision as seen, unless a job file from before it is yet to be submitted.
+void submission_store_seen(struct replicated_shard *shard);
 // Notices a saved job file, and records it as submitted if it equals the deployed code.
 void submission_watch_file(struct replicated_shard *first);
 // Sends a request to the shard's owner, which may be this process, and appends its result.
@@ -132,7 +141,8 @@ int submission_accept(struct replicated_shard *shard, const struct submission *h
 // Returns 1 if the submission's condition holds, 0 if it is to be ignored, or why it is refused.
 int submission_check_condition(const struct replicated_shard *shard, const struct submission *how,
                                struct err *e) LEAT_CHECKED;
-void submission_encode(const struct submission *how, struct buf *out);
+// Appends a request, in format 2 if `has_revisions` is set.
+void submission_encode(const struct submission *how, bool has_revisions, struct buf *out);
 
 // --- deployment_thread.c ---
 

@@ -4,7 +4,7 @@
 // stored code takes the place of the job file. It tries, until one starts:
 //
 //   1. this process's job file, if that has changed or has never been replicated, unless its
-//      version is lower than the deployed one
+//      version is lower than the deployed one, or this process has missed a deployment
 //   2. the deployed code of a version that is being built, or was rolled back
 //   3. the code of the running version
 //   4. the job file, if the directory stores no code, as that of a new job
@@ -57,6 +57,7 @@ int takeover_apply(struct replicated_shard *shard, const struct submission *how,
     if (rc == 0) {
         set_wanted(shard, how->code);
         err_clear(&shard->failure);
+        rc = deployment_record_write(shard->server, shard->slot, e);
     }
     return rc;
 }
@@ -86,6 +87,7 @@ static int open_from_file(struct replicated_shard *shard, enum deploy_condition 
     struct submission how = {.code = buf_bytes(&shard->file_code),
                              .version = shard->file_version,
                              .condition = condition,
+                             .seen = shard->seed ? SUBMISSION_BLIND : shard->seen,
                              .from_now = c->from_now,
                              .drop = c->drop};
 
@@ -116,9 +118,16 @@ static void resume_rollback(struct replicated_shard *shard, const struct job_rol
     int builds = before->of[JOB_BUILDS];
     struct err e = {0};
 
-    if (builds != 0 && builds == version_files_previous(before) &&
-        !rebuild_is_active(job_of(shard)->rebuild) &&
-        server_go_back(shard->server, shard->slot, &e) != 0) {
+    if (builds == 0 || builds != version_files_previous(before) ||
+        rebuild_is_active(job_of(shard)->rebuild)) {
+        return;
+    }
+    int rc = server_go_back(shard->server, shard->slot, &e);
+    if (rc == 0 &&
+        before->accepted == script_code_digest(server_newest_plan(job_of(shard))->code, true)) {
+        rc = server_approve_rebuild(shard->server, shard->slot, false, true, false, &e);
+    }
+    if (rc != 0) {
         trace_job(TRACE_WARN, shard->instance, "the rollback to version %d cannot continue: %s",
                   builds, e.text);
     }
@@ -158,6 +167,10 @@ static int open_deployed(struct replicated_shard *shard, struct err *e)
 
 void takeover_open(struct replicated_shard *shard)
 {
+    struct job_roles roles;
+
+    job_roles_read(shard->server->config.data_dir, shard->instance, &roles);
+    failover_deployed(shard)->revision = roles.revision;
     if (shard->server->leader_catalog != NULL) { // the registry has only just been loaded
         submission_load_outlined(shard);
     }
@@ -189,6 +202,7 @@ void takeover_open(struct replicated_shard *shard)
     }
     err_clear(&shard->failure);
     shard->seed = false;
+    deployment_record_try(shard->server, shard->slot);
     if (refused.code != 0 && !opened_file) {
         trace_job(TRACE_ERROR, shard->instance, "not reloaded: %s", refused.text);
         failover_set_note(shard, refused.text);

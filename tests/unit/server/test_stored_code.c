@@ -9,6 +9,7 @@
 #include "runtime/io/file.h"
 #include "runtime/jobs/deployed_code.h"
 #include "runtime/replication/replicated_directory.h"
+#include "runtime/server/failover/failover_internal.h"
 #include "scripts/script.h"
 #include "tests/support/unit.h"
 
@@ -16,6 +17,7 @@
 
 #define GOLDEN "tests/golden/replication/code-1"
 #define GOLDEN_2 "tests/golden/replication/code-2" // the same `submitted`, with a checksum
+#define GOLDEN_RECORD "tests/golden/replication/record-1"
 
 // Copies the job's directory, since opening a database creates files beside it.
 static const char *copy_golden(struct arena *a)
@@ -124,6 +126,37 @@ static void automatic_submissions_neither_downgrade_nor_undo_a_rollback(void **s
     arena_deinit(&arena);
 }
 
+static void the_deployment_record_is_read(void **state)
+{
+    struct job_roles roles;
+
+    (void)state;
+    job_roles_read(GOLDEN_RECORD, "sums", &roles);
+    assert_int_equal(roles.revision, 7);
+    assert_int_equal(roles.code, 0x5be0cd19137e2179);
+    assert_int_equal(roles.accepted, 0x1f83d9abfb41bd6b);
+    assert_int_equal(seen_revision_load(GOLDEN_RECORD, "sums"), 6);
+    assert_int_equal(seen_revision_load(GOLDEN, "sums"), 0);
+}
+
+static void a_request_has_the_seen_revision(void **state)
+{
+    struct buf request = BUF_EMPTY, expected = BUF_EMPTY;
+    struct submission how = {.code = BYTES_LIT("code"),
+                             .version = 3,
+                             .condition = DEPLOY_UNLESS_LOWER,
+                             .seen = 6,
+                             .from_now = true};
+
+    (void)state;
+    submission_encode(&how, true, &request);
+    assert_int_equal(io_file_load("tests/golden/replication/deploy-request-2", 64, &expected, NULL),
+                     0);
+    assert_true(bytes_eq(buf_bytes(&request), buf_bytes(&expected)));
+    buf_deinit(&request);
+    buf_deinit(&expected);
+}
+
 // The address in `base` is an older one, with the port 9094.
 static void a_standby_names_the_noted_owner(void **state)
 {
@@ -140,6 +173,8 @@ int main(void)
         cmocka_unit_test(the_deployed_and_the_submitted_code_are_read),
         cmocka_unit_test(the_submitted_code_has_a_checksum_from_level_2),
         cmocka_unit_test(automatic_submissions_neither_downgrade_nor_undo_a_rollback),
+        cmocka_unit_test(the_deployment_record_is_read),
+        cmocka_unit_test(a_request_has_the_seen_revision),
         cmocka_unit_test(a_standby_names_the_noted_owner),
     };
 
