@@ -165,6 +165,8 @@ const struct http_route route_token_add = {
                 {"produce", HTTP_ARRAY, "patterns of the topics that it may write", HTTP_OPTIONAL},
                 {"command", HTTP_ARRAY, "patterns of the jobs to which it may send commands",
                  HTTP_OPTIONAL},
+                {"deploy", HTTP_ARRAY, "patterns of the jobs that it may deploy and retire",
+                 HTTP_OPTIONAL},
                 {"metrics", HTTP_BOOL, "whether it may read the metrics", HTTP_OPTIONAL},
                 {"admin", HTTP_BOOL, "whether it may do everything", HTTP_OPTIONAL},
                 {"expires", HTTP_TEXT, "a duration such as 90d, a time, or never (the default)",

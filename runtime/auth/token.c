@@ -20,8 +20,8 @@ enum {
     TEXT_LENGTH = ID_OFFSET + TOKEN_ID_LENGTH + 1 + 2 * SECRET_SIZE,
 };
 
-static const char *const scope_names[TOKEN_SCOPES] = {"read",    "query", "metrics",
-                                                      "produce", "admin", "command"};
+static const char *const scope_names[TOKEN_SCOPES] = {"read",  "query",   "metrics", "produce",
+                                                      "admin", "command", "deploy"};
 
 const char *token_scope_name(enum token_scope scope)
 {

@@ -26,6 +26,7 @@ enum token_scope {
     TOKEN_PRODUCE,
     TOKEN_ADMIN,
     TOKEN_COMMAND,
+    TOKEN_DEPLOY,
     TOKEN_SCOPES
 };
 

@@ -19,6 +19,8 @@
 //     revision 7             the number of the last deployment
 //     code 5be0cd19137e2179      the digest of its code
 //     accepted 1f83d9abfb41bd6b  a person has accepted the switch to the code with this digest
+//     overrides 6a09e667f3bcc909 `leat deploy` or `leat retire` has overridden the job file
+//     retired 1              the job does not run
 //
 // The first two lines are always there. Without the file, as in folders of older programs, both
 // roles are those of the highest number.
@@ -41,8 +43,8 @@ enum { JOB_KEPT_MAX = 256 }; // the files of further versions stay until a perso
 struct job_roles {
     int of[JOB_ROLES];
     int draft, declined, held;
-    int revision;
-    uint64_t code, accepted;
+    int revision, retired;
+    uint64_t code, accepted, overrides;
     struct job_kept {
         int version;
         int64_t since;

@@ -99,8 +99,9 @@ void audit_route(struct http_call *c)
     const struct http_rule *rule = http_rule(route->permission);
     struct buf detail = BUF_EMPTY;
 
-    if (c->server->config.audit == NULL || route->scope != SCOPE_ADMIN || route->audits_itself ||
-        call_is_read(c) || (route_has_field(route, "dry_run") && http_bool(c, "dry_run")) ||
+    if (c->server->config.audit == NULL || !http_scope_is_administrative(route->scope) ||
+        route->audits_itself || call_is_read(c) ||
+        (route_has_field(route, "dry_run") && http_bool(c, "dry_run")) ||
         (c->answer.problem && c->answer.status != MHD_HTTP_SERVICE_UNAVAILABLE))
         return;
     describe_change(c, &detail);

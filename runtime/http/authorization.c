@@ -172,13 +172,13 @@ static void refuse_scope(struct http_call *c, enum http_scope scope)
         http_answer_problem(&c->answer, 403, "permission",
                             "%s does not have the scope %s, which requires %s on the cluster; "
                             "`leat acl add` grants it",
-                            who, name, scope == SCOPE_ADMIN ? "Alter" : "Describe");
+                            who, name, http_scope_is_administrative(scope) ? "Alter" : "Describe");
 }
 
 // Returns the resource on which a user needs the operation of `rule`, in words.
 static const char *acl_target(const struct http_rule *rule)
 {
-    if (rule->resource == NULL)
+    if (rule->resource == NULL || rule->scope == TOKEN_DEPLOY)
         return "the cluster";
     if (rule->scope == TOKEN_COMMAND)
         return "the job's topic of commands";

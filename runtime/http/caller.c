@@ -42,6 +42,8 @@ static const struct http_rule rules[HTTP_PERMISSIONS] = {
         {"read-job", "job", "read the job", TOKEN_READ, ACL_READ, "Read"},
     [PERMIT_COMMAND_JOB] =
         {"command-job", "job", "send commands to the job", TOKEN_COMMAND, ACL_WRITE, "Write"},
+    [PERMIT_DEPLOY_JOB] =
+        {"deploy-job", "job", "deploy or retire the job", TOKEN_DEPLOY, ACL_ALTER, "Alter"},
     [PERMIT_DESCRIBE_TOPIC] =
         {"describe-topic", "topic", "describe the topic", TOKEN_READ, ACL_DESCRIBE, "Describe"},
     [PERMIT_READ_TOPIC] =
@@ -83,10 +85,10 @@ const struct http_rule *http_rule(enum http_permission permission)
 
 const char *http_scope_name(enum http_scope scope)
 {
-    static const char *const names[] = {[SCOPE_NONE] = "none",       [SCOPE_READ] = "read",
-                                        [SCOPE_METRICS] = "metrics", [SCOPE_PRODUCE] = "produce",
-                                        [SCOPE_ADMIN] = "admin",     [SCOPE_QUERY] = "query",
-                                        [SCOPE_LOGIN] = "login",     [SCOPE_COMMAND] = "command"};
+    static const char *const names[] = {
+        [SCOPE_NONE] = "none",       [SCOPE_READ] = "read",       [SCOPE_METRICS] = "metrics",
+        [SCOPE_PRODUCE] = "produce", [SCOPE_ADMIN] = "admin",     [SCOPE_QUERY] = "query",
+        [SCOPE_LOGIN] = "login",     [SCOPE_COMMAND] = "command", [SCOPE_DEPLOY] = "deploy"};
 
     return names[scope];
 }
@@ -216,7 +218,7 @@ static bool user_may(const struct http_caller *c, enum http_permission permissio
 {
     const struct http_rule *rule = http_rule(permission);
 
-    if (rule->resource == NULL)
+    if (rule->resource == NULL || permission == PERMIT_DEPLOY_JOB) // code may read any topic
         return acl_allows_on_cluster(c, rule->operation);
     if (permission == PERMIT_COMMAND_JOB)
         return acl_allows_commands(c, name);
@@ -242,7 +244,8 @@ bool caller_has_scope(const struct http_caller *c, enum http_scope scope)
     static const enum token_scope of_token[] = {
         [SCOPE_READ] = TOKEN_READ,       [SCOPE_METRICS] = TOKEN_METRICS,
         [SCOPE_PRODUCE] = TOKEN_PRODUCE, [SCOPE_ADMIN] = TOKEN_ADMIN,
-        [SCOPE_QUERY] = TOKEN_QUERY,     [SCOPE_COMMAND] = TOKEN_COMMAND};
+        [SCOPE_QUERY] = TOKEN_QUERY,     [SCOPE_COMMAND] = TOKEN_COMMAND,
+        [SCOPE_DEPLOY] = TOKEN_DEPLOY};
 
     if (scope == SCOPE_NONE || c->kind == CALLER_ADMIN ||
         (c->open && !http_scope_is_guarded(scope)))
@@ -251,8 +254,8 @@ bool caller_has_scope(const struct http_caller *c, enum http_scope scope)
         return caller_has_logged_in(c);
     if (c->kind == CALLER_TOKEN)
         return token_allows_any(&c->token, of_token[scope]);
-    if (scope == SCOPE_ADMIN || scope == SCOPE_METRICS)
-        return acl_allows_on_cluster(c, scope == SCOPE_ADMIN ? ACL_ALTER : ACL_DESCRIBE);
+    if (http_scope_is_administrative(scope) || scope == SCOPE_METRICS)
+        return acl_allows_on_cluster(c, scope == SCOPE_METRICS ? ACL_DESCRIBE : ACL_ALTER);
     return is_under_acls(c);
 }
 

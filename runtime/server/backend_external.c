@@ -26,6 +26,7 @@
 
 #include "projections/jobfile.h"
 #include "runtime/io/lease.h"
+#include "runtime/server/failover/process_announcement.h"
 #include "runtime/server/monitor/prometheus.h"
 #include "runtime/server/server.h"
 #include "runtime/base/host_port_address.h"
@@ -199,17 +200,28 @@ static int start_lease(struct external_backend *own, struct err *e)
     return lease_start(own->backend.lease, e);
 }
 
+static void open_election(struct external_backend *own, const char *peer)
+{
+    pthread_mutex_lock(&own->lock);
+    if (own->election == NULL)
+        own->election = election_new(own->external, peer);
+    pthread_mutex_unlock(&own->lock);
+    on_lease_changed(own);
+}
+
+int backend_external_announce(struct backend *h, const char *peer, struct err *e)
+{
+    open_election(own_of(h), peer);
+    return election_announce(own_of(h)->election, e);
+}
+
 static int backend_open_state_log(struct backend *h, const struct backend_shard *shard,
                                   struct state_log **out, struct err *e)
 {
     struct external_backend *own = own_of(h);
     struct candidate *candidate = NULL;
 
-    pthread_mutex_lock(&own->lock);
-    if (own->election == NULL)
-        own->election = election_new(own->external, shard->peer);
-    pthread_mutex_unlock(&own->lock);
-    on_lease_changed(own);
+    open_election(own, shard->peer);
     int rc = election_enter(own->election, shard->job, shard->index, shard->count, &candidate, e);
     if (rc == 0)
         *out = state_topic_open(own->external, candidate, shard->job, shard->index, shard->count,

@@ -2,9 +2,17 @@
 //
 // The commands that deploy code, for the threads of HTTP requests. They are the same for all jobs,
 // and differ here only in who the owner is.
+#include <poll.h>
+
+#include "runtime/base/formats.h"
 #include "runtime/base/trace.h"
+#include "runtime/jobs/deploy_preview.h"
+#include "runtime/record/json_put.h"
 #include "runtime/server/deploy_report.h"
 #include "runtime/server/failover/failover_internal.h"
+#include "runtime/server/level_control.h"
+
+enum { FIRST_OWNER_WAIT_MS = 30 * 1000, LEVEL_WAIT_MS = 12 * 1000, OWNER_POLL_MS = 50 };
 
 struct local_reload {
     struct deployed_job *job;
@@ -23,7 +31,9 @@ static int reload_on_main(struct server *s, void *arg, struct err *e)
     if (rc == 0) {
         const struct hosted_job *j = s->jobs[r->job->shards[0].slot];
 
-        trace_job(TRACE_INFO, j->plan->job, "reloaded");
+        if (r->how->action == SUBMISSION_RELOAD) {
+            trace_job(TRACE_INFO, j->plan->job, "reloaded");
+        }
         deploy_report_reloaded(j, r->json);
     }
     return rc;
@@ -36,9 +46,11 @@ static int reload_here(struct server *s, const struct hosted_job *j, const struc
     struct buf changes = BUF_EMPTY;
 
     // The changes are described first, since afterwards there are none.
-    deploy_report_changes(j, &s->config, how->code, &changes);
+    if (how->action == SUBMISSION_RELOAD) {
+        deploy_report_changes(j, &s->config, how->code, &changes);
+    }
     int rc = server_on_main(s, reload_on_main, &r, e);
-    buf_printf(json, "%s%s", json->n > 0 ? "," : "", buf_cstr(&changes));
+    buf_printf(json, "%s%s", json->n > 0 && changes.n > 0 ? "," : "", buf_cstr(&changes));
     buf_deinit(&changes);
     return rc;
 }
@@ -62,4 +74,133 @@ int server_deploy_file(struct server *s, const struct hosted_job *j, const struc
         rc = reload_here(s, j, how, json, e);
     }
     return rc != 0 ? rc : 1;
+}
+
+// --- leat deploy and leat retire ---
+
+struct job_search {
+    const struct submission *how;
+    struct deployed_job *job;
+    bool is_new;
+};
+
+static int find_on_main(struct server *s, void *arg, struct err *e)
+{
+    struct job_search *f = arg;
+
+    f->job = job_roster_find(s, f->how->job);
+    f->is_new = f->job == NULL;
+    if (f->is_new && f->how->action == SUBMISSION_RETIRE) {
+        return err_set(e, LEAT_ENOTFOUND, "no job %s runs here", f->how->job);
+    }
+    return f->is_new ? job_roster_add(s, f->how->job, &f->job, e) : 0;
+}
+
+// Checks the code before a job is added for it, and sets `how->version`. The caller's permission is
+// for the name in `how`.
+static int check_code(struct server *s, struct submission *how, struct err *e)
+{
+    struct script_options options = s->config.script;
+
+    if (how->code.n == 0) {
+        return err_set(e, LEAT_EINVAL, "the request has no code");
+    }
+    options.code = how->code;
+    struct plan *p = preview_load(how->job, &options, e);
+    int rc = p != NULL ? 0 : LEAT_ELOAD;
+    if (p != NULL && strcmp(p->job, how->job) != 0) {
+        rc = err_set(e, LEAT_EINVAL, "the code declares job %s, and not %s", p->job, how->job);
+    }
+    how->version = p != NULL ? p->version : 0;
+    plan_free(p);
+    return rc == 0 && replication_options_include(&s->config.replication, how->job)
+               ? code_vetting_run(s, how, e)
+               : rc;
+}
+
+static void await_owners(struct server *s, const struct deployed_job *job, const char *name)
+{
+    int64_t deadline = clock_mono_ms(clock_system()) + FIRST_OWNER_WAIT_MS;
+
+    for (int i = 0; i < job->n_shards; i++) {
+        while (server_locate(s, name, i).place == JOB_PLACE_NOWHERE && !s->stopping &&
+               clock_mono_ms(clock_system()) < deadline) {
+            (void)poll(NULL, 0, OWNER_POLL_MS);
+        }
+    }
+}
+
+static int roll_out_code(struct server *s, const struct job_search *found, struct buf *json,
+                         struct err *e)
+{
+    int rc;
+
+    if (!deployed_job_is_replicated(found->job)) {
+        struct hosted_job *j = server_job(s, found->how->job);
+
+        rc = j != NULL ? reload_here(s, j, found->how, json, e)
+                       : err_set(e, LEAT_EBUSY, "the job has just been renamed");
+        hosted_job_release(j);
+        return rc;
+    }
+    if (found->is_new) {
+        await_owners(s, found->job, found->how->job);
+    }
+    pthread_mutex_lock(&s->failover->submit_lock);
+    rc = deployed_job_roll_out(found->job, found->how, json, e);
+    pthread_mutex_unlock(&s->failover->submit_lock);
+    return rc;
+}
+
+static int begin_on_main(struct server *s, void *arg, struct err *e)
+{
+    (void)arg, (void)e;
+    level_control_begin_deployment(s);
+    return 0;
+}
+
+// Lets the first job of a new process raise the feature level, as one from a file does.
+static void await_level(struct server *s)
+{
+    int64_t deadline = clock_mono_ms(clock_system()) + LEVEL_WAIT_MS;
+    int rc = 0;
+
+    while (rc == 0 && feature_level() < LEVEL_OF_DEPLOYMENT_RECORD && !feature_level_is_held() &&
+           failover_first(s) == NULL && clock_mono_ms(clock_system()) < deadline) {
+        rc = server_on_main(s, begin_on_main, NULL, &(struct err){0});
+    }
+}
+
+int server_deploy_code(struct server *s, const struct submission *how, struct buf *json,
+                       struct err *e)
+{
+    struct submission checked = *how;
+    struct job_search found = {.how = &checked};
+    int rc = 0;
+
+    if (how->action == SUBMISSION_RELOAD) {
+        await_level(s);
+    }
+    if (feature_level() < LEVEL_OF_DEPLOYMENT_RECORD) {
+        return err_set(e, LEAT_EUNSUPPORTED,
+                       "this command needs feature level %d, but level %d is in use: upgrade all "
+                       "processes, and run `leat nodes raise`",
+                       LEVEL_OF_DEPLOYMENT_RECORD, feature_level());
+    }
+    checked.is_remote = true;
+    if (how->action == SUBMISSION_RETIRE) {
+        checked.code = bytes_str(how->job);
+    } else {
+        rc = check_code(s, &checked, e);
+    }
+    if (rc == 0) {
+        rc = server_on_main(s, find_on_main, &found, e);
+    }
+    if (rc == 0) {
+        rc = roll_out_code(s, &found, json, e);
+    }
+    if (rc == 0) {
+        json_put_int(json, "revision", found.job->shards[0].revision);
+    }
+    return rc;
 }

@@ -200,7 +200,7 @@ void deploy_name_jobs(struct server *s)
 
     if (s->backend->broker == NULL)
         return;
-    for (size_t i = 0; i < s->n_jobs; i++) {
+    for (size_t i = 0; i < s->n_jobs - s->n_hidden; i++) {
         const struct plan *p = s->jobs[i]->plan;
 
         if (s->jobs[i]->shard > 0)
@@ -263,6 +263,8 @@ int server_go_forward(struct server *s, size_t i, struct err *e)
 
     if (j->plan == NULL)
         return server_reload(s, i, e);
+    if (deployed_job_of_slot(s, i)->shards[j->shard].is_retired)
+        return err_set(e, LEAT_EINVAL, JOB_IS_RETIRED);
     if (j->placeholder)
         return failover_reload_deployed(s, i, e);
     job_roles_read(s->config.data_dir, plan_instance(j->plan), &roles);
@@ -343,6 +345,6 @@ int server_go_back(struct server *s, size_t i, struct err *e)
     if (rc != 0)
         server_discard(earlier);
     else
-        deployment_record_try(s, i);
+        deployment_record_try(s, i, NULL);
     return rc;
 }

@@ -19,7 +19,7 @@ struct deployed_job *deployed_job_add(struct server *s, struct deployed_job *job
     if (is_new) {
         job = heap_zalloc(sizeof *job);
         job->server = s;
-        job->file = heap_strdup(s->jobs[slot]->file);
+        job->file = job->label = heap_strdup(s->jobs[slot]->file);
     }
     ASSERT(s->jobs[slot]->shard == job->n_shards);
     job->shards[job->n_shards].slot = slot;
@@ -33,13 +33,19 @@ struct deployed_job *deployed_job_add(struct server *s, struct deployed_job *job
 
 struct deployed_job *deployed_job_of_file(const struct server *s, const char *file)
 {
-    struct deployed_job *job = s->deployed;
+    struct deployed_job *merged = NULL;
 
-    while (job != NULL && strcmp(job->file, file) != 0) {
-        job = job->next;
+    for (struct deployed_job *job = s->deployed; job != NULL; job = job->next) {
+        if (strcmp(job->label, file) != 0 && (job->file == NULL || strcmp(job->file, file) != 0)) {
+            continue;
+        }
+        if (!job->is_merged) {
+            return job;
+        }
+        merged = job;
     }
-    ASSERT(job != NULL);
-    return job;
+    ASSERT(merged != NULL); // the job that it was merged into has got yet another file
+    return merged;
 }
 
 struct deployed_job *deployed_job_of_slot(const struct server *s, size_t slot)
@@ -62,6 +68,14 @@ size_t server_slot(const struct server *s, const char *file, int shard)
     return job->shards[shard].slot;
 }
 
+struct hosted_job *deployed_job_new_shard(const struct deployed_job *job, int shard)
+{
+    struct hosted_job *j = hosted_job_new(job->file != NULL ? job->file : job->label);
+
+    j->shard = shard;
+    return j;
+}
+
 bool deployed_job_is_replicated(const struct deployed_job *job)
 {
     return job->shards[0].replica != NULL;
@@ -74,7 +88,7 @@ void deployed_jobs_free(struct server *s)
 
         s->deployed = job->next;
         buf_deinit(&job->wanted_code);
-        heap_free(job->file);
+        heap_free(job->label);
         heap_free(job);
     }
 }
@@ -137,6 +151,7 @@ static void want(struct deployed_job *job, const struct submission *how, int ahe
     buf_append_bytes(&job->wanted_code, how->code);
     job->wanted = *how;
     job->wanted.code = buf_bytes(&job->wanted_code);
+    job->wanted.job = NULL;
     job->wanted.occasion = SUBMISSION_ON_RETRY;
     job->ahead = ahead;
     job->ahead_revision = job->shards[ahead].revision;
@@ -153,7 +168,7 @@ static int check_all(struct deployed_job *job, const struct submission *how, con
     int rc = 0;
 
     check.action = SUBMISSION_CHECK;
-    for (int k = 0; k < n && n > 1 && rc == 0; k++) {
+    for (int k = 0; k < n && n > 1 && how->action == SUBMISSION_RELOAD && rc == 0; k++) {
         buf_clear(json);
         rc = ask(job, shards[k], &check, json, e);
     }
@@ -229,15 +244,17 @@ static void retry_shard(struct deployed_job *job, int i)
     struct buf result = BUF_EMPTY;
     struct err e = {0};
 
-    if (deployed != script_code_digest(job->wanted.code, false) ||
+    if (deployed == 0 ||
+        (job->wanted.action == SUBMISSION_RELOAD &&
+         deployed != script_code_digest(job->wanted.code, false)) ||
         job->shards[job->ahead].revision != job->ahead_revision) {
         shard->is_behind = deployed == 0;
         return;
     }
     shard->is_behind = ask(job, i, &job->wanted, &result, &e) != 0;
     if (shard->is_behind) {
-        trace_job(TRACE_WARN, job->file, "shard %d still lacks the deployed code: %s", i, e.text);
-    } else if (shard->replica == NULL) { // else its owner reports it
+        trace_job(TRACE_WARN, job->label, "shard %d still lacks the deployed code: %s", i, e.text);
+    } else if (shard->replica == NULL && !shard->is_retired) { // else its owner reports it
         trace_job(TRACE_INFO, hosted_job_instance(job->server->jobs[shard->slot]), "reloaded");
         server_audit_job(job->server, shard->slot, "ReloadJob");
     }

@@ -22,13 +22,18 @@ struct deployed_shard {
     size_t slot;                                // the index in the server's list of hosted jobs
     _Atomic(struct replicated_shard *) replica; // NULL if this process is the owner for good
     atomic_int revision; // of its deployment record, as far as this process knows; or 0
-    bool is_behind;      // whether it has yet to take the wanted code
+    atomic_bool is_retired;
+    bool is_behind; // whether it has yet to take the wanted code
 };
 
 // Jobs and their shards are only added, so any thread may follow them without a lock.
 struct deployed_job {
     struct server *server;
-    char *file;
+    char *label;                // the file with which the job was added, or else "deployed:NAME"
+    _Atomic(const char *) file; // NULL while this process has none for the job
+    atomic_bool is_remote;      // whether `leat deploy` or `leat retire` has changed it last
+    atomic_bool is_merged;      // its file has turned out to be that of another job
+    bool is_hidden;             // its slots come after those of server_jobs; for the main thread
     _Atomic(struct deployed_job *) next;
     atomic_int n_shards;
     struct deployed_shard shards[SHARDS_MAX];
@@ -43,11 +48,38 @@ struct deployed_job {
 
 // Adds the hosted job in `slot` as the next shard of `job`, or else as a new job, and returns that.
 struct deployed_job *deployed_job_add(struct server *s, struct deployed_job *job, size_t slot);
-// Returns the first job with that file.
+// Returns the first job with that file or label.
 struct deployed_job *deployed_job_of_file(const struct server *s, const char *file);
 struct deployed_job *deployed_job_of_slot(const struct server *s, size_t slot);
+// Creates an unloaded hosted job for one of the job's shards.
+struct hosted_job *deployed_job_new_shard(const struct deployed_job *job, int shard);
 bool deployed_job_is_replicated(const struct deployed_job *job);
 void deployed_jobs_free(struct server *s);
+
+// --- job_roster.c: jobs without a file, and retired ones; for the main thread ---
+
+// Returns the job with that name, or NULL.
+struct deployed_job *job_roster_find(const struct server *s, const char *name);
+// Adds a job without a file, which waits for its code.
+int job_roster_add(struct server *s, const char *name, struct deployed_job **out,
+                   struct err *e) LEAT_CHECKED;
+// At startup, adds the jobs that the data directory's records name, and no file declares.
+void job_roster_add_stored(struct server *s);
+// At startup, runs the i-th job as its record says, if that overrides the file. Returns whether so.
+bool job_roster_start_overridden(struct server *s, size_t i);
+// Appends the JSON field that names the jobs which other processes run even without a file.
+void job_roster_report(const struct server *s, struct buf *json);
+// Adds the jobs that other processes report.
+void job_roster_adopt(struct server *s);
+// Gives the file of a job that has not loaded to the job of that name, if that has none. Returns
+// the job that the file belongs to.
+struct deployed_job *job_roster_merge(struct deployed_job *job);
+// Orders the slots by job, with the hidden ones last. The caller holds the jobs' lock for writing.
+void job_roster_renumber(struct server *s);
+// Hides the jobs that are retired, with their routes, and shows those that no longer are.
+void job_roster_tick(struct server *s);
+
+// --- deployed_job.c: rollouts ---
 
 // Starts a loaded shard, unless it only serves queries. A shard that fails to start is ended.
 int deployed_shard_start(struct hosted_job *j, const struct job_host *host,
@@ -55,7 +87,8 @@ int deployed_shard_start(struct hosted_job *j, const struct job_host *host,
 // Like deployed_shard_start, for a shard that keeps its slot, whose status then has the reason.
 bool deployed_shard_start_or_fail(struct hosted_job *j, const struct job_host *host);
 
-// Rolls `how->code` out. `json` gets the result of the first shard that fails, or else of the first.
+// Rolls `how->code` out. `json` gets the result of the first shard that fails, or else of the
+// first.
 int deployed_job_roll_out(struct deployed_job *job, const struct submission *how, struct buf *json,
                           struct err *e) LEAT_CHECKED;
 // Retries the shards that are behind, if that is due.

@@ -3,50 +3,122 @@
 
 #include "runtime/base/formats.h"
 #include "runtime/base/trace.h"
-#include "runtime/server/server_internal.h"
+#include "runtime/jobs/deploy_preview.h"
+#include "runtime/server/failover/failover_internal.h"
+
+enum { NO_FILE = 2 }; // no digest is even
+
+static uint64_t file_digest(const struct deployed_job *job)
+{
+    if (job->file == NULL) {
+        return NO_FILE;
+    }
+    if (deployed_job_is_replicated(job)) {
+        return job->shards[0].replica->file_digest;
+    }
+    struct plan *p = preview_load(job->file, &job->server->config.script, &(struct err){0});
+    uint64_t digest = p != NULL ? script_code_digest(p->code, false) : NO_FILE;
+    plan_free(p);
+    return digest;
+}
 
 // Returns whether the record has changed.
-static bool update(struct job_roles *roles, const struct plan *p)
+static bool update(struct job_roles *roles, const struct plan *p, bool retired, uint64_t overrides)
 {
     uint64_t code = script_code_digest(p->code, false);
+    bool has_new_origin = overrides != roles->overrides;
 
-    if (code == roles->code) {
-        return false;
+    roles->overrides = overrides;
+    if (code == roles->code && retired == (roles->retired != 0)) {
+        return has_new_origin;
     }
     roles->revision = roles->revision < INT32_MAX ? roles->revision + 1 : 1;
     roles->code = code;
-    if (roles->accepted != script_code_digest(p->code, true)) {
+    roles->retired = retired;
+    if (retired || roles->accepted != script_code_digest(p->code, true)) {
         roles->accepted = 0;
     }
     return true;
 }
 
-int deployment_record_write(struct server *s, size_t i, struct err *e)
+void deployment_record_publish(struct deployed_job *job, int shard, const struct job_roles *roles)
 {
+    job->is_remote = roles->overrides != 0;
+    job->shards[shard].is_retired = roles->retired != 0;
+    job->shards[shard].revision = roles->revision;
+}
+
+int deployment_record_write(struct server *s, size_t i, const struct submission *how, struct err *e)
+{
+    struct deployed_job *job = deployed_job_of_slot(s, i);
     const struct hosted_job *j = s->jobs[i];
     const struct plan *p = server_newest_plan(j);
+    bool retires = how != NULL && how->action == SUBMISSION_RETIRE;
     struct job_roles roles;
+    int rc = 0;
 
-    if (j->db == NULL || feature_level() < LEVEL_OF_DEPLOYMENT_RECORD) {
+    if ((j->db == NULL && !retires) || feature_level() < LEVEL_OF_DEPLOYMENT_RECORD) {
         return 0;
     }
     job_roles_read(s->config.data_dir, plan_instance(p), &roles);
     if (roles.of[JOB_RUNS] == 0) {
-        return 0;
+        return retires ? err_set(e, LEAT_EINVAL, "job %s has never started", p->job) : 0;
     }
-    int rc =
-        update(&roles, p) ? job_roles_write(s->config.data_dir, plan_instance(p), &roles, e) : 0;
+    uint64_t overrides = how == NULL ? roles.overrides : how->is_remote ? file_digest(job) : 0;
+    if (update(&roles, p, retires, overrides)) {
+        rc = job_roles_write(s->config.data_dir, plan_instance(p), &roles, e);
+    }
     if (rc == 0) {
-        deployed_job_of_slot(s, i)->shards[j->shard].revision = roles.revision;
+        deployment_record_publish(job, j->shard, &roles);
     }
     return rc;
 }
 
-void deployment_record_try(struct server *s, size_t i)
+int deployment_record_retire(struct server *s, size_t i, struct err *e)
+{
+    struct submission how = {.action = SUBMISSION_RETIRE, .is_remote = true};
+
+    if (s->jobs[i]->plan == NULL) {
+        return err_set(e, LEAT_EINVAL, "the job has not been loaded: %s", s->jobs[i]->why);
+    }
+    if (deployed_job_of_slot(s, i)->shards[s->jobs[i]->shard].is_retired) {
+        return 0;
+    }
+    int rc = deployment_record_write(s, i, &how, e);
+    if (rc == 0) {
+        server_end_shard(s, i);
+        pthread_rwlock_wrlock(&s->lock);
+        hosted_job_step(s->jobs[i], HOSTED_ON_NOT_OWNED, JOB_IS_RETIRED);
+        pthread_rwlock_unlock(&s->lock);
+        trace_job(TRACE_INFO, hosted_job_instance(s->jobs[i]), "retired");
+    }
+    return rc;
+}
+
+int deployment_record_override(const struct deployed_job *job, struct buf *code, struct err *e)
+{
+    const char *data_dir = job->server->config.data_dir;
+    const struct plan *p = job->server->jobs[job->shards[0].slot]->plan;
+    struct job_roles roles = {0};
+
+    if (p != NULL) {
+        job_roles_read(data_dir, plan_instance(p), &roles);
+    }
+    if (job->file != NULL && (roles.overrides == 0 || roles.overrides != file_digest(job))) {
+        return 0;
+    }
+    int rc = deployed_code_load(data_dir, plan_instance(p), code, e);
+    if (rc == 0) {
+        rc = running_code_load(data_dir, plan_instance(p), code, e);
+    }
+    return rc < 0 ? rc : 1;
+}
+
+void deployment_record_try(struct server *s, size_t i, const struct submission *how)
 {
     struct err e = {0};
 
-    if (deployment_record_write(s, i, &e) != 0) {
+    if (deployment_record_write(s, i, how, &e) != 0) {
         trace_job(TRACE_WARN, hosted_job_instance(s->jobs[i]), "cannot record the deployment: %s",
                   e.text);
     }

@@ -4,6 +4,9 @@
 // code that it is to run. The record is part of the file `versions` (datadir/job_path.h), so it is
 // replicated and backed up with the state. jobs/deployed_code.h says where the code itself is.
 //
+// After `leat deploy` or `leat retire`, the record also has the digest of the owner's job file at
+// that time. A start or SIGHUP does not deploy that file again.
+//
 // Only the owner writes the record, after the change that it describes. If it crashes in between,
 // the next start finds another digest, and counts the deployment then. Below the record's feature
 // level the revision stays 0. The functions are for the main thread.
@@ -12,9 +15,23 @@
 
 #include "runtime/server/deployed_job.h"
 
+#define JOB_IS_RETIRED "the job is retired; `leat deploy` starts it again"
+
+struct job_roles;
+
 // Brings the record of the i-th job up to date. It does nothing for a job that has never started.
-int deployment_record_write(struct server *s, size_t i, struct err *e) LEAT_CHECKED;
+// `how` is the deployment that has just been applied, or NULL.
+int deployment_record_write(struct server *s, size_t i, const struct submission *how,
+                            struct err *e) LEAT_CHECKED;
+// Records that the i-th job is retired, and ends it.
+int deployment_record_retire(struct server *s, size_t i, struct err *e) LEAT_CHECKED;
+// Shows the record of a shard that this process owns to the other threads.
+void deployment_record_publish(struct deployed_job *job, int shard, const struct job_roles *roles);
+// For a job that is not replicated: appends the deployed code and returns 1 if the record overrides
+// the job's file as it is now, or if there is no file. Otherwise returns 0 or an error.
+int deployment_record_override(const struct deployed_job *job, struct buf *code,
+                               struct err *e) LEAT_CHECKED;
 // Like deployment_record_write, but only logs a failure, since a job starts on a full disk too.
-void deployment_record_try(struct server *s, size_t i);
+void deployment_record_try(struct server *s, size_t i, const struct submission *how);
 
 #endif

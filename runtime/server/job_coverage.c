@@ -13,6 +13,8 @@
 #include "runtime/server/failover/job_state_topic.h"
 #include "runtime/server/peers.h"
 
+#define UNFIT "the deployed code does not load on the leader: see its log"
+
 enum { REPORT_AGE_MS_MAX = 5000, TOPICS_PER_PAGE = 32 };
 
 struct node_report {
@@ -28,6 +30,7 @@ struct node_report {
 struct shard_copy {
     bool exists, has_snapshot, holds_seed, is_stopped;
     const char *obstacle; // the reason why the node could not run the shard as the leader, or NULL
+    bool is_unfit;        // whether the deployed code does not load there
 };
 
 struct known_shard {
@@ -71,11 +74,18 @@ static struct shard_copy own_copy(struct reconciliation *r, const struct known_s
         return (struct shard_copy){0};
     }
     replica_status(found->replica, &is);
+    if (found->is_unfit) {
+        return (struct shard_copy){true, is.has_snapshot, is.holds_seed, true, UNFIT, true};
+    }
     // A leader has all of the log, so waiting for more of it is in vain.
     bool is_stopped = is.role == REPLICA_STOPPED || is.is_ahead_of_log;
     bool is_held_up = is_stopped || is.reason == REPLICA_WAITS_FOR_SEED;
-    return (struct shard_copy){true, is.has_snapshot, is.holds_seed, is_stopped,
-                               is_held_up ? arena_strdup(r->arena, is.message) : NULL};
+    return (struct shard_copy){true,
+                               is.has_snapshot,
+                               is.holds_seed,
+                               is_stopped,
+                               is_held_up ? arena_strdup(r->arena, is.message) : NULL,
+                               false};
 }
 
 static struct shard_copy reported_copy(struct arena *a, const struct node_report *n,
@@ -93,6 +103,7 @@ static struct shard_copy reported_copy(struct arena *a, const struct node_report
         if (strcmp(json_get_text(&entry, "instance", "", a), instance) != 0) {
             continue;
         }
+        bool is_unfit = json_get_flag(&entry, "is_unfit", a);
         struct value copy = json_get(&entry, "copy", a);
         bool is_stopped =
             json_get_flag(&entry, "is_ahead_of_log", a) ||
@@ -100,9 +111,14 @@ static struct shard_copy reported_copy(struct arena *a, const struct node_report
         bool is_held_up = is_stopped || strcmp(json_get_text(&copy, "reason", "", a),
                                                replica_reason_name(REPLICA_WAITS_FOR_SEED)) == 0;
 
-        return (struct shard_copy){true, json_get_flag(&entry, "has_snapshot", a),
-                                   json_get_flag(&entry, "holds_seed", a), is_stopped,
-                                   is_held_up ? json_get_text(&copy, "why", "", a) : NULL};
+        return (struct shard_copy){true,
+                                   json_get_flag(&entry, "has_snapshot", a),
+                                   json_get_flag(&entry, "holds_seed", a),
+                                   is_stopped,
+                                   is_held_up ? json_get_text(&copy, "why", "", a)
+                                   : is_unfit ? UNFIT
+                                              : NULL,
+                                   is_unfit};
     }
     return (struct shard_copy){0};
 }
@@ -169,6 +185,12 @@ static void check_shard(struct reconciliation *r, const struct known_shard *shar
         has_snapshot = has_snapshot || copy.has_snapshot;
         is_awaited = is_awaited || copy.obstacle != NULL;
         without_file = copy.exists ? without_file : n;
+        if (copy.is_unfit) {
+            r->out->risk = arena_printf(r->arena,
+                                        "node %d cannot load the deployed code of job %s, and "
+                                        "cannot run it as the leader: see its log",
+                                        n->number, shard->job);
+        }
         can_run[n - r->nodes] = copy.exists && copy.obstacle == NULL;
         if (n->number == r->cluster.role.leader && !can_run[n - r->nodes]) {
             is_blocked = true;
@@ -194,7 +216,9 @@ static void check_topic(struct reconciliation *r, const struct broker_topic *top
 {
     struct known_shard shard = {.job = topic->name + strlen(JOB_STATE_TOPIC_PREFIX),
                                 .is_seeded = job_state_topic_is_seeded(topic->id)};
-    int n = topic->internal ? topic->n_partitions : 0;
+    const struct replicated_shard *own = failover_find(r->server, shard.job, 0);
+    bool is_retired = own != NULL && failover_deployed(own)->is_retired;
+    int n = topic->internal && !is_retired ? topic->n_partitions : 0;
 
     for (; shard.index < n; shard.index++) {
         shard.instance =

@@ -155,7 +155,7 @@ static void hand_over_if_stalled(struct server *s)
 // Returns whether some job file has got no replica, because it or the job's directory is unusable.
 static bool has_failed_file(const struct server *s)
 {
-    for (size_t i = 0; i < s->n_jobs; i++) {
+    for (size_t i = 0; i < s->n_jobs - s->n_hidden; i++) {
         if (s->jobs[i]->state == HOSTED_STOPPED && !failover_hosts(s, i)) {
             return true;
         }
@@ -165,7 +165,7 @@ static bool has_failed_file(const struct server *s)
 
 // Hands over to a node that has the only copy of a job's state, since only a leader can ship it, or
 // else to one that can run a job which a fault of this node stops. A job whose file this node was
-// never given is no fault: that is how a job is retired.
+// never given is no fault: the node runs its deployed code (job_roster.c).
 static void hand_over_for_jobs(struct server *s)
 {
     struct replica_thread *replicas = cluster_replicas(s->backend->cluster);

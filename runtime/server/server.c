@@ -44,20 +44,19 @@ struct errand {
     bool done;
 };
 
-// Each job file has its place. A running job has its routes in place.
+// Each shard has its place. A running job has its routes in place.
 static bool server_is_sound(const struct server *s)
 {
-    size_t files = 0;
+    size_t n = 0;
 
-    for (size_t i = 0; i < s->n_jobs; i++) {
-        const struct hosted_job *j = s->jobs[i];
-        if (j->shard == 0 && files < s->config.n_jobs &&
-            strcmp(j->file, s->config.job_files[files++]) != 0)
-            return false;
-        if (j->state == HOSTED_RUNNING && !j->routed)
-            return false;
+    for (const struct deployed_job *job = s->deployed; job != NULL; job = job->next) {
+        for (int i = 0; i < job->n_shards; i++, n++) {
+            const struct hosted_job *j = s->jobs[job->shards[i].slot];
+            if (j->shard != i || (j->state == HOSTED_RUNNING && !j->routed && s->has_started))
+                return false;
+        }
     }
-    return files == s->config.n_jobs;
+    return n == s->n_jobs;
 }
 
 // --- parts and errands ---
@@ -168,6 +167,8 @@ static int check_others(const struct server *s, const struct hosted_job *j, size
         if (strcmp(plan_instance(s->jobs[i]->plan), plan_instance(j->plan)) == 0)
             return err_set(e, LEAT_EEXISTS, "%s and %s are both named job \"%s\"", s->jobs[i]->file,
                            j->file, j->plan->job);
+        if (i >= s->n_jobs - s->n_hidden)
+            continue;
         rc = outbox_sources_check(j->plan, s->jobs[i]->plan, e);
         if (rc == 0)
             rc = job_subjects_check_pair(j->plan, s->jobs[i]->plan, e);
@@ -273,13 +274,15 @@ static int start_jobs(struct server *s, struct err *e)
             (void)!failover_add(s, i, s->jobs[i], &why); // a failure is the job's status
             continue;
         }
+        if (job_roster_start_overridden(s, i))
+            continue;
         server_audit_job(s, i, "StartJob");
         int rc = deploy_open(s, i, &why);
         struct hosted_job *j = s->jobs[i];
         if (rc != 0)
             hosted_job_failed(j, &why);
         if (rc == 0 && deployed_shard_start_or_fail(j, &host)) {
-            deployment_record_try(s, i);
+            deployment_record_try(s, i, &(struct submission){.action = SUBMISSION_RELOAD});
             continue;
         }
         if (s->config.all_or_none)
@@ -291,11 +294,12 @@ static int start_jobs(struct server *s, struct err *e)
 }
 
 // A job whose queries cannot be reached would look as if it ran.
-static void add_routes(struct server *s, struct hosted_job *j)
+void server_add_routes(struct server *s, struct hosted_job *j)
 {
     struct err e = {0};
 
-    if (j->state != HOSTED_RUNNING && j->state != HOSTED_QUERIES_ONLY && !j->placeholder)
+    if (j->routed ||
+        (j->state != HOSTED_RUNNING && j->state != HOSTED_QUERIES_ONLY && !j->placeholder))
         return;
     if (http_check_job(s->http, hosted_job_face(j), NULL, &e) == 0) {
         http_replace_job(s->http, NULL, hosted_job_face(j));
@@ -330,7 +334,8 @@ static int open_http(struct server *s, struct err *e)
     if (s->backend->cluster != NULL)
         http_logins_share_sessions(s->http, s->backend->broker);
     for (size_t i = 0; i < s->n_jobs; i++)
-        add_routes(s, s->jobs[i]);
+        server_add_routes(s, s->jobs[i]);
+    job_roster_tick(s);
     startup_port_close(&s->startup_port);
     return http_start(s->http, e);
 }
@@ -561,13 +566,14 @@ void server_add(struct server *s, const char *file)
     s->jobs = heap_realloc(s->jobs, (s->n_jobs + 1) * sizeof *s->jobs);
     s->jobs[s->n_jobs++] = j;
     (void)deployed_job_add(s, NULL, s->n_jobs - 1);
+    job_roster_renumber(s);
     pthread_rwlock_unlock(&s->lock);
 }
 
 int server_reload_with(struct server *s, size_t i, const struct script_options *options,
                        const struct job_host *host, struct err *e)
 {
-    struct hosted_job *j = hosted_job_new_like(s->jobs[i]);
+    struct hosted_job *j = deployed_job_new_shard(deployed_job_of_slot(s, i), s->jobs[i]->shard);
     int rc = load_again(s, i, j, options, e);
 
     if (rc == 0 && failover_wants(s, i, j))
@@ -621,7 +627,7 @@ static void start_again(struct server *s, size_t i)
     }
     pthread_rwlock_unlock(&s->lock);
     if (rc == 0)
-        deployment_record_try(s, i);
+        deployment_record_try(s, i, NULL);
     DEBUG_ASSERT(server_is_sound(s));
 }
 
@@ -641,6 +647,7 @@ void server_tick(struct server *s)
     last_known_time_tick(&s->known_time);
     level_control_tick(s);
     failover_tick(s);
+    job_roster_tick(s);
     node_role_tick(s);
     for (size_t i = 0; i < s->n_jobs; i++)
         hosted_job_note_stop(s->jobs[i]);
@@ -651,6 +658,7 @@ void server_tick(struct server *s)
         deploy_tick(s, i);
     deploy_name_jobs(s);
     run_errands(s);
+    job_roster_tick(s);
     http_logins_poll(&s->logins);
     server_peers_tick(s);
     for (size_t i = 0; i < s->n_parts; i++)
@@ -685,6 +693,7 @@ static void load_when_there(struct server *s, size_t i)
 void server_look(struct server *s)
 {
     deploy_prune(s);
+    job_roster_adopt(s);
     for (struct deployed_job *job = s->deployed; job != NULL; job = job->next)
         if (!deployed_job_is_replicated(job))
             deployed_job_retry(job);
@@ -723,7 +732,7 @@ struct backend *server_home(struct server *s)
 size_t server_jobs(const struct server *s, struct hosted_job ***jobs)
 {
     *jobs = s->jobs;
-    return s->n_jobs;
+    return s->n_jobs - s->n_hidden;
 }
 
 const struct server_config *server_settings(const struct server *s)
@@ -770,25 +779,4 @@ size_t server_jobs_lock(struct server *s, struct hosted_job ***jobs)
 void server_jobs_unlock(struct server *s)
 {
     pthread_rwlock_unlock(&s->lock);
-}
-
-// Of two files with one name, the one that has been started is meant.
-struct hosted_job *server_shard(struct server *s, const char *name, int shard)
-{
-    struct hosted_job *j = NULL;
-
-    pthread_rwlock_rdlock(&s->lock);
-    for (size_t i = 0; i < s->n_jobs; i++)
-        if (strcmp(hosted_job_name(s->jobs[i]), name) == 0 && s->jobs[i]->shard == shard &&
-            (j == NULL || s->jobs[i]->routed))
-            j = s->jobs[i];
-    if (j != NULL)
-        http_job_hold(&j->http);
-    pthread_rwlock_unlock(&s->lock);
-    return j;
-}
-
-struct hosted_job *server_job(struct server *s, const char *name)
-{
-    return server_shard(s, name, 0);
 }

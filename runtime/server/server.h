@@ -110,9 +110,10 @@ struct backend *server_home(struct server *s);
 // Gives the list of jobs and returns its length. Only for the thread that started the server.
 size_t server_jobs(const struct server *s, struct hosted_job ***jobs);
 
-// Rolls the file of a job out to its shards (deployed_job.h), on the thread that started the server.
-// When a shard cannot take it, the old code goes on, the error says why, and the job's note does.
-// Returns 1 for a replicated job, whose owners get a changed file in the background.
+// Rolls the file of a job out to its shards (deployed_job.h), on the thread that started the
+// server. When a shard cannot take it, the old code goes on, the error says why, and the job's note
+// does. Returns 1 for a replicated job, whose owners get a changed file in the background, and for
+// a retired job that the file does not start.
 int server_reload_file(struct server *s, const char *file, struct err *e) LEAT_CHECKED;
 // Returns the index of the slot for that shard of a job file. Other threads than the main one need
 // server_jobs_lock.

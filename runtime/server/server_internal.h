@@ -36,6 +36,7 @@ struct server {
     pthread_rwlock_t lock; // guards `jobs`: the main thread writes, other threads read
     struct hosted_job **jobs;
     size_t n_jobs;
+    size_t n_hidden; // the last slots, which server_jobs leaves out (job_roster.c)
     _Atomic(struct deployed_job *) deployed; // the first job; `jobs` has a slot for each shard
     int64_t started_ms;
     pthread_mutex_t gate; // held while a job reruns a record suspected of a crash (suspect.c)
@@ -63,6 +64,8 @@ void server_discard(struct hosted_job *j);
 // Replaces the stopped i-th job by `j`, which takes over its HTTP routes and any rebuild. The
 // caller holds s->lock for writing.
 void server_replace(struct server *s, size_t i, struct hosted_job *j);
+// Adds the routes of a job that has none yet, or fails the job.
+void server_add_routes(struct server *s, struct hosted_job *j);
 // Loads the job file or stored code of `options`, and lets it replace the i-th job.
 int server_reload_with(struct server *s, size_t i, const struct script_options *options,
                        const struct job_host *host, struct err *e) LEAT_CHECKED;
@@ -79,9 +82,14 @@ void server_complete_shards(struct deployed_job *job);
 // Checks or applies code for the i-th job, which is not replicated. Empty code stands for its file.
 int server_ask_shard(struct server *s, size_t i, const struct submission *how,
                      struct err *e) LEAT_CHECKED;
-// Reloads the i-th job, which is not replicated, from its file.
+// Replaces the i-th job, which has ended, by the loaded job `j`, as a placeholder. The caller holds
+// s->lock for writing.
+void server_install_placeholder(struct server *s, size_t i, struct hosted_job *j);
+// Ends the i-th job and its rebuild, and leaves a placeholder with its plan.
+void server_end_shard(struct server *s, size_t i);
+// Reloads the i-th job, which is not replicated, from its file or from the code that overrides it.
 int server_reload(struct server *s, size_t i, struct err *e) LEAT_CHECKED;
-// Rolls the file out to the shards of a job that is not replicated.
+// Rolls `how->code`, or else the file, out to the shards of a job that is not replicated.
 int server_roll_out(struct deployed_job *job, const struct submission *how,
                     struct err *e) LEAT_CHECKED;
 // Show why a reload has failed, in the status of one shard or of all.

@@ -47,6 +47,10 @@ static int check_setting(const struct server *s, const struct shard_setting *set
 {
     struct suggestion near = {.name = setting->job};
 
+    // The job may be one of `leat deploy`.
+    if (!s->config.all_or_none &&
+        (s->n_jobs == 0 || job_stored_shards(s->config.data_dir, setting->job) > 0))
+        return 0;
     for (size_t i = 0; i < s->n_jobs; i++) {
         if (s->jobs[i]->plan == NULL || strcmp(s->jobs[i]->plan->job, setting->job) == 0)
             return 0; // a file that does not load may be that job
@@ -85,6 +89,7 @@ int server_load_shards(struct server *s, struct err *e)
     struct deployed_job *job = NULL;
     for (size_t i = 0; i < s->n_jobs; i++)
         job = deployed_job_add(s, s->jobs[i]->shard > 0 ? job : NULL, i);
+    job_roster_add_stored(s);
     return 0;
 }
 
@@ -106,20 +111,20 @@ int server_check_shards(const struct server *s, size_t i, const struct hosted_jo
 void server_complete_shards(struct deployed_job *job)
 {
     struct server *s = job->server;
-    size_t first = job->shards[0].slot;
 
-    for (int shard = job->n_shards; shard < slots_needed(s, first); shard++) {
-        struct hosted_job *j = new_shard(s->jobs[first], shard);
+    for (int shard = job->n_shards; shard < slots_needed(s, job->shards[0].slot); shard++) {
+        struct hosted_job *j = deployed_job_new_shard(job, shard);
         struct err e = {0};
 
         hosted_job_step(j, HOSTED_ON_ADDED, NULL);
         pthread_rwlock_wrlock(&s->lock);
         insert_slot(s, s->n_jobs, j);
         (void)deployed_job_add(s, job, s->n_jobs - 1);
+        job_roster_renumber(s);
         pthread_rwlock_unlock(&s->lock);
-        if (server_reload(s, s->n_jobs - 1, &e) != 0)
-            trace_job(TRACE_ERROR, hosted_job_name(s->jobs[first]), "shard %d has not started: %s",
-                      shard, e.text);
+        if (server_reload(s, job->shards[shard].slot, &e) != 0)
+            trace_job(TRACE_ERROR, hosted_job_name(s->jobs[job->shards[0].slot]),
+                      "shard %d has not started: %s", shard, e.text);
     }
 }
 
@@ -150,15 +155,54 @@ int server_ask_shard(struct server *s, size_t i, const struct submission *how, s
     host.from_now = host.from_now || how->from_now;
     if (how->action == SUBMISSION_CHECK)
         return check_in_place(s->jobs[i], &options, &host, e);
+    if (how->action == SUBMISSION_RETIRE)
+        return deployment_record_retire(s, i, e);
     int rc = server_reload_with(s, i, &options, &host, e);
-    if (rc == 0)
-        deployment_record_try(s, i);
-    return rc;
+    if (rc != 0 || failover_hosts(s, i))
+        return rc;
+    if (!how->is_remote) {
+        deployment_record_try(s, i, how);
+        return 0;
+    }
+    const struct plan *p = server_newest_plan(s->jobs[i]);
+    rc = deployed_code_store(s->config.data_dir, plan_instance(p), p->version, how->code, e);
+    return rc == 0 ? deployment_record_write(s, i, how, e) : rc;
 }
 
 int server_reload(struct server *s, size_t i, struct err *e)
 {
-    return server_ask_shard(s, i, &(struct submission){.action = SUBMISSION_RELOAD}, e);
+    struct buf code = BUF_EMPTY;
+    int rc = deployment_record_override(deployed_job_of_slot(s, i), &code, e);
+
+    if (rc >= 0)
+        rc = server_ask_shard(s, i, &(struct submission){.code = buf_bytes(&code), .is_remote = rc},
+                              e);
+    buf_deinit(&code);
+    return rc;
+}
+
+void server_install_placeholder(struct server *s, size_t i, struct hosted_job *j)
+{
+    hosted_job_make_placeholder(j);
+    if (http_check_job(s->http, &j->http, hosted_job_face(s->jobs[i]), &(struct err){0}) != 0)
+        j->http.n_queries = 0; // a path belongs to another job in this process
+    server_replace(s, i, j);
+}
+
+void server_end_shard(struct server *s, size_t i)
+{
+    struct hosted_job *old = s->jobs[i];
+
+    if (old->placeholder)
+        return;
+    struct hosted_job *j = hosted_job_new_like(old);
+    pthread_rwlock_wrlock(&s->lock);
+    rebuild_free(old->rebuild);
+    old->rebuild = NULL;
+    hosted_job_end(old);
+    hosted_job_adopt(j, old);
+    server_install_placeholder(s, i, j);
+    pthread_rwlock_unlock(&s->lock);
 }
 
 void server_note_shard(struct server *s, size_t i, const struct err *why)
@@ -179,17 +223,20 @@ void server_note_refusal(const struct deployed_job *job, const struct err *why)
 int server_roll_out(struct deployed_job *job, const struct submission *how, struct err *e)
 {
     struct server *s = job->server;
-    struct hosted_job *saved = hosted_job_new(job->file);
+    struct hosted_job *saved = deployed_job_new_shard(job, 0);
     struct submission same = *how;
     struct buf unused = BUF_EMPTY;
     // The file is read once, so that all shards get the same code.
-    int rc = job->n_shards > 1 ? hosted_job_load(saved, &s->config.script, e) : 0;
+    int rc =
+        job->n_shards > 1 && how->code.n == 0 ? hosted_job_load(saved, &s->config.script, e) : 0;
 
+    if (job->file == NULL && how->code.n == 0)
+        rc = err_set(e, LEAT_EINVAL, "this server has no file for the job: use `leat deploy`");
     if (saved->plan != NULL)
         same.code = saved->plan->code;
     if (rc == 0)
         rc = deployed_job_roll_out(job, &same, &unused, e);
-    else
+    else if (job->file != NULL)
         server_note_refusal(job, e);
     server_complete_shards(job);
     server_discard(saved);
@@ -199,10 +246,40 @@ int server_roll_out(struct deployed_job *job, const struct submission *how, stru
 
 int server_reload_file(struct server *s, const char *file, struct err *e)
 {
-    struct deployed_job *job = deployed_job_of_file(s, file);
-    int rc = deployed_job_is_replicated(job)
-                 ? failover_reload_file(s, job->shards[0].slot, e)
-                 : server_roll_out(job, &(struct submission){.action = SUBMISSION_RELOAD}, e);
+    struct deployed_job *job = job_roster_merge(deployed_job_of_file(s, file));
+    struct buf code = BUF_EMPTY;
 
+    if (deployed_job_is_replicated(job)) {
+        int rc = failover_reload_file(s, job->shards[0].slot, e);
+        return rc != 0 ? rc : 1;
+    }
+    int rc = deployment_record_override(job, &code, e);
+    if (rc == 0 || (rc == 1 && !job->is_hidden))
+        rc = server_roll_out(job, &(struct submission){.code = buf_bytes(&code), .is_remote = rc},
+                             e);
+    buf_deinit(&code);
     return rc != 0 ? rc : deployed_job_is_replicated(job);
+}
+
+// --- finding a shard, for any thread ---
+
+// Of two files with one name, the one that has been started is meant.
+struct hosted_job *server_shard(struct server *s, const char *name, int shard)
+{
+    struct hosted_job *j = NULL;
+
+    pthread_rwlock_rdlock(&s->lock);
+    for (size_t i = 0; i < s->n_jobs; i++)
+        if (strcmp(hosted_job_name(s->jobs[i]), name) == 0 && s->jobs[i]->shard == shard &&
+            (j == NULL || s->jobs[i]->routed))
+            j = s->jobs[i];
+    if (j != NULL)
+        http_job_hold(&j->http);
+    pthread_rwlock_unlock(&s->lock);
+    return j;
+}
+
+struct hosted_job *server_job(struct server *s, const char *name)
+{
+    return server_shard(s, name, 0);
 }

@@ -544,7 +544,8 @@ class Seeds(ClusterJobCase):
 
 class Backups(ClusterJobCase):
     def test_a_leader_without_the_job_file_is_reported_and_takes_no_backup(self):
-        leader = self.create().start().leader()
+        """From feature level 2, it would run the deployed code."""
+        leader = self.create("--hold-level").start().leader()
         backups = os.path.join(leader.folder, "backups")
         self.send(leader, 1)
         self.expect(leader)

@@ -2,7 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a cluster has one deployment, whatever files its nodes have."""
 
+import json
 import os
+import signal
 import sys
 from pathlib import Path
 
@@ -22,8 +24,8 @@ def record(node):
 
 
 class Case(ClusterJobCase):
-    def begin(self, env=None):
-        leader = self.create(env=env).start().leader()
+    def begin(self, env=None, settings=None):
+        leader = self.create(env=env, settings=settings).start().leader()
         self.send(leader, 1, 2)
         self.expect(leader)
         self.cluster.in_sync()
@@ -86,17 +88,78 @@ class Revisions(Case):
         self.begin()
         doomed = self.cluster.followers()[0]
         doomed.terminate()
-        doomed.env = {"LEAT_FAIL": "switch_at_rest=sleep@2,report"}
+        doomed.env = {"LEAT_FAIL": "switch_level=sleep,report"}
         self.lead(doomed.start())
-        doomed.file("sums.lua", job_code(2, "2 * n"))
+        doomed.file("sums.lua", job_code(2, "2 * n").replace('{ "n" }', '{ "n", "k" }'))
         self.command(doomed, "switch", "sums", code=4)
         self.succeed(doomed, "POST", "/v1/jobs/sums/switch", {"accept": True})
-        self.until("a standby knows", lambda: any(
-            "accepted" in record(node) for node in self.cluster.nodes if node is not doomed))
+        doomed.await_failpoint("switch_level")
         doomed.kill()
         leader = self.cluster.leader()
         self.until("version 2 runs", lambda: self.query(leader) == [{"total": 6}])
         self.assertNotIn("accepted", record(self.cluster.leader()))
+
+
+class AnyNode(Case):
+    def test_a_leader_without_the_file_runs_the_deployed_code(self):
+        self.begin()
+        bare = self.cluster.followers()[0]
+        bare.terminate()
+        bare.args.pop()
+        bare.file("later0.lua", 'job "idle" from "in" :to "copies"')
+        bare.args.insert(0, bare.file("leat.lua", 'return { jobs = { "later*.lua" } }'))
+        bare.erase()
+        self.await_problem(bare.start(), "has no file")
+        self.lead(bare)
+        self.send(bare, 3)
+        self.expect(bare)
+        self.assertIn("leat deploy", self.command(bare, "reload", "sums", code=1).err)
+        bare.file("later.lua", with_fee(7))
+        bare.process.send_signal(signal.SIGHUP)
+        self.await_problem(bare, "later.lua")
+        self.command(bare, "reload", "sums")
+        self.assertEqual(self.fee(bare), 7)
+
+    def test_code_that_one_node_cannot_run_is_refused(self):
+        sink = 'return { sinks = { crm = { http = "http://127.0.0.1:1/", secret_file = "%s" } } }'
+        leader = self.begin(settings=sink % "crm.secret")
+        lacking = self.cluster.followers()[0]
+        for node in self.cluster.nodes:
+            if node is not lacking:
+                node.file("crm.secret", "whsec_" + "A" * 32)
+        file = leader.file("sums.lua", job_code(more='moves:where "n > 1000" :http "crm"'))
+        for command in (("reload", "sums"), ("deploy", file)):
+            refusal = self.command(leader, *command, "--from-now", code=1).err
+            self.assertIn(f"{lacking.peer} could not run job sums: sink crm", refusal)
+        lacking.terminate()
+        self.command(leader, "reload", "sums", "--from-now")
+        lacking.file("leat.lua", "return {}")
+        lacking.file("sums.lua", job_code())
+        lacking.start()
+        self.expect_no_failure_tolerated(f"node {lacking.number} cannot load the deployed code")
+
+    def test_a_new_job_is_deployed_and_retired_through_a_follower(self):
+        leader = self.begin()
+        follower = self.cluster.followers()[0]
+        code = with_fee(5).replace('"sums" {', '"other" {').replace('"out"', '"copies"')
+        file = follower.file("other.lua", code)
+        done = json.loads(self.command(follower, "deploy", file, "--json").out)
+        self.assertEqual((done["job"], done["revision"]), ("other", 1))
+        os.unlink(file)
+        self.until("the follower has the job", Path(follower.data, "jobs/other/seen").exists)
+        self.lead(follower)
+        self.assertEqual(self.query(leader, "/q/other/fee"), [{"fee": 5}])
+        self.command(leader, "retire", "other")
+        for node in self.cluster.nodes:
+            node.terminate()
+        leader = self.cluster.start().leader()
+        self.expect(leader)
+        for node in self.cluster.nodes:
+            self.until("the job is gone",
+                       lambda n=node: [j["job"] for j in n.get("/status").json["jobs"]] == ["sums"]
+                       and n.get("/q/other/fee").status == 404
+                       and n.get("/healthz/jobs").status == 200)
+        self.command_despite("try again", leader, "backup", os.path.join(leader.folder, "vault"))
 
 
 if __name__ == "__main__":

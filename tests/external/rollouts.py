@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that all shards of a job end on the same code, with and without replication."""
+"""Tests reloads, `leat deploy` and `leat retire`, with and without shards and replication."""
+import json
+import signal
 import sys
 from pathlib import Path
 
@@ -8,7 +10,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.failover_case import FailoverCase, main
 from tests.support.runner import needs_test_build
-from tests.support.server import Server, until
+from tests.support.server import Server, leat, until
 
 MARK = "query 'mark' { sql = 'select %d as n', merge = 'select min(n) as n from rows' }"
 
@@ -42,6 +44,92 @@ class Shards(FailoverCase):
         self.reload_with_a_failing_shard(self.group.start(
             "--shards", "sums=2", jobs={"sums.lua": self.code(more=MARK % 1)},
             env={"LEAT_FAIL": "reload_start=eio@4"}))
+
+
+class Remote(FailoverCase):
+    def local(self, *args):
+        server = Server("--topic", f"{self.tag}.in=2", *args)
+        self.addCleanup(server.close)
+        return server
+
+    def deploy(self, server, mark, *args, version=1, code=0):
+        file = server.file("sent.lua", self.code(version, more=MARK % mark))
+        done = self.command(server, "deploy", file, "--json", *args, code=code)
+        Path(file).unlink()
+        return done
+
+    def expect_mark(self, server, mark):
+        """None stands for a job that is retired."""
+        def fits():
+            answer = server.get("/q/sums/mark")
+            if mark is None:
+                return answer.status == 404 and server.get("/status").json["jobs"] == []
+            return answer.status == 200 and answer.json == [{"n": mark}]
+
+        until(lambda: f"the mark is {mark}\n{server.trace()}", fits)
+
+    def expect_after_restart(self, server, mark):
+        self.expect_mark(server, mark)
+        server.terminate()
+        self.expect_mark(server.start(), mark)
+
+    def live_without_a_file(self, server):
+        self.assertEqual(json.loads(self.deploy(server.start(), 1).out)["revision"], 1)
+        self.expect_after_restart(server, 1)
+        self.command(server, "retire", "sums")
+        self.expect_after_restart(server, None)
+        self.assertEqual(json.loads(self.deploy(server, 2).out)["revision"], 3)
+        self.expect_mark(server, 2)
+        self.deploy(server, 3, version=2)
+        self.command(server, "switch", "sums", "--accept")
+        self.expect_after_restart(server, 3)
+
+    def test_one_server(self):
+        self.live_without_a_file(self.local())
+
+    def test_local_shards(self):
+        self.live_without_a_file(self.local("--shards", "sums=2"))
+
+    def test_an_external_cluster(self):
+        self.live_without_a_file(self.local("--kafka", self.kafka.address, "--prefix", self.tag))
+
+    def test_replication(self):
+        self.live_without_a_file(self.group.add(jobs={}))
+        second = self.group.start(jobs={})
+        self.expect_mark(second, 3)
+        self.group.processes[0].terminate()
+        self.expect_mark(second, 3)
+
+    def test_only_a_changed_file_or_a_reload_replaces_deployed_code(self):
+        server = self.local()
+        server.args.append(server.file("sums.lua", self.code(more=MARK % 1)))
+        self.deploy(server.start(), 2)
+        self.expect_after_restart(server, 2)
+        self.command(server, "reload", "sums")
+        self.expect_after_restart(server, 1)
+        self.command(server, "retire", "sums")
+        self.expect_after_restart(server, None)
+        server.file("sums.lua", self.code(more=MARK % 3))
+        server.process.send_signal(signal.SIGHUP)
+        self.expect_after_restart(server, 3)
+
+    def test_a_token_needs_the_scope_for_the_job(self):
+        server = Server(settings="return { auth = { by = { 'scram' } } }")
+        self.addCleanup(server.close)
+        server.start()
+        file = server.file("sent.lua", self.code())
+
+        def run(name, grant, *command, code):
+            token = self.command(server, "token", "add", name, *grant).out
+            return leat(*command, "--http", server.http,
+                        "--token-file", server.file(f"{name}.token", token), code=code)
+
+        self.assertIn("scope deploy", run("a", ("--read", "*"), "deploy", file, code=1).err)
+        self.assertIn("may not", run("b", ("--deploy", "other"), "deploy", file, code=1).err)
+        run("c", ("--deploy", "sum*"), "deploy", file, code=0)
+        run("d", ("--deploy", "sums"), "retire", "sums", "--reason", "over", code=0)
+        until("both are audited", lambda: all(
+            word in self.command(server, "audit").out for word in ("Token:c", "Token:d", "over")))
 
 
 if __name__ == "__main__":

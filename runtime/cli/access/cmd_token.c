@@ -37,6 +37,8 @@ static int add(struct api_client *q, struct err *e)
     access_put_option(a, "--produce", "produce", &body);
     if (args_has(a, "--command")) // an older server does not know the field
         access_put_option(a, "--command", "command", &body);
+    if (args_has(a, "--deploy"))
+        access_put_option(a, "--deploy", "deploy", &body);
     json_put_bool(&body, "metrics", args_has(a, "--metrics"));
     json_put_bool(&body, "admin", args_has(a, "--admin"));
     json_put_text(&body, "expires", args_get(a, "--expires", "never"));
@@ -172,6 +174,7 @@ const struct command command_token = {
                 {"--query", 0, "PATTERN", "add: allow the named and live queries of these jobs"},
                 {"--produce", 0, "PATTERN", "add: allow producing to these topics"},
                 {"--command", 0, "PATTERN", "add: allow sending commands to these jobs"},
+                {"--deploy", 0, "PATTERN", "add: allow deploying and retiring these jobs"},
                 {"--metrics", 0, NULL, "add: allow reading the metrics"},
                 {"--admin", 0, NULL, "add: allow everything"},
                 {"--expires", 0, "WHEN",

@@ -27,8 +27,8 @@ static void reload(struct job_reload *r, size_t i)
 {
     struct hosted_job **jobs;
     struct err e = {0};
-    size_t slot = server_slot(r->server, r->watches[i].file, 0);
     int rc = server_reload_file(r->server, r->watches[i].file, &e);
+    size_t slot = server_slot(r->server, r->watches[i].file, 0);
 
     (void)server_jobs(r->server, &jobs);
     if (rc == 0) { // the owner of a replicated job reports it

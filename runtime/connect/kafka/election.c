@@ -373,14 +373,29 @@ static void owner_group_free(struct owner_group *g)
     heap_free(g);
 }
 
+static int start_heartbeats(struct election *election, struct err *e)
+{
+    if (election->heartbeats.started)
+        return 0;
+    if (start_thread(&election->heartbeats, "kafka-heartbeat", process_heartbeats_run, election,
+                     e) != 0)
+        return LEAT_ENOMEM;
+    election->refs++;
+    return 0;
+}
+
+int election_announce(struct election *election, struct err *e)
+{
+    pthread_mutex_lock(&election->lock);
+    int rc = start_heartbeats(election, e);
+    pthread_mutex_unlock(&election->lock);
+    return rc;
+}
+
 static int add_group(struct election *election, const char *job, int count, struct err *e)
 {
-    if (!election->heartbeats.started) {
-        if (start_thread(&election->heartbeats, "kafka-heartbeat", process_heartbeats_run, election,
-                         e) != 0)
-            return LEAT_ENOMEM;
-        election->refs++;
-    }
+    if (start_heartbeats(election, e) != 0)
+        return LEAT_ENOMEM;
     struct owner_group *g = heap_alloc(sizeof *g);
     *g = (struct owner_group){.election = election,
                               .refs = 2,

@@ -22,6 +22,8 @@ struct election;
 
 // Creates the election of a process that others reach at `peer`. It is idle until a shard enters.
 struct election *election_new(struct external *x, const char *peer);
+// Starts the heartbeats although no shard has entered, so that the processes know each other.
+int election_announce(struct election *election, struct err *e) LEAT_CHECKED;
 // Frees the election, which may be NULL, after all candidates have been closed.
 void election_free(struct election *election);
 

@@ -97,6 +97,11 @@ static int read_scope(const struct access_call *c, enum token_scope scope, struc
                    : 0;
     int n = access_read_strings(c, field, &patterns, e);
 
+    if (n > 0 && scope == TOKEN_DEPLOY && feature_level() < LEVEL_OF_DEPLOYMENT_RECORD)
+        return err_set(e, LEAT_EEXISTS,
+                       "the scope deploy needs feature level %d, and the cluster uses %d: upgrade "
+                       "all nodes and run `leat nodes raise`",
+                       LEVEL_OF_DEPLOYMENT_RECORD, feature_level());
     for (int i = 0; i < n; i++)
         if (token_add_grant(t, scope, patterns[i], e) != 0)
             return LEAT_EINVAL;
@@ -131,8 +136,8 @@ static int read_token(const struct access_call *c, struct token *t, struct err *
         rc = read_scope(c, scope, t, e);
     if (rc == 0 && t->grants[0] == 0)
         return err_set(e, LEAT_EINVAL,
-                       "a token needs at least one scope: read, query, produce, command, metrics "
-                       "or admin");
+                       "a token needs at least one scope: read, query, produce, command, deploy, "
+                       "metrics or admin");
     return rc == 0 ? read_expiry(c, t, e) : rc;
 }
 

@@ -13,8 +13,12 @@
 #include "runtime/server/peers.h"
 #include "runtime/server/server_hardening.h"
 
-enum { FIRST_FORMAT = 1, REQUEST_FORMAT = VERSION_OF_DEPLOY_REQUEST, REQUEST_HEAD_BYTES = 8 };
-enum { FLAG_FROM_NOW = 1, FLAG_DROP = 2, FLAG_ACCEPT = 4, FLAG_HOLD = 8 };
+enum {
+    REQUEST_WITHOUT_REVISION = 1,
+    REQUEST_FORMAT = VERSION_OF_DEPLOY_REQUEST,
+    REQUEST_HEAD_BYTES = 8
+};
+enum { FLAG_FROM_NOW = 1, FLAG_DROP = 2, FLAG_ACCEPT = 4, FLAG_HOLD = 8, FLAG_REMOTE = 16 };
 
 // A submission in progress.
 struct acceptance {
@@ -42,7 +46,8 @@ static int check_seen(const struct replicated_shard *shard, const struct submiss
 
     job_roles_read(data_dir, shard->instance, &roles);
     if (roles.revision == 0 || how->seen == roles.revision || how->seen == SUBMISSION_BLIND ||
-        script_code_digest(how->code, false) == roles.code || fail_switch("submit_unseen")) {
+        (script_code_digest(how->code, false) == roles.code && roles.retired == 0) ||
+        fail_switch("submit_unseen")) {
         return 1;
     }
     int newest = deployed_code_lowest_version(data_dir, shard->instance, DEPLOY_IF_NEWEST, e);
@@ -97,8 +102,12 @@ static int reload(struct replicated_shard *shard, const struct submission *how, 
 {
     struct server *s = shard->server;
 
+    if (how->action == SUBMISSION_RETIRE) {
+        return deployment_record_retire(s, shard->slot, e);
+    }
     if (is_redundant(shard, how->code)) {
-        return 0;
+        return how->condition == DEPLOY_ALWAYS ? deployment_record_write(s, shard->slot, how, e)
+                                               : 0;
     }
     int rc = takeover_apply(shard, how, e);
     if (rc == 0) {
@@ -246,7 +255,8 @@ static int apply(struct replicated_shard *shard, const struct hosted_job *j,
     struct buf changes = BUF_EMPTY;
 
     // The changes are described first, since afterwards there are none.
-    if (how->action != SUBMISSION_SWITCH && how->condition == DEPLOY_ALWAYS) {
+    if (how->action != SUBMISSION_SWITCH && how->action != SUBMISSION_RETIRE &&
+        how->condition == DEPLOY_ALWAYS) {
         deploy_report_changes(j, &shard->server->config, how->code, &changes);
     }
     int rc = server_on_main(shard->server, apply_on_main, &a, e);
@@ -293,11 +303,12 @@ int submission_accept(struct replicated_shard *shard, const struct submission *h
 
 void submission_encode(const struct submission *how, bool has_revisions, struct buf *out)
 {
-    buf_append_byte(out, has_revisions ? REQUEST_FORMAT : FIRST_FORMAT);
+    buf_append_byte(out, has_revisions ? REQUEST_FORMAT : REQUEST_WITHOUT_REVISION);
     buf_append_byte(out, (uint8_t)how->action);
     buf_append_byte(out,
                     (uint8_t)((how->from_now ? FLAG_FROM_NOW : 0) | (how->drop ? FLAG_DROP : 0) |
-                              (how->accept ? FLAG_ACCEPT : 0) | (how->hold ? FLAG_HOLD : 0)));
+                              (how->accept ? FLAG_ACCEPT : 0) | (how->hold ? FLAG_HOLD : 0) |
+                              (how->is_remote ? FLAG_REMOTE : 0)));
     buf_append_byte(out, (uint8_t)how->condition);
     buf_append_be32(out, (uint32_t)how->version);
     if (has_revisions) {
@@ -315,7 +326,7 @@ static int decode_request(struct bytes request, struct submission *how, struct e
 {
     size_t head = REQUEST_HEAD_BYTES + (has_revision(request) ? sizeof(uint32_t) : 0);
 
-    if (request.n <= head || (request.p[0] != FIRST_FORMAT && !has_revision(request)) ||
+    if (request.n <= head || (request.p[0] != REQUEST_WITHOUT_REVISION && !has_revision(request)) ||
         request.p[1] >= SUBMISSION_ACTIONS || request.p[3] >= DEPLOY_CONDITIONS ||
         load_be32(request.p + 4) > INT32_MAX) {
         return err_set(e, LEAT_EUNSUPPORTED,
@@ -333,6 +344,7 @@ static int decode_request(struct bytes request, struct submission *how, struct e
                                .from_now = (flags & FLAG_FROM_NOW) != 0,
                                .drop = (flags & FLAG_DROP) != 0,
                                .accept = (flags & FLAG_ACCEPT) != 0,
+                               .is_remote = (flags & FLAG_REMOTE) != 0,
                                .hold = (flags & FLAG_HOLD) != 0};
     return 0;
 }
@@ -354,7 +366,9 @@ static void encode_record(const struct replicated_shard *shard, struct buf *out)
     bool is_owner = shard != NULL && shard->here;
 
     buf_append_be32(out, is_owner ? (uint32_t)failover_deployed(shard)->revision : 0);
-    buf_append_byte(out, 0);
+    buf_append_byte(
+        out, (uint8_t)((is_owner && failover_deployed(shard)->is_retired ? RECORD_RETIRED : 0) |
+                       (is_owner && shard->deployed->is_remote ? RECORD_REMOTE : 0)));
 }
 
 int server_answer_submission(struct server *s, const char *job, int shard, struct bytes request,

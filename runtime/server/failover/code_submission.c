@@ -59,6 +59,12 @@ bool submission_file_has_changed(const struct replicated_shard *shard)
     return shard->file_digest != shard->submitted_digest || fail_switch("submit_unchanged");
 }
 
+// Returns whether the job was added without a file, and none has been read since.
+static bool awaits_file(const struct replicated_shard *shard)
+{
+    return shard->outlined && shard->deployed->file != shard->deployed->label;
+}
+
 static bool is_due(const struct replicated_shard *shard)
 {
     return !shard->outlined && (submission_file_has_changed(shard) || !shard->recorded);
@@ -70,7 +76,7 @@ static bool is_suspect(const struct replicated_shard *shard, struct bytes code,
 {
     size_t size = script_code_size(code);
 
-    return shard->submitted_digest != shard->file_digest &&
+    return shard->deployed->file != NULL && shard->submitted_digest != shard->file_digest &&
            (size == 0 || size == script_code_size(j->plan->code)) &&
            !submitted_code_has_checksum(shard->server->config.data_dir, shard->instance);
 }
@@ -145,7 +151,9 @@ int submission_init(struct replicated_shard *shard, const struct hosted_job *j, 
         shard->submitted_digest = shard->file_digest;
     }
     shard->pending = is_due(shard);
-    if (shard->outlined) {
+    if (shard->deployed->file == NULL) {
+        (void)err_set(&shard->missing, LEAT_EBUSY, "no code is deployed: run `leat deploy`");
+    } else if (shard->outlined) {
         (void)err_set(&shard->missing, LEAT_EBUSY, "%s", j->note);
         shard->has_file_note = true;
     }
@@ -158,7 +166,8 @@ static void note_seen(struct replicated_shard *shard)
 {
     int revision = failover_deployed(shard)->revision;
 
-    if (revision != 0 && !shard->pending && !shard->outlined && shard->suspect_digest == 0) {
+    if (revision != 0 && !shard->pending && (!shard->outlined || shard->deployed->file == NULL) &&
+        shard->suspect_digest == 0) {
         shard->seen = revision;
     }
 }
@@ -198,7 +207,7 @@ void submission_record_first(struct replicated_shard *shard)
     struct buf code = BUF_EMPTY;
     struct replica_status status;
 
-    if (shard->recorded) {
+    if (shard->recorded || awaits_file(shard)) {
         return;
     }
     replica_status(shard->replica, &status);
@@ -216,7 +225,12 @@ void submission_record_first(struct replicated_shard *shard)
 static int read_file_on_main(struct server *s, void *arg, struct err *e)
 {
     struct replicated_shard *first = arg;
-    struct hosted_job *j = hosted_job_new_like(s->jobs[first->slot]);
+
+    if (first->deployed->file == NULL) {
+        return err_set(e, LEAT_EINVAL, "this process has no file for job %s: use `leat deploy`",
+                       first->job);
+    }
+    struct hosted_job *j = deployed_job_new_shard(first->deployed, first->shard.index);
     int rc = hosted_job_load(j, &s->config.script, e);
 
     if (rc == 0) {
@@ -225,6 +239,9 @@ static int read_file_on_main(struct server *s, void *arg, struct err *e)
     for (struct replicated_shard *shard = first; shard != NULL;
          shard = failover_next_of_job(shard)) {
         if (rc == 0) {
+            if (awaits_file(shard) && !shard->recorded) { // its age is unknown
+                shard->submitted_digest = script_code_digest(j->plan->code, false);
+            }
             shard->pending = shard->pending || shard->outlined;
             set_file(shard, j);
         }
@@ -242,7 +259,8 @@ void submission_load_outlined(struct replicated_shard *shard)
     struct replicated_shard *first = failover_find(shard->server, shard->job, 0);
     struct err e = {0};
 
-    if (shard->outlined && first != NULL && read_file_on_main(shard->server, first, &e) != 0) {
+    if (shard->outlined && first != NULL && first->deployed->file != NULL &&
+        read_file_on_main(shard->server, first, &e) != 0) {
         (void)err_set(&shard->missing, LEAT_EBUSY, "%s", e.text);
     }
 }
@@ -291,9 +309,12 @@ static void adopt_saved(struct replicated_shard *first)
 void submission_watch_file(struct replicated_shard *first)
 {
     struct server *s = first->server;
-    uint64_t state = watch_state(first->deployed->file);
     bool is_deployed = false;
 
+    if (first->deployed->file == NULL) {
+        return;
+    }
+    uint64_t state = watch_state(first->deployed->file);
     pthread_mutex_lock(&s->failover->submit_lock);
     uint64_t digest = first->saved_digest;
     if (state != first->saved_state || first->outlined) {
@@ -328,6 +349,8 @@ static void decode_record(struct replicated_shard *shard, const uint8_t *record)
     int revision = (int)load_be32(record);
 
     if (revision > 0 && !shard->here) {
+        failover_deployed(shard)->is_retired = (record[sizeof(uint32_t)] & RECORD_RETIRED) != 0;
+        shard->deployed->is_remote = (record[sizeof(uint32_t)] & RECORD_REMOTE) != 0;
         failover_deployed(shard)->revision = revision;
     }
 }
@@ -448,13 +471,13 @@ int submission_ask(struct replicated_shard *shard, const struct submission *how,
     }
     int rc = how->occasion == SUBMISSION_BY_COMMAND ? send_to_next_owner(shard, &sent, out, e)
                                                     : submission_send(shard, &sent, out, e);
-    if (rc != 0 || how->action == SUBMISSION_CHECK) {
+    if (rc != 0 || how->action == SUBMISSION_CHECK || how->action == SUBMISSION_RETIRE) {
         return rc;
     }
     if (sent.condition != DEPLOY_IF_NEWEST) { // else it may have been ignored
         shard->deployed_digest = script_code_digest(how->code, false);
     }
-    rc = record(shard, how->code, e);
+    rc = how->is_remote ? 0 : record(shard, how->code, e);
     if (rc == 0 && !submission_file_has_changed(shard)) {
         shard->pending = false;
     }
@@ -518,6 +541,16 @@ static bool try_settle(struct replicated_shard *shard)
     return shard->suspect_digest == 0;
 }
 
+// Vets this process's job file, unless that would deploy nothing new.
+static int vet_file(struct replicated_shard *first, struct submission how, struct err *e)
+{
+    bool is_new = script_code_digest(how.code, false) != first->deployed_digest ||
+                  failover_deployed(first)->is_retired;
+
+    how.job = first->job;
+    return is_new && first->deployed_digest != 0 ? code_vetting_run(first->server, &how, e) : 0;
+}
+
 // Records a refused file as submitted wherever this process has missed a deployment.
 static void dismiss_stale(struct replicated_shard *first, struct bytes code)
 {
@@ -542,7 +575,11 @@ static void send_pending(struct replicated_shard *first, bool changed)
 
     how.version = copy_file(first, &code);
     how.code = buf_bytes(&code);
-    int rc = deployed_job_roll_out(first->deployed, &how, &json, &e);
+    (void)submission_poll(first);
+    int rc = vet_file(first, how, &e);
+    if (rc == 0) {
+        rc = deployed_job_roll_out(first->deployed, &how, &json, &e);
+    }
     int64_t now = clock_mono_ms(clock_system());
     first->submit_ms = rc == 0 ? 0 : now + (now - began_ms); // an attempt may pause the job
     if (rc == 0 && json.n > 0) {
@@ -594,8 +631,14 @@ static int submit_loaded(struct replicated_shard *first, struct replicated_shard
     }
     how.version = copy_file(own, &code);
     how.code = buf_bytes(&code);
-    int rc = switches ? submission_ask(own, &how, json, e)
+    if (first->deployed_digest == 0) {
+        (void)submission_poll(first);
+    }
+    int rc = vet_file(first, how, e);
+    if (rc == 0) {
+        rc = switches ? submission_ask(own, &how, json, e)
                       : deployed_job_roll_out(own->deployed, &how, json, e);
+    }
     if (rc != 0 && !submission_may_retry(rc)) {
         give_up(first, switches ? own : NULL, how.code, e);
     }
@@ -608,7 +651,8 @@ static int preview(struct replicated_shard *shard, const struct hosted_job *j, s
                    struct err *e)
 {
     const struct server_config *c = &shard->server->config;
-    struct plan *saved = preview_load(j->file, &c->script, e);
+    const char *file = shard->deployed->file;
+    struct plan *saved = preview_load(file != NULL ? file : j->file, &c->script, e);
     int rc = 0;
 
     if (saved != NULL) {
@@ -631,6 +675,9 @@ int submission_run_command(struct replicated_shard *own, const struct hosted_job
 
     if (how->action == SUBMISSION_PREVIEW) {
         return preview(own, j, json, e);
+    }
+    if (how->action == SUBMISSION_SWITCH && own->deployed->file == NULL) {
+        return 0;
     }
     first = first != NULL ? first : own;
     pthread_mutex_lock(&s->failover->submit_lock);

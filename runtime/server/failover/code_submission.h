@@ -27,6 +27,8 @@
 #include "runtime/jobs/deployed_code.h"
 #include "runtime/server/server.h"
 
+#define PEER_VET_PATH "/v1/peer/vet"
+
 // The numbers of these two enums are sent between processes.
 enum submission_action {
     SUBMISSION_RELOAD,
@@ -34,6 +36,7 @@ enum submission_action {
     SUBMISSION_PREVIEW,  // only describes what a reload would change
     SUBMISSION_SWITCH,   // builds the code's version, even if that was rolled back
     SUBMISSION_DESCRIBE, // asks for the owner's code; `code` is the hash of the asker's copy
+    SUBMISSION_RETIRE,   // stops the job until its next deployment; `code` is only its name
     SUBMISSION_ACTIONS,
 };
 
@@ -43,7 +46,7 @@ enum { SUBMISSION_BLIND = -1 }; // stands for the revision in a request of forma
 
 enum submission_occasion {
     SUBMISSION_BY_COMMAND,
-    SUBMISSION_AT_START, // or at SIGHUP
+    SUBMISSION_AT_START, // SIGHUP counts as a start
     SUBMISSION_ON_RETRY, // of a shard that is behind the others
 };
 
@@ -53,22 +56,30 @@ struct submission {
     int version;       // the job version that the code declares, for the condition
     enum deploy_condition condition;
     int seen; // for DEPLOY_UNLESS_LOWER: the revision that the sender has seen, or SUBMISSION_BLIND
-    bool from_now, drop;               // as in struct jobfile_options
-    bool accept, hold;                 // for SUBMISSION_SWITCH, as in rebuild_request_switch
+    bool from_now, drop; // as in struct jobfile_options
+    bool accept, hold;   // for SUBMISSION_SWITCH, as in rebuild_request_switch
+    bool is_remote; // whether it comes from `leat deploy` or `leat retire`, and not from a job file
+    const char *job;                   // the name, for vetting; it is not sent
     enum submission_occasion occasion; // it is not sent
 };
 
 // Returns whether a submission that has failed with `rc` may succeed when it is repeated.
 bool submission_may_retry(int rc);
 
-// The next two functions block, and are not for the server's main thread.
+// The next functions block, and are not for the server's main thread.
 
-// Reads the job's file, and deploys it instead of `how->code`, whether the job is replicated or not:
-// for a reload to all shards, and otherwise to that of `j`. Appends the JSON fields of the route's
-// response, also after a refusal. Returns 1 or an error, or 0 if a switch is left to the owner's
-// server_go_forward.
+// Reads the job's file, and deploys it instead of `how->code`, whether the job is replicated or
+// not: for a reload to all shards, and otherwise to that of `j`. Appends the JSON fields of the
+// route's response, also after a refusal. Returns 1 or an error, or 0 if a switch is left to the
+// owner's server_go_forward.
 int server_deploy_file(struct server *s, const struct hosted_job *j, const struct submission *how,
                        struct buf *json, struct err *e) LEAT_CHECKED;
+// Deploys `how->code` to `how->job`, which may be new, or retires that job. Appends JSON fields.
+int server_deploy_code(struct server *s, const struct submission *how, struct buf *json,
+                       struct err *e) LEAT_CHECKED;
+// Checks that this process could run the code, if it is one of those that may own the job.
+int server_vet_code(struct server *s, const char *job, struct bytes code, bool is_remote,
+                    struct err *e) LEAT_CHECKED;
 // Handles another process's request to the owner of a shard. Returns LEAT_EFENCED instead of a
 // response if this process has lost the shard before the request could have any effect.
 int server_answer_submission(struct server *s, const char *job, int shard, struct bytes request,

@@ -30,7 +30,8 @@ static void install_code(struct replicated_shard *shard, struct bytes code)
     int rc = server_on_main(shard->server, mirror_on_main, &(struct mirroring){shard, code}, &e);
 
     shard->mirrored = bytes_hash(code, 0);
-    if (rc != 0 && rc != LEAT_ECLOSED) {
+    shard->is_unfit = rc != 0 && rc != LEAT_ECLOSED;
+    if (shard->is_unfit) {
         trace_job(TRACE_WARN, shard->instance,
                   "this process cannot load the deployed code, so the job would stop if it moved "
                   "here: %s",

@@ -173,7 +173,12 @@ bool server_replication_status(struct server *s, const struct hosted_job *j,
         out->replica.role = REPLICA_DEPOSED;
         out->replica.owner[0] = 0;
     }
-    out->file_differs = deployed != 0 && deployed != shard->saved_digest && !shard->pending;
+    out->file = shard->deployed->file;
+    bool has_file = out->file != NULL;
+    out->lacks_file = !has_file && deployed != 0 && !shard->deployed->is_remote;
+    out->is_unfit = shard->is_unfit;
+    out->file_differs =
+        has_file && deployed != 0 && deployed != shard->saved_digest && !shard->pending;
     return true;
 }
 
@@ -417,6 +422,10 @@ static bool explain(struct replicated_shard *shard, const struct replica_status 
 {
     const char *text = "no process owns the job yet";
 
+    if (failover_deployed(shard)->is_retired) {
+        snprintf(why, ERR_TEXT_MAX, JOB_IS_RETIRED);
+        return false;
+    }
     if (shard->failure.code != 0) {
         snprintf(why, ERR_TEXT_MAX, "%s", shard->failure.text);
         return !hosted_job_passing(shard->failure.code);
@@ -472,20 +481,21 @@ static enum replica_role shard_tick(struct replicated_shard *shard)
         bool failed = shard->failure.code != 0 && !hosted_job_passing(shard->failure.code);
 
         read_status(shard, &status);
-        action =
-            ownership_step(&shard->ownership,
-                           &(struct ownership_facts){
-                               .now_ms = clock_mono_ms(clock_system()),
-                               .role = status.role,
-                               .acquired = shard->gate != NULL,
-                               .opened = failed || !shard->server->jobs[shard->slot]->placeholder,
-                               .is_disk_slow = is_disk_slow,
-                               .readers = reader_admission_count(shard->readers)});
+        action = ownership_step(
+            &shard->ownership,
+            &(struct ownership_facts){
+                .now_ms = clock_mono_ms(clock_system()),
+                .role = status.role,
+                .acquired = shard->gate != NULL,
+                .opened = failed || (shard->here && failover_deployed(shard)->is_retired) ||
+                          !shard->server->jobs[shard->slot]->placeholder,
+                .is_disk_slow = is_disk_slow,
+                .readers = reader_admission_count(shard->readers)});
         perform(shard, action);
     } while (action != OWNERSHIP_WAIT);
     ASSERT(shard->gate != NULL || shard->server->jobs[shard->slot]->placeholder);
     if (shard->here && failover_deployed(shard)->revision == 0) { // the level may have risen
-        (void)!deployment_record_write(shard->server, shard->slot, &(struct err){0});
+        (void)!deployment_record_write(shard->server, shard->slot, NULL, &(struct err){0});
     }
     show(shard, &status);
     return status.role;

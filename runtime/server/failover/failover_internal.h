@@ -11,7 +11,8 @@
 #include "runtime/server/failover/ownership.h"
 #include "runtime/server/server_internal.h"
 
-enum { SUBMISSION_CONFIRM_MS = 10000 }; // the time that an owner waits for a confirmation
+enum { RECORD_RETIRED = 1, RECORD_REMOTE = 2 }; // the flags of a response
+enum { SUBMISSION_CONFIRM_MS = 10000 };         // the time that an owner waits for a confirmation
 
 // One shard of a replicated job. It lives until failover_free.
 struct replicated_shard {
@@ -44,6 +45,7 @@ struct replicated_shard {
     _Atomic uint64_t suspect_digest;   // a `submitted` that may be damaged; 0 once that is settled
     atomic_int seen;      // the revision that this process had seen when it last read the job file
     int seen_stored;      // the one in the file `seen`; under `submit_lock`
+    atomic_bool is_unfit; // whether the deployed code does not load in this process
     atomic_bool pending;  // whether the job file is yet to be submitted in the background
     atomic_bool recorded; // whether the file `submitted` exists
     atomic_bool outlined; // whether the job file has not loaded yet, for lack of a schema
@@ -90,6 +92,19 @@ struct replicated_shard *failover_shard_at(const struct server *s, size_t slot);
 // Sets the note of the shard's job, which the status shows as the reason of a failed reload.
 void failover_set_note(struct replicated_shard *shard, const char *text);
 
+// --- job_outline.c ---
+
+// Returns the unfinished plan of a job file, for its name and version, or NULL.
+struct plan *job_outline_of_file(const struct server *s, const char *file);
+// Gives `j` a plan with only a name and a version.
+int job_outline_load(const struct server *s, struct hosted_job *j, const char *name, int version,
+                     struct err *e) LEAT_CHECKED;
+
+// --- code_vetting.c ---
+
+// Checks that this process, and each other one that responds, has what the code needs. It blocks.
+int code_vetting_run(struct server *s, const struct submission *how, struct err *e) LEAT_CHECKED;
+
 // --- takeover.c, for the main thread ---
 
 // Starts the job of an acquired shard, or sets `failure`.
@@ -123,7 +138,8 @@ void submission_watch_file(struct replicated_shard *first);
 // Returns LEAT_EFENCED if no owner has begun to apply the request.
 int submission_send(struct replicated_shard *shard, const struct submission *how, struct buf *out,
                     struct err *e) LEAT_CHECKED;
-// Like submission_send, for a rollout: adds the occasion's condition, and records a file as submitted.
+// Like submission_send, for a rollout: adds the occasion's condition, and records a file as
+// submitted.
 int submission_ask(struct replicated_shard *shard, const struct submission *how, struct buf *out,
                    struct err *e) LEAT_CHECKED;
 // Submits the job file, as server_deploy_file does for a replicated job.

@@ -56,8 +56,9 @@ int takeover_apply(struct replicated_shard *shard, const struct submission *how,
     }
     if (rc == 0) {
         set_wanted(shard, how->code);
+        shard->is_unfit = false;
         err_clear(&shard->failure);
-        rc = deployment_record_write(shard->server, shard->slot, e);
+        rc = deployment_record_write(shard->server, shard->slot, how, e);
     }
     return rc;
 }
@@ -75,7 +76,10 @@ int failover_reload_deployed(struct server *s, size_t i, struct err *e)
         *e = shard->failure;
         return e->code;
     }
-    return takeover_apply(shard, &(struct submission){.code = buf_bytes(&shard->wanted)}, e);
+    return takeover_apply(shard,
+                          &(struct submission){.code = buf_bytes(&shard->wanted),
+                                               .is_remote = shard->deployed->is_remote},
+                          e);
 }
 
 // --- opening ---
@@ -170,14 +174,15 @@ void takeover_open(struct replicated_shard *shard)
     struct job_roles roles;
 
     job_roles_read(shard->server->config.data_dir, shard->instance, &roles);
-    failover_deployed(shard)->revision = roles.revision;
+    deployment_record_publish(shard->deployed, shard->shard.index, &roles);
     if (shard->server->leader_catalog != NULL) { // the registry has only just been loaded
         submission_load_outlined(shard);
     }
     submission_settle_as_owner(shard);
     bool has_changed = shard->pending && submission_file_has_changed(shard);
-    bool prefers_file =
-        !shard->outlined && (has_changed || shard->seed || fail_switch("takeover_runs_file"));
+    bool prefers_file = !shard->outlined &&
+                        (has_changed || (shard->seed && roles.overrides != shard->file_digest) ||
+                         fail_switch("takeover_runs_file"));
     struct err refused = {0};
     struct err e = {0};
     int rc = prefers_file ? open_from_file(shard, DEPLOY_UNLESS_LOWER, &refused) : LEAT_ENOTFOUND;
@@ -185,6 +190,11 @@ void takeover_open(struct replicated_shard *shard)
 
     if (rc != 0 && hosted_job_passing(rc) && job_of(shard)->placeholder) {
         e = refused;
+    } else if (rc != 0 && roles.retired != 0) {
+        shard->deployed_digest = roles.code;
+        shard->seed = false;
+        err_clear(&shard->failure);
+        return;
     } else if (rc != 0) {
         rc = open_deployed(shard, &e);
         if (rc == LEAT_ENOTFOUND && job_of(shard)->placeholder) {
@@ -202,7 +212,8 @@ void takeover_open(struct replicated_shard *shard)
     }
     err_clear(&shard->failure);
     shard->seed = false;
-    deployment_record_try(shard->server, shard->slot);
+    shard->is_unfit = false;
+    deployment_record_try(shard->server, shard->slot, NULL);
     if (refused.code != 0 && !opened_file) {
         trace_job(TRACE_ERROR, shard->instance, "not reloaded: %s", refused.text);
         failover_set_note(shard, refused.text);
@@ -212,34 +223,9 @@ void takeover_open(struct replicated_shard *shard)
 
 // --- placeholders ---
 
-// Replaces the slot's job, which has ended, by `j`. The caller holds the jobs' lock for writing.
-static void install_placeholder(struct replicated_shard *shard, struct hosted_job *j)
-{
-    struct server *s = shard->server;
-
-    hosted_job_make_placeholder(j);
-    if (http_check_job(s->http, &j->http, hosted_job_face(job_of(shard)), &(struct err){0}) != 0) {
-        j->http.n_queries = 0; // a path belongs to another job in this process
-    }
-    server_replace(s, shard->slot, j);
-}
-
 void takeover_close(struct replicated_shard *shard)
 {
-    struct server *s = shard->server;
-    struct hosted_job *old = job_of(shard);
-
-    if (!old->placeholder) {
-        struct hosted_job *j = hosted_job_new_like(old);
-
-        pthread_rwlock_wrlock(&s->lock);
-        rebuild_free(old->rebuild);
-        old->rebuild = NULL;
-        hosted_job_end(old);
-        hosted_job_adopt(j, old);
-        install_placeholder(shard, j);
-        pthread_rwlock_unlock(&s->lock);
-    }
+    server_end_shard(shard->server, shard->slot);
     reader_admission_set(shard->readers, false);
     err_clear(&shard->failure);
     buf_deinit(&shard->wanted);
@@ -268,7 +254,7 @@ int takeover_mirror(struct replicated_shard *shard, struct bytes code, struct er
     pthread_rwlock_wrlock(&s->lock);
     memcpy(j->note, old->note, sizeof j->note);
     memcpy(why, old->why, sizeof why);
-    install_placeholder(shard, j); // may free `old`
+    server_install_placeholder(s, shard->slot, j); // may free `old`
     memcpy(j->why, why, sizeof j->why);
     pthread_rwlock_unlock(&s->lock);
     return 0;

@@ -577,10 +577,16 @@ static void find_in_file(struct search *s, const struct job_snapshot *j)
     else if (j->outdated)
         p = add(s, PROBLEM_NOT_RELOADED, "Job %s was not reloaded after %s or a module was saved",
                 job_snapshot_instance(j), j->file);
+    else if (j->replicated && j->replication.lacks_file)
+        p = add(s, PROBLEM_NOT_RELOADED,
+                "Job %s runs although this node has no file for it: copy the file here, or stop "
+                "the job with `leat retire`",
+                job_snapshot_instance(j));
     else if (j->replicated && j->replication.file_differs)
         p = add(s, PROBLEM_NOT_RELOADED,
                 "Job %s runs other code than %s: reload the job to deploy this file, or replace it",
-                job_snapshot_instance(j), j->file);
+                job_snapshot_instance(j),
+                j->replication.file != NULL ? j->replication.file : j->file);
     else
         return;
     p->next = j->unswitched ? command(s, "switch", j->name) : command(s, "plan", j->file);

@@ -11,6 +11,7 @@
 #include "runtime/server/monitor/node_snapshot.h"
 #include "runtime/server/monitor/service_problems.h"
 #include "runtime/server/monitor/status_json.h"
+#include "runtime/server/deployed_job.h"
 #include "runtime/server/peers.h"
 
 enum {
@@ -56,6 +57,7 @@ static void write_report(const struct monitor *m, struct buf *json)
     json_put_bool(json, "leads",
                   m->snapshot.node != NULL && server_snapshot_is_active(&m->snapshot));
     service_problems_report(&m->problems, json);
+    job_roster_report(m->server, json);
     json_put_open(json, "shards", '[');
     for (size_t i = 0; i < m->snapshot.n_jobs; i++) {
         const struct job_snapshot *j = &m->snapshot.jobs[i];
@@ -66,6 +68,7 @@ static void write_report(const struct monitor *m, struct buf *json)
         json_put_text(json, "instance", job_snapshot_instance(j));
         json_put_bool(json, "has_snapshot", j->replication.replica.has_snapshot);
         json_put_bool(json, "holds_seed", j->replication.replica.holds_seed);
+        json_put_bool(json, "is_unfit", j->replication.is_unfit);
         json_put_bool(json, "is_ahead_of_log", j->replication.replica.is_ahead_of_log);
         json_put_open(json, "copy", '{');
         write_copy(m, j, json);

@@ -33,6 +33,9 @@ from "clicks" { time = "at" } :window { size = "1m" } :aggregate { n = count() }
   :final() :to "out"
 query "order" { params = { id = "text" }, sql = "select id, n from orders where id = :id" }
 """
+# Code as `leat deploy` packs it: each string follows its 32-bit length.
+PACKED = "".join(f"\0\0\0{chr(len(text))}{text}"
+                 for text in ("job", "", "idle.lua", 'job "idle" from "absent" :to "out"'))
 # The requests, ordered so that each succeeds. $task and $code are fields of earlier responses.
 WALK: list[tuple[str, Any]] = [
     *[(f"GET {path}", None) for path in """
@@ -54,6 +57,8 @@ WALK: list[tuple[str, Any]] = [
     ("POST /v1/outbox/decisions", {"do": "drop", "job": "shop", "dry_run": True}),
     ("POST /v1/jobs/shop/time", {"dry_run": True}),
     ("POST /v1/jobs/shop/reload", {}),
+    ("POST /v1/jobs/idle/deploy", PACKED),
+    ("POST /v1/jobs/idle/retire", {}),
     ("POST /v1/groups/billing/offsets", {"to": "oldest"}),
     ("POST /v1/schemas/in-value/check", {"schema": '"double"'}),
     ("POST /v1/topics", {"topic": "new"}),
@@ -207,7 +212,8 @@ class Routes(unittest.TestCase):
                     re.sub(r"\{\w+\}", "[^/]+", name), request.split("?")[0]))
                 walked.add(name)
                 route, (verb, path) = routes[name], fill(request).split()
-                now = ask(server, verb, path, None if body is None else fill(json.dumps(body)))
+                sent = body if body is None or body is PACKED else fill(json.dumps(body))
+                now = ask(server, verb, path, sent)
                 if isinstance(now["body"], dict):
                     known |= now["body"]
                 self.compare(server, route["operationId"], {

@@ -135,6 +135,8 @@ static void the_deployment_record_is_read(void **state)
     assert_int_equal(roles.revision, 7);
     assert_int_equal(roles.code, 0x5be0cd19137e2179);
     assert_int_equal(roles.accepted, 0x1f83d9abfb41bd6b);
+    assert_int_equal(roles.overrides, 0x6a09e667f3bcc909);
+    assert_int_equal(roles.retired, 1);
     assert_int_equal(seen_revision_load(GOLDEN_RECORD, "sums"), 6);
     assert_int_equal(seen_revision_load(GOLDEN, "sums"), 0);
 }
