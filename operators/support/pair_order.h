@@ -11,6 +11,7 @@ enum sorted_kind {
     SORTS_PAIRS = 1, // of a stream join, whose origin depends on the order of arrival
     SORTS_OTHERS = 2,
     SORTS_RETIMED = 4, // pairs that have got another event time
+    SORTS_COPIES = 8,  // several records that are made of one pair
 };
 
 // Returns what the sort may get, as a mask of enum sorted_kind.
@@ -21,7 +22,8 @@ struct key_partitions;
 
 // Returns NULL unless the node is such a join, and a sort follows it. heap_free frees the result.
 struct key_partitions *pair_order_watch(const struct plan *p, const struct plan_node *join);
-// Warns if the record's key has also come from another partition.
-void pair_order_note(struct key_partitions *seen, struct operator *join, const struct event *ev);
+// Warns if the record's key has also come from another partition, within span_ms of its time.
+void pair_order_note(struct key_partitions *seen, struct operator *join, const struct event *ev,
+                     int64_t span_ms);
 
 #endif

@@ -26,7 +26,8 @@ PREVIOUS = """source() :process { state = {}, on = function(v, ctx)
   return before
 end }"""
 GROUPS = ':by "g" :aggregate({ n = count() }, { ttl = "%s" }) :changes() :to "out"'
-PRICES = """local prices = table "prices" [[ id text primary key, price integer ]] { history = "1d" }
+PRICES = """local prices = table "prices" [[ id text primary key, price integer ]]
+  { history = "1d" }
 from "prices" :into(prices)
 source() :join(prices, { on = "'p'", at = "$time", wait = "1s", as = "price", kind = "left" })"""
 PAIRS = """local other = from "other"
@@ -73,6 +74,20 @@ class Reordered(unittest.TestCase):
                  + send("b", 200, 'g = "x"') + send("b", 300, 'g = "z"'))
         self.check(PREVIOUS + ':dedupe { by = "g", within = "1d" } :to "out"', sends, LATER)
 
+    def test_an_id_that_has_been_forgotten(self):
+        job = 'source() :dedupe { by = "g", within = "%s" } :to "out"'
+        sends = send("a", 0, 'g = "x"') + send("b", 100, 'hidden = "x", fails = true')
+        sends += send("c", 9000, 'g = "y"')
+        self.check(job % "2s", sends, WATERMARK)
+        self.check(job % "1d", sends, None)
+        self.check(job % "1d", sends.replace('hidden = "x"', 'hidden = "z"'), None)
+
+    def test_adds_to_a_row_with_a_ttl_commute(self):
+        job = """local stock = table "stock" "g text primary key, n integer, at time"
+            { ttl = "1d after at" }
+          source() :map(function(v, ctx) ctx.db.stock:add(v.g, { n = 1 }) end)"""
+        self.check(job, send("a", 0, 'hidden = "x", fails = true') + send("b", 5, 'g = "x"'), None)
+
     def test_a_key_that_is_held_gets_no_warning(self):
         sends = send("a", 0, 'g = "x", fails = true') + send("b", 200, 'g = "x"')
         self.check("source()" + GROUPS % "2s", sends, None)
@@ -87,6 +102,31 @@ class Reordered(unittest.TestCase):
         self.check(job, first + send("b", 5, 'g = "x", n = 9'), LATER)
         self.check(job, first + send("b", 5, 'g = "x", n = 1'), None)
         self.check(job, first + send("b", 5, 'g = "y", n = 9'), None)
+
+    def test_a_row_that_others_have_used(self):
+        table = 'local stock = table "stock" "g text primary key, n integer" '
+        add = "ctx.db.stock:add(v.g, { n = v.n })"
+        read = f"""source() :map(function(v, ctx)
+          if v.n == 1 then {add} else return ctx.db.stock:get(v.g) end end) :to "out" """
+        changes = f'source() :map(function(v, ctx) {add} end) stock:changes() :to "out"'
+        timer = f"""source() :process {{
+          on = function(v, ctx) if v.n == 1 then {add} else ctx:timer(v.g, ctx.time + 9) end end,
+          timer = function(g, ctx) ctx.db.stock:put {{ g = g, n = 0 }} end }}"""
+        first = send("a", 0, 'hidden = "x", n = 1, fails = true')
+        for job in (read, changes, timer):
+            later = send("b", 5, 'g = "x", n = 9') + send("c", 8000, 'g = "z", n = 9')
+            self.check(table + job, first + later, LATER)
+            self.check(table + job, first.replace("hidden", "g") + later, None)
+
+    def test_watches_do_not_hide_that_a_counter_was_read(self):
+        job = """local counts = table "counts" "id text primary key, n integer"
+          local rows = table "rows" "id integer primary key, n integer"
+          source() :map(function(v, ctx)
+            local count = ctx.db.counts:get("all") or { n = 0 }
+            for i = 1, 40 do ctx.db.rows:add(i, { n = 1 }) end
+            ctx.db.counts:put { id = "all", n = count.n + 1 }
+          end)"""
+        self.check(job, send("a", 0, "fails = true") + send("b", 5), None)
 
     def test_equal_times_in_a_waiting_join(self):
         last = ' :by "g" :aggregate { n = last "n" } :into "t"'
@@ -105,6 +145,10 @@ class Reordered(unittest.TestCase):
         self.check(PAIRS, first + send("a", 5, "n = 2", "other"), "in sort: pairs")
         self.check(PAIRS, first + send("a", 5, "n = 1", "other"), None)
         self.check(PAIRS, first + send("a", 7, "n = 2", "other"), None)
+        both = send("a", 5, "n = 1", "other") + send("a", 5, "n = 2", "other", partition=1)
+        self.check(PAIRS, both + send("a", 9, "n = 0"), "in sort: pairs")
+        twice = PAIRS.replace(":sort()", ":flatmap(function() return { { 1 }, { 2 } } end) :sort()")
+        self.check(twice, first, None)
 
     def test_a_self_join_across_partitions(self):
         job = """local s = from "in" :by "g"
@@ -112,6 +156,7 @@ class Reordered(unittest.TestCase):
         first = send("a", 0, 'g = "x"')
         self.check(job % ":sort()", first + send("b", 5, 'g = "x"', partition=1), "partitions 0")
         self.check(job % ":sort()", first + send("b", 5, 'g = "y"', partition=1), None)
+        self.check(job % ":sort()", first + send("b", 99000, 'g = "x"', partition=1), None)
         self.check(job % "", first + send("b", 5, 'g = "x"', partition=1), None)
 
     def test_the_status_shows_the_warning_and_keeps_the_count(self):
@@ -123,7 +168,8 @@ class Reordered(unittest.TestCase):
         server.produce("in", {"k": "a"}, key="k")
         server.produce("in", {"k": "b", "g": "x"}, key="k")
         self.assertEqual(server.wait_job("j", lambda j: j["records_out"] == 1)["reordered"], 0)
-        leat("dlq", "edit", "j", "1", "--retry", "--data", server.data, stdin='{"g":"x"}')
+        edited = '{"k":"a","g":"x"}'
+        leat("dlq", "edit", "j", "1", "--retry", "--data", server.data, stdin=edited)
         server.wait_job("j", lambda j: LATER in (j["order_why"] or ""))
         self.assertIn(LATER, server.leat("status").out)
         server.terminate()
