@@ -72,6 +72,21 @@ int parked_file_is_late(struct parked_file *f, const struct parked_row *row, str
     return db_next(f->late, e);
 }
 
+int parked_file_each_late(struct parked_file *f,
+                          void (*each)(void *arg, const struct parked_row *position), void *arg,
+                          struct err *e)
+{
+    struct db_stmt *s = NULL;
+    int rc = db_prepare(f->db, "SELECT topic, partition, offset FROM _leat_late", &s, e);
+
+    while (rc >= 0 && (rc = db_next(s, e)) == 1)
+        each(arg, &(struct parked_row){.topic = db_column_text(s, 0),
+                                       .partition = (int32_t)db_column_int(s, 1),
+                                       .offset = db_column_int(s, 2)});
+    db_stmt_free(s);
+    return rc;
+}
+
 int parked_file_last_id(struct parked_file *f, int64_t *id, struct err *e)
 {
     return db_query_int(

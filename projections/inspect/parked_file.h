@@ -18,6 +18,10 @@ int parked_file_get(struct parked_file *f, int64_t id, struct parked_row *out,
 // Returns 1 if the parked record is also listed as a late record in _leat_late, else 0.
 int parked_file_is_late(struct parked_file *f, const struct parked_row *row,
                         struct err *e) LEAT_CHECKED;
+// Calls `each` for those late records. Its row has only a topic, a partition and an offset.
+int parked_file_each_late(struct parked_file *f,
+                          void (*each)(void *arg, const struct parked_row *position), void *arg,
+                          struct err *e) LEAT_CHECKED;
 // Gets the highest id ever assigned to a parked record.
 int parked_file_last_id(struct parked_file *f, int64_t *id, struct err *e) LEAT_CHECKED;
 

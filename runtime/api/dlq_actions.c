@@ -2,6 +2,8 @@
 //
 // The routes that retry, edit or skip parked (failed) records. A request that names record ids
 // waits for the outcomes. A request with a filter starts a background task (server/dlq_task.c).
+#include "runtime/api/dlq_actions.h"
+
 #include "runtime/api/dlq_over_shards.h"
 #include "runtime/api/shard_fanout.h"
 #include "runtime/jobs/dlq/admin_override_action.h"
@@ -379,10 +381,8 @@ static struct hosted_job *hold_stopped_build(struct http_call *c, struct hosted_
     return built;
 }
 
-// Sets *version if the actions have gone to a version that is being built, and clears *n if they
-// are only for a stopped version and there is none.
-static int submit_raw_actions(struct http_call *c, struct hosted_job *j, const struct decision *all,
-                              size_t *n, int *version, struct err *e)
+int dlq_submit_actions(struct http_call *c, struct hosted_job *j, const struct decision *all,
+                       size_t *n, int *version, struct err *e)
 {
     struct hosted_job *built = hold_stopped_build(c, j, all, *n);
     int rc = built != NULL ? job_submit_actions(built, all, *n, e) : LEAT_ENOTFOUND;
@@ -412,7 +412,7 @@ static int on_raw_actions(struct http_call *c, struct hosted_job *j, struct err 
                 override_check_shards(decisions[i].ruling.kind, hosted_job_name(j), c->n_shards, e);
     if (rc == 0) {
         describe_actions(c, decisions, n);
-        rc = submit_raw_actions(c, j, decisions, &n, &version, e);
+        rc = dlq_submit_actions(c, j, decisions, &n, &version, e);
     }
     if (rc == 0) {
         json_put_open(&c->answer.body, NULL, '{');

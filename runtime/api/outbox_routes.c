@@ -39,7 +39,8 @@ static int list_job(struct http_call *c, struct hosted_job *j, void *arg, struct
     int rc = backlog_read(server_settings(api_server(c))->data_dir, j->db, &c->arena, &b, e);
 
     for (; b != NULL; b = b->next)
-        backlog_json(b, hosted_job_name(j), parked_shard_of_job(j), &status, &l->out);
+        backlog_json(b, hosted_job_name(j), parked_shard_of_job(j),
+                     http_bool(c, "stored") ? NULL : &status, &l->out);
     outbox_intake_json(j, &status, &c->arena, &l->in);
     if (job_reason_needs_accept(status.reason)) {
         json_put_open(&l->unsure, NULL, '{');
@@ -60,6 +61,12 @@ static void put_array(struct buf *out, const char *name, struct buf *elements)
     json_put_close(out, ']');
 }
 
+static void end_lists(struct http_call *c)
+{
+    json_put_bool(&c->answer.body, "external", server_settings(api_server(c))->cluster != NULL);
+    buf_append_str(&c->answer.body, "}\n");
+}
+
 static void gather_lists(struct http_call *c, struct scatter *s)
 {
     const char *missing = NULL;
@@ -71,7 +78,7 @@ static void gather_lists(struct http_call *c, struct scatter *s)
     fanout_put_all(c, s, "in");
     fanout_put_all(c, s, "unsure");
     fanout_put_all(c, s, "sinks");
-    buf_append_str(&c->answer.body, "}\n");
+    end_lists(c);
     fanout_put_missing(c, missing);
 }
 
@@ -85,7 +92,7 @@ static void list(struct http_call *c)
         put_array(&c->answer.body, "in", &l.in);
         put_array(&c->answer.body, "unsure", &l.unsure);
         put_array(&c->answer.body, "sinks", &l.sinks);
-        buf_append_str(&c->answer.body, "}\n");
+        end_lists(c);
     }
     buf_deinit(&l.out);
     buf_deinit(&l.in);
@@ -103,7 +110,10 @@ const struct http_route route_outbox = {
                "jobs that cannot determine what an external cluster has received (`unsure`), and "
                "the queues of sinks (`sinks`).",
     .shards = HTTP_SHARDS_EACH,
-    .params = {{"job", HTTP_TEXT, "only the outboxes of this job", HTTP_OPTIONAL}, PARTIAL_PARAM},
+    .params = {{"job", HTTP_TEXT, "only the outboxes of this job", HTTP_OPTIONAL},
+               {"stored", HTTP_BOOL, "list `out` without the job's status, as `leat outbox` does",
+                HTTP_OPTIONAL},
+               PARTIAL_PARAM},
     .handle = list,
 };
 

@@ -86,6 +86,34 @@ void api_job_status(struct http_call *c, struct hosted_job *j, struct job_status
     server_jobs_unlock(api_server(c));
 }
 
+const char **api_text_list(struct http_call *c, const char *name, size_t *n)
+{
+    struct value list = http_member(c, name), item;
+    size_t count = value_is_array(&list) ? value_count(&list) : 0;
+    const char **texts = arena_zalloc(&c->arena, (count + 1) * sizeof *texts);
+    struct value_iter it;
+    struct bytes none;
+
+    if (count > 0)
+        value_iter_init(&it, &list, &c->arena);
+    for (*n = 0; *n < count; ++*n) {
+        if (value_iter_next(&it, &none, &item, NULL) != 1 || item.type != VALUE_TEXT)
+            return NULL;
+        texts[*n] = (const char *)arena_copy(&c->arena, item.s).p;
+        if (strlen(texts[*n]) != item.s.n)
+            return NULL;
+    }
+    return texts;
+}
+
+void api_answer_command_error(struct http_call *c, const struct err *e)
+{
+    if (e->code == LEAT_EUSAGE)
+        http_answer_problem(&c->answer, 400, "parameter", "%s", e->text);
+    else
+        http_answer_failed(&c->answer, e);
+}
+
 struct deserializer *api_deserializer(struct http_call *c, const struct hosted_job *j)
 {
     struct server *s = api_server(c);

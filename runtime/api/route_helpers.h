@@ -34,6 +34,10 @@ bool api_each_job(struct http_call *c,
                   void *arg);
 // Returns the name that is stored with an operator action.
 const char *api_operator_name(const struct http_call *c);
+// Returns the strings of an optional array in the body, or NULL if an element is not a string.
+const char **api_text_list(struct http_call *c, const char *name, size_t *n);
+// Like http_answer_failed, but LEAT_EUSAGE gets the code "parameter", by which a command knows it.
+void api_answer_command_error(struct http_call *c, const struct err *e);
 // Creates a deserializer that knows the registry's schemas and those stored with the job.
 struct deserializer *api_deserializer(struct http_call *c, const struct hosted_job *j);
 

@@ -73,6 +73,18 @@ int api_client_request(struct api_client *q, const char *path, struct bytes body
     return rc;
 }
 
+int api_client_request_command(struct api_client *q, const char *path, struct bytes body,
+                               struct err *e)
+{
+    struct value problem;
+    int rc = api_client_request(q, path, body, e);
+
+    if (rc == LEAT_EINVAL && value_decode(FORMAT_JSON, q->json, &q->arena, &problem, NULL) == 0 &&
+        strcmp(json_get_text(&problem, "code", "", &q->arena), "parameter") == 0)
+        rc = e->code = LEAT_EUSAGE;
+    return rc;
+}
+
 int api_client_request_job(struct api_client *q, const char *rest, struct bytes body, struct err *e)
 {
     struct bytes job = bytes_str(q->args->positional[0]);

@@ -40,6 +40,10 @@ int api_client_request(struct api_client *q, const char *path, struct bytes body
 int api_client_request_job(struct api_client *q, const char *rest, struct bytes body,
                            struct err *e) LEAT_CHECKED;
 
+// Like api_client_request, but returns LEAT_EUSAGE for a problem with the code "parameter".
+int api_client_request_command(struct api_client *q, const char *path, struct bytes body,
+                               struct err *e) LEAT_CHECKED;
+
 // Returns the elements of the JSON array in field `name`; an empty list if there is no such array.
 struct value_array api_client_array(struct api_client *q, const struct value *object,
                                     const char *name);

@@ -2,12 +2,15 @@
 #include "runtime/cli/shard_range.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "projections/jobfile.h"
 #include "projections/query/sharded_reader.h"
+#include "runtime/base/array.h"
+#include "runtime/base/heap.h"
 #include "runtime/base/number.h"
-#include "runtime/cli/server_endpoint.h"
+#include "runtime/cli/api_client.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/datadir/admin.h"
 #include "runtime/datadir/layout.h"
@@ -20,7 +23,7 @@ struct shard_range shard_range_all(const char *data_dir, const char *job)
     int count = job_stored_shards(data_dir, job);
 
     count = count < 1 ? 1 : count;
-    return (struct shard_range){data_dir, job, count, 0, count};
+    return (struct shard_range){.data_dir = data_dir, .job = job, .count = count, .end = count};
 }
 
 int shard_range_narrow(struct shard_range *r, const char *text, struct err *e)
@@ -31,7 +34,7 @@ int shard_range_narrow(struct shard_range *r, const char *text, struct err *e)
         return r->count > 1 ? err_set(e, LEAT_EUSAGE, "job %s has the shards 0 to %d, not \"%s\"",
                                       r->job, r->count - 1, text)
                             : err_set(e, LEAT_EUSAGE, "job %s has no shards in %s: omit --shard",
-                                      r->job, r->data_dir);
+                                      r->job, r->remote != NULL ? "that server" : r->data_dir);
     r->first = (int)shard;
     r->end = r->first + 1;
     return 0;
@@ -66,6 +69,83 @@ int shard_range_read(const struct args *a, const char *job, struct shard_range *
     return given != NULL ? shard_range_narrow(out, given, e) : 0;
 }
 
+static int compare_jobs(const void *a, const void *b)
+{
+    return strcmp(((const struct shard_range *)a)->job, ((const struct shard_range *)b)->job);
+}
+
+static struct shard_range remote_range(const struct args *a, const char *job, int64_t shards)
+{
+    int count = shards > 1 && shards <= SHARDS_MAX ? (int)shards : 1;
+
+    return (struct shard_range){
+        .data_dir = "", .job = job, .count = count, .end = count, .remote = a};
+}
+
+int shard_range_list_remote(const struct args *a, struct arena *arena, struct shard_range **out,
+                            size_t *n, struct err *e)
+{
+    struct shard_range *list = NULL;
+    struct api_client q;
+    size_t cap = 0;
+    int rc = api_client_open(&q, a, e);
+
+    *n = 0;
+    for (const char *path = "/v1/jobs?limit=1000"; rc == 0 && path != NULL;) {
+        rc = api_client_request(&q, path, BYTES_NULL, e);
+        struct value_array jobs = api_client_array(&q, &q.root, "items");
+        struct bytes next = json_get_bytes(&q.root, "next", &q.arena);
+
+        for (const struct value *j = jobs.items; j < jobs.items + jobs.n; j++)
+            if (json_get_int(j, "shard", 0, &q.arena) == 0)
+                ARRAY_PUSH(list, *n, cap,
+                           remote_range(a, json_get_text(j, "job", "", arena),
+                                        json_get_int(j, "shards", 1, &q.arena)));
+        path = next.n > 0 ? api_client_path(&q, "/v1/jobs?limit=1000&after=", next, "") : NULL;
+    }
+    *out = arena_alloc(arena, (*n + 1) * sizeof **out);
+    for (size_t i = 0; i < *n; i++)
+        (*out)[i] = list[i];
+    qsort(*out, *n, sizeof **out, compare_jobs);
+    heap_free(list);
+    api_client_close(&q);
+    return rc;
+}
+
+int shard_range_locate(const struct args *a, const char *job, struct shard_range *out,
+                       struct err *e)
+{
+    const char *given = args_get(a, "--shard", NULL);
+    struct shard_range *jobs;
+    struct arena arena = {0};
+    size_t n;
+
+    if (!endpoint_is_remote(a))
+        return shard_range_read(a, job, out, e);
+    int rc = shard_range_list_remote(a, &arena, &jobs, &n, e);
+
+    *out = remote_range(a, job, 1); // for a job that is not listed, the next request says why
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(jobs[i].job, job) == 0 && jobs[i].count > 1)
+            *out = remote_range(a, job, jobs[i].count);
+    arena_deinit(&arena);
+    return rc == 0 && given != NULL ? shard_range_narrow(out, given, e) : rc;
+}
+
+int shard_range_connect(const struct shard_range *r, struct api_client *q, struct err *e)
+{
+    return r->remote != NULL ? api_client_open(q, r->remote, e)
+                             : api_client_open_data(q, r->data_dir, e);
+}
+
+const char *shard_range_route(const struct shard_range *r, int shard, struct api_client *q,
+                              const char *route)
+{
+    return api_client_path(
+        q, "/v1/jobs/", bytes_str(r->job),
+        arena_printf(&q->arena, "%s%s?shard=%d", route[0] != 0 ? "/" : "", route, shard));
+}
+
 int shard_range_require_one(const struct shard_range *r, const char *what, struct err *e)
 {
     if (r->end - r->first == 1)
@@ -93,12 +173,12 @@ bool shard_range_is_elsewhere(const struct shard_range *r)
 
 bool shard_range_is_forwarded(const struct shard_range *r)
 {
-    return shard_range_is_elsewhere(r) && !admin_is_stale(r->data_dir);
+    return r->remote != NULL || (shard_range_is_elsewhere(r) && !admin_is_stale(r->data_dir));
 }
 
 struct shard_range shard_range_only(const struct shard_range *r, int shard)
 {
-    return (struct shard_range){r->data_dir, r->job, r->count, shard, shard + 1};
+    return (struct shard_range){r->data_dir, r->job, r->count, shard, shard + 1, r->remote};
 }
 
 struct read_guard shard_range_guard(const struct shard_range *r)

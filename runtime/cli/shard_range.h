@@ -14,11 +14,14 @@
 #define SHARD_OPTION {"--shard", 0, "N", "only this shard of a job with shards"}
 // clang-format on
 
+struct api_client;
+
 // The shards from `first` to before `end` of a job. A job without shards has the one shard 0.
 struct shard_range {
     const char *data_dir, *job;
     int count; // the number of shards that the job has
     int first, end;
+    const struct args *remote; // a command that names its server; data_dir is then unused
 };
 
 // Returns the range of all shards that the job has in the data directory.
@@ -28,13 +31,26 @@ int shard_range_narrow(struct shard_range *r, const char *text, struct err *e) L
 // Selects the shard of --shard, or else all shards, in the command's data directory.
 int shard_range_read(const struct args *a, const char *job, struct shard_range *out,
                      struct err *e) LEAT_CHECKED;
+// Like shard_range_read, for a command that takes --http. It may ask that server.
+int shard_range_locate(const struct args *a, const char *job, struct shard_range *out,
+                       struct err *e) LEAT_CHECKED;
+// Lists the jobs of the command's server that the caller may read, by name, each with all shards.
+int shard_range_list_remote(const struct args *a, struct arena *arena, struct shard_range **out,
+                            size_t *n, struct err *e) LEAT_CHECKED;
+// Opens a client for the range's server. Call api_client_close even after a failure.
+int shard_range_connect(const struct shard_range *r, struct api_client *q,
+                        struct err *e) LEAT_CHECKED;
+// Returns the path /v1/jobs/JOB/`route`?shard=N. `route` may be empty.
+const char *shard_range_route(const struct shard_range *r, int shard, struct api_client *q,
+                              const char *route);
 // Returns LEAT_EUSAGE if the range has more than one shard. `what` is the thing that needs one.
 int shard_range_require_one(const struct shard_range *r, const char *what,
                             struct err *e) LEAT_CHECKED;
 
 // Returns whether the job is replicated, and this is not the owner's directory for some shard.
 bool shard_range_is_elsewhere(const struct shard_range *r);
-// Returns whether that is so, and the directory has a running server that can forward requests.
+// Returns whether the range is read through a server: the one that the command names, or the
+// directory's own, which forwards requests for shards that are elsewhere.
 bool shard_range_is_forwarded(const struct shard_range *r);
 // Returns the range that has only this shard of the job.
 struct shard_range shard_range_only(const struct shard_range *r, int shard);

@@ -74,7 +74,8 @@ static void describe_change(struct http_call *c, struct buf *out)
 {
     static const char *const shown[] = {"do",       "id",        "ids",      "topic",  "partitions",
                                         "settings", "to",        "from_now", "accept", "hold",
-                                        "force",    "overwrite", "ms",       "end"};
+                                        "force",    "overwrite", "ms",       "end",    "on",
+                                        "names",    "from"};
 
     if (c->answer.problem)
         buf_append_str(out, "the request failed, but may have taken effect; ");

@@ -24,10 +24,10 @@ WITHOUT_JOB_STATE = """init check explain expr test torture run serve nodes tls 
     reload switch rollback consume topics groups transactions schema try status top job console
     audit restore verify docs completion send time""".split()
 SAME_AS_LEADER = [("query", "sums", "total"), ("query", "sums", "select total from sums"),
-                  ("outbox", "sums"), ("outbox",)]
+                  ("outbox", "sums"), ("outbox",), ("inputs", "sums"), ("dlq", "list", "sums"),
+                  ("dlq", "show", "sums", "1"), ("dlq", "export", "sums")]
 # These print other details on a follower, so each has a part of the right output.
-FORWARDED = {("dlq", "list", "sums"): "negative", ("inputs", "sums"): "in",
-             ("produce", "in", "--wait"): ""}
+FORWARDED = {("produce", "in", "--wait"): ""}
 REFUSED = [("plan", "changed.lua"), ("why", "sums", "in:0:0"), ("replay", "sums"),
            ("backup", "vault"), ("query", "sums", "total", "--live")]
 
@@ -102,6 +102,26 @@ class Follower(ClusterJobCase):
         self.assertIn("REBUILD", run(leader, ("plan", "changed.lua"), 2).out)
         self.assertIn("new; it reads", run(leader, ("plan", "new.lua")).out)
         self.assertIn(f"node {leader.number}", run(follower, ("plan", "new.lua"), 1).err)
+
+    def test_remote_commands_give_the_leaders_answer(self):
+        leader = self.create(*STEADY).start().leader()
+        follower = self.cluster.followers()[0]
+        self.send(leader, 1, 2)
+        self.send(leader, -1, key="b")
+        self.expect(follower)
+        token = Path(follower.file("token", follower.token))
+        token.chmod(0o600)
+
+        def remote(*args, code=0, stdin=""):
+            return leat(*args, "--http", follower.http, "--token-file", token, code=code,
+                        stdin=stdin).out
+
+        for args in (("dlq", "show", "sums", "1"), ("outbox",), ("inputs", "sums")):
+            with self.subTest(args):
+                self.assertEqual(remote(*args), self.command(leader, *args).out)
+        self.assertIn("reprocessed",
+                      remote("dlq", "edit", "sums", "1", "--retry", stdin='{"n": 4, "k": "b"}'))
+        self.assertIn("in/0 is at 3", remote("inputs", "resume", "sums", "in", "-r", "a test"))
 
 
 class Minority(ClusterJobCase):

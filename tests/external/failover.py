@@ -560,7 +560,7 @@ class Directories(FailoverCase):
 
         def is_refused():
             other = first if self.group.owner("sums") is second else second
-            return "owner's machine" in self.command(other, "dlq", "export", "sums", code=None).err
+            return "owner's machine" in self.command(other, "replay", "sums", code=None).err
 
         self.until("the old files are refused", is_refused)
 

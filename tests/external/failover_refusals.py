@@ -71,7 +71,7 @@ class Quick(Case):
         self.send(-1)
         self.query(owner)
         self.until("the owner is noted", (self.directory(standby) / "owner").exists)
-        for command in (["dlq", "export", "sums"], ["replay", "sums"], ["plan", standby.args[-1]],
+        for command in (["replay", "sums"], ["plan", standby.args[-1]],
                         ["why", "sums", "sums", "a"], ["backup", f"{standby.folder}/vault"]):
             said = self.command(standby, *command, code=1).err
             self.assertIn(f"on the owner's machine (last known: {owner.peer}", said)
@@ -104,9 +104,9 @@ class Quick(Case):
         self.assertIn("nothing is parked", self.command(owner, "dlq", "list", "sums").out)
         self.until("nothing is pending",
                    lambda: "no pending records" in self.command(standby, "outbox").out)
-        self.assertIn("not waiting", self.command(standby, "outbox", "accept", "sums", code=1).err)
-        self.assertEqual(*(self.command(p, "inputs", "sums").out.replace("null", "")
-                           for p in (standby, owner)))
+        for command in (["outbox", "accept", "sums", "--dry-run"], ["inputs", "sums"],
+                        ["dlq", "export", "sums", "--skipped"]):
+            self.assertEqual(*(self.command(p, *command).out for p in (standby, owner)))
         resumed = run("inputs", "resume", "sums", f"{self.tag}.in", "-r", "a test")
         self.assertEqual(resumed["by"], "server")
 

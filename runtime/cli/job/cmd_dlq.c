@@ -7,7 +7,7 @@
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/command.h"
-#include "runtime/cli/job/dlq_via_server.h"
+#include "runtime/cli/job/dlq.h"
 
 // --- list, show, export ---
 
@@ -155,9 +155,7 @@ static int dlq_run(struct args *a)
         return usage_error(a, "%s needs an id: leat dlq list %s shows them", a->verb->name,
                            a->positional[1]);
     int rc = dlq_init(&d, a, 2 + ids, &e);
-    if (rc == 0 && dlq_is_for_server(&d))
-        rc = dlq_via_server(&d, &e);
-    else if (rc == 0 && (rc = dlq_load(&d, &e)) == 0)
+    if (rc == 0 && (rc = dlq_load(&d, &e)) == 0)
         rc = v->run(&d, &e);
     dlq_free(&d);
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
@@ -171,7 +169,7 @@ const struct command command_dlq = {
                "records of the same key, state or row. A retry that would overwrite what a later "
                "record has written is not applied, and the record is listed as overtaken. An "
                "action is sent to the server that has the data directory open, or written to the "
-               "job database if no server is running.\n"
+               "job database if no server is running. With --http, no data directory is needed.\n"
                "  list     lists the failed records, and counts the records that they block\n"
                "  show     prints all details of the selected records\n"
                "  causes   counts the records by error class, line of the job and message\n"
@@ -196,11 +194,14 @@ const struct command command_dlq = {
                 "  leat dlq edit bookings 118 edited.json --retry\n"
                 "  leat dlq edit bookings parked.ndjson --retry\n"
                 "  leat dlq skip bookings 118 --reason \"a test order\"\n"
-                "  leat dlq export bookings parked.ndjson",
+                "  leat dlq export bookings parked.ndjson\n"
+                "  leat dlq list bookings --http https://leat-1:8080 --token-file token",
     .min_positional = 2,
     .max_positional = -1,
     .options =
         {DATA_OPTION,
+         HTTP_OPTION,
+         LOGIN_OPTIONS,
          SHARD_OPTION,
          {"--id", 'i', "ID", "select the record with this id; repeatable"},
          {"--key", 'k', "KEY", "select the records with this key"},

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "projections/jobfile.h"
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/api_client.h"
 #include "runtime/cli/output.h"
@@ -12,61 +11,46 @@
 #include "runtime/cli/shard_range.h"
 #include "runtime/cli/job/override_command.h"
 #include "runtime/cli/json_rows_as_table.h"
-#include "runtime/record/json_put.h"
+#include "runtime/jobs/dlq/input_offsets.h"
 
-struct inputs_list {
-    const char *job;
-    int shard;       // -1 for a job without shards
-    struct buf json; // the rows to print, as one JSON object per line
-};
-
-static int add_input(void *arg, const struct jobfile_input *in)
+// Appends the objects of a JSON array, one per line.
+static void add_lines(struct value_array rows, struct arena *a, struct buf *lines)
 {
-    struct inputs_list *l = arg;
-
-    buf_append_byte(&l->json, '{');
-    json_put_text(&l->json, "job", l->job);
-    if (l->shard >= 0)
-        json_put_int(&l->json, "shard", l->shard);
-    json_put_text(&l->json, "input", in->topic);
-    json_put_int(&l->json, "partition", in->partition);
-    json_put_int(&l->json, "next", in->next);
-    json_put_text(&l->json, "ruled", in->ruled);
-    buf_append_str(&l->json, "}\n");
-    return 0;
+    for (size_t i = 0; i < rows.n; i++)
+        buf_printf(lines, "%.*s\n", BYTES_FMT(json_rows_cell_text(rows.items[i], a)));
 }
 
-// Adds the inputs of the one shard of `r` as its owner reports them, which is without `ruled`.
-static int ask_owner(struct inputs_list *l, const struct shard_range *r, struct err *e)
+static int ask_server(const struct shard_range *one, struct buf *lines, struct err *e)
 {
     struct api_client q;
-    int rc = api_client_open_data(&q, r->data_dir, e);
-    const char *path = api_client_path(&q, "/v1/jobs/", bytes_str(r->job),
-                                       arena_printf(&q.arena, "?shard=%d", r->first));
+    int rc = shard_range_connect(one, &q, e);
 
     if (rc == 0)
-        rc = api_client_request(&q, path, BYTES_NULL, e);
-    struct value_array inputs = api_client_array(&q, &q.root, "inputs");
-    for (const struct value *in = inputs.items; in < inputs.items + inputs.n && rc == 0; in++)
-        rc = add_input(l, &(struct jobfile_input){
-                              .topic = api_client_text(&q, in, "topic"),
-                              .partition = (int32_t)json_get_int(in, "partition", 0, &q.arena),
-                              .next = json_get_int(in, "next", 0, &q.arena)});
+        rc =
+            api_client_request(&q, shard_range_route(one, one->first, &q, "inputs"), BYTES_NULL, e);
+    add_lines(api_client_array(&q, &q.root, "items"), &q.arena, lines);
     api_client_close(&q);
     return rc;
 }
 
-static int read_local(struct inputs_list *l, const struct shard_range *one, struct arena *a,
+static int read_local(const struct shard_range *one, struct arena *a, struct buf *lines,
                       struct err *e)
 {
     struct read_guard guard = shard_range_guard(one);
+    struct buf json = BUF_EMPTY;
+    struct value rows;
     const char *path;
     int rc = shard_range_path(one, one->first, JOB_RUNS, a, &path, e);
 
+    buf_append_byte(&json, '[');
     if (rc == 0)
-        rc = jobfile_inputs(path, add_input, l, e);
+        rc = input_offsets_json(path, one->job, one->count > 1 ? one->first : -1, &json, e);
+    buf_append_byte(&json, ']');
     rc = read_guard_check(&guard, rc, e);
     read_guard_deinit(&guard);
+    if (rc == 0 && (rc = value_decode(FORMAT_JSON, buf_bytes(&json), a, &rows, e)) == 0)
+        add_lines(json_rows_of(rows, a), a, lines);
+    buf_deinit(&json);
     return rc;
 }
 
@@ -76,30 +60,28 @@ static int list(struct args *a, struct err *e)
     static const char *const with_shards[] = {"job",  "shard", "input", "partition",
                                               "next", "ruled", NULL};
     bool has_shards = false;
-    struct inputs_list l = {0};
+    struct buf lines = BUF_EMPTY;
     struct arena arena = {0};
     int rc = 0;
 
     for (size_t i = 0; i < a->n_positional && rc == 0; i++) {
         struct shard_range r;
-        l.job = a->positional[i];
-        rc = shard_range_read(a, l.job, &r, e);
+        rc = shard_range_locate(a, a->positional[i], &r, e);
         has_shards = has_shards || r.count > 1;
         for (int shard = r.first; shard < r.end && rc == 0; shard++) {
             struct shard_range one = shard_range_only(&r, shard);
 
-            l.shard = r.count > 1 ? shard : -1;
             if (shard_range_is_forwarded(&one))
-                rc = ask_owner(&l, &one, e);
+                rc = ask_server(&one, &lines, e);
             else
-                rc = read_local(&l, &one, &arena, e);
+                rc = read_local(&one, &arena, &lines, e);
         }
     }
-    if (rc == 0 && l.json.n == 0 && output_format(a) == TABLE_ALIGNED)
+    if (rc == 0 && lines.n == 0 && output_format(a) == TABLE_ALIGNED)
         puts("nothing has been read yet");
     else if (rc == 0)
-        json_rows_print_text(a, buf_bytes(&l.json), has_shards ? with_shards : columns);
-    buf_deinit(&l.json);
+        json_rows_print_text(a, buf_bytes(&lines), has_shards ? with_shards : columns);
+    buf_deinit(&lines);
     arena_deinit(&arena);
     return rc;
 }
@@ -154,6 +136,8 @@ const struct command command_inputs = {
     .min_positional = 1,
     .max_positional = -1,
     .options = {DATA_OPTION,
+                HTTP_OPTION,
+                LOGIN_OPTIONS,
                 SHARD_OPTION,
                 {"--from", 'f', "OFFSET",
                  "resume: move every partition to this offset, or to latest"},

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // leat outbox: shows the output records that jobs have not published yet, by topic and with their
-// age. Reads the job databases directly, whether or not a server has them open.
+// age. Reads the job databases directly, or through a server if they are on another machine.
 #include <stdio.h>
 #include <unistd.h>
 
@@ -16,7 +16,6 @@
 #include "runtime/cli/job/outbox_sinks.h"
 #include "runtime/cli/job/override_command.h"
 #include "runtime/engine/delivery.h"
-#include "runtime/base/datetime.h"
 
 struct outbox {
     const struct args *args;
@@ -28,69 +27,45 @@ struct outbox {
     bool deleted;  // some pending records are for a deleted topic
 };
 
-static void add_row(struct outbox *o, const struct shard_range *r, int shard,
-                    const struct backlog *b)
-{
-    const struct jobfile_waiting *w = &b->waiting;
-    char since[DATETIME_TEXT_SIZE] = "";
-    struct buf text = BUF_EMPTY;
-
-    if (o->table == NULL) {
-        backlog_json(b, r->job, r->count > 1 ? shard : -1, NULL, &text);
-        buf_printf(&o->json, "%s\n", buf_cstr(&text));
-    } else {
-        if (w->since >= DATETIME_MIN && w->since <= DATETIME_MAX)
-            datetime_format(w->since, since);
-        buf_printf(&text, "%s%s", since, w->since_more ? " or before" : "");
-        table_print_cell(o->table, bytes_str(shard_range_instance(r, shard, &o->arena)), false);
-        table_print_cell(o->table, bytes_str(w->topic), false);
-        table_print_number(o->table, w->partition);
-        table_print_number(o->table, w->rows);
-        table_print_number(o->table, w->bytes);
-        table_print_cell(o->table, buf_bytes(&text), false);
-        table_print_cell(o->table, bytes_str(b->gone), false);
-    }
-    buf_deinit(&text);
-}
-
-// Adds a row that the shard's owner has listed.
-static void add_owners_row(struct outbox *o, const struct shard_range *r, struct api_client *q,
-                           const struct value *row)
+// Adds an object of backlog_json, unless --topic excludes it.
+static void add_row(struct outbox *o, const struct shard_range *one, const struct value *row,
+                    bool external)
 {
     static const char *const numbers[] = {"partition", "rows", "bytes"};
+    struct arena *a = &o->arena;
+    const char *topic = json_get_text(row, "topic", "", a), *why = json_get_text(row, "why", "", a);
 
+    if (strcmp(args_get(o->args, "--topic", topic), topic) != 0)
+        return;
     o->n++;
-    o->external = true;
+    o->external = external;
+    o->deleted = o->deleted || why[0] != 0;
     if (o->table == NULL) {
-        buf_printf(&o->json, "%.*s\n", BYTES_FMT(json_rows_cell_text(*row, &q->arena)));
+        buf_printf(&o->json, "%.*s\n", BYTES_FMT(json_rows_cell_text(*row, a)));
         return;
     }
-    const char *since =
-        arena_printf(&q->arena, "%s%s", api_client_text(q, row, "since"),
-                     json_get_flag(row, "or_before", &q->arena) ? " or before" : "");
-    table_print_cell(o->table, bytes_str(shard_range_instance(r, r->first, &o->arena)), false);
-    table_print_cell(o->table, bytes_str(api_client_text(q, row, "topic")), false);
+    const char *since = arena_printf(a, "%s%s", json_get_text(row, "since", "", a),
+                                     json_get_flag(row, "or_before", a) ? " or before" : "");
+    table_print_cell(o->table, bytes_str(shard_range_instance(one, one->first, a)), false);
+    table_print_cell(o->table, bytes_str(topic), false);
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
-        table_print_number(o->table, json_get_int(row, numbers[i], 0, &q->arena));
+        table_print_number(o->table, json_get_int(row, numbers[i], 0, a));
     table_print_cell(o->table, bytes_str(since), false);
-    table_print_cell(o->table, bytes_str(api_client_text(q, row, "why")), false);
+    table_print_cell(o->table, bytes_str(why), false);
 }
 
-// Reads the one shard of `r` from its owner, through the local server.
-static int ask_owner(struct outbox *o, const struct shard_range *r, struct err *e)
+static int ask_server(struct outbox *o, const struct shard_range *one, struct err *e)
 {
-    const char *topic = args_get(o->args, "--topic", NULL);
     struct api_client q;
-    int rc = api_client_open_data(&q, r->data_dir, e);
-    const char *path = api_client_path(&q, "/v1/outbox?job=", bytes_str(r->job),
-                                       arena_printf(&q.arena, "&shard=%d", r->first));
+    int rc = shard_range_connect(one, &q, e);
+    const char *path = api_client_path(&q, "/v1/outbox?stored=true&job=", bytes_str(one->job),
+                                       arena_printf(&q.arena, "&shard=%d", one->first));
 
     if (rc == 0)
         rc = api_client_request(&q, path, BYTES_NULL, e);
     struct value_array rows = api_client_array(&q, &q.root, "out");
     for (size_t i = 0; i < rows.n; i++)
-        if (topic == NULL || strcmp(topic, api_client_text(&q, &rows.items[i], "topic")) == 0)
-            add_owners_row(o, r, &q, &rows.items[i]);
+        add_row(o, one, &rows.items[i], json_get_flag(&q.root, "external", &q.arena));
     api_client_close(&q);
     return rc;
 }
@@ -122,12 +97,12 @@ static void add_sink(struct outbox *o, const char *instance, const struct value 
 
 static int read_topics(struct outbox *o, const struct shard_range *r, int shard, struct err *e)
 {
-    const char *topic = args_get(o->args, "--topic", NULL), *path;
+    const char *path;
     struct shard_range one = shard_range_only(r, shard);
     struct backlog *b = NULL;
 
     if (shard_range_is_forwarded(&one))
-        return ask_owner(o, &one, e);
+        return ask_server(o, &one, e);
     struct read_guard guard = shard_range_guard(&one);
     int rc = shard_range_path(r, shard, JOB_RUNS, &o->arena, &path, e);
 
@@ -136,12 +111,13 @@ static int read_topics(struct outbox *o, const struct shard_range *r, int shard,
     rc = read_guard_check(&guard, rc, e);
     read_guard_deinit(&guard);
     for (; rc == 0 && b != NULL; b = b->next) {
-        if (topic != NULL && strcmp(topic, b->waiting.topic) != 0)
-            continue;
-        o->n++;
-        o->external = b->external;
-        o->deleted = o->deleted || b->gone[0] != 0;
-        add_row(o, r, shard, b);
+        struct buf json = BUF_EMPTY;
+        struct value row;
+
+        backlog_json(b, r->job, r->count > 1 ? shard : -1, NULL, &json);
+        rc = value_decode(FORMAT_JSON, arena_move(&o->arena, &json), &o->arena, &row, e);
+        if (rc == 0)
+            add_row(o, &one, &row, b->external);
     }
     return rc;
 }
@@ -161,7 +137,7 @@ static int read_shard(struct outbox *o, const struct shard_range *r, int shard, 
 static int read_job(struct outbox *o, const char *job, struct err *e)
 {
     struct shard_range r;
-    int rc = shard_range_read(o->args, job, &r, e);
+    int rc = shard_range_locate(o->args, job, &r, e);
 
     for (int i = r.first; i < r.end && rc == 0; i++)
         rc = read_shard(o, &r, i, e);
@@ -186,6 +162,18 @@ static int read_all_jobs(struct outbox *o, const char *data_dir, struct err *e)
                 rc = 0;
         }
     }
+    return rc;
+}
+
+static int read_remote_jobs(struct outbox *o, struct err *e)
+{
+    struct shard_range *jobs;
+    size_t n;
+    int rc = shard_range_list_remote(o->args, &o->arena, &jobs, &n, e);
+
+    for (const struct shard_range *r = jobs; r < jobs + n; r++)
+        for (int i = 0; i < r->count && rc == 0; i++)
+            rc = read_shard(o, r, i, e);
     return rc;
 }
 
@@ -223,7 +211,7 @@ static int list(struct args *a)
     for (size_t i = 0; i < a->n_positional && rc == 0; i++)
         rc = read_job(&o, a->positional[i], &e);
     if (a->n_positional == 0)
-        rc = read_all_jobs(&o, data_dir, &e);
+        rc = endpoint_is_remote(a) ? read_remote_jobs(&o, &e) : read_all_jobs(&o, data_dir, &e);
     if (rc == 0)
         print(&o);
     table_print_free(o.table);
@@ -332,6 +320,8 @@ const struct command command_outbox = {
                 "  leat outbox pause shop crm --reason \"the receiver is being upgraded\"",
     .max_positional = -1,
     .options = {DATA_OPTION,
+                HTTP_OPTION,
+                LOGIN_OPTIONS,
                 SHARD_OPTION,
                 {"--topic", 't', "TOPIC", "only the records for this topic"},
                 {"--in", 0, NULL, "list the application outboxes that running jobs read"},

@@ -15,8 +15,9 @@ struct dlq {
     struct shard_range shards;     // the shards that the command covers
     struct read_guard guard;       // checked before anything that was read is shown or acted on
     struct parked_set all;
-    size_t ids_end;    // positional arguments [2, ids_end) are ids
-    bool by_server;    // a running server applies the changes, rather than this process
+    struct parked_remote remote; // in use if all.remote points to it
+    size_t ids_end;              // positional arguments [2, ids_end) are ids
+    bool by_server;              // a running server applies the changes, rather than this process
     int built;         // the server applied them to this version, which is being built; or 0
     bool only_stopped; // the server is to apply them only to a version that has stopped at an input
     bool is_declined;  // the server has found no such version, and has applied nothing
@@ -56,10 +57,11 @@ void dlq_row_json(struct dlq *d, const struct parked_record *r, struct buf *out)
 // no shard is for d->path, which is of shard d->shards.first.
 int dlq_decide(struct dlq *d, const struct decision *decisions, size_t n,
                struct err *e) LEAT_CHECKED;
-// Returns LEAT_ECONNECT if no server of the data directory responds.
+// Returns LEAT_ECONNECT if the job's server does not respond.
 int dlq_ping_server(const struct dlq *d, struct err *e) LEAT_CHECKED;
 // Waits until what has been read from a replicated job's files is confirmed, since a takeover could
-// discard it and reuse its ids. Returns at once if no server is running.
+// discard it and reuse its ids. Returns at once if no server is running, or if a server has sent
+// the records.
 int dlq_await_confirmation(const struct dlq *d, struct err *e) LEAT_CHECKED;
 
 // --- dlq_bulk_action.c ---

@@ -42,7 +42,7 @@ static int in_server(struct dlq *d, const struct decision_batch *b, struct err *
     struct buf json = BUF_EMPTY, body = BUF_EMPTY;
     struct value answer;
     struct api_client q;
-    int rc = api_client_open_data(&q, d->data, e);
+    int rc = shard_range_connect(&d->shards, &q, e);
 
     q.timeout_ms = SERVER_MS;
     const char *route = d->shards.count > 1
@@ -90,6 +90,11 @@ int dlq_decide(struct dlq *d, const struct decision *decisions, size_t n, struct
 
     for (size_t at = 0; at < n && rc == 0; at += b->n) {
         fill_batch(d, decisions + at, n - at, b);
+        if (d->all.remote != NULL) {
+            d->by_server = true;
+            rc = in_server(d, b, e);
+            continue;
+        }
         const char *instance = shard_range_instance(&d->shards, b->shard, &d->arena);
         bool replicated = replicated_directory_check_write(d->data, instance, e) != 0;
         if (replicated && dlq_ping_server(d, &(struct err){0}) != 0) {
@@ -109,7 +114,7 @@ int dlq_ping_server(const struct dlq *d, struct err *e)
 {
     struct buf body = BUF_EMPTY;
     struct api_client q;
-    int rc = api_client_open_data(&q, d->data, e);
+    int rc = shard_range_connect(&d->shards, &q, e);
 
     q.timeout_ms = SERVER_MS;
     if (rc == 0)
@@ -125,7 +130,7 @@ static int await_shard(const struct dlq *d, int shard, struct err *e)
 {
     struct buf body = BUF_EMPTY;
     struct api_client q;
-    int rc = api_client_open_data(&q, d->data, e);
+    int rc = shard_range_connect(&d->shards, &q, e);
 
     // The route responds once all commits so far are confirmed.
     const char *route = arena_printf(&q.arena, "/v1/parked?limit=1&job=%s", d->job);
@@ -145,7 +150,7 @@ int dlq_await_confirmation(const struct dlq *d, struct err *e)
     struct err ignored = {0};
     int rc = 0;
 
-    for (int i = d->shards.first; i < d->shards.end && rc == 0; i++) {
+    for (int i = d->shards.first; i < d->shards.end && rc == 0 && d->all.remote == NULL; i++) {
         const char *instance = shard_range_instance(&d->shards, i, &arena);
 
         if (replicated_directory_check_write(d->data, instance, &ignored) == 0 ||

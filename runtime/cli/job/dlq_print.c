@@ -395,9 +395,7 @@ void dlq_row_json(struct dlq *d, const struct parked_record *r, struct buf *out)
     parked_id_put(out, "id", row->id);
     json_put_text(out, "job", d->job);
     put_bytes(out, "entry", row->entry);
-    put_bytes(
-        out, "key",
-        deserializer_text(d->all.deserializer, parked_row_part(row, row->key, true), &d->arena));
+    put_bytes(out, "key", parked_row_decode_key(&d->all, row, row->key, &d->arena));
     if (!bytes_is_null(r->type))
         put_bytes(out, "type", r->type);
     put_state(row, out);

@@ -2,7 +2,7 @@
 #include "runtime/jobs/job_deserializer.h"
 #include "runtime/cli/job/dlq.h"
 
-#include "runtime/cli/server_endpoint.h"
+#include "runtime/cli/api_client.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/base/clock.h"
 #include "runtime/cli/schema/registry_endpoint.h"
@@ -90,10 +90,40 @@ int dlq_init(struct dlq *d, struct args *a, size_t ids_end, struct err *e)
                       .job = a->positional[1],
                       .ids_end = ids_end,
                       .now = clock_wall_ms(clock_system())};
-    return shard_range_read(a, d->job, &d->shards, e);
+    return shard_range_locate(a, d->job, &d->shards, e);
 }
 
-int dlq_load(struct dlq *d, struct err *e)
+static int fetch_page(struct parked_remote *r, int shard, int64_t first, bool whole,
+                      struct buf *json, struct err *e)
+{
+    const struct dlq *d = container_of(r, struct dlq, remote);
+    struct api_client q;
+    int rc = shard_range_connect(&d->shards, &q, e);
+    const char *path = shard_range_route(&d->shards, shard < 0 ? 0 : shard, &q, "parked");
+
+    path = arena_printf(&q.arena, "%s&first=%lld%s", path, (long long)first,
+                        whole ? "&values=true" : "");
+    if (rc == 0)
+        rc = api_client_send(&q, "GET", path, BYTES_NULL, json, e);
+    api_client_close(&q);
+    return rc;
+}
+
+static int load_from_server(struct dlq *d, struct err *e)
+{
+    int rc = 0;
+
+    d->all = parked_set_new(d->job, true, NULL);
+    d->remote.fetch = fetch_page;
+    d->all.remote = &d->remote;
+    for (int i = d->shards.first; i < d->shards.end && rc == 0; i++) {
+        parked_set_use(&d->all, d->shards.count > 1 ? i : PARKED_NO_SHARD, "");
+        rc = parked_set_load(&d->all, e);
+    }
+    return rc;
+}
+
+static int load_from_files(struct dlq *d, struct err *e)
 {
     int rc = 0;
 
@@ -111,7 +141,13 @@ int dlq_load(struct dlq *d, struct err *e)
         if (rc == 0)
             rc = parked_set_count_queued(&d->all, e);
     }
-    rc = rc == 0 ? dlq_await_confirmation(d, e) : read_guard_check(&d->guard, rc, e);
+    return rc == 0 ? dlq_await_confirmation(d, e) : read_guard_check(&d->guard, rc, e);
+}
+
+int dlq_load(struct dlq *d, struct err *e)
+{
+    int rc = shard_range_is_forwarded(&d->shards) ? load_from_server(d, e) : load_from_files(d, e);
+
     return rc == 0 ? select_records(d, e) : rc;
 }
 

@@ -13,7 +13,7 @@ static int ask_server(const struct shard_range *one, int64_t timeout_ms, struct 
                       struct err *e)
 {
     struct api_client q;
-    int rc = api_client_open_data(&q, one->data_dir, e);
+    int rc = shard_range_connect(one, &q, e);
     const char *path = api_client_path(&q, "/v1/outbox?job=", bytes_str(one->job),
                                        arena_printf(&q.arena, "&shard=%d", one->first));
 

@@ -13,7 +13,6 @@
 #include "runtime/cli/job/outbox_sinks.h"
 #include "runtime/cli/output.h"
 #include "runtime/datadir/job_path.h"
-#include "runtime/datadir/layout.h"
 #include "runtime/engine/job_stall_reason.h"
 #include "runtime/record/json_put.h"
 #include "runtime/replication/replicated_directory.h"
@@ -24,6 +23,7 @@ struct override_command {
     const char *name;    // the job, or the shard as in "weather/3of6"
     bool is_submitted;   // whether the current shard's action may have been stored
     int64_t deadline_ms; // when to stop waiting for the job's response; 0: do not wait
+    const char *warning; // the server's result of view_outputs_warning_at, or NULL
 };
 
 // Has the user confirm a drop, and checks that there is a reason.
@@ -44,6 +44,12 @@ static int confirm(const struct override_command *c, const struct override_resul
     return rc;
 }
 
+// Returns whether a person watches, for whom the command waits for the job's response.
+static bool shows_outcomes(const struct args *a)
+{
+    return terminal_width(stdout) > 0 && !args_has(a, "--json");
+}
+
 static int submit(struct override_request *r, const struct override_result *result,
                   const struct decision *decisions, struct err *e)
 {
@@ -60,9 +66,8 @@ static int submit(struct override_request *r, const struct override_result *resu
     if (rc == 0)
         rc = dlq_decide(&c->dlq, decisions, result->n, e);
     if (c->dlq.built != 0) // the outcome is stored there
-        r->db =
-            arena_printf(&c->dlq.arena, PATH_JOB_FILE, r->data_dir, c->name, c->dlq.built, "db");
-    if (c->dlq.by_server && terminal_width(stdout) > 0 && !args_has(a, "--json"))
+        r->db = override_version_path(r, c->name, c->dlq.built, &c->dlq.arena);
+    if (c->dlq.by_server && shows_outcomes(a))
         c->deadline_ms = clock_mono_ms(clock_system()) + MIN_POSITION_WAIT_MS;
     return rc;
 }
@@ -170,127 +175,126 @@ static void warn_about_views(struct override_command *c, const struct override_r
 {
     const struct override_request *r = &c->request;
 
-    if (!ruling_is_about_all(r->kind) || r->db == NULL)
+    if (!ruling_is_about_all(r->kind))
         return;
-    const char *warning = view_outputs_warning_at(r->db, &c->dlq.arena);
+    const char *warning =
+        r->db != NULL ? view_outputs_warning_at(r->db, &c->dlq.arena) : c->warning;
     const char *outcome = c->deadline_ms != 0 && result->n > 0 ? result->outcomes[0] : NULL;
     if (warning != NULL && (outcome == NULL || strstr(outcome, warning) == NULL))
         terminal_printf(stderr, "leat outbox: warning: %s\n", warning);
 }
 
-// --- a shard that another process owns ---
+// --- a shard whose files are on another machine ---
 
-// Sends an outbox action for one topic, or for all if it is NULL, and adds its result.
-static int post_action(struct override_command *c, const char *topic, bool dry_run,
-                       struct override_result *result, struct err *e)
+static void put_request(const struct override_command *c, bool dry_run, struct buf *body)
 {
     const struct override_request *r = &c->request;
+
+    json_put_open(body, NULL, '{');
+    json_put_text(body, "do", override_kind_name(r->kind));
+    json_put_text(body, "on",
+                  r->kind == RULING_RESUME         ? "inputs"
+                  : override_is_for_sinks(r->kind) ? "sinks"
+                                                   : "topics");
+    json_put_open(body, "names", '[');
+    for (size_t i = 0; i < r->n_topics; i++)
+        json_put_text(body, NULL, r->topics[i]);
+    json_put_close(body, ']');
+    if (r->from == RULING_FROM_LATEST)
+        json_put_text(body, "from", "latest");
+    else if (r->from != RULING_FROM_HERE)
+        json_put_int(body, "from", r->from);
+    json_put_text(body, "reason", r->reason);
+    json_put_text(body, "who", r->who);
+    json_put_bool(body, "only_stopped", c->dlq.only_stopped);
+    json_put_bool(body, "wait", shows_outcomes(c->dlq.args));
+    json_put_bool(body, "dry_run", dry_run);
+    json_put_close(body, '}');
+}
+
+// Has the server call override_run. A failure leaves `result` as it is.
+static int post_action(struct override_command *c, bool dry_run, struct override_result *result,
+                       struct err *e)
+{
     struct arena *arena = &c->dlq.arena;
-    const char *field = override_is_for_sinks(r->kind) ? "sink" : "topic";
     struct buf body = BUF_EMPTY;
     struct api_client q;
-    int rc = api_client_open_data(&q, r->data_dir, e);
+    int rc = shard_range_connect(&c->dlq.shards, &q, e);
+    const char *path = shard_range_route(&c->dlq.shards, c->request.shard.index, &q, "actions");
 
-    json_put_open(&body, NULL, '{');
-    json_put_text(&body, "do", override_kind_name(r->kind));
-    json_put_text(&body, "job", r->job);
-    if (topic != NULL)
-        json_put_text(&body, field, topic);
-    json_put_text(&body, "reason", r->reason);
-    json_put_bool(&body, "dry_run", dry_run);
-    json_put_close(&body, '}');
+    put_request(c, dry_run, &body);
     if (rc == 0)
-        rc = api_client_request(
-            &q, arena_printf(arena, "/v1/outbox/decisions?shard=%d", r->shard.index),
-            buf_bytes(&body), e);
-    result->records += json_get_int(&q.root, "records", 0, &q.arena);
-    struct value_array done = api_client_array(&q, &q.root, "results");
-    for (size_t i = 0; i < done.n && result->n < OVERRIDE_TOPICS_MAX; i++, result->n++) {
-        const struct value *one = &done.items[i];
+        rc = api_client_request_command(&q, path, buf_bytes(&body), e);
+    if (rc == 0) {
+        struct value_array done = api_client_array(&q, &q.root, "results");
 
-        result->topics[result->n] = arena_strdup(arena, api_client_text(&q, one, field));
-        if (strcmp(api_client_text(&q, one, "outcome"), "done") == 0)
-            result->outcomes[result->n] = arena_strdup(arena, api_client_text(&q, one, "message"));
+        *result = (struct override_result){.records = json_get_int(&q.root, "records", 0, arena)};
+        for (; result->n < done.n && result->n < OVERRIDE_TOPICS_MAX; result->n++) {
+            const struct value *one = &done.items[result->n];
+
+            result->topics[result->n] = json_get_text(one, "name", "", arena);
+            result->outcomes[result->n] = json_get_text(one, "outcome", NULL, arena);
+        }
+        c->dlq.built = (int)json_get_int(&q.root, "version", 0, arena);
+        c->dlq.is_declined = json_get_flag(&q.root, "declined", arena);
+        c->warning = json_get_text(&q.root, "warning", NULL, arena);
     }
     api_client_close(&q);
     buf_deinit(&body);
     return rc;
 }
 
-static int post_actions(struct override_command *c, bool dry_run, struct override_result *result,
-                        struct err *e)
+// Runs the action in the server. A dry run comes first, so that the user can confirm its count.
+static int run_in_server(struct override_command *c, struct override_result *result, struct err *e)
 {
-    const struct override_request *r = &c->request;
-    int rc = 0;
-
     *result = (struct override_result){0};
-    for (size_t i = 0; i < r->n_topics && rc == 0; i++)
-        rc = post_action(c, r->topics[i], dry_run, result, e);
-    return r->n_topics > 0 ? rc : post_action(c, NULL, dry_run, result, e);
-}
-
-// Runs the action through the local server, which forwards it to the owner.
-static int run_at_owner(struct override_command *c, struct override_result *result, struct err *e)
-{
-    struct override_request *r = &c->request;
-
-    if (r->kind == RULING_RESUME) {
-        r->db = ""; // dlq_decide sends a replicated job's decisions to the server
-        int rc = override_run(r, &c->dlq.arena, result, e);
-
-        for (size_t i = 0; i < result->n; i++)
-            result->outcomes[i] = c->dlq.built != 0 ? "`leat status` shows its progress"
-                                                    : "`leat inputs` shows where it resumes";
-        return rc;
-    }
-    int rc = post_actions(c, true, result, e);
-    if (rc != 0 || r->dry_run)
-        return rc;
-    if (result->records > 0 || ruling_is_about_all(r->kind) || override_is_for_sinks(r->kind))
-        rc = confirm(c, result, e);
-    else
-        return err_set(e, LEAT_ENOTFOUND, "job %s has no blocked records", r->job);
-    if (rc == 0)
-        rc = post_actions(c, false, result, e);
     c->dlq.by_server = true;
-    if (rc == 0 && result->n == 0)
-        rc = err_set(e, LEAT_ENOTFOUND, "job %s is not waiting for this action", r->job);
-    return rc;
+    int rc = post_action(c, true, result, e);
+
+    if (rc != 0 || c->request.dry_run)
+        return rc;
+    if (shows_outcomes(c->dlq.args))
+        c->deadline_ms = clock_mono_ms(clock_system()) + MIN_POSITION_WAIT_MS;
+    rc = confirm(c, result, e);
+    return rc == 0 ? post_action(c, false, result, e) : rc;
 }
 
 // --- a job that is changing its version ---
 
 // Fails if the job only serves queries while another version is built. `leat inputs resume` would
 // not reach that version, and would act on the paused one whenever it runs again.
-static int check_reads(const struct override_request *r, struct err *e)
+static int check_status(struct api_client *q, const struct value *status, const char *job,
+                        struct err *e)
+{
+    struct value rebuild = json_get(status, "rebuild", &q->arena);
+
+    if (strcmp(api_client_text(q, status, "job"), job) != 0 ||
+        strcmp(api_client_text(q, status, "reason"), job_reason_name(JOB_REASON_QUERIES_ONLY)) !=
+            0 ||
+        rebuild.type == VALUE_MISSING)
+        return 0;
+    bool back = strcmp(api_client_text(q, &rebuild, "order"), "rollback") == 0;
+    return err_set(e, LEAT_EBUSY,
+                   "nothing was changed: version %s of job %s is being built, and its inputs "
+                   "cannot be resumed until it has taken over. Run `leat %s %s`, which resumes "
+                   "version %s, then this command again, then `leat %s %s`",
+                   api_client_text(q, &rebuild, "to"), job, back ? "switch" : "rollback", job,
+                   api_client_text(q, &rebuild, "from"), back ? "rollback" : "switch", job);
+}
+
+// Calls check_status for each shard. Without a server, the action is stored in the job database.
+static int check_reads(const struct shard_range *r, struct err *e)
 {
     struct api_client q;
     int rc = 0;
+    bool has_server = shard_range_connect(r, &q, e) == 0;
 
-    if (api_client_open_data(&q, r->data_dir, e) != 0 ||
-        api_client_request(&q, "/status", BYTES_NULL, e) != 0) {
-        api_client_close(&q);
-        return 0; // without a server, the action is stored in the job database
-    }
-    struct value_array jobs = api_client_array(&q, &q.root, "jobs");
-    for (size_t i = 0; i < jobs.n && rc == 0; i++) {
-        const struct value *job = &jobs.items[i];
-        struct value rebuild;
+    for (int i = 0; i < r->count && has_server && rc == 0; i++) {
+        has_server =
+            api_client_request(&q, shard_range_route(r, i, &q, ""), BYTES_NULL, e) != LEAT_ECONNECT;
+        struct value status = json_get(&q.root, "status", &q.arena);
 
-        if (strcmp(api_client_text(&q, job, "job"), r->job) != 0 ||
-            strcmp(api_client_text(&q, job, "reason"), job_reason_name(JOB_REASON_QUERIES_ONLY)) !=
-                0 ||
-            value_member(job, BYTES_LIT("rebuild"), &q.arena, &rebuild, NULL) != 0 ||
-            rebuild.type == VALUE_MISSING)
-            continue;
-        bool back = strcmp(api_client_text(&q, &rebuild, "order"), "rollback") == 0;
-        const char *from = api_client_text(&q, &rebuild, "from");
-        rc = err_set(e, LEAT_EBUSY,
-                     "nothing was changed: version %s of job %s is being built, and its inputs "
-                     "cannot be resumed until it has taken over. Run `leat %s %s`, which resumes "
-                     "version %s, then this command again, then `leat %s %s`",
-                     api_client_text(&q, &rebuild, "to"), r->job, back ? "switch" : "rollback",
-                     r->job, from, back ? "rollback" : "switch", r->job);
+        rc = check_status(&q, &status, r->job, e);
     }
     api_client_close(&q);
     return rc;
@@ -306,9 +310,8 @@ static int has_build(const struct shard_range *one, struct arena *a, struct err 
         job_roles_read(one->data_dir, shard_range_instance(one, one->first, a), &roles);
         return roles.of[JOB_BUILDS] != 0;
     }
-    int rc = api_client_open_data(&q, one->data_dir, e);
-    const char *path = api_client_path(&q, "/v1/jobs/", bytes_str(one->job),
-                                       arena_printf(a, "/versions?shard=%d", one->first));
+    int rc = shard_range_connect(one, &q, e);
+    const char *path = shard_range_route(one, one->first, &q, "versions");
 
     if (rc == 0)
         rc = api_client_request(&q, path, BYTES_NULL, e);
@@ -407,7 +410,7 @@ static int run_in_shards(struct override_command *c, struct err *e)
         c->name = shard_range_instance(&all, i, arena);
         c->request.db = paths[i];
         c->request.shard = (struct plan_shard){i, all.count};
-        rc = forwarded[i] ? run_at_owner(c, &result, e) : run_here(c, &result, e);
+        rc = forwarded[i] ? run_in_server(c, &result, e) : run_here(c, &result, e);
         if (rc == 0 && c->dlq.is_declined)
             result.n = 0;
         has_changed = has_changed || !c->dlq.is_declined;
@@ -487,12 +490,12 @@ int override_command_run(struct args *a, enum ruling_kind kind, int64_t from, st
         .dry_run = kind != RULING_RESUME && args_has(a, "--dry-run"),
         .submit = submit,
         .keeps_waiting = keeps_waiting};
-    int rc = shard_range_read(a, c.dlq.job, &c.dlq.shards, e);
+    int rc = shard_range_locate(a, c.dlq.job, &c.dlq.shards, e);
 
     if (rc == 0)
         rc = choose_sinks(&c, e);
     if (rc == 0 && kind == RULING_RESUME)
-        rc = check_reads(&c.request, e);
+        rc = check_reads(&c.dlq.shards, e);
     if (rc == 0 && kind == RULING_RESUME)
         rc = limit_to_stopped(&c, e);
     if (rc == 0)

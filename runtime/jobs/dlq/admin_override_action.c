@@ -7,6 +7,7 @@
 #include "runtime/base/suggest.h"
 #include "runtime/datadir/datadir.h"
 #include "runtime/datadir/job_path.h"
+#include "runtime/datadir/layout.h"
 #include "runtime/engine/delivery.h"
 #include "runtime/record/json_put.h"
 
@@ -44,6 +45,12 @@ bool override_aim_at_sinks(enum ruling_kind *kind)
     else if (*kind == RULING_ACCEPT)
         *kind = RULING_SINK_ACCEPT;
     return override_is_for_sinks(*kind);
+}
+
+const char *override_version_path(const struct override_request *r, const char *instance,
+                                  int version, struct arena *a)
+{
+    return arena_printf(a, PATH_JOB_FILE, r->data_dir, instance, version, "db");
 }
 
 // --- selecting ---

@@ -49,6 +49,10 @@ int override_run(struct override_request *r, struct arena *a, struct override_re
 void override_json(const struct override_request *r, const struct override_result *result,
                    const char *waiting, struct buf *out);
 
+// Returns the path of the database of a version of the job or shard `instance`.
+const char *override_version_path(const struct override_request *r, const char *instance,
+                                  int version, struct arena *a);
+
 // Returns LEAT_EUSAGE for an action that a job with this many shards does not support.
 int override_check_shards(enum ruling_kind kind, const char *job, int n_shards,
                           struct err *e) LEAT_CHECKED;

@@ -217,7 +217,7 @@ static int poll_record(struct bulk *s, struct parked_record *r, struct parked_re
     if (rc < 0)
         return rc;
     if (rc == 0) {
-        rc = parked_file_is_late(f->file, &r->row, e);
+        rc = parked_reader_is_late(f, &r->row, e);
         r->outcome = rc == 1 ? DLQ_LATE : DLQ_REPROCESSED;
     } else if (now.state == PARKED_SKIPPED) {
         r->outcome = DLQ_SKIPPED;

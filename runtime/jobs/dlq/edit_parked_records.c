@@ -70,8 +70,7 @@ int dlq_edit_check(const struct parked_set *l, const struct parked_row *row, str
                        parked_id_format(row->id).text, BYTES_FMT(before),
                        BYTES_FMT(after.n > 0 ? after : BYTES_LIT("none")));
     struct bytes key = bytes_is_null(row->record_key) ? row->key : row->record_key;
-    field = lost_key(a, deserializer_text(l->deserializer, parked_row_part(row, key, true), a),
-                     &old, &new);
+    field = lost_key(a, parked_row_decode_key(l, row, key, a), &old, &new);
     if (bytes_is_null(field))
         return 0;
     before = field_text(a, &old, field);
@@ -136,7 +135,9 @@ int dlq_edit_chosen(struct parked_set *l, const struct dlq_edit *m, struct err *
     for (size_t i = 0; i < l->n && rc == 0; i++) {
         struct parked_record *r = &l->rows[i];
 
-        rc = r->chosen ? parked_reader_get(&reader, r->row.id, &row, e) : 0;
+        row = r->row; // a server's records are whole, but its reader leaves out their values
+        rc = r->chosen && l->remote == NULL ? parked_reader_get(&reader, r->row.id, &row, e)
+                                            : r->chosen;
         if (rc == 1)
             rc = edit_one(l, r, &row, m, e);
         bytes += r->new_value.n;

@@ -6,6 +6,7 @@
 
 #include "projections/jobfile.h"
 #include "runtime/jobs/dlq/error_cause_fingerprint.h"
+#include "runtime/jobs/dlq/parked_transfer.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/number.h"
@@ -30,8 +31,9 @@ size_t parked_row_headers(const struct parked_row *row, struct arena *a, struct 
     return (size_t)row->n_headers;
 }
 
-struct deserializer_part parked_row_part(const struct parked_row *row, struct bytes raw,
-                                         bool is_key)
+// Returns `raw`, a key or value of the row, with what a deserializer needs to decode it.
+static struct deserializer_part parked_row_part(const struct parked_row *row, struct bytes raw,
+                                                bool is_key)
 {
     bool is_of_source = row->class != LEAT_ESINK && (!is_key || bytes_eq(raw, row->record_key));
 
@@ -69,11 +71,21 @@ struct bytes parked_row_type(const struct parked_row *row, struct arena *a)
     return BYTES_NULL;
 }
 
+struct bytes parked_row_decode_key(const struct parked_set *l, const struct parked_row *row,
+                                   struct bytes raw, struct arena *a)
+{
+    const struct parked_record *r = l->remote != NULL ? parked_set_find(l, row->id, NULL) : NULL;
+
+    if (r != NULL && !bytes_is_null(raw))
+        return !bytes_is_null(row->key) && bytes_eq(raw, row->key) ? r->decoded_key
+                                                                   : r->decoded_record_key;
+    return deserializer_text(l->deserializer, parked_row_part(row, raw, true), a);
+}
+
 struct bytes parked_row_key(const struct parked_set *l, const struct parked_row *row,
                             struct arena *a)
 {
-    struct value key =
-        value_of_key(deserializer_text(l->deserializer, parked_row_part(row, row->key, true), a));
+    struct value key = value_of_key(parked_row_decode_key(l, row, row->key, a));
     struct buf b = BUF_EMPTY;
 
     if (bytes_is_null(row->key))
@@ -93,10 +105,8 @@ static void qualify_ids(struct parked_row *row, int shard)
     row->waits_for = parked_id_of(shard, row->waits_for);
 }
 
-static int take(void *arg, const struct parked_row *row)
+const struct parked_record *parked_set_add(struct parked_set *l, const struct parked_row *row)
 {
-    struct parked_set *l = arg;
-
     ARRAY_PUSH(l->rows, l->n, l->cap, (struct parked_record){.row = *row});
     struct parked_record *r = &l->rows[l->n - 1];
     struct bytes *all[] = {&r->row.entry,  &r->row.key,        &r->row.message, &r->row.where,
@@ -109,11 +119,32 @@ static int take(void *arg, const struct parked_row *row)
         if (!bytes_is_null(*all[i]))
             *all[i] = arena_copy(&l->arena, *all[i]);
     if (!l->whole)
-        return 0;
+        return r;
     r->stored = r->row.value;
     r->decoded = parked_set_decode(l, &r->row, &l->arena);
     r->type = parked_row_type(&r->row, &l->arena);
+    return r;
+}
+
+static int take(void *l, const struct parked_row *row)
+{
+    (void)parked_set_add(l, row);
     return 0;
+}
+
+static int take_remote(struct parked_set *l, struct err *e)
+{
+    int rc = 0;
+
+    for (int64_t first = 0; rc == 0 && first != INT64_MAX;) {
+        struct parked_transfer page = {.shard = parked_set_shard(l), .first = first};
+
+        rc = parked_transfer_fetch(l->remote, l->whole, &l->arena, &page, e);
+        for (size_t i = 0; i < page.n && rc == 0; i++)
+            ARRAY_PUSH(l->rows, l->n, l->cap, page.rows[i]);
+        first = page.next;
+    }
+    return rc;
 }
 
 static bool may_head(const struct parked_row *row)
@@ -207,8 +238,9 @@ int parked_set_shard(const struct parked_set *l)
 
 int parked_set_load(struct parked_set *l, struct err *e)
 {
-    int rc =
-        l->whole ? jobfile_parked(l->path, take, l, e) : parked_file_outline(l->path, take, l, e);
+    int rc = l->remote != NULL ? take_remote(l, e)
+             : l->whole        ? jobfile_parked(l->path, take, l, e)
+                               : parked_file_outline(l->path, take, l, e);
 
     if (rc == 0)
         link_sequences(l);
@@ -232,13 +264,44 @@ int parked_set_count_queued(struct parked_set *l, struct err *e)
     for (size_t i = 0; i < l->n && !has_deliveries; i++)
         has_deliveries = l->rows[i].row.class == LEAT_ESINK &&
                          parked_id_shard(l->rows[i].row.id) == parked_set_shard(l);
-    if (!has_deliveries)
+    if (!has_deliveries || l->remote != NULL) // a server has counted them
         return 0;
     int rc = parked_file_open(&f, l->path, e);
     if (rc == 0)
         rc = parked_file_count_queued(f, set_queued, l, e);
     parked_file_close(f);
     return rc;
+}
+
+static const struct parked_transfer *page_of(const struct parked_reader *r, int64_t id)
+{
+    const struct parked_transfer *p = r->pages;
+    int64_t number = parked_id_number(id);
+
+    while (p != NULL && (p->shard != parked_id_shard(id) || number < p->first || number >= p->next))
+        p = p->older;
+    return p;
+}
+
+static int get_remote(struct parked_reader *r, int64_t id, struct parked_row *out, struct err *e)
+{
+    const struct parked_transfer *known = page_of(r, id);
+
+    if (known == NULL) {
+        struct parked_transfer *page = arena_alloc(&r->arena, sizeof *page);
+
+        *page = (struct parked_transfer){
+            .older = r->pages, .shard = parked_id_shard(id), .first = parked_id_number(id)};
+        int rc = parked_transfer_fetch(r->set->remote, false, &r->arena, page, e);
+        if (rc != 0)
+            return rc;
+        known = r->pages = page;
+    }
+    const struct parked_record *found = parked_set_find(
+        &(struct parked_set){.job = "", .rows = known->rows, .n = known->n}, id, NULL);
+    if (found != NULL)
+        *out = found->row;
+    return found != NULL;
 }
 
 int parked_reader_get(struct parked_reader *r, int64_t id, struct parked_row *out, struct err *e)
@@ -248,6 +311,8 @@ int parked_reader_get(struct parked_reader *r, int64_t id, struct parked_row *ou
 
     if (l->shard_paths != NULL && (shard == PARKED_NO_SHARD || l->shard_paths[shard] == NULL))
         return 0;
+    if (l->remote != NULL)
+        return id != 0 ? get_remote(r, id, out, e) : 0;
     if (r->file == NULL || r->shard != shard) {
         parked_reader_close(r);
         r->shard = shard;
@@ -260,8 +325,19 @@ int parked_reader_get(struct parked_reader *r, int64_t id, struct parked_row *ou
     return rc;
 }
 
+int parked_reader_is_late(struct parked_reader *r, const struct parked_row *row, struct err *e)
+{
+    if (r->set->remote == NULL)
+        return parked_file_is_late(r->file, row, e);
+    const struct parked_transfer *page = page_of(r, row->id);
+
+    return page != NULL && parked_transfer_is_late(page, row, &r->arena);
+}
+
 void parked_reader_close(struct parked_reader *r)
 {
+    arena_deinit(&r->arena);
+    r->pages = NULL;
     parked_file_close(r->file);
     r->file = NULL;
 }

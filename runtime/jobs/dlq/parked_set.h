@@ -26,8 +26,9 @@ enum dlq_outcome {
 
 struct parked_record {
     struct parked_row row;
-    struct decoded_part decoded; // the value as decoded with its schema
-    struct bytes stored;         // the value as stored, before schema decoding
+    struct decoded_part decoded;                  // the value as decoded with its schema
+    struct bytes stored;                          // the value as stored, before schema decoding
+    struct bytes decoded_key, decoded_record_key; // only in records that a server has sent
     struct bytes type; // the record's field `type`, else its header eventType, else BYTES_NULL
     struct parked_record *head; // the record that blocks this one, or NULL
     struct parked_record *next; // the next record that the same failed record blocks, or NULL
@@ -38,6 +39,13 @@ struct parked_record {
     enum dlq_outcome outcome;
     int64_t ran;     // how many records that were blocked by this record have since run
     int64_t held_by; // the id of a record that was blocked by this record and then failed, or 0
+};
+
+// A server that has the job's databases (parked_transfer.h).
+struct parked_remote {
+    // Gets the JSON of a page. `shard` may be PARKED_NO_SHARD.
+    int (*fetch)(struct parked_remote *r, int shard, int64_t first, bool whole, struct buf *json,
+                 struct err *e);
 };
 
 struct parked_set {
@@ -51,6 +59,8 @@ struct parked_set {
     size_t n, cap;
     struct deserializer *deserializer; // decodes values and keys that have a schema
     bool whole;                        // values and headers were loaded, not only metadata
+    struct parked_remote
+        *remote; // if set, it is read instead of the paths, and decodes the records
 };
 
 // Creates an empty set, which takes ownership of `deserializer`.
@@ -62,6 +72,8 @@ void parked_set_use(struct parked_set *l, int shard, const char *path);
 int parked_set_shard(const struct parked_set *l);
 // Adds the failed records of that database.
 int parked_set_load(struct parked_set *l, struct err *e) LEAT_CHECKED;
+// Adds a copy of one row of that database, without linking it to others. Ids must ascend.
+const struct parked_record *parked_set_add(struct parked_set *l, const struct parked_row *row);
 // Counts the deliveries that wait behind the dead letters of that database's sinks. This can scan
 // a long queue, so it is not part of loading.
 int parked_set_count_queued(struct parked_set *l, struct err *e) LEAT_CHECKED;
@@ -72,13 +84,18 @@ struct parked_record *parked_set_find(const struct parked_set *l, int64_t id, st
 // Rereads records of a set, each from the database of its shard. It starts as {set}.
 struct parked_reader {
     const struct parked_set *set;
-    struct parked_file *file; // the open database, or NULL
-    int shard;                // the shard of `file`
+    struct parked_file *file;      // the open database, or NULL
+    int shard;                     // the shard of `file`
+    struct parked_transfer *pages; // what the set's server has sent, newest first
+    struct arena arena;            // holds `pages`
 };
 
 // Like parked_file_get, with the ids of the set.
 int parked_reader_get(struct parked_reader *r, int64_t id, struct parked_row *out,
                       struct err *e) LEAT_CHECKED;
+// Like parked_file_is_late, for the row that parked_reader_get has just found to be gone.
+int parked_reader_is_late(struct parked_reader *r, const struct parked_row *row,
+                          struct err *e) LEAT_CHECKED;
 void parked_reader_close(struct parked_reader *r);
 
 // A filter on dead-letter records. A record must match every field that is not NULL. If `state` is
@@ -122,14 +139,14 @@ int parked_set_restrict(struct parked_set *l, const char *selection, struct err 
 
 // Parses the record's headers and returns their number, which is 0 if they cannot be read.
 size_t parked_row_headers(const struct parked_row *row, struct arena *a, struct header **out);
-// Returns `raw`, a key or value of the row, with what a deserializer needs to decode it.
-struct deserializer_part parked_row_part(const struct parked_row *row, struct bytes raw,
-                                         bool is_key);
 // Decodes a schema-encoded value in `row` to JSON, which is what users see and edit. Rows loaded
 // with `whole` are already decoded.
 struct decoded_part parked_set_decode(const struct parked_set *l, struct parked_row *row,
                                       struct arena *a);
 struct bytes parked_row_type(const struct parked_row *row, struct arena *a);
+// Decodes `raw`, which is the row's `key` or `record_key`, if it has a schema.
+struct bytes parked_row_decode_key(const struct parked_set *l, const struct parked_row *row,
+                                   struct bytes raw, struct arena *a);
 // Returns the key as a string, which is empty if the record has no key.
 struct bytes parked_row_key(const struct parked_set *l, const struct parked_row *row,
                             struct arena *a);

@@ -39,7 +39,8 @@ WALK: list[tuple[str, Any]] = [
         /q/shop/order?id=a /status /v1/status /v1/history /v1/events /metrics /healthz
         /healthz/jobs /healthz/serving /readyz /openapi.json /v1/live
         /v1/jobs /v1/jobs/shop /v1/jobs/shop/late /v1/jobs/shop/steps?limit=1
-        /v1/jobs/shop/changes /v1/jobs/shop/source
+        /v1/jobs/shop/changes /v1/jobs/shop/source /v1/jobs/shop/inputs
+        /v1/jobs/shop/parked?values=true
         /v1/parked /v1/parked/causes /v1/parked/shop/1 /v1/outbox /v1/topology
         /v1/topics /v1/topics/in /v1/topics/in/records?key=a /v1/topics/in/records/0/0
         /v1/topics/in/records/0/0/value /v1/groups /v1/groups/billing /v1/session
@@ -52,6 +53,7 @@ WALK: list[tuple[str, Any]] = [
     ("GET /v1/tasks/$task", None),
     ("GET /v1/tasks", None),
     ("POST /v1/outbox/decisions", {"do": "drop", "job": "shop", "dry_run": True}),
+    ("POST /v1/jobs/shop/actions", {"do": "accept", "on": "topics", "dry_run": True}),
     ("POST /v1/jobs/shop/time", {"dry_run": True}),
     ("POST /v1/jobs/shop/reload", {}),
     ("POST /v1/groups/billing/offsets", {"to": "oldest"}),

@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The route by which `leat outbox` and `leat inputs resume` run override_run beside a job database
+// that is on another machine. Unlike POST /v1/outbox/decisions, it follows the commands' rules.
+#include "projections/upgrade/view_outputs.h"
+#include "runtime/api/dlq_actions.h"
+#include "runtime/api/shard_fanout.h"
+#include "runtime/base/limits.h"
+#include "runtime/jobs/dlq/admin_override_action.h"
+
+struct action {
+    struct override_request request;
+    struct http_call *call;
+    struct hosted_job *job;
+    int built;        // the version being built that has got the action, or 0
+    bool is_declined; // the action was only for a stopped version, and there is none
+    int64_t deadline_ms;
+};
+
+static int submit(struct override_request *r, const struct override_result *result,
+                  const struct decision *decisions, struct err *e)
+{
+    struct action *x = container_of(r, struct action, request);
+    size_t n = result->n;
+    int rc = dlq_submit_actions(x->call, x->job, decisions, &n, &x->built, e);
+
+    x->is_declined = n == 0;
+    if (x->built != 0) { // the outcome is stored there
+        r->db = override_version_path(r, hosted_job_instance(x->job), x->built, &x->call->arena);
+    }
+    if (http_bool(x->call, "wait")) {
+        x->deadline_ms = clock_mono_ms(clock_system()) + MIN_POSITION_WAIT_MS;
+    }
+    return rc;
+}
+
+static bool keeps_waiting(struct override_request *r)
+{
+    const struct action *x = container_of(r, struct action, request);
+
+    return clock_mono_ms(clock_system()) < x->deadline_ms && !http_abandoned(x->call);
+}
+
+static bool read_kind(struct http_call *c, enum ruling_kind *kind)
+{
+    const char *word = http_text(c, "do"), *on = http_text(c, "on");
+
+    *kind = RULING_RESUME;
+    if (strcmp(on, "inputs") == 0) {
+        return strcmp(word, override_kind_name(RULING_RESUME)) == 0;
+    }
+    if (!override_parse_output_kind(word, kind)) {
+        return false;
+    }
+    return strcmp(on, "sinks") == 0 ? override_aim_at_sinks(kind)
+                                    : strcmp(on, "topics") == 0 && !override_is_for_sinks(*kind);
+}
+
+static int read_request(struct http_call *c, struct override_request *r, struct err *e)
+{
+    struct value from = http_member(c, "from");
+
+    if (!read_kind(c, &r->kind)) {
+        return err_set(e, LEAT_EUSAGE,
+                       "inputs can resume; topics can send, drop, match or accept; and sinks can "
+                       "pause, resume, drop or accept");
+    }
+    r->topics = api_text_list(c, "names", &r->n_topics);
+    if (r->topics == NULL) {
+        return err_set(e, LEAT_EUSAGE, "names must be a list of strings");
+    }
+    if (r->n_topics == 0 && (r->kind == RULING_RESUME || r->kind == RULING_SINK_DROP ||
+                             r->kind == RULING_SINK_ACCEPT)) {
+        return err_set(e, LEAT_EUSAGE, "this action requires names");
+    }
+    if (!r->dry_run && bytes_str(r->reason).n == 0) {
+        return err_set(e, LEAT_EUSAGE, "the operator action requires a reason, which is stored");
+    }
+    if (from.type == VALUE_INT && from.i >= 0) {
+        r->from = from.i;
+    } else if (from.type == VALUE_TEXT && bytes_eq_str(from.s, "latest")) {
+        r->from = RULING_FROM_LATEST;
+    } else if (!value_is_nil(&from)) {
+        return err_set(e, LEAT_EUSAGE, "from must be an offset or \"latest\"");
+    }
+    return 0;
+}
+
+static void put_result(const struct action *x, const struct override_result *result)
+{
+    const struct override_request *r = &x->request;
+    struct buf *out = &x->call->answer.body;
+
+    json_put_open(out, NULL, '{');
+    json_put_int(out, "records", result->records);
+    json_put_open(out, "results", '[');
+    for (size_t i = 0; i < result->n; i++) {
+        json_put_open(out, NULL, '{');
+        json_put_text(out, "name", result->topics[i]);
+        json_put_text(out, "outcome", result->outcomes[i]);
+        json_put_close(out, '}');
+    }
+    json_put_close(out, ']');
+    json_put_count(out, "version", x->built != 0 ? x->built : -1);
+    json_put_bool(out, "declined", x->is_declined);
+    json_put_text(out, "warning",
+                  ruling_is_about_all(r->kind) ? view_outputs_warning_at(r->db, &x->call->arena)
+                                               : NULL);
+    buf_append_str(out, "}\n");
+}
+
+static void on_action(struct http_call *c)
+{
+    struct action x = {.call = c, .job = api_job_with_db(c)};
+    struct override_result result;
+    struct err e = {0};
+
+    if (x.job == NULL) {
+        return;
+    }
+    x.request = (struct override_request){.data_dir = server_settings(api_server(c))->data_dir,
+                                          .job = hosted_job_name(x.job),
+                                          .db = x.job->db,
+                                          .shard = {x.job->shard, c->n_shards},
+                                          .from = RULING_FROM_HERE,
+                                          .reason = http_text(c, "reason"),
+                                          .who = api_operator_name(c),
+                                          .dry_run = http_bool(c, "dry_run"),
+                                          .submit = submit,
+                                          .keeps_waiting = keeps_waiting};
+    if (c->caller->kind == CALLER_ADMIN && http_text(c, "who") != NULL) {
+        x.request.who = http_text(c, "who");
+    }
+    if (read_request(c, &x.request, &e) == 0 &&
+        override_run(&x.request, &c->arena, &result, &e) == 0) {
+        put_result(&x, &result);
+    } else {
+        api_answer_command_error(c, &e);
+    }
+    hosted_job_release(x.job);
+}
+
+const struct http_route route_job_action = {
+    .verb = "POST",
+    .path = "/v1/jobs/:job/actions",
+    .name = "act_on_job",
+    .scope = SCOPE_ADMIN,
+    .permission = PERMIT_READ_JOB,
+    .summary = "Stores an action of `leat inputs resume` or `leat outbox`, by the rules of those "
+               "commands. An `outcome` is null until the job has carried the action out.",
+    .members = {{"do", HTTP_TEXT, "resume, send, drop, match, accept or pause", HTTP_REQUIRED},
+                {"on", HTTP_TEXT, "inputs, topics or sinks", HTTP_REQUIRED},
+                {"names", HTTP_ARRAY, "the inputs, topics or sinks", HTTP_OPTIONAL},
+                {"from", HTTP_ANY, "the offset at which inputs resume, or \"latest\"",
+                 HTTP_OPTIONAL},
+                {"only_stopped", HTTP_BOOL,
+                 "store nothing unless a version has stopped at an input", HTTP_OPTIONAL},
+                {"reason", HTTP_TEXT, "the reason, which is stored; not needed for a dry run",
+                 HTTP_OPTIONAL},
+                {"who", HTTP_TEXT, "with the admin token: the name to store", HTTP_OPTIONAL},
+                {"wait", HTTP_BOOL, "wait a few seconds for the outcomes", HTTP_OPTIONAL},
+                {"dry_run", HTTP_BOOL, "only count the records", HTTP_OPTIONAL}},
+    .handle = on_action,
+};

@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Lists how far a job has read its inputs, for `leat inputs` and its route.
+#ifndef LEAT_JOBS_DLQ_INPUT_OFFSETS_H
+#define LEAT_JOBS_DLQ_INPUT_OFFSETS_H
+
+#include "runtime/base/buf.h"
+#include "runtime/base/err.h"
+
+// Appends an element to a JSON array for each input partition in the job database at `path`.
+// `shard` is negative for a job without shards.
+int input_offsets_json(const char *path, const char *job, int shard, struct buf *out,
+                       struct err *e) LEAT_CHECKED;
+
+#endif

@@ -1,0 +1,230 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the commands that read a job's files with --data and with --http, and compares them.
+
+Two servers have the same jobs and records. A command that reads runs both ways on one of them. A
+command that changes something runs with --data on one, and with --http on the other.
+"""
+import json
+import re
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.secured_server import SecuredServer
+from tests.support.server import Server, free_port, leat, main, until
+
+JOB = """job "shop" { version = 1, shards = "by key", errors = { retry = {} } }
+local orders = table "orders" [[ id text primary key, n integer not null check (n > 0) ]]
+local s = from "in" { key = "id" }
+s :into(orders, { id = "id", n = "n" })
+s :select { "id" } :to "out"
+"""
+HOOKS = 'job "hooks" from "events" :http "crm"'
+SAVED = '{"type": "record", "name": "R", "fields": [{"name": "n", "type": "int"}]}'
+TYPED = """job "typed" { errors = { retry = {} } }
+from "saved" { schema = "saved-value", time = "n" }
+  :map(function(v) assert(v.n < 5 or v.n > 9) return v end)
+  :window { size = "1s" } :aggregate { n = count() } :final() :to "counts"
+"""
+TOPICS = [word for name in ("out=1", "events=1", "saved=1", "counts=1")
+          for word in ("--topic", name)]
+ORDERS = [{"id": "good", "n": 1}, *({"id": key, "n": -1} for key in "abcdef"), {"id": "a", "n": 2}]
+
+
+def timeless(text):
+    return re.sub(r"\d{4}-\d\d-\d\dT[\d:.]+Z", "TIME", text)
+
+
+class Unsharded(unittest.TestCase):
+    maxDiff = None
+    SHARDS = 1
+
+    def serve(self):
+        sink = f'crm = {{ http = "http://127.0.0.1:{self.closed_port}/" }}'
+        # With one partition for each shard, both servers give the parked records the same ids.
+        shards = ("--shards", f"shop={self.SHARDS}") if self.SHARDS > 1 else ()
+        s = Server(*TOPICS, "--topic", f"in={self.SHARDS}", *shards,
+                   settings=f"return {{ sinks = {{ {sink} }} }}")
+        self.addCleanup(s.close)
+        s.args += [s.file("shop.lua", JOB), s.file("hooks.lua", HOOKS)]
+        s.start()
+        self.produce(s, "in", ORDERS, "--key", "id")
+        return s
+
+    def setUp(self):
+        self.closed_port = free_port()
+        self.elsewhere = self.enterContext(tempfile.TemporaryDirectory())
+        self.here, self.there = self.serve(), self.serve()
+
+    @staticmethod
+    def produce(server, topic, records, *args):
+        leat("produce", topic, *args, "--wait", "--data", server.data,
+             stdin="".join(json.dumps(r) + "\n" for r in records))
+
+    def remote(self, server, *words, **more):
+        token = Path(self.elsewhere, "token")
+        token.touch(mode=0o600)
+        token.write_text(server.token)
+        return leat(*words, "--http", server.http, "--token-file", token,
+                    cwd=self.elsewhere, **more)
+
+    def compare(self, servers, words, code=0, stdin="", clean=str):
+        local = leat(*words, "--data", servers[0].data, code=code, stdin=stdin, cwd=self.elsewhere)
+        remote = self.remote(servers[1], *words, code=code, stdin=stdin)
+        self.assertEqual((clean(remote.out), clean(remote.err)),
+                         (clean(local.out), clean(local.err)), words)
+        return remote.out + remote.err
+
+    def read(self, *words, code=0):
+        """Compares the text and the JSON, and returns the text."""
+        self.compare([self.here] * 2, (*words, "--json"), code)
+        return self.compare([self.here] * 2, words, code)
+
+    def change(self, *words, **more):
+        return self.compare([self.here, self.there], words, clean=timeless, **more)
+
+    def id_of(self, key):
+        listed = self.remote(self.here, "dlq", "list", "shop", "--key", key, "--json")
+        return json.loads(listed.out)[0]["id"]
+
+    def test_dlq(self):
+        a, b, c = map(self.id_of, "abc")
+        self.assertIn("1 blocked", self.read("dlq", "list", "shop"))
+        self.assertIn("blocked:", self.read("dlq", "show", "shop", a))
+        for words in (("list", "shop", "--state", "blocked"), ("list", "shop", a, b),
+                      ("causes", "shop"), ("export", "shop"),
+                      ("retry", "shop", "--all", "--dry-run")):
+            self.read("dlq", *words)
+        self.read("dlq", "show", "shop", code=2)
+        self.read("dlq", "list", "shop", "--class", "odd", code=2)
+        self.read("dlq", "show", "shop", "0/99", code=1)
+
+        self.assertIn("failed again", self.change("dlq", "retry", "shop", a))
+        self.change("dlq", "retry", "shop", "--all", "--rate", 1000, "--json")
+        self.change("dlq", "edit", "shop", a, stdin='{"id": "z", "n": 1}', code=1)
+        self.change("dlq", "edit", "shop", b, "--bytes", "--force", stdin="not JSON")
+        self.assertIn("edited: not JSON", self.read("dlq", "show", "shop", b))
+        self.change("dlq", "undo", "shop", b)
+        self.assertIn('"behind":1', self.change("dlq", "edit", "shop", a, "--retry", "--json",
+                                                stdin='{"id": "a", "n": 1}'))
+        self.assertIn("reprocessed", self.change("dlq", "edit", "shop", "-k", "b", "--find", "-1",
+                                                 "--replace", "3", "--retry"))
+        self.change("dlq", "export", "shop", "parked.ndjson", "-k", "d")
+        exported = Path(self.elsewhere, "parked.ndjson")
+        exported.write_text(exported.read_text().replace('"n": -1', '"n": 4'))
+        self.assertIn("reprocessed", self.change("dlq", "edit", "shop", exported, "--retry"))
+        self.change("dlq", "skip", "shop", c, code=2)
+        self.change("dlq", "skip", "shop", c, "--reason", "a test")
+        self.change("dlq", "skip", "shop", "--all", "--reason", "the rest", "--json")
+        self.assertIn("the rest", self.change("dlq", "list", "shop", "--skipped"))
+        self.assertIn("nothing is parked", self.change("dlq", "list", "shop"))
+
+    def test_outbox_and_inputs(self):
+        def blocked(server, order):
+            leat("topics", "delete", "out", "--yes", "--data", server.data)
+            server.produce("in", {"id": order, "n": 1}, key="id")
+            until("the row waits", lambda: "deleted" in self.remote(server, "outbox").out)
+
+        for verb in ("send", "drop"):
+            for s in (self.here, self.there):
+                blocked(s, verb)
+            self.assertIn("leat outbox send", self.read("outbox", "shop"))
+            self.read("outbox", "--topic", "other")
+            self.assertIn("1 record", self.read("outbox", verb, "shop", "--dry-run"))
+            self.change("outbox", verb, "shop", code=2)
+            self.change("outbox", verb, "shop", "out", "--reason", "a test")
+            for s in (self.here, self.there):
+                until("it is done", lambda s=s: "no pending" in self.remote(s, "outbox").out)
+        self.change("outbox", "drop", "shop", "--reason", "a test", code=1)
+        self.change("outbox", "accept", "shop", "out", code=2)
+        self.change("outbox", "accept", "shop", "--json")
+        self.change("outbox", "match", "shop", code=2 if self.SHARDS > 1 else 0)
+        self.read("outbox", "--in")
+
+        self.change("outbox", "pause", "hooks", "--reason", "an upgrade")
+        for s in (self.here, self.there):
+            s.produce("events", {"n": 1})
+            until("it is queued",
+                  lambda s=s: '"queued":1' in self.remote(s, "outbox", "--json").out)
+        self.assertIn("an upgrade", self.read("outbox"))
+        self.change("outbox", "pause", "hooks", "crn", code=1)
+        self.change("outbox", "accept", "hooks", "crm", "--dry-run")
+        self.change("outbox", "drop", "hooks", "crm", "--reason", "a test", "--json")
+        self.change("outbox", "resume", "hooks")
+
+        self.assertIn("events", self.read("inputs", "shop", "hooks"))
+        self.change("inputs", "resume", "hooks", "events", code=2)
+        self.change("inputs", "resume", "hooks", "other", "--reason", "a test", code=1)
+        self.remote(self.here, "inputs", "resume", "shop", "in", "--from", "latest", "-r", "lost")
+        until("it is done", lambda: "lost" in self.remote(self.here, "inputs", "shop").out)
+        self.assertIn("lost", self.read("inputs", "shop"))
+
+
+class Sharded(Unsharded):
+    SHARDS = 2
+
+    def test_one_shard(self):
+        self.read("dlq", "list", "shop", "--shard", 1)
+        self.read("inputs", "shop", "--shard", 1)
+        self.read("inputs", "shop", "--shard", 2, code=2)
+        self.read("dlq", "show", "shop", 1, code=2)
+        self.change("dlq", "retry", "shop", 1, "--shard", 1)
+
+
+class Records(unittest.TestCase):
+    def test_many_pages_schemas_binary_data_and_late_records(self):
+        s = Server(*TOPICS, "--topic", "in=1")
+        Path(s.folder, "schemas").mkdir()
+        schema = s.file("schemas/saved-value.avsc", SAVED)
+        s.args += [s.file("shop.lua", JOB), s.file("typed.lua", TYPED)]
+        self.enterContext(s)
+        env = {"LEAT_HTTP": s.http, "LEAT_TOKEN_FILE": s.file("token", s.token)}
+        Path(env["LEAT_TOKEN_FILE"]).chmod(0o600)
+        leat("schema", "register", schema, "--data", s.data)
+        Unsharded.produce(s, "saved", [{"n": 7}, {"n": 9000}], "--schema", "saved-value")
+        Unsharded.produce(s, "in", [{"id": f"k{i}", "n": -1} for i in range(1100)], "--key", "id")
+        s.request("POST", "/v1/topics/in/records", {"key_base64": "/wA=", "value": "/wAB", "as": "bytes",
+                                                    "headers": {"eventType": "Odd"}})
+        s.wait_job("shop", lambda j: j["parked"] == 1101)
+
+        for words in (("export", "shop"), ("show", "shop", 1101), ("show", "typed", 1),
+                      ("export", "typed")):
+            self.assertEqual(leat("dlq", *words, env=env).out,
+                             leat("dlq", *words, "--data", s.data).out)
+        edited = leat("dlq", "edit", "typed", 1, "--retry", stdin='{"n": 1}', env=env)
+        self.assertIn("too late", edited.out)
+        self.assertIn("1101 failed again", leat("dlq", "retry", "shop", "--all", env=env).out)
+        s.terminate()
+        leat("dlq", "list", "shop", env=env, code=3)
+
+
+class Permissions(unittest.TestCase):
+    def test_each_verb_needs_its_permission(self):
+        s = SecuredServer(*TOPICS, "--topic", "in=1")
+        s.args.append(s.file("shop.lua", JOB))
+        self.enterContext(s)
+        Unsharded.produce(s, "in", ORDERS, "--key", "id")
+        logins = {name: s.secret_file(name, s.add_token(name, *grants)) for name, grants in (
+            ("stranger", ("--read", "other")), ("reader", ("--read", "shop")),
+            ("operator", ("--admin",)))}
+        reads = [("dlq", "show", "shop", 1), ("outbox", "shop"), ("inputs", "shop")]
+        others = [("dlq", "skip", "shop", 1, "-r", "a test"), ("outbox", "accept", "shop"),
+                  ("inputs", "resume", "shop", "in", "-r", "a test")]
+
+        for name, allowed in (("stranger", []), ("reader", reads), ("operator", reads + others)):
+            for words in reads + others:
+                with self.subTest(name=name, words=words):
+                    done = s.run(*words, "--http", s.url, "--ca-file", s.ca, "--token-file",
+                                 logins[name], code=0 if words in allowed else 1)
+                    self.assertEqual(name in done.err, words not in allowed, done)
+        until("the actions are audited", lambda: s.leat("audit").out.count("/actions") >= 4)
+        self.assertIn('on="inputs" names=["in"]', s.leat("audit").out)
+        self.assertIn("operator: a test", s.leat("inputs", "shop").out)
+
+
+if __name__ == "__main__":
+    main()
