@@ -116,7 +116,8 @@ class Follower(ClusterJobCase):
             return leat(*args, "--http", follower.http, "--token-file", token, code=code,
                         stdin=stdin).out
 
-        for args in (("dlq", "show", "sums", "1"), ("outbox",), ("inputs", "sums")):
+        for args in (("dlq", "show", "sums", "1"), ("outbox",), ("inputs", "sums"),
+                     ("why", "sums", "sums", "a")):
             with self.subTest(args):
                 self.assertEqual(remote(*args), self.command(leader, *args).out)
         self.assertIn("reprocessed",

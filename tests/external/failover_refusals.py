@@ -107,6 +107,11 @@ class Quick(Case):
         for command in (["outbox", "accept", "sums", "--dry-run"], ["inputs", "sums"],
                         ["dlq", "export", "sums", "--skipped"]):
             self.assertEqual(*(self.command(p, *command).out for p in (standby, owner)))
+        token = Path(standby.file("token", standby.token))
+        token.chmod(0o600)
+        for command in (["why", "sums", "sums", "a"],):
+            remote = leat(*command, "--http", standby.http, "--token-file", token)
+            self.assertEqual(remote.out, self.command(owner, *command).out)
         resumed = run("inputs", "resume", "sums", f"{self.tag}.in", "-r", "a test")
         self.assertEqual(resumed["by"], "server")
 

@@ -10,7 +10,6 @@
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/command.h"
-#include "runtime/cli/query/replay_event_list.h"
 #include "runtime/base/array.h"
 #include "runtime/record/json_put.h"
 #include "runtime/cli/query/replay_command.h"
@@ -165,7 +164,7 @@ static int on_step_over(struct step_replay_observer *w, bool committed, struct e
 static void put_report(struct replay *y, struct buf *out)
 {
     if (!y->events.json) {
-        event_list_put(&y->events, out);
+        replay_put_events(&y->events, out);
         replay_put_text(&y->past, stdout, out);
         return;
     }
@@ -174,7 +173,7 @@ static void put_report(struct replay *y, struct buf *out)
     json_put_int(out, "records", y->run.replay.records);
     json_put_int(out, "outputs", y->run.replay.outputs);
     replay_put_json(&y->past, out);
-    event_list_put(&y->events, out);
+    replay_put_events(&y->events, out);
     buf_append_str(out, "}\n");
 }
 
@@ -232,7 +231,7 @@ static int replay_run(struct args *a)
                                     .step_over = on_step_over}};
     struct buf out = BUF_EMPTY;
     struct err e = {0};
-    int rc = event_list_init(&y.events, a, &e);
+    int rc = replay_events_init(&y.events, a, &e);
 
     if (rc == 0)
         rc = replay(&y, a, &e);

@@ -57,6 +57,34 @@ void replay_end(struct replay_session *p)
     interrupt_release();
 }
 
+int replay_events_init(struct event_list *l, const struct args *a, struct err *e)
+{
+    *l = (struct event_list){.json = args_has(a, "--json"), .limit = EVENT_LIST_LIMIT_DEFAULT};
+    return args_int(a, "--limit", 1, INT32_MAX, &l->limit, e);
+}
+
+static void put_lines(const char *item, struct buf *out)
+{
+    for (const char *line = item, *end; (end = strchr(line, '\n')) != NULL; line = end + 1)
+        wrap_append(out, stdout, line == item ? 0 : 4, "%.*s", (int)(end - line), line);
+}
+
+void replay_put_events(const struct event_list *l, struct buf *out)
+{
+    if (l->json) {
+        event_list_put_json(l, out);
+        return;
+    }
+    if (l->omitted > 0 && l->keeps_last)
+        buf_printf(out, "(%lld earlier; --limit shows more)\n", (long long)l->omitted);
+    for (size_t i = 0; i < l->n; i++)
+        put_lines(l->items[i], out);
+    if (l->omitted > 0 && !l->keeps_last)
+        buf_printf(out, "(%lld more; --limit shows more)\n", (long long)l->omitted);
+    if (l->n > 0)
+        buf_append_byte(out, '\n');
+}
+
 void replay_put_text(const struct replay_session *p, FILE *f, struct buf *out)
 {
     const char *text;

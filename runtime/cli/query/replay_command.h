@@ -9,7 +9,9 @@
 
 #include "runtime/cli/kafka_client_access.h"
 #include "runtime/cli/shard_range.h"
-#include "runtime/jobs/replay/replay.h"
+#include "runtime/jobs/replay/event_list.h"
+
+#define EVENT_LIST_EXITS "0 ok, 1 the operation failed, 2 usage error, 4 the result is uncertain"
 
 // clang-format off
 #define REPLAY_OPTIONS \
@@ -28,6 +30,10 @@ void replay_end(struct replay_session *p);
 int replay_finish(struct replay_session *p, const struct args *a, const struct err *failure,
                   struct buf *answer);
 
+// Prepares a list of events for --json and --limit.
+int replay_events_init(struct event_list *l, const struct args *a, struct err *e) LEAT_CHECKED;
+// Appends the list as text lines, or as the JSON fields of event_list_put_json.
+void replay_put_events(const struct event_list *l, struct buf *out);
 // Appends the replay's remarks and warnings, wrapped to the terminal width of `f`.
 void replay_put_text(const struct replay_session *p, FILE *f, struct buf *out);
 // Returns EXIT_DECIDE if the replay's result is uncertain, and otherwise EXIT_OK.

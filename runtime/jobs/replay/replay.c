@@ -34,6 +34,9 @@ int replay_open(struct replay_session *p, const struct replay_options *o, const 
 
     *p = (struct replay_session){.options = *o};
     p->external = datadir_check(fs_posix(), o->data, NULL) == DATADIR_EXTERNAL;
+    p->scratch_dir = o->scratch_dir;
+    if (o->db != NULL)
+        return open_copy(p, o->db, "now.db", &p->file, e);
     read_guard_add(&guard, o->data, job);
     int rc = replicated_directory_check_read(o->data, job, e);
     if (rc == 0)
@@ -118,7 +121,9 @@ int replay_open_base(struct replay_session *p, struct err *e)
 
 int replay_check_cancel(const struct replay_session *p, struct err *e)
 {
-    return atomic_load(p->options.interrupted) ? err_set(e, LEAT_ECANCELED, "interrupted") : 0;
+    if (atomic_load(p->options.interrupted))
+        return err_set(e, LEAT_ECANCELED, "interrupted");
+    return p->options.check != NULL ? p->options.check(p->options.arg, e) : 0;
 }
 
 void replay_note(struct replay_session *p, enum replay_kind kind, const char *fmt, ...)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A time travel session for one job, for `leat why`, `leat replay` and `leat query --at`.
-// Everything runs in the command's own process and in a scratch directory. The data directory is
+// Everything runs on the caller's thread and in a scratch directory. The job's files and topics are
 // only read, and no server is contacted.
 //
 // A replay's result comes with two kinds of notes. A "basis" says what it was computed from. A
@@ -23,7 +23,12 @@ struct replay_options {
     progress_fn *show_progress; // reports progress to the user; may be NULL
     // Locates the job's external cluster. It is called only if records have to be downloaded.
     int (*find_cluster)(const void *arg, struct arena *a, struct kafka_access *out, struct err *e);
+    // Returns an error if the replay is to stop. It is called often, and may be NULL.
+    int (*check)(const void *arg, struct err *e);
     const void *arg;
+    // For the server that owns the job: the database to copy, and an empty directory, which the
+    // session removes. A command leaves both NULL.
+    const char *db, *scratch_dir;
 };
 
 enum replay_kind { REPLAY_BASIS, REPLAY_DOUBT, REPLAY_KINDS };
@@ -45,7 +50,7 @@ int replay_open(struct replay_session *p, const struct replay_options *o, const 
 void replay_close(struct replay_session *p);
 // Opens the job database of --backup, if given. Each further call opens the next older backup.
 int replay_open_base(struct replay_session *p, struct err *e) LEAT_CHECKED;
-// Returns LEAT_ECANCELED after Ctrl-C.
+// Returns LEAT_ECANCELED after Ctrl-C, or the error of options.check.
 int replay_check_cancel(const struct replay_session *p, struct err *e) LEAT_CHECKED;
 
 void replay_note(struct replay_session *p, enum replay_kind kind, const char *fmt, ...)

@@ -163,6 +163,16 @@ class Unsharded(unittest.TestCase):
         until("it is done", lambda: "lost" in self.remote(self.here, "inputs", "shop").out)
         self.assertIn("lost", self.read("inputs", "shop"))
 
+    def test_why(self):
+        self.produce(self.here, "in", [{"id": "good", "n": n} for n in (2, 3)], "--key", "id")
+        shards = [("--shard", i) for i in range(self.SHARDS)] if self.SHARDS > 1 else [()]
+        said = "".join(self.read("why", "shop", "orders", "good", "-n", 2, *s) for s in shards)
+        self.assertRegex(said, r"(?s)1 earlier.*n 2 -> 3.*leads to the stored row")
+        self.read("why", "shop", "other", "good", *shards[0], code=1)
+        self.read("why", "shop", "orders", code=2)
+        self.remote(self.here, "why", "shop", "orders", "good", "--backup", "vault", code=2)
+        self.assertFalse(Path(self.here.data, "replay.tmp").exists())
+
 
 class Sharded(Unsharded):
     SHARDS = 2
@@ -187,8 +197,8 @@ class Records(unittest.TestCase):
         leat("schema", "register", schema, "--data", s.data)
         Unsharded.produce(s, "saved", [{"n": 7}, {"n": 9000}], "--schema", "saved-value")
         Unsharded.produce(s, "in", [{"id": f"k{i}", "n": -1} for i in range(1100)], "--key", "id")
-        s.request("POST", "/v1/topics/in/records", {"key_base64": "/wA=", "value": "/wAB", "as": "bytes",
-                                                    "headers": {"eventType": "Odd"}})
+        s.request("POST", "/v1/topics/in/records", {
+            "key_base64": "/wA=", "value": "/wAB", "as": "bytes", "headers": {"eventType": "Odd"}})
         s.wait_job("shop", lambda j: j["parked"] == 1101)
 
         for words in (("export", "shop"), ("show", "shop", 1101), ("show", "typed", 1),
@@ -213,7 +223,8 @@ class Permissions(unittest.TestCase):
             ("operator", ("--admin",)))}
         reads = [("dlq", "show", "shop", 1), ("outbox", "shop"), ("inputs", "shop")]
         others = [("dlq", "skip", "shop", 1, "-r", "a test"), ("outbox", "accept", "shop"),
-                  ("inputs", "resume", "shop", "in", "-r", "a test")]
+                  ("inputs", "resume", "shop", "in", "-r", "a test"),
+                  ("why", "shop", "orders", "a")]
 
         for name, allowed in (("stranger", []), ("reader", reads), ("operator", reads + others)):
             for words in reads + others:

@@ -1,23 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/cli/query/replay_event_list.h"
+#include "runtime/jobs/replay/event_list.h"
 
 #include "runtime/record/json_text.h"
-#include "runtime/cli/term/terminal.h"
 #include "runtime/base/array.h"
 #include "runtime/record/json_put.h"
 
-enum { LIMIT_DEFAULT = 100, VALUE_SHOWN_BYTES = 400 };
+enum { VALUE_SHOWN_BYTES = 400 };
 
-int event_list_init(struct event_list *a, const struct args *args, struct err *e)
+static void free_item(struct event_list *a, char *item)
 {
-    *a = (struct event_list){.json = args_has(args, "--json"), .limit = LIMIT_DEFAULT};
-    return args_int(args, "--limit", 1, INT32_MAX, &a->limit, e);
+    a->bytes -= strlen(item);
+    heap_free(item);
 }
 
 void event_list_clear(struct event_list *a)
 {
     while (a->n > 0)
-        heap_free(a->items[--a->n]);
+        free_item(a, a->items[--a->n]);
     heap_free(a->items);
     buf_deinit(&a->item);
     *a = (struct event_list){.json = a->json, .keeps_last = a->keeps_last, .limit = a->limit};
@@ -103,11 +102,17 @@ void event_list_begin(struct event_list *a, const struct rerun *r,
     arena_deinit(&tmp);
 }
 
+void event_list_add(struct event_list *a, const char *item)
+{
+    ARRAY_PUSH(a->items, a->n, a->cap, heap_strdup(item));
+    a->bytes += strlen(item);
+}
+
 void event_list_end(struct event_list *a)
 {
     buf_append_byte(&a->item, a->json ? '}' : '\n');
     if (a->keeps_last || a->n < (size_t)a->limit)
-        ARRAY_PUSH(a->items, a->n, a->cap, heap_strdup(buf_cstr(&a->item)));
+        event_list_add(a, buf_cstr(&a->item));
     else
         a->omitted++;
 }
@@ -115,14 +120,14 @@ void event_list_end(struct event_list *a)
 void event_list_step_over(struct event_list *a, bool committed)
 {
     while (!committed && a->n > a->n_committed)
-        heap_free(a->items[--a->n]);
+        free_item(a, a->items[--a->n]);
     if (!committed)
         a->omitted = a->omitted_committed;
     if (a->n > (size_t)a->limit) {
         size_t over = a->n - (size_t)a->limit;
 
         for (size_t i = 0; i < over; i++)
-            heap_free(a->items[i]);
+            free_item(a, a->items[i]);
         a->n -= over;
         memmove(a->items, a->items + over, a->n * sizeof *a->items);
         a->omitted += (int64_t)over;
@@ -131,28 +136,14 @@ void event_list_step_over(struct event_list *a, bool committed)
     a->omitted_committed = a->omitted;
 }
 
-static void put_lines(const char *item, struct buf *out)
+void event_list_put_json(const struct event_list *a, struct buf *out)
 {
-    for (const char *line = item, *end; (end = strchr(line, '\n')) != NULL; line = end + 1)
-        wrap_append(out, stdout, line == item ? 0 : 4, "%.*s", (int)(end - line), line);
-}
-
-void event_list_put(const struct event_list *a, struct buf *out)
-{
-    if (a->json) {
-        json_put_int(out, "left_out", a->omitted);
-        json_put_open(out, "events", '[');
-        for (size_t i = 0; i < a->n; i++)
-            buf_printf(out, "%s\n%s", i > 0 ? "," : "", a->items[i]);
-        json_put_close(out, ']');
-        return;
-    }
-    if (a->omitted > 0 && a->keeps_last)
-        buf_printf(out, "(%lld earlier; --limit shows more)\n", (long long)a->omitted);
+    json_put_int(out, "left_out", a->omitted);
+    json_put_open(out, "events", '[');
     for (size_t i = 0; i < a->n; i++)
-        put_lines(a->items[i], out);
-    if (a->omitted > 0 && !a->keeps_last)
-        buf_printf(out, "(%lld more; --limit shows more)\n", (long long)a->omitted);
-    if (a->n > 0)
-        buf_append_byte(out, '\n');
+        if (a->json)
+            buf_printf(out, "%s\n%s", i > 0 ? "," : "", a->items[i]);
+        else
+            json_put_text(out, NULL, a->items[i]);
+    json_put_close(out, ']');
 }
