@@ -61,6 +61,11 @@ struct script_options {
     // Whether only the operators and their settings are wanted. No subject is looked up, and the
     // plan is not finished, so it cannot run.
     bool outline;
+    // With `outline`: plan.code also gets the .proto files, and the subjects that can be found.
+    bool gathers_schemas;
+    // Whether `code` has come from a client. No file is read for it, whatever its paths say, and
+    // the registry's subjects take precedence over its own.
+    bool is_untrusted;
 };
 
 // Runs the file in a fresh sandbox and finishes the plan. The plan owns the Lua state through

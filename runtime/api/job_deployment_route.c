@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The route by which a process submits the code of a replicated job to its owner. It is the only
-// route that accepts code, and it exists only on the peer port, for the servers themselves.
+// The route by which a process submits the code of a replicated job to its owner. It exists
+// only on the peer port, for the servers themselves.
 #include "runtime/api/route_helpers.h"
 #include "runtime/peer/peer_client.h"
 #include "runtime/server/failover/code_submission.h"

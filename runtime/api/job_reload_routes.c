@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The routes that preview and apply the changes in a saved job file. Job files come from the
-// server's disk only: no public route accepts code. For a replicated job, they submit this
+// server's disk only: these routes accept no code. For a replicated job, they submit this
 // process's file to the owners.
 #include "runtime/api/route_helpers.h"
 #include "runtime/base/trace.h"

@@ -25,6 +25,7 @@
 
 enum { KIND, NAME, PATH, CONTENT, TEXTS };
 enum { SUBJECT_NUMBERS = 3 };
+enum { UNTRUSTED_ITEMS_MAX = 4096 }; // a schema takes much more memory than its item
 
 static const char *const side_names[PLAN_SCHEMAS] = {"values", "keys"};
 
@@ -244,8 +245,21 @@ const struct schema *script_code_proto(struct bytes code, struct bytes topic, bo
     return NULL;
 }
 
+static size_t count_items(struct bytes code)
+{
+    struct bytes t[TEXTS];
+    size_t n = 0;
+
+    while (view_item(&code, t))
+        n++;
+    return n;
+}
+
 int packed_read(struct script *s, struct bytes code, struct err *e)
 {
+    if (s->is_untrusted && count_items(code) > UNTRUSTED_ITEMS_MAX)
+        return err_set(e, LEAT_ETOOBIG, "the job has more than %d modules, parameters and schemas",
+                       UNTRUSTED_ITEMS_MAX);
     size_t n = 0, items_max = code.n / (TEXTS * sizeof(uint32_t));
     const char **params = arena_zalloc(&s->arena, (items_max + 1) * sizeof *params);
     struct script_module **last = &s->modules;

@@ -38,6 +38,9 @@ static int look_up(struct script *s, const struct script_options *o, struct plan
         *o->awaits = true;
     if (rc != LEAT_ENOTFOUND)
         return err_set(e, rc, "%s", why.text);
+    if (s->is_untrusted)
+        return err_set(e, rc, "%s, and no file in schemas/ was sent with the job",
+                       c != NULL ? why.text : "there is no registry");
     for (int second = 0; second < 2 && rc == LEAT_ENOTFOUND; second++)
         rc = schema_files_read(script_folder(s, second, "schemas"), schema->name, version,
                                &s->arena, out, e);
@@ -58,6 +61,7 @@ struct resolver {
     const struct script_options *options;
     struct plan *plan;
     struct script_subject *earlier;
+    const struct script_subject *sent; // those of untrusted code, which stand for schemas/
 };
 
 static int bind(struct resolver *x, struct plan_schema *schema, bool is_key, struct err *e)
@@ -77,6 +81,10 @@ static int bind(struct resolver *x, struct plan_schema *schema, bool is_key, str
         added->entry = known->entry;
     else
         rc = look_up(s, x->options, schema, version, &added->entry, e);
+    if (rc == LEAT_ENOTFOUND && (known = find(x->sent, schema->written)) != NULL) {
+        added->entry = known->entry;
+        rc = 0;
+    }
     if (rc != 0)
         return rc;
     added->written = schema->written;
@@ -96,6 +104,8 @@ static int read_proto(struct script *s, const char *name, struct schema_text *ou
         return err_set(e, LEAT_EINVAL,
                        "expected the path of a .proto file without \"..\", relative to the job's "
                        "directory or to schemas/");
+    if (s->is_untrusted)
+        return err_set(e, LEAT_ENOTFOUND, "the file was not sent with the job");
     for (size_t i = 0; i < ARRAY_LEN(roots); i++) {
         int rc = proto_files_read(arena_printf(&s->arena, "%s%s", roots[i], name), strlen(roots[i]),
                                   NULL, &s->arena, out, e);
@@ -128,9 +138,13 @@ static int bind_proto(struct resolver *x, struct plan_schema *schema, bool is_ke
 
 int subjects_find(struct script *s, const struct script_options *o, struct plan *p, struct err *e)
 {
-    struct resolver x = {s, o, p, NULL};
+    struct resolver x = {.script = s, .options = o, .plan = p};
     struct buf code = BUF_EMPTY;
 
+    if (s->is_untrusted) {
+        x.sent = s->subjects;
+        s->subjects = NULL;
+    }
     if (o->earlier != NULL && p->job != NULL && o->earlier->code(o->earlier, p, &code))
         x.earlier = packed_subjects(buf_bytes(&code), &s->arena);
     buf_deinit(&code);
@@ -146,7 +160,8 @@ int subjects_find(struct script *s, const struct script_options *o, struct plan 
                                    schema->proto, why.text);
             if (schema->written != NULL &&
                 (bind(&x, schema, k == 1, &why) != 0 ||
-                 catalog_check_rules(&schema->subject->entry, n->kind == NODE_TO, &why) != 0))
+                 catalog_check_rules(&schema->subject->entry, n->kind == NODE_TO, &why) != 0) &&
+                !(o->outline && why.code == LEAT_ENOTFOUND))
                 return plan_reject(p, n->line, e, "in %s: subject %s: %s", plan_node_word(n),
                                    schema->written, why.text);
         }

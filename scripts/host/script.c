@@ -126,10 +126,11 @@ int script_new(struct script **out, const struct script_options *o, struct err *
     struct script *s = heap_zalloc(sizeof(*s));
     int rc = 0;
 
-    ASSERT(o->language != NULL);
+    ASSERT(o->language != NULL && (o->code.n > 0 || !o->is_untrusted));
     arena_init(&s->arena);
     s->language = o->language;
     s->type_views = o->type_views;
+    s->is_untrusted = o->is_untrusted;
     s->time_ms = time_limit_call_ms();
     s->host.file = o->code.n > 0 ? NULL : arena_strdup(&s->arena, o->file);
     s->host.params = copy_params(&s->arena, o->params);
@@ -218,6 +219,7 @@ static int load_other(const struct plan *p, struct bytes code, int edition, stru
     struct script_options o = {.code = code,
                                .language = s->language,
                                .type_views = s->type_views,
+                               .is_untrusted = s->is_untrusted,
                                .editions.fallback = edition,
                                .shard_index = p->shard.index,
                                .shard_count = p->shard.count};
@@ -244,7 +246,7 @@ int script_load(struct plan **out, const struct script_options *o, struct err *e
         rc = choose_shard(p, o, e);
     if (rc == 0)
         choose_edition(p, &o->editions);
-    if (rc == 0 && !o->outline)
+    if (rc == 0 && (!o->outline || o->gathers_schemas))
         rc = subjects_find(s, o, p, e);
     if (rc == 0 && !o->outline) {
         s->host.plan = p;

@@ -38,6 +38,7 @@ struct script {
     struct bytes source;
     int64_t time_ms;      // the time limit of one call
     const char *tests_of; // see script_options.tests_of
+    bool is_untrusted;    // see script_options.is_untrusted
     int n_functions;
     struct script_module *modules;
     int n_modules;

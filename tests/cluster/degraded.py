@@ -117,7 +117,8 @@ class Follower(ClusterJobCase):
                         stdin=stdin).out
 
         for args in (("dlq", "show", "sums", "1"), ("outbox",), ("inputs", "sums"),
-                     ("why", "sums", "sums", "a")):
+                     ("why", "sums", "sums", "a"), ("plan", follower.file("same.lua", job_code())),
+                     ("plan", follower.file("new.lua", 'job "other" from "in" :to "out"'))):
             with self.subTest(args):
                 self.assertEqual(remote(*args), self.command(leader, *args).out)
         self.assertIn("reprocessed",

@@ -109,7 +109,7 @@ class Quick(Case):
             self.assertEqual(*(self.command(p, *command).out for p in (standby, owner)))
         token = Path(standby.file("token", standby.token))
         token.chmod(0o600)
-        for command in (["why", "sums", "sums", "a"],):
+        for command in (["why", "sums", "sums", "a"], ["plan", standby.args[-1]]):
             remote = leat(*command, "--http", standby.http, "--token-file", token)
             self.assertEqual(remote.out, self.command(owner, *command).out)
         resumed = run("inputs", "resume", "sums", f"{self.tag}.in", "-r", "a test")

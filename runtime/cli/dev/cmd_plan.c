@@ -14,235 +14,150 @@
 #include "runtime/cli/shard_range.h"
 #include "runtime/jobs/retained_input_ranges.h"
 #include "runtime/cli/job_params.h"
-#include "runtime/jobs/deploy_preview.h"
+#include "runtime/jobs/preview/preview_text.h"
+#include "runtime/base/base64.h"
+#include "runtime/cli/json_rows_as_table.h"
+#include "runtime/record/json_put.h"
 #include "runtime/cli/schema/registry_endpoint.h"
 #include "runtime/cli/server/settings_merge.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/cli/kafka_client_access.h"
-#include "runtime/base/datetime.h"
 #include "runtime/base/heap.h"
 #include "runtime/datadir/datadir.h"
 #include "runtime/jobs/stored_edition.h"
-#include "runtime/plan/entities/plan_entities.h"
-#include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/replication/replicated_directory.h"
 #include "scripts/script.h"
 #include "operators/operator_registry.h"
 #include "projections/views/view_row_types.h"
 
-enum { EXIT_REBUILD = 2, TEXT_COLUMNS_MAX = 72 };
+enum { EXIT_REBUILD = 2 };
 
 // Where the jobs would run.
 struct site {
     struct settings settings; // what --settings has read; its arena holds all of `cluster`
     const char *data_dir;
+    bool is_remote; // a server compares the jobs, and the other fields are unused
     bool external;
     struct external_config cluster;
 };
 
-// --- text ---
-
-static size_t columns_of(const char *s)
+static void print_text(const char *text, const char *notes)
 {
-    size_t n = 0;
-
-    for (; *s; s++)
-        n += ((uint8_t)*s & 0xc0) != 0x80;
-    return n;
+    terminal_printf(stdout, "%s", text);
+    (void)fflush(stdout);
+    terminal_printf(stderr, "%s", notes);
 }
 
-static void pad(size_t have, size_t want)
+static void print_preview(const struct args *a, const struct preview *o)
 {
-    printf("%*s", have < want ? (int)(want - have) : 0, "");
-}
+    struct buf text = BUF_EMPTY, notes = BUF_EMPTY;
 
-static void print_difference(const struct difference *d, size_t name_columns, size_t text_columns)
-{
-    terminal_printf(stdout, "   %s %s", d->what, d->name);
-    pad(strlen(d->what) + 1 + columns_of(d->name), name_columns);
-    terminal_printf(stdout, "   %c %s", d->sign, d->text);
-    pad(columns_of(d->text), text_columns);
-    printf("   %s", d->class == UPGRADE_REBUILD ? "REBUILD" : upgrade_class_name(d->class));
-    if (d->why[0])
-        terminal_printf(stdout, " (%s)", d->why);
-    printf("\n");
-}
-
-static void print_differences(const struct differences *d)
-{
-    size_t names = 0, texts = 0;
-
-    for (int i = 0; i < d->n; i++) {
-        size_t name = strlen(d->items[i].what) + 1 + columns_of(d->items[i].name),
-               text = columns_of(d->items[i].text);
-        names = name > names ? name : names;
-        if (text > texts)
-            texts = text < TEXT_COLUMNS_MAX ? text : TEXT_COLUMNS_MAX;
+    if (args_has(a, "--json")) {
+        preview_json(o, &text);
+        buf_append_byte(&text, '\n');
+        terminal_write(stdout, buf_bytes(&text));
+    } else {
+        preview_text(o, &text);
+        preview_notes(o, &notes);
+        print_text(buf_cstr(&text), buf_cstr(&notes));
+        buf_clear(&text);
+        if (o->external != NULL)
+            preflight_text(&o->found, o->external, &text);
+        terminal_printf(stdout, "%s", buf_cstr(&text));
     }
-    for (int i = 0; i < d->n; i++)
-        print_difference(&d->items[i], names, texts);
-}
-
-static void print_count(int64_t n)
-{
-    char digits[24];
-    int len = snprintf(digits, sizeof digits, "%lld", (long long)n);
-
-    for (int i = 0; i < len; i++)
-        printf("%s%c", i > 0 && (len - i) % 3 == 0 ? "," : "", digits[i]);
-}
-
-static void print_sources(const struct plan *p)
-{
-    const char *before = "";
-
-    for (int i = 0; i < p->n_nodes; i++) {
-        if (p->nodes[i].kind != NODE_SOURCE || plan_is_command_source(&p->nodes[i]))
-            continue;
-        terminal_printf(stdout, "%s%s", before, p->nodes[i].source.topic);
-        before = ", ";
-    }
-}
-
-static void print_cost(const struct preview *o)
-{
-    char text[32];
-    int64_t ms = preview_rebuild_ms(o);
-
-    if (o->c.records < 0)
-        return;
-    printf(" A rebuild reads ");
-    print_sources(o->plan);
-    printf(" from the start: up to ");
-    print_count(o->left.there);
-    printf(" records");
-    if (ms >= 1000) {
-        duration_format(ms / 1000 * 1000, text);
-        printf(", ~%s at the last measured rate", text);
-    }
-    printf(".\n");
-}
-
-static void print_gone(const struct preview *o)
-{
-    struct buf text = BUF_EMPTY;
-
-    if (o->left.gone > 0)
-        buf_printf(&text, " Missing from its inputs: %.*s, deleted since they were read.\n",
-                   BYTES_FMT(buf_bytes(&o->left.where)));
-    buf_append_bytes(&text, buf_bytes(&o->left.notes));
-    input_gaps_text(&o->gaps, &text);
-    terminal_printf(stdout, "%s", buf_cstr(&text));
     buf_deinit(&text);
+    buf_deinit(&notes);
 }
 
-static void print_what_to_do(const struct preview *o)
+// --- on a server ---
+
+// Returns the first option that is about this machine's view of an external cluster, or NULL.
+static const char *cluster_option(const struct args *a)
 {
-    int version = o->plan->version;
+    static const char *const options[] = {"--settings", "--kafka",  "--client-file",
+                                          "--client",   "--prefix", "--replicate"};
 
-    if (o->start == VERSION_REFUSED) {
-        terminal_printf(stdout, " Refused: %s.\n", o->refused.text);
-    } else if (o->start == VERSION_BESIDE) {
-        printf(" Version %d is built alongside version %d%s, then takes over: `leat switch %s`.\n",
-               version, o->versions.runs,
-               plan_has_outputs(o->plan) || plan_has_sinks(o->plan) ? " in shadow mode" : "",
-               o->plan->job);
-    } else if (o->start == VERSION_ANEW) {
-        printf(" Version %d reads its inputs from the start; the database of version %d is kept.\n",
-               version, o->versions.other);
-    } else if (preview_is_rebuild(o)) {
-        printf(" Set version = %d to rebuild it alongside version %d", version + 1, version);
-        printf(
-            o->c.differences.from_now
-                ? ", or start or reload it with --from-now: existing data is not recomputed.\n"
-                : ".\n");
-    }
-    if (preview_same_version(o) && preview_has_class(o, UPGRADE_REMOVED))
-        printf(" Start it with --drop-removed to delete the data of what was removed.\n");
+    for (size_t i = 0; i < ARRAY_LEN(options); i++)
+        if (args_has(a, options[i]))
+            return options[i];
+    return NULL;
 }
 
-static void print_text(const struct preview *o)
+static int ask_server(const struct args *a, const struct shard_range *r, int shard,
+                      struct bytes body, bool *rebuild, struct err *e)
 {
-    const struct plan *p = o->plan;
-    const char *name = plan_instance(p);
+    struct api_client q;
+    int rc = shard_range_connect(r, &q, e);
 
-    if (o->against == 0) {
-        printf(" %s %d: new; it reads ", name, p->version);
-        print_sources(p);
-        printf("\n");
-        return;
+    if (rc == 0)
+        rc = api_client_request(&q, shard_range_route(r, shard, &q, "plan"), body, e);
+    if (rc == 0) {
+        struct value plan = json_get(&q.root, "plan", &q.arena);
+        struct bytes json = json_rows_cell_text(plan, &q.arena);
+
+        *rebuild = *rebuild || json_get_flag(&plan, "rebuild", &q.arena);
+        if (args_has(a, "--json"))
+            terminal_write(stdout, bytes_str(arena_printf(&q.arena, "%.*s\n", BYTES_FMT(json))));
+        else
+            print_text(api_client_text(&q, &q.root, "text"), api_client_text(&q, &q.root, "notes"));
     }
-    if (preview_same_version(o) && o->c.differences.n == 0 && !preview_is_rebuild(o)) {
-        printf(" %s %d: %s\n", name, p->version,
-               o->upgrade.n > 0 ? "the job file is the same" : "nothing has changed");
-        return;
-    }
-    if (preview_same_version(o))
-        printf(" %s %d\n", name, p->version);
-    else
-        printf(" %s %d → %d\n", name, o->against, p->version);
-    print_differences(&o->c.differences);
-    if (preview_is_rebuild(o)) {
-        print_cost(o);
-        print_gone(o);
-    }
-    print_what_to_do(o);
+    api_client_close(&q);
+    return rc;
 }
 
-static void print_sinks(const struct preview *o)
+// Sends a job file with its modules, parameters and schema files to the owner of each shard.
+static int plan_remotely(const struct args *a, const struct script_options *s, bool *rebuild,
+                         struct err *e)
 {
-    const char *before = " It delivers the whole history of its inputs to sink ";
+    struct script_options outline = *s;
+    struct buf body = BUF_EMPTY;
+    struct shard_range r;
+    struct plan *p;
 
-    if (o->sink_removed.code != 0)
-        terminal_printf(stdout, " Refused for now: %s.\n", o->sink_removed.text);
-    if (o->start == VERSION_BESIDE && plan_has_sinks(o->plan))
-        printf(" Its sinks take over the queues, and get no history.\n");
-    if (!preview_delivers_history(o))
-        return;
-    for (const struct plan_node *n = NULL; (n = plan_next_sink(o->plan, n)) != NULL; before = ", ")
-        terminal_printf(stdout, "%s%s", before, plan_node_sink(n)->name);
-    printf(".\n");
-}
-
-static void print_upgrade(const struct preview *o)
-{
-    if (o->upgrade.n > 0)
-        printf(" At its first start with this leat (`leat docs upgrading`):\n");
-    for (int i = 0; i < o->upgrade.n; i++)
-        printf("   %-7s   %s\n", o->upgrade.notes[i].kind, o->upgrade.notes[i].text);
-    if (o->plan->shard.index > 0)
-        return;
-    if (o->upgrade.n == 0 && o->plan->edition_origin == EDITION_STORED) {
-        (void)fflush(stdout);
-        fprintf(stderr, "note: job %s keeps edition %d\n", o->plan->job, o->plan->edition);
+    outline.outline = outline.gathers_schemas = true;
+    outline.editions.stored = NULL;
+    int rc = script_load(&p, &outline, e);
+    if (rc != 0)
+        return rc;
+    if (p->job == NULL) {
+        rc = plan_finish(p, e); // which explains that
+        plan_free(p);
+        return rc;
     }
-    edition_notes_print(o->plan);
+    json_put_open(&body, NULL, '{');
+    if (s->editions.fallback != 0)
+        json_put_int(&body, "edition", s->editions.fallback);
+    json_put_name(&body, "code");
+    buf_append_byte(&body, '"');
+    base64_append(&body, p->code);
+    buf_append_str(&body, "\"}");
+    rc = shard_range_locate(a, p->job, &r, e);
+    for (int i = r.first; i < r.end && rc == 0; i++)
+        rc = ask_server(a, &r, i, buf_bytes(&body), rebuild, e);
+    buf_deinit(&body);
+    plan_free(p);
+    return rc;
 }
 
-static void print_json(const struct preview *o)
-{
-    struct buf out = BUF_EMPTY;
-
-    preview_json(o, &out);
-    buf_append_byte(&out, '\n');
-    terminal_write(stdout, buf_bytes(&out));
-    buf_deinit(&out);
-}
-
-// --- command ---
+// --- in a data directory ---
 
 static int site_read(const struct args *a, struct site *site, struct err *e)
 {
     struct settings *s = &site->settings;
     const char *file = args_get(a, "--settings", NULL);
     struct external_topic_spec *wishes;
+
+    site->external = cluster_option(a) != NULL;
+    site->is_remote = !site->external && endpoint_is_remote(a);
+    if (site->external && args_has(a, "--http"))
+        return err_set(e, LEAT_EUSAGE,
+                       "%s checks the external cluster from this machine: use it in a second "
+                       "command, without --http",
+                       cluster_option(a));
     int rc = file != NULL ? client_settings_load(s, file, e) : 0;
 
     site->data_dir = args_get(a, "--data", s->data != NULL ? s->data : endpoint_data(a));
     page_check_set_data_dir(site->data_dir);
-    site->external = file != NULL || args_has(a, "--kafka") || args_has(a, "--client-file") ||
-                     args_has(a, "--client") || args_has(a, "--prefix") ||
-                     args_has(a, "--replicate");
     if (rc != 0 || !site->external)
         return rc;
     settings_apply_args(s, a);
@@ -327,22 +242,8 @@ static int preview_shard(struct args *a, const struct site *site, const char *fi
         rc = preview_check_inputs(&o, site->data_dir, e);
     rc = read_guard_check(&guard, rc, e);
     read_guard_deinit(&guard);
-    if (rc == 0 && args_has(a, "--json"))
-        print_json(&o);
-    else if (rc == 0)
-        print_text(&o);
-    if (rc == 0 && !args_has(a, "--json")) {
-        if (o.partial.why != NULL)
-            terminal_printf(stdout, " Incomplete input: %s.\n", o.partial.why);
-        print_sinks(&o);
-        print_upgrade(&o);
-    }
-    if (rc == 0 && site->external && !args_has(a, "--json")) {
-        struct buf text = BUF_EMPTY;
-        preflight_text(&o.found, o.external, &text);
-        terminal_printf(stdout, "%s", buf_cstr(&text));
-        buf_deinit(&text);
-    }
+    if (rc == 0)
+        print_preview(a, &o);
     *rebuild = *rebuild || (rc == 0 && preview_is_rebuild(&o));
     preview_deinit(&o);
     return rc;
@@ -386,7 +287,9 @@ static int plan_files(struct args *a, const struct site *site, struct catalog *r
         .language = &job_language, .type_views = view_row_types_find, .params = params,
         .asked = &asked, .catalog = registry,
         .editions = {.stored = stored_edition, .data_dir = site->data_dir}};
-    int configured = args_has(a, "--settings") ? site->settings.edition : edition_of_project();
+    int configured = site->is_remote             ? 0
+                     : args_has(a, "--settings") ? site->settings.edition
+                                                 : edition_of_project();
     int exit_code = EXIT_OK;
     bool rebuild = false;
     struct err e = {0};
@@ -396,7 +299,9 @@ static int plan_files(struct args *a, const struct site *site, struct catalog *r
     for (size_t i = 0; i < a->n_positional; i++) {
         err_clear(&e);
         o.file = a->positional[i];
-        if (plan_file(a, site, &o, &rebuild, &e) != 0)
+        int rc = site->is_remote ? plan_remotely(a, &o, &rebuild, &e)
+                                 : plan_file(a, site, &o, &rebuild, &e);
+        if (rc != 0)
             exit_code = command_failed(a, &e);
     }
     if (exit_code == EXIT_OK && job_params_fit(&o, &e) != 0) {
@@ -415,7 +320,8 @@ static int plan_run(struct args *a)
 
     settings_init(&site.settings);
     int rc = site_read(a, &site, &e);
-    if (rc == 0 && registry_endpoint_open(&reach, a, &e) != 0 && e.code != LEAT_ENOTFOUND)
+    if (rc == 0 && (!site.is_remote || args_has(a, "--registry")) &&
+        registry_endpoint_open(&reach, a, &e) != 0 && e.code != LEAT_ENOTFOUND)
         rc = e.code; // where no registry is known, subjects are in the project's files
     exit_code = rc == 0 ? plan_files(a, &site, reach.catalog) : command_failed(a, &e);
     registry_endpoint_close(&reach);
@@ -431,7 +337,8 @@ const struct command command_plan = {
                "For each difference it shows whether the change is applied in place, applies from "
                "now on, deletes the data of something that was removed, or needs a rebuild. The "
                "command changes nothing, and the server may be running. A replicated job is "
-               "planned on its owner's machine, and refused elsewhere.\n\n"
+               "planned on its owner's machine, or with --http, which sends the file to the server "
+               "for the comparison.\n\n"
                "Run by a new release, it also shows the formats and results that its first start "
                "would change.\n\n"
                "With an external cluster it also shows the job's topics there, settings that can "
@@ -439,13 +346,15 @@ const struct command command_plan = {
                "marker of an empty transaction in each output topic, but no record.",
     .examples = "  leat plan jobs/orders.lua\n"
                 "  leat plan jobs/*.lua --data /var/lib/leat --json\n"
-                "  leat plan jobs/orders.lua --kafka kafka-1:9092",
+                "  leat plan jobs/orders.lua --kafka kafka-1:9092\n"
+                "  leat plan jobs/orders.lua --http https://leat-1:8080 --token-file token",
     .exits = "0 nothing is rebuilt, 1 the operation failed (a job does not load) or usage error,\n"
-             "2 a rebuild is needed, 3 the cluster cannot be reached.",
+             "2 a rebuild is needed, 3 the cluster or the server cannot be reached.",
     .usage_exit = EXIT_FAILED,
     .min_positional = 1,
     .max_positional = -1,
     .options = {{"--data", 'd', "DIR", "the server's data directory (data)"},
+                HTTP_OPTION,
                 SHARD_OPTION,
                 EDITION_OPTION,
                 {"--param", 'p', "NAME=VALUE", "a job parameter; repeatable"},

@@ -21,6 +21,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.cluster import Cluster
 from tests.support.command_client import BANK
+from tests.support.packed_job import packed_job
 from tests.support.server import ROOT, Server, free_port, leat, main, until
 from tests.support.topic_samples import commit
 
@@ -55,6 +56,7 @@ WALK: list[tuple[str, Any]] = [
     ("POST /v1/outbox/decisions", {"do": "drop", "job": "shop", "dry_run": True}),
     ("POST /v1/jobs/shop/actions", {"do": "accept", "on": "topics", "dry_run": True}),
     ("POST /v1/jobs/shop/why", {"table": "orders", "key": ["a"]}),
+    ("POST /v1/jobs/shop/plan", {"code": packed_job("shop.lua", JOB)}),
     ("POST /v1/jobs/shop/time", {"dry_run": True}),
     ("POST /v1/jobs/shop/reload", {}),
     ("POST /v1/groups/billing/offsets", {"to": "oldest"}),

@@ -14,6 +14,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
+from tests.support.packed_job import packed_job
 from tests.support.secured_server import SecuredServer
 from tests.support.server import Server, free_port, leat, main, until
 
@@ -173,6 +174,24 @@ class Unsharded(unittest.TestCase):
         self.remote(self.here, "why", "shop", "orders", "good", "--backup", "vault", code=2)
         self.assertFalse(Path(self.here.data, "replay.tmp").exists())
 
+    def test_plan(self):
+        def plan(source, *options, code=0):
+            Path(self.elsewhere, "job.lua").write_text(source)
+            return self.read("plan", "job.lua", *options, code=code)
+
+        Path(self.elsewhere, "lib").mkdir()
+        Path(self.elsewhere, "lib/names.lua").write_text('return { n = "n + 1" }')
+        self.assertIn("nothing has changed", plan(JOB))
+        changed = JOB.replace('n = "n"', 'n = require("names")[param "field"]')
+        self.assertIn("REBUILD", plan(changed, "--param", "field=n", code=2))
+        self.assertIn("alongside", plan(JOB.replace("version = 1", "version = 2"), code=2))
+        self.assertIn("new; it reads", plan('job "new" from "in" :to "more"', "--edition", 4))
+        plan(JOB, "--param", "unused=1", code=1)
+        for broken in (JOB.replace(":to", ":too"), JOB.replace('n = "n"', 'm = "n"'),
+                       'from "in" :to "out"', 'job "../x" from "in" :to "out"'):
+            plan(broken, code=1)
+        self.remote(self.here, "plan", "job.lua", "--kafka", self.here.address, code=1)
+
 
 class Sharded(Unsharded):
     SHARDS = 2
@@ -212,6 +231,40 @@ class Records(unittest.TestCase):
         leat("dlq", "list", "shop", env=env, code=3)
 
 
+class SentCode(unittest.TestCase):
+    def setUp(self):
+        s = self.server = self.enterContext(Server(*TOPICS))
+        for directory in ("lib", "schemas"):
+            Path(s.folder, directory).mkdir()
+        s.file("lib/own.lua", "return 1")
+        s.file("schemas/saved-value.avsc", SAVED)
+        s.file("own.proto", 'syntax = "proto3"; message M { int32 n = 1; }')
+
+    def test_it_reads_no_file_of_the_server_and_has_a_time_limit(self):
+        for source, refusal in (('require "own"', "not sent"), ("while true do end", "job.lua"),
+                                ('from "saved" { proto = "own.proto" } :to "out"', "not sent"),
+                                ('from "saved" { schema = "saved-value" } :to "out"', "was sent"),
+                                ('from "saved" :to "out"', "is of job j, not of k")):
+            code = packed_job(f"{self.server.folder}/job.lua", f'job "j" {source}')
+            answer = self.server.request("POST", "/v1/jobs/k/plan", {"code": code})
+            self.assertIn(refusal, answer.json["error"])
+        malformed = self.server.request("POST", "/v1/jobs/j/plan", {"code": "AAAA"})
+        self.assertEqual(malformed.status, 400)
+
+    def test_schema_files_are_sent_and_the_registry_takes_precedence(self):
+        s = self.server
+        job = s.file("job.lua", """job "j" from "saved" { schema = "saved-value" } :select { "n" }
+            :to "out" from "events" { proto = "own.proto" } :to "counts" """)
+        leat("plan", job, "--http", s.http, "--data", s.data)
+        other = s.file("other.avsc", SAVED.replace('"n"', '"m"'))
+        leat("schema", "register", other, "--subject", "saved-value", "--data", s.data)
+        self.assertEqual(leat("plan", job, "--http", s.http, "--data", s.data, code=1).err,
+                         leat("plan", job, "--data", s.data, code=1).err)
+        Path(s.folder, "schemas/saved-value.avsc").unlink()
+        Path(job).write_text(Path(job).read_text().replace('"n"', '"m"'))
+        leat("plan", job, "--http", s.http, "--data", s.data)
+
+
 class Permissions(unittest.TestCase):
     def test_each_verb_needs_its_permission(self):
         s = SecuredServer(*TOPICS, "--topic", "in=1")
@@ -224,7 +277,7 @@ class Permissions(unittest.TestCase):
         reads = [("dlq", "show", "shop", 1), ("outbox", "shop"), ("inputs", "shop")]
         others = [("dlq", "skip", "shop", 1, "-r", "a test"), ("outbox", "accept", "shop"),
                   ("inputs", "resume", "shop", "in", "-r", "a test"),
-                  ("why", "shop", "orders", "a")]
+                  ("why", "shop", "orders", "a"), ("plan", s.args[-1])]
 
         for name, allowed in (("stranger", []), ("reader", reads), ("operator", reads + others)):
             for words in reads + others:
