@@ -82,11 +82,26 @@ static void gather_lists(struct http_call *c, struct scatter *s)
     fanout_put_missing(c, missing);
 }
 
+// Responds with an error if `stored` asks for the rows of a job that has no database open.
+static bool has_stored_rows(struct http_call *c)
+{
+    if (!http_bool(c, "stored") || http_text(c, "job") == NULL)
+        return true;
+    struct hosted_job *j = api_job(c);
+
+    if (j != NULL && j->db == NULL)
+        http_answer_problem(&c->answer, 404, NULL,
+                            "job %s has not started; `leat status` shows the reason",
+                            hosted_job_name(j));
+    hosted_job_release(j);
+    return !c->answer.problem;
+}
+
 static void list(struct http_call *c)
 {
     struct lists l = {0};
 
-    if (!fanout_start(c, gather_lists) && api_each_job(c, list_job, &l)) {
+    if (!fanout_start(c, gather_lists) && has_stored_rows(c) && api_each_job(c, list_job, &l)) {
         json_put_open(&c->answer.body, NULL, '{');
         put_array(&c->answer.body, "out", &l.out);
         put_array(&c->answer.body, "in", &l.in);

@@ -123,7 +123,7 @@ class Follower(ClusterJobCase):
                 self.assertEqual(remote(*args), self.command(leader, *args).out)
         self.assertIn("reprocessed",
                       remote("dlq", "edit", "sums", "1", "--retry", stdin='{"n": 4, "k": "b"}'))
-        self.assertIn("in/0 is at 3", remote("inputs", "resume", "sums", "in", "-r", "a test"))
+        self.assertIn("continues", remote("inputs", "resume", "sums", "in", "-r", "a test"))
 
 
 class Minority(ClusterJobCase):

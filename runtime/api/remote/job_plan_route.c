@@ -85,6 +85,10 @@ static int compare(struct http_call *c, struct err *e)
     if (rc != 0) {
         return rc;
     }
+    if (!http_require_plan(c, http_text(c, "job"), o.plan)) { // it may have other inputs
+        preview_deinit(&o);
+        return 0;
+    }
     o.file = o.plan->file;
     rc = check_job(c, o.plan, e);
     if (rc == 0) {
@@ -119,7 +123,7 @@ const struct http_route route_job_plan = {
     .path = "/v1/jobs/:job/plan",
     .name = "plan_job",
     .scope = SCOPE_ADMIN,
-    .permission = PERMIT_ALTER_SERVER,
+    .permission = PERMIT_READ_JOB,
     .summary =
         "Compares a job file with the job's data, and changes nothing. `plan` is as in `leat "
         "plan --json`, and `text` and `notes` are that command's text.",

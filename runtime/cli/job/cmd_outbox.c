@@ -172,8 +172,13 @@ static int read_remote_jobs(struct outbox *o, struct err *e)
     int rc = shard_range_list_remote(o->args, &o->arena, &jobs, &n, e);
 
     for (const struct shard_range *r = jobs; r < jobs + n; r++)
-        for (int i = 0; i < r->count && rc == 0; i++)
+        for (int i = 0; i < r->count && rc == 0; i++) {
             rc = read_shard(o, r, i, e);
+            if (rc == LEAT_ENOTFOUND) {
+                terminal_printf(stderr, "not listed: %s\n", e->text);
+                rc = 0;
+            }
+        }
     return rc;
 }
 

@@ -231,6 +231,15 @@ class Records(unittest.TestCase):
         leat("dlq", "list", "shop", env=env, code=3)
 
 
+class BrokenJob(unittest.TestCase):
+    def test_outbox_does_not_call_it_empty(self):
+        s = Server(*TOPICS)
+        s.args.append(s.file("broken.lua", 'job "broken" from'))
+        self.enterContext(s)
+        self.assertRegex(leat("outbox", "--http", s.http).err, "not listed: .*has not started")
+        leat("outbox", "broken", "--http", s.http, code=1)
+
+
 class SentCode(unittest.TestCase):
     def setUp(self):
         s = self.server = self.enterContext(Server(*TOPICS))
