@@ -170,19 +170,6 @@ static bool has_address(const struct args *a, const struct port *p)
            (args_has(a, p->option) || !args_has(a, "--data"));
 }
 
-bool endpoint_is_remote(const struct args *a)
-{
-    struct arena arena = {0};
-    struct endpoint own;
-
-    if (args_has(a, http.option) || !has_address(a, &http))
-        return args_has(a, http.option);
-    int rc =
-        from_data_dir(&http, endpoint_data(a), given_address(a, &http, &arena), &arena, &own, NULL);
-    arena_deinit(&arena);
-    return rc != 0;
-}
-
 static int find(const struct args *a, const struct port *p, struct arena *arena,
                 struct endpoint *out, struct err *e)
 {

@@ -56,10 +56,6 @@ const char *endpoint_option(const struct args *a, const char *option, const char
 // exists, or "data".
 const char *endpoint_data(const struct args *a);
 
-// Returns whether a command that can read a data directory is to ask a server instead: it has
-// --http, or no --data and a LEAT_HTTP that does not name the server of endpoint_data.
-bool endpoint_is_remote(const struct args *a);
-
 // Find the server's HTTP or Kafka address. With --wait they block until the port is open, or return
 // LEAT_ECONNECT on timeout. `out` points into the arena.
 int endpoint_http(const struct args *a, struct arena *arena, struct endpoint *out,

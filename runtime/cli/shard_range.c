@@ -120,7 +120,7 @@ int shard_range_locate(const struct args *a, const char *job, struct shard_range
     struct arena arena = {0};
     size_t n;
 
-    if (!endpoint_is_remote(a))
+    if (!args_has(a, "--http"))
         return shard_range_read(a, job, out, e);
     int rc = shard_range_list_remote(a, &arena, &jobs, &n, e);
 

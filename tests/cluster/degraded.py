@@ -24,10 +24,10 @@ WITHOUT_JOB_STATE = """init check explain expr test torture run serve nodes tls 
     reload switch rollback consume topics groups transactions schema try status top job console
     audit restore verify docs completion send time""".split()
 SAME_AS_LEADER = [("query", "sums", "total"), ("query", "sums", "select total from sums"),
-                  ("outbox", "sums"), ("outbox",), ("inputs", "sums"), ("dlq", "list", "sums"),
+                  ("outbox", "sums"), ("outbox",), ("inputs", "sums"),
                   ("dlq", "show", "sums", "1"), ("dlq", "export", "sums")]
 # These print other details on a follower, so each has a part of the right output.
-FORWARDED = {("produce", "in", "--wait"): ""}
+FORWARDED = {("dlq", "list", "sums"): "negative", ("produce", "in", "--wait"): ""}
 REFUSED = [("plan", "changed.lua"), ("why", "sums", "in:0:0"), ("replay", "sums"),
            ("backup", "vault"), ("query", "sums", "total", "--live")]
 
@@ -116,7 +116,8 @@ class Follower(ClusterJobCase):
             return leat(*args, "--http", follower.http, "--token-file", token, code=code,
                         stdin=stdin).out
 
-        for args in (("dlq", "show", "sums", "1"), ("outbox",), ("inputs", "sums"),
+        for args in (("dlq", "list", "sums"), ("dlq", "show", "sums", "1"), ("outbox",),
+                     ("inputs", "sums"),
                      ("why", "sums", "sums", "a"), ("plan", follower.file("same.lua", job_code())),
                      ("plan", follower.file("new.lua", 'job "other" from "in" :to "out"'))):
             with self.subTest(args):

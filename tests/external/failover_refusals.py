@@ -104,8 +104,8 @@ class Quick(Case):
         self.assertIn("nothing is parked", self.command(owner, "dlq", "list", "sums").out)
         self.until("nothing is pending",
                    lambda: "no pending records" in self.command(standby, "outbox").out)
-        for command in (["outbox", "accept", "sums", "--dry-run"], ["inputs", "sums"],
-                        ["dlq", "export", "sums", "--skipped"]):
+        self.assertIn("not waiting", self.command(standby, "outbox", "accept", "sums", code=1).err)
+        for command in (["inputs", "sums"], ["dlq", "export", "sums", "--skipped"]):
             self.assertEqual(*(self.command(p, *command).out for p in (standby, owner)))
         token = Path(standby.file("token", standby.token))
         token.chmod(0o600)

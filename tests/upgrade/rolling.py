@@ -28,6 +28,9 @@ SHARDED = """job "s" { version = 1 }
 from "keyed" :aggregate { n = count() } :into "counts"
 query "total" { sql = "select sum(n) as n from counts", merge = "select sum(n) as n from rows" }
 """
+PARKING = """job "p" { version = 1 }
+from "events" :map(function(r) assert(r.i >= 0, "negative") return r end) :to "copies"
+"""
 DECLARED = JOB.replace("version = 1", "version = 1, edition = 4")
 TOPICS = "--topic", "events=1", "--topic", "copies=1", "--topic", "keyed=2"
 KAFKA = """return { broker = { ["group.min.session.timeout.ms"] = 100,
@@ -219,6 +222,24 @@ class PreviousRelease(Hosting):
         print(f"{n} acknowledged records are counted and published once")
         install(first, old)
         return first
+
+    def test_commands_beside_a_new_follower_reach_the_old_owner(self):
+        self.create_replicas({"p.lua": PARKING})
+        owner, follower = self.processes
+        install(owner, os.environ["LEAT_BEFORE"])
+        owner.start()
+        self.broker().produce("events", {"i": -1})
+        self.until("it is parked", lambda: owner.job("p")["parked"] == 1)
+        follower.start()
+        self.until("the follower forwards",
+                   lambda: "negative" in command(follower, "dlq", "list", "p").out)
+        for words in (("dlq", "causes", "p"), ("dlq", "retry", "p", "--all"),
+                      ("dlq", "skip", "p", 1, "-r", "a test"), ("outbox",), ("inputs", "p"),
+                      ("outbox", "accept", "p", "--dry-run"),
+                      ("inputs", "resume", "p", "events", "-r", "a test")):
+            with self.subTest(words):
+                leat(*words, "--data", follower.data)
+        self.assertIn("events", command(follower, "inputs", "p").out)
 
     def test_three_nodes(self):
         self.assertIn("install leat", self.upgrade(self.create_cluster).refused())

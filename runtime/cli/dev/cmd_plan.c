@@ -148,7 +148,7 @@ static int site_read(const struct args *a, struct site *site, struct err *e)
     struct external_topic_spec *wishes;
 
     site->external = cluster_option(a) != NULL;
-    site->is_remote = !site->external && endpoint_is_remote(a);
+    site->is_remote = !site->external && args_has(a, "--http");
     if (site->external && args_has(a, "--http"))
         return err_set(e, LEAT_EUSAGE,
                        "%s checks the external cluster from this machine: use it in a second "

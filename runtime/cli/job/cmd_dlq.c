@@ -7,7 +7,7 @@
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/command.h"
-#include "runtime/cli/job/dlq.h"
+#include "runtime/cli/job/dlq_via_server.h"
 
 // --- list, show, export ---
 
@@ -155,7 +155,9 @@ static int dlq_run(struct args *a)
         return usage_error(a, "%s needs an id: leat dlq list %s shows them", a->verb->name,
                            a->positional[1]);
     int rc = dlq_init(&d, a, 2 + ids, &e);
-    if (rc == 0 && (rc = dlq_load(&d, &e)) == 0)
+    if (rc == 0 && dlq_is_for_server(&d))
+        rc = dlq_via_server(&d, &e);
+    else if (rc == 0 && (rc = dlq_load(&d, &e)) == 0)
         rc = v->run(&d, &e);
     dlq_free(&d);
     return rc == 0 ? EXIT_OK : command_failed(a, &e);

@@ -12,12 +12,34 @@
 #include "runtime/cli/job/override_command.h"
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/jobs/dlq/input_offsets.h"
+#include "runtime/record/json_put.h"
 
 // Appends the objects of a JSON array, one per line.
 static void add_lines(struct value_array rows, struct arena *a, struct buf *lines)
 {
     for (size_t i = 0; i < rows.n; i++)
         buf_printf(lines, "%.*s\n", BYTES_FMT(json_rows_cell_text(rows.items[i], a)));
+}
+
+// Reads the inputs from the job's description, which has no `ruled`.
+static int ask_old_owner(const struct shard_range *one, struct api_client *q, struct buf *lines,
+                         struct err *e)
+{
+    int rc = api_client_request(q, shard_range_route(one, one->first, q, ""), BYTES_NULL, e);
+    struct value_array inputs = api_client_array(q, &q->root, "inputs");
+
+    for (const struct value *in = inputs.items; in < inputs.items + inputs.n; in++) {
+        buf_append_byte(lines, '{');
+        json_put_text(lines, "job", one->job);
+        if (one->count > 1)
+            json_put_int(lines, "shard", one->first);
+        json_put_text(lines, "input", api_client_text(q, in, "topic"));
+        json_put_int(lines, "partition", json_get_int(in, "partition", 0, &q->arena));
+        json_put_int(lines, "next", json_get_int(in, "next", 0, &q->arena));
+        json_put_text(lines, "ruled", NULL);
+        buf_append_str(lines, "}\n");
+    }
+    return rc;
 }
 
 static int ask_server(const struct shard_range *one, struct buf *lines, struct err *e)
@@ -29,6 +51,10 @@ static int ask_server(const struct shard_range *one, struct buf *lines, struct e
         rc =
             api_client_request(&q, shard_range_route(one, one->first, &q, "inputs"), BYTES_NULL, e);
     add_lines(api_client_array(&q, &q.root, "items"), &q.arena, lines);
+    if (rc == LEAT_ENOTFOUND && one->remote == NULL) { // release 0.2.0 lacks the route
+        err_clear(e);
+        rc = ask_old_owner(one, &q, lines, e);
+    }
     api_client_close(&q);
     return rc;
 }

@@ -58,14 +58,16 @@ static int ask_server(struct outbox *o, const struct shard_range *one, struct er
 {
     struct api_client q;
     int rc = shard_range_connect(one, &q, e);
-    const char *path = api_client_path(&q, "/v1/outbox?stored=true&job=", bytes_str(one->job),
+    bool is_remote = one->remote != NULL; // else the owner may have 0.2.0, which lacks `stored`
+    const char *route = is_remote ? "/v1/outbox?stored=true&job=" : "/v1/outbox?job=";
+    const char *path = api_client_path(&q, route, bytes_str(one->job),
                                        arena_printf(&q.arena, "&shard=%d", one->first));
 
     if (rc == 0)
         rc = api_client_request(&q, path, BYTES_NULL, e);
     struct value_array rows = api_client_array(&q, &q.root, "out");
     for (size_t i = 0; i < rows.n; i++)
-        add_row(o, one, &rows.items[i], json_get_flag(&q.root, "external", &q.arena));
+        add_row(o, one, &rows.items[i], !is_remote || json_get_flag(&q.root, "external", &q.arena));
     api_client_close(&q);
     return rc;
 }
@@ -216,7 +218,7 @@ static int list(struct args *a)
     for (size_t i = 0; i < a->n_positional && rc == 0; i++)
         rc = read_job(&o, a->positional[i], &e);
     if (a->n_positional == 0)
-        rc = endpoint_is_remote(a) ? read_remote_jobs(&o, &e) : read_all_jobs(&o, data_dir, &e);
+        rc = args_has(a, "--http") ? read_remote_jobs(&o, &e) : read_all_jobs(&o, data_dir, &e);
     if (rc == 0)
         print(&o);
     table_print_free(o.table);

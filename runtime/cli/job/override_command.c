@@ -184,7 +184,88 @@ static void warn_about_views(struct override_command *c, const struct override_r
         terminal_printf(stderr, "leat outbox: warning: %s\n", warning);
 }
 
-// --- a shard whose files are on another machine ---
+// --- a shard that another process owns ---
+
+// Sends an outbox action for one topic, or for all if it is NULL, and adds its result.
+static int post_decision(struct override_command *c, const char *topic, bool dry_run,
+                         struct override_result *result, struct err *e)
+{
+    const struct override_request *r = &c->request;
+    struct arena *arena = &c->dlq.arena;
+    const char *field = override_is_for_sinks(r->kind) ? "sink" : "topic";
+    struct buf body = BUF_EMPTY;
+    struct api_client q;
+    int rc = api_client_open_data(&q, r->data_dir, e);
+
+    json_put_open(&body, NULL, '{');
+    json_put_text(&body, "do", override_kind_name(r->kind));
+    json_put_text(&body, "job", r->job);
+    if (topic != NULL)
+        json_put_text(&body, field, topic);
+    json_put_text(&body, "reason", r->reason);
+    json_put_bool(&body, "dry_run", dry_run);
+    json_put_close(&body, '}');
+    if (rc == 0)
+        rc = api_client_request(
+            &q, arena_printf(arena, "/v1/outbox/decisions?shard=%d", r->shard.index),
+            buf_bytes(&body), e);
+    result->records += json_get_int(&q.root, "records", 0, &q.arena);
+    struct value_array done = api_client_array(&q, &q.root, "results");
+    for (size_t i = 0; i < done.n && result->n < OVERRIDE_TOPICS_MAX; i++, result->n++) {
+        const struct value *one = &done.items[i];
+
+        result->topics[result->n] = arena_strdup(arena, api_client_text(&q, one, field));
+        if (strcmp(api_client_text(&q, one, "outcome"), "done") == 0)
+            result->outcomes[result->n] = arena_strdup(arena, api_client_text(&q, one, "message"));
+    }
+    api_client_close(&q);
+    buf_deinit(&body);
+    return rc;
+}
+
+static int post_decisions(struct override_command *c, bool dry_run, struct override_result *result,
+                          struct err *e)
+{
+    const struct override_request *r = &c->request;
+    int rc = 0;
+
+    *result = (struct override_result){0};
+    for (size_t i = 0; i < r->n_topics && rc == 0; i++)
+        rc = post_decision(c, r->topics[i], dry_run, result, e);
+    return r->n_topics > 0 ? rc : post_decision(c, NULL, dry_run, result, e);
+}
+
+// Runs the action through the local server, which forwards it to the owner. Unlike
+// run_in_server, it uses only routes that an owner with release 0.2.0 has.
+static int run_at_owner(struct override_command *c, struct override_result *result, struct err *e)
+{
+    struct override_request *r = &c->request;
+
+    if (r->kind == RULING_RESUME) {
+        r->db = ""; // dlq_decide sends a replicated job's decisions to the server
+        int rc = override_run(r, &c->dlq.arena, result, e);
+
+        for (size_t i = 0; i < result->n; i++)
+            result->outcomes[i] = c->dlq.built != 0 ? "`leat status` shows its progress"
+                                                    : "`leat inputs` shows where it resumes";
+        return rc;
+    }
+    int rc = post_decisions(c, true, result, e);
+    if (rc != 0 || r->dry_run)
+        return rc;
+    if (result->records > 0 || ruling_is_about_all(r->kind) || override_is_for_sinks(r->kind))
+        rc = confirm(c, result, e);
+    else
+        return err_set(e, LEAT_ENOTFOUND, "job %s has no blocked records", r->job);
+    if (rc == 0)
+        rc = post_decisions(c, false, result, e);
+    c->dlq.by_server = true;
+    if (rc == 0 && result->n == 0)
+        rc = err_set(e, LEAT_ENOTFOUND, "job %s is not waiting for this action", r->job);
+    return rc;
+}
+
+// --- with --http ---
 
 static void put_request(const struct override_command *c, bool dry_run, struct buf *body)
 {
@@ -410,7 +491,10 @@ static int run_in_shards(struct override_command *c, struct err *e)
         c->name = shard_range_instance(&all, i, arena);
         c->request.db = paths[i];
         c->request.shard = (struct plan_shard){i, all.count};
-        rc = forwarded[i] ? run_in_server(c, &result, e) : run_here(c, &result, e);
+        if (all.remote != NULL)
+            rc = run_in_server(c, &result, e);
+        else
+            rc = forwarded[i] ? run_at_owner(c, &result, e) : run_here(c, &result, e);
         if (rc == 0 && c->dlq.is_declined)
             result.n = 0;
         has_changed = has_changed || !c->dlq.is_declined;

@@ -99,7 +99,7 @@ static int why_run(struct args *a)
 
     events.keeps_last = true;
     if (rc == 0)
-        rc = endpoint_is_remote(a) ? ask_server(a, &r, &out, &e) : trace_here(a, &r, &out, &e);
+        rc = args_has(a, "--http") ? ask_server(a, &r, &out, &e) : trace_here(a, &r, &out, &e);
     if (rc == 0)
         rc = read_result(buf_bytes(&out), &notes, &events, &e);
     if (rc == 0 && r.as_text) {

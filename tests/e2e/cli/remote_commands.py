@@ -211,8 +211,9 @@ class Records(unittest.TestCase):
         schema = s.file("schemas/saved-value.avsc", SAVED)
         s.args += [s.file("shop.lua", JOB), s.file("typed.lua", TYPED)]
         self.enterContext(s)
-        env = {"LEAT_HTTP": s.http, "LEAT_TOKEN_FILE": s.file("token", s.token)}
-        Path(env["LEAT_TOKEN_FILE"]).chmod(0o600)
+        token = Path(s.file("token", s.token))
+        token.chmod(0o600)
+        login = "--http", s.http, "--token-file", token
         leat("schema", "register", schema, "--data", s.data)
         Unsharded.produce(s, "saved", [{"n": 7}, {"n": 9000}], "--schema", "saved-value")
         Unsharded.produce(s, "in", [{"id": f"k{i}", "n": -1} for i in range(1100)], "--key", "id")
@@ -222,13 +223,28 @@ class Records(unittest.TestCase):
 
         for words in (("export", "shop"), ("show", "shop", 1101), ("show", "typed", 1),
                       ("export", "typed")):
-            self.assertEqual(leat("dlq", *words, env=env).out,
+            self.assertEqual(leat("dlq", *words, *login).out,
                              leat("dlq", *words, "--data", s.data).out)
-        edited = leat("dlq", "edit", "typed", 1, "--retry", stdin='{"n": 1}', env=env)
+        edited = leat("dlq", "edit", "typed", 1, "--retry", *login, stdin='{"n": 1}')
         self.assertIn("too late", edited.out)
-        self.assertIn("1101 failed again", leat("dlq", "retry", "shop", "--all", env=env).out)
+        self.assertIn("1101 failed again", leat("dlq", "retry", "shop", "--all", *login).out)
         s.terminate()
-        leat("dlq", "list", "shop", env=env, code=3)
+        leat("dlq", "list", "shop", *login, code=3)
+
+
+class Environment(unittest.TestCase):
+    def test_leat_http_does_not_replace_the_data_directory(self):
+        s, other = Server(*TOPICS, "--topic", "in=1"), self.enterContext(Server())
+        job = s.file("shop.lua", JOB)
+        s.args.append(job)
+        self.enterContext(s)
+        Unsharded.produce(s, "in", [{"id": "a", "n": -1}], "--key", "id")
+        s.wait_job("shop", lambda j: j["parked"] == 1)
+        s.terminate()
+        env = {"LEAT_HTTP": other.http, "LEAT_DATA": str(s.data)}
+        for words in (("dlq", "export", "shop"), ("outbox", "shop"), ("inputs", "shop"),
+                      ("plan", job)):
+            self.assertEqual(leat(*words, env=env).out, leat(*words, "--data", s.data).out)
 
 
 class BrokenJob(unittest.TestCase):
