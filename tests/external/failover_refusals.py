@@ -71,7 +71,7 @@ class Quick(Case):
         self.send(-1)
         self.query(owner)
         self.until("the owner is noted", (self.directory(standby) / "owner").exists)
-        for command in (["dlq", "export", "sums"], ["replay", "sums"], ["plan", standby.args[-1]],
+        for command in (["replay", "sums"], ["plan", standby.args[-1]],
                         ["why", "sums", "sums", "a"], ["backup", f"{standby.folder}/vault"]):
             said = self.command(standby, *command, code=1).err
             self.assertIn(f"on the owner's machine (last known: {owner.peer}", said)
@@ -105,8 +105,13 @@ class Quick(Case):
         self.until("nothing is pending",
                    lambda: "no pending records" in self.command(standby, "outbox").out)
         self.assertIn("not waiting", self.command(standby, "outbox", "accept", "sums", code=1).err)
-        self.assertEqual(*(self.command(p, "inputs", "sums").out.replace("null", "")
-                           for p in (standby, owner)))
+        for command in (["inputs", "sums"], ["dlq", "export", "sums", "--skipped"]):
+            self.assertEqual(*(self.command(p, *command).out for p in (standby, owner)))
+        token = Path(standby.file("token", standby.token))
+        token.chmod(0o600)
+        for command in (["why", "sums", "sums", "a"], ["plan", standby.args[-1]]):
+            remote = leat(*command, "--http", standby.http, "--token-file", token)
+            self.assertEqual(remote.out, self.command(owner, *command).out)
         resumed = run("inputs", "resume", "sums", f"{self.tag}.in", "-r", "a test")
         self.assertEqual(resumed["by"], "server")
 
