@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The route by which a process submits the code of a replicated job to its owner. It is the only
-// route that accepts code, and it exists only on the peer port, for the servers themselves.
+// The route by which a process submits the code of a replicated job to its owner. It exists
+// only on the peer port, for the servers themselves.
 #include "runtime/api/route_helpers.h"
 #include "runtime/peer/peer_client.h"
 #include "runtime/server/failover/code_submission.h"
@@ -11,7 +11,7 @@ int api_submit_file(struct http_call *c, const struct hosted_job *j, const struc
 {
     struct buf *out = &c->answer.body;
     struct buf fields = BUF_EMPTY;
-    int rc = server_submit_file(api_server(c), j, how, &fields, e);
+    int rc = server_deploy_file(api_server(c), j, how, &fields, e);
 
     if (rc > 0) {
         json_put_open(out, NULL, '{');

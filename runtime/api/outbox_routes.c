@@ -39,7 +39,8 @@ static int list_job(struct http_call *c, struct hosted_job *j, void *arg, struct
     int rc = backlog_read(server_settings(api_server(c))->data_dir, j->db, &c->arena, &b, e);
 
     for (; b != NULL; b = b->next)
-        backlog_json(b, hosted_job_name(j), parked_shard_of_job(j), &status, &l->out);
+        backlog_json(b, hosted_job_name(j), parked_shard_of_job(j),
+                     http_bool(c, "stored") ? NULL : &status, &l->out);
     outbox_intake_json(j, &status, &c->arena, &l->in);
     if (job_reason_needs_accept(status.reason)) {
         json_put_open(&l->unsure, NULL, '{');
@@ -60,6 +61,12 @@ static void put_array(struct buf *out, const char *name, struct buf *elements)
     json_put_close(out, ']');
 }
 
+static void end_lists(struct http_call *c)
+{
+    json_put_bool(&c->answer.body, "external", server_settings(api_server(c))->cluster != NULL);
+    buf_append_str(&c->answer.body, "}\n");
+}
+
 static void gather_lists(struct http_call *c, struct scatter *s)
 {
     const char *missing = NULL;
@@ -71,21 +78,36 @@ static void gather_lists(struct http_call *c, struct scatter *s)
     fanout_put_all(c, s, "in");
     fanout_put_all(c, s, "unsure");
     fanout_put_all(c, s, "sinks");
-    buf_append_str(&c->answer.body, "}\n");
+    end_lists(c);
     fanout_put_missing(c, missing);
+}
+
+// Responds with an error if `stored` asks for the rows of a job that has no database open.
+static bool has_stored_rows(struct http_call *c)
+{
+    if (!http_bool(c, "stored") || http_text(c, "job") == NULL)
+        return true;
+    struct hosted_job *j = api_job(c);
+
+    if (j != NULL && j->db == NULL)
+        http_answer_problem(&c->answer, 404, NULL,
+                            "job %s has not started; `leat status` shows the reason",
+                            hosted_job_name(j));
+    hosted_job_release(j);
+    return !c->answer.problem;
 }
 
 static void list(struct http_call *c)
 {
     struct lists l = {0};
 
-    if (!fanout_start(c, gather_lists) && api_each_job(c, list_job, &l)) {
+    if (!fanout_start(c, gather_lists) && has_stored_rows(c) && api_each_job(c, list_job, &l)) {
         json_put_open(&c->answer.body, NULL, '{');
         put_array(&c->answer.body, "out", &l.out);
         put_array(&c->answer.body, "in", &l.in);
         put_array(&c->answer.body, "unsure", &l.unsure);
         put_array(&c->answer.body, "sinks", &l.sinks);
-        buf_append_str(&c->answer.body, "}\n");
+        end_lists(c);
     }
     buf_deinit(&l.out);
     buf_deinit(&l.in);
@@ -103,7 +125,10 @@ const struct http_route route_outbox = {
                "jobs that cannot determine what an external cluster has received (`unsure`), and "
                "the queues of sinks (`sinks`).",
     .shards = HTTP_SHARDS_EACH,
-    .params = {{"job", HTTP_TEXT, "only the outboxes of this job", HTTP_OPTIONAL}, PARTIAL_PARAM},
+    .params = {{"job", HTTP_TEXT, "only the outboxes of this job", HTTP_OPTIONAL},
+               {"stored", HTTP_BOOL, "list `out` without the job's status, as `leat outbox` does",
+                HTTP_OPTIONAL},
+               PARTIAL_PARAM},
     .handle = list,
 };
 

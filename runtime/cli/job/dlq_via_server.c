@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // `leat dlq` for a replicated job whose files are elsewhere: the local server forwards its requests
-// to the owners.
+// to the owners. Unlike --http, it uses only routes that an owner with release 0.2.0 has.
 #include "runtime/cli/job/dlq_via_server.h"
 
 #include <stdio.h>
@@ -263,7 +263,7 @@ bool dlq_is_for_server(const struct dlq *d)
         (dlq_by_id(d) && (lists || is_filtered))) {
         return false;
     }
-    return (decides || lists) && shard_range_is_forwarded(&d->shards);
+    return (decides || lists) && d->shards.remote == NULL && shard_range_is_forwarded(&d->shards);
 }
 
 int dlq_via_server(struct dlq *d, struct err *e)

@@ -5,20 +5,22 @@
 #define LEAT_SERVER_FAILOVER_FAILOVER_INTERNAL_H
 
 #include "runtime/base/thread_wakeup.h"
-#include "runtime/server/failover/code_submission.h"
+#include "runtime/server/deployment_record.h"
 #include "runtime/server/failover/failover.h"
 #include "runtime/server/failover/job_location.h"
 #include "runtime/server/failover/ownership.h"
 #include "runtime/server/server_internal.h"
 
-enum { SUBMISSION_CONFIRM_MS = 10000 }; // the time that an owner waits for a confirmation
+enum { RECORD_RETIRED = 1, RECORD_REMOTE = 2 }; // the flags of a response
+enum { SUBMISSION_CONFIRM_MS = 10000 };         // the time that an owner waits for a confirmation
 
 // One shard of a replicated job. It lives until failover_free.
 struct replicated_shard {
     // These fields never change.
     struct server *server;
-    size_t slot; // the index in the server's list of jobs
-    char *job, *instance, *file;
+    struct deployed_job *deployed; // the job that it belongs to
+    size_t slot;                   // the index in the server's list of jobs
+    char *job, *instance;
     struct plan_shard shard;
     struct state_log *log;
     struct replica *replica;
@@ -34,7 +36,6 @@ struct replicated_shard {
     uint64_t loaded;          // the watch_state of the job file when it was last read
     struct buf wanted;        // an owner's deployed code, which is not always the running version's
 
-    _Atomic(struct replicated_shard *) next;
     atomic_bool here; // whether this process answers the shard's requests
     // Digests of sources, from script_code_digest.
     _Atomic uint64_t saved_digest;     // the job file as it is on disk; 0 if it does not load
@@ -42,6 +43,9 @@ struct replicated_shard {
     _Atomic uint64_t submitted_digest; // the code that this process last submitted
     _Atomic uint64_t deployed_digest;  // the deployed code; 0 while that is unknown
     _Atomic uint64_t suspect_digest;   // a `submitted` that may be damaged; 0 once that is settled
+    atomic_int seen;      // the revision that this process had seen when it last read the job file
+    int seen_stored;      // the one in the file `seen`; under `submit_lock`
+    atomic_bool is_unfit; // whether the deployed code does not load in this process
     atomic_bool pending;  // whether the job file is yet to be submitted in the background
     atomic_bool recorded; // whether the file `submitted` exists
     atomic_bool outlined; // whether the job file has not loaded yet, for lack of a schema
@@ -61,8 +65,6 @@ struct replicated_shard {
 
 struct failover {
     struct server *server;
-    // The shards, in the order of their slots. The list only grows, so readers need no lock.
-    _Atomic(struct replicated_shard *) first;
     pthread_mutex_t code_lock;
     pthread_mutex_t
         submit_lock;  // held during a submission, so that an older one cannot overtake it
@@ -73,13 +75,35 @@ struct failover {
     bool has_logged_expiry;
 };
 
+static inline struct deployed_shard *failover_deployed(const struct replicated_shard *shard)
+{
+    return &shard->deployed->shards[shard->shard.index];
+}
+
 // --- failover.c ---
 
+// Iterate over the replicated shards of all jobs, or of one. Any thread may call them.
+struct replicated_shard *failover_first(const struct server *s);
+struct replicated_shard *failover_next(const struct replicated_shard *shard);
+struct replicated_shard *failover_next_of_job(const struct replicated_shard *shard);
 // Return a shard, or NULL if it is not replicated. Any thread may call them.
 struct replicated_shard *failover_find(const struct server *s, const char *job, int shard);
 struct replicated_shard *failover_shard_at(const struct server *s, size_t slot);
 // Sets the note of the shard's job, which the status shows as the reason of a failed reload.
 void failover_set_note(struct replicated_shard *shard, const char *text);
+
+// --- job_outline.c ---
+
+// Returns the unfinished plan of a job file, for its name and version, or NULL.
+struct plan *job_outline_of_file(const struct server *s, const char *file);
+// Gives `j` a plan with only a name and a version.
+int job_outline_load(const struct server *s, struct hosted_job *j, const char *name, int version,
+                     struct err *e) LEAT_CHECKED;
+
+// --- code_vetting.c ---
+
+// Checks that this process, and each other one that responds, has what the code needs. It blocks.
+int code_vetting_run(struct server *s, const struct submission *how, struct err *e) LEAT_CHECKED;
 
 // --- takeover.c, for the main thread ---
 
@@ -106,12 +130,22 @@ void submission_settle_as_owner(struct replicated_shard *shard);
 bool submission_file_has_changed(const struct replicated_shard *shard);
 // Records a new process's job file as submitted, once the replica has found its state log in order.
 void submission_record_first(struct replicated_shard *shard);
+// Records the shard's revision as seen, unless a job file from before it is yet to be submitted.
+void submission_store_seen(struct replicated_shard *shard);
 // Notices a saved job file, and records it as submitted if it equals the deployed code.
 void submission_watch_file(struct replicated_shard *first);
 // Sends a request to the shard's owner, which may be this process, and appends its result.
 // Returns LEAT_EFENCED if no owner has begun to apply the request.
 int submission_send(struct replicated_shard *shard, const struct submission *how, struct buf *out,
                     struct err *e) LEAT_CHECKED;
+// Like submission_send, for a rollout: adds the occasion's condition, and records a file as
+// submitted.
+int submission_ask(struct replicated_shard *shard, const struct submission *how, struct buf *out,
+                   struct err *e) LEAT_CHECKED;
+// Submits the job file, as server_deploy_file does for a replicated job.
+int submission_run_command(struct replicated_shard *own, const struct hosted_job *j,
+                           const struct submission *how, struct buf *json,
+                           struct err *e) LEAT_CHECKED;
 // Submits the job file to the shards of the job for which it is pending, once. `first` is shard 0.
 void submission_send_pending(struct replicated_shard *first);
 
@@ -123,10 +157,13 @@ int submission_accept(struct replicated_shard *shard, const struct submission *h
 // Returns 1 if the submission's condition holds, 0 if it is to be ignored, or why it is refused.
 int submission_check_condition(const struct replicated_shard *shard, const struct submission *how,
                                struct err *e) LEAT_CHECKED;
-void submission_encode(const struct submission *how, struct buf *out);
+// Appends a request, in format 2 if `has_revisions` is set.
+void submission_encode(const struct submission *how, bool has_revisions, struct buf *out);
 
 // --- deployment_thread.c ---
 
+// Asks the owner for the deployed code, and returns whether it has responded.
+bool submission_poll(struct replicated_shard *shard);
 // Runs the thread that submits changed job files, and fetches the owners' code for placeholders.
 void *deployment_thread_run(void *failover);
 
