@@ -90,6 +90,12 @@ static int put_identity(struct jobfile *jf, struct err *e)
     return rc;
 }
 
+int jobfile_set_producer(struct store *s, int64_t producer_id, struct err *e)
+{
+    s->producer_id = producer_id;
+    return jf_meta_put_int(jobfile_of(s), "producer_id", producer_id, e);
+}
+
 // All of a new file but the making of leat's own tables.
 static int furnish(struct jobfile *jf, struct err *e)
 {

@@ -8,6 +8,7 @@
 
 #include "projections/upgrade/differences.h"
 #include "runtime/engine/query.h"
+#include "runtime/engine/modes/primary_version_position.h"
 #include "runtime/engine/store.h"
 
 struct db_disk;
@@ -70,7 +71,7 @@ int jobfile_may_open(const struct plan *p, const struct jobfile_options *o,
                      struct err *e) LEAT_CHECKED;
 // Whether the file's job has read or made anything. Read-only, as jobfile_compare.
 int jobfile_used(const char *path, bool *used, struct err *e) LEAT_CHECKED;
-#define JOBFILE_MUTED "muted" // the number that a file has if it has ever muted an output
+#define JOBFILE_MUTED MUTED_NUMBER // the number that a file has if it has ever muted an output
 // Whether the file's job has ever published a record, is about to, or has muted one.
 int jobfile_published(const char *path, bool *published, struct err *e) LEAT_CHECKED;
 
@@ -128,6 +129,9 @@ int jobfile_open_snapshot(struct store **out, const struct plan *p, const char *
 
 // Closes the store and aborts an open step. NULL is allowed.
 void jobfile_close(struct store *s);
+// Replaces the producer id of a file that has had no outputs. Needs an open step. Close the file if
+// that step fails.
+int jobfile_set_producer(struct store *s, int64_t producer_id, struct err *e) LEAT_CHECKED;
 
 // Checks tables, indexes, views and queries of a plan without a file. Warnings ("jobs/a.lua:3:
 // ...", one a line) go to `warnings`, which may be NULL.

@@ -24,6 +24,7 @@
 #define PATH_LEVEL "%s/level"
 #define PATH_EDITIONS "%s/editions"
 #define PATH_EDITION PATH_EDITIONS "/%s" // takes the job's name
+#define PATH_PUBLISHED "%s/published"
 #define PATH_JOBS "%s/" DATADIR_JOBS
 #define PATH_JOB PATH_JOBS "/%s"                 // takes the job's name
 #define PATH_JOB_ROLES PATH_JOB "/versions"      // takes the job's name

@@ -36,6 +36,7 @@
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/progress/progress_tracker.h"
+#include "runtime/engine/modes/lost_database.h"
 #include "runtime/engine/modes/primary_version_position.h"
 #include "runtime/engine/errors/admin_override.h"
 
@@ -145,6 +146,7 @@ void job_close(struct job *j)
     if (j == NULL)
         return;
     job_confirm(j);
+    position_recorder_close(j);
     j->store->ops->abort(j->store);
     job_sinks_close(j);
     suspect_close(&j->suspect);
@@ -159,6 +161,7 @@ void job_close(struct job *j)
     run_close(&j->run);
     inputs_deinit(&j->in); // its scout uses the schemas
     schemas_free(schemas);
+    lost_database_close(j);
     arena_deinit(&j->arena);
     buf_deinit(&j->born_key);
     buf_deinit(&j->silence);
@@ -217,10 +220,16 @@ static int get_ready(struct job *j, struct err *e)
     if (rc == 0)
         rc = open_inputs(j, e);
     if (rc == 0)
+        rc = lost_database_check(j, e);
+    if (rc == 0)
         rc = job_sinks_load(j, e);
     if (rc == 0 && suspect_wants_care(&j->suspect))
         j->careful_left = step_collect_records(j->plan->commit.records, INT64_MAX) + 1;
-    return rc == 0 ? job_abort(j, e) : rc;
+    if (rc == 0)
+        rc = job_abort(j, e);
+    if (rc == 0)
+        position_recorder_start(j);
+    return rc;
 }
 
 // Finds topics and positions again, and what waits to be published.
@@ -271,6 +280,8 @@ static int64_t rest_in_force(struct job *j)
         j->state == JOB_RUNNING && (j->just_promoted || job_entities_unsettled(j) ||
                                     run_time_was_held(j->time) || job_deadlines_delay_rest(j));
 
+    if (j->state != JOB_STOPPED && lost_database_position(j) != NULL)
+        return 0;
     pthread_mutex_lock(&j->lock);
     int64_t rest = unfinished && !j->at_rest ? 0 : j->rest;
     pthread_mutex_unlock(&j->lock);
@@ -330,6 +341,12 @@ static int turn_step(struct job *j, bool *stepped, int64_t *wait, struct err *e)
         job_outputs_release(j);
     if (rc == 0 && j->state == JOB_WAITING && j->ran < j->retry_at)
         *wait = j->retry_at - j->ran;
+    if (lost_database_end(j)) {
+        start_over(j);
+        j->uninformed = true;
+        *wait = 0;
+        return 0;
+    }
     if (rc == LEAT_ESTOPPED && j->in.skips_gap) {
         start_over(j);
         *wait = 0;
@@ -423,44 +440,7 @@ static int64_t number(struct job *j, struct run_number *x, int64_t last)
     return run_number_get(&j->run, x->name, &v, &e) < 0 ? 0 : v;
 }
 
-enum {
-    HOLD_TELL_MS = 2000, // a busy producer always has a younger transaction open
-    HOLD_LOOK_MS = 1000, // how often the status of a held job is renewed
-};
-
-static void tell_hold(const struct inputs *in, struct job_hold *out)
-{
-    const struct input_part *oldest = NULL;
-
-    for (int i = 0; i < in->n_parts; i++) {
-        const struct input_part *p = &in->parts[i];
-        if (p->hold.offsets > 0 && p->hold.producer_id != -1 &&
-            (oldest == NULL || p->hold.age_ms > oldest->hold.age_ms))
-            oldest = p;
-    }
-    out->offsets = inputs_held(in);
-    if (oldest == NULL)
-        return;
-    const char *topic = in->sources[oldest->source].plan->topic;
-    out->oldest = oldest->hold;
-    out->partition = oldest->partition;
-    snprintf(out->topic, sizeof out->topic, "%s", topic);
-    if (out->oldest.age_ms < HOLD_TELL_MS)
-        return;
-    if (out->oldest.producer_id == SOURCE_PRODUCER_UNKNOWN)
-        snprintf(out->why, sizeof out->why,
-                 "input %.255s/%d has waited at offset %lld for %lld s for an open transaction "
-                 "(see `leat transactions list`)",
-                 topic, out->partition, (long long)out->oldest.first_offset,
-                 (long long)(out->oldest.age_ms / 1000));
-    else
-        snprintf(
-            out->why, sizeof out->why,
-            "input %.255s/%d waits at offset %lld for a transaction that producer %lld has had "
-            "open for %lld s (see `leat transactions list`)",
-            topic, out->partition, (long long)out->oldest.first_offset,
-            (long long)out->oldest.producer_id, (long long)(out->oldest.age_ms / 1000));
-}
+enum { HOLD_LOOK_MS = 1000 }; // how often the status of a held job is renewed
 
 // Sets the status's `why`, `reason` and `topic`.
 static void set_reason(struct job *j, struct job_status *s)
@@ -538,9 +518,10 @@ static void publish_status(struct job *j)
     inputs_tell_missing_columns(&j->in, s.schema_why, s.lost_columns);
     if (j->ready)
         source_stages_warn(&j->run, &j->in, s.lag, !job_has_sealed_step(j), s.schema_why);
-    tell_hold(&j->in, &s.hold);
-    s.looked = !j->uninformed || s.lag > 0;
-    s.done = j->nothing_left && s.lag == 0 && s.hold.offsets == 0 && s.outbox_waiting == 0;
+    job_hold_describe(&j->in, &s.hold);
+    s.looked = (!j->uninformed && lost_database_position(j) == NULL) || s.lag > 0;
+    s.done = j->nothing_left && j->ready && lost_database_position(j) == NULL &&
+             s.lag == 0 && s.hold.offsets == 0 && s.outbox_waiting == 0;
     job_sinks_report(j, &s);
     s.commit_p50_us = recent_samples_percentile(&j->commit_us, 50);
     s.commit_p99_us = recent_samples_percentile(&j->commit_us, 99);
@@ -793,6 +774,7 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
         wake = wait < j->mode.poll_ms ? wait : j->mode.poll_ms;
     else
         wake = next_wake(j, wait) - j->now;
+    wake = min_i64(wake, position_recorder_turn(j));
     t->wait_ms = max_i64(min_i64(wake, expect_ms > 0 ? expect_ms : JOB_WAIT_MS_MAX), 0);
     publish_status(j);
     come_to_rest(j, true);

@@ -28,6 +28,7 @@ struct catalog;
 struct commit_gate;
 struct deadline_history;
 struct job_progress;
+struct position_store;
 struct job;
 struct input_drained;
 struct sink_opener;
@@ -61,6 +62,8 @@ struct job_config {
     struct deadline_history *deadline_history;
     // Where the job reports its progress for other threads (progress/job_progress.h); may be NULL.
     struct job_progress *progress;
+    // Where the job stores its published position (output/published_position.h); may be NULL.
+    struct position_store *positions;
     bool rests;                // it begins as after job_rest
     enum job_scouting scouting;
     enum job_pipelining pipelining;

@@ -24,6 +24,7 @@
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"
+#include "runtime/engine/modes/lost_database.h"
 #include "runtime/engine/output/routed_topics.h"
 #include "runtime/engine/pipeline/pipeline.h"
 #include "runtime/engine/sinks/job_sinks.h"
@@ -134,7 +135,7 @@ bool job_may(const struct job *j, enum step_shortcut shortcut)
                                .relay_busy = !relay_is_idle(&j->relay),
                                .careful = j->run.careful,
                                .stops = j->stop_after,
-                               .inputs_refuse = !inputs_can_seal(&j->in),
+                               .inputs_refuse = !inputs_can_seal(&j->in) || j->mode.arg != NULL,
                                .spills = j->whole.spills || j->whole.n_spills > 0,
                                .has_rounds = job_deadlines_rounds(j, &rounds) > 0,
                                .has_outputs = j->run.out.n > 0};
@@ -233,6 +234,8 @@ int job_write_outputs(struct job *j, struct err *e)
 {
     int rc = j->whole.spills ? job_sinks_spill(j, e) : job_sinks_write(j, e);
 
+    if (rc == 0 && j->lost != NULL)
+        rc = lost_database_discard(j, e);
     if (rc == 0 && j->claim.repeats > 0)
         rc = republish_withhold(&j->run.out, j->store, j->plan, &j->claim.repeats, e);
     if (rc == 0 && j->mode.take_outputs != NULL) {

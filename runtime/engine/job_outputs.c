@@ -2,6 +2,7 @@
 #include "runtime/engine/job_outputs.h"
 
 #include "runtime/engine/job_parts.h"
+#include "runtime/engine/modes/lost_database.h"
 #include "runtime/engine/output/corrections.h"
 #include "runtime/engine/output/routed_topics.h"
 
@@ -10,20 +11,27 @@ int job_outputs_open(struct job *j, const struct override_context *about, struct
     struct publisher *p = j->config.publisher;
 
     routed_topics_restore(&j->run.out, j->store, p);
-    int rc = j->relay.unclaimed ? fencing_outputs(&j->claim, about, &j->run.out, p, e) : 0;
+    int rc = j->relay.unclaimed ? lost_database_load(j, e) : 0;
+    if (rc == 0 && j->relay.unclaimed)
+        rc = fencing_outputs(&j->claim, about, &j->run.out, p, e);
     if (rc == 0)
         rc = outputs_open(&j->run.out, p, e);
     if (rc == 0)
         rc = override_outputs(about, &j->run.out, e);
-    if (rc == 0)
-        relay_claimed(&j->relay);
-    return rc;
+    if (rc != 0)
+        return rc;
+    relay_claimed(&j->relay);
+    lost_database_begin(j);
+    return 0;
 }
 
 void job_outputs_release(struct job *j)
 {
     outputs_reopen(&j->run.out);
     fencing_reset(&j->claim);
+    if (j->recorder.note.n > 0) // the new relay cannot tell when its outputs are durable
+        j->recorder.records_out = -1;
+    buf_clear(&j->recorder.note);
     relay_deinit(&j->relay);
     relay_init(&j->relay, j->store, j->config.publisher, &j->run.out);
     relay_set_gate(&j->relay, j->config.commit_gate);

@@ -15,6 +15,7 @@
 #include "runtime/engine/job_gate.h"
 #include "runtime/engine/job_whole_transactions.h"
 #include "runtime/engine/errors/parking.h"
+#include "runtime/engine/output/position_recorder.h"
 #include "runtime/engine/output/relay.h"
 #include "runtime/engine/run/run_event_time.h"
 #include "runtime/engine/step.h"
@@ -76,6 +77,8 @@ struct job {
     struct relay relay;
     struct job_sinks *sinks; // NULL for a plan without sinks (sinks/job_sinks.h)
     struct fencing claim;
+    struct position_recorder recorder;
+    struct lost_database *lost; // NULL unless the database replaces one (modes/lost_database.h)
     struct suspect suspect;
     struct job_gate gate;
     struct whole_transactions whole;
@@ -155,6 +158,11 @@ static inline void job_set_careful(struct job *j)
     if (j->careful_left > 0)
         j->careful_left--;
 }
+
+// --- job_stall_reason.c ---
+
+// Describes the open transactions that keep the inputs from being read.
+void job_hold_describe(const struct inputs *in, struct job_hold *out);
 
 // --- job_step.c ---
 

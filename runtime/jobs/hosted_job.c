@@ -17,6 +17,7 @@
 #include "runtime/jobs/retained_input_ranges.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/jobs/job_versions.h"
+#include "runtime/jobs/rebuild/position_file.h"
 #include "runtime/jobs/rebuild/rebuild.h"
 #include "runtime/jobs/rebuild/shadow_host.h"
 #include "runtime/jobs/rehearsal.h"
@@ -127,6 +128,7 @@ static void destroy(struct http_job *h)
         ASSERT(j->instance->store == NULL);
         worker_free(&j->instance->worker);
         job_progress_free(j->http.progress);
+        position_file_free(j->instance->positions);
         flight_file_unmap(j->instance->flight);
         heap_free(j->instance);
     }
@@ -253,32 +255,6 @@ void hosted_job_make_placeholder(struct hosted_job *j)
     ASSERT(j->plan != NULL && j->instance == NULL && j->db == NULL);
     j->placeholder = true;
     hosted_job_step(j, HOSTED_ON_NOT_OWNED, "no process owns the job yet");
-}
-
-static void tell_version(const struct plan *p, const struct job_versions *v, const char *data_dir)
-{
-    struct retained_input left;
-
-    trace_job(TRACE_INFO, plan_instance(p), "version %d reads its inputs from their start",
-              p->version);
-    retained_input_inspect(&left, data_dir, p, v->other, NULL);
-    if (left.gone > 0)
-        trace_job(TRACE_WARN, plan_instance(p),
-                  "version %d will lack the results of records that have been deleted: %s",
-                  p->version, buf_cstr(&left.where));
-    retained_input_deinit(&left);
-}
-
-// Warns of the outputs that a version leaves behind when another one replaces it at once.
-static void warn_of_unpublished(const struct plan *p, int replaced, const char *data_dir)
-{
-    int64_t rows;
-
-    if (job_versions_unpublished(data_dir, p, replaced, &rows, &(struct err){0}) == 0 && rows > 0)
-        trace_job(TRACE_WARN, plan_instance(p),
-                  "version %d leaves up to %lld unpublished record%s in its outbox; version %d "
-                  "publishes its own results from the start instead",
-                  replaced, COUNTED(rows), p->version);
 }
 
 // A changelog means the same after compaction, but a stream of events does not.
@@ -426,10 +402,9 @@ static struct flight *map_flight(const struct hosted_job *j, struct job_instance
     return in->flight;
 }
 
-// Creates the instance, which takes over `store`, and starts its worker. `runs` is the version that
-// has run until now.
+// Creates the instance, which takes over `store`, and starts its worker.
 static int start_instance(struct hosted_job *j, const struct job_host *host, struct store *store,
-                          int runs, struct err *e)
+                          const struct job_versions *v, struct err *e)
 {
     struct job_config c = {.plan = j->plan, .clock = clock_system(), .rests = j->rests};
     struct job_instance *in = heap_zalloc(sizeof *in);
@@ -450,7 +425,7 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
                                .waker = &in->worker,
                                .is_new = job_version_is_new_to_postgres(j->plan, store),
                                .carried_from =
-                                   j->understudy != NULL && j->plan->rebuild.carry ? runs : 0});
+                                   j->understudy != NULL && j->plan->rebuild.carry ? v->runs : 0});
     c.publisher = in->io->publisher;
     c.sinks = hosted_sinks_init(&in->sinks, host->sinks,
                                 &(struct sink_host){.plan = j->plan,
@@ -474,6 +449,10 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
         j->http.progress = c.progress = job_progress_new(worker_wake, &in->worker);
     c.flight = map_flight(j, in);
     j->instance = in;
+    if (j->understudy == NULL && j->http.gate == NULL) // a replicated job has its state log instead
+        c.positions = in->positions = position_file_new(host->data_dir, j->plan);
+    if (c.positions != NULL && !v->used && v->other == 0)
+        rc = position_file_adopt(c.positions, j->plan, store, e);
     if (j->understudy != NULL)
         rc = shadow_host_open(j->understudy, &c, in->io->source, e);
     if (rc == 0)
@@ -509,10 +488,10 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
         return rc;
     if (job_versions_decide(j->plan, &v, NULL) == VERSION_ANEW ||
         (j->understudy != NULL && !v.there && !j->plan->rebuild.carry)) {
-        tell_version(j->plan, &v, host->data_dir);
+        job_versions_log_start(j->plan, &v, host->data_dir);
         tell_compacted(j->plan, host->home);
         if (j->understudy == NULL)
-            warn_of_unpublished(j->plan, v.runs, host->data_dir);
+            job_versions_warn_of_unpublished(j->plan, v.runs, host->data_dir);
     }
     options = options_of(j, host);
     upgrade_report_log_job(host->data_dir, j->plan);
@@ -526,7 +505,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
         rc = write_roles(j, host->data_dir, e);
     }
     if (rc == 0)
-        rc = start_instance(j, host, store, v.runs, e);
+        rc = start_instance(j, host, store, &v, e);
     else
         jobfile_close(store);
     if (rc == 0) {

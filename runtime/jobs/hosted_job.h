@@ -34,6 +34,7 @@ struct job_instance {
     struct job_catalog schemas;
     struct hosted_sinks sinks;
     struct flight *flight; // the page that says what the job does; NULL if not mapped
+    struct position_store *positions; // may be NULL
     struct worker worker;
 };
 

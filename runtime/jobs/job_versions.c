@@ -7,6 +7,8 @@
 #include "runtime/jobs/retained_input_ranges.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/plural.h"
+#include "runtime/base/trace.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/engine/store.h"
@@ -147,4 +149,29 @@ bool job_version_is_new_to_postgres(const struct plan *p, struct store *store)
     // The job reads its offsets again when it starts, and reports a failure then.
     return plan_postgres_of(p) != NULL &&
            store->ops->offsets(store, find_progress, &s, &(struct err){0}) == 0 && !s.found;
+}
+
+void job_versions_log_start(const struct plan *p, const struct job_versions *v, const char *data_dir)
+{
+    struct retained_input left;
+
+    trace_job(TRACE_INFO, plan_instance(p), "version %d reads its inputs from their start",
+              p->version);
+    retained_input_inspect(&left, data_dir, p, v->other, NULL);
+    if (left.gone > 0)
+        trace_job(TRACE_WARN, plan_instance(p),
+                  "version %d will lack the results of records that have been deleted: %s",
+                  p->version, buf_cstr(&left.where));
+    retained_input_deinit(&left);
+}
+
+void job_versions_warn_of_unpublished(const struct plan *p, int replaced, const char *data_dir)
+{
+    int64_t rows;
+
+    if (job_versions_unpublished(data_dir, p, replaced, &rows, &(struct err){0}) == 0 && rows > 0)
+        trace_job(TRACE_WARN, plan_instance(p),
+                  "version %d leaves up to %lld unpublished record%s in its outbox; version %d "
+                  "publishes its own results from the start instead",
+                  replaced, COUNTED(rows), p->version);
 }

@@ -43,6 +43,12 @@ int job_versions_check_sinks(const char *data_dir, const struct plan *p,
 enum version_start job_versions_decide(const struct plan *p, const struct job_versions *v,
                                        struct err *why);
 
+// Logs that a version reads its inputs from their start, and which of their records are gone.
+void job_versions_log_start(const struct plan *p, const struct job_versions *v,
+                            const char *data_dir);
+// Warns of the outputs that a version leaves behind when another one replaces it at once.
+void job_versions_warn_of_unpublished(const struct plan *p, int replaced, const char *data_dir);
+
 struct store;
 
 // Returns whether the version reads PostgreSQL, and its database has no progress in that yet.

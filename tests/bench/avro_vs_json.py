@@ -78,6 +78,7 @@ class Formats(Table):
             text = text.replace("version = 1", COMMITS)
         file.write_text(text.replace(SOURCES["json"], SOURCES[form]))
         shutil.rmtree(os.path.join(data, "jobs"), ignore_errors=True)
+        shutil.rmtree(os.path.join(data, "published"), ignore_errors=True)
         command = [LEAT, "run", str(file), "--until", "end", "--data", data,
                    "--kafka-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0",
                    "--registry-listen", "127.0.0.1:0"]

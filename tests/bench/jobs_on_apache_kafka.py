@@ -119,6 +119,7 @@ class OnCluster(Table):
         run = [LEAT, "run", file, "--http-listen", "127.0.0.1:0"]
         if who == OWN:
             shutil.rmtree(os.path.join(self.own_data, "jobs"), ignore_errors=True)
+            shutil.rmtree(os.path.join(self.own_data, "published"), ignore_errors=True)
             return [*run, "--kafka-listen", "127.0.0.1:0", "--data", self.own_data]
         return [*self.libraries[who], *run, "--kafka", self.kafka.kafka,
                 "--prefix", self.new_name(), "--data", self.fresh("external")]

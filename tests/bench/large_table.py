@@ -43,6 +43,7 @@ def run_to_end(table, binary, job, data, *flags):
     file = Path(table.dir, "job.lua")
     file.write_text(job)
     shutil.rmtree(os.path.join(data, "jobs"), ignore_errors=True)
+    shutil.rmtree(os.path.join(data, "published"), ignore_errors=True)
     command = [binary, "run", str(file), "--until", "end", "--data", data, *flags,
                "--kafka-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0"]
     table.saw(command)

@@ -91,6 +91,7 @@ def throughput(server: Server, records: int, watched: bool) -> float:
     os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})
     server.terminate()
     shutil.rmtree(Path(server.data, "jobs"))
+    shutil.rmtree(Path(server.data, "published"), ignore_errors=True)
     server.start()
     with open_tab(server) if watched else contextlib.nullcontext():
         position = {"Leat-Min-Position": f"in:0@{records - 1}"}

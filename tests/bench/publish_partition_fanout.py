@@ -64,6 +64,7 @@ class Fanout(Table):
         for file in self.data.rglob("*.log"):
             os.truncate(file, 0)
         shutil.rmtree(self.data / "jobs")
+        shutil.rmtree(self.data / "published", ignore_errors=True)
         self.data.rename(tempfile.mkdtemp(dir=self.spent))
 
     def cpu_at(self, server, records):

@@ -67,6 +67,7 @@ class Shards(Table):
         file = Path(self.dir, "job.lua")
         file.write_text(job)
         shutil.rmtree(os.path.join(self.data, "jobs"), ignore_errors=True)
+        shutil.rmtree(os.path.join(self.data, "published"), ignore_errors=True)
         command = ["taskset", "-c", ",".join(map(str, self.cores[:shards])), LEAT, "run", str(file),
                    "--until", "end", "--shards", f"bench={shards}", "--data", self.data,
                    "--kafka-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0",

@@ -148,6 +148,7 @@ class Run:
         self.server.terminate()
         for job in jobs:
             shutil.move(f"{self.server.data}/jobs/{job}", f"{self.folder}/old-{job}")
+        shutil.rmtree(f"{self.server.data}/published", ignore_errors=True)
         self.server.start()
         self.drained()
         for job in jobs:

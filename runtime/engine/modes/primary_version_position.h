@@ -12,6 +12,8 @@
 // The name of a flag in the job database that marks a job version as running in shadow mode. The
 // flag is cleared by the version's first commit after it becomes the primary.
 #define SHADOW_NUMBER "following"
+// The name of a flag that the database has suppressed outputs, which another one had published.
+#define MUTED_NUMBER "muted"
 // The name of the number of outputs and deliveries that such a version must publish first.
 #define OWED_NUMBER "compared:owed"
 // What a callback of the store's `unmute` may return, besides 0 and errors.

@@ -3,9 +3,12 @@
 
 #include "runtime/base/array.h"
 #include "runtime/base/err_tag.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
 #include "runtime/engine/job_transact.h"
+#include "runtime/engine/modes/lost_database.h"
 #include "runtime/plan/entities/plan_entities.h"
+#include "runtime/plan/sinks/plan_sinks.h"
 
 struct closing {
     int64_t id;
@@ -70,6 +73,7 @@ struct attempt {
     struct publisher_claim request;
     struct ruling ruling;
     bool matches;
+    const struct published_position *lost; // the position of a lost database, or NULL
 };
 
 // Returns the record counts of the partition in `of`, adding zero counts if the database has none.
@@ -85,10 +89,21 @@ static struct publisher_mark *mark_of(struct publisher_claim *request,
     return &request->marks[request->n_marks++];
 }
 
-static void add_mismatch(struct fencing *c, const struct publisher_mark *known, int64_t rows)
+// Returns how many records the position of a lost database counts for the partition.
+static int64_t lost_count(const struct attempt *a, const struct publisher_mark *m)
 {
+    const struct publisher_mark *count =
+        a->lost != NULL ? published_position_count(a->lost, m) : NULL;
+
+    return count != NULL ? count->made : 0;
+}
+
+static void add_mismatch(struct attempt *a, const struct publisher_mark *known, int64_t rows)
+{
+    struct fencing *c = a->claim;
+    int64_t passed = plan_is_reply_topic(a->job->plan, known->topic) ? 0 : lost_count(a, known);
     struct surplus s = {{heap_strdup(known->topic), known->id, known->partition, rows, rows},
-                        known->made};
+                        max_i64(known->made, min_i64(passed, rows))};
 
     ARRAY_PUSH(c->mismatches, c->n_mismatches, c->mismatches_cap, s);
 }
@@ -97,9 +112,13 @@ static void add_mismatch(struct fencing *c, const struct publisher_mark *known, 
 
 static int compare_partition(struct attempt *a, const struct publisher_mark *m, struct err *e)
 {
-    int64_t rows = a->publisher->ops->count(a->publisher, a->job->store->producer_id, m);
+    struct publisher_mark near = *m;
     const char *job = a->job->plan->job;
 
+    near.made = max_i64(m->made, lost_count(a, m));
+    int64_t rows = a->publisher->ops->count(a->publisher, a->job->store->producer_id, &near);
+    if (rows < 0 && a->lost != NULL)
+        return err_set(e, LEAT_EBUSY, "output %s/%d is not available", m->topic, m->partition);
     if (rows < 0 || (m->published <= rows && rows <= m->made))
         return 0;
     if (rows < m->published && !a->request.accepts)
@@ -114,7 +133,7 @@ static int compare_partition(struct attempt *a, const struct publisher_mark *m, 
         return err_set_tagged(e, LEAT_ESTOPPED, ERR_TAG_DATABASE_OLDER, PUBLISHER_FILE_IS_OLDER,
                               BYTES_FMT(bytes_str(m->topic)), m->partition, (long long)rows,
                               (long long)m->made, job, job);
-    add_mismatch(a->claim, m, rows);
+    add_mismatch(a, m, rows);
     return 0;
 }
 
@@ -132,10 +151,15 @@ static int compare_with_log(struct attempt *a, struct outputs *o, struct err *e)
     return rc;
 }
 
-static int claim_with_mismatches(struct attempt *a, struct err *e)
+static void take_counts(struct attempt *a)
 {
     for (size_t i = 0; i < a->claim->n_mismatches; i++)
         *mark_of(&a->request, &a->claim->mismatches[i].there) = a->claim->mismatches[i].there;
+}
+
+static int claim_with_mismatches(struct attempt *a, struct err *e)
+{
+    take_counts(a);
     return a->publisher->ops->claim(a->publisher, &a->request, e);
 }
 
@@ -160,7 +184,7 @@ static int claim_external(struct attempt *a, const struct outputs *o, struct err
         const struct publisher_mark *known = mark_of(request, &request->counted[i]);
 
         if (request->counted[i].made > known->made)
-            add_mismatch(a->claim, known, request->counted[i].made);
+            add_mismatch(a, known, request->counted[i].made);
     }
     if (a->claim->n_mismatches == 0)
         return rc;
@@ -170,19 +194,28 @@ static int claim_external(struct attempt *a, const struct outputs *o, struct err
 
 // --- applying overrides ---
 
-static int read_back(struct attempt *a, struct err *e)
+// Tests whether the job will produce the records again.
+static bool is_reproduced(const struct attempt *a, const struct outputs *o, const struct surplus *s)
+{
+    int dest = outputs_dest(o, s->there.topic);
+
+    if (a->lost != NULL && (dest < 0 || (o->dests[dest].kinds & OUTPUT_PACED)))
+        return false;
+    return s->there.made > s->known && !plan_is_event_topic(a->job->plan, s->there.topic);
+}
+
+static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
 {
     struct fencing *c = a->claim;
 
     c->readback.plan = a->job->plan;
     c->readback.source = a->job->source;
     c->readback.producer_id = a->job->store->producer_id;
+    c->readback.takes_rest = a->lost != NULL;
     for (; c->n_read < c->n_mismatches; c->n_read++) {
         struct err why = {0};
         const struct surplus *s = &c->mismatches[c->n_read];
-        int rc = plan_is_event_topic(a->job->plan, s->there.topic)
-                     ? 0
-                     : readback_add(&c->readback, s, &why);
+        int rc = is_reproduced(a, o, s) ? readback_add(&c->readback, s, &why) : 0;
 
         if (rc != 0)
             return err_set_tagged(
@@ -220,7 +253,11 @@ static int attempt_run(struct attempt *a, struct outputs *o, struct err *e)
     int rc = a->publisher->ops->claim != NULL ? claim_external(a, o, e) : compare_with_log(a, o, e);
 
     if (rc == 0 && a->matches)
-        rc = read_back(a, e);
+        rc = read_back(a, o, e);
+    if (rc == 0 && a->lost != NULL) {
+        take_counts(a);
+        rc = lost_database_found(a->job->job, &a->request, a->claim->readback.n_gone, e);
+    }
     if (rc == 0 && (a->matches || a->request.accepts || a->claim->n_mismatches > 0))
         rc = align(a, e);
     for (size_t i = 0; i < a->request.n_outputs && rc == 0; i++)
@@ -233,13 +270,14 @@ int fencing_outputs(struct fencing *c, const struct override_context *job, struc
                     struct publisher *p, struct err *e)
 {
     struct store *s = job->store;
-    struct attempt a = {c, job, p, .request.incarnation = s->incarnation};
+    struct attempt a = {c, job, p, .request.incarnation = lost_database_incarnation(job->job),
+                        .lost = lost_database_position(job->job)};
     int rc = s->ops->ruling_get(s, true, RULING_ALL_OUTPUTS, &a.ruling, e);
 
     if (rc < 0)
         return rc;
     a.request.accepts = rc == 1 && a.ruling.kind == RULING_ACCEPT;
-    a.matches = rc == 1 && a.ruling.kind == RULING_MATCH;
+    a.matches = (rc == 1 && a.ruling.kind == RULING_MATCH) || a.lost != NULL;
     arena_init(&a.request.arena);
     a.request.marks = s->ops->outbox_marks(s, &a.request.n_marks);
     for (size_t i = 0; i < a.request.n_marks; i++) // copy the names, which outbox_align frees

@@ -10,6 +10,8 @@
 //   more                                stops      publishes them again    does not (republish.h)
 //   fewer                               stops      continues without them  stops
 //
+// A database that replaces a lost one matches without a request (modes/lost_database.h).
+//
 // On an external cluster the publisher compares the counts itself, and applies `outbox accept`. For
 // `outbox match`, publisher_ops.claim is called twice: to learn the counts, then to confirm them.
 #ifndef LEAT_ENGINE_OUTPUT_FENCING_H

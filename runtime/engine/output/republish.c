@@ -7,6 +7,7 @@
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
 #include "runtime/engine/sinks/delivery_reply.h"
 #include "runtime/plan/sinks/plan_sinks.h"
@@ -142,6 +143,8 @@ static int advance(struct readback *r, const struct surplus *s, struct err *e)
     if (r->next < r->end)
         return (rc = read_some(r, s, e)) == 0 ? 1 : rc;
     stop_reading(r);
+    if (r->n_seen < wanted(s) && r->from <= start && r->takes_rest)
+        return 0;
     if (r->n_seen < wanted(s) && r->from <= start)
         return err_set(e, LEAT_ESTOPPED, "only %lld of the %lld records remain",
                        (long long)r->n_seen, (long long)wanted(s));
@@ -157,7 +160,8 @@ int readback_add(struct readback *r, const struct surplus *s, struct err *e)
         continue;
     if (rc != 0)
         return err_wrap(e, rc, "reading back %s/%d", s->there.topic, s->there.partition);
-    r->n_found += (size_t)wanted(s);
+    r->n_found += (size_t)min_i64(r->n_seen, wanted(s));
+    r->n_gone += max_i64(wanted(s) - r->n_seen, 0);
     r->from = r->end = 0;
     return 0;
 }

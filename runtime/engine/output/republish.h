@@ -31,6 +31,8 @@ struct readback {
     const struct plan *plan;
     struct source *source;
     int64_t producer_id;
+    bool takes_rest; // records that a topic no longer has are counted in n_gone, and are no error
+    int64_t n_gone;
     struct repeat *found;
     size_t n_found, found_cap;
     // The partition being read. If offsets `from` to `end` hold too few records, `from` is lowered.

@@ -6,6 +6,7 @@
 #include "projections/shadow_version_outputs.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/limits.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/input/input.h"
 #include "runtime/engine/output/routed_topics.h"
@@ -432,13 +433,20 @@ int comparison_add_output(struct comparison *c, int dest, const struct outbox_ro
     return 0;
 }
 
+// Tests whether a client has written the record. Only jobs have reserved producer ids, but an
+// external cluster does not tell who has produced a record.
+static bool is_of_client(const struct input_part *p)
+{
+    return p->log->ops->remote == NULL && p->iter.header.producer_id < PRODUCER_ID_RESERVED;
+}
+
 static int take_record(struct comparison *c, const struct compared_topic *t, struct part_cursor *l,
                        struct err *e)
 {
     const struct batch_record *in = &l->part.record;
     struct outbox_row r = {.key = in->key, .value = in->value, .time = in->timestamp};
 
-    if (r.time <= l->counters[FLOOR])
+    if (r.time <= l->counters[FLOOR] || is_of_client(&l->part))
         return 0;
     struct shadow_outputs_hashes h = hashes_of(t, &r);
     struct pending *f = slot_of(c, h.content);

@@ -6,7 +6,7 @@
 // have gone to. An output and a record with the same key, time and value cancel out. Unmatched ones
 // are committed to the job database with the offsets, so the comparison survives a crash. What is
 // unmatched once both versions have read the same input is the difference. Order and headers are
-// not compared.
+// not compared, and the records of clients are passed over.
 //
 // If too many records are unmatched, only a sample is kept, chosen by a hash of key and time. The
 // counts then become estimates, but a sum of all hashes still shows whether anything differs.

@@ -72,6 +72,7 @@ def run_leat(bench: Table, source: Input, job: str, binary: str = LEAT) -> Run:
     jobs = Path(source.data, "jobs")
     totals = read_totals(jobs / job / "1.db", source.workload)
     shutil.rmtree(jobs)
+    shutil.rmtree(jobs.with_name("published"), ignore_errors=True)
     return Run(seconds, usage.ru_utime + usage.ru_stime, totals, usage.ru_maxrss / 1024)
 
 

@@ -1,0 +1,453 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/engine/modes/lost_database.h"
+
+#include <stdlib.h>
+
+#include "runtime/base/endian.h"
+#include "runtime/base/err_tag.h"
+#include "runtime/base/failpoint.h"
+#include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
+#include "runtime/base/plural.h"
+#include "runtime/base/trace.h"
+#include "runtime/engine/deadlines/deadline_history.h"
+#include "runtime/engine/deadlines/round_offsets.h"
+#include "runtime/engine/job_outputs.h"
+#include "runtime/engine/job_parts.h"
+#include "runtime/engine/job_transact.h"
+#include "runtime/engine/modes/shadow_job_version.h"
+#include "runtime/engine/sinks/delivery_reply.h"
+#include "runtime/plan/entities/plan_entities.h"
+#include "runtime/plan/plan_shard.h"
+#include "runtime/plan/sinks/plan_sinks.h"
+
+#define STATE_NUMBER "lost:state"
+#define UNREAD_NUMBER "lost:unread"
+#define INCARNATION_HIGH_NUMBER "lost:incarnation-high"
+#define INCARNATION_LOW_NUMBER "lost:incarnation-low"
+
+enum { STATE_NONE, STATE_LOST, STATE_CONFIRMED }; // these values are stored
+
+// Exists only for a database that has replaced a lost one.
+struct lost_database {
+    struct job *job;
+    int64_t state;
+    int64_t unread;    // records published after the position that their topics no longer have
+    int64_t missing;   // records that the position counts, and their topics never had or have lost
+    bool is_uncounted; // an external cluster has no count of the job's records
+    struct uuid incarnation;
+    struct published_position position;
+    struct shadow_hooks shadow;
+    struct deadline_history history;
+    bool is_in_mode, has_arrived, has_logged;
+};
+
+static bool is_rereadable(const struct plan_node *n)
+{
+    return n->kind == NODE_SOURCE && n->source.outbox.table == NULL &&
+           n->source.postgres.address == NULL;
+}
+
+bool lost_database_is_recoverable(const struct plan *p)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (is_rereadable(&p->nodes[i]))
+            return plan_has_outputs(p) || p->errors.dead != NULL;
+    return false;
+}
+
+int lost_database_mark(struct store *s, const struct published_position *p, struct err *e)
+{
+    const uint8_t *id = p->incarnation.b;
+    int rc = s->ops->number_put(s, STATE_NUMBER, STATE_LOST, e);
+
+    if (rc == 0)
+        rc = s->ops->number_put(s, INCARNATION_HIGH_NUMBER, (int64_t)load_be64(id), e);
+    if (rc == 0)
+        rc = s->ops->number_put(s, INCARNATION_LOW_NUMBER, (int64_t)load_be64(id + 8), e);
+    return rc;
+}
+
+// --- the state ---
+
+struct change {
+    const char *name;
+    int64_t value;
+};
+
+static int write_change(void *arg, struct store *s, struct store_commit *c, struct err *e)
+{
+    const struct change *change = arg;
+
+    (void)c;
+    return s->ops->number_put(s, change->name, change->value, e);
+}
+
+static int commit_number(struct job *j, struct change change, int64_t *copy, struct err *e)
+{
+    struct job_transaction t = {.now = j->now, .write = write_change, .arg = &change};
+    int rc = *copy == change.value ? 0 : job_transact(j, &t, e);
+
+    if (rc == 0)
+        *copy = change.value;
+    return rc;
+}
+
+static int move_to(struct job *j, int64_t state, struct err *e)
+{
+    return commit_number(j, (struct change){STATE_NUMBER, state}, &j->lost->state, e);
+}
+
+static int load_numbers(struct job *j, struct err *e)
+{
+    struct lost_database x = {.job = j};
+    struct store *s = j->store;
+    int64_t high = 0, low = 0;
+    int rc = s->ops->number_get(s, STATE_NUMBER, &x.state, e);
+
+    if (rc != 1)
+        return rc;
+    rc = s->ops->number_get(s, UNREAD_NUMBER, &x.unread, e);
+    if (rc >= 0)
+        rc = s->ops->number_get(s, INCARNATION_HIGH_NUMBER, &high, e);
+    if (rc >= 0)
+        rc = s->ops->number_get(s, INCARNATION_LOW_NUMBER, &low, e);
+    if (rc < 0)
+        return rc;
+    store_be64(x.incarnation.b, (uint64_t)high);
+    store_be64(x.incarnation.b + 8, (uint64_t)low);
+    j->lost = heap_alloc(sizeof *j->lost);
+    *j->lost = x;
+    return 0;
+}
+
+static int load_position(struct job *j, struct err *e)
+{
+    struct err why = {.text = "it is not stored here"};
+    struct lost_database *x = j->lost;
+
+    if (j->config.positions != NULL &&
+        published_position_load(&x->position, j->config.positions, &why) == 0 &&
+        x->position.producer_id == j->store->producer_id)
+        return 0;
+    return err_set_tagged(e, LEAT_ESTOPPED, ERR_TAG_DATABASE_OLDER,
+                          "the job database was lost, and the job's published position cannot be "
+                          "read (%.150s). Restore the job from a backup, or publish the rest again "
+                          "with `leat outbox accept %s --reason ...`",
+                          why.text, j->plan->job);
+}
+
+int lost_database_load(struct job *j, struct err *e)
+{
+    struct ruling r = {0};
+    int rc = j->lost == NULL ? load_numbers(j, e) : 0;
+
+    if (rc != 0 || lost_database_position(j) == NULL)
+        return rc;
+    rc = j->store->ops->ruling_get(j->store, true, RULING_ALL_OUTPUTS, &r, e);
+    if (rc == 1)
+        rc = move_to(j, r.kind == RULING_ACCEPT ? STATE_NONE : STATE_CONFIRMED, e);
+    if (rc == 0 && j->lost->state == STATE_NONE && j->lost->is_in_mode)
+        return err_set(e, LEAT_EAGAIN, "the job opens its inputs again");
+    return rc != 0 || j->lost->state == STATE_NONE || j->lost->is_in_mode ? rc
+                                                                          : load_position(j, e);
+}
+
+struct uuid lost_database_incarnation(const struct job *j)
+{
+    return j->lost != NULL ? j->lost->incarnation : j->store->incarnation;
+}
+
+const struct published_position *lost_database_position(const struct job *j)
+{
+    return j->lost != NULL && j->lost->state != STATE_NONE ? &j->lost->position : NULL;
+}
+
+bool lost_database_end(struct job *j)
+{
+    struct lost_database *x = j->lost;
+
+    if (x == NULL || x->state != STATE_NONE || !x->is_in_mode)
+        return false;
+    j->mode = (struct job_mode){0};
+    if (j->config.deadline_history == &x->history)
+        j->config.deadline_history = NULL;
+    x->is_in_mode = false;
+    return true;
+}
+
+void lost_database_close(struct job *j)
+{
+    if (j->lost != NULL)
+        published_position_deinit(&j->lost->position);
+    heap_free(j->lost);
+    j->lost = NULL;
+}
+
+// --- doubts ---
+
+static struct buf *add_doubt(struct buf *all)
+{
+    buf_append_str(all, all->n > 0 ? "; " : "");
+    return all;
+}
+
+static bool is_external(const struct job *j)
+{
+    return j->config.publisher->ops->claim != NULL;
+}
+
+static bool has_other_code(const struct job *j)
+{
+    return j->lost->position.fingerprint != j->plan->fingerprint;
+}
+
+static void add_output_doubts(const struct job *j, struct buf *out)
+{
+    const struct lost_database *x = j->lost;
+
+    if (has_other_code(j))
+        buf_printf(add_doubt(out), "its code has changed, so its topics keep the old results");
+    if (x->unread > 0)
+        buf_printf(add_doubt(out), "up to %lld record%s that its topics have deleted may repeat",
+                   COUNTED(x->unread));
+    if (x->is_uncounted)
+        buf_printf(add_doubt(out), "the cluster has not counted its records, so some may repeat");
+    else if (x->missing > 0)
+        buf_printf(add_doubt(out), "%lld record%s that its topics lack would be lost",
+                   COUNTED(x->missing));
+    if (is_external(j) && j->claim.repeats > 0) // it does not tell who has produced a record
+        buf_printf(add_doubt(out), "its last %lld record%s may repeat if others write its topics",
+                   COUNTED(j->claim.repeats));
+    if (x->position.parked > 0)
+        buf_printf(add_doubt(out), "the outputs of %lld parked record%s may be lost",
+                   COUNTED(x->position.parked));
+}
+
+// Returns why the partition does not give the job what it gave the lost database, or NULL.
+static const char *input_doubt(const struct job *j, const struct input_part *p)
+{
+    const struct input_source *s = &j->in.sources[p->source];
+    const struct published_position *at = &j->lost->position;
+
+    if (s->is_commands || p->committed >= 0)
+        return NULL;
+    if (!is_rereadable(&j->plan->nodes[s->node]))
+        return "is not a topic, so its outputs may repeat";
+    for (const struct store_offset *o = at->offsets; o < at->offsets + at->n_offsets; o++)
+        if (strcmp(o->topic, s->plan->topic) == 0 && !input_is_same_topic(o->topic_id, &s->topic))
+            return "was recreated, so the job's state will be incomplete";
+    if (p->first > 0 ||
+        (!s->plan->changelog && p->log->ops->cleaned != NULL && p->log->ops->cleaned(p->log) > 0))
+        return "cannot be read from its start, so the job's state may be incomplete";
+    return NULL;
+}
+
+static void add_input_doubt(const struct job *j, struct buf *out)
+{
+    for (const struct input_part *p = j->in.parts; p < j->in.parts + j->in.n_parts; p++) {
+        const char *doubt = input_doubt(j, p);
+
+        if (doubt != NULL) {
+            buf_printf(add_doubt(out), "input %s %s", j->in.sources[p->source].plan->topic, doubt);
+            return;
+        }
+    }
+}
+
+static int stop_in_doubt(const struct job *j, struct buf *doubts, struct err *e)
+{
+    int rc = err_set_tagged(e, LEAT_ESTOPPED, ERR_TAG_DATABASE_OLDER,
+                            "the job database is lost. `leat outbox match %s` recomputes it "
+                            "without publishing again, but %.280s. `leat outbox accept %s` "
+                            "publishes everything again",
+                            j->plan->job, buf_cstr(doubts), j->plan->job);
+
+    buf_deinit(doubts);
+    return rc;
+}
+
+static bool has_read_input(const struct published_position *p)
+{
+    for (size_t i = 0; i < p->n_offsets; i++)
+        if (p->offsets[i].next > 0)
+            return true;
+    return false;
+}
+
+int lost_database_found(struct job *j, const struct publisher_claim *topics, int64_t unread,
+                        struct err *e)
+{
+    struct lost_database *x = j->lost;
+    bool has_records = false, has_topics = is_external(j);
+    struct buf doubts = BUF_EMPTY;
+
+    x->missing = 0;
+    for (size_t i = 0; i < x->position.n_counts; i++)
+        x->missing += x->position.counts[i].made;
+    for (const struct publisher_mark *m = topics->marks; m < topics->marks + topics->n_marks; m++) {
+        const struct publisher_mark *count = published_position_count(&x->position, m);
+
+        has_records = has_records || m->made > 0;
+        has_topics = has_topics || count != NULL;
+        x->missing -= count != NULL ? min_i64(count->made, m->made) : 0;
+    }
+    if (!has_records && !(has_topics && has_read_input(&x->position)))
+        return move_to(j, STATE_NONE, e);
+    x->is_uncounted = is_external(j) && !has_records;
+    int rc =
+        commit_number(j, (struct change){UNREAD_NUMBER, max_i64(x->unread, unread)}, &x->unread, e);
+    if (rc != 0 || x->state == STATE_CONFIRMED || !has_other_code(j))
+        return rc;
+    // The database is still unused, so the earlier code can be put back.
+    add_output_doubts(j, &doubts);
+    return stop_in_doubt(j, &doubts, e);
+}
+
+int lost_database_check(struct job *j, struct err *e)
+{
+    struct buf doubts = BUF_EMPTY;
+
+    if (lost_database_position(j) == NULL || j->lost->has_logged)
+        return 0;
+    add_output_doubts(j, &doubts);
+    add_input_doubt(j, &doubts);
+    if (doubts.n > 0 && j->lost->state == STATE_LOST) {
+        job_outputs_release(j);
+        return stop_in_doubt(j, &doubts, e);
+    }
+    trace_job(TRACE_WARN, plan_instance(j->plan),
+              "the job database was lost, and is recomputed without publishing again%s%s%s",
+              doubts.n > 0 ? ", but " : "", buf_cstr(&doubts),
+              plan_has_sinks(j->plan) ? ". Its sinks get their deliveries again" : "");
+    j->lost->has_logged = true;
+    buf_deinit(&doubts);
+    return 0;
+}
+
+// --- the mode ---
+
+static int keep_position(struct shadow_hooks *f, struct err *e)
+{
+    (void)f, (void)e;
+    return 0;
+}
+
+static void ignore_end(struct shadow_hooks *f, bool committed)
+{
+    (void)f, (void)committed;
+}
+
+static int on_caught_up(struct shadow_hooks *f, struct err *e)
+{
+    struct lost_database *x = container_of(f, struct lost_database, shadow);
+
+    x->job->nothing_left = false;
+    if (!x->has_arrived) {
+        x->has_arrived = true;
+        return 1;
+    }
+    (void)failpoint("lost_caught_up");
+    int rc = move_to(x->job, STATE_NONE, e);
+    if (rc == 0)
+        trace_job(TRACE_INFO, plan_instance(x->job->plan),
+                  "has reached its published position, and publishes again");
+    return rc;
+}
+
+// The journal is lost, so one round at the position fires all deadlines that are left. Those that
+// later records have cancelled do not fire, which loses no output.
+static int last_round(struct deadline_history *h, int64_t after, struct arena *a,
+                      struct deadline_round *out, struct err *e)
+{
+    const struct lost_database *x = container_of(h, struct lost_database, history);
+    int64_t clock = x->position.deadline_clock;
+    struct buf offsets = BUF_EMPTY;
+
+    (void)e;
+    if (!x->has_arrived || after >= clock)
+        return 0;
+    round_offsets_write(&x->job->in, &offsets);
+    *out = (struct deadline_round){clock, clock, arena_copy(a, buf_bytes(&offsets))};
+    buf_deinit(&offsets);
+    return 1;
+}
+
+static int no_set_back(struct deadline_history *h, int64_t *number, struct err *e)
+{
+    (void)h, (void)e;
+    *number = 0;
+    return 0;
+}
+
+static int by_partition(const void *a, const void *b)
+{
+    const struct store_offset *x = a, *y = b;
+    int order = strcmp(x->topic, y->topic);
+
+    return order != 0 ? order : x->partition - y->partition;
+}
+
+// Describes the position as that of a primary version. Each input gets an entry for no partition,
+// so that it is not read beyond what the position has. The commands get none: they then wait, and
+// their results are restored from the events.
+static void set_primary(struct lost_database *x)
+{
+    const struct plan *plan = x->job->plan;
+    struct published_position *at = &x->position;
+    struct primary *l = &x->shadow.primary;
+
+    l->now = at->now;
+    l->offsets =
+        arena_alloc(&at->arena, (at->n_offsets + (size_t)plan->n_nodes) * sizeof *l->offsets);
+    for (int i = 0; i < x->job->in.n_sources; i++) {
+        const struct input_source *s = &x->job->in.sources[i];
+
+        if (s->is_commands)
+            continue;
+        l->offsets[l->n_offsets++] = (struct store_offset){s->plan->topic, .partition = -1};
+        for (size_t k = 0; k < at->n_offsets && is_rereadable(&plan->nodes[s->node]); k++)
+            if (strcmp(at->offsets[k].topic, s->plan->topic) == 0)
+                l->offsets[l->n_offsets++] = at->offsets[k];
+    }
+    qsort(l->offsets, l->n_offsets, sizeof *l->offsets, by_partition);
+}
+
+void lost_database_begin(struct job *j)
+{
+    struct lost_database *x = j->lost;
+
+    if (lost_database_position(j) == NULL || x->is_in_mode)
+        return;
+    ASSERT(j->mode.arg == NULL);
+    x->is_in_mode = true;
+    x->shadow = (struct shadow_hooks){
+        .poll = keep_position, .ended = ignore_end, .caught_up = on_caught_up};
+    set_primary(x);
+    x->history = (struct deadline_history){.next = last_round, .last_set_back = no_set_back};
+    if (j->config.deadline_history == NULL)
+        j->config.deadline_history = &x->history;
+    j->mode = shadow_mode(&x->shadow);
+    j->mode.muted = false;
+    j->mode.parked = NULL;
+    j->mode.take_outputs = NULL;
+    j->mode.init_inputs(j);
+    j->in.skips_commands = true;
+}
+
+static int is_no_reply(void *arg, const struct outbox_row *r, struct err *e)
+{
+    const struct job *j = arg;
+
+    (void)e;
+    return !plan_is_reply_topic(j->plan, (const char *)r->topic.p) ||
+           bytes_is_null(delivery_reply_id(r->value));
+}
+
+int lost_database_discard(struct job *j, struct err *e)
+{
+    if (lost_database_position(j) == NULL || fail_switch("loss_repeats_commands"))
+        return 0;
+    int rc = outputs_sift(&j->run.out, is_no_reply, j, e);
+    return rc == 0 ? j->store->ops->number_put(j->store, MUTED_NUMBER, 1, e) : rc;
+}

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Recovery from the loss of a job database. The new database takes over the producer identity of
+// the job's published position (output/published_position.h). The job reads its inputs up to that
+// position as a shadow version does, and discards its outputs. It is then like a database from a
+// backup, and withholds the records that were published after the position (output/republish.h).
+//
+//   state      event                                       action                        next
+//   NONE       the database is new, and a position exists  take over the identity        LOST
+//   LOST       the topics have nothing of the job                                        NONE
+//   LOST       the outputs or inputs raise a doubt         stop, and list the doubts     LOST
+//   LOST       `leat outbox match`                                                       CONFIRMED
+//   not NONE   `leat outbox accept`                        publish everything from here  NONE
+//   not NONE   a step                                      discard its outputs           the same
+//   not NONE   the inputs are at the position              fire its deadlines            the same
+//   not NONE   those deadlines have fired                  open the inputs again         NONE
+//
+// Invariants:
+//
+//   1. The state is in the database, and every action may be repeated after a crash.
+//   2. The stored position does not change unless the state is NONE.
+//   3. The job decides no command and hands over to no other version unless the state is NONE.
+//   4. Deliveries to sinks are not discarded, since the position says nothing about the sinks'
+//      queues. Their replies are matched with the whole reply topic instead.
+#ifndef LEAT_ENGINE_MODES_LOST_DATABASE_H
+#define LEAT_ENGINE_MODES_LOST_DATABASE_H
+
+#include "runtime/engine/output/published_position.h"
+
+struct job;
+
+// Tests whether a job has outputs, and an input that a new database can read again.
+bool lost_database_is_recoverable(const struct plan *p);
+// Puts a new database into the state LOST. Needs an open step, which must also set the producer id.
+int lost_database_mark(struct store *s, const struct published_position *p,
+                       struct err *e) LEAT_CHECKED;
+
+// --- for the job, in this order whenever it gets ready ---
+
+// Loads the state, and applies a pending `match` or `accept` to it.
+int lost_database_load(struct job *j, struct err *e) LEAT_CHECKED;
+// Returns the identity under which the job publishes to an external cluster.
+struct uuid lost_database_incarnation(const struct job *j);
+// Returns the position that the job has yet to reach, or NULL in the state NONE.
+const struct published_position *lost_database_position(const struct job *j);
+// Takes note of the counts in `topics`, and of how many records could not be read back. Call it
+// before the database adopts those counts.
+int lost_database_found(struct job *j, const struct publisher_claim *topics, int64_t unread,
+                        struct err *e) LEAT_CHECKED;
+// Sets the job's mode. Call it before the inputs are opened.
+void lost_database_begin(struct job *j);
+// Stops the job if there is a doubt. Call it after the inputs have been opened.
+int lost_database_check(struct job *j, struct err *e) LEAT_CHECKED;
+
+// Removes the outputs of the open step, unless the state is NONE.
+int lost_database_discard(struct job *j, struct err *e) LEAT_CHECKED;
+// Leaves the mode if the state has become NONE. If it returns true, open the inputs again.
+bool lost_database_end(struct job *j);
+void lost_database_close(struct job *j);
+
+#endif

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/engine/output/position_recorder.h"
+
+#include "runtime/base/array.h"
+#include "runtime/base/minmax.h"
+#include "runtime/base/trace.h"
+#include "runtime/engine/deadlines/deadline_history.h"
+#include "runtime/engine/deadlines/job_deadlines.h"
+#include "runtime/engine/entities/job_entities.h"
+#include "runtime/engine/modes/lost_database.h"
+#include "runtime/engine/output/published_position.h"
+#include "runtime/plan/entities/plan_entities.h"
+#include "runtime/plan/plan_shard.h"
+
+enum { INTERVAL_MS = 5000, RETRY_MS = 500 };
+
+struct collection {
+    struct published_position position;
+    size_t offsets_cap, counts_cap;
+};
+
+static int add_offset(void *arg, const struct store_offset *o)
+{
+    struct collection *c = arg;
+    struct store_offset copy = *o;
+
+    copy.topic = arena_strdup(&c->position.arena, o->topic);
+    ARRAY_PUSH(c->position.offsets, c->position.n_offsets, c->offsets_cap, copy);
+    return 0;
+}
+
+static int count_parked(void *count, const struct parked_row *r)
+{
+    *(int64_t *)count += r->state != PARKED_SKIPPED && r->class != LEAT_ESINK &&
+                         !bytes_eq_str(r->entry, COMMANDS_ENTRY);
+    return 0;
+}
+
+// Lists the partitions that have got records, and the first partition of each output, by which a
+// topic that only earlier versions have written is recognized.
+static void add_counts(struct job *j, struct collection *c)
+{
+    struct published_position *p = &c->position;
+
+    p->counts = j->store->ops->outbox_marks(j->store, &p->n_counts);
+    c->counts_cap = p->n_counts;
+    for (int i = 0; i < j->run.out.n_fixed; i++) {
+        struct publisher_mark first = {.id = j->run.out.dests[i].id};
+
+        if (published_position_count(p, &first) == NULL)
+            ARRAY_PUSH(p->counts, p->n_counts, c->counts_cap, first);
+    }
+}
+
+// Encodes the position of the last commit as the note.
+static int take_note(struct job *j, struct err *e)
+{
+    struct store *s = j->store;
+    struct collection c = {.position = {.producer_id = s->producer_id,
+                                        .incarnation = lost_database_incarnation(j),
+                                        .version = j->plan->version,
+                                        .fingerprint = j->plan->fingerprint,
+                                        .now = j->now}};
+    struct published_position *p = &c.position;
+    int rc = s->ops->offsets(s, add_offset, &c, e);
+
+    if (rc == 0 && j->parking.count > 0)
+        rc = s->ops->park_keys(s, count_parked, &p->parked, e);
+    if (rc == 0) // a round's number is its clock, unless the clock was set back
+        rc = s->ops->number_get(s, DEADLINE_ROUND_NUMBER, &p->deadline_clock, e);
+    if (rc >= 0) {
+        p->deadline_clock = min_i64(p->deadline_clock, j->now);
+        add_counts(j, &c);
+        published_position_encode(p, &j->recorder.note);
+        j->recorder.note_row = j->relay.seen_last;
+        j->recorder.records_out = j->records_out;
+    }
+    heap_free(p->offsets);
+    heap_free(p->counts);
+    published_position_deinit(p);
+    return rc < 0 ? rc : 0;
+}
+
+static void store_note(struct job *j)
+{
+    struct position_recorder *r = &j->recorder;
+    struct err e = {0};
+    int rc = j->config.positions->put(j->config.positions, buf_bytes(&r->note), &e);
+
+    if (rc != 0 && !r->has_warned)
+        trace_job(TRACE_WARN, plan_instance(j->plan),
+                  "cannot store its published position, so it may publish records again if its "
+                  "database is lost: %s",
+                  e.text);
+    r->has_warned = rc != 0;
+    if (rc != 0)
+        return;
+    r->is_missing = false;
+    buf_clear(&r->note);
+}
+
+// Tests whether the job's database accounts for all that the job has published.
+static bool may_record(const struct job *j)
+{
+    return j->config.positions != NULL && j->ready && j->mode.arg == NULL && j->claim.repeats == 0;
+}
+
+// Tests whether the last commit has all outputs that its offsets and clocks imply.
+static bool is_settled(const struct job *j)
+{
+    return !j->just_promoted && !job_entities_unsettled(j) && !run_time_was_held(j->time) &&
+           !job_deadlines_are_waiting(j) && !j->relay.unscanned;
+}
+
+static bool is_outdated(const struct job *j)
+{
+    return j->recorder.is_missing || j->recorder.records_out != j->records_out;
+}
+
+static bool is_resting(struct job *j)
+{
+    pthread_mutex_lock(&j->lock);
+    bool rests = j->rest != 0;
+    pthread_mutex_unlock(&j->lock);
+    return rests;
+}
+
+static bool is_note_published(const struct job *j)
+{
+    return j->recorder.note.n > 0 && relay_published_row(&j->relay) >= j->recorder.note_row;
+}
+
+static void record(struct job *j)
+{
+    if (is_resting(j)) // the next version may have stored its position
+        return;
+    job_confirm(j);
+    if (is_note_published(j))
+        store_note(j);
+    if (j->recorder.note.n == 0 && j->sealed.stage == STAGE_NONE && is_outdated(j) &&
+        is_settled(j) && take_note(j, &(struct err){0}) == 0 && is_note_published(j))
+        store_note(j);
+}
+
+void position_recorder_start(struct job *j)
+{
+    struct position_recorder *r = &j->recorder;
+    struct published_position stored = {0};
+
+    if (j->config.positions == NULL || j->mode.arg != NULL || r->has_started)
+        return;
+    r->has_started = true;
+    r->is_missing = published_position_load(&stored, j->config.positions, &(struct err){0}) != 0 ||
+                    stored.producer_id != j->store->producer_id ||
+                    stored.fingerprint != j->plan->fingerprint;
+    published_position_deinit(&stored);
+    if (r->is_missing && may_record(j) && take_note(j, &(struct err){0}) == 0)
+        store_note(j);
+}
+
+int64_t position_recorder_turn(struct job *j)
+{
+    struct position_recorder *r = &j->recorder;
+
+    if (!may_record(j) || (r->note.n == 0 && !is_outdated(j))) {
+        r->due = 0;
+        return INT64_MAX;
+    }
+    if (r->due == 0)
+        r->due = j->ran + INTERVAL_MS;
+    if (j->ran >= r->due) {
+        record(j);
+        r->due = j->ran + (r->note.n == 0 && is_outdated(j) ? RETRY_MS : INTERVAL_MS);
+    }
+    return r->due - j->ran;
+}
+
+void position_recorder_close(struct job *j)
+{
+    if (may_record(j) && j->state != JOB_STOPPED && j->stage == STAGE_NONE)
+        record(j);
+    buf_deinit(&j->recorder.note);
+}

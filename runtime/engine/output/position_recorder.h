@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Stores a job's published position (published_position.h), between steps.
+//
+//   state     event                                        action                       next
+//   any       the job starts, and the stored position      store that of the database   current
+//             is of another producer or of other code
+//   current   a step has outputs                           set a timer                  outdated
+//   outdated  the timer is due, and the job is settled     note the last commit         noted
+//   noted     the outputs of that commit are durable       store the note               current
+//   any       the job closes                               both at once, if possible
+//
+// A position may be old: the broker counts the producer's records, so the later ones can be found.
+// A job therefore continues if it cannot store one. Without outputs it need not store any.
+#ifndef LEAT_ENGINE_OUTPUT_POSITION_RECORDER_H
+#define LEAT_ENGINE_OUTPUT_POSITION_RECORDER_H
+
+#include "runtime/base/buf.h"
+
+struct job;
+
+// Initialize it to zero.
+struct position_recorder {
+    bool has_started, has_warned;
+    bool is_missing;     // the stored position is of another producer or of other code
+    int64_t records_out; // the job's count of outputs at the last note
+    int64_t due;         // when the timer is due, by job.ran; 0: it is not set
+    struct buf note;     // an encoded position that waits for its outputs, or empty
+    int64_t note_row;    // the id of the last outbox row of that position
+};
+
+// Call it when the job has become ready, before it publishes anything.
+void position_recorder_start(struct job *j);
+// Call it at the end of each turn. Returns after how many ms it is due again, or INT64_MAX.
+int64_t position_recorder_turn(struct job *j);
+void position_recorder_close(struct job *j);
+
+#endif

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/jobs/rebuild/position_file.h"
+
+#include <sys/stat.h>
+
+#include "projections/jobfile.h"
+#include "runtime/base/clock.h"
+#include "runtime/base/heap.h"
+#include "runtime/datadir/layout.h"
+#include "runtime/engine/modes/lost_database.h"
+#include "runtime/io/file.h"
+#include "runtime/io/file_replace.h"
+#include "runtime/plan/plan_shard.h"
+
+enum { FILE_BYTES_MAX = 64 * 1024 * 1024 };
+
+struct position_file {
+    struct position_store base;
+    const char *data_dir, *directory, *path, *temporary;
+    struct arena arena;
+};
+
+static struct position_file *of(struct position_store *s)
+{
+    return container_of(s, struct position_file, base);
+}
+
+static int get(struct position_store *s, struct buf *out, struct err *e)
+{
+    return io_file_load(of(s)->path, FILE_BYTES_MAX, out, e);
+}
+
+static int put(struct position_store *s, struct bytes encoded, struct err *e)
+{
+    const struct position_file *f = of(s);
+    int rc = mkdir(f->directory, 0755) == 0 ? io_file_sync(f->data_dir, e) : 0;
+
+    if (rc == 0)
+        rc = plain_replace(f->path, f->temporary, encoded, 0, e);
+    return rc == 0 ? io_file_sync(f->directory, e) : rc;
+}
+
+struct position_store *position_file_new(const char *data_dir, const struct plan *p)
+{
+    if (!lost_database_is_recoverable(p))
+        return NULL;
+
+    struct position_file *f = heap_zalloc(sizeof *f);
+    struct arena *a = &f->arena;
+
+    f->base = (struct position_store){.get = get, .put = put};
+    f->data_dir = arena_strdup(a, data_dir);
+    f->directory = arena_printf(a, PATH_PUBLISHED, data_dir);
+    // No job's name has a plus sign or a tilde.
+    f->path = plan_is_sharded(p) ? arena_printf(a, "%s/%s+%dof%d", f->directory, p->job,
+                                                p->shard.index, p->shard.count)
+                                 : arena_printf(a, "%s/%s", f->directory, p->job);
+    f->temporary = arena_printf(a, "%s~", f->path);
+    return &f->base;
+}
+
+void position_file_free(struct position_store *s)
+{
+    if (s == NULL)
+        return;
+    arena_deinit(&of(s)->arena);
+    heap_free(of(s));
+}
+
+static int adopt(struct store *s, const struct published_position *p, struct err *e)
+{
+    struct store_commit c = {.now = clock_wall_ms(clock_system())};
+    int rc = s->ops->begin(s, c.now, e);
+
+    if (rc == 0)
+        rc = jobfile_set_producer(s, p->producer_id, e);
+    if (rc == 0)
+        rc = lost_database_mark(s, p, e);
+    if (rc == 0)
+        rc = s->ops->commit(s, &c, NULL, e);
+    if (rc != 0)
+        s->ops->abort(s);
+    return rc;
+}
+
+int position_file_adopt(struct position_store *s, const struct plan *p, struct store *store,
+                        struct err *e)
+{
+    struct published_position stored = {0};
+    struct err why = {0};
+    int rc = published_position_load(&stored, s, &why);
+
+    if (rc == LEAT_ENOTFOUND)
+        rc = 0;
+    else if (rc != 0)
+        rc = err_set(e, rc,
+                     "the job has no database, and %s cannot be read (%.200s). Restore the job "
+                     "from a backup, or delete that file to publish everything again",
+                     of(s)->path, why.text);
+    else if (stored.producer_id != store->producer_id &&
+             (p->rebuild.mute || stored.version == p->version))
+        rc = adopt(store, &stored, e);
+    published_position_deinit(&stored);
+    return rc;
+}

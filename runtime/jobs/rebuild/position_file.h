@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The file published/JOB, which has a job's published position (engine/output/published_position.h)
+// beside the topics, where it outlasts the job's directory. Each shard has its own.
+#ifndef LEAT_JOBS_REBUILD_POSITION_FILE_H
+#define LEAT_JOBS_REBUILD_POSITION_FILE_H
+
+#include "runtime/engine/output/published_position.h"
+
+// Returns NULL for a job that has no use for a position.
+struct position_store *position_file_new(const char *data_dir, const struct plan *p);
+void position_file_free(struct position_store *s); // accepts NULL
+// Call it if no database of the job has been used. If the file shows that the job has run before,
+// `store` becomes the replacement of a lost database (engine/modes/lost_database.h).
+int position_file_adopt(struct position_store *s, const struct plan *p, struct store *store,
+                        struct err *e) LEAT_CHECKED;
+
+#endif

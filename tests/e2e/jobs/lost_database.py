@@ -1,0 +1,312 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a job recognizes its own records: after the loss of its database it publishes each
+output once or waits for a decision, and a switch does not compare the records of clients."""
+import shutil
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.server import ROOT, Server, leat, main, until
+
+GOLDEN = ROOT / "tests/golden/published-position-1"
+# An output has the running total of its key, so it shows whether the state was recomputed.
+TOTALS = """job "j" { version = 1, edition = 4, commit = { records = 2 } }
+from "in" :by "k" :process { on = function(v, ctx)
+  ctx.state.total = (ctx.state.total or 0) + v.n
+  assert(v.n > 0, "no amount")
+  return { total = ctx.state.total }
+end } :to "out"
+"""
+DEADLINES = """job "j" { version = 1, edition = 4 }
+from "in" :by "k" :process {
+  on = function(v, ctx) ctx.state.n = v.n; ctx:deadline("due", ctx.time + v.n) end,
+  timer = function(_, ctx) return { total = ctx.state.n } end } :to "out"
+"""
+WINDOWS = """job "j" { version = 1, edition = 4 }
+from "in" { idle = "100ms", disorder = "0s" } :by "k" :window { size = "100ms" }
+  :aggregate { total = sum "n" } :final() :to "out"
+"""
+
+
+def has_decided(job):
+    return job["state"] == "stopped" or (job["records_in"] == 3 and job["lag"] == 0)
+
+
+class Case(unittest.TestCase):
+    external = False
+
+    def start(self, job=TOTALS, *args, partitions=1):
+        self.broker = None
+        topics = ("-t", f"in={partitions}", "-t", "out=1")
+        if self.external:
+            self.broker = self.enterContext(Server(*topics, command="run", settings="return {}"))
+            topics = ("--kafka", self.broker.address)
+        self.server = Server(*topics, *args)
+        self.addCleanup(self.server.close)
+        self.broker = self.broker or self.server
+        self.server.args.append(self.server.file("job.lua", job))
+        self.server.start()
+
+    def leat(self, *args, code=0):
+        done = leat(*args, "--data", self.server.data, code=code)
+        return done.out + done.err
+
+    def send(self, *amounts, key="a"):
+        self.broker.produce("in", *({"k": key, "n": n} for n in amounts), key="k")
+
+    def outputs(self):
+        return [record["total"] for record in self.broker.consume("out")]
+
+    def expect(self, *totals):
+        until(lambda: f"{totals} is published, not {self.outputs()}\n{self.server.trace()}",
+              lambda: totals[-1] in self.outputs(), 30)
+        self.assertEqual(self.outputs(), list(totals))
+
+    def lose(self, kill=False):
+        if kill:
+            self.server.kill()
+        else:
+            self.server.terminate()
+        shutil.rmtree(Path(self.server.data, "jobs/j"))
+
+    def expect_doubt(self, text):
+        job = self.server.wait_job("j", lambda j: j["state"] == "stopped", 30)
+        self.assertEqual(job["reason"], "database-older")
+        self.assertIn(text, job["why"])
+
+    def delete_records(self, topic):
+        with self.broker.connect() as c:
+            self.assertEqual(c.delete_records(topic, 0, -1), 0)
+
+
+class Recovery(Case):
+    def test_outputs_before_and_after_the_position_are_not_repeated(self):
+        self.start()
+        self.send(1, 2)
+        self.expect(1, 3)
+        self.server.terminate()
+        self.server.start()
+        self.send(4)
+        self.expect(1, 3, 7)
+        self.lose(kill=True)
+        self.server.start()
+        if self.external and self.server.wait_job("j", has_decided)["state"] == "stopped":
+            self.expect_doubt("its last 1 record may repeat if others write its topics")
+            self.leat("outbox", "match", "j", "--reason", "test")
+        self.send(8)
+        self.expect(1, 3, 7, 15)
+        self.assertIn("the job database was lost", self.server.trace())
+        self.lose()
+        self.server.start()
+        self.send(16)
+        self.expect(1, 3, 7, 15, 31)
+
+    def test_kills_during_the_recovery(self):
+        self.start()
+        self.send(*[1] * 8)
+        self.expect(*range(1, 9))
+        self.lose()
+        for fail in "after_commit=kill@2", "lost_caught_up=kill":
+            self.server.env["LEAT_FAIL"] = fail
+            self.server.launch()
+            self.server.process.wait(60)
+        self.server.env["LEAT_FAIL"] = ""
+        self.server.start()
+        self.send(1)
+        self.expect(*range(1, 10))
+
+    def test_other_code_waits_for_a_decision(self):
+        self.start()
+        self.send(1, 2)
+        self.expect(1, 3)
+        for factor, decision, totals in (10, "match", (1, 3, 40)), \
+                                        (100, "accept", (1, 3, 40, 100, 300, 400, 500)):
+            self.lose()
+            self.server.file("job.lua", TOTALS.replace("v.n\n", f"v.n * {factor}\n"))
+            self.server.start()
+            self.send(1)
+            self.expect_doubt("its code has changed")
+            self.leat("outbox", decision, "j", "--reason", "test")
+            self.expect(*totals)
+
+    def test_shards_have_their_own_positions(self):
+        keyed = TOTALS.replace('"in"', '"in" { key = "k" }')
+        self.start(keyed, "--shards", "j=2", partitions=2)
+        self.send(1, key="a")
+        self.expect(1)
+        self.send(10, key="d")
+        self.expect(1, 10)
+        self.lose()
+        self.server.start()
+        self.send(1, key="a")
+        self.expect(1, 10, 2)
+        self.send(10, key="d")
+        self.expect(1, 10, 2, 20)
+        self.assertEqual(len(list(Path(self.server.data, "published").iterdir())), 2)
+
+
+class ExternalRecovery(Recovery):
+    external = True
+
+
+class Positions(Case):
+    def test_a_running_job_stores_its_position_and_needs_no_old_outputs(self):
+        self.start()
+        self.server.settled("j")
+        file = Path(self.server.data, "published/j")
+        first = file.read_bytes()
+        self.send(1, 2)
+        self.expect(1, 3)
+        until("the position is stored", lambda: file.read_bytes() != first)
+        self.delete_records("out")
+        self.lose(kill=True)
+        self.server.start()
+        self.send(4)
+        self.expect(7)
+
+    def test_input_that_arrived_after_the_loss_is_published_whatever_its_time(self):
+        self.start()
+        self.send(1)
+        self.expect(1)
+        self.lose()
+        with Server(data=self.server.data, settings="return {}") as idle:
+            idle.leat("produce", "in", "--time", "-1h", stdin='{"k":"a","n":2}\n')
+        self.server.start()
+        self.expect(1, 3)
+
+    def test_a_deadline_fires_once_whether_it_had_fired_or_not(self):
+        self.start(DEADLINES)
+        self.send(4000, key="late")
+        self.send(1, key="early")
+        self.expect(1)
+        self.lose()
+        self.server.start()
+        self.expect(1, 4000)
+
+    def test_a_window_that_the_clock_has_closed(self):
+        self.start(WINDOWS)
+        self.send(1)
+        self.expect(1)
+        self.lose()
+        self.server.start().settled("j")
+        self.send(2)
+        self.expect(1, 2)
+
+    def test_a_version_that_has_not_published_yet(self):
+        self.start()
+        self.send(1)
+        self.expect(1)
+        self.server.file("job.lua", TOTALS.replace("version = 1", "version = 2"))
+        self.leat("switch", "j")
+        self.server.settled("j")
+        self.lose(kill=True)
+        self.server.start()
+        self.send(2)
+        self.expect(1, 3)
+
+    def test_a_database_without_a_position_gets_one(self):
+        self.start()
+        self.send(1)
+        self.expect(1)
+        self.server.terminate()
+        shutil.rmtree(Path(self.server.data, "published"))
+        self.server.start().settled("j")
+        self.lose(kill=True)
+        self.server.start()
+        self.send(2)
+        self.expect(1, 3)
+
+    def test_a_recreated_output_is_filled_again(self):
+        self.start()
+        self.send(1, 2)
+        self.expect(1, 3)
+        self.server.leat("topics", "delete", "out", "--yes")
+        self.lose()
+        self.server.start()
+        self.expect(1, 3)
+
+    def test_the_golden_file_is_read_and_a_damaged_one_is_refused(self):
+        self.start()
+        self.lose()
+        file = Path(self.server.data, "published/j")
+        file.write_bytes(GOLDEN.read_bytes()[:-1])
+        self.server.start()
+        self.assertIn("delete that file to publish everything again", self.server.job("j")["why"])
+        self.lose()
+        file.write_bytes(GOLDEN.read_bytes())
+        self.server.start()
+        self.send(1)
+        self.expect(1)
+
+
+class Doubts(Case):
+    def test_the_earlier_code_can_be_put_back(self):
+        self.start()
+        self.send(1)
+        self.expect(1)
+        self.lose()
+        self.server.file("job.lua", TOTALS.replace("v.n\n", "v.n * 2\n"))
+        self.server.start()
+        self.expect_doubt("its code has changed")
+        self.server.terminate()
+        self.server.file("job.lua", TOTALS)
+        self.server.start()
+        self.send(2)
+        self.expect(1, 3)
+
+    def test_deleted_input(self):
+        self.start()
+        self.send(1)
+        self.expect(1)
+        self.delete_records("in")
+        self.lose()
+        self.server.start()
+        self.send(2)
+        self.expect_doubt("input in cannot be read from its start")
+        self.leat("outbox", "match", "j", "--reason", "test")
+        self.expect(1, 2)
+
+    def test_a_parked_record(self):
+        self.start()
+        self.send(0, key="b")
+        self.send(1)
+        self.expect(1)
+        self.lose()
+        self.server.start()
+        self.expect_doubt("the outputs of 1 parked record may be lost")
+        self.leat("outbox", "accept", "j", "--reason", "test")
+        self.send(2)
+        self.expect(1, 1, 3)
+
+    def test_outputs_after_the_position_that_are_deleted(self):
+        self.start()
+        self.server.settled("j")
+        file = Path(self.server.data, "published/j")
+        first = file.read_bytes()
+        self.send(1)
+        self.expect(1)
+        self.delete_records("out")
+        self.lose()
+        file.write_bytes(first)
+        self.server.start()
+        self.expect_doubt("up to 1 record that its topics have deleted may repeat")
+
+
+class Comparison(Case):
+    def test_the_records_of_clients_are_not_compared(self):
+        self.start()
+        self.send(1)
+        self.expect(1)
+        self.server.produce("out", {"total": 99})
+        self.server.file("job.lua", TOTALS.replace("version = 1", "version = 2"))
+        self.leat("switch", "j")
+        self.server.file("job.lua", TOTALS.replace("version = 1", "version = 3")
+                         .replace("v.n\n", "v.n * 2\n"))
+        self.assertIn("1 of 1 output would differ", self.leat("switch", "j", code=4))
+
+
+if __name__ == "__main__":
+    main()
