@@ -473,6 +473,7 @@ static void set_reason(struct job *j, struct job_status *s)
 
 static void publish_status(struct job *j)
 {
+    bool recovers = lost_database_position(j) != NULL;
     struct job_status s = {.seen_ms = j->in.seen_ms,
                            .state = j->state,
                            .absent = j->state == JOB_WAITING && j->absent,
@@ -487,8 +488,9 @@ static void publish_status(struct job *j)
                            .parked_retry = j->parking.in_state[PARKED_RETRY],
                            .blocker = parking_worst_blocker(&j->parking).id,
                            .blocked_keys = parking_worst_blocker(&j->parking).keys,
-                           .claim_refused = j->state == JOB_STOPPED && j->relay.unclaimed &&
-                                            j->why.code == LEAT_ESTOPPED,
+                           .claim_refused = j->state == JOB_STOPPED &&
+                                            (recovers || (j->relay.unclaimed &&
+                                                          j->why.code == LEAT_ESTOPPED)),
                            .awaits_resume = j->state == JOB_STOPPED &&
                                             (j->why.tag == ERR_TAG_INPUT_LOST || j->in.damaged),
                            .unread_ms = job_counters_inputs(j),
@@ -519,9 +521,9 @@ static void publish_status(struct job *j)
     if (j->ready)
         source_stages_warn(&j->run, &j->in, s.lag, !job_has_sealed_step(j), s.schema_why);
     job_hold_describe(&j->in, &s.hold);
-    s.looked = (!j->uninformed && lost_database_position(j) == NULL) || s.lag > 0;
-    s.done = j->nothing_left && j->ready && lost_database_position(j) == NULL &&
-             s.lag == 0 && s.hold.offsets == 0 && s.outbox_waiting == 0;
+    s.looked = (!j->uninformed && !(recovers && j->state == JOB_RUNNING)) || s.lag > 0;
+    s.done = j->nothing_left && j->ready && !recovers && s.lag == 0 && s.hold.offsets == 0 &&
+             s.outbox_waiting == 0;
     job_sinks_report(j, &s);
     s.commit_p50_us = recent_samples_percentile(&j->commit_us, 50);
     s.commit_p99_us = recent_samples_percentile(&j->commit_us, 99);

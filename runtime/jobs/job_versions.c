@@ -151,7 +151,8 @@ bool job_version_is_new_to_postgres(const struct plan *p, struct store *store)
            store->ops->offsets(store, find_progress, &s, &(struct err){0}) == 0 && !s.found;
 }
 
-void job_versions_log_start(const struct plan *p, const struct job_versions *v, const char *data_dir)
+void job_versions_log_start(const struct plan *p, const struct job_versions *v,
+                            const char *data_dir)
 {
     struct retained_input left;
 

@@ -62,8 +62,12 @@ static int take_note(struct job *j, struct err *e)
                                         .fingerprint = j->plan->fingerprint,
                                         .now = j->now}};
     struct published_position *p = &c.position;
-    int rc = s->ops->offsets(s, add_offset, &c, e);
+    int64_t repeats = 0;
+    int rc = s->ops->number_get(s, REPEATS_LEFT, &repeats, e);
 
+    if (rc < 0 || repeats > 0) // the counts include records that the offsets do not account for
+        return rc < 0 ? rc : LEAT_EAGAIN;
+    rc = s->ops->offsets(s, add_offset, &c, e);
     if (rc == 0 && j->parking.count > 0)
         rc = s->ops->park_keys(s, count_parked, &p->parked, e);
     if (rc == 0) // a round's number is its clock, unless the clock was set back
@@ -99,10 +103,9 @@ static void store_note(struct job *j)
     buf_clear(&r->note);
 }
 
-// Tests whether the job's database accounts for all that the job has published.
 static bool may_record(const struct job *j)
 {
-    return j->config.positions != NULL && j->ready && j->mode.arg == NULL && j->claim.repeats == 0;
+    return j->config.positions != NULL && j->ready && j->mode.arg == NULL;
 }
 
 // Tests whether the last commit has all outputs that its offsets and clocks imply.

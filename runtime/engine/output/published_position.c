@@ -129,7 +129,7 @@ static void take_position(struct reader *r, struct published_position *p)
     }
 }
 
-int published_position_decode(struct published_position *p, struct bytes encoded, struct err *e)
+static int decode(struct published_position *p, struct bytes encoded, struct err *e)
 {
     size_t n = encoded.n - sizeof(uint64_t);
 
@@ -151,7 +151,7 @@ int published_position_load(struct published_position *p, struct position_store 
     int rc = s->get(s, &encoded, e);
 
     if (rc == 0)
-        rc = published_position_decode(p, buf_bytes(&encoded), e);
+        rc = decode(p, buf_bytes(&encoded), e);
     buf_deinit(&encoded);
     return rc;
 }

@@ -33,10 +33,8 @@ struct position_store {
 };
 
 void published_position_encode(const struct published_position *p, struct buf *out);
-// Replaces *p. Fails with LEAT_ECORRUPT, or with LEAT_EUNSUPPORTED for a newer format.
-int published_position_decode(struct published_position *p, struct bytes encoded,
-                              struct err *e) LEAT_CHECKED;
-// Replaces *p with the stored position.
+// Replaces *p with the stored position. Fails with LEAT_ENOTFOUND, LEAT_ECORRUPT, or for a newer
+// format with LEAT_EUNSUPPORTED.
 int published_position_load(struct published_position *p, struct position_store *s,
                             struct err *e) LEAT_CHECKED;
 void published_position_deinit(struct published_position *p);

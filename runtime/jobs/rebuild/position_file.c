@@ -5,6 +5,7 @@
 
 #include "projections/jobfile.h"
 #include "runtime/base/clock.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/engine/modes/lost_database.h"
@@ -17,6 +18,7 @@ enum { FILE_BYTES_MAX = 64 * 1024 * 1024 };
 struct position_file {
     struct position_store base;
     const char *data_dir, *directory, *path, *temporary;
+    struct stat home; // the data directory when the job started
     struct arena arena;
 };
 
@@ -33,6 +35,12 @@ static int get(struct position_store *s, struct buf *out, struct err *e)
 static int put(struct position_store *s, struct bytes encoded, struct err *e)
 {
     const struct position_file *f = of(s);
+    struct stat home;
+
+    if (feature_level() < LEVEL_OF_PUBLISHED_POSITION)
+        return 0;
+    if (stat(f->data_dir, &home) != 0 || home.st_ino != f->home.st_ino)
+        return err_set(e, LEAT_ENOTFOUND, "%s was removed or replaced", f->data_dir);
     int rc = mkdir(f->directory, 0755) == 0 ? io_file_sync(f->data_dir, e) : 0;
 
     if (rc == 0)
@@ -50,6 +58,7 @@ struct position_store *position_file_new(const char *data_dir, const struct plan
 
     f->base = (struct position_store){.get = get, .put = put};
     f->data_dir = arena_strdup(a, data_dir);
+    (void)stat(data_dir, &f->home);
     f->directory = arena_printf(a, PATH_PUBLISHED, data_dir);
     // No job's name has a plus sign or a tilde.
     f->path = plan_is_sharded(p) ? arena_printf(a, "%s/%s+%dof%d", f->directory, p->job,

@@ -10,6 +10,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.server import ROOT, Server, leat, main, until
+from tests.support.webhook_receiver import Receiver
 
 GOLDEN = ROOT / "tests/golden/published-position-1"
 # An output has the running total of its key, so it shows whether the state was recomputed.
@@ -38,13 +39,13 @@ def has_decided(job):
 class Case(unittest.TestCase):
     external = False
 
-    def start(self, job=TOTALS, *args, partitions=1):
+    def start(self, job=TOTALS, *args, partitions=1, settings=None):
         self.broker = None
         topics = ("-t", f"in={partitions}", "-t", "out=1")
         if self.external:
             self.broker = self.enterContext(Server(*topics, command="run", settings="return {}"))
             topics = ("--kafka", self.broker.address)
-        self.server = Server(*topics, *args)
+        self.server = Server(*topics, *args, settings=settings)
         self.addCleanup(self.server.close)
         self.broker = self.broker or self.server
         self.server.args.append(self.server.file("job.lua", job))
@@ -69,6 +70,8 @@ class Case(unittest.TestCase):
         if kill:
             self.server.kill()
         else:
+            until("the outputs are published", lambda: not any(
+                job["outbox_waiting"] for job in self.server.get("/status").json["jobs"]))
             self.server.terminate()
         shutil.rmtree(Path(self.server.data, "jobs/j"))
 
@@ -195,6 +198,23 @@ class Positions(Case):
         self.send(2)
         self.expect(1, 2)
 
+    def test_a_delivery_keeps_its_id_and_its_reply_is_not_repeated(self):
+        receiver = self.enterContext(Receiver(lambda _: 200))
+        job = TOTALS.replace('from "in"', 'local s = from "in"\ns')
+        self.start(job + 's:http("crm", { reply = "replies" })\n', "-t", "replies=1",
+                   settings=f'return {{ sinks = {{ crm = {{ http = "{receiver.url}" }} }} }}')
+        self.send(1)
+        until("the reply", lambda: self.server.consume("replies"))
+        self.lose()
+        self.server.start()
+        self.send(2)
+        self.expect(1, 3)
+        until("the second reply", lambda: len(self.server.consume("replies")) > 1)
+        until("the deliveries", lambda: len(receiver.requests) == 3)
+        self.server.settled("j")
+        self.assertEqual(len({r.id for r in receiver.requests}), 2)
+        self.assertEqual(len(self.server.consume("replies")), 2)
+
     def test_a_version_that_has_not_published_yet(self):
         self.start()
         self.send(1)
@@ -218,6 +238,18 @@ class Positions(Case):
         self.server.start()
         self.send(2)
         self.expect(1, 3)
+
+    def test_a_run_until_the_end_does_not_end_at_the_position(self):
+        self.start()
+        self.send(1)
+        self.expect(1)
+        self.lose()
+        with Server(data=self.server.data, settings="return {}") as idle:
+            idle.produce("in", {"k": "a", "n": 2})
+        self.leat("run", self.server.args[-1], "--until", "end", "--registry-listen", "none",
+                  "--kafka-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0")
+        with Server(data=self.server.data, settings="return {}") as idle:
+            self.assertEqual(idle.consume("out"), [{"total": 1}, {"total": 3}])
 
     def test_a_recreated_output_is_filled_again(self):
         self.start()
