@@ -16,6 +16,7 @@
 #include "runtime/jobs/job_confinement.h"
 #include "runtime/jobs/retained_input_ranges.h"
 #include "runtime/datadir/job_path.h"
+#include "runtime/engine/entities/command_topics.h"
 #include "runtime/jobs/job_versions.h"
 #include "runtime/jobs/rebuild/position_file.h"
 #include "runtime/jobs/rebuild/rebuild.h"
@@ -217,6 +218,7 @@ int hosted_job_load(struct hosted_job *j, const struct script_options *o, struct
         return rc;
     }
     tell_misordered(j->plan);
+    command_topics_add(j->plan);
     use_plan(j, heap_zalloc(sizeof *j->plan_users));
     DEBUG_ASSERT(hosted_job_is_sound(j));
     return 0;

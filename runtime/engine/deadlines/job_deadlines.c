@@ -467,6 +467,11 @@ bool job_deadlines_are_firing(const struct job *j)
     return j->deadlines->machine.state == DEADLINES_FIRING;
 }
 
+int64_t job_deadlines_first(const struct job *j)
+{
+    return j->deadlines->first;
+}
+
 bool job_deadlines_have_history(const struct job *j)
 {
     return j->deadlines->has_next;

@@ -57,6 +57,8 @@ bool job_deadlines_are_waiting(const struct job *j);
 bool job_deadlines_await_events(const struct job *j);
 // Tests whether a round is unfinished.
 bool job_deadlines_are_firing(const struct job *j);
+// Returns the time of the first deadline as of job_deadlines_prepare, or INT64_MAX.
+int64_t job_deadlines_first(const struct job *j);
 // Tests whether the history has a round that has not begun.
 bool job_deadlines_have_history(const struct job *j);
 // Tests whether a set-back of the history is still to come.

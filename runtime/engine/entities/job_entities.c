@@ -8,24 +8,28 @@
 #include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
+#include "runtime/engine/entities/command_topics.h"
 #include "runtime/engine/entities/decider.h"
 #include "runtime/engine/entities/event_log.h"
 #include "runtime/engine/entities/result_recovery.h"
 #include "runtime/engine/input/input_ends.h"
+#include "runtime/engine/modes/lost_database.h"
 #include "runtime/engine/modes/shadow_job_version.h"
 
 #define SEQUENCE_NUMBER "entity:sequence"
 #define AHEAD_NUMBER "entity:ahead"
 #define DECIDED_NUMBER "entity:decided"
 #define TYPED_NUMBER "entity:typed"
+#define SENT_UNTIL_NUMBER "entity:sent_until"
 
 enum { EXPIRE_AT_LEAST = 256 }; // results per step, besides two for each new one
 enum { EXPECT_MS = 10 };
 
 struct entity_numbers {
     struct event_log log;
-    int64_t decided; // after a restore, the offset below which commands are not decided again
-    int64_t typed;   // 1 if there are events, and each has its type tags (invariant 6); else 0
+    int64_t decided;    // after a restore, the offset below which commands are not decided again
+    int64_t sent_until; // after a loss, the time up to which commands are not sent again; else 0
+    int64_t typed;      // 1 if there are events, and each has its type tags (invariant 7); else 0
 };
 
 struct job_entities {
@@ -78,6 +82,8 @@ int job_entities_load(struct job *j, struct err *e)
         rc = s->ops->number_get(s, AHEAD_NUMBER, &n->log.ahead, e);
     if (rc >= 0)
         rc = s->ops->number_get(s, DECIDED_NUMBER, &n->decided, e);
+    if (rc >= 0)
+        rc = s->ops->number_get(s, SENT_UNTIL_NUMBER, &n->sent_until, e);
     if (rc >= 0)
         rc = s->ops->number_get(s, TYPED_NUMBER, &n->typed, e);
     x->now = *n;
@@ -161,7 +167,20 @@ static bool is_asked_to_rest(struct job *j)
     return rests;
 }
 
-// Keeps invariant 6.
+// Ends invariant 6 once all that is due by its time has run. Until then, decisions are dated later.
+static void finish_loss(struct job *j)
+{
+    struct job_entities *x = j->entities;
+
+    if (x->caught_up && !run_time_was_held(j->time) && job_deadlines_first(j) > x->now.sent_until) {
+        x->now.sent_until = 0;
+        return;
+    }
+    x->decider->earliest = max_i64(x->decider->earliest, x->now.sent_until + 1);
+    j->in.decision_time = max_i64(j->in.decision_time, x->decider->earliest);
+}
+
+// Keeps invariant 7.
 static void choose_tags(struct job *j)
 {
     struct job_entities *x = j->entities;
@@ -208,6 +227,8 @@ int job_entities_bound(struct job *j, struct err *e)
     int64_t end = x->caught_up ? x->events->stable : input_end(x->events);
     x->caught_up = x->events->next >= end || (x->caught_up && x->now.log.ahead > 0);
     d->mode = x->caught_up ? DECIDER_DECIDES : DECIDER_WAITS;
+    if (x->now.sent_until != 0)
+        finish_loss(j);
     if (!x->caught_up ||
         (job_entities_unsettled(j) && (is_asked_to_rest(j) || job_deadlines_await_events(j))))
         hide(x->commands);
@@ -296,10 +317,28 @@ static int stop_at_foreign(struct job *j, const struct input_part *p)
     return 1;
 }
 
+// Notes the time of the next event, if the database that decided it is lost. It is looked at before
+// the records of other inputs too. A published position and `leat outbox match` find the repeats
+// exactly, so they go first.
+static void notice_loss(struct job *j)
+{
+    struct job_entities *x = j->entities;
+    const struct input_part *p = x->events;
+    bool is_lost = x->now.sent_until != 0 || (x->now.log.sequence == 0 && j->claim.repeats == 0 &&
+                                              !lost_database_has_recovered(j));
+
+    if (is_lost && p != NULL && p->has_head && p->class == 0 &&
+        !bytes_is_null(event_header(&p->event, EVENT_HEADER_OFFSET)) &&
+        !fail_switch("loss_repeats_commands"))
+        x->now.sent_until = max_i64(x->now.sent_until, p->event.time);
+}
+
 int job_entities_before(struct job *j, struct input_part *p, bool *omit, struct err *e)
 {
     struct job_entities *x = j->entities;
 
+    if (x->decider->mode == DECIDER_WAITS)
+        notice_loss(j);
     if (p == x->commands) {
         p->timed = false;
         *omit = p->record.offset < x->now.decided;
@@ -343,6 +382,13 @@ int job_entities_succeeded(struct job *j, struct err *e)
     return j->store->results->put(j->store, &d->outcome, e);
 }
 
+static const char *outputs_note(const struct job *j)
+{
+    if (j->entities->now.sent_until != 0)
+        return ", with their outputs, except the commands for jobs of this server";
+    return j->lost != NULL || j->claim.repeats > 0 ? "" : ", with their outputs";
+}
+
 // Restores what the command of an own event has left in a database that is lost.
 static int restore(struct job *j, struct input_part *p, struct err *e)
 {
@@ -355,8 +401,7 @@ static int restore(struct job *j, struct input_part *p, struct err *e)
                   "the job database lacks the events from %s:0@%lld on: they are applied again%s. "
                   "Commands that were rejected or parked between them are "
                   "forgotten",
-                  source_of(j, p)->plan->topic, (long long)p->record.offset,
-                  j->lost != NULL || j->claim.repeats > 0 ? "" : ", with their outputs");
+                  source_of(j, p)->plan->topic, (long long)p->record.offset, outputs_note(j));
     x->has_warned = x->has_warned || offset >= 0;
     if (log->ops->remote == NULL && log->ops->bounds(log, &start, &end, &(struct err){0}) == 0)
         offset = min_i64(offset, end - 1); // the topic of commands may be from an older backup
@@ -409,6 +454,16 @@ static int put_changed(struct store *s, const char *name, int64_t now, int64_t *
     return same ? 0 : s->ops->number_put(s, name, now, e);
 }
 
+static int is_sent_command(void *arg, const struct outbox_row *r, struct err *e)
+{
+    const struct job *j = arg;
+
+    (void)e;
+    return r->time <= j->entities->now.sent_until &&
+           (bytes_eq_str(r->topic, plan_commands(j->plan)->commands_topic) ||
+            command_topics_contain(r->topic));
+}
+
 int job_entities_write(struct job *j, struct err *e)
 {
     struct job_entities *x = j->entities;
@@ -420,7 +475,11 @@ int job_entities_write(struct job *j, struct err *e)
     if (rc == 0)
         rc = put_changed(s, DECIDED_NUMBER, x->now.decided, &x->stored.decided, e);
     if (rc == 0)
+        rc = put_changed(s, SENT_UNTIL_NUMBER, x->now.sent_until, &x->stored.sent_until, e);
+    if (rc == 0)
         rc = put_changed(s, TYPED_NUMBER, x->now.typed, &x->stored.typed, e);
+    if (rc == 0 && x->now.sent_until != 0)
+        rc = outputs_sift(&j->run.out, is_sent_command, j, e);
 
     int64_t expiry_ms = job_expiry_time(j);
     if (rc == 0 && x->expires_at <= expiry_ms)

@@ -14,7 +14,10 @@
 //   4. A failed command locks nothing, and only its newest copy is parked. A failed event always
 //      locks its entity, and cannot be skipped or edited.
 //   5. A commit's count of records has the events by which the position moved, and no commands.
-//   6. A new event gets type tags only if all earlier ones have them. A job that has events from an
+//   6. A job that has lost its database, and does not recover from a published position, sends no
+//      command (command_topics.h) that is dated up to its last event: the lost database has sent
+//      those, and their results may be forgotten or expired.
+//   7. A new event gets type tags only if all earlier ones have them. A job that has events from an
 //      earlier edition, or imported ones, thus never mixes their strings with decimals and times.
 //
 // The functions that take a job need j->entities, unless they say otherwise.
@@ -57,7 +60,8 @@ const struct input_part *job_entities_timed_part(struct job *j, const struct inp
 // It accepts any job.
 bool job_entities_must_stop(const struct job *j, const char *entry);
 
-// Stores the account of the event topic, and deletes expired results.
+// Stores the account of the event topic, deletes expired results, and removes repeated commands
+// from the step's outputs (invariant 6).
 int job_entities_write(struct job *j, struct err *e) LEAT_CHECKED;
 // Returns the open step's count of records for the commit log. It accepts any job.
 int64_t job_entities_records(const struct job *j);

@@ -163,6 +163,11 @@ const struct published_position *lost_database_position(const struct job *j)
     return j->lost != NULL && j->lost->state != STATE_NONE ? &j->lost->position : NULL;
 }
 
+bool lost_database_has_recovered(const struct job *j)
+{
+    return j->lost != NULL && j->lost->has_arrived;
+}
+
 bool lost_database_end(struct job *j)
 {
     struct lost_database *x = j->lost;
@@ -317,7 +322,9 @@ int lost_database_check(struct job *j, struct err *e)
         return stop_in_doubt(j, &doubts, e);
     }
     trace_job(TRACE_WARN, plan_instance(j->plan),
-              "the job database was lost, and is recomputed without publishing again%s%s%s",
+              "the job database was lost, and is recomputed without publishing again%s%s%s. To "
+              "publish everything again, stop the server, and delete the job from both jobs/ and "
+              "published/ in the data directory",
               doubts.n > 0 ? ", but " : "", buf_cstr(&doubts),
               plan_has_sinks(j->plan) ? ". Its sinks get their deliveries again" : "");
     j->lost->has_logged = true;

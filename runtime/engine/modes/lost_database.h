@@ -52,6 +52,8 @@ void lost_database_begin(struct job *j);
 // Stops the job if there is a doubt. Call it after the inputs have been opened.
 int lost_database_check(struct job *j, struct err *e) LEAT_CHECKED;
 
+// Tests whether the job has reached a published position since it was opened.
+bool lost_database_has_recovered(const struct job *j);
 // Removes the outputs of the open step, unless the state is NONE.
 int lost_database_discard(struct job *j, struct err *e) LEAT_CHECKED;
 // Leaves the mode if the state has become NONE. If it returns true, open the inputs again.

@@ -293,13 +293,13 @@ class Recovery(Case):
 
 
 class Sagas(Case):
-    def charges_after_a_loss(self, fail=""):
+    def charges_after_a_loss(self, fail="", lose=Case.lose):
         """Returns the commands that the saga has sent to itself, and those to another job."""
         self.save = lambda _: self.server.file("bank.lua", SAGA)
         self.start(fail)
         self.command("open", "k1")
         until("the saga has run", lambda: len(self.events()) == 3)
-        self.lose()
+        lose(self)
         self.command("open", "k2", "b")
         until("the saga has run", lambda: ("account", "b", 3) in self.events())
         self.server.settled("bank")
@@ -309,6 +309,33 @@ class Sagas(Case):
     def test_a_lost_database_sends_no_command_again(self):
         self.assertEqual(self.charges_after_a_loss(), [list("aabb")] * 2)
         self.assertEqual(len(self.events()), 6)
+
+    def lose_position(self, *jobs):
+        self.server.terminate()
+        shutil.rmtree(Path(self.server.data, "published"))
+        shutil.rmtree(Path(self.server.data, "jobs"))
+        self.server.args += jobs
+        self.server.start()
+
+    def test_without_a_position_the_jobs_of_the_server_get_no_command_again(self):
+        other = (f'job "other" {{}}\n{ENTITY}e:command "charge" {{ create = true, {DECIDE} }}')
+        charges = self.charges_after_a_loss(
+            lose=lambda _: self.lose_position(self.server.file("other.lua", other)))
+        self.assertEqual(charges, [list("aabb")] * 2)
+
+    def test_without_a_position_a_name_does_not_make_a_topic_of_commands(self):
+        self.assertEqual(self.charges_after_a_loss(lose=Sagas.lose_position),
+                         [list("aabb"), list("aaaabb")])
+
+    def test_publishing_everything_again_sends_no_command_again(self):
+        def lose_and_accept(_):
+            self.server.file("bank.lua", SAGA.replace("+ 20", "+ 19"))
+            self.lose()
+            self.server.wait_job("bank", lambda job: job["state"] == "stopped")
+            self.leat("outbox", "accept", "bank", "--reason", "test")
+
+        self.assertEqual(self.charges_after_a_loss(lose=lose_and_accept),
+                         [list("aabb"), list("aaaabb")])
 
     def test_the_negative_control_charges_twice(self):
         self.assertEqual(self.charges_after_a_loss("loss_repeats_commands"), [list("aaaabb")] * 2)
