@@ -44,7 +44,7 @@ def kinds_in(data: Path, service) -> dict[str, list[Path]]:
         parts = list(path.relative_to(data).parts)
         if parts[0] == "topics" and parts[1:]:
             parts[1] = role_of_topic(data / "topics" / parts[1], service)
-        elif parts[0] in ("jobs", "editions") and parts[1:]:
+        elif parts[0] in ("jobs", "editions", "published") and parts[1:]:
             parts[1] = "JOB"
         kind = re.sub(r"\d+", "N", "/".join(parts)) + "/" * path.is_dir()
         kinds[kind].append(path.relative_to(data))

@@ -69,7 +69,7 @@ static struct verdict general_verdict_of(const struct verify_datadir_finding *f)
         [VERIFY_DATADIR_JOB] =
             {"corrupt", "Stop the server and restore the job (leat restore DIR --job JOB), or move "
                         "the job's directory away: the job then reads its inputs from the "
-                        "start and publishes its outputs again."},
+                        "start, and may publish its outputs again (see leat docs backup)."},
         [VERIFY_DATADIR_COPY] =
             {"damaged copy", "Check the disk. The state log has the job's state, and the server "
                              "rebuilds a copy in which it finds damage. If the server is stopped, "

@@ -260,6 +260,17 @@ class Positions(Case):
         self.server.start()
         self.expect(1, 3)
 
+    def test_an_output_that_was_recreated_before_the_loss_is_filled_again(self):
+        self.start()
+        self.send(1, 2)
+        self.expect(1, 3)
+        self.server.leat("topics", "delete", "out", "--yes")
+        self.server.terminate()
+        self.server.start().settled("j")
+        self.lose()
+        self.server.start()
+        self.expect(1, 3)
+
     def test_the_golden_file_is_read_and_a_damaged_one_is_refused(self):
         self.start()
         self.lose()
