@@ -8,10 +8,12 @@
 #include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
+#include "runtime/engine/entities/command_topics.h"
 #include "runtime/engine/entities/decider.h"
 #include "runtime/engine/entities/event_log.h"
 #include "runtime/engine/entities/result_recovery.h"
 #include "runtime/engine/input/input_ends.h"
+#include "runtime/engine/modes/lost_database.h"
 #include "runtime/engine/modes/shadow_job_version.h"
 
 #define SEQUENCE_NUMBER "entity:sequence"
@@ -316,12 +318,14 @@ static int stop_at_foreign(struct job *j, const struct input_part *p)
 }
 
 // Notes the time of the next event, if the database that decided it is lost. It is looked at before
-// the records of other inputs too. `leat outbox match` finds the repeats exactly, so it goes first.
+// the records of other inputs too. A published position and `leat outbox match` find the repeats
+// exactly, so they go first.
 static void notice_loss(struct job *j)
 {
     struct job_entities *x = j->entities;
     const struct input_part *p = x->events;
-    bool is_lost = x->now.sent_until != 0 || (x->now.log.sequence == 0 && j->claim.repeats == 0);
+    bool is_lost = x->now.sent_until != 0 || (x->now.log.sequence == 0 && j->claim.repeats == 0 &&
+                                              !lost_database_has_recovered(j));
 
     if (is_lost && p != NULL && p->has_head && p->class == 0 &&
         !bytes_is_null(event_header(&p->event, EVENT_HEADER_OFFSET)) &&
@@ -378,6 +382,13 @@ int job_entities_succeeded(struct job *j, struct err *e)
     return j->store->results->put(j->store, &d->outcome, e);
 }
 
+static const char *outputs_note(const struct job *j)
+{
+    if (j->entities->now.sent_until != 0)
+        return ", with their outputs, except the commands for jobs of this server";
+    return j->lost != NULL || j->claim.repeats > 0 ? "" : ", with their outputs";
+}
+
 // Restores what the command of an own event has left in a database that is lost.
 static int restore(struct job *j, struct input_part *p, struct err *e)
 {
@@ -387,11 +398,10 @@ static int restore(struct job *j, struct input_part *p, struct err *e)
 
     if (offset >= 0 && !x->has_warned)
         trace_job(TRACE_WARN, j->plan->job,
-                  "the job database lacks the events from %s:0@%lld on: they are applied again, "
-                  "with their outputs%s. Commands that were rejected or parked between them are "
+                  "the job database lacks the events from %s:0@%lld on: they are applied again%s. "
+                  "Commands that were rejected or parked between them are "
                   "forgotten",
-                  source_of(j, p)->plan->topic, (long long)p->record.offset,
-                  x->now.sent_until != 0 ? ", except those to topics of commands" : "");
+                  source_of(j, p)->plan->topic, (long long)p->record.offset, outputs_note(j));
     x->has_warned = x->has_warned || offset >= 0;
     if (log->ops->remote == NULL && log->ops->bounds(log, &start, &end, &(struct err){0}) == 0)
         offset = min_i64(offset, end - 1); // the topic of commands may be from an older backup
@@ -446,11 +456,12 @@ static int put_changed(struct store *s, const char *name, int64_t now, int64_t *
 
 static int is_sent_command(void *arg, const struct outbox_row *r, struct err *e)
 {
-    const struct bytes suffix = BYTES_LIT(".commands");
+    const struct job *j = arg;
 
     (void)e;
-    return r->time <= *(const int64_t *)arg && r->topic.n > suffix.n &&
-           bytes_eq(bytes_of(r->topic.p + r->topic.n - suffix.n, suffix.n), suffix);
+    return r->time <= j->entities->now.sent_until &&
+           (bytes_eq_str(r->topic, plan_commands(j->plan)->commands_topic) ||
+            command_topics_contain(r->topic));
 }
 
 int job_entities_write(struct job *j, struct err *e)
@@ -468,7 +479,7 @@ int job_entities_write(struct job *j, struct err *e)
     if (rc == 0)
         rc = put_changed(s, TYPED_NUMBER, x->now.typed, &x->stored.typed, e);
     if (rc == 0 && x->now.sent_until != 0)
-        rc = outputs_sift(&j->run.out, is_sent_command, &x->now.sent_until, e);
+        rc = outputs_sift(&j->run.out, is_sent_command, j, e);
 
     int64_t expiry_ms = job_expiry_time(j);
     if (rc == 0 && x->expires_at <= expiry_ms)

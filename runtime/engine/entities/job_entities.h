@@ -14,8 +14,9 @@
 //   4. A failed command locks nothing, and only its newest copy is parked. A failed event always
 //      locks its entity, and cannot be skipped or edited.
 //   5. A commit's count of records has the events by which the position moved, and no commands.
-//   6. A job that has lost its database sends no command that is dated up to its last event: the
-//      lost database has sent those, and their results may be forgotten or expired.
+//   6. A job that has lost its database, and does not recover from a published position, sends no
+//      command (command_topics.h) that is dated up to its last event: the lost database has sent
+//      those, and their results may be forgotten or expired.
 //   7. A new event gets type tags only if all earlier ones have them. A job that has events from an
 //      earlier edition, or imported ones, thus never mixes their strings with decimals and times.
 //
