@@ -11,14 +11,6 @@ LOST = ONE_COPY + r"\[LostDatabase\(job='(%s)'\)\]: "
 
 EXPECTED: list[tuple[str, str]] = [
     (
-        LOST % "billing" + r"owed: topic orders\.events\[\('o\d+', '\w+'\)\] repeats Billed",
-        "a saga that has lost its database sends its commands again",
-    ),
-    (
-        LOST % "reviews|usage|fleet" + r"owed: topic \S+ repeats",
-        "a job that has lost its database publishes its records again",
-    ),
-    (
         LOST % "relay|scanners" + r"owed: topic \S+ repeats",
         "a job that has lost its database publishes the undeleted rows of an outbox again",
     ),
