@@ -121,7 +121,7 @@ static int word_require(lua_State *L)
         return luaL_error(L, "require must be called at the top level of the file");
     check_name(L, name);
     m = find(s, name);
-    if (m == NULL && s->is_untrusted)
+    if (m == NULL && s->is_packed)
         return luaL_error(L, "require \"%s\": the module was not sent with the job", name);
     if (m == NULL)
         m = read_module(L, s, name);

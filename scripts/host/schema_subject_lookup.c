@@ -11,6 +11,8 @@
 //
 // A .proto file that the job names is part of the stored code too. Otherwise it is looked up in the
 // job file's directory, and then in the two schemas/ directories.
+//
+// No file is read for stored code, since a client may have chosen its paths.
 #include "runtime/plan/schemas/plan_protobuf.h"
 #include "runtime/plan/plan_errors.h"
 #include "scripts/host/script_host.h"
@@ -38,7 +40,7 @@ static int look_up(struct script *s, const struct script_options *o, struct plan
         *o->awaits = true;
     if (rc != LEAT_ENOTFOUND)
         return err_set(e, rc, "%s", why.text);
-    if (s->is_untrusted)
+    if (s->is_packed)
         return err_set(e, rc, "%s, and no file in schemas/ was sent with the job",
                        c != NULL ? why.text : "there is no registry");
     for (int second = 0; second < 2 && rc == LEAT_ENOTFOUND; second++)
@@ -104,7 +106,7 @@ static int read_proto(struct script *s, const char *name, struct schema_text *ou
         return err_set(e, LEAT_EINVAL,
                        "expected the path of a .proto file without \"..\", relative to the job's "
                        "directory or to schemas/");
-    if (s->is_untrusted)
+    if (s->is_packed)
         return err_set(e, LEAT_ENOTFOUND, "the file was not sent with the job");
     for (size_t i = 0; i < ARRAY_LEN(roots); i++) {
         int rc = proto_files_read(arena_printf(&s->arena, "%s%s", roots[i], name), strlen(roots[i]),

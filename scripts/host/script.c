@@ -131,6 +131,7 @@ int script_new(struct script **out, const struct script_options *o, struct err *
     s->language = o->language;
     s->type_views = o->type_views;
     s->is_untrusted = o->is_untrusted;
+    s->is_packed = o->code.n > 0;
     s->time_ms = time_limit_call_ms();
     s->host.file = o->code.n > 0 ? NULL : arena_strdup(&s->arena, o->file);
     s->host.params = copy_params(&s->arena, o->params);

@@ -39,6 +39,7 @@ struct script {
     int64_t time_ms;      // the time limit of one call
     const char *tests_of; // see script_options.tests_of
     bool is_untrusted;    // see script_options.is_untrusted
+    bool is_packed;       // it is loaded from script_options.code, so no file is read for it
     int n_functions;
     struct script_module *modules;
     int n_modules;
