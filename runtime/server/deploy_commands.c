@@ -4,13 +4,17 @@
 // and differ here only in who the owner is.
 #include <poll.h>
 
+#include "operators/operator_registry.h"
+#include "projections/views/view_row_types.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/trace.h"
-#include "runtime/jobs/deploy_preview.h"
+#include "runtime/jobs/deployed_code.h"
 #include "runtime/record/json_put.h"
+#include "runtime/schema/schema_lookup_blocking.h"
 #include "runtime/server/deploy_report.h"
 #include "runtime/server/failover/failover_internal.h"
 #include "runtime/server/level_control.h"
+#include "scripts/code_size.h"
 
 enum { FIRST_OWNER_WAIT_MS = 30 * 1000, LEVEL_WAIT_MS = 12 * 1000, OWNER_POLL_MS = 50 };
 
@@ -96,22 +100,76 @@ static int find_on_main(struct server *s, void *arg, struct err *e)
     return f->is_new ? job_roster_add(s, f->how->job, &f->job, e) : 0;
 }
 
-// Checks the code before a job is added for it, and sets `how->version`. The caller's permission is
-// for the name in `how`.
-static int check_code(struct server *s, struct submission *how, struct err *e)
+// Refuses code that would use its default for a parameter for which the job has a value now.
+static int check_params(struct server *s, const struct plan *p, const struct script_asked *asked,
+                        struct err *e)
 {
-    struct script_options options = s->config.script;
+    struct hosted_job *j = server_job(s, p->job);
+    struct buf code = BUF_EMPTY;
+    int rc = 0;
 
-    if (how->code.n == 0) {
-        return err_set(e, LEAT_EINVAL, "the request has no code");
+    if (j != NULL && j->plan != NULL) {
+        buf_append_bytes(&code, j->plan->code);
     }
-    options.code = how->code;
-    struct plan *p = preview_load(how->job, &options, e);
-    int rc = p != NULL ? 0 : LEAT_ELOAD;
-    if (p != NULL && strcmp(p->job, how->job) != 0) {
-        rc = err_set(e, LEAT_EINVAL, "the code declares job %s, and not %s", p->job, how->job);
+    if ((j == NULL || j->placeholder) && // such as a retired job without a file
+        !replication_options_include(&s->config.replication, p->job)) {
+        (void)!running_code_load(s->config.data_dir, plan_instance(p), &code, &(struct err){0});
     }
-    how->version = p != NULL ? p->version : 0;
+    hosted_job_release(j);
+    for (int i = 0; i < asked->n && rc == 0; i++) {
+        const char *name = asked->names[i];
+
+        if (script_code_has_param(buf_bytes(&code), name) &&
+            !script_code_has_param(p->code, name)) {
+            rc = err_set(e, LEAT_EINVAL,
+                         "job %s has a value for the parameter %s, which this deployment would "
+                         "replace by the default: give `leat deploy` --param %s=VALUE",
+                         p->job, name, name);
+        }
+    }
+    buf_deinit(&code);
+    return rc;
+}
+
+static int load_sent(const struct server *s, struct bytes code, struct script_asked *asked,
+                     struct plan **out, struct err *e)
+{
+    const struct script_options *own = &s->config.script;
+    struct catalog_blocking blocking;
+    struct script_options o = {.code = code,
+                               .is_untrusted = true,
+                               .asked = asked,
+                               .editions = own->editions,
+                               .permissions = own->permissions,
+                               .shards = own->shards,
+                               .n_shards = own->n_shards,
+                               .language = &job_language,
+                               .type_views = view_row_types_find,
+                               .catalog = catalog_blocking_init(&blocking, own->catalog)};
+
+    if (script_code_size(code) == 0 || bytes_is_null(script_code_file(code))) {
+        return err_set(e, LEAT_EINVAL, "the request has no code as `leat deploy` sends it");
+    }
+    return script_load(out, &o, e) == 0 ? 0 : LEAT_ELOAD;
+}
+
+// Checks the code before a job is added for it, and sets `how->version`. `how->code` then points
+// into `code`, which has the registry's schemas. The caller's permission is for the name in `how`.
+static int check_code(struct server *s, struct submission *how, struct buf *code, struct err *e)
+{
+    struct script_asked asked = {.n = 0};
+    struct plan *p = NULL;
+    int rc = load_sent(s, how->code, &asked, &p, e);
+
+    if (rc != 0) {
+        return rc;
+    }
+    rc = strcmp(p->job, how->job) == 0
+             ? check_params(s, p, &asked, e)
+             : err_set(e, LEAT_EINVAL, "the code declares job %s, and not %s", p->job, how->job);
+    buf_append_bytes(code, p->code);
+    how->code = buf_bytes(code);
+    how->version = p->version;
     plan_free(p);
     return rc == 0 && replication_options_include(&s->config.replication, how->job)
                ? code_vetting_run(s, how, e)
@@ -148,6 +206,7 @@ static int roll_out_code(struct server *s, const struct job_search *found, struc
     }
     pthread_mutex_lock(&s->failover->submit_lock);
     rc = deployed_job_roll_out(found->job, found->how, json, e);
+    found->job->is_refused = rc != 0 && (found->is_new || found->job->is_refused);
     pthread_mutex_unlock(&s->failover->submit_lock);
     return rc;
 }
@@ -176,6 +235,7 @@ int server_deploy_code(struct server *s, const struct submission *how, struct bu
 {
     struct submission checked = *how;
     struct job_search found = {.how = &checked};
+    struct buf code = BUF_EMPTY;
     int rc = 0;
 
     if (how->action == SUBMISSION_RELOAD) {
@@ -191,7 +251,7 @@ int server_deploy_code(struct server *s, const struct submission *how, struct bu
     if (how->action == SUBMISSION_RETIRE) {
         checked.code = bytes_str(how->job);
     } else {
-        rc = check_code(s, &checked, e);
+        rc = check_code(s, &checked, &code, e);
     }
     if (rc == 0) {
         rc = server_on_main(s, find_on_main, &found, e);
@@ -202,5 +262,6 @@ int server_deploy_code(struct server *s, const struct submission *how, struct bu
     if (rc == 0) {
         json_put_int(json, "revision", found.job->shards[0].revision);
     }
+    buf_deinit(&code);
     return rc;
 }

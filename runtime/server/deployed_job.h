@@ -33,6 +33,7 @@ struct deployed_job {
     _Atomic(const char *) file; // NULL while this process has none for the job
     atomic_bool is_remote;      // whether `leat deploy` or `leat retire` has changed it last
     atomic_bool is_merged;      // its file has turned out to be that of another job
+    atomic_bool is_refused;     // it was added for `leat deploy`, which has only failed so far
     bool is_hidden;             // its slots come after those of server_jobs; for the main thread
     _Atomic(struct deployed_job *) next;
     atomic_int n_shards;
@@ -76,7 +77,7 @@ void job_roster_adopt(struct server *s);
 struct deployed_job *job_roster_merge(struct deployed_job *job);
 // Orders the slots by job, with the hidden ones last. The caller holds the jobs' lock for writing.
 void job_roster_renumber(struct server *s);
-// Hides the jobs that are retired, with their routes, and shows those that no longer are.
+// Hides the jobs that are retired or have never got code, with their routes, and shows the others.
 void job_roster_tick(struct server *s);
 
 // --- deployed_job.c: rollouts ---

@@ -92,9 +92,11 @@ void job_roster_tick(struct server *s)
 {
     for (struct deployed_job *job = s->deployed; job != NULL; job = job->next) {
         bool is_retired = true, is_routed = false;
+        bool is_empty = job->is_refused && job->file == NULL;
 
         for (int i = 0; i < job->n_shards; i++) {
-            is_retired = is_retired && job->shards[i].is_retired;
+            is_retired = is_retired &&
+                         (job->shards[i].is_retired || (is_empty && job->shards[i].revision == 0));
             is_routed = is_routed || s->jobs[job->shards[i].slot]->routed;
         }
         if (is_retired != job->is_hidden || (is_retired && is_routed)) {

@@ -163,6 +163,18 @@ struct bytes script_code_file(struct bytes code)
     return view_item(&code, t) && bytes_eq_str(t[KIND], "job") ? t[PATH] : BYTES_NULL;
 }
 
+bool script_code_has_param(struct bytes code, const char *name)
+{
+    struct bytes t[TEXTS];
+    size_t n = strlen(name);
+
+    while (view_item(&code, t))
+        if (bytes_eq_str(t[KIND], "param") && t[CONTENT].n > n && t[CONTENT].p[n] == '=' &&
+            bytes_starts(t[CONTENT], bytes_str(name)))
+            return true;
+    return false;
+}
+
 static struct script_subject *take_subject(const struct bytes t[TEXTS], struct arena *a)
 {
     size_t n = t[PATH].n / sizeof(int32_t);

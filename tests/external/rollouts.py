@@ -3,6 +3,7 @@
 """Tests reloads, `leat deploy` and `leat retire`, with and without shards and replication."""
 import json
 import signal
+import struct
 import sys
 from pathlib import Path
 
@@ -112,6 +113,43 @@ class Remote(FailoverCase):
         server.file("sums.lua", self.code(more=MARK % 3))
         server.process.send_signal(signal.SIGHUP)
         self.expect_after_restart(server, 3)
+
+    def test_sent_code_reads_no_module_of_the_server(self):
+        server = self.local().start()
+        Path(server.folder, "lib").mkdir()
+        server.file("lib/private.lua", "return 7")
+
+        def send(top):
+            source = top + self.code(more="query 'mark' { sql = 'select ' .. n .. ' as n' }")
+            texts = ("job", "", f"{server.folder}/sent.lua", source)
+            return server.request("POST", "/v1/jobs/sums/deploy", b"".join(
+                struct.pack(">I", len(t.encode())) + t.encode() for t in texts))
+
+        self.assertIn("was not sent", send("local n = require 'private'\n").json["detail"])
+        send("local ok, found = pcall(require, 'private') local n = ok and found or 1\n")
+        self.expect_after_restart(server, 1)
+
+    def test_a_parameter_is_not_lost(self):
+        code = self.code(more="query 'mark' { sql = 'select ' .. param('n', '1') .. ' as n' }")
+        server = self.local("--param", "n=2")
+        server.args.append(server.file("sums.lua", code))
+        file = server.start().file("sent.lua", code)
+        self.assertIn("--param n=VALUE", self.command(server, "deploy", file, code=1).err)
+        self.expect_mark(server, 2)
+        self.command(server, "deploy", file, "--param", "n=3")
+        self.expect_mark(server, 3)
+        self.command(server, "retire", "sums")
+        del server.args[-3:]  # the parameter and the file
+        self.expect_after_restart(server, None)
+        self.assertIn("--param n=VALUE", self.command(server, "deploy", file, code=1).err)
+
+    @needs_test_build
+    def test_a_refused_first_deployment_leaves_no_job(self):
+        server = self.group.start(jobs={}, env={"LEAT_FAIL": "reload_start=eio@1"})
+        self.deploy(server, 1, code=1)
+        self.expect_mark(server, None)
+        self.deploy(server, 2)
+        self.expect_mark(server, 2)
 
     def test_a_token_needs_the_scope_for_the_job(self):
         server = Server(settings="return { auth = { by = { 'scram' } } }")
