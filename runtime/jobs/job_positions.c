@@ -67,6 +67,8 @@ static int add_versions(struct listing *l, const char *name)
     struct job_roles roles;
 
     job_roles_read(l->data_dir, name, &roles);
+    if (roles.retired != 0 && l->out->for_retention) // in a cluster, it still has a state log
+        return 0;
     int rc = add_version(l, name, JOB_RUNS);
     for (int i = 0; rc == 0 && l->out->for_retention && i < roles.n_kept; i++)
         rc = add_kept(l, name, roles.kept[i].version);

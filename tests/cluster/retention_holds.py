@@ -181,7 +181,8 @@ class SingleServer(unittest.TestCase):
 
 
 class ThreeNodes(unittest.TestCase):
-    def test_no_node_deletes_what_a_stopped_job_has_not_read(self):
+    def begin_stopped(self):
+        """Returns a cluster whose job has been stopped for longer than the retention."""
         fast = Path(self.enterContext(tempfile.TemporaryDirectory()), "fast")
         cluster = self.enterContext(Cluster(jobs={"sales.lua": STOPS}, settings=settings(),
                                             env=clock_env(fast, 15)))
@@ -194,7 +195,17 @@ class ThreeNodes(unittest.TestCase):
             node.kill()
             forget_clock(node)
         fast.touch()
-        cluster.start()
+        return cluster.start()
+
+    def test_a_retired_job_holds_nothing(self):
+        cluster = self.begin_stopped()
+        leader = cluster.leader()
+        await_problem(leader, "retention-waiting")
+        leat("retire", "sales", "--data", leader.data)
+        cluster.until("the input expires", lambda: start_of(leader, "in") == 2)
+
+    def test_no_node_deletes_what_a_stopped_job_has_not_read(self):
+        cluster = self.begin_stopped()
         for _ in range(2):
             leader = cluster.leader()
             for node in cluster.awake():
