@@ -111,8 +111,9 @@ static void delete_one(struct request *r, struct bytes name, struct uuid id, boo
                         bytes_starts(out->name, BYTES_LIT(JOB_STATE_TOPIC_PREFIX));
     if (is_state_log && c->uses_state_log(c->uses_state_log_arg, t->name)) {
         out->error_code = KAFKA_INVALID_TOPIC;
-        out->error_message = bytes_str("the topic is the state log of a running job: first remove "
-                                       "the job from the settings of every node, and restart them");
+        out->error_message =
+            bytes_str("the topic is the state log of a running job: first stop all "
+                      "nodes, and remove the job's file and directory from each");
     } else if (is_state_log && !broker_leads(r->broker)) { // the leader may run a job that we lack
         out->error_code = KAFKA_NOT_CONTROLLER;
         out->error_message =
