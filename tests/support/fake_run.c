@@ -203,6 +203,21 @@ void operator_touch(struct operator *o, const struct value *key, unsigned modes)
     (void)o, (void)key, (void)modes;
 }
 
+void operator_watch_forgotten(struct operator *o, const struct value *key)
+{
+    (void)o, (void)key;
+}
+
+void operator_watch_time(struct operator *o, int64_t time)
+{
+    (void)o, (void)time;
+}
+
+void run_reordered(struct operator *o, const char *fmt, ...)
+{
+    (void)o, (void)fmt;
+}
+
 size_t operator_memory_allowance(const struct operator *o)
 {
     return o->run->cache_bytes;
