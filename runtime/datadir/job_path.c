@@ -234,10 +234,15 @@ int job_path(const char *data_dir, const char *job, enum job_role role, struct a
     int rc, version = 0;
 
     job_roles_read(data_dir, job, &roles);
-    // The version that has the role, or else the highest one.
-    for (const int *v = job_databases(data_dir, job, a); *v != 0; v++)
-        if (*v == roles.of[role] || (*v > version && (version == 0 || version != roles.of[role])))
+    // The version that has the role, or else the running one, but never a retired one. Without
+    // roles, it is the highest one.
+    for (const int *v = job_databases(data_dir, job, a); *v != 0; v++) {
+        bool may_stand_in = roles.of[JOB_RUNS] == 0 ? *v > version
+                                                    : *v == roles.of[JOB_RUNS] && version == 0;
+
+        if (*v == roles.of[role] || may_stand_in)
             version = *v;
+    }
     if (version > 0) {
         *path = arena_printf(a, "%s/%d.db", dir, version);
         return 0;

@@ -64,7 +64,8 @@ int job_stored_shards(const char *data_dir, const char *job);
 const int *job_databases(const char *data_dir, const char *job, struct arena *a);
 // Returns "data/jobs/<job>/<version>.db", which the caller frees.
 char *job_version_path(const char *data_dir, const char *job, int version);
-// The file of the job's version in that role. LEAT_ENOTFOUND lists the jobs there are.
+// The file of the job's version in that role, or else that of the running version. Fails with
+// LEAT_ENOTFOUND, which for an unknown job lists the jobs there are.
 int job_path(const char *data_dir, const char *job, enum job_role role, struct arena *a,
              const char **path, struct err *e) LEAT_CHECKED;
 

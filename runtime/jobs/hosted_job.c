@@ -453,7 +453,7 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
     j->instance = in;
     if (j->understudy == NULL && j->http.gate == NULL) // a replicated job has its state log instead
         c.positions = in->positions = position_file_new(host->data_dir, j->plan);
-    if (c.positions != NULL && !v->used && v->other == 0)
+    if (c.positions != NULL && !v->used && (v->other == 0 || job_versions_may_recover(j->plan, v)))
         rc = position_file_adopt(c.positions, j->plan, store, e);
     if (j->understudy != NULL)
         rc = shadow_host_open(j->understudy, &c, in->io->source, e);

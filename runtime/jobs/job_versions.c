@@ -5,7 +5,9 @@
 #include "projections/jobfile.h"
 #include "projections/sinks/sink_queues.h"
 #include "runtime/jobs/retained_input_ranges.h"
+#include "runtime/jobs/rebuild/position_file.h"
 #include "runtime/datadir/job_path.h"
+#include "runtime/db/commit_gate.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/trace.h"
@@ -36,6 +38,17 @@ static int look_at(const char *data_dir, const struct plan *p, int version, stru
     return rc;
 }
 
+static bool has_position(const char *data_dir, const struct plan *p, int version)
+{
+    char *path = job_version_path(data_dir, plan_instance(p), version);
+    struct commit_gate *gate = commit_gate_of(path);
+    bool is_replicated = gate != NULL; // such a job does not keep its position up to date
+
+    commit_gate_release(gate);
+    heap_free(path);
+    return !is_replicated && position_file_version(data_dir, p) == version;
+}
+
 int job_versions_look(const char *data_dir, const struct plan *p, struct job_versions *out,
                       struct err *e)
 {
@@ -52,6 +65,9 @@ int job_versions_look(const char *data_dir, const struct plan *p, struct job_ver
     arena_deinit(&a);
     if (out->runs == 0)
         out->runs = out->used && p->version > out->other ? p->version : out->other;
+    // An unused file may be what a crash has left of the first attempt to recover.
+    if (out->lost || (out->runs == p->version && !out->used))
+        out->positioned = has_position(data_dir, p, out->runs);
     if (rc == 0 && p->rebuild.mute && !out->there &&
         job_versions_decide(p, out, NULL) == VERSION_ANEW) {
         char *old = job_version_path(data_dir, plan_instance(p), out->runs);
@@ -90,6 +106,21 @@ int job_versions_check_sinks(const char *data_dir, const struct plan *p,
     return rc;
 }
 
+bool job_versions_may_recover(const struct plan *p, const struct job_versions *v)
+{
+    return v->positioned && v->runs == p->version;
+}
+
+static void explain_duplicates(const struct plan *p, const struct job_versions *v, struct err *why)
+{
+    err_set(why, LEAT_EUNSUPPORTED,
+            "version %d of job %s would publish duplicates, because the database of version %d, "
+            "which ran last, is missing. Restore it, or %s",
+            p->version, p->job, v->runs,
+            v->positioned ? "run that version again, which recomputes it without duplicates"
+                          : "set rebuild = { outputs = \"publish\" } to accept duplicates");
+}
+
 enum version_start job_versions_decide(const struct plan *p, const struct job_versions *v,
                                        struct err *why)
 {
@@ -108,12 +139,8 @@ enum version_start job_versions_decide(const struct plan *p, const struct job_ve
                 p->version, p->job, v->runs);
         return VERSION_REFUSED;
     }
-    if (v->lost && publishes && (v->published || v->used)) {
-        err_set(why, LEAT_EUNSUPPORTED,
-                "version %d of job %s would publish duplicates, because the database of version "
-                "%d, which ran last, is missing. Restore it, or set rebuild = { outputs = "
-                "\"publish\" } to accept duplicates",
-                p->version, p->job, v->runs);
+    if (v->lost && publishes && (v->published || v->used) && !job_versions_may_recover(p, v)) {
+        explain_duplicates(p, v, why);
         return VERSION_REFUSED;
     }
     // A shard without records must wait like the others, whose switch may be held or abandoned.

@@ -21,6 +21,7 @@ struct job_versions {
     bool published;   // another version has published something
     int runs;         // the version that runs, or ran last; 0: none
     bool lost;        // the file of that version is gone
+    bool positioned;  // that file is gone or unused, and its published position is stored
     bool lacks;       // it would run at once unasked, although its inputs have lost records
     bool comparable;  // it would do so, but has tables, and its outputs have not changed
 };
@@ -38,6 +39,9 @@ int job_versions_unpublished(const char *data_dir, const struct plan *p, int ver
 // Fails with LEAT_EINVAL if the version that ran last has deliveries for a sink that `p` lacks.
 int job_versions_check_sinks(const char *data_dir, const struct plan *p,
                              const struct job_versions *v, struct err *e) LEAT_CHECKED;
+
+// Tests whether the version continues from its own published position, with a new database.
+bool job_versions_may_recover(const struct plan *p, const struct job_versions *v);
 
 // Decides how the version starts, without I/O. For VERSION_REFUSED, `why` says what to do.
 enum version_start job_versions_decide(const struct plan *p, const struct job_versions *v,

@@ -76,6 +76,18 @@ void position_file_free(struct position_store *s)
     heap_free(of(s));
 }
 
+int position_file_version(const char *data_dir, const struct plan *p)
+{
+    struct position_store *s = position_file_new(data_dir, p);
+    struct published_position stored = {0};
+    bool found = s != NULL && published_position_load(&stored, s, &(struct err){0}) == 0;
+    int version = found ? stored.version : 0;
+
+    published_position_deinit(&stored);
+    position_file_free(s);
+    return version;
+}
+
 static int adopt(struct store *s, const struct published_position *p, struct err *e)
 {
     struct store_commit c = {.now = clock_wall_ms(clock_system())};

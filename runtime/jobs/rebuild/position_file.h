@@ -10,8 +10,11 @@
 // Returns NULL for a job that has no use for a position.
 struct position_store *position_file_new(const char *data_dir, const struct plan *p);
 void position_file_free(struct position_store *s); // accepts NULL
-// Call it if no database of the job has been used. If the file shows that the job has run before,
-// `store` becomes the replacement of a lost database (engine/modes/lost_database.h).
+// Returns the version whose position is stored, or 0 if there is none that `p` could use.
+int position_file_version(const char *data_dir, const struct plan *p);
+// Call it if `store` is unused, and no other database has taken over from the position's. If the
+// file shows that the job has run before, `store` becomes the replacement of a lost database
+// (engine/modes/lost_database.h).
 int position_file_adopt(struct position_store *s, const struct plan *p, struct store *store,
                         struct err *e) LEAT_CHECKED;
 

@@ -21,6 +21,11 @@ from "in" :by "k" :process { on = function(v, ctx)
   return { total = ctx.state.total }
 end } :to "out"
 """
+AMOUNTS = TOTALS.replace('from "in"', """table "amounts" [[ n integer primary key, k text ]]
+query "sum" { sql = "select sum(n) as n from amounts" }
+local s = from "in"
+s:into "amounts"
+s""")
 DEADLINES = """job "j" { version = 1, edition = 4 }
 from "in" :by "k" :process {
   on = function(v, ctx) ctx.state.n = v.n; ctx:deadline("due", ctx.time + v.n) end,
@@ -336,6 +341,65 @@ class Doubts(Case):
         file.write_bytes(first)
         self.server.start()
         self.expect_doubt("up to 1 record that its topics have deleted may repeat")
+
+
+class AfterASwitch(Case):
+    def write_version(self, version):
+        self.server.file("job.lua", AMOUNTS.replace("version = 1", f"version = {version}"))
+
+    def remove_database(self):
+        self.server.terminate()
+        for file in Path(self.server.data, "jobs/j").glob("2.db*"):
+            file.unlink()
+
+    def setUp(self):
+        self.start(AMOUNTS, settings="return { sql = true }")
+        self.send(1)
+        self.expect(1)
+        self.write_version(2)
+        self.leat("switch", "j")
+        self.send(2)
+        self.expect(1, 3)
+        self.server.settled("j")
+        self.remove_database()
+
+    def test_the_retired_version_does_not_answer(self):
+        Path(self.server.data, "published/j").unlink()
+        self.assertIn("j/2.db, no longer exists", self.leat("query", "j", "select 1", code=1))
+        self.server.start()
+        self.assertIn("to accept duplicates", self.server.job("j")["why"])
+        self.assertIn("j/2.db, no longer exists", self.leat("query", "j", "select 1", code=1))
+        self.assertEqual(self.server.get("/q/j/sum").status, 404)
+        answer = self.server.request("POST", "/v1/jobs/j/sql", {"sql": "select 1"})
+        self.assertEqual(answer.status, 503, answer.body)
+
+    def test_the_running_version_recovers_and_can_be_rolled_back(self):
+        self.server.start()
+        self.send(4)
+        self.expect(1, 3, 7)
+        self.assertEqual(self.server.get("/q/j/sum").json, [{"n": 7}])
+        self.leat("rollback", "j")
+        self.send(8)
+        self.expect(1, 3, 7, 15)
+
+    def test_a_crash_has_left_an_unused_database(self):
+        self.server.env["LEAT_FAIL"] = "roles_renamed=kill#runs2"
+        self.server.launch()
+        self.server.process.wait(60)
+        self.assertTrue(Path(self.server.data, "jobs/j/2.db").exists())
+        self.server.env["LEAT_FAIL"] = ""
+        self.server.start()
+        self.send(4)
+        self.expect(1, 3, 7)
+
+    def test_another_version_is_refused_with_advice_that_works(self):
+        self.write_version(3)
+        self.server.start()
+        self.assertIn("run that version again", self.server.job("j")["why"])
+        self.write_version(2)
+        self.leat("reload", "j")
+        self.send(4)
+        self.expect(1, 3, 7)
 
 
 class Comparison(Case):
