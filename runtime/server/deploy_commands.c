@@ -36,7 +36,7 @@ static int reload_on_main(struct server *s, void *arg, struct err *e)
         const struct hosted_job *j = s->jobs[r->job->shards[0].slot];
 
         if (r->how->action == SUBMISSION_RELOAD) {
-            trace_job(TRACE_INFO, j->plan->job, "reloaded");
+            trace_job(TRACE_INFO, j->plan->job, "%s", submission_outcome_word(r->how));
         }
         deploy_report_reloaded(j, r->json);
     }

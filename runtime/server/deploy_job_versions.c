@@ -6,6 +6,8 @@
 //   the job file declares   the server runs
 //   the running version     the job file
 //   a rolled-back version   the running version, from the code stored in its database
+//   an older version,       the same, if that version's database does not fit the code
+//   with other code
 //   any other version       the stored code, and builds the new version beside it (see
 //                           job_versions.h for the cases in which it starts at once)
 //
@@ -19,9 +21,11 @@
 #include "runtime/server/failover/failover.h"
 #include "runtime/server/server_internal.h"
 #include "runtime/jobs/watch.h"
+#include "projections/jobfile.h"
 #include "projections/upgrade/missing_state.h"
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/storage/retention_holds.h"
@@ -31,8 +35,30 @@ enum { HURRY_MS = 2, HURRIES_PER_TICK = 250, PRUNE_MS = 60 * 1000 };
 // Whether a loaded job version starts at once, or is built while an older version runs.
 struct start_decision {
     int beside;          // the older version that keeps running; 0: there is none
-    struct err declined; // set if this version was rolled back and must not be rebuilt
+    struct err declined; // set if this version must not be built, as after its rollback
 };
+
+int deploy_check_older(const struct plan *p, const struct job_host *host, struct err *e)
+{
+    struct job_roles roles;
+
+    job_roles_read(host->data_dir, plan_instance(p), &roles);
+    if (p->version >= roles.of[JOB_RUNS] || p->version == roles.draft)
+        return 0;
+    char *path = job_version_path(host->data_dir, plan_instance(p), p->version);
+    struct jobfile_options o = {.path = path, .from_now = host->from_now, .drop = host->drop};
+    int rc = jobfile_may_open(p, &o, &(struct err){0});
+    heap_free(path);
+    if (rc != LEAT_EINVAL) // the rebuild reports other failures
+        return 0;
+    int64_t highest = max_i64(roles.of[JOB_RUNS], max_i64(roles.of[JOB_BUILDS], roles.declined));
+    for (int i = 0; i < roles.n_kept; i++)
+        highest = max_i64(highest, roles.kept[i].version);
+    return err_set(e, LEAT_EINVAL,
+                   "version %d has run with other code, and version %d has replaced it: set "
+                   "version = %lld to deploy this code",
+                   p->version, roles.of[JOB_RUNS], (long long)highest + 1);
+}
 
 static int decide_start(const struct hosted_job *j, const struct job_host *host,
                         struct start_decision *out, struct err *e)
@@ -51,8 +77,32 @@ static int decide_start(const struct hosted_job *j, const struct job_host *host,
                       p->version, v.runs, p->job);
     else if (rc != 0 || job_versions_decide(p, &v, NULL) != VERSION_BESIDE)
         return rc;
+    else
+        out->declined.code = deploy_check_older(p, host, &out->declined);
     out->beside = v.runs;
     return 0;
+}
+
+// Explains a declined version to the operator of a retired job, which `leat switch` cannot help.
+static int refuse_retired(const struct plan *p, const struct job_host *host, int runs,
+                          struct err *e)
+{
+    int rc = deploy_check_older(p, host, e);
+
+    return rc != 0 ? rc
+                   : err_set(e, LEAT_EINVAL,
+                             "version %d was rolled back, and the job stays retired: deploy a new "
+                             "version, or first version %d, which ran last",
+                             p->version, runs);
+}
+
+int deploy_check_retired(struct server *s, const struct hosted_job *j, struct err *e)
+{
+    struct job_host host = server_host(s);
+    struct start_decision p;
+    int rc = decide_start(j, &host, &p, e);
+
+    return rc == 0 && p.declined.code != 0 ? refuse_retired(j->plan, &host, p.beside, e) : 0;
 }
 
 // Creates, but does not start, the older `version` of the job, which runs while `j` is being built.
@@ -145,6 +195,8 @@ int deploy_reload(struct server *s, size_t i, struct hosted_job *j, const struct
 
     if (rc != 0 || p.beside == 0)
         return rc;
+    if (p.declined.code != 0 && deployed_job_of_slot(s, i)->shards[j->shard].is_retired)
+        return refuse_retired(j->plan, host, p.beside, e);
     if (!is_running(s->jobs[i], j->plan->job, p.beside)) {
         struct hosted_job *old = predecessor(s, j, p.beside);
 
@@ -270,9 +322,9 @@ int server_go_forward(struct server *s, size_t i, struct err *e)
     job_roles_read(s->config.data_dir, plan_instance(j->plan), &roles);
     bool replicated = failover_hosts(s, i); // the deployed code then stands for the job file
     bool saved = !replicated && j->loaded != watch_state(j->file);
-    bool current = roles.declined == 0 && !saved;
-    if (current && !rebuild_is_rollback(j->rebuild) && !rebuild_has_stopped(j->rebuild) &&
-        j->note[0] == 0)
+    // An earlier rollback or refusal is no reason to restart the build of the wanted version.
+    bool current = rebuild_is_active(j->rebuild) || (roles.declined == 0 && j->note[0] == 0);
+    if (current && !saved && !rebuild_is_rollback(j->rebuild) && !rebuild_has_stopped(j->rebuild))
         return 0;
     if (saved && names_version(s, j->file, roles.of[JOB_RUNS]))
         return err_set(e, LEAT_EINVAL,

@@ -118,6 +118,11 @@ bool deployed_shard_start_or_fail(struct hosted_job *j, const struct job_host *h
 
 // --- rollouts ---
 
+const char *submission_outcome_word(const struct submission *how)
+{
+    return how->is_remote ? "deployed" : "reloaded";
+}
+
 static int ask(struct deployed_job *job, int i, const struct submission *how, struct buf *out,
                struct err *e)
 {
@@ -255,7 +260,8 @@ static void retry_shard(struct deployed_job *job, int i)
     if (shard->is_behind) {
         trace_job(TRACE_WARN, job->label, "shard %d still lacks the deployed code: %s", i, e.text);
     } else if (shard->replica == NULL && !shard->is_retired) { // else its owner reports it
-        trace_job(TRACE_INFO, hosted_job_instance(job->server->jobs[shard->slot]), "reloaded");
+        trace_job(TRACE_INFO, hosted_job_instance(job->server->jobs[shard->slot]), "%s",
+                  submission_outcome_word(&job->wanted));
         server_audit_job(job->server, shard->slot, "ReloadJob");
     }
     buf_deinit(&result);

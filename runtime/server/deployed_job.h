@@ -88,6 +88,8 @@ int deployed_shard_start(struct hosted_job *j, const struct job_host *host,
 // Like deployed_shard_start, for a shard that keeps its slot, whose status then has the reason.
 bool deployed_shard_start_or_fail(struct hosted_job *j, const struct job_host *host);
 
+// Returns what the log says of a job that has taken the submission's code.
+const char *submission_outcome_word(const struct submission *how);
 // Rolls `how->code` out. `json` gets the result of the first shard that fails, or else of the
 // first.
 int deployed_job_roll_out(struct deployed_job *job, const struct submission *how, struct buf *json,

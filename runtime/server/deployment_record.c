@@ -57,7 +57,9 @@ int deployment_record_write(struct server *s, size_t i, const struct submission 
     struct job_roles roles;
     int rc = 0;
 
-    if ((j->db == NULL && !retires) || feature_level() < LEVEL_OF_DEPLOYMENT_RECORD) {
+    // The version that ran last may be unable to start, and is then only the base of a rebuild.
+    bool resumes = job->shards[j->shard].is_retired && rebuild_is_active(j->rebuild);
+    if ((j->db == NULL && !retires && !resumes) || feature_level() < LEVEL_OF_DEPLOYMENT_RECORD) {
         return 0;
     }
     job_roles_read(s->config.data_dir, plan_instance(p), &roles);
@@ -74,6 +76,31 @@ int deployment_record_write(struct server *s, size_t i, const struct submission 
     return rc;
 }
 
+static void end_retired(struct server *s, size_t i)
+{
+    server_end_shard(s, i);
+    pthread_rwlock_wrlock(&s->lock);
+    hosted_job_step(s->jobs[i], HOSTED_ON_NOT_OWNED, JOB_IS_RETIRED);
+    pthread_rwlock_unlock(&s->lock);
+}
+
+static bool is_retired(const struct server *s, size_t i)
+{
+    return deployed_job_of_slot(s, i)->shards[s->jobs[i]->shard].is_retired;
+}
+
+int deployment_record_enforce(struct server *s, size_t i, int rc, struct err *e)
+{
+    if (!is_retired(s, i) || s->jobs[i]->placeholder || s->jobs[i]->plan == NULL) {
+        return rc;
+    }
+    end_retired(s, i);
+    return rc != 0 ? rc
+                   : err_set(e, LEAT_EIO,
+                             "the deployment could not be recorded, so the job stays stopped: see "
+                             "the server's log, and deploy it again");
+}
+
 int deployment_record_retire(struct server *s, size_t i, struct err *e)
 {
     struct submission how = {.action = SUBMISSION_RETIRE, .is_remote = true};
@@ -81,15 +108,12 @@ int deployment_record_retire(struct server *s, size_t i, struct err *e)
     if (s->jobs[i]->plan == NULL) {
         return err_set(e, LEAT_EINVAL, "the job has not been loaded: %s", s->jobs[i]->why);
     }
-    if (deployed_job_of_slot(s, i)->shards[s->jobs[i]->shard].is_retired) {
+    if (is_retired(s, i) && s->jobs[i]->placeholder) {
         return 0;
     }
     int rc = deployment_record_write(s, i, &how, e);
     if (rc == 0) {
-        server_end_shard(s, i);
-        pthread_rwlock_wrlock(&s->lock);
-        hosted_job_step(s->jobs[i], HOSTED_ON_NOT_OWNED, JOB_IS_RETIRED);
-        pthread_rwlock_unlock(&s->lock);
+        end_retired(s, i);
         trace_job(TRACE_INFO, hosted_job_instance(s->jobs[i]), "retired");
     }
     return rc;

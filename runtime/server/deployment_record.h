@@ -25,6 +25,9 @@ int deployment_record_write(struct server *s, size_t i, const struct submission 
                             struct err *e) LEAT_CHECKED;
 // Records that the i-th job is retired, and ends it.
 int deployment_record_retire(struct server *s, size_t i, struct err *e) LEAT_CHECKED;
+// Ends the i-th job if it is still retired after a deployment, whose result is `rc`. Returns the
+// final result.
+int deployment_record_enforce(struct server *s, size_t i, int rc, struct err *e) LEAT_CHECKED;
 // Shows the record of a shard that this process owns to the other threads.
 void deployment_record_publish(struct deployed_job *job, int shard, const struct job_roles *roles);
 // For a job that is not replicated: appends the deployed code and returns 1 if the record overrides

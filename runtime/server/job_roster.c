@@ -232,12 +232,16 @@ bool job_roster_start_overridden(struct server *s, size_t i)
     struct err e = {0};
 
     job_roles_read(s->config.data_dir, plan_instance(j->plan), &roles);
-    if (job->file != NULL && roles.overrides != script_code_digest(j->plan->code, false)) {
+    bool has_changed =
+        job->file != NULL && roles.overrides != script_code_digest(j->plan->code, false);
+    if (has_changed && (roles.retired == 0 || deploy_check_retired(s, j, &e) == 0)) {
         return false;
     }
     hosted_job_make_placeholder(j);
     job->shards[j->shard].is_retired = roles.retired != 0;
-    if (job->file != NULL && j->shard == 0) {
+    if (has_changed) {
+        trace_job(TRACE_ERROR, plan_instance(j->plan), "not reloaded: %s", e.text);
+    } else if (job->file != NULL && j->shard == 0) {
         trace_job(TRACE_WARN, j->plan->job,
                   "%s has not changed since `leat %s`, so it is not deployed; `leat reload %s` "
                   "deploys it",

@@ -105,6 +105,11 @@ int deploy_reload(struct server *s, size_t i, struct hosted_job *j, const struct
                   struct err *e) LEAT_CHECKED;
 // Allows the version that was rolled back to be built again.
 int deploy_clear_declined(struct server *s, size_t i, struct err *e) LEAT_CHECKED;
+// Refuses a version below the running one, if its database was made for other code.
+int deploy_check_older(const struct plan *p, const struct job_host *host,
+                       struct err *e) LEAT_CHECKED;
+// Refuses a loaded version that would only make a retired job run its previous code.
+int deploy_check_retired(struct server *s, const struct hosted_job *j, struct err *e) LEAT_CHECKED;
 // Returns the plan that the slot is to run: that of a rebuild, or else its own, which may be NULL.
 const struct plan *server_newest_plan(const struct hosted_job *j);
 void deploy_tick(struct server *s, size_t i);

@@ -128,21 +128,36 @@ void server_complete_shards(struct deployed_job *job)
     }
 }
 
-// Checks that a running shard would accept the code as a change of its version.
+// Checks that a running or retired shard would accept the code for a version that it has.
 static int check_in_place(const struct hosted_job *running, const struct script_options *options,
                           const struct job_host *host, struct err *e)
 {
-    if (running->state != HOSTED_RUNNING)
+    struct job_roles roles = {.of[JOB_RUNS] = running->plan != NULL ? running->plan->version : 0};
+
+    if (running->placeholder) // its plan may be an outline
+        job_roles_read(host->data_dir, plan_instance(running->plan), &roles);
+    else if (running->state != HOSTED_RUNNING)
         return 0;
 
     struct hosted_job *j = hosted_job_new_like(running);
     int rc = hosted_job_load(j, options, e);
 
-    if (rc == 0 && j->plan->version == running->plan->version &&
-        strcmp(j->plan->job, running->plan->job) == 0)
-        rc = hosted_job_check(j, host, e);
+    if (rc == 0 && strcmp(j->plan->job, running->plan->job) == 0)
+        rc = j->plan->version == roles.of[JOB_RUNS] ? hosted_job_check(j, host, e)
+                                                    : deploy_check_older(j->plan, host, e);
     server_discard(j);
     return rc;
+}
+
+static int record_reload(struct server *s, size_t i, const struct submission *how, struct err *e)
+{
+    if (!how->is_remote) {
+        deployment_record_try(s, i, how);
+        return 0;
+    }
+    const struct plan *p = server_newest_plan(s->jobs[i]);
+    int rc = deployed_code_store(s->config.data_dir, plan_instance(p), p->version, how->code, e);
+    return rc == 0 ? deployment_record_write(s, i, how, e) : rc;
 }
 
 int server_ask_shard(struct server *s, size_t i, const struct submission *how, struct err *e)
@@ -158,15 +173,9 @@ int server_ask_shard(struct server *s, size_t i, const struct submission *how, s
     if (how->action == SUBMISSION_RETIRE)
         return deployment_record_retire(s, i, e);
     int rc = server_reload_with(s, i, &options, &host, e);
-    if (rc != 0 || failover_hosts(s, i))
+    if (failover_hosts(s, i))
         return rc;
-    if (!how->is_remote) {
-        deployment_record_try(s, i, how);
-        return 0;
-    }
-    const struct plan *p = server_newest_plan(s->jobs[i]);
-    rc = deployed_code_store(s->config.data_dir, plan_instance(p), p->version, how->code, e);
-    return rc == 0 ? deployment_record_write(s, i, how, e) : rc;
+    return deployment_record_enforce(s, i, rc == 0 ? record_reload(s, i, how, e) : rc, e);
 }
 
 int server_reload(struct server *s, size_t i, struct err *e)

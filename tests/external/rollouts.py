@@ -53,8 +53,8 @@ class Remote(FailoverCase):
         self.addCleanup(server.close)
         return server
 
-    def deploy(self, server, mark, *args, version=1, code=0):
-        file = server.file("sent.lua", self.code(version, more=MARK % mark))
+    def deploy(self, server, mark, *args, version=1, term="n", code=0):
+        file = server.file("sent.lua", self.code(version, term, more=MARK % mark))
         done = self.command(server, "deploy", file, "--json", *args, code=code)
         Path(file).unlink()
         return done
@@ -100,6 +100,90 @@ class Remote(FailoverCase):
         self.expect_mark(second, 3)
         self.group.processes[0].terminate()
         self.expect_mark(second, 3)
+
+    def refuse(self, server, advice, **job):
+        done = self.deploy(server, 9, code=1, **job)
+        self.assertIn(advice, done.out + done.err)
+
+    def feed(self, server, n):
+        if "--topic" in server.args and "--kafka" not in server.args:
+            leat("produce", f"{self.tag}.in", "--key", "k", "--data", server.data,
+                 stdin=json.dumps({"k": "a", "n": n}) + "\n")
+        else:
+            self.send(n)
+
+    def expect_total(self, server, total):
+        until(lambda: f"the total is {total}\n{server.trace()}",
+              lambda: total in [row["total"] for row in self.totals(server)])
+
+    @staticmethod
+    def totals(server):
+        answers = [server.get(f"/q/sums/total{tail}") for tail in ("", "?shard=0", "?shard=1")]
+        return [a.json[0] for a in answers if a.status == 200]
+
+    def expect_refused_while_retired(self, server, advice, **job):
+        """A job that ran unseen would log its second retirement."""
+        self.command(server, "retire", "sums")
+        retirements = server.trace().count(": retired")
+        self.refuse(server, advice, **job)
+        self.expect_mark(server, None)
+        self.command(server, "retire", "sums")
+        self.assertEqual(server.trace().count(": retired"), retirements)
+
+    def refusals(self, server):
+        self.deploy(server.start(), 1)
+        self.assertIn(": deployed", server.trace())
+        self.assertNotIn(": reloaded", server.trace())
+        self.feed(server, 1)
+        self.expect_total(server, 1)
+        self.expect_refused_while_retired(server, "Set version = 2", term="n * 7")
+        self.deploy(server, 2, version=2, term="n * 2")
+        self.command(server, "switch", "sums", "--accept")
+        self.refuse(server, "set version = 3", term="n * 7")
+        self.expect_refused_while_retired(server, "set version = 3", term="n * 7")
+        self.deploy(server, 2, version=2, term="n * 2")
+        self.command(server, "rollback", "sums")
+        self.expect_refused_while_retired(server, "first version 1", version=2, term="n * 2")
+        self.deploy(server, 1)
+        self.deploy(server, 2, version=2, term="n * 2")
+        self.command(server, "switch", "sums", "--accept")
+        self.expect_total(server, 2)
+
+    def test_refusals_on_one_server(self):
+        self.refusals(self.local())
+
+    def test_refusals_with_shards(self):
+        self.refusals(self.local("--shards", "sums=2"))
+
+    def test_refusals_with_replication(self):
+        self.refusals(self.group.add(jobs={}))
+
+    def rolled_back(self):
+        server = self.local().start()
+        self.deploy(server, 1)
+        self.feed(server, 1)
+        self.expect_total(server, 1)
+        self.deploy(server, 2, version=2)
+        self.command(server, "switch", "sums", "--accept")
+        self.command(server, "rollback", "sums")
+        return server
+
+    def test_a_start_with_a_rolled_back_file_leaves_a_job_retired(self):
+        server = self.rolled_back()
+        self.command(server, "retire", "sums")
+        server.args.append(server.file("sums.lua", self.code(2, more=MARK % 2)))
+        self.expect_after_restart(server, None)
+        self.assertIn("stays retired", server.trace())
+
+    def test_an_earlier_rollback_or_refusal_does_not_restart_a_build(self):
+        server = self.rolled_back()
+        code = self.code(3, more=MARK % 3).replace('select { "n" }', 'select { m = "n" }')
+        self.command(server, "deploy", server.file("sent.lua", code))
+        until(lambda: f"version 3 waits\n{server.trace()}",
+              lambda: "version 3 is ready and waits" in server.trace())
+        self.refuse(server, "rolled back", version=2)
+        self.command(server, "switch", "sums", "--accept")
+        self.assertEqual(server.trace().count("version 3 is being built"), 1)
 
     def test_only_a_changed_file_or_a_reload_replaces_deployed_code(self):
         server = self.local()

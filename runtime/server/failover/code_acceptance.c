@@ -111,7 +111,7 @@ static int reload(struct replicated_shard *shard, const struct submission *how, 
     }
     int rc = takeover_apply(shard, how, e);
     if (rc == 0) {
-        trace_job(TRACE_INFO, shard->instance, "reloaded");
+        trace_job(TRACE_INFO, shard->instance, "%s", submission_outcome_word(how));
         server_audit_job(s, shard->slot, "ReloadJob");
     }
     return rc;
@@ -147,6 +147,8 @@ static int check(struct replicated_shard *shard, const struct submission *how, s
     host.drop = how->drop;
     if (rc == 1) {
         rc = hosted_job_check(j, &host, e);
+    } else if (rc == 0) {
+        rc = deploy_check_older(j->plan, &host, e);
     }
     server_discard(j);
     return rc;

@@ -60,7 +60,7 @@ int takeover_apply(struct replicated_shard *shard, const struct submission *how,
         err_clear(&shard->failure);
         rc = deployment_record_write(shard->server, shard->slot, how, e);
     }
-    return rc;
+    return deployment_record_enforce(shard->server, shard->slot, rc, e);
 }
 
 int failover_reload_deployed(struct server *s, size_t i, struct err *e)
