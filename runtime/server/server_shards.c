@@ -132,7 +132,10 @@ void server_complete_shards(struct deployed_job *job)
 static int check_in_place(const struct hosted_job *running, const struct script_options *options,
                           const struct job_host *host, struct err *e)
 {
-    struct job_roles roles = {.of[JOB_RUNS] = running->plan != NULL ? running->plan->version : 0};
+    if (running->plan == NULL)
+        return 0;
+
+    struct job_roles roles = {.of[JOB_RUNS] = running->plan->version};
 
     if (running->placeholder) // its plan may be an outline
         job_roles_read(host->data_dir, plan_instance(running->plan), &roles);
