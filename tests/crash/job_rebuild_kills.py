@@ -199,10 +199,10 @@ def kill_at(server: Server, step: str, verb: str, version: int, read: int) -> in
 
 def kill_everywhere(server: Server, read: int, both_ways: bool) -> None:
     """Kills the server at each step of a version change, while alternately switching to version 3
-    and rolling back to version 2."""
+    and rolling back to version 1."""
     steps = [s for s in STEPS for _ in range(1 + both_ways)]
     for i, step in enumerate(steps):
-        read = kill_at(server, step, *(("rollback", 2) if i % 2 else ("switch", 3)), read)
+        read = kill_at(server, step, *(("rollback", 1) if i % 2 else ("switch", 3)), read)
     print(f"{len(steps)} kills, at {', '.join(STEPS)}")
 
 

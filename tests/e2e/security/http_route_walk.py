@@ -28,6 +28,7 @@ TOKENS = {
     "command": ("--command", "shop"),
     "elsewhere": ("--command", "vault"),
     "metrics": ("--metrics",),
+    "deploy": ("--deploy", "shop"),
     "admin": ("--admin",),
 }
 USERS = {
@@ -49,6 +50,7 @@ SCOPES = {
     "produce": PEOPLE | {"other", "produce", "both"},
     "command": PEOPLE | {"command", "elsewhere"},
     "metrics": {"metrics", "Operator"},
+    "deploy": {"deploy", "Operator"},
     "admin": {"Operator"},
 }
 WRITERS = {"produce", "both", "Writer", "Owner"}
@@ -60,6 +62,7 @@ PERMISSIONS = {
     "query-job": READERS | {"query", "Owner"},
     "read-job": READERS | {"Owner"},
     "command-job": {"command", "Writer", "Owner"},
+    "deploy-job": {"deploy", "Operator"},
     "describe-topic": READERS | {"Writer", "Owner"},
     "read-topic": READERS | {"Owner"},
     "write-topic": WRITERS,
@@ -211,7 +214,8 @@ class Walk(unittest.TestCase):
             scope, name = route.get("x-leat-scope"), f"{verb.upper()} {path}"
             self.assertEqual(scope == "none", name in PUBLIC, name)
             if verb != "get" and route["operationId"] not in READING_POSTS:
-                self.assertIn(scope, ("admin", "produce", "command", "login", "none"), name)
+                self.assertIn(scope, ("admin", "deploy", "produce", "command", "login", "none"),
+                              name)
             for resource in set(re.findall(r"\{(\w+)\}", path)) & set(NAMES):
                 self.assertTrue(route["x-leat-permission"].endswith(resource), name)
 

@@ -82,6 +82,9 @@ class Walk(unittest.TestCase):
         self.server.file("shop.lua", JOB.replace("order by id", "order by n"))
         self.expect("shop", "reload", "shop")
         self.expect("", "backup", "backups")
+        self.server.file("more.lua", 'job "more" { edition = 4 } from "in" :to "more.out"')
+        self.expect("deployed", "deploy", "more.lua")
+        self.expect("retired", "retire", "more")
 
 
 class Local(Walk):
