@@ -19,4 +19,8 @@ EXPECTED: list[tuple[str, str]] = [
         r"query scanners/gates",
         "a table that lacks the deleted rows of an outbox is not reported as incomplete",
     ),
+    (
+        r"\[Restore\(job='all'\)\]: owed: webhook /orders\[o\d+\] repeats .*'Expired'",
+        "a deadline that fires again after a restore gives its event's delivery another id",
+    ),
 ]

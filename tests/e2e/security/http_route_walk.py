@@ -28,7 +28,7 @@ TOKENS = {
     "command": ("--command", "shop"),
     "elsewhere": ("--command", "vault"),
     "metrics": ("--metrics",),
-    "deploy": ("--deploy", "shop"),
+    "deploy": ("--deploy", "shop*"),
     "admin": ("--admin",),
 }
 USERS = {
@@ -84,6 +84,8 @@ EXAMPLES = {"string": "0", "integer": 0, "array": [], "object": {}, "boolean": F
 
 def request_of(path, verb, route):
     """Returns a request for a route of /openapi.json that passes the validation of its fields."""
+    if route["operationId"] == "retire_job":  # the other routes need their job
+        path = path.replace("{job}", "shop-absent")
     path = re.sub(r"\{(\w+)\}", lambda m: NAMES.get(m[1], "0"), path)
     schema = route.get("requestBody", {}).get("content", {}).get("application/json", {})
     fields = schema.get("schema", {}).get("properties", {})
