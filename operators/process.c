@@ -61,11 +61,18 @@ struct process {
 #define GENERATION_SHIFT 32
 #define JOB_VERSION(v) ((v) & ((INT64_C(1) << GENERATION_SHIFT) - 1))
 
+static int64_t disorder_of(const struct plan *p, const struct plan_node *n);
+
+// A window's results are in order, but one comes before a timer of its own time.
 static enum search_step add_disorder(const struct plan *p, struct plan_edge edge, void *arg)
 {
     int64_t *most = arg;
 
-    (void)p;
+    if (edge.port == OUT_FINAL || (edge.port == OUT_MAIN && plan_node_slides(edge.from))) {
+        if (*most == 0 && disorder_of(p, edge.from) > 0)
+            *most = 1;
+        return SEARCH_SKIP;
+    }
     if (edge.from->kind == NODE_SOURCE && edge.from->source.disorder_ms > *most)
         *most = edge.from->source.disorder_ms;
     return plan_node_sorts(edge.from) ? SEARCH_SKIP : SEARCH_CONTINUE;
