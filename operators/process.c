@@ -61,21 +61,32 @@ struct process {
 #define GENERATION_SHIFT 32
 #define JOB_VERSION(v) ((v) & ((INT64_C(1) << GENERATION_SHIFT) - 1))
 
-static int64_t disorder_of(const struct plan *p, const struct plan_node *n);
-
-// A window's results are in order, but one comes before a timer of its own time.
 static enum search_step add_disorder(const struct plan *p, struct plan_edge edge, void *arg)
 {
     int64_t *most = arg;
 
-    if (edge.port == OUT_FINAL || (edge.port == OUT_MAIN && plan_node_slides(edge.from))) {
-        if (*most == 0 && disorder_of(p, edge.from) > 0)
-            *most = 1;
-        return SEARCH_SKIP;
-    }
+    (void)p;
     if (edge.from->kind == NODE_SOURCE && edge.from->source.disorder_ms > *most)
         *most = edge.from->source.disorder_ms;
     return plan_node_sorts(edge.from) ? SEARCH_SKIP : SEARCH_CONTINUE;
+}
+
+// Like add_disorder, but a window's results are in order unless they get another time. A sliding
+// window's result comes before a timer of its own time.
+static enum search_step add_disorder_after_windows(const struct plan *p, struct plan_edge edge,
+                                                   void *arg)
+{
+    bool slides = edge.port == OUT_MAIN && plan_node_slides(edge.from);
+    int64_t *most = arg, before = 0;
+
+    if (edge.port == OUT_FINAL)
+        return SEARCH_SKIP;
+    if (edge.from->n_inputs == 0 || !(slides || plan_node_sets_time(edge.from)))
+        return add_disorder(p, edge, arg);
+    (void)plan_search_upstream(p, edge.from, add_disorder, &before);
+    before = slides && before > 0 ? 1 : before;
+    *most = before > *most ? before : *most;
+    return SEARCH_SKIP;
 }
 
 // The largest disorder of the sources whose records reach the node without being sorted.
@@ -84,7 +95,7 @@ static int64_t disorder_of(const struct plan *p, const struct plan_node *n)
     int64_t most = 0;
 
     if (!plan_node_sorts(n))
-        (void)plan_search_upstream(p, n, add_disorder, &most);
+        (void)plan_search_upstream(p, n, add_disorder_after_windows, &most);
     return most;
 }
 

@@ -23,6 +23,14 @@ from "sales" { disorder = "3s", idle = "2m" }
     end,
   } :where "k == 'b'" :to "bursts"
 
+from "visits" { disorder = "3s", idle = "2m" }
+  :join(prices, { as = "price", wait = "1m", at = "$time" })
+  :window { size = "5s" } :aggregate { n = count() } :final() :by "'all'"
+  :process {
+    on = function(_, ctx) ctx:timer("next", ctx.time + 5000) end,
+    timer = function(_, ctx) return { at = ctx.time - T0 } end,
+  } :to "ticks"
+
 local function send(t, topic, k, at)
   t:send(topic, { k = k, price = 1 }, { key = k, time = T0 + at })
 end
@@ -35,4 +43,14 @@ test("two sales that are further apart than the timer", function(t)
   send(t, "sales", "c", 32500)
   t:advance "3h"
   t:expect("bursts", { { n = 1 }, { n = 1 } })
+end)
+
+test("a timer fires before a final result of its own time", function(t)
+  send(t, "prices", "b", 2000)
+  send(t, "prices", "c", 10500)
+  send(t, "visits", "b", 20000)
+  send(t, "visits", "b", 25000)
+  send(t, "visits", "c", 40000)
+  t:advance "3h"
+  t:expect("ticks", { { at = 29999 }, { at = 34999 }, { at = 49999 } })
 end)
