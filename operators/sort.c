@@ -134,14 +134,11 @@ static int64_t rank_of(const struct sort *s, const struct event *ev)
     return ev->time;
 }
 
-// Tests whether two tied records may be made of one pair, or look like two records of one
-// partition that no join has paired.
-static bool are_ordered_by_input(const struct sort *s, const struct event *a, const struct event *b)
+// Tests whether two tied records may be made of one pair.
+static bool are_copies(const struct sort *s, const struct event *a, const struct event *b)
 {
-    if (!bytes_eq(a->topic, b->topic) || a->partition != b->partition)
-        return false;
-    return ((s->kinds & SORTS_COPIES) && a->offset >= 0 && a->offset == b->offset) ||
-           ((s->kinds & SORTS_OTHERS) && a->timestamp >= a->time);
+    return (s->kinds & SORTS_COPIES) && a->offset >= 0 && a->offset == b->offset &&
+           a->partition == b->partition && bytes_eq(a->topic, b->topic);
 }
 
 // Warns if only the order of arrival separates two different pairs. `ready` is sorted.
@@ -150,7 +147,7 @@ static void check_ties(struct sort *s, const struct ready *ready, size_t n)
     for (size_t i = 1; i < n && (s->kinds & SORTS_PAIRS); i++) {
         const struct event *a = &ready[i - 1].event, *b = &ready[i].event;
 
-        if (ready[i - 1].rank != ready[i].rank || are_ordered_by_input(s, a, b) ||
+        if (ready[i - 1].rank != ready[i].rank || are_copies(s, a, b) ||
             value_eq(&a->view.root, &b->view.root, &s->arena))
             continue;
         run_reordered(&s->op, "pairs of a stream join have the same key and the same times, so "

@@ -147,6 +147,9 @@ class Reordered(unittest.TestCase):
         self.check(PAIRS, first + send("a", 7, "n = 2", "other"), None)
         both = send("a", 5, "n = 1", "other") + send("a", 5, "n = 2", "other", partition=1)
         self.check(PAIRS, both + send("a", 9, "n = 0"), "in sort: pairs")
+        merged = PAIRS.replace(":sort()", ':merge(from "more") :sort()')
+        self.check(merged, send("a", 5, "n = 0") + send("a", 5, "n = 1", "other")
+                   + send("a", 5, "n = 2", "other"), "in sort: pairs")
         twice = PAIRS.replace(":sort()", ":flatmap(function() return { { 1 }, { 2 } } end) :sort()")
         self.check(twice, first, None)
 
