@@ -71,8 +71,8 @@ static enum search_step add_disorder(const struct plan *p, struct plan_edge edge
     return plan_node_sorts(edge.from) ? SEARCH_SKIP : SEARCH_CONTINUE;
 }
 
-// Like add_disorder, but a window's results are in order unless they get another time. A sliding
-// window's result comes before a timer of its own time.
+// Adds the disorder of the sources upstream. A window's results have none, unless they get another
+// time. Those of a sliding window keep 1 ms, so that they come before a timer of their own time.
 static enum search_step add_disorder_after_windows(const struct plan *p, struct plan_edge edge,
                                                    void *arg)
 {

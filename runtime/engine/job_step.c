@@ -363,7 +363,7 @@ static int work(struct job *j, struct err *e)
 
 // Emits the net changes at the end of a part. All parts of a transaction have the same time, and a
 // row can get the same value in several, so the ids of their deliveries need the part's number.
-// Likewise, what follows from a numbered change of a view needs that number.
+// A delivery that follows from a numbered change of a view also needs that change's number.
 static int emit_net_changes(struct job *j, int (*emit)(struct run *r, struct err *e), struct err *e)
 {
     uint64_t outer = run_set_occurrence(&j->run, j->whole.n_spills + j->run.view_occurrence);

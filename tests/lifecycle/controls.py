@@ -171,7 +171,7 @@ def exit_without_advice(life):
 
 
 def sabotage_file(life, old: str, new: str):
-    """Makes the operator deploy code that differs from what the model is told."""
+    """Makes the operator deploy code that differs from the edit that the model expects."""
     m = life.choose("leader")
     real = m.write
     m.write = lambda name, text: real(name, text.replace(old, new))

@@ -76,7 +76,8 @@ static void add_watch(struct tracer *t, struct watch w)
     ARRAY_PUSH(all->items, all->n, all->cap, w);
 }
 
-// A window is left out, because it counts the record as late. A dedupe knows better itself.
+// Tests whether the watermark alone can change a key's state. Most windows count the record as late
+// instead, and a dedupe calls operator_watch_forgotten.
 static bool acts_on_watermark(const struct plan_node *n)
 {
     const struct operator_effects *of = &n->effects->of;
@@ -93,7 +94,7 @@ static bool is_held(const struct holder *h, uint64_t entity)
     return false;
 }
 
-// The note of an overwritten key exists anyway.
+// A key that the record overwrites needs no note of its own, because its touch leaves one.
 void reordering_watch_key(struct tracer *t, const struct touch *x, const struct operator *o)
 {
     struct watch w = {.entity = x->entity, .watched = UINT64_MAX, .node = o->node};
