@@ -50,7 +50,9 @@ def crash_repeatedly(n: int, workload: Workload, server: Server,
 
 def run_directory(n: int, pg: Postgres, data: str, cut: Callable[[], None], seed: int,
                   control: str | None) -> Counter[str]:
-    with closing(Workload(pg.database(), seed)) as workload:
+    # That control removes a delivery before its response, so its replies are always empty.
+    has_replies = control != "sink_remove_at_submit"
+    with closing(Workload(pg.database(), seed, has_replies)) as workload:
         server = Server(*TOPICS, data=data, settings=workload.settings,
                         env={"LEAT_FAIL": control or ""})
         server.args.append(server.file("ship.lua", JOB))

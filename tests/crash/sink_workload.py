@@ -41,8 +41,9 @@ totals:postgres("bi", { table = "totals" })
 class Workload:
     """The producer, the receiver and the PostgreSQL database of one data directory or cluster."""
 
-    def __init__(self, database: Session, seed: int) -> None:
+    def __init__(self, database: Session, seed: int, has_replies: bool = True) -> None:
         self.database, self.random = database, random.Random(seed)
+        self.has_replies = has_replies
         self.bodies: dict[str, set[bytes]] = defaultdict(set)
         self.arrivals: list[tuple[int, bool]] = []  # a record's number, and whether it was accepted
         self.receiver = Receiver(self.respond).start()
@@ -171,7 +172,8 @@ class Workload:
         if len(records) != self.sent:
             raise Violation(f"the input has {len(records)} of {self.sent} records")
         self.check_receiver(records)
-        self.check_replies(address, records)
+        if self.has_replies:
+            self.check_replies(address, records)
         self.check_postgres(records)
         accepted = sum(was_accepted for _, was_accepted in self.arrivals)
         return Counter(records=len(records), requests=len(self.arrivals),
