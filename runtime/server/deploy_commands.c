@@ -8,7 +8,6 @@
 #include "projections/views/view_row_types.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/trace.h"
-#include "runtime/jobs/deployed_code.h"
 #include "runtime/record/json_put.h"
 #include "runtime/schema/schema_lookup_blocking.h"
 #include "runtime/server/deploy_report.h"
@@ -31,7 +30,10 @@ static int reload_on_main(struct server *s, void *arg, struct err *e)
     if (deployed_job_is_replicated(r->job)) {
         return err_set(e, LEAT_EBUSY, "the job has only just been loaded: repeat the command");
     }
-    int rc = server_roll_out(r->job, r->how, e);
+    int rc = deployment_record_check_params(s, r->job->shards[0].slot, r->how, e);
+    if (rc == 0) {
+        rc = server_roll_out(r->job, r->how, e);
+    }
     if (rc == 0) {
         const struct hosted_job *j = s->jobs[r->job->shards[0].slot];
 
@@ -100,45 +102,12 @@ static int find_on_main(struct server *s, void *arg, struct err *e)
     return f->is_new ? job_roster_add(s, f->how->job, &f->job, e) : 0;
 }
 
-// Refuses code that would use its default for a parameter for which the job has a value now.
-static int check_params(struct server *s, const struct plan *p, const struct script_asked *asked,
-                        struct err *e)
-{
-    struct hosted_job *j = server_job(s, p->job);
-    struct buf code = BUF_EMPTY;
-    int rc = 0;
-
-    if (j != NULL && j->plan != NULL) {
-        buf_append_bytes(&code, j->plan->code);
-    }
-    if ((j == NULL || j->placeholder) && // such as a retired job without a file
-        !replication_options_include(&s->config.replication, p->job)) {
-        (void)!running_code_load(s->config.data_dir, plan_instance(p), &code, &(struct err){0});
-    }
-    hosted_job_release(j);
-    for (int i = 0; i < asked->n && rc == 0; i++) {
-        const char *name = asked->names[i];
-
-        if (script_code_has_param(buf_bytes(&code), name) &&
-            !script_code_has_param(p->code, name)) {
-            rc = err_set(e, LEAT_EINVAL,
-                         "job %s has a value for the parameter %s, which this deployment would "
-                         "replace by the default: give `leat deploy` --param %s=VALUE",
-                         p->job, name, name);
-        }
-    }
-    buf_deinit(&code);
-    return rc;
-}
-
-static int load_sent(const struct server *s, struct bytes code, struct script_asked *asked,
-                     struct plan **out, struct err *e)
+static int load_sent(const struct server *s, struct bytes code, struct plan **out, struct err *e)
 {
     const struct script_options *own = &s->config.script;
     struct catalog_blocking blocking;
     struct script_options o = {.code = code,
                                .is_untrusted = true,
-                               .asked = asked,
                                .editions = own->editions,
                                .permissions = own->permissions,
                                .shards = own->shards,
@@ -157,16 +126,15 @@ static int load_sent(const struct server *s, struct bytes code, struct script_as
 // into `code`, which has the registry's schemas. The caller's permission is for the name in `how`.
 static int check_code(struct server *s, struct submission *how, struct buf *code, struct err *e)
 {
-    struct script_asked asked = {.n = 0};
     struct plan *p = NULL;
-    int rc = load_sent(s, how->code, &asked, &p, e);
+    int rc = load_sent(s, how->code, &p, e);
 
     if (rc != 0) {
         return rc;
     }
-    rc = strcmp(p->job, how->job) == 0
-             ? check_params(s, p, &asked, e)
-             : err_set(e, LEAT_EINVAL, "the code declares job %s, and not %s", p->job, how->job);
+    if (strcmp(p->job, how->job) != 0) {
+        rc = err_set(e, LEAT_EINVAL, "the code declares job %s, and not %s", p->job, how->job);
+    }
     buf_append_bytes(code, p->code);
     how->code = buf_bytes(code);
     how->version = p->version;

@@ -5,6 +5,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/jobs/deploy_preview.h"
 #include "runtime/server/failover/failover_internal.h"
+#include "scripts/code_size.h"
 
 enum { NO_FILE = 2 }; // no digest is even
 
@@ -73,6 +74,58 @@ int deployment_record_write(struct server *s, size_t i, const struct submission 
     if (rc == 0) {
         deployment_record_publish(job, j->shard, &roles);
     }
+    return rc;
+}
+
+// Returns a parameter that `p` reads without a value, and for which `code` has one; or NULL.
+static const char *lost_param(const struct plan *p, const struct script_asked *asked,
+                              struct bytes code)
+{
+    for (int i = 0; i < asked->n; i++) {
+        if (script_code_has_param(code, asked->names[i]) &&
+            !script_code_has_param(p->code, asked->names[i])) {
+            return asked->names[i];
+        }
+    }
+    return NULL;
+}
+
+int deployment_record_check_params(struct server *s, size_t i, const struct submission *how,
+                                   struct err *e)
+{
+    const struct hosted_job *j = s->jobs[i];
+    struct script_options options = s->config.script;
+    struct script_asked asked = {.n = 0};
+    struct buf running = BUF_EMPTY, wanted = BUF_EMPTY;
+
+    if (!how->is_remote || how->action == SUBMISSION_RETIRE) {
+        return 0;
+    }
+    options.code = how->code;
+    options.asked = &asked;
+    struct hosted_job *sent = hosted_job_new_like(j);
+    if (hosted_job_load(sent, &options, &(struct err){0}) != 0) {
+        server_discard(sent);
+        return 0; // the rollout reports it
+    }
+    const struct plan *p = sent->plan;
+    (void)!running_code_load(s->config.data_dir, plan_instance(p), &running, &(struct err){0});
+    (void)!deployed_code_load(s->config.data_dir, plan_instance(p), &wanted, &(struct err){0});
+    const struct bytes codes[] = {buf_bytes(&running), buf_bytes(&wanted),
+                                  j->plan != NULL ? server_newest_plan(j)->code : BYTES_NULL};
+    const char *name = NULL;
+    for (size_t k = 0; k < ARRAY_LEN(codes) && name == NULL; k++) {
+        name = lost_param(p, &asked, codes[k]);
+    }
+    int rc = name == NULL ? 0
+                          : err_set(e, LEAT_EINVAL,
+                                    "job %s has a value for the parameter %s, which this "
+                                    "deployment would replace by the default: give `leat deploy` "
+                                    "--param %s=VALUE",
+                                    p->job, name, name);
+    buf_deinit(&running);
+    buf_deinit(&wanted);
+    server_discard(sent);
     return rc;
 }
 

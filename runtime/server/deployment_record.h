@@ -23,6 +23,10 @@ struct job_roles;
 // `how` is the deployment that has just been applied, or NULL.
 int deployment_record_write(struct server *s, size_t i, const struct submission *how,
                             struct err *e) LEAT_CHECKED;
+// Refuses code from `leat deploy` that would use its default for a parameter for which the i-th job
+// has a value, in the version that runs or in the one that is wanted. Only the owner knows both.
+int deployment_record_check_params(struct server *s, size_t i, const struct submission *how,
+                                   struct err *e) LEAT_CHECKED;
 // Records that the i-th job is retired, and ends it.
 int deployment_record_retire(struct server *s, size_t i, struct err *e) LEAT_CHECKED;
 // Ends the i-th job if it is still retired after a deployment, whose result is `rc`. Returns the

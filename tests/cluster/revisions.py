@@ -138,6 +138,17 @@ class AnyNode(Case):
         lacking.start()
         self.expect_no_failure_tolerated(f"node {lacking.number} cannot load the deployed code")
 
+    def test_code_whose_postgres_address_one_node_lacks_is_refused(self):
+        leader = self.begin(settings='return { sinks = { bi = { postgres = "file:bi.url" } } }')
+        lacking = self.cluster.followers()[0]
+        for node in self.cluster.nodes:
+            if node is not lacking:
+                node.file("bi.url", "postgres://127.0.0.1:1/bi")
+        append = 'moves:postgres("bi", { table = "log", columns = "n integer" })'
+        file = leader.file("sent.lua", job_code(more=append))
+        self.assertIn(f"{lacking.peer} could not run job sums: sink bi",
+                      self.command(leader, "deploy", file, "--from-now", code=1).err)
+
     def test_a_new_job_is_deployed_and_retired_through_a_follower(self):
         leader = self.begin()
         follower = self.cluster.followers()[0]

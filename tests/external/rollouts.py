@@ -14,6 +14,7 @@ from tests.support.runner import needs_test_build
 from tests.support.server import Server, leat, until
 
 MARK = "query 'mark' { sql = 'select %d as n', merge = 'select min(n) as n from rows' }"
+MARK_BY_PARAMETER = "query 'mark' { sql = 'select ' .. param('n', '1') .. ' as n' }"
 
 
 def marks(server):
@@ -214,7 +215,7 @@ class Remote(FailoverCase):
         self.expect_after_restart(server, 1)
 
     def test_a_parameter_is_not_lost(self):
-        code = self.code(more="query 'mark' { sql = 'select ' .. param('n', '1') .. ' as n' }")
+        code = self.code(more=MARK_BY_PARAMETER)
         server = self.local("--param", "n=2")
         server.args.append(server.file("sums.lua", code))
         file = server.start().file("sent.lua", code)
@@ -226,6 +227,26 @@ class Remote(FailoverCase):
         del server.args[-3:]  # the parameter and the file
         self.expect_after_restart(server, None)
         self.assertIn("--param n=VALUE", self.command(server, "deploy", file, code=1).err)
+
+    def test_the_owner_knows_the_parameters_of_a_retired_job(self):
+        server = self.group.start(jobs={})
+        file = server.file("sent.lua", self.code(more=MARK_BY_PARAMETER))
+        self.command(server, "deploy", file, "--param", "n=2")
+        self.command(server, "retire", "sums")
+        self.expect_after_restart(server, None)
+        until("the deployment is refused", lambda: "--param n=VALUE" in
+              self.command(server, "deploy", file, code=1).err)
+
+    def test_a_version_that_is_being_built_has_parameters_too(self):
+        server = self.local().start()
+        self.deploy(server, 1)
+        self.feed(server, 1)
+        self.expect_total(server, 1)
+        held = self.code(2, more=MARK_BY_PARAMETER).replace('select { "n" }', 'select { m = "n" }')
+        file = server.file("sent.lua", held)
+        self.command(server, "deploy", file, "--param", "n=2")
+        self.assertIn("--param n=VALUE", self.command(server, "deploy", file, code=1).err)
+        self.expect_mark(server, 1)
 
     @needs_test_build
     def test_a_refused_first_deployment_leaves_no_job(self):

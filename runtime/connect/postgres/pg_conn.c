@@ -183,6 +183,15 @@ static int find_address(const char *given, char out[ADDRESS_SIZE], struct err *e
     return 0;
 }
 
+int pg_conn_find_address(const char *given, struct err *e)
+{
+    char address[ADDRESS_SIZE];
+    int rc = find_address(given, address, e);
+
+    explicit_bzero(address, sizeof address);
+    return rc;
+}
+
 // Validates the address, so that libpq's errors cannot leak the password: libpq quotes an address
 // that it cannot parse, and takes part of a password with a bare @ or / for the host or database.
 static int check_address(struct pg_connection *l, const char *address, struct err *e)

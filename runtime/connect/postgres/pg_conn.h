@@ -29,6 +29,8 @@ struct pg_conn_options {
 // query, after which the connection can only be closed.
 typedef int pg_row_cb(void *arg, const struct bytes *cells, int n, struct err *e);
 
+// Tests whether this process can read the address that `given` names. It does not connect.
+int pg_conn_find_address(const char *given, struct err *e) LEAT_CHECKED;
 // Connects. Returns LEAT_EINVAL for a connection pooler, before changing any session setting.
 int pg_conn_open(struct pg_connection **out, const struct pg_conn_options *o,
                  struct err *e) LEAT_CHECKED;

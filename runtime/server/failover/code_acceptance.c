@@ -202,6 +202,10 @@ static int apply_on_main(struct server *s, void *arg, struct err *e)
     if (rc <= 0) {
         return rc;
     }
+    rc = deployment_record_check_params(s, shard->slot, a->how, e);
+    if (rc != 0) {
+        return rc;
+    }
     if (a->how->action == SUBMISSION_CHECK) {
         return check(shard, a->how, e);
     }

@@ -8,6 +8,7 @@
 #include "runtime/server/failover/failover_internal.h"
 
 #include "runtime/connect/http/http_endpoint.h"
+#include "runtime/connect/postgres/pg_conn.h"
 #include "runtime/jobs/deploy_preview.h"
 #include "runtime/jobs/job_confinement.h"
 #include "runtime/plan/sinks/plan_sinks.h"
@@ -29,6 +30,11 @@ static int check_secrets(const struct sink_catalog *sinks, const struct plan *p,
             http_endpoint_init(&endpoint, sink);
             rc = err_wrap(e, http_endpoint_refresh(&endpoint, e), "sink %s", name);
             http_endpoint_deinit(&endpoint);
+        } else if (sink != NULL) {
+            rc = err_wrap(e, pg_conn_find_address(sink->postgres, e), "sink %s", name);
+        } else if (n->kind == NODE_SOURCE && n->source.postgres.address != NULL) {
+            rc = err_wrap(e, pg_conn_find_address(n->source.postgres.address, e),
+                          "the source on line %d", n->line);
         }
     }
     return rc;
