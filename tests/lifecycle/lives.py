@@ -13,6 +13,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.lifecycle import plans
+from tests.lifecycle.fixed_lives import FIXED
 from tests.lifecycle.hostings import HOSTINGS
 from tests.lifecycle.machines import Site
 from tests.lifecycle.models import SERVICES
@@ -56,19 +57,26 @@ def seeds(options):
             return
 
 
+def chosen_plans(options):
+    if texts := options.plans or FIXED.get(options.fixed):
+        return (plans.parse(text).runnable_with(options.capabilities) for text in texts)
+    return (plans.generate(seed, options.events, options.capabilities) for seed in seeds(options))
+
+
 def report(site: Site, plan: plans.Plan, failure: plans.Failure, options):
     print(f"FAILED {failure.text}", *failure.journal, failure.logs, sep="\n", flush=True)
     if not options.no_shrink:
         plan = plans.shrink(plan, failure, lambda smaller: plans.run(site, smaller, options))
         print(f"shrunk to {plan}")
-    only = " ".join(map(str, plan.numbers()))
-    print(f"repeat: {sys.argv[0]} --seed {plan.seed} --events {options.events} --only {only}")
+    print(f'repeat: {sys.argv[0]} --plans "{plan}"', flush=True)
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     add = parser.add_argument
     add("--seeds", type=int, nargs="+", help="run these seeds")
+    add("--plans", nargs="+", metavar="PLAN", help="run these plans, written as they are printed")
+    add("--fixed", choices=FIXED, help="run a group of the plans in fixed_lives.py")
     add("--minutes", type=float, default=0, help="begin lives with further seeds for this long")
     add("--events", type=int, default=6, help="the number of events in a life")
     add("--only", type=int, nargs="*", help="keep the events with these numbers")
@@ -82,8 +90,7 @@ def main() -> int:
     coverage, failed = Coverage(), []
     with ExitStack() as stack:
         site = Site(stack)
-        for seed in seeds(options):
-            plan = plans.generate(seed, options.events, options.capabilities)
+        for plan in chosen_plans(options):
             plan = plan if options.only is None else plan.only(options.only)
             print(plan, flush=True)
             started = time.monotonic()
@@ -93,7 +100,7 @@ def main() -> int:
             elif excuse := failure.excuse():
                 print(f"expected failure ({excuse}): {failure.text}", flush=True)
             else:
-                failed.append(seed)
+                failed.append(plan.seed)
                 report(site, plan, failure, options)
     coverage.print()
     print(f"failed seeds: {failed}" if failed else "no life has failed")

@@ -10,6 +10,7 @@ import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
+from itertools import count
 from pathlib import Path
 
 from tests.lifecycle import changes, events
@@ -66,6 +67,12 @@ class Plan:
         kept = [{n: e for n, e in episode.items() if n in numbers} for episode in self.episodes]
         return replace(self, episodes=[episode for episode in kept if episode])
 
+    def runnable_with(self, has: set[str]) -> "Plan":
+        """Leaves out the events that need an interface which the binary lacks."""
+        lacking = set(CAPABILITIES) - has
+        numbered = (pair for episode in self.episodes for pair in episode.items())
+        return self.only({n for n, event in numbered if lacking.isdisjoint(event.needs)})
+
     def __str__(self) -> str:
         episodes = (" + ".join(f"{n}:{e}" for n, e in ep.items()) for ep in self.episodes)
         return (
@@ -80,7 +87,7 @@ def generate(seed: int, length: int, has: set[str]) -> Plan:
     hosting = HOSTINGS[rng.choices(*zip(*HOSTING_WEIGHTS.items()))[0]]
     offered = service.features_on(hosting) | set(CAPABILITIES)
     possible = [e for e in EVENTS if e.needs <= offered]
-    episodes, runnable, number = [], [], 0
+    episodes, number = [], 0
     while number < length:
         kind = rng.choices(possible, [e.weight for e in possible])[0]
         event = kind.draw_for(rng, service, hosting)
@@ -92,9 +99,18 @@ def generate(seed: int, length: int, has: set[str]) -> Plan:
         if not (may_overlap and rng.random() < OVERLAP):
             episodes.append({})
         episodes[-1][number] = event
-        if event.needs.intersection(CAPABILITIES) <= has:
-            runnable.append(number)
-    return Plan(seed, service, hosting, episodes).only(runnable)
+    return Plan(seed, service, hosting, episodes).runnable_with(has)
+
+
+def parse(text: str) -> Plan:
+    """Reads a plan as it is printed. The numbers of its events may be left out."""
+    seed, service, hosting, rest = re.fullmatch(r"seed (\d+), (\w+) on (\w+): (.*)", text).groups()
+    names, numbers = {event.__name__: event for event in EVENTS}, count(1)
+    episodes = [
+        {next(numbers): eval(re.sub(r"^\d+:", "", e), names) for e in episode.split(" + ")}
+        for episode in rest.split("; ")
+    ]
+    return Plan(int(seed), SERVICES[service], HOSTINGS[hosting], episodes)
 
 
 @dataclass

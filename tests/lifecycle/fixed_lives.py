@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The lives that ctest runs. They are written as lives.py prints them, so that a change of the
+generator leaves them as they are."""
+
+FIXED = {
+    # Each hosting and each service.
+    "hostings": [
+        "seed 16226, shop on single: Undecodable(); Damage('leader', 'topics/*.index', 'missing')",
+        "seed 62138, depot on shards: Undecodable(); Partition('leader')",
+        "seed 5135, grid on kafka: Partition('leader'); FailingReceiver('503')",
+        "seed 4335, depot on replicate: FailingReceiver('drops') + Kill('follower')",
+        "seed 28268, shop on cluster: FailingReceiver('503') + Kill('leader')",
+        "seed 6529, depot on cluster: RestartAll('follower'); RevokeToken()",
+    ],
+    "bad_machines": [
+        "seed 7110, shop on cluster: Damage('leader', 'topics/*/', 'missing')",
+        "seed 32, shop on cluster: HangingDisk('leader')",
+        "seed 739, shop on cluster: WrongClock('leader', 691200)",
+        "seed 114, shop on cluster: DamageWhileRunning('leader', 'flipped', 'consumer')",
+    ],
+    "longer_timeout": ["seed 3542, shop on single: Rollback('longer-timeout'); WeeksPass(8)"],
+    "shorter_timeout": ["seed 55533, shop on single: Switch('shorter-timeout')"],
+    # The filter is above a changelog topic.
+    "keyed_outputs": [
+        "seed 2462, shop on single: Switch('filter')",
+        "seed 443, shop on single: Reload('filter')",
+    ],
+    "upgrade": ["seed 78, shop on single: Upgrade()"],
+}
