@@ -91,6 +91,12 @@ time_t time(time_t *out)
     return now.tv_sec;
 }
 
+// librdkafka computes its timeouts from this, and glibc's version does not call clock_gettime.
+int timespec_get(struct timespec *now, int base)
+{
+    return base == TIME_UTC && clock_gettime(CLOCK_REALTIME, now) == 0 ? base : 0;
+}
+
 // Converts a timeout to the kernel's clock, which has no offset.
 static struct timespec kernel_time(const struct timespec *until)
 {
