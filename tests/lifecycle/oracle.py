@@ -6,6 +6,7 @@ updates the outputs below before an input is sent. A comparison has three outcom
 or a `Violation` that no waiting can cure.
 """
 
+import json
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
 
@@ -96,6 +97,11 @@ class Rows:
             raise behind
 
 
+def canonical(value) -> str:
+    """Returns the same string for equal values, whatever the order of their fields."""
+    return json.dumps(value, sort_keys=True, default=repr)
+
+
 class Log:
     """An output that only grows, in order for each key. `read` returns pairs of key and value."""
 
@@ -116,14 +122,14 @@ class Log:
     def allow_repeats(self):
         """Lets each entry so far appear once more."""
         for key, values in self.values.items():
-            self.repeats[key].update(map(repr, values))
+            self.repeats[key].update(map(canonical, values))
 
     def without_repeats(self, key, got: list) -> list:
         allowed, expected, rest = self.repeats[key].copy(), self.values.get(key, []), []
         for value in got:
             is_next = expected[len(rest) : len(rest) + 1] == [value]
-            if not is_next and allowed[repr(value)] and value in rest:
-                allowed[repr(value)] -= 1
+            if not is_next and allowed[canonical(value)] and value in rest:
+                allowed[canonical(value)] -= 1
             else:
                 rest.append(value)
         return rest
