@@ -364,7 +364,7 @@ class Grid(Service):
     METERS = ("m1", "m4")  # one in each partition
     START_MS, ROUND_MS, WINDOW_MS = 1_700_000_040_000, 20_000, 60_000
     READING = [("meter", "string"), ("seq", "long"), ("wh", "long"), ("at", "long")]
-    logs = {"usage": "bills losses peaks", "fleet": "tickets pager"}
+    logs = {"usage": "bills bills.sent losses peaks", "fleet": "tickets pager"}
     edits = {
         "longer-timeout": Edit("usage", {'{ "0s", "2s" }': '{ "0s", "5s" }'}, in_place=False),
         "shorter-timeout": Edit("fleet", {'"30d"': '"10d"'}, in_place=False),
