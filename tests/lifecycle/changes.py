@@ -5,14 +5,16 @@ The model expects that none of them loses or repeats anything. It makes an excep
 leat has announced to the operator: rows that a reload keeps, and outputs that are sent again.
 """
 
+import json
 import os
 import shutil
+from contextlib import suppress
 from dataclasses import dataclass
 
 from tests.lifecycle.edits import Version
-from tests.lifecycle.events import Event
-from tests.lifecycle.hostings import External, ThreeNodes
-from tests.lifecycle.machines import DAY_S
+from tests.lifecycle.events import Event, Kill, MachineFault, Partition, Pause
+from tests.lifecycle.hostings import External, Replicated, ThreeNodes
+from tests.lifecycle.machines import DAY_S, Machine, Unavailable
 from tests.support.server import binary
 
 # --- edits ---
@@ -23,13 +25,24 @@ class Deployment(Event):
     """A job gets an edit, or loses it if it has it."""
 
     edit: str
-    # Commands need a healthy machine. Parked records and queued deliveries are there before it.
+    by: str = "file"  # or "deploy", which leaves the nodes' files as they are
+    during: MachineFault | None = None  # a fault that lasts, and that the hosting survives
+    hit_by: MachineFault | None = None  # a fault that begins and ends while a command runs
+    # Parked records and queued deliveries are there before it.
     subject, weight, turn = "machine", 3, 2
     holds = ()  # for each switch and rollback, whether leat has held it
 
     @classmethod
     def draw_for(cls, rng, service, hosting):
-        return cls(rng.choice([name for name, edit in service.edits.items() if cls.suits(edit)]))
+        edit = rng.choice([name for name, edit in service.edits.items() if cls.suits(edit)])
+        event = cls(edit, rng.choice(("file", "file", "deploy")))
+        fault = rng.choice((Kill, Kill, Pause, Partition)).draw(rng, hosting)
+        is_survived = hosting.size > 1 and fault.role != "broker"
+        if field := rng.choice([None, "hit_by"] + ["during"] * is_survived):
+            setattr(event, field, fault)
+        if event.by == "deploy":
+            event.needs = frozenset({"deploy"})
+        return event
 
     @staticmethod
     def suits(edit) -> bool:
@@ -39,6 +52,17 @@ class Deployment(Event):
         self.change = life.service.edits[self.edit]
         self.job = self.change.job
         self.old = life.service.versions[self.job]
+        if self.during:
+            self.during.prepare(life)
+
+    def begin(self, life):
+        if self.during:
+            self.during.begin(life)
+        self.apply(life)
+
+    def end(self, life):
+        if self.during:
+            self.during.end(life)
 
     def serve(self, life, version: Version):
         """Tells the model that the job has this version from now on."""
@@ -50,12 +74,14 @@ class Deployment(Event):
         if self.change.has_effects:
             life.rest()
         self.serve(life, version)
-        self.holds += (life.operator.switch(command, self.job, version.number),)
+        with life.operator.interrupted_by(self.hit_by):
+            if command == "switch":
+                life.operator.provide(self.job, version, self.by)
+            self.holds += (life.operator.switch(command, self.job, version.number),)
         life.load.allow(20)
 
-    def begin(self, life):
+    def apply(self, life):
         new = Version(next(life.service.numbers), self.old.edits ^ {self.edit})
-        life.operator.save(self.job, new)
         self.switch(life, "switch", new)
 
 
@@ -69,8 +95,8 @@ class Rollback(Deployment):
     def end(self, life):
         life.operator.rolled_back.add(life.service.versions[self.job].number)
         self.switch(life, "rollback", self.old)
-        life.operator.save(self.job, self.old)
-        life.operator.reload(self.job)
+        life.operator.reload(self.job, self.old, self.by)
+        super().end(life)
 
 
 class Reload(Deployment):
@@ -78,16 +104,50 @@ class Reload(Deployment):
     def suits(edit) -> bool:
         return edit.in_place
 
-    def begin(self, life):
-        new = Version(self.old.number, self.old.edits ^ {self.edit}, self.old.history)
+    def apply(self, life):
+        old = life.service.versions[self.job]
+        new = Version(old.number, old.edits ^ {self.edit}, old.history)
         if self.change.has_effects or new.history[self.edit]:
             life.rest()
-        life.operator.save(self.job, new)
-        keeps_rows = life.operator.reload(self.job)
+        with life.operator.interrupted_by(self.hit_by):
+            keeps_rows = life.operator.reload(self.job, new, self.by)
         if not keeps_rows and not self.change.has_effects:  # pending deadlines keep their times
             new.history[self.edit].clear()
         self.serve(life, new)
         life.load.allow(20)
+
+
+class MissedFix(Reload):
+    """A node that is down gets the file with an edit, but not the fix that takes the edit back.
+    It then starts with a changed file, and must not deploy it."""
+
+    needs, weight = frozenset({"deploy"}), 2
+
+    @classmethod
+    def draw_for(cls, rng, service, hosting):
+        event = super().draw_for(rng, service, hosting)
+        role = rng.choice(("leader", "follower"))
+        return cls(event.edit, event.by, Kill(role)) if hosting.size > 1 else None
+
+    def begin(self, life):
+        by, self.by = self.by, "file"
+        super().begin(life)
+        self.by = by
+
+    def end(self, life):
+        m, file = self.during.machine, f"{self.job}.lua"
+        older = (m.folder / file).read_text()
+        self.apply(life)
+        m.write(file, older)
+        super().end(life)
+        life.sick.clear()
+        life.wait("progress", life.hosting.check_redundancy)
+        life.await_problem("not-reloaded", on=[m])
+        with suppress(Unavailable):
+            life.hosting.hand_over(m, life.clients)
+        life.traffic(4)
+        life.check_service()
+        life.operator.reload(self.job, life.service.versions[self.job], "file")  # the runbook
 
 
 # --- lost files ---
@@ -176,6 +236,44 @@ class Restore(Recovery):
     def afterwards(self, life):
         super().afterwards(life)
         shutil.rmtree(self.backups, ignore_errors=True)
+
+
+@dataclass
+class RestoreReplicas(Recovery):
+    """A job of --replicate, or all of them, is restored as docs/operate/failover.md says."""
+
+    job: str
+
+    @classmethod
+    def draw_for(cls, rng, service, hosting):
+        job = rng.choice(["all", rng.choice(service.jobs_on(hosting)).name])
+        return cls(job) if issubclass(hosting, Replicated) else None
+
+    def back_up(self, life) -> dict[Machine, set[str]]:
+        """Backs up every process. Returns the jobs of which each backup has a shard."""
+        found = {}
+        for m in life.hosting.nodes:
+            shutil.rmtree(m.folder / "backups", ignore_errors=True)
+            m.admin("backup", "backups")
+            manifest = json.loads((m.folder / "backups/backups/1.json").read_text())
+            found[m] = {job["job"] for job in manifest["jobs"]}.intersection(self.jobs(life))
+        return found
+
+    def begin(self, life):
+        self.backups = life.wait("advice", lambda: self.back_up(life))
+        life.traffic(4)
+        life.check_outputs()
+        super().begin(life)
+        for job in self.jobs(life):
+            life.operator.resume_sinks(job)
+
+    def while_down(self, life):
+        for job in self.jobs(life):
+            life.hosting.brokers[0].admin("topics", "delete", f"_leat.{job}.state", "--yes")
+            for m in life.hosting.nodes:
+                shutil.rmtree(m.data / "jobs" / job)
+                if job in self.backups[m]:
+                    life.operator.restore(m.folder / "backups", job, m)
 
 
 # --- releases and time ---

@@ -109,7 +109,7 @@ class Hosting:
         """Runs `leat token`, and returns its output."""
         return (on or self.nodes[0]).admin("token", *args).strip()
 
-    def leader(self, clients) -> Machine:
+    def leader(self, clients, among: list[Machine]) -> Machine:
         """Returns the node that runs the first job."""
         return self.nodes[0]
 
@@ -192,8 +192,8 @@ class Replicated(PeerSecret, External):
         settings["kafka"] |= {"replicate": True, "standby": True, "session_timeout": "4s"}
         return settings | {"nodes": {"secret": "secret", "advertise": m.host}}
 
-    def leader(self, clients) -> Machine:
-        for m in self.nodes:
+    def leader(self, clients, among: list[Machine]) -> Machine:
+        for m in among:
             if m.is_awake():
                 for job in clients.status(m)["jobs"]:
                     if (
@@ -225,8 +225,8 @@ class ThreeNodes(PeerSecret, Hosting):
             self.start(favoured, "--node-timeout", "600ms")
         super().start_all(favoured)
 
-    def leader(self, clients) -> Machine:
-        for m in self.nodes:
+    def leader(self, clients, among: list[Machine]) -> Machine:
+        for m in among:
             if m.is_awake() and clients.status(m)["nodes"]["role"] == "leader":
                 return m
         raise Unavailable("no node leads")
@@ -245,6 +245,7 @@ CAPABILITIES = dict.fromkeys(
     "serving-probe clock-skew token-rotation peer-secrets read-repair table-changelog".split(),
     (0, 3, 0),
 )
+CAPABILITIES["deploy"] = (0, 3, 0)  # with revisions
 CAPABILITIES["previous-release"] = (0, 3, 0)  # it also needs that binary, in LEAT_BEFORE
 
 

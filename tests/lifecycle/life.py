@@ -11,6 +11,7 @@ import random
 import threading
 import time
 from collections.abc import Callable, Iterator
+from concurrent import futures
 from contextlib import ExitStack, contextmanager, suppress
 from itertools import count
 from pathlib import Path
@@ -273,9 +274,27 @@ class Life:
     def choose(self, role: str) -> Machine:
         if role == "broker":
             return self.hosting.brokers[0]
-        leader = self.wait("progress", lambda: self.hosting.leader(self.clients))
+        leader = self.wait("progress", lambda: self.hosting.leader(self.clients, self.healthy()))
         others = [m for m in self.hosting.nodes if m is not leader]
         return leader if role == "leader" else self.rng.choice(others)
+
+    def interrupt(self, command: Callable, fault):
+        """Runs a command, and lets a fault begin at some point of it, or just after it. The fault
+        ends once another node has taken over, if one can. Returns the command's result."""
+        fault.prepare(self)
+        with futures.ThreadPoolExecutor() as pool:
+            running = pool.submit(command)
+            futures.wait([running], timeout=10 ** self.rng.uniform(-1.5, 0.3))
+            self.note(f"{'after' if running.done() else 'during'} the command: {fault}")
+            fault.begin(self)
+            if "service" in self.outages or fault.role != "leader":
+                time.sleep(OUTAGE_S)
+            else:
+                self.choose("leader")
+            fault.end(self)
+            self.sick.discard(fault.machine)
+            self.outages.discard("service")
+            return running.result()
 
     def live_through(self, events: list):
         self.active = events

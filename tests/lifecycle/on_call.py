@@ -5,7 +5,9 @@ import json
 import re
 import shutil
 from collections import Counter
-from contextlib import suppress
+from contextlib import contextmanager, suppress
+from functools import partial
+from itertools import count
 from pathlib import Path
 
 from tests.lifecycle.edits import Version
@@ -26,6 +28,7 @@ class Operator:
         self.recovering: set[str] = set()  # the jobs that are known to have lost recent files
         self.rolled_back: set[int] = set()  # versions, whose numbers no two jobs share
         self.trusts_clocks = False
+        self.fault = None  # of a machine, which interrupts commands
         self.decisions: dict[tuple, dict] = {}  # about parked records, by job and position
 
     def work(self, reads_status: bool) -> bool:
@@ -154,24 +157,61 @@ class Operator:
 
     # --- changes ---
 
+    def text_of(self, job: str, version: Version) -> str:
+        service = self.life.service
+        return version.text((service.folder / f"{job}.lua").read_text(), service.edits)
+
     def save(self, job: str, version: Version):
         """Writes a job's file on every node."""
-        service = self.life.service
-        text = version.text((service.folder / f"{job}.lua").read_text(), service.edits)
         for m in self.life.hosting.nodes:
-            m.write(f"{job}.lua", text)
+            m.write(f"{job}.lua", self.text_of(job, version))
+
+    def checkout(self, job: str, version: Version) -> list[str]:
+        """Writes a job's file where no server reads it. Returns the words that deploy it."""
+        folder, text = self.life.folder / "checkout", self.text_of(job, version)
+        shutil.copytree(self.life.service.folder, folder, dirs_exist_ok=True)
+        (folder / f"{job}.lua").write_text(text)
+        params = [p for p in self.life.hosting.options[1::2] if f'"{p.split("=")[0]}"' in text]
+        return ["deploy", str(folder / f"{job}.lua"), *(f"--param={p}" for p in params)]
+
+    def provide(self, job: str, version: Version, by: str):
+        """Gives leat the code of a version to switch to."""
+        if by == "deploy":
+            self.reload(job, version, by)
+        else:
+            self.save(job, version)
+
+    @contextmanager
+    def interrupted_by(self, fault):
+        """Lets a fault hit the first attempt at each command."""
+        self.fault, self.interrupted = fault, set()
+        try:
+            yield
+        finally:
+            self.fault = None
 
     def command(self, m: Machine, *args: str) -> Result:
-        result = m.run(*args, "--data", str(m.data))
+        run = partial(m.run, *args, "--data", str(m.data))
+        if self.fault and args not in self.interrupted:
+            self.interrupted.add(args)
+            run = partial(self.life.interrupt, run, self.fault)
+        result = run()
         self.life.note(f"{m}: leat {' '.join(args)}: exit {result.code} {result.err.strip()}")
         return result
 
-    def reload(self, job: str) -> bool:
-        """Reloads a job. Returns whether leat has said that the stored rows stay as they are."""
-        options = []
+    def terminal(self) -> Machine:
+        """Returns the machine for a command that any node accepts."""
+        self.life.choose("leader")
+        return self.life.rng.choice(self.life.healthy())
+
+    def reload(self, job: str, version: Version, by: str) -> bool:
+        """Deploys code. Returns whether leat has said that the stored rows stay as they are."""
+        if by == "file":
+            self.save(job, version)
+        words, options = ["reload", job] if by == "file" else self.checkout(job, version), []
 
         def attempt():
-            result = self.command(self.life.choose("leader"), "reload", job, *options)
+            result = self.command(self.terminal(), *words, *options)
             if result.code and not options and "--from-now" in result.out + result.err:
                 options.append("--from-now")
             if result.code:
@@ -180,12 +220,20 @@ class Operator:
         self.life.wait("advice", attempt)
         return bool(options)
 
+    def has_settled_on(self, job: str, number: int) -> bool:
+        m, path = self.terminal(), f"/v1/jobs/{job}/versions"
+        shards = range(self.life.clients.get(m, f"{path}?shard=0").get("shards", 1))
+        return all(self.life.clients.get(m, f"{path}?shard={i}")["runs"] == number for i in shards)
+
     def switch(self, command: str, job: str, number: int) -> bool:
         """Switches or rolls back to a version. Returns whether leat has asked for --accept."""
-        options = []
+        options, attempts = [], count()
 
         def attempt():
-            result = self.command(self.life.choose("leader"), command, job, "--json", *options)
+            # A rollback that has lost its response may be complete, and a second goes further.
+            if command == "rollback" and next(attempts) and self.has_settled_on(job, number):
+                return
+            result = self.command(self.terminal(), command, job, "--json", *options)
             reports = [json.loads(line) for line in result.out.splitlines() if line.strip()]
             if result.code == 4 and not options:
                 self.life.note(f"because: {[r['rebuild']['sentence'] for r in reports]}")
@@ -201,10 +249,10 @@ class Operator:
         self.life.wait("advice", attempt)
         return bool(options)
 
-    def restore(self, backups: Path, job: str) -> bool:
-        """Restores a job, or "all", on the first node. Returns whether sinks are paused."""
+    def restore(self, backups: Path, job: str, m: Machine | None = None) -> bool:
+        """Restores a job, or "all", on `m` or the first node. Returns whether sinks are paused."""
         options = [] if job == "all" else ["--job", job]
-        m = self.life.hosting.nodes[0]
+        m = m or self.life.hosting.nodes[0]
         result = self.command(m, "restore", str(backups), "--json", *options)
         if result.code:
             raise Violation("advice", str(result))

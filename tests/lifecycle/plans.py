@@ -43,8 +43,10 @@ EVENTS = [
     changes.Reload,
     changes.Switch,
     changes.Rollback,
+    changes.MissedFix,
     changes.LostDatabase,
     changes.Restore,
+    changes.RestoreReplicas,
     changes.Upgrade,
     changes.WeeksPass,
 ]
