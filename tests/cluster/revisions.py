@@ -66,6 +66,14 @@ class Revisions(Case):
         self.command(node, "reload", "sums")
         self.assertEqual(self.fee(node), 999)
 
+    def test_a_saved_file_that_equals_the_deployed_code_is_no_problem(self):
+        leader = self.begin()
+        leader.file("sums.lua", with_fee(999))
+        self.await_problem(leader, "was saved")
+        leader.file("sums.lua", job_code())
+        self.until("the problem ends", lambda: all(
+            p["code"] != "not-reloaded" for p in leader.get("/v1/status").json["problems"]))
+
     @needs_test_build
     def test_control_an_unseen_revision_is_reverted(self):
         node = self.return_with_an_older_file({"LEAT_FAIL": "submit_unseen"})

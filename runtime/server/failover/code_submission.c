@@ -332,9 +332,11 @@ void submission_watch_file(struct replicated_shard *first)
     }
     for (struct replicated_shard *shard = first; shard != NULL;
          shard = failover_next_of_job(shard)) {
+        bool is_unread = digest != shard->submitted_digest || state != shard->loaded;
+
         shard->saved_digest = digest;
         is_deployed = is_deployed || (digest != 0 && digest == shard->deployed_digest &&
-                                      digest != shard->submitted_digest && !shard->pending);
+                                      is_unread && !shard->pending);
     }
     if (is_deployed) {
         adopt_saved(first);
@@ -582,7 +584,12 @@ static void send_pending(struct replicated_shard *first, bool changed)
     }
     int64_t now = clock_mono_ms(clock_system());
     first->submit_ms = rc == 0 ? 0 : now + (now - began_ms); // an attempt may pause the job
-    if (rc == 0 && json.n > 0) {
+    if (rc == 0 && json.n > 0 && changed && feature_level() < LEVEL_OF_DEPLOY_REQUEST) {
+        trace_job(TRACE_WARN, first->job,
+                  "the changed job file is deployed, and undoes any deployment that this process "
+                  "has missed. Only feature level %d prevents that: run `leat nodes raise`",
+                  LEVEL_OF_DEPLOY_REQUEST);
+    } else if (rc == 0 && json.n > 0) {
         trace_job(TRACE_INFO, first->job, "the changed job file is deployed");
     } else if (rc != 0 && !submission_may_retry(rc)) {
         trace_job(TRACE_ERROR, first->job, "not reloaded: %s", e.text);
