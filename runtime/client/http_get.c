@@ -108,6 +108,11 @@ static int exchange_begin(struct exchange *x, const struct http_ask *how, const 
         end = strstr(buf_cstr(&x->in), "\r\n\r\n");
     if (rc < 0)
         return rc;
+    if (x->in.n == 0)
+        return err_set(e, LEAT_EPROTO,
+                       "%s%s closed the connection without a response: it does not speak HTTP, or "
+                       "it has stopped and may have executed the request",
+                       x->scheme, how->authority);
     if (end == NULL || x->in.n < 12 || memcmp(x->in.p, "HTTP/1.", 7) != 0)
         return err_set(e, LEAT_EPROTO, "%s%s does not speak HTTP", x->scheme, how->authority);
     x->status = (int)strtol((const char *)x->in.p + 9, NULL, 10);
