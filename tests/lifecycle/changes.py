@@ -129,6 +129,11 @@ class MissedFix(Reload):
         role = rng.choice(("leader", "follower"))
         return cls(event.edit, event.by, Kill(role)) if hosting.size > 1 else None
 
+    def prepare(self, life):
+        # The manual promises this from feature level 2, and --replicate may begin below it.
+        life.wait("advice", lambda: life.choose("leader").admin("nodes", "raise"))
+        super().prepare(life)
+
     def begin(self, life):
         by, self.by = self.by, "file"
         super().begin(life)
@@ -147,7 +152,7 @@ class MissedFix(Reload):
             life.hosting.hand_over(m, life.clients)
         life.traffic(4)
         life.check_service()
-        life.operator.reload(self.job, life.service.versions[self.job], "file")  # the runbook
+        life.operator.save(self.job, life.service.versions[self.job])  # as the runbook says
 
 
 # --- lost files ---
@@ -191,6 +196,8 @@ class LostDatabase(Recovery):
         if life.hosting.size == 1:  # there is no state log, so the job reads its inputs again
             with life.model() as service:
                 service.versions[self.job].history.clear()
+            # Code from `leat deploy` was in that directory, so it comes from the repository again.
+            life.operator.save(self.job, service.versions[self.job])
 
 
 @dataclass

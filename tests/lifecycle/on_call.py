@@ -211,7 +211,9 @@ class Operator:
         words, options = ["reload", job] if by == "file" else self.checkout(job, version), []
 
         def attempt():
-            result = self.command(self.terminal(), *words, *options)
+            result = self.command(m := self.terminal(), *words, *options)
+            if result.code and "`leat nodes raise`" in result.err:
+                m.admin("nodes", "raise")
             if result.code and not options and "--from-now" in result.out + result.err:
                 options.append("--from-now")
             if result.code:
