@@ -41,6 +41,10 @@ class Case(ClusterJobCase):
             p["code"] == "not-reloaded" and text in p["sentence"]
             for p in node.get("/v1/status").json["problems"]))
 
+    def await_no_problem(self, node):
+        self.until("the problem ends", lambda: all(
+            p["code"] != "not-reloaded" for p in node.get("/v1/status").json["problems"]))
+
 
 class Revisions(Case):
     def return_with_an_older_file(self, env=None):
@@ -71,8 +75,16 @@ class Revisions(Case):
         leader.file("sums.lua", with_fee(999))
         self.await_problem(leader, "was saved")
         leader.file("sums.lua", job_code())
-        self.until("the problem ends", lambda: all(
-            p["code"] != "not-reloaded" for p in leader.get("/v1/status").json["problems"]))
+        self.await_no_problem(leader)
+
+    def test_code_from_leat_deploy_may_differ_from_the_files(self):
+        leader = self.begin()
+        follower = self.cluster.followers()[0]
+        follower.file("sums.lua", with_fee(1))
+        self.command(follower, "reload", "sums")
+        self.await_problem(leader, "runs other code")
+        self.command(leader, "deploy", leader.file("sent.lua", with_fee(2)))
+        self.await_no_problem(leader)
 
     @needs_test_build
     def test_control_an_unseen_revision_is_reverted(self):

@@ -13,6 +13,7 @@ struct replication_status {
     struct replica_status replica;
     const char *file;  // the job file, which may have been added after the job; or NULL
     bool lacks_file;   // whether the deployed code is from a job file, and this process has none
+    bool is_sent;      // whether the deployed code came from `leat deploy`, and not from a file
     bool is_unfit;     // whether the deployed code does not load in this process
     bool file_differs; // whether this process's job file is known to differ from the deployed code
 };

@@ -582,7 +582,7 @@ static void find_in_file(struct search *s, const struct job_snapshot *j)
                 "Job %s runs although this node has no file for it: copy the file here, or stop "
                 "the job with `leat retire`",
                 job_snapshot_instance(j));
-    else if (j->replicated && j->replication.file_differs)
+    else if (j->replicated && j->replication.file_differs && !j->replication.is_sent)
         p = add(s, PROBLEM_NOT_RELOADED,
                 "Job %s runs other code than %s: reload the job to deploy this file, or replace it",
                 job_snapshot_instance(j),
