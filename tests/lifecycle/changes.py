@@ -32,6 +32,14 @@ class Deployment(Event):
     subject, weight, turn = "machine", 3, 2
     holds = ()  # for each switch and rollback, whether leat has held it
 
+    def __post_init__(self):
+        if self.by == "deploy":
+            self.needs |= {"deploy"}
+
+    def __repr__(self) -> str:
+        chosen = [f", {k}={v!r}" for k in ("during", "hit_by") if (v := getattr(self, k))]
+        return f"{type(self).__name__}(edit={self.edit!r}, by={self.by!r}{''.join(chosen)})"
+
     @classmethod
     def draw_for(cls, rng, service, hosting):
         edit = rng.choice([name for name, edit in service.edits.items() if cls.suits(edit)])
@@ -40,8 +48,6 @@ class Deployment(Event):
         is_survived = hosting.size > 1 and fault.role != "broker"
         if field := rng.choice([None, "hit_by"] + ["during"] * is_survived):
             setattr(event, field, fault)
-        if event.by == "deploy":
-            event.needs = frozenset({"deploy"})
         return event
 
     @staticmethod
@@ -218,12 +224,15 @@ class Restore(Recovery):
             return cls(rng.choice(["all", rng.choice(service.jobs_on(hosting)).name]))
         return None
 
+    def back_up(self, life):
+        life.choose("leader").admin("backup", str(self.backups))
+
     def begin(self, life):
         self.backups = life.folder / "backups"
         has_topics = self.job == "all" and not isinstance(life.hosting, External)
         if has_topics:
             life.traffic(2)
-        life.wait("advice", lambda: life.choose("leader").admin("backup", str(self.backups)))
+        life.wait("advice", lambda: self.back_up(life))
         if not has_topics:
             life.traffic(4)
         life.check_outputs()
@@ -245,42 +254,33 @@ class Restore(Recovery):
         shutil.rmtree(self.backups, ignore_errors=True)
 
 
-@dataclass
-class RestoreReplicas(Recovery):
-    """A job of --replicate, or all of them, is restored as docs/operate/failover.md says."""
-
-    job: str
+class RestoreReplicas(Restore):
+    """The jobs of --replicate are restored as docs/operate/failover.md says."""
 
     @classmethod
     def draw_for(cls, rng, service, hosting):
         job = rng.choice(["all", rng.choice(service.jobs_on(hosting)).name])
         return cls(job) if issubclass(hosting, Replicated) else None
 
-    def back_up(self, life) -> dict[Machine, set[str]]:
-        """Backs up every process. Returns the jobs of which each backup has a shard."""
-        found = {}
+    def back_up(self, life):
+        """Backs up every process, and notes the jobs of which each backup has a shard."""
+        shutil.rmtree(self.backups, ignore_errors=True)
+        self.backups.mkdir()
+        self.contents = {}
         for m in life.hosting.nodes:
-            shutil.rmtree(m.folder / "backups", ignore_errors=True)
-            m.admin("backup", "backups")
-            manifest = json.loads((m.folder / "backups/backups/1.json").read_text())
-            found[m] = {job["job"] for job in manifest["jobs"]}.intersection(self.jobs(life))
-        return found
-
-    def begin(self, life):
-        self.backups = life.wait("advice", lambda: self.back_up(life))
-        life.traffic(4)
-        life.check_outputs()
-        super().begin(life)
-        for job in self.jobs(life):
-            life.operator.resume_sinks(job)
+            m.admin("backup", str(self.backups / m.name))
+            manifest = json.loads((self.backups / m.name / "backups/1.json").read_text())
+            self.contents[m] = {entry["job"] for entry in manifest["jobs"]}
+        if missing := set(self.jobs(life)).difference(*self.contents.values()):
+            raise Unavailable(f"no backup has {missing}")
 
     def while_down(self, life):
         for job in self.jobs(life):
             life.hosting.brokers[0].admin("topics", "delete", f"_leat.{job}.state", "--yes")
             for m in life.hosting.nodes:
                 shutil.rmtree(m.data / "jobs" / job)
-                if job in self.backups[m]:
-                    life.operator.restore(m.folder / "backups", job, m)
+                if job in self.contents[m]:
+                    self.paused |= life.operator.restore(self.backups / m.name, job, m)
 
 
 # --- releases and time ---
@@ -296,7 +296,7 @@ class Upgrade(Event):
     def install_previous(life):
         for m in life.hosting.nodes:
             m.program = os.environ["LEAT_BEFORE"]
-        life.capabilities = set()
+        life.capabilities = life.first_capabilities = set()
 
     def begin(self, life):
         hosting, leader = life.hosting, life.choose("leader")

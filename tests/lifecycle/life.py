@@ -75,6 +75,7 @@ class Life:
     def __init__(self, site: Site, plan, folder: Path, stack: ExitStack, options):
         self.site, self.folder, self.stack, self.options = site, folder, stack, options
         self.limit_s, self.capabilities = options.limit, options.capabilities
+        self.first_capabilities = options.capabilities  # which stay the same in an upgrade
         self.verbose, self.started, self.journal = options.verbose, time.monotonic(), []
         self.rng = random.Random(f"{plan.seed} choices")
         self.app, self.bi = self.database(), self.database()

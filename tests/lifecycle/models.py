@@ -79,8 +79,8 @@ class Service:
         return features if hosting.has_shards else features - {"shards"}
 
     def deployed_jobs(self) -> list[Job]:
-        """Returns the jobs that both the hosting and the binary can run."""
-        lacking = set(CAPABILITIES) - self.life.capabilities
+        """Returns the jobs that both the hosting and the first binary can run."""
+        lacking = set(CAPABILITIES) - self.life.first_capabilities
         return [j for j in self.jobs_on(self.life.hosting) if lacking.isdisjoint(j.features)]
 
     def prepare(self):
