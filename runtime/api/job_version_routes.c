@@ -7,6 +7,7 @@
 #include "runtime/record/json_put.h"
 #include "runtime/server/deploy_report.h"
 #include "runtime/server/failover/code_submission.h"
+#include "runtime/server/failover/job_location.h"
 
 // Returns whether the caller may see examples of the rows of the version that is being built.
 static bool sees_examples(const struct http_call *c, const struct hosted_job *j)
@@ -27,6 +28,13 @@ static void put_versions(struct http_call *c, const struct hosted_job *asked)
                            j->rebuild != NULL && sees_examples(c, j), out);
     json_put_close(out, '}');
     server_jobs_unlock(s);
+    // A shard that has just been closed has no rebuild, which would pass for the end of one.
+    if (server_locate(s, hosted_job_name(asked), asked->shard).place != JOB_PLACE_HERE) {
+        buf_clear(out);
+        http_answer_problem(&c->answer, 503, "no-owner",
+                            "job %s has lost its owner during the request; see `leat status`",
+                            hosted_job_name(asked));
+    }
 }
 
 static void get_versions(struct http_call *c)
