@@ -23,4 +23,14 @@ EXPECTED: list[tuple[str, str]] = [
         r"\[Restore\(job='all'\)\]: owed: webhook /orders\[o\d+\] repeats .*'Expired'",
         "a deadline that fires again after a restore gives its event's delivery another id",
     ),
+    (
+        r"^shop on (kafka|replicate), \[Restore\w*\(job='(all|orders|billing)'\)\]: owed: ",
+        "on an external cluster, a restored job takes the last records of a shared topic for its "
+        "own, so the matching fails and a saga's commands are sent again",
+    ),
+    (
+        r"^depot .*\[Restore\w*\(job='(all|relay)'\)\]: owed: webhook /parcels\S+ repeats",
+        "a restored job publishes the undeleted rows of an outbox again, and the next job "
+        "processes them twice",
+    ),
 ]

@@ -18,8 +18,14 @@ FIXED = {
         "seed 739, shop on cluster: WrongClock('leader', 691200)",
         "seed 114, shop on cluster: DamageWhileRunning('leader', 'flipped', 'consumer')",
     ],
-    "longer_timeout": ["seed 3542, shop on single: Rollback('longer-timeout'); WeeksPass(8)"],
-    "shorter_timeout": ["seed 55533, shop on single: Switch('shorter-timeout')"],
+    "timeouts": [
+        "seed 3542, shop on single: Rollback('longer-timeout'); WeeksPass(8)",
+        "seed 55533, shop on single: Switch('shorter-timeout'); Restore('all')",
+    ],
+    "deployments": [
+        "seed 590702, grid on cluster: MissedFix('view', 'file', Kill('follower')); "
+        "Switch('column', 'deploy', hit_by=Kill('leader'))",
+    ],
     # The filter is above a changelog topic.
     "keyed_outputs": [
         "seed 2462, shop on single: Switch('filter')",
