@@ -435,6 +435,9 @@ static void find_in_state(struct search *s, const struct job_snapshot *j)
         p->since -= is->hold.oldest.age_ms;
         p->next = "leat transactions list";
         mark_job_outage(s, "is stalled", is->hold.why);
+    } else if (is->reason == JOB_REASON_REPEATS_LEFT) {
+        add(s, PROBLEM_JOB_WAITING, "Job %s waits for a decision: %s", job_snapshot_instance(j),
+            is->why);
     } else if (is->state == JOB_RUNNING && j->lag_grows && is->lag > 0) {
         add(s, PROBLEM_LAG_GROWING, "The lag of job %s has grown for 5 minutes, to %s",
             job_snapshot_instance(j), count(s, is->lag, "record"));

@@ -280,6 +280,15 @@ static void transient_conditions_are_not_problems(void **state)
     expect(x, 1, "");
 }
 
+static void a_matching_that_does_not_end_is_a_problem(void **state)
+{
+    struct fixture *x = *state;
+
+    x->job.status.reason = JOB_REASON_REPEATS_LEFT;
+    expect(x, 0, "");
+    expect(x, MINUTE + 1, "job-waiting");
+}
+
 static void waiting_counts_after_a_minute_without_a_break(void **state)
 {
     struct fixture *x = *state;
@@ -399,6 +408,7 @@ int main(void)
         TEST(a_cluster_tolerates_the_loss_of_in_sync_voters_beyond_a_majority),
         TEST(a_file_that_differs_from_the_deployed_code_is_a_problem),
         TEST(transient_conditions_are_not_problems),
+        TEST(a_matching_that_does_not_end_is_a_problem),
         TEST(waiting_counts_after_a_minute_without_a_break),
         TEST(a_cause_hides_its_consequences_and_the_worst_is_first),
         TEST(names_are_quoted_for_shells_and_urls),
