@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from tests.lifecycle.edits import Version
 from tests.lifecycle.events import Event, Kill, MachineFault, Partition, Pause
 from tests.lifecycle.hostings import External, Replicated, ThreeNodes
-from tests.lifecycle.machines import DAY_S, Machine, Unavailable
+from tests.lifecycle.machines import DAY_S, Unavailable
 from tests.support.server import binary
 
 # --- edits ---

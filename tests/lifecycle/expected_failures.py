@@ -24,8 +24,9 @@ EXPECTED: list[tuple[str, str]] = [
         "a deadline that fires again after a restore gives its event's delivery another id",
     ),
     (
-        r"^shop on (kafka|replicate), \[Restore\w*\(job='(all|orders|billing)'\)\]: owed: ",
-        "on an external cluster, a restored job takes the last records of a shared topic for its "
+        r"^shop on (kafka, \[(Restore|LostDatabase)|replicate, \[RestoreReplicas)"
+        r"\(job='(all|orders|billing)'\)\]: owed: ",
+        "on an external cluster, a recovering job takes the last records of a shared topic for its "
         "own, so the matching fails and a saga's commands are sent again",
     ),
     (

@@ -242,6 +242,7 @@ class Life:
         if problems := self.clients.status(m)["problems"]:
             raise Unavailable(f"{m} reports {[(p['code'], p['sentence']) for p in problems]}")
         if (response := m.request("/healthz/jobs", {}, 10)).status != 200:
+            self.operator.end_matching(m)
             raise Unavailable(f"{m} fails /healthz/jobs: {response}")
 
     def check_all(self):

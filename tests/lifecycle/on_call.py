@@ -120,6 +120,12 @@ class Operator:
                     service.allow_repeats(job, "topic")
             return
 
+    def end_matching(self, m: Machine):
+        """Follows the advice of a job that still looks for records, once all outputs are whole."""
+        for job in self.life.clients.status(m)["jobs"]:
+            if job["job"] in self.recovering and job.get("reason") == "repeats-left":
+                self.reconcile(m, {"job": job["job"], "sentence": job["why"]})
+
     def set_time_back(self, m: Machine, job: str):
         """Follows the runbook. The services' timeouts are far shorter than 10 minutes."""
         self.admit_future_records(m)
