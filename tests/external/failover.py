@@ -139,6 +139,7 @@ class Deploying(FailoverCase):
         standby.start()
         self.assertEqual(self.query(owner, "/rows"), [{"n": 1}])
         self.assertEqual(owner.get("/count").status, 404)
+        self.until("level 1 is warned of", lambda: "undoes any deployment" in standby.trace())
 
     def test_a_file_that_was_copied_but_reloaded_elsewhere_reverts_nothing_later(self):
         owner, standby = self.pair()

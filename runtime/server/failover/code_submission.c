@@ -59,6 +59,16 @@ bool submission_file_has_changed(const struct replicated_shard *shard)
     return shard->file_digest != shard->submitted_digest || fail_switch("submit_unchanged");
 }
 
+void submission_warn_if_blind(const struct replicated_shard *shard)
+{
+    if (feature_level() < LEVEL_OF_DEPLOY_REQUEST) {
+        trace_job(TRACE_WARN, shard->job,
+                  "the changed job file undoes any deployment that this process has missed. Only "
+                  "feature level %d prevents that: run `leat nodes raise`",
+                  LEVEL_OF_DEPLOY_REQUEST);
+    }
+}
+
 // Returns whether the job was added without a file, and none has been read since.
 static bool awaits_file(const struct replicated_shard *shard)
 {
@@ -584,13 +594,9 @@ static void send_pending(struct replicated_shard *first, bool changed)
     }
     int64_t now = clock_mono_ms(clock_system());
     first->submit_ms = rc == 0 ? 0 : now + (now - began_ms); // an attempt may pause the job
-    if (rc == 0 && json.n > 0 && changed && feature_level() < LEVEL_OF_DEPLOY_REQUEST) {
-        trace_job(TRACE_WARN, first->job,
-                  "the changed job file is deployed, and undoes any deployment that this process "
-                  "has missed. Only feature level %d prevents that: run `leat nodes raise`",
-                  LEVEL_OF_DEPLOY_REQUEST);
-    } else if (rc == 0 && json.n > 0) {
+    if (rc == 0 && json.n > 0) {
         trace_job(TRACE_INFO, first->job, "the changed job file is deployed");
+        submission_warn_if_blind(first);
     } else if (rc != 0 && !submission_may_retry(rc)) {
         trace_job(TRACE_ERROR, first->job, "not reloaded: %s", e.text);
         give_up(first, NULL, how.code, &e);

@@ -214,6 +214,9 @@ void takeover_open(struct replicated_shard *shard)
     shard->seed = false;
     shard->is_unfit = false;
     deployment_record_try(shard->server, shard->slot, NULL);
+    if (opened_file && has_changed) {
+        submission_warn_if_blind(shard);
+    }
     if (refused.code != 0 && !opened_file) {
         trace_job(TRACE_ERROR, shard->instance, "not reloaded: %s", refused.text);
         failover_set_note(shard, refused.text);
