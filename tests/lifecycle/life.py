@@ -11,6 +11,7 @@ import random
 import threading
 import time
 from collections.abc import Callable, Iterator
+from concurrent import futures
 from contextlib import ExitStack, contextmanager, suppress
 from itertools import count
 from pathlib import Path
@@ -74,6 +75,7 @@ class Life:
     def __init__(self, site: Site, plan, folder: Path, stack: ExitStack, options):
         self.site, self.folder, self.stack, self.options = site, folder, stack, options
         self.limit_s, self.capabilities = options.limit, options.capabilities
+        self.first_capabilities = options.capabilities  # which stay the same in an upgrade
         self.verbose, self.started, self.journal = options.verbose, time.monotonic(), []
         self.rng = random.Random(f"{plan.seed} choices")
         self.app, self.bi = self.database(), self.database()
@@ -240,6 +242,7 @@ class Life:
         if problems := self.clients.status(m)["problems"]:
             raise Unavailable(f"{m} reports {[(p['code'], p['sentence']) for p in problems]}")
         if (response := m.request("/healthz/jobs", {}, 10)).status != 200:
+            self.operator.end_matching(m)
             raise Unavailable(f"{m} fails /healthz/jobs: {response}")
 
     def check_all(self):
@@ -273,9 +276,27 @@ class Life:
     def choose(self, role: str) -> Machine:
         if role == "broker":
             return self.hosting.brokers[0]
-        leader = self.wait("progress", lambda: self.hosting.leader(self.clients))
+        leader = self.wait("progress", lambda: self.hosting.leader(self.clients, self.healthy()))
         others = [m for m in self.hosting.nodes if m is not leader]
         return leader if role == "leader" else self.rng.choice(others)
+
+    def interrupt(self, command: Callable, fault):
+        """Runs a command, and lets a fault begin at some point of it, or just after it. The fault
+        ends once another node has taken over, if one can. Returns the command's result."""
+        fault.prepare(self)
+        with futures.ThreadPoolExecutor() as pool:
+            running = pool.submit(command)
+            futures.wait([running], timeout=10 ** self.rng.uniform(-1.5, 0.3))
+            self.note(f"{'after' if running.done() else 'during'} the command: {fault}")
+            fault.begin(self)
+            if "service" in self.outages or fault.role != "leader":
+                time.sleep(OUTAGE_S)
+            else:
+                self.choose("leader")
+            fault.end(self)
+            self.sick.discard(fault.machine)
+            self.outages.discard("service")
+            return running.result()
 
     def live_through(self, events: list):
         self.active = events

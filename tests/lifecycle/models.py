@@ -79,8 +79,8 @@ class Service:
         return features if hosting.has_shards else features - {"shards"}
 
     def deployed_jobs(self) -> list[Job]:
-        """Returns the jobs that both the hosting and the binary can run."""
-        lacking = set(CAPABILITIES) - self.life.capabilities
+        """Returns the jobs that both the hosting and the first binary can run."""
+        lacking = set(CAPABILITIES) - self.life.first_capabilities
         return [j for j in self.jobs_on(self.life.hosting) if lacking.isdisjoint(j.features)]
 
     def prepare(self):
@@ -364,7 +364,7 @@ class Grid(Service):
     METERS = ("m1", "m4")  # one in each partition
     START_MS, ROUND_MS, WINDOW_MS = 1_700_000_040_000, 20_000, 60_000
     READING = [("meter", "string"), ("seq", "long"), ("wh", "long"), ("at", "long")]
-    logs = {"usage": "bills losses peaks", "fleet": "tickets pager"}
+    logs = {"usage": "bills bills.sent losses peaks", "fleet": "tickets pager"}
     edits = {
         "longer-timeout": Edit("usage", {'{ "0s", "2s" }': '{ "0s", "5s" }'}, in_place=False),
         "shorter-timeout": Edit("fleet", {'"30d"': '"10d"'}, in_place=False),

@@ -59,6 +59,16 @@ bool submission_file_has_changed(const struct replicated_shard *shard)
     return shard->file_digest != shard->submitted_digest || fail_switch("submit_unchanged");
 }
 
+void submission_warn_if_blind(const struct replicated_shard *shard)
+{
+    if (feature_level() < LEVEL_OF_DEPLOY_REQUEST) {
+        trace_job(TRACE_WARN, shard->job,
+                  "the changed job file undoes any deployment that this process has missed. Only "
+                  "feature level %d prevents that: run `leat nodes raise`",
+                  LEVEL_OF_DEPLOY_REQUEST);
+    }
+}
+
 // Returns whether the job was added without a file, and none has been read since.
 static bool awaits_file(const struct replicated_shard *shard)
 {
@@ -332,9 +342,11 @@ void submission_watch_file(struct replicated_shard *first)
     }
     for (struct replicated_shard *shard = first; shard != NULL;
          shard = failover_next_of_job(shard)) {
+        bool is_unread = digest != shard->submitted_digest || state != shard->loaded;
+
         shard->saved_digest = digest;
         is_deployed = is_deployed || (digest != 0 && digest == shard->deployed_digest &&
-                                      digest != shard->submitted_digest && !shard->pending);
+                                      is_unread && !shard->pending);
     }
     if (is_deployed) {
         adopt_saved(first);
@@ -584,6 +596,7 @@ static void send_pending(struct replicated_shard *first, bool changed)
     first->submit_ms = rc == 0 ? 0 : now + (now - began_ms); // an attempt may pause the job
     if (rc == 0 && json.n > 0) {
         trace_job(TRACE_INFO, first->job, "the changed job file is deployed");
+        submission_warn_if_blind(first);
     } else if (rc != 0 && !submission_may_retry(rc)) {
         trace_job(TRACE_ERROR, first->job, "not reloaded: %s", e.text);
         give_up(first, NULL, how.code, &e);

@@ -435,6 +435,9 @@ static void find_in_state(struct search *s, const struct job_snapshot *j)
         p->since -= is->hold.oldest.age_ms;
         p->next = "leat transactions list";
         mark_job_outage(s, "is stalled", is->hold.why);
+    } else if (is->reason == JOB_REASON_REPEATS_LEFT) {
+        add(s, PROBLEM_JOB_WAITING, "Job %s waits for a decision: %s", job_snapshot_instance(j),
+            is->why);
     } else if (is->state == JOB_RUNNING && j->lag_grows && is->lag > 0) {
         add(s, PROBLEM_LAG_GROWING, "The lag of job %s has grown for 5 minutes, to %s",
             job_snapshot_instance(j), count(s, is->lag, "record"));
@@ -582,7 +585,7 @@ static void find_in_file(struct search *s, const struct job_snapshot *j)
                 "Job %s runs although this node has no file for it: copy the file here, or stop "
                 "the job with `leat retire`",
                 job_snapshot_instance(j));
-    else if (j->replicated && j->replication.file_differs)
+    else if (j->replicated && j->replication.file_differs && !j->replication.is_sent)
         p = add(s, PROBLEM_NOT_RELOADED,
                 "Job %s runs other code than %s: reload the job to deploy this file, or replace it",
                 job_snapshot_instance(j),
