@@ -567,3 +567,13 @@ int comparison_result(struct comparison *c, struct comparison_result *out, struc
     out->only_new *= scale;
     return rc;
 }
+
+void comparison_excuse_others(struct comparison_result *r)
+{
+    if (r->changed > 0 || r->only_new > 0)
+        return;
+    r->only_old = 0;
+    r->differs = r->estimated = false;
+    buf_clear(&r->examples);
+    buf_append_str(&r->examples, "[]");
+}

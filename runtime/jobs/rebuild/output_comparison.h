@@ -65,5 +65,8 @@ int comparison_is_published(struct comparison *c, int dest, const struct outbox_
 bool comparison_covers(const struct comparison *c, const struct plan_node *n);
 int comparison_result(struct comparison *c, struct comparison_result *out,
                       struct err *e) LEAT_CHECKED;
+// For a version with unchanged code: if the topics have all of its outputs, drops their further
+// records from the result, since other producers have written those.
+void comparison_excuse_others(struct comparison_result *r);
 
 #endif

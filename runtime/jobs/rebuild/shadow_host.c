@@ -45,6 +45,7 @@ struct shadow_host {
     struct comparison *comparison;
     struct version_changes changes; // in `arena`
     struct arena arena;
+    bool is_unchanged;    // no operator has been edited, added or removed
     bool is_incomparable; // the code is unchanged, but other code has written some outputs
     struct pending_handover *pending;
     enum { MATCH_NONE, MATCH_RUNNING, MATCH_HALTED } match; // the open match of pending items
@@ -504,6 +505,8 @@ static int build_report(struct shadow_host *u, struct err *e)
         rc = u->store->ops->park_scan(u->store, NULL, NULL, mark_spent, u, e);
     if (rc >= 0)
         rc = comparison_result(u->comparison, &u->draft.compared, e);
+    if (rc >= 0 && u->is_unchanged)
+        comparison_excuse_others(&u->draft.compared);
     return rc < 0 ? rc : note_other_outputs(u, e);
 }
 
@@ -695,10 +698,10 @@ static int find_changes(struct shadow_host *u, struct err *e)
         rc = old.state.number_get(&old.state, OTHER_OUTPUTS_NUMBER, &has_others, e);
     if (rc < 0)
         return rc;
-    u->is_incomparable =
-        (has_others != 0 || c->was_upgraded) && c->lineage.was.n_nodes == u->plan->n_nodes;
+    u->is_unchanged = c->lineage.was.n_nodes == u->plan->n_nodes;
     for (int i = 0; i < u->plan->n_nodes; i++)
-        u->is_incomparable = u->is_incomparable && !c->is_edited[i];
+        u->is_unchanged = u->is_unchanged && !c->is_edited[i];
+    u->is_incomparable = u->is_unchanged && (has_others != 0 || c->was_upgraded);
     return 0;
 }
 
