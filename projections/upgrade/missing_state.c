@@ -71,15 +71,23 @@ bool missing_state_needs_start(const struct plan_node *n)
     return reads_topic(n) && !n->source.from_latest;
 }
 
+// A new version reads the kept rows of PostgreSQL again, at later offsets.
+static bool reads_outbox_by_offset(const struct plan_node *n)
+{
+    return n->kind == NODE_SOURCE && n->source.outbox.table != NULL &&
+           (n->source.outbox.path != NULL || n->source.outbox.after != OUTBOX_KEEP);
+}
+
+#define DELETED "iif(" IS_MIGRATED("main") ", 0, sum(" NUMBER("main", "began") "))"
+#define HAS_PASSED_OVER                                                                            \
+    "EXISTS (SELECT 1 FROM _leat_numbers WHERE name = '" PASSED_OVER "' AND value > 0)"
+#define SKIPPED WAS_RESUMED("main") " AND " HAS_PASSED_OVER " OR " NUMBER("main", "missed")
+
 int missing_state_input(const struct plan *p, const char *path, struct missing_input *out,
                         struct err *e)
 {
-    static const char sql[] = "SELECT iif(" IS_MIGRATED("main") ", 0, sum(" NUMBER(
-        "main",
-        "began") ")),"
-                 " " WAS_RESUMED("main") " AND EXISTS (SELECT 1 FROM _leat_numbers"
-                                         " WHERE name = '" PASSED_OVER
-                                         "' AND value > 0) FROM _leat_offsets o WHERE topic = ?1";
+    static const char sql[] =
+        "SELECT " DELETED ", " SKIPPED " FROM _leat_offsets o WHERE topic = ?1";
     struct db *db;
     int rc = file_open_made(path, &db, e);
 
@@ -89,11 +97,11 @@ int missing_state_input(const struct plan *p, const char *path, struct missing_i
         const struct plan_node *n = &p->nodes[i];
         struct db_stmt *s = NULL;
 
-        if (!reads_topic(n))
+        if (!reads_topic(n) && !reads_outbox_by_offset(n))
             continue;
         rc = db_query_first(db, sql, DB_ARGS(db_str(n->source.topic)), &s, e);
         if (rc == 1)
-            out[i] = (struct missing_input){missing_state_needs_start(n) ? db_column_int(s, 0) : 0,
+            out[i] = (struct missing_input){n->source.from_latest ? 0 : db_column_int(s, 0),
                                             db_column_int(s, 1) != 0};
         db_stmt_free(s);
     }

@@ -19,7 +19,7 @@ struct missing_rows {
     const char *keys; // the first keys that are missing, or NULL
 };
 
-// The records of a source's topic that a job version has never read.
+// The records of a source's topic or outbox that a job version has never read.
 struct missing_input {
     int64_t deleted; // those that were deleted before it began
     bool skipped;    // it has continued after a gap

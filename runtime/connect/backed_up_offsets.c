@@ -21,6 +21,15 @@ static char *path_beside(const char *job_file)
     return heap_printf("%.*s/" BACKED_UP_FILE, (int)(slash - job_file), job_file);
 }
 
+bool backed_up_is_missing(const char *job_file)
+{
+    char *path = path_beside(job_file);
+    bool is_missing = access(path, F_OK) != 0;
+
+    heap_free(path);
+    return is_missing;
+}
+
 // A line that is still being written has fewer digits, which gives a lower offset.
 int64_t backed_up_offset(const char *job_file, struct uuid topic)
 {

@@ -111,6 +111,9 @@ struct source_partition_ops {
     // Set for an outbox whose offsets a restore does not reproduce. Gives the offset from which
     // the rows' ids identify the records instead, or 0 if they never do.
     int64_t (*identified_from)(struct source_partition *p);
+    // Set for an outbox. Returns 1 if an earlier run of the job has deleted or marked rows that the
+    // job's files lack, as after a restore. `committed` is the stored offset, or -1.
+    int (*has_lost_rows)(struct source_partition *p, int64_t committed, struct err *e);
     // What held `stable` back when `bounds` was last called. NULL without transactions.
     struct source_hold (*hold)(struct source_partition *p);
     // Whether more records are known to come after `stable`. Such a partition does not turn idle,

@@ -31,6 +31,7 @@ struct spool_stream {
     bool as_base64;          // spool_read leaves FIELDS_BINARY out of BINARY_FIELDS_HEADER
     bool as_decimals;        // spool_read adds FIELDS_DECIMAL to that header
     int64_t identified_from; // see source_partition_ops; the session stores it in a note
+    bool has_lost_rows;      // likewise
     struct spool_stream *next; // next stream of the same spool
 };
 

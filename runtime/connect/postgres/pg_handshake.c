@@ -4,7 +4,8 @@
 //
 // If a setting or a permission can fix a problem, the job waits. If changes may have been lost, the
 // job stops until `leat inputs resume`, and the affected tables get a new snapshot. Outbox rows
-// that were already read are deleted or marked first, so the snapshot has exactly the unread rows.
+// that were already read are deleted or marked first, so the snapshot has exactly the unread rows;
+// those that wait for a backup stay, and the snapshot leaves them out.
 // CDC tables lose nothing by a new snapshot, so they get one automatically, unless another reader
 // may own the slot or the address may be wrong. A slot that is merely ahead of the job is kept,
 // since it has deletions and messages that no snapshot shows.
@@ -22,6 +23,7 @@
 #include "runtime/connect/postgres/outbox.h"
 #include "runtime/connect/postgres/outbox_messages.h"
 #include "runtime/connect/postgres/session_fencing.h"
+#include "runtime/plan/sinks/plan_sinks.h"
 
 #define OR_POLL "; or read an outbox with by = \"polling\""
 
@@ -225,6 +227,12 @@ static const char *slot_holder_sql(struct pg_session *v)
                         v->plan->slot);
 }
 
+// Tests whether a primary key still names the row that was read under it.
+static bool is_same_history(enum pg_verdict verdict)
+{
+    return verdict < PG_OTHER_DATABASE || verdict > PG_WENT_BACK;
+}
+
 static int may_start_over(struct pg_session *v, enum pg_verdict verdict, const char *why,
                           struct err *e)
 {
@@ -238,6 +246,11 @@ static int may_start_over(struct pg_session *v, enum pg_verdict verdict, const c
         trace_job(TRACE_WARN, v->receiver->plan->job, "PostgreSQL is read again: %s", why);
         return 0;
     }
+    for (int i = 0; i < v->n_tables && !is_same_history(verdict); i++)
+        if (v->tables[i].table.plan->outbox.after == OUTBOX_BACKUP) {
+            why = arena_printf(&v->scratch, "%s; the rows that await a backup will repeat", why);
+            break;
+        }
     // Record that the server was restored from a backup. Later WAL growth would hide the restore.
     int rc = verdict == PG_WENT_BACK ? pg_session_abort(v, NULL, NOTE_WENT_BACK, "yes", e) : 0;
     return rc != 0 ? rc : pg_session_stop(v, NULL, why, e);
@@ -281,10 +294,11 @@ static int check_handles(struct pg_session *v, struct pg_session_table *t, bool 
 
 static int mark_unread(struct pg_session *v, struct pg_session_table *t, struct err *e)
 {
-    int rc = pg_session_clean_all(v, t, e);
+    bool keeps = t->table.plan->outbox.after == OUTBOX_BACKUP;
+    int rc = keeps ? 0 : pg_session_clean_all(v, t, e);
 
     buf_clear(&t->notes[TABLE_READ]);
-    return rc == 0 ? spool_forget_handles(&t->table.stream, e) : rc;
+    return rc == 0 && !keeps ? spool_forget_handles(&t->table.stream, e) : rc;
 }
 
 static const char *stream_tag(struct pg_session *v, const struct pg_session_table *t)
@@ -326,7 +340,7 @@ static int settle_table(struct pg_session *v, struct pg_session_table *t, enum p
                   "children = \"include\" to read them, or children = \"ignore\"",
                   t->table.name, t->child);
     if (rc == 0)
-        rc = check_handles(v, t, verdict < PG_OTHER_DATABASE || verdict > PG_WENT_BACK, e);
+        rc = check_handles(v, t, is_same_history(verdict), e);
     if (rc != 0 || t->notes[TABLE_READ].n == 0)
         return rc;
     if (verdict != PG_CONTINUE)
@@ -379,6 +393,43 @@ static void choose_identity(struct pg_session *v, struct pg_session_table *t)
     l->identified_from = l->end;
     pg_session_set_note(&t->notes[TABLE_IDENTIFIED],
                         arena_printf(&v->scratch, "%lld", (long long)l->end));
+}
+
+// Notes that another state of the job may have cleaned up rows that the spool lacks.
+static void note_lost_rows(struct pg_session_table *t, const struct pg_facts *f,
+                           enum pg_verdict verdict)
+{
+    bool is_older =
+        (f->restored || verdict == PG_SLOT_AHEAD) && t->table.plan->outbox.after != OUTBOX_BACKUP;
+
+    if (!pg_outbox_is_cleaned(&t->table) || !(is_older || verdict == PG_SLOT_UNCLAIMED))
+        return;
+    t->table.stream.has_lost_rows = true;
+    pg_session_set_note(&t->notes[TABLE_LOST_ROWS], "yes");
+}
+
+static int warn_of_ids(struct pg_session *v, const struct pg_table *t, struct err *e)
+{
+    const char *id = t->stream.identified_from != 0 && plan_has_sinks(v->receiver->plan)
+                         ? pg_outbox_column(t, "id", &v->scratch)
+                         : NULL;
+
+    if (id == NULL)
+        return 0;
+    const char *sql = arena_printf(
+        &v->scratch,
+        "select from pg_index i join pg_attribute on attrelid = indrelid and attnum = indkey[0]"
+        " where indrelid = %u and indisunique and indisvalid and indnkeyatts = 1"
+        " and indpred is null and attname = (parse_ident(%s))[1]",
+        t->oid, pg_conn_literal(&v->scratch, id));
+    int rc = pg_conn_row(v->conn, sql, &v->scratch, NULL, 0, e);
+    if (rc == 0)
+        trace_job(TRACE_WARN, v->receiver->plan->job,
+                  "PostgreSQL: column %s of %s identifies deliveries, but has no unique index. A "
+                  "receiver discards a row that has the id, key and body of an earlier one: create "
+                  "unique index on %s (%s), or set columns = { id = false }",
+                  id, t->name, t->name, id);
+    return rc < 0 ? rc : 0;
 }
 
 // --- continuing ---
@@ -476,9 +527,12 @@ int pg_handshake(struct pg_session *v, struct err *e)
     if (rc != 0)
         return waivers_note_failure(v, rc, e);
     waivers_end(v);
-    for (int i = 0; i < v->n_tables; i++)
+    for (int i = 0; i < v->n_tables && rc == 0; i++) {
         choose_identity(v, &v->tables[i]);
-    if (verdict != PG_CONTINUE)
+        note_lost_rows(&v->tables[i], &f, verdict);
+        rc = warn_of_ids(v, &v->tables[i].table, e);
+    }
+    if (rc == 0 && verdict != PG_CONTINUE)
         rc = note_repeats(v, &f, e);
     if (verdict != PG_CONTINUE) {
         v->lsn = verdict == PG_SLOT_AHEAD && !f.other_publication ? f.slot.confirmed : 0;

@@ -29,8 +29,8 @@ static const char *const session_note_names[PG_SESSION_NOTES] = {
     "database", "slot",    "timeline", "lsn",     "time",  "went back", "publication",
     "options",  "sources", "stuck",    "redated", "shown", "waived",    "spent"};
 static const char *const table_note_names[TABLE_NOTES] = {
-    "read",    "tie",      "shape",   "handles", "stuck",
-    "columns", "children", "repeats", "missed",  "ids from"};
+    "read",     "tie",     "shape",  "handles",  "stuck",    "columns",
+    "children", "repeats", "missed", "ids from", "lost rows"};
 
 // --- notes and commits ---
 
@@ -208,6 +208,28 @@ static const char *target(struct pg_session *v, const struct pg_session_table *t
                         t->partitioned || t->table.with_children ? "" : "only ", t->table.name);
 }
 
+// Appends a condition that leaves out the rows that the spool has already, and keeps in the table.
+static int exclude_kept(struct pg_session *v, struct pg_session_table *t, struct buf *sql,
+                        struct err *e)
+{
+    struct spool_stream *l = &t->table.stream;
+    int rc = 0;
+
+    if (!pg_outbox_is_cleaned(&t->table) || t->notes[TABLE_READ].n > 0 || l->trimmed >= l->end)
+        return 0;
+    // Unlike NOT IN, this form is evaluated with a hash table from PostgreSQL 14 on.
+    buf_printf(sql, " and (%s in (",
+               pg_conn_identifier(&v->scratch, pg_outbox_key(&t->table)->name));
+    for (int64_t from = l->trimmed; from < l->end && rc == 0; from += TRIM_ROWS) {
+        size_t before = sql->n;
+
+        rc = spool_handles(l, from, min_i64(from + TRIM_ROWS, l->end), sql, e);
+        buf_append_str(sql, sql->n > before ? "," : "");
+    }
+    buf_append_str(sql, "null)) is not true");
+    return rc;
+}
+
 int pg_session_read(struct pg_session *v, struct pg_session_table *t, struct pg_connection *conn,
                     const char *condition, struct err *e)
 {
@@ -218,9 +240,11 @@ int pg_session_read(struct pg_session *v, struct pg_session_table *t, struct pg_
         buf_printf(&sql, "%s %s", i == 0 ? "select" : ",",
                    pg_conn_identifier(&v->scratch, t->table.columns[i].name));
     buf_printf(&sql, " from %s where (%s)", target(v, t), condition);
+    int rc = exclude_kept(v, t, &sql, e);
     if (!t->table.kind->keyed)
         pg_outbox_order(&t->table, &v->scratch, &sql);
-    int rc = pg_conn_rows(conn, buf_cstr(&sql), take_row, &r, e);
+    if (rc == 0)
+        rc = pg_conn_rows(conn, buf_cstr(&sql), take_row, &r, e);
     buf_deinit(&sql);
     if (rc == LEAT_ESQL && stream_error_is_of_value(pg_conn_sqlstate(conn)))
         return err_wrap(e, rc,
@@ -441,6 +465,7 @@ static int open_spool(struct pg_session *v, struct err *e)
         if (rc == 0)
             rc = load_notes(v, t, e);
         t->table.stream.identified_from = strtoll(buf_cstr(&t->notes[TABLE_IDENTIFIED]), NULL, 10);
+        t->table.stream.has_lost_rows = t->notes[TABLE_LOST_ROWS].n > 0;
         if (rc == 0)
             rc = open_baseline(v, t, e);
     }

@@ -73,6 +73,7 @@ enum table_note {
     TABLE_REPEATS,    // set if the next snapshot must publish unchanged rows too
     TABLE_MISSED,     // "LSN OFFSET" of the last such snapshot; deletions before it are still taken
     TABLE_IDENTIFIED, // the stored value of spool_stream.identified_from
+    TABLE_LOST_ROWS,  // the stored value of spool_stream.has_lost_rows
     TABLE_NOTES
 };
 

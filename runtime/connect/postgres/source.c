@@ -62,6 +62,12 @@ static int64_t stream_identified_from(struct source_partition *p)
     return stream_of(p)->source->streams[stream_of(p)->i].identified_from;
 }
 
+static int stream_has_lost_rows(struct source_partition *p, int64_t committed, struct err *e)
+{
+    (void)committed, (void)e;
+    return stream_of(p)->source->streams[stream_of(p)->i].has_lost_rows;
+}
+
 static bool stream_coming(struct source_partition *p)
 {
     struct pg_receiver *f = &stream_of(p)->source->receiver;
@@ -123,6 +129,7 @@ static const struct source_partition_ops stream_ops = {
     .bounds = stream_bounds,
     .fetch = stream_fetch,
     .identified_from = stream_identified_from,
+    .has_lost_rows = stream_has_lost_rows,
     .coming = stream_coming,
     .committed = stream_committed,
     .confirmed = stream_confirmed,

@@ -43,13 +43,15 @@ struct outbox_file {
     struct db_rowid rowid;
     struct db_stmt *stmts[OUTBOX_STATEMENTS];
     bool polled;
-    int64_t version;   // PRAGMA data_version at the last poll
-    int64_t schema;    // schema_version when the columns were checked
-    int64_t end;       // rows below this rowid may be read; never decreases
-    int64_t committed; // the job has committed all rows below this rowid; -1: not known yet
-    int64_t cleaned;   // rows below this rowid are deleted or marked; -1: not known yet
-    int64_t backed_up; // with after = "backup": a backup has the results of the rows below this
-    int column[5];     // result column indexes of the five required outbox columns
+    int64_t version;      // PRAGMA data_version at the last poll
+    int64_t schema;       // schema_version when the columns were checked
+    int64_t end;          // rows below this rowid may be read; never decreases
+    int64_t committed;    // the job has committed all rows below this rowid; -1: not known yet
+    int64_t cleaned;      // rows below this rowid are deleted or marked; -1: not known yet
+    int64_t backed_up;    // with after = "backup": a backup has the results of the rows below this
+    bool may_be_restored; // the job's files may lack rows that an earlier run has cleaned up
+    int64_t missed;       // the first row that they lack; 0: none
+    int column[5];        // result column indexes of the five required outbox columns
     // The rowid and hash of the last committed row and of all rows read since, in rowid order.
     struct source_mark *marks;
     size_t n_marks, marks_cap;

@@ -8,6 +8,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/connect/backed_up_offsets.h"
+#include "runtime/plan/outbox_settings.h"
 
 enum { POLL_MS = 20, POLL_QUIET_MS = 100, QUIET_AFTER_MS = 2000, BACKUP_POLL_MS = 1000 };
 
@@ -63,7 +64,30 @@ static int rows_fetch(struct source_partition *p, int64_t offset, size_t bytes_m
 
 static void rows_committed(struct source_partition *p, int64_t next)
 {
-    outbox_file_committed(file_of(p), next);
+    struct outbox_file *f = file_of(p);
+
+    outbox_file_committed(f, next);
+    if (f->may_be_restored && next > f->missed) {
+        (void)backed_up_offset(job_file_of(p), (struct uuid){0}); // creates the file
+        f->may_be_restored = false;
+    }
+}
+
+// A failed insert also leaves a gap in the numbers, so one counts only after a restore.
+static int rows_are_lost(struct source_partition *p, int64_t committed, struct err *e)
+{
+    struct outbox_file *f = file_of(p);
+    struct buf rows = BUF_EMPTY;
+    int64_t next;
+
+    if (!f->may_be_restored || committed < 1 || committed >= f->end)
+        return 0;
+    int rc = outbox_file_read(f, committed, 1, &rows, &next, e);
+    buf_deinit(&rows);
+    if (rc == 0 && next == committed)
+        return err_set(e, LEAT_EAGAIN, "outbox %s is locked", f->name);
+    f->missed = rc == 0 && outbox_file_mark(f, committed + 1).offset != committed ? committed : 0;
+    return rc != 0 ? rc : f->missed != 0;
 }
 
 static struct source_mark rows_mark(struct source_partition *p, int64_t next)
@@ -94,6 +118,7 @@ static const struct source_partition_ops rows_ops = {
     .bounds = rows_bounds,
     .fetch = rows_fetch,
     .committed = rows_committed,
+    .has_lost_rows = rows_are_lost,
     .mark = rows_mark,
     .resume = rows_resume,
     .warning = rows_warning,
@@ -237,6 +262,9 @@ struct source_link *outbox_source_new(const struct plan *p, const struct sources
     for (int i = 0; i < p->n_nodes; i++)
         if (outbox_of(&p->nodes[i]) != NULL)
             outbox_file_init(&s->files[s->n_files++], &p->nodes[i].source, clock);
+    for (struct outbox_file *f = s->files; f < s->files + s->n_files; f++)
+        f->may_be_restored = (outbox_deletes(f->plan) || f->skips_marked) && s->job_file != NULL &&
+                             backed_up_is_missing(s->job_file);
     if (s->n_files > 0)
         return &s->link;
     destroy(&s->link);

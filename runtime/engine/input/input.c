@@ -291,6 +291,8 @@ static int start_new(struct inputs *in, struct input_part *p, bool known, struct
 
     if (rc == 0)
         rc = start_compacted(in, p, e);
+    if (rc == 0)
+        rc = input_find_missed(in, p, e);
     if (rc != 0)
         return rc;
     if (in->sources[p->source].is_commands && in->skips_commands) {

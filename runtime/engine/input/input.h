@@ -55,6 +55,7 @@ struct input_part {
     struct source_hold hold;    // what holds `stable` back
     struct source_mark resumed; // the stored mark with which the job began
     bool disowned; // the log is another one, and the mark that shows it is to be stored
+    bool misses_rows; // its outbox has lost rows, which is yet to be stored
     struct compaction_gaps compacted;
     struct input_position before; // the position before the last inputs_committed
     struct input_reported reported;
@@ -295,6 +296,9 @@ int inputs_mark_truncated(struct inputs *in, struct job *j, int64_t now,
 // --- input_skipped_count.c: for a partition without a committed offset ---
 
 void input_note_lost(const struct inputs *in, struct input_part *p);
+// Finds out whether an outbox has lost rows that the job has not read. Call it when it is placed.
+int input_find_missed(struct inputs *in, struct input_part *p, struct err *e) LEAT_CHECKED;
+// Stores what the two functions above have found.
 int input_write_lost(struct inputs *in, const struct input_part *p, struct err *e) LEAT_CHECKED;
 
 #endif

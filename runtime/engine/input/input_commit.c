@@ -65,7 +65,7 @@ int inputs_write(struct inputs *in, struct err *e)
         const struct input_part *p = &in->parts[i];
 
         rc = compaction_gaps_write(&p->compacted, in->store, e);
-        if (rc == 0 && p->committed < 0 && p->lost > 0)
+        if (rc == 0)
             rc = input_write_lost(in, p, e);
     }
     return rc;
@@ -77,6 +77,7 @@ void inputs_committed(struct inputs *in)
         struct input_part *p = &in->parts[i];
         p->before = (struct input_position){p->committed, p->stored_epoch, p->stored};
         p->committed = p->next;
+        p->misses_rows = false;
         p->stored = *wm_of(in, p);
         p->stored_epoch = p->epoch;
         compaction_gaps_stored(&p->compacted, in->plan->job);
@@ -94,7 +95,8 @@ void inputs_announce(const struct inputs *in)
 bool inputs_unplaced(const struct inputs *in)
 {
     for (int i = 0; i < in->n_parts; i++)
-        if (in->parts[i].committed != in->parts[i].next || in->parts[i].disowned)
+        if (in->parts[i].committed != in->parts[i].next || in->parts[i].disowned ||
+            in->parts[i].misses_rows)
             return true;
     return false;
 }

@@ -7,6 +7,16 @@
 
 #include <stdio.h>
 
+enum { NAME_BYTES = 300 };
+
+static const char *name_of(const struct inputs *in, const struct input_part *p, const char *what,
+                           char out[NAME_BYTES])
+{
+    snprintf(out, NAME_BYTES, "%s %.255s/%d", what, in->sources[p->source].plan->topic,
+             p->partition);
+    return out;
+}
+
 // Outbox rows are numbered from 1, and deleting the first rows does not advance the start offset.
 void input_note_lost(const struct inputs *in, struct input_part *p)
 {
@@ -16,11 +26,27 @@ void input_note_lost(const struct inputs *in, struct input_part *p)
         p->lost = (p->has_head ? p->record.offset : p->next) - 1;
 }
 
+int input_find_missed(struct inputs *in, struct input_part *p, struct err *e)
+{
+    char name[NAME_BYTES];
+    int rc = p->log->ops->has_lost_rows != NULL
+                 ? p->log->ops->has_lost_rows(p->log, p->committed, e)
+                 : 0;
+
+    if (rc != 1)
+        return rc;
+    rc = in->store->ops->number_get(in->store, name_of(in, p, "missed", name), &(int64_t){0}, e);
+    p->misses_rows = rc == 0;
+    return rc < 0 ? rc : 0;
+}
+
 int input_write_lost(struct inputs *in, const struct input_part *p, struct err *e)
 {
-    char name[300];
+    struct store *s = in->store;
+    char name[NAME_BYTES];
+    int rc = p->misses_rows ? s->ops->number_put(s, name_of(in, p, "missed", name), 1, e) : 0;
 
-    snprintf(name, sizeof name, "began %.255s/%d", in->sources[p->source].plan->topic,
-             p->partition);
-    return in->store->ops->number_put(in->store, name, p->lost, e);
+    if (rc == 0 && p->committed < 0 && p->lost > 0)
+        rc = s->ops->number_put(s, name_of(in, p, "began", name), p->lost, e);
+    return rc;
 }

@@ -204,8 +204,16 @@ int input_gaps_of_build(const char *data_dir, const struct plan *p, int from, st
 
 // --- results from incomplete input ---
 
-static void append_cause(const char *topic, struct missing_input m, struct buf *out)
+static void append_cause(const struct plan_source *s, struct missing_input m, struct buf *out)
 {
+    const char *topic = s->topic;
+
+    if (s->outbox.table != NULL) { // the numbers of rows have gaps, so they do not tell how many
+        buf_printf(out, "%s%s rows of outbox %s %s deleted or skipped before they were read",
+                   out->n > 0 ? ", and " : "", m.deleted > 0 ? "the first" : "some", topic,
+                   m.deleted > 0 ? "were" : "may have been");
+        return;
+    }
     if (m.deleted > 0)
         buf_printf(out, "%sthe first %lld record%s of topic %s had been deleted",
                    out->n > 0 ? ", and " : "", COUNTED(m.deleted), topic);
@@ -245,7 +253,7 @@ int partial_results_find(struct partial_results *out, const struct plan *p,
         if (missing[i].deleted == 0 && !missing[i].skipped)
             continue;
         losses[i] = LOSS_RECORDS;
-        append_cause(p->nodes[i].source.topic, missing[i], &causes);
+        append_cause(&p->nodes[i].source, missing[i], &causes);
     }
     int rc = causes.n > 0 ? missing_state_lineage(&l, p, NULL, a, e) : 0;
     if (rc == 0 && causes.n > 0)

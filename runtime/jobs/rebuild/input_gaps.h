@@ -3,7 +3,7 @@
 // Finds the tables and state that a new job version cannot recompute, because input records have
 // been deleted, and tells which could be copied from the old version instead. Before the rebuild,
 // the answer is predicted from the inputs. Afterwards it is read from both databases.
-// It also names the results of any version that lack records of its topics.
+// It also names the results of any version that lack records of its topics or outboxes.
 #ifndef LEAT_JOBS_REBUILD_INPUT_GAPS_H
 #define LEAT_JOBS_REBUILD_INPUT_GAPS_H
 
