@@ -374,3 +374,13 @@ int repeat_strike(struct store *store, struct repeat r, struct err *e)
         rc = run_on_repeat(jf, JF_REPEAT_OTHER, r, 0, e);
     return rc == 1 ? LEAT_EFORK : jf_error(jf, rc, e);
 }
+
+int repeats_drop(struct store *store, struct err *e)
+{
+    struct jobfile *jf = jobfile_of(store);
+    int rc = jf_inside(jf, e);
+
+    if (rc == 0)
+        rc = jf_error(jf, db_exec(jf->db, "DELETE FROM _leat_repeats", e), e);
+    return rc == 0 ? number_put(store, REPEATS_LEFT, 0, e) : rc;
+}

@@ -755,6 +755,8 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
         rc = job_sinks_turn(j, &t->worked, e);
     t->worked = t->worked || j->has_new_commit; // queries may be waiting for it
     j->has_new_commit = false;
+    if (rc == 0 && j->nothing_left && !stepped)
+        rc = lost_database_finish(j, e);
     if (rc == 0 && !j->mode.muted)
         rc = turn_relay(j, stepped, &t->worked, e);
     if (rc != 0)

@@ -308,6 +308,7 @@ struct store_ops {
     // Inside a step: strikes one such repeat out and returns 1. Otherwise LEAT_EFORK if another has
     // its key, or 0.
     int (*repeat_strike)(struct store *s, struct repeat r, struct err *e);
+    int (*repeats_drop)(struct store *s, struct err *e); // deletes all of them, inside a step
 
     // Housekeeping between steps: checkpoint, trimming. Cheap when there is nothing to do.
     int (*idle)(struct store *s, struct err *e);

@@ -451,10 +451,11 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
         j->http.progress = c.progress = job_progress_new(worker_wake, &in->worker);
     c.flight = map_flight(j, in);
     j->instance = in;
-    if (j->understudy == NULL && j->http.gate == NULL) // a replicated job has its state log instead
+    // On an external cluster, a replicated job without state is stopped by the progress topic.
+    if (j->understudy == NULL && (j->http.gate == NULL || c.publisher->ops->claim == NULL))
         c.positions = in->positions = position_file_new(host->data_dir, j->plan);
     if (c.positions != NULL && !v->used && (v->other == 0 || job_versions_may_recover(j->plan, v)))
-        rc = position_file_adopt(c.positions, j->plan, store, e);
+        rc = position_file_adopt(c.positions, j->plan, store, j->http.gate != NULL, e);
     if (j->understudy != NULL)
         rc = shadow_host_open(j->understudy, &c, in->io->source, e);
     if (rc == 0)

@@ -131,12 +131,13 @@ enum version_start job_versions_decide(const struct plan *p, const struct job_ve
 
     if (publishes && !p->rebuild.mute && (!p->rebuild.carry || v->lost))
         return at_once;
-    if (v->lost && plan_has_sinks(p)) {
+    if (v->lost && plan_has_sinks(p) && !job_versions_may_recover(p, v)) {
         err_set(why, LEAT_EUNSUPPORTED,
                 "version %d of job %s would deliver its history again, because the database of "
-                "version %d, which ran last, is missing. Restore it, or move the job's directory "
-                "away to start over",
-                p->version, p->job, v->runs);
+                "version %d, which ran last, is missing. Restore it, or %s",
+                p->version, p->job, v->runs,
+                v->positioned ? "run that version again, which recomputes it"
+                              : "move the job's directory away to start over");
         return VERSION_REFUSED;
     }
     if (v->lost && publishes && (v->published || v->used) && !job_versions_may_recover(p, v)) {

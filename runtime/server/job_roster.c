@@ -14,6 +14,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/datadir/layout.h"
+#include "runtime/io/file.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 #include "runtime/server/failover/failover_internal.h"
@@ -204,6 +205,28 @@ static bool runs_without_file(const struct server *s, const char *name, const ch
              access(arena_printf(a, PATH_JOB_SUBMITTED, data_dir, instance), F_OK) != 0));
 }
 
+// Names the jobs that have run here, and have neither a file nor a directory. The code of a job
+// that `leat deploy` has sent was in that directory.
+static void warn_of_lost_jobs(struct server *s, struct arena *a)
+{
+    const char *data_dir = s->config.data_dir, **name;
+
+    if (is_cluster(s) ||
+        io_file_list(arena_printf(a, PATH_EDITIONS, data_dir), a, &name, &(struct err){0}) != 0) {
+        return;
+    }
+    for (; *name != NULL; name++) {
+        if (job_roster_find(s, *name) == NULL &&
+            access(arena_printf(a, PATH_JOB, data_dir, *name), F_OK) != 0) {
+            trace_job(TRACE_WARN, *name,
+                      "the job has run here, but " PATH_JOB " is gone, so it does not run: restore "
+                      "it, or deploy its last code again. If it was removed on purpose, also "
+                      "delete its files in editions/ and published/",
+                      data_dir, *name);
+        }
+    }
+}
+
 void job_roster_add_stored(struct server *s)
 {
     struct arena arena = {0};
@@ -221,6 +244,7 @@ void job_roster_add_stored(struct server *s)
             trace_job(TRACE_ERROR, name, "the job is not running: %s", e.text);
         }
     }
+    warn_of_lost_jobs(s, &arena);
     arena_deinit(&arena);
 }
 

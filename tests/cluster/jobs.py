@@ -469,6 +469,7 @@ class Deploying(ClusterJobCase):
         for node in self.cluster.nodes:
             node.kill()
             shutil.rmtree(Path(node.data, "jobs", "sums"), ignore_errors=True)
+            Path(node.data, "published", "sums").unlink(missing_ok=True)
         leader = self.cluster.start().leader()
         leader.leat("topics", "delete", "__job_state.sums", "--yes")
         for node, file in zip(self.cluster.nodes, files, strict=True):
@@ -476,6 +477,30 @@ class Deploying(ClusterJobCase):
             node.args.append(file)
         self.cluster.start()
         self.assertEqual(self.query(leader), [{"total": 1}])
+        self.until("the output is published again", lambda: len(leader.consume("out")) == 2)
+
+    def test_a_job_that_has_lost_all_its_state_waits_for_a_decision(self):
+        leader = self.create().start().leader()
+        position = Path(leader.data, "published", "sums")
+        self.until("the job has a position", position.exists)
+        first = position.read_bytes()
+        self.send(leader, 1)
+        self.expect(leader)
+        self.until("the position is stored", lambda: position.read_bytes() != first)
+        files, stored = [node.args.pop() for node in self.cluster.nodes], position.read_bytes()
+        for node in self.cluster.nodes:
+            node.kill()
+            shutil.rmtree(Path(node.data, "jobs", "sums"), ignore_errors=True)
+            Path(node.data, "published").mkdir(exist_ok=True)  # as if each had been the leader
+            Path(node.data, "published", "sums").write_bytes(stored)
+        self.cluster.start().leader().leat("topics", "delete", "__job_state.sums", "--yes")
+        for node, file in zip(self.cluster.nodes, files, strict=True):
+            node.kill()
+            node.args.append(file)
+        leader = self.cluster.start().leader()
+        leader.wait_job("sums", lambda job: job["reason"] == "database-older")
+        self.assertEqual(len(leader.consume("out")), 1)
+        leat("outbox", "accept", "sums", "--reason", "test", "--data", leader.data)
         self.until("the output is published again", lambda: len(leader.consume("out")) == 2)
 
 

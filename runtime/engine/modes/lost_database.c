@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/engine/modes/lost_database.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "runtime/base/endian.h"
@@ -23,16 +24,20 @@
 
 #define STATE_NUMBER "lost:state"
 #define UNREAD_NUMBER "lost:unread"
+#define SHARDS_NUMBER "lost:shards"
+#define BY_ROW_NUMBER "lost:by-row"
 #define INCARNATION_HIGH_NUMBER "lost:incarnation-high"
 #define INCARNATION_LOW_NUMBER "lost:incarnation-low"
 
-enum { STATE_NONE, STATE_LOST, STATE_CONFIRMED }; // these values are stored
+enum { STATE_NONE, STATE_LOST, STATE_CONFIRMED, STATE_UNPLACED }; // these values are stored
 
 // Exists only for a database that has replaced a lost one.
 struct lost_database {
     struct job *job;
     int64_t state;
     int64_t unread;    // records published after the position that their topics no longer have
+    int64_t shards;    // see lost_database_mark_unplaced
+    int64_t by_row;    // 1 while records are recognized by their rows (output/republish.h)
     int64_t missing;   // records that the position counts, and their topics never had or have lost
     bool is_uncounted; // an external cluster has no count of the job's records
     struct uuid incarnation;
@@ -44,28 +49,39 @@ struct lost_database {
 
 static bool is_rereadable(const struct plan_node *n)
 {
-    return n->kind == NODE_SOURCE && n->source.outbox.table == NULL &&
-           n->source.postgres.address == NULL;
+    return n->kind == NODE_SOURCE && n->source.postgres.address == NULL;
 }
 
 bool lost_database_is_recoverable(const struct plan *p)
 {
     for (int i = 0; i < p->n_nodes; i++)
-        if (is_rereadable(&p->nodes[i]))
-            return plan_has_outputs(p) || p->errors.dead != NULL;
+        if (p->nodes[i].kind == NODE_SOURCE)
+            return plan_has_outputs(p) || p->errors.dead != NULL || plan_has_sinks(p);
     return false;
 }
 
-int lost_database_mark(struct store *s, const struct published_position *p, struct err *e)
+static int mark(struct store *s, int64_t state, struct uuid incarnation, struct err *e)
 {
-    const uint8_t *id = p->incarnation.b;
-    int rc = s->ops->number_put(s, STATE_NUMBER, STATE_LOST, e);
+    const uint8_t *id = incarnation.b;
+    int rc = s->ops->number_put(s, STATE_NUMBER, state, e);
 
     if (rc == 0)
         rc = s->ops->number_put(s, INCARNATION_HIGH_NUMBER, (int64_t)load_be64(id), e);
     if (rc == 0)
         rc = s->ops->number_put(s, INCARNATION_LOW_NUMBER, (int64_t)load_be64(id + 8), e);
     return rc;
+}
+
+int lost_database_mark(struct store *s, const struct published_position *p, struct err *e)
+{
+    return mark(s, STATE_LOST, p->incarnation, e);
+}
+
+int lost_database_mark_unplaced(struct store *s, int shards, struct err *e)
+{
+    int rc = mark(s, STATE_UNPLACED, s->incarnation, e);
+
+    return rc == 0 ? s->ops->number_put(s, SHARDS_NUMBER, shards, e) : rc;
 }
 
 // --- the state ---
@@ -109,6 +125,10 @@ static int load_numbers(struct job *j, struct err *e)
         return rc;
     rc = s->ops->number_get(s, UNREAD_NUMBER, &x.unread, e);
     if (rc >= 0)
+        rc = s->ops->number_get(s, SHARDS_NUMBER, &x.shards, e);
+    if (rc >= 0)
+        rc = s->ops->number_get(s, BY_ROW_NUMBER, &x.by_row, e);
+    if (rc >= 0)
         rc = s->ops->number_get(s, INCARNATION_HIGH_NUMBER, &high, e);
     if (rc >= 0)
         rc = s->ops->number_get(s, INCARNATION_LOW_NUMBER, &low, e);
@@ -137,14 +157,63 @@ static int load_position(struct job *j, struct err *e)
                           why.text, j->plan->job);
 }
 
+static int stop_unplaced(const struct job *j, struct err *e)
+{
+    const char *job = j->plan->job;
+    char other[ERR_TEXT_MAX] = "Restore it from a backup";
+
+    if (j->lost->shards > 0)
+        snprintf(other, sizeof other,
+                 "It had %lld shard%s: to recover without repeats, stop the server, delete jobs/%s "
+                 "again, and start with --shards %s=%lld",
+                 COUNTED(j->lost->shards), job, job, (long long)j->lost->shards);
+    return err_set_tagged(e, LEAT_ESTOPPED, ERR_TAG_DATABASE_OLDER,
+                          "the job has run before, and its state is lost. %s. Otherwise `leat "
+                          "outbox accept %s --reason ...` publishes everything again",
+                          other, job);
+}
+
+bool lost_database_is_unnoticed(const struct job *j)
+{
+    size_t n = 0;
+    struct publisher_mark *marks = j->store->ops->outbox_marks(j->store, &n);
+    bool has_published = false;
+
+    for (size_t i = 0; i < n; i++)
+        has_published = has_published || marks[i].made > 0;
+    heap_free(marks);
+    return j->lost == NULL && !has_published;
+}
+
+static int write_accepted(void *arg, struct store *s, struct store_commit *c, struct err *e)
+{
+    (void)arg, (void)c;
+    return mark(s, STATE_NONE, s->incarnation, e);
+}
+
+static int accept_unnoticed(struct job *j, struct err *e)
+{
+    struct ruling r = {0};
+    int rc = j->store->ops->ruling_get(j->store, true, RULING_ALL_OUTPUTS, &r, e);
+
+    if (rc != 1 || r.kind != RULING_ACCEPT)
+        return rc < 0 ? rc : 0;
+    rc = job_transact(j, &(struct job_transaction){.now = j->now, .write = write_accepted}, e);
+    return rc == 0 ? load_numbers(j, e) : rc;
+}
+
 int lost_database_load(struct job *j, struct err *e)
 {
     struct ruling r = {0};
     int rc = j->lost == NULL ? load_numbers(j, e) : 0;
 
+    if (rc == 0 && j->entities != NULL && lost_database_is_unnoticed(j))
+        rc = accept_unnoticed(j, e);
     if (rc != 0 || lost_database_position(j) == NULL)
         return rc;
     rc = j->store->ops->ruling_get(j->store, true, RULING_ALL_OUTPUTS, &r, e);
+    if (rc >= 0 && j->lost->state == STATE_UNPLACED && (rc == 0 || r.kind != RULING_ACCEPT))
+        return stop_unplaced(j, e);
     if (rc == 1)
         rc = move_to(j, r.kind == RULING_ACCEPT ? STATE_NONE : STATE_CONFIRMED, e);
     if (rc == 0 && j->lost->state == STATE_NONE && j->lost->is_in_mode)
@@ -181,6 +250,33 @@ bool lost_database_end(struct job *j)
     return true;
 }
 
+static int write_finished(void *arg, struct store *s, struct store_commit *c, struct err *e)
+{
+    int rc = s->ops->repeats_drop(s, e);
+
+    (void)arg, (void)c;
+    return rc == 0 ? s->ops->number_put(s, BY_ROW_NUMBER, 0, e) : rc;
+}
+
+int lost_database_finish(struct job *j, struct err *e)
+{
+    struct lost_database *x = j->lost;
+
+    if (x == NULL || x->by_row == 0 || x->state != STATE_NONE || !j->ready ||
+        inputs_lag(&j->in) > 0)
+        return 0;
+    for (const struct input_part *p = j->in.parts; p < j->in.parts + j->in.n_parts; p++)
+        if (p->log->ops->coming != NULL && p->log->ops->coming(p->log))
+            return 0;
+
+    int rc = job_transact(j, &(struct job_transaction){.now = j->now, .write = write_finished}, e);
+    if (rc == 0) {
+        x->by_row = j->claim.repeats = 0;
+        j->recorder.records_out = -1; // the stored position counts too few records
+    }
+    return rc;
+}
+
 void lost_database_close(struct job *j)
 {
     if (j->lost != NULL)
@@ -214,50 +310,116 @@ static void add_output_doubts(const struct job *j, struct buf *out)
     if (has_other_code(j))
         buf_printf(add_doubt(out), "its code has changed, so its topics keep the old results");
     if (x->unread > 0)
-        buf_printf(add_doubt(out), "up to %lld record%s that its topics have deleted may repeat",
-                   COUNTED(x->unread));
+        buf_printf(add_doubt(out), "up to %lld record%s that %s may repeat", COUNTED(x->unread),
+                   x->by_row != 0 ? "are deleted or have no id" : "its topics have deleted");
     if (x->is_uncounted)
         buf_printf(add_doubt(out), "the cluster has not counted its records, so some may repeat");
     else if (x->missing > 0)
         buf_printf(add_doubt(out), "%lld record%s that its topics lack would be lost",
                    COUNTED(x->missing));
-    if (is_external(j) && j->claim.repeats > 0) // it does not tell who has produced a record
+    // An external cluster does not tell who has produced a record.
+    if (is_external(j) && j->claim.repeats > 0 && !republish_reads_history(j->plan))
         buf_printf(add_doubt(out), "its last %lld record%s may repeat if others write its topics",
                    COUNTED(j->claim.repeats));
+    if (plan_has_sinks(j->plan) && j->plan->version > 1)
+        buf_printf(add_doubt(out), "deliveries that earlier versions made differently get new ids");
     if (x->position.parked > 0)
         buf_printf(add_doubt(out), "the outputs of %lld parked record%s may be lost",
                    COUNTED(x->position.parked));
 }
 
-// Returns why the partition does not give the job what it gave the lost database, or NULL.
-static const char *input_doubt(const struct job *j, const struct input_part *p)
+// Tests whether the job's results depend on more than one record at a time, or wait in a queue.
+static bool has_state(const struct plan *p)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (p->nodes[i].shape != 0)
+            return true;
+    return p->n_tables > 0 || plan_has_sinks(p);
+}
+
+// Gives the mark of the outbox's row with this number, or zeroes if it has no such row.
+static int find_row(const struct input_part *p, int64_t number, struct source_mark *out,
+                    struct err *e)
+{
+    struct buf rows = BUF_EMPTY;
+    int64_t next = number;
+    int rc = p->log->ops->fetch(p->log, number, 1, &rows, &next, e);
+
+    buf_deinit(&rows);
+    *out = p->log->ops->mark(p->log, number + 1);
+    if (out->offset != number)
+        *out = (struct source_mark){0};
+    return rc == 0 && next == number ? err_set(e, LEAT_EAGAIN, "the outbox is locked") : rc;
+}
+
+// Like input_doubt, for an outbox in SQLite. `at` is its entry in the position.
+static int outbox_doubt(const struct job *j, const struct input_part *p,
+                        const struct store_offset *at, const char **doubt, struct err *e)
+{
+    struct source_mark last = {0}, next = {0};
+    int64_t start, end = 0;
+    int rc = p->log->ops->bounds(p->log, &start, &end, e);
+
+    if (rc == 0 && at->mark.offset > 0 && at->mark.offset < end)
+        rc = find_row(p, at->mark.offset, &last, e);
+    if (rc == 0 && at->next < end)
+        rc = find_row(p, at->next, &next, e);
+    if (end < at->next || (last.sign != 0 && last.sign != at->mark.sign))
+        *doubt = "has reused row numbers, so the outputs of its first rows would be lost";
+    else if (has_state(j->plan))
+        *doubt = "is an outbox, so state and queued deliveries lack its deleted rows, and outputs "
+                 "that depend on state or time may repeat";
+    else if (at->next < end && next.sign == 0)
+        *doubt = "has deleted its latest rows, whose outputs are lost unless they were published";
+    return rc;
+}
+
+// Sets *doubt if the partition does not give the job what it gave the lost database.
+static int input_doubt(const struct job *j, const struct input_part *p, const char **doubt,
+                       struct err *e)
 {
     const struct input_source *s = &j->in.sources[p->source];
     const struct published_position *at = &j->lost->position;
+    const struct store_offset *entry = &(struct store_offset){.next = 1};
 
+    if (!is_rereadable(&j->plan->nodes[s->node])) { // `leat inputs resume` may have placed it
+        *doubt = republish_reads_history(j->plan) && s->plan->outbox.table != NULL
+                     ? "is in PostgreSQL, so its deleted rows are not read again, and outputs "
+                       "that lack their row's id or differ may repeat"
+                     : "is in PostgreSQL, so its outputs may repeat";
+        return 0;
+    }
     if (s->is_commands || p->committed >= 0)
-        return NULL;
-    if (!is_rereadable(&j->plan->nodes[s->node]))
-        return "is not a topic, so its outputs may repeat";
-    for (const struct store_offset *o = at->offsets; o < at->offsets + at->n_offsets; o++)
-        if (strcmp(o->topic, s->plan->topic) == 0 && !input_is_same_topic(o->topic_id, &s->topic))
-            return "was recreated, so the job's state will be incomplete";
-    if (p->first > 0 ||
-        (!s->plan->changelog && p->log->ops->cleaned != NULL && p->log->ops->cleaned(p->log) > 0))
-        return "cannot be read from its start, so the job's state may be incomplete";
-    return NULL;
-}
-
-static void add_input_doubt(const struct job *j, struct buf *out)
-{
-    for (const struct input_part *p = j->in.parts; p < j->in.parts + j->in.n_parts; p++) {
-        const char *doubt = input_doubt(j, p);
-
-        if (doubt != NULL) {
-            buf_printf(add_doubt(out), "input %s %s", j->in.sources[p->source].plan->topic, doubt);
-            return;
+        return 0;
+    for (const struct store_offset *o = at->offsets; o < at->offsets + at->n_offsets; o++) {
+        if (strcmp(o->topic, s->plan->topic) != 0)
+            continue;
+        entry = o;
+        if (!input_is_same_topic(o->topic_id, &s->topic)) {
+            *doubt = "was recreated, so the job's state will be incomplete";
+            return 0;
         }
     }
+    if (s->plan->outbox.path != NULL)
+        return outbox_doubt(j, p, entry, doubt, e);
+    if (p->first > 0 ||
+        (!s->plan->changelog && p->log->ops->cleaned != NULL && p->log->ops->cleaned(p->log) > 0))
+        *doubt = "cannot be read from its start, so the job's state may be incomplete";
+    return 0;
+}
+
+static int add_input_doubt(const struct job *j, struct buf *out, struct err *e)
+{
+    for (const struct input_part *p = j->in.parts; p < j->in.parts + j->in.n_parts; p++) {
+        const char *doubt = NULL;
+        int rc = input_doubt(j, p, &doubt, e);
+
+        if (rc == 0 && doubt != NULL)
+            buf_printf(add_doubt(out), "input %s %s", j->in.sources[p->source].plan->topic, doubt);
+        if (rc != 0 || doubt != NULL)
+            return rc;
+    }
+    return 0;
 }
 
 static int stop_in_doubt(const struct job *j, struct buf *doubts, struct err *e)
@@ -270,14 +432,6 @@ static int stop_in_doubt(const struct job *j, struct buf *doubts, struct err *e)
 
     buf_deinit(doubts);
     return rc;
-}
-
-static bool has_read_input(const struct published_position *p)
-{
-    for (size_t i = 0; i < p->n_offsets; i++)
-        if (p->offsets[i].next > 0)
-            return true;
-    return false;
 }
 
 int lost_database_found(struct job *j, const struct publisher_claim *topics, int64_t unread,
@@ -297,11 +451,16 @@ int lost_database_found(struct job *j, const struct publisher_claim *topics, int
         has_topics = has_topics || count != NULL;
         x->missing -= count != NULL ? min_i64(count->made, m->made) : 0;
     }
-    if (!has_records && !(has_topics && has_read_input(&x->position)))
+    bool has_only_sinks = !plan_has_outputs(j->plan) && plan_has_sinks(j->plan);
+    if (!has_records && !has_only_sinks &&
+        !(has_topics && published_position_has_input(&x->position)))
         return move_to(j, STATE_NONE, e);
-    x->is_uncounted = is_external(j) && !has_records;
+    x->is_uncounted = is_external(j) && !has_records && !has_only_sinks;
     int rc =
         commit_number(j, (struct change){UNREAD_NUMBER, max_i64(x->unread, unread)}, &x->unread, e);
+    if (rc == 0)
+        rc = commit_number(j, (struct change){BY_ROW_NUMBER, republish_knows_rows(j->plan)},
+                           &x->by_row, e);
     if (rc != 0 || x->state == STATE_CONFIRMED || !has_other_code(j))
         return rc;
     // The database is still unused, so the earlier code can be put back.
@@ -315,8 +474,10 @@ int lost_database_check(struct job *j, struct err *e)
 
     if (lost_database_position(j) == NULL || j->lost->has_logged)
         return 0;
+    int rc = add_input_doubt(j, &doubts, e);
+    if (rc != 0)
+        return rc;
     add_output_doubts(j, &doubts);
-    add_input_doubt(j, &doubts);
     if (doubts.n > 0 && j->lost->state == STATE_LOST) {
         job_outputs_release(j);
         return stop_in_doubt(j, &doubts, e);

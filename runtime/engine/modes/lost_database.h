@@ -10,10 +10,14 @@
 //   LOST       the topics have nothing of the job                                        NONE
 //   LOST       the outputs or inputs raise a doubt         stop, and list the doubts     LOST
 //   LOST       `leat outbox match`                                                       CONFIRMED
+//   NONE       it is new, and the position is of no use    stop                          UNPLACED
 //   not NONE   `leat outbox accept`                        publish everything from here  NONE
 //   not NONE   a step                                      discard its outputs           the same
 //   not NONE   the inputs are at the position              fire its deadlines            the same
 //   not NONE   those deadlines have fired                  open the inputs again         NONE
+//
+// An outbox in SQLite is read like a topic, by the numbers of its rows. PostgreSQL has no place in
+// a position. A job without input topics stops withholding when it has first read all its input.
 //
 // Invariants:
 //
@@ -29,11 +33,14 @@
 
 struct job;
 
-// Tests whether a job has outputs, and an input that a new database can read again.
+// Tests whether a job has an input, and outputs or sinks that a new database could repeat.
 bool lost_database_is_recoverable(const struct plan *p);
 // Puts a new database into the state LOST. Needs an open step, which must also set the producer id.
 int lost_database_mark(struct store *s, const struct published_position *p,
                        struct err *e) LEAT_CHECKED;
+// Puts it into the state UNPLACED instead. `shards` is the job's former number of shards, or 0 for
+// a replicated job, whose position may be outdated.
+int lost_database_mark_unplaced(struct store *s, int shards, struct err *e) LEAT_CHECKED;
 
 // --- for the job, in this order whenever it gets ready ---
 
@@ -54,6 +61,12 @@ int lost_database_check(struct job *j, struct err *e) LEAT_CHECKED;
 
 // Tests whether the job has reached a published position since it was opened.
 bool lost_database_has_recovered(const struct job *j);
+// Tests, between steps, whether the job has published nothing and knows of no earlier database. A
+// job with entities can learn of one from its events, and `leat outbox accept` then ends this.
+bool lost_database_is_unnoticed(const struct job *j);
+// Stops looking for the records of rows that the outboxes no longer have. Call it between steps,
+// when no input is left.
+int lost_database_finish(struct job *j, struct err *e) LEAT_CHECKED;
 // Removes the outputs of the open step, unless the state is NONE.
 int lost_database_discard(struct job *j, struct err *e) LEAT_CHECKED;
 // Leaves the mode if the state has become NONE. If it returns true, open the inputs again.

@@ -7,6 +7,7 @@
 #include "runtime/base/plural.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/modes/lost_database.h"
+#include "runtime/engine/output/routed_topics.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
@@ -102,6 +103,9 @@ static void add_mismatch(struct attempt *a, const struct publisher_mark *known, 
 {
     struct fencing *c = a->claim;
     int64_t passed = plan_is_reply_topic(a->job->plan, known->topic) ? 0 : lost_count(a, known);
+
+    if (a->lost != NULL && republish_reads_history(a->job->plan))
+        passed = min_i64(passed, max_i64(rows - REPUBLISH_HISTORY_MAX, 0));
     struct surplus s = {{heap_strdup(known->topic), known->id, known->partition, rows, rows},
                         max_i64(known->made, min_i64(passed, rows))};
 
@@ -197,9 +201,9 @@ static int claim_external(struct attempt *a, const struct outputs *o, struct err
 // Tests whether the job will produce the records again.
 static bool is_reproduced(const struct attempt *a, const struct outputs *o, const struct surplus *s)
 {
-    int dest = outputs_dest(o, s->there.topic);
+    int kinds = routed_topics_kinds(o, s->there.topic);
 
-    if (a->lost != NULL && (dest < 0 || (o->dests[dest].kinds & OUTPUT_PACED)))
+    if (a->lost != NULL && (kinds < 0 || (kinds & OUTPUT_PACED)))
         return false;
     return s->there.made > s->known && !plan_is_event_topic(a->job->plan, s->there.topic);
 }
@@ -212,6 +216,7 @@ static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
     c->readback.source = a->job->source;
     c->readback.producer_id = a->job->store->producer_id;
     c->readback.takes_rest = a->lost != NULL;
+    c->readback.by_row = a->lost != NULL && republish_knows_rows(a->job->plan);
     for (; c->n_read < c->n_mismatches; c->n_read++) {
         struct err why = {0};
         const struct surplus *s = &c->mismatches[c->n_read];

@@ -46,6 +46,10 @@ void published_position_encode(const struct published_position *p, struct buf *o
         put_int(out, p->counts[i].partition);
         put_int(out, p->counts[i].made);
     }
+    for (size_t i = 0; i < p->n_offsets; i++) {
+        put_int(out, p->offsets[i].mark.offset);
+        put_int(out, p->offsets[i].mark.sign);
+    }
     buf_append_be64(out, bytes_hash(buf_bytes(out), 0));
 }
 
@@ -127,6 +131,10 @@ static void take_position(struct reader *r, struct published_position *p)
         p->counts[i].partition = (int32_t)take_int(r);
         p->counts[i].made = take_int(r);
     }
+    for (size_t i = 0; i < p->n_offsets && r->rest.n > 0; i++) { // the marks are optional
+        p->offsets[i].mark.offset = take_int(r);
+        p->offsets[i].mark.sign = take_int(r);
+    }
 }
 
 static int decode(struct published_position *p, struct bytes encoded, struct err *e)
@@ -160,6 +168,14 @@ void published_position_deinit(struct published_position *p)
 {
     arena_deinit(&p->arena);
     *p = (struct published_position){0};
+}
+
+bool published_position_has_input(const struct published_position *p)
+{
+    for (size_t i = 0; i < p->n_offsets; i++)
+        if (p->offsets[i].next > 0)
+            return true;
+    return false;
 }
 
 const struct publisher_mark *published_position_count(const struct published_position *p,

@@ -38,6 +38,8 @@ void published_position_encode(const struct published_position *p, struct buf *o
 int published_position_load(struct published_position *p, struct position_store *s,
                             struct err *e) LEAT_CHECKED;
 void published_position_deinit(struct published_position *p);
+// Tests whether the job may have read any input by then.
+bool published_position_has_input(const struct published_position *p);
 // Returns the count of the partition in `of`, or NULL if the position has none.
 const struct publisher_mark *published_position_count(const struct published_position *p,
                                                       const struct publisher_mark *of);

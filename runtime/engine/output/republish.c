@@ -36,6 +36,43 @@ static struct repeat repeat_of(const struct plan *p, const char *topic, int32_t 
                            bytes_is_null(value) ? 0 : (int64_t)bytes_hash(value, where)};
 }
 
+bool republish_knows_rows(const struct plan *p)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (n->kind == NODE_SOURCE && n->source.outbox.table == NULL &&
+            n->source.postgres.address == NULL)
+            return false;
+    return true;
+}
+
+bool republish_reads_history(const struct plan *p)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (n->kind == NODE_SOURCE && n->source.outbox.table != NULL &&
+            n->source.postgres.address != NULL)
+            return republish_knows_rows(p);
+    return false;
+}
+
+// Hashes a record together with its row's id, or returns zeroes if it has none. The value may have
+// the time of reading. It counts only against the whole history, in which an id may be reused.
+static struct repeat repeat_of_row(bool has_history, const char *topic,
+                                   const struct batch_record *r, struct arena *a)
+{
+    struct header *h = NULL;
+
+    if (r->n_headers == 0 || batch_record_headers(r, a, &h, &(struct err){0}) != 0)
+        return (struct repeat){0};
+    for (int32_t i = 0; i < r->n_headers; i++) {
+        if (!bytes_eq_str(h[i].name, "id") || h[i].value.n == 0)
+            continue;
+        uint64_t hash = bytes_hash(r->key, bytes_hash(h[i].value, bytes_hash(bytes_str(topic), 1)));
+
+        return (struct repeat){(int64_t)((has_history ? bytes_hash(r->value, hash) : hash) | 1), 0};
+    }
+    return (struct repeat){0};
+}
+
 // --- reading back ---
 
 static int64_t wanted(const struct surplus *s)
@@ -61,6 +98,8 @@ static int note_batch(struct readback *r, const struct surplus *s, struct bytes 
 {
     struct batch_record record;
     struct batch_iter it;
+    bool by_row = r->by_row && !plan_is_reply_topic(r->plan, s->there.topic);
+    bool has_history = republish_reads_history(r->plan);
     int rc = batch_iter_init(&it, batch, BATCH_INFLATED_MAX, a, e);
 
     while (rc >= 0 && (rc = batch_iter_next(&it, &record, e)) == 1) {
@@ -68,8 +107,9 @@ static int note_batch(struct readback *r, const struct surplus *s, struct bytes 
             continue;
         size_t i = r->n_found + (size_t)(r->n_seen++ % wanted(s));
         ARRAY_RESERVE(r->found, r->found_cap, i + 1);
-        r->found[i] =
-            repeat_of(r->plan, s->there.topic, s->there.partition, record.key, record.value);
+        r->found[i] = by_row ? repeat_of_row(has_history, s->there.topic, &record, a)
+                             : repeat_of(r->plan, s->there.topic, s->there.partition, record.key,
+                                         record.value);
     }
     return rc;
 }
@@ -160,8 +200,12 @@ int readback_add(struct readback *r, const struct surplus *s, struct err *e)
         continue;
     if (rc != 0)
         return err_wrap(e, rc, "reading back %s/%d", s->there.topic, s->there.partition);
-    r->n_found += (size_t)min_i64(r->n_seen, wanted(s));
-    r->n_gone += max_i64(wanted(s) - r->n_seen, 0);
+
+    size_t first = r->n_found, end = first + (size_t)min_i64(r->n_seen, wanted(s));
+    for (size_t i = first; i < end; i++)
+        if (!r->by_row || r->found[i].key != 0)
+            r->found[r->n_found++] = r->found[i];
+    r->n_gone += wanted(s) - (int64_t)(r->n_found - first);
     r->from = r->end = 0;
     return 0;
 }
@@ -179,16 +223,30 @@ struct withholding {
     struct store *store;
     const struct plan *plan;
     int64_t left;
+    bool knows_rows, has_history;
+    struct arena arena;
 };
+
+static int strike_row(struct withholding *w, const struct outbox_row *row, struct err *e)
+{
+    struct batch_record record = {
+        .key = row->key, .value = row->value, .headers = row->headers, .n_headers = row->n_headers};
+    struct repeat r = repeat_of_row(w->has_history, (const char *)row->topic.p, &record, &w->arena);
+
+    arena_reset(&w->arena);
+    return r.key != 0 ? w->store->ops->repeat_strike(w->store, r, e) : 0;
+}
 
 static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
 {
     struct withholding *w = arg;
     const char *topic = (const char *)row->topic.p;
-    int rc = w->store->ops->repeat_strike(
-        w->store, repeat_of(w->plan, topic, row->partition, row->key, row->value), e);
     struct bytes id = delivery_reply_id(row->value);
+    int rc = w->knows_rows ? strike_row(w, row, e) : 0;
 
+    if (rc == 0)
+        rc = w->store->ops->repeat_strike(
+            w->store, repeat_of(w->plan, topic, row->partition, row->key, row->value), e);
     // Release 0.2.0 stored such a hash for any record that begins like a reply.
     if ((rc == 0 || rc == LEAT_EFORK) && !bytes_is_null(id)) {
         int struck = w->store->ops->repeat_strike(w->store, repeat_of_reply(topic, id), e);
@@ -209,13 +267,15 @@ static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
 int republish_withhold(struct outputs *o, struct store *s, const struct plan *p, int64_t *left,
                        struct err *e)
 {
-    struct withholding w = {s, p, 0};
+    struct withholding w = {s, p, .knows_rows = republish_knows_rows(p),
+                            .has_history = republish_reads_history(p)};
     int rc = s->ops->number_get(s, REPEATS_LEFT, &w.left, e);
 
     if (rc < 0)
         return rc;
     *left = w.left;
     rc = outputs_sift(o, is_repeat, &w, e);
+    arena_deinit(&w.arena);
     if (rc == 0 && (rc = failpoint("after_withholding")) != 0)
         err_set(e, rc, "failpoint after_withholding");
     return rc == 0 ? s->ops->number_put(s, REPEATS_LEFT, w.left, e) : rc;

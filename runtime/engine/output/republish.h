@@ -12,6 +12,10 @@
 //
 // In a reply topic of the plan, a sink's reply is recognized by its delivery's id alone.
 //
+// After a lost database, a job without input topics produces again only the records of the rows
+// that its outboxes still have, so the above would stop it. It recognizes those records by their
+// header `id`, which is the row's, and publishes all others.
+//
 // Skipping a number of records would not be enough: the second run may merge partitions in another
 // order, and new input may be interleaved with the old.
 #ifndef LEAT_ENGINE_OUTPUT_REPUBLISH_H
@@ -32,6 +36,7 @@ struct readback {
     struct source *source;
     int64_t producer_id;
     bool takes_rest; // records that a topic no longer has are counted in n_gone, and are no error
+    bool by_row;     // records are recognized by their rows; those without an id count as gone
     int64_t n_gone;
     struct repeat *found;
     size_t n_found, found_cap;
@@ -40,6 +45,13 @@ struct readback {
     bool reading;
     int64_t from, next, end, n_seen;
 };
+
+// Tests whether the job reads only outboxes and PostgreSQL.
+bool republish_knows_rows(const struct plan *p);
+// Tests whether such a job has an outbox in PostgreSQL, whose rows have no place in a published
+// position. Up to REPUBLISH_HISTORY_MAX records of each partition are then read back.
+bool republish_reads_history(const struct plan *p);
+enum { REPUBLISH_HISTORY_MAX = 1000 * 1000 };
 
 // Reads the records of `s` and adds their hashes to r->found. Returns LEAT_ESTOPPED if the topic no
 // longer has them all. After any other error, call the function again with the same `s`.

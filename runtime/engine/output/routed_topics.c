@@ -82,6 +82,15 @@ int routed_topics_dest(struct outputs *o, const char *topic)
     return kinds < 0 ? -1 : outputs_add_dest(o, remember(o->routed, topic, o->n_dests), kinds);
 }
 
+int routed_topics_kinds(const struct outputs *o, const char *topic)
+{
+    int dest = outputs_dest(o, topic);
+
+    if (dest >= 0)
+        return o->dests[dest].kinds;
+    return o->routed != NULL ? kinds_of(o->routed, topic) : -1;
+}
+
 void routed_topics_init(struct outputs *o, const struct plan *p, const int *kinds)
 {
     struct routed_topics t = {.n_kept = o->n_dests};

@@ -27,6 +27,8 @@
 
 // Like outputs_dest, but adds a topic that matches one of the plan's patterns.
 int routed_topics_dest(struct outputs *o, const char *topic);
+// Returns the enum output_kind of a topic that the plan names or may compute, or -1.
+int routed_topics_kinds(const struct outputs *o, const char *topic);
 
 // The remaining functions do nothing for a plan without a `route`.
 

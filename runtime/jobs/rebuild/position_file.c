@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/jobs/rebuild/position_file.h"
 
+#include <limits.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 
 #include "projections/jobfile.h"
@@ -88,15 +90,56 @@ int position_file_version(const char *data_dir, const struct plan *p)
     return version;
 }
 
-static int adopt(struct store *s, const struct published_position *p, struct err *e)
+// Returns the number of shards in the name of one of the job's files, or 0 for another name.
+static int shards_in_name(const char *name, const char *job)
+{
+    size_t n = strlen(job);
+    const char *count =
+        strncmp(name, job, n) == 0 && name[n] == '+' ? strstr(name + n, "of") : NULL;
+    char *end = NULL;
+
+    if (count == NULL)
+        return strcmp(name, job) == 0;
+    long shards = strtol(count + strlen("of"), &end, 10);
+    return *end == 0 && shards > 0 && shards < INT_MAX ? (int)shards : 0;
+}
+
+// Returns the other number of shards with which the job has stored a position after `since`, or 0.
+static int former_shards(struct position_file *f, const struct plan *p, int64_t since)
+{
+    struct position_file other = {.base = f->base};
+    struct published_position stored = {0};
+    const char **name;
+    int former = 0;
+
+    if (io_file_list(f->directory, &f->arena, &name, &(struct err){0}) != 0)
+        return 0;
+    for (; *name != NULL; name++) {
+        int shards = shards_in_name(*name, p->job);
+
+        if (shards == 0 || shards == (plan_is_sharded(p) ? p->shard.count : 1))
+            continue;
+        other.path = arena_printf(&f->arena, "%s/%s", f->directory, *name);
+        if (published_position_load(&stored, &other.base, &(struct err){0}) == 0 &&
+            stored.now > since && (p->rebuild.mute || stored.version == p->version)) {
+            since = stored.now;
+            former = shards;
+        }
+    }
+    published_position_deinit(&stored);
+    return former;
+}
+
+// Marks the database as the replacement of a lost one. `p` is NULL if no position fits.
+static int adopt(struct store *s, const struct published_position *p, int shards, struct err *e)
 {
     struct store_commit c = {.now = clock_wall_ms(clock_system())};
     int rc = s->ops->begin(s, c.now, e);
 
-    if (rc == 0)
+    if (rc == 0 && p != NULL)
         rc = jobfile_set_producer(s, p->producer_id, e);
     if (rc == 0)
-        rc = lost_database_mark(s, p, e);
+        rc = p != NULL ? lost_database_mark(s, p, e) : lost_database_mark_unplaced(s, shards, e);
     if (rc == 0)
         rc = s->ops->commit(s, &c, NULL, e);
     if (rc != 0)
@@ -105,22 +148,26 @@ static int adopt(struct store *s, const struct published_position *p, struct err
 }
 
 int position_file_adopt(struct position_store *s, const struct plan *p, struct store *store,
-                        struct err *e)
+                        bool is_replicated, struct err *e)
 {
     struct published_position stored = {0};
     struct err why = {0};
     int rc = published_position_load(&stored, s, &why);
+    bool is_of_lost = rc == 0 && stored.producer_id != store->producer_id &&
+                      (p->rebuild.mute || stored.version == p->version);
+    int shards = is_replicated ? 0 : former_shards(of(s), p, rc == 0 ? stored.now : INT64_MIN);
 
-    if (rc == LEAT_ENOTFOUND)
-        rc = 0;
-    else if (rc != 0)
+    if (is_replicated)
+        rc = is_of_lost && published_position_has_input(&stored) ? adopt(store, NULL, 0, e) : 0;
+    else if (rc != 0 && rc != LEAT_ENOTFOUND)
         rc = err_set(e, rc,
                      "the job has no database, and %s cannot be read (%.200s). Restore the job "
                      "from a backup, or delete that file to publish everything again",
                      of(s)->path, why.text);
-    else if (stored.producer_id != store->producer_id &&
-             (p->rebuild.mute || stored.version == p->version))
-        rc = adopt(store, &stored, e);
+    else if (shards > 0)
+        rc = adopt(store, NULL, shards, e);
+    else
+        rc = is_of_lost ? adopt(store, &stored, 0, e) : 0;
     published_position_deinit(&stored);
     return rc;
 }

@@ -211,6 +211,63 @@ class Ids(RestoreCase):
         self.assertEqual([r.json["n"] for r in self.receiver.accepted()[sent:]], [3, 4])
 
 
+class ReusedIds(RestoreCase):
+    def test_an_id_without_a_unique_index_is_warned_of(self) -> None:
+        self.app.sql("create table events (like outbox)")
+        for _ in range(2):
+            self.start(OUTBOX % 'table = "events", after = "keep"' + ' :http "web"')
+            self.stop()
+            self.assertEqual(self.server.trace().count("has no unique index"), 1)
+            self.app.sql("create unique index on events (id)")
+
+
+class LostFiles(RestoreCase):
+    JOB = ('local s = ' + OUTBOX % 'table = "outbox", %s' + SELECT + '\ns:to "out"\n'
+           's:into(table "t" [[ n integer primary key ]])')
+
+    def lose(self, options: str) -> None:
+        self.insert(1, 2)
+        self.start(self.JOB % options)
+        self.expect(1, 2)
+        self.server.settled("relay")
+        self.stop()
+        shutil.rmtree(self.server.data + "/jobs/relay")
+        self.insert(3)
+        self.server.start()
+        if POLLING not in options:
+            self.says("stopped", "another data directory")
+            self.command("inputs", "resume", "relay", "shop", "--reason", "a test")
+        self.says("stopped", "input shop is in PostgreSQL")
+        self.assertEqual(self.server.job("relay")["reason"], "database-older")
+        self.command("outbox", "match", "relay", "--reason", "a test")
+        self.expect(1, 2, 3)
+        self.insert(4)
+        self.expect(1, 2, 3, 4)
+        self.assertFalse(self.server.settled("relay")["why"])
+
+    def expect_incomplete(self) -> None:
+        job = self.server.wait_job("relay", lambda job: "incomplete" in job)
+        self.assertEqual(job["incomplete"]["tables"], ["t"])
+
+    def test_kept_rows_are_not_published_again(self) -> None:
+        self.lose(f'after = "keep", {POLLING}')
+        self.assertNotIn("incomplete", self.server.job("relay"))
+
+    def test_deleted_rows_are_reported(self) -> None:
+        self.lose("")
+        self.expect_incomplete()
+
+    def test_the_same_after_a_restore(self) -> None:
+        self.start(self.JOB % "")
+        back_up(self.server)
+        self.insert(1)
+        self.expect(1)
+        self.assertNotIn("incomplete", self.server.job("relay"))
+        self.lose_the_server()
+        self.come_back()
+        self.expect_incomplete()
+
+
 class Appends(RestoreCase):
     APPEND = ' :postgres("bi", { table = "log", columns = "event delivery_id, n integer" })'
 
@@ -276,6 +333,23 @@ class KeptForBackup(RestoreCase):
 
     def test_the_same_when_polling(self) -> None:
         self.restore(POLLING)
+
+    def test_a_new_snapshot_neither_deletes_nor_repeats_the_kept_rows(self) -> None:
+        self.start(self.JOB % "")
+        back_up(self.server)
+        self.insert(1, 2)
+        self.expect(1, 2)
+        self.stop()
+        self.drop_slots(self.pg)
+        self.insert(3)
+        self.come_back()
+        self.expect(1, 2, 3)
+        self.await_left(1, 2, 3)
+        self.lose_the_server()
+        self.come_back()
+        self.expect(1, 2, 3)
+        back_up(self.server)
+        self.await_left()
 
     def test_an_overdue_backup_is_warned_of(self) -> None:
         self.insert(1)
@@ -374,6 +448,102 @@ class KeptInSqlite(unittest.TestCase):
     def test_an_overdue_backup_is_warned_of(self) -> None:
         self.relay(1)
         expect_backup_warning(self.server)
+
+
+class LostInSqlite(unittest.TestCase):
+    RELAY = 's:to("out.*", { route = "aggregatetype" })'
+    COUNT = 's:by "aggregateid" :aggregate { n = count() } :into "t"'
+
+    def start(self, after: str, body: str) -> None:
+        self.server = Server("--topic", "out.a=1")
+        self.addCleanup(self.server.close)
+        self.app = self.enterContext(closing(sqlite3.connect(
+            self.server.folder + "/app.db", timeout=30, isolation_level=None)))
+        self.app.executescript("pragma journal_mode = wal;" + KeptInSqlite.TABLE)
+        self.server.args.append(self.server.file("job.lua", f"""job "relay" local s = from.outbox {{
+            name = "shop", sqlite = "{self.server.folder}/app.db", table = "outbox",
+            after = "{after}" }} {body}"""))
+        self.server.start().settled("relay")
+
+    def insert(self, name: str) -> None:
+        self.app.execute("insert into outbox values (null, ?, 'a', 'k', 'T', '1')", (name,))
+
+    def expect(self, names: str) -> None:
+        def published() -> str:
+            return "".join(r["id"] for r in self.server.consume("out.a"))
+
+        until(self.server.trace, lambda: names[-1] in published())
+        self.assertEqual(published(), names)
+
+    def await_deleted(self) -> None:
+        until("all is deleted", lambda: not self.app.execute("select 1 from outbox").fetchall())
+
+    def lose_after(self, names: str, with_deletions: bool = False) -> None:
+        """Loses the job, whose position is after the first row."""
+        self.insert(names[0])
+        self.expect(names[0])
+        self.server.settled("relay")
+        self.server.terminate()
+        position = Path(self.server.data, "published/relay")
+        first = position.read_bytes()
+        self.server.start()
+        self.insert(names[1])
+        self.expect(names)
+        if with_deletions:
+            self.await_deleted()
+        self.server.kill()
+        position.write_bytes(first)
+        shutil.rmtree(self.server.data + "/jobs/relay")
+
+    def expect_doubt(self, text: str) -> None:
+        job = self.server.start().wait_job("relay", lambda job: job["state"] == "stopped")
+        self.assertEqual(job["reason"], "database-older")
+        self.assertIn(text, job["why"])
+
+    def test_a_relay_recovers_by_itself_if_the_outbox_has_the_rows(self) -> None:
+        self.start("keep", self.RELAY)
+        self.lose_after("ab")
+        self.insert("c")
+        self.server.start()
+        self.expect("abc")
+
+    def test_deleted_rows_need_a_decision_and_do_not_disturb_later_ones(self) -> None:
+        self.start("delete", self.RELAY)
+        self.lose_after("ab", with_deletions=True)
+        self.insert("c")
+        self.expect_doubt("has deleted its latest rows")
+        leat("outbox", "match", "relay", "--reason", "a test", "--data", self.server.data)
+        self.expect("abc")
+        self.server.wait_job("relay", lambda job: job["lag"] == 0 and not job["why"])
+
+    def test_other_rows_under_the_same_numbers(self) -> None:
+        self.start("keep", self.RELAY)
+        self.lose_after("ab")
+        self.app.execute("update outbox set id = upper(id)")
+        self.expect_doubt("has reused row numbers")
+
+    def test_a_table_lacks_deleted_rows(self) -> None:
+        self.start("delete", self.COUNT)
+        self.insert("a")
+        self.await_deleted()
+        back_up(self.server)
+        self.server.terminate()
+        self.app.execute("update sqlite_sequence set seq = seq + 1")  # as a failed insert does
+        self.insert("b")
+        self.server.start()
+        self.await_deleted()
+        with closing(sqlite3.connect(self.server.data + "/jobs/relay/1.db")) as db:
+            self.assertFalse(db.execute("select 1 from _leat_numbers"
+                                        " where name glob 'missed *'").fetchall())
+        for words in "some rows of outbox shop", "the first rows of outbox shop":
+            self.server.terminate()
+            if words.startswith("some"):
+                restore_files(self.server)
+            else:
+                shutil.rmtree(self.server.data + "/jobs/relay")
+            job = self.server.start().wait_job("relay", lambda job: "incomplete" in job)
+            self.assertIn(words, job["incomplete"]["why"])
+            self.assertEqual(job["incomplete"]["tables"], ["t"])
 
 
 if __name__ == "__main__":

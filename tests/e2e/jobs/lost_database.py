@@ -343,6 +343,62 @@ class Doubts(Case):
         self.expect_doubt("up to 1 record that its topics have deleted may repeat")
 
 
+class OtherLosses(Case):
+    def test_another_number_of_shards(self):
+        self.start(TOTALS.replace('"in"', '"in" { key = "k" }'), partitions=2)
+        self.send(1)
+        self.expect(1)
+        for shards, text in ("j=2", "start with --shards j=1"), ("j=1", None), ("j=2", "1 shard"):
+            self.lose()
+            self.server.args += ["--shards", shards]
+            self.server.start()
+            if text:
+                self.expect_doubt(text)
+            else:
+                self.send(2)
+                self.expect(1, 3)
+            del self.server.args[-2:]
+        self.leat("outbox", "accept", "j", "--reason", "test")
+        until("all is published again", lambda: self.outputs() == [1, 3, 1, 3])
+
+    def test_a_deployed_job_is_missed_and_recovers(self):
+        self.start()
+        self.server.terminate()
+        file = self.server.args.pop()
+        self.server.start()
+        self.leat("deploy", file)
+        self.send(1)
+        self.expect(1)
+        self.lose()
+        self.server.start()
+        until("the warning", lambda: "jobs/j is gone, so it does not run" in self.server.trace())
+        self.leat("deploy", file)
+        self.send(2)
+        self.expect(1, 3)
+
+    def test_a_job_with_only_a_sink_loses_only_its_database(self):
+        receiver = self.enterContext(Receiver(lambda _: 200))
+        job = TOTALS.replace(':to "out"', ':http "crm"')
+        self.start(job, settings=f'return {{ sinks = {{ crm = {{ http = "{receiver.url}" }} }} }}')
+        self.send(1)
+        receiver.wait(1)
+        for version in 1, 2:
+            self.server.terminate()
+            for file in Path(self.server.data, "jobs/j").glob(f"{version}.db*"):
+                file.unlink()
+            self.server.start()
+            if version == 2:
+                self.expect_doubt("deliveries that earlier versions made differently get new ids")
+                self.leat("outbox", "match", "j", "--reason", "test")
+            self.send(1)
+            until("the delivery", lambda v=version: receiver.requests[-1].json == {"total": v + 1})
+            self.assertEqual(len({r.id for r in receiver.requests}), version + 1)
+            if version == 1:
+                self.server.file("job.lua", job.replace("version = 1", "version = 2"))
+                self.leat("switch", "j")
+                self.server.settled("j")
+
+
 class AfterASwitch(Case):
     def write_version(self, version):
         self.server.file("job.lua", AMOUNTS.replace("version = 1", f"version = {version}"))
@@ -413,6 +469,22 @@ class Comparison(Case):
         self.server.file("job.lua", TOTALS.replace("version = 1", "version = 3")
                          .replace("v.n\n", "v.n * 2\n"))
         self.assertIn("1 of 1 output would differ", self.leat("switch", "j", code=4))
+
+    def test_an_unchanged_job_is_not_held_by_the_records_of_another(self):
+        self.start(TOTALS)
+        self.server.terminate()
+        self.server.args.append(self.server.file("other.lua", 'job "o" from "in" :to "out"'))
+        self.server.start()
+        self.send(1)
+        until("both have published", lambda: len(self.broker.consume("out")) == 2)
+        for version in 2, 3:
+            self.server.file("job.lua", TOTALS.replace("version = 1", f"version = {version}"))
+            self.leat("switch", "j")
+
+
+class ExternalComparison(Case):
+    external = True
+    test_other_jobs = Comparison.test_an_unchanged_job_is_not_held_by_the_records_of_another
 
 
 if __name__ == "__main__":
