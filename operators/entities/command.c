@@ -21,7 +21,7 @@
 #include "runtime/record/json_put.h"
 #include "runtime/record/type_tags.h"
 
-enum { EVENT_HEADERS_MAX = 7 };
+enum { EVENT_HEADERS_MAX = 8 };
 
 struct command_operator {
     struct decider decider;
@@ -192,9 +192,41 @@ static struct bytes number_text(const char *prefix, int64_t n, struct arena *a)
     return bytes_of(text, length + number_format_int(n, text + length));
 }
 
-static void set_headers(const struct decider *d, const struct stored_result *r, struct bytes tags,
-                        struct event *ev)
+// Derives the id of the entity's newest event. After a restore another event may get its version,
+// so the id also covers the command: its content, and its idempotency key. A command without a key
+// is known by the event that a saga has made it from, or else by its timestamp, which for a
+// deadline is the time when that was due. Offsets and the clock are left out, since they change.
+static struct bytes derive_event_id(const struct attempt *t, struct bytes type, struct arena *a)
 {
+    const struct command_result *r = &t->outcome.result;
+    struct bytes origin = t->command.key;
+    char *text = arena_alloc(a, UUID_BASE64_SIZE);
+    uint8_t numbers[3 * sizeof(uint64_t)];
+    struct uuid id;
+
+    if (bytes_is_null(origin))
+        origin = event_header(&t->event, EVENT_HEADER_ID);
+    store_be64(numbers, (uint64_t)r->version);
+    store_be64(numbers + 8, (uint64_t)r->fingerprint);
+    store_be64(numbers + 16, bytes_is_null(origin) ? (uint64_t)t->event.timestamp : 0);
+
+    struct bytes fields[] = {bytes_str(t->command.declared->entity), r->id,  type,
+                             bytes_of(numbers, sizeof numbers),      origin, t->command.user};
+    for (uint64_t half = 0; half < 2; half++) {
+        uint64_t hash = half;
+
+        for (size_t i = 0; i < ARRAY_LEN(fields); i++)
+            hash = bytes_hash(fields[i], hash + fields[i].n);
+        store_be64(id.b + 8 * half, hash);
+    }
+    uuid_base64(id, text);
+    return bytes_str(text);
+}
+
+static void set_headers(const struct decider *d, const struct attempt *t, struct bytes type,
+                        struct bytes tags, struct event *ev)
+{
+    const struct stored_result *r = &t->outcome;
     struct arena *a = run_arena(d->op.run);
     struct header *h = arena_alloc(a, EVENT_HEADERS_MAX * sizeof *h);
     size_t n = 5;
@@ -212,6 +244,8 @@ static void set_headers(const struct decider *d, const struct stored_result *r, 
         h[n++] = (struct header){BYTES_LIT(EVENT_HEADER_USER), r->user};
     if (!bytes_is_null(tags))
         h[n++] = (struct header){BYTES_LIT(EVENT_HEADER_TYPES), tags};
+    if (d->records_ids)
+        h[n++] = (struct header){BYTES_LIT(EVENT_HEADER_ID), derive_event_id(t, type, a)};
     ev->headers = h;
     ev->n_headers = n;
 }
@@ -257,7 +291,7 @@ static int emit_event(struct command_operator *x, struct attempt *t, const struc
     struct bytes text, tags = BYTES_NULL;
     int rc = write_event(x, t, event, &text, &tags, e);
 
-    set_headers(&x->decider, &t->outcome, tags, &ev);
+    set_headers(&x->decider, t, event->type, tags, &ev);
     if (rc == 0)
         rc = view_scan(&ev.view, source->fields, FORMAT_JSON, text, run_arena(o->run), e);
     if (rc == 0)

@@ -14,15 +14,34 @@ struct bytes event_header(const struct event *ev, const char *name)
     return BYTES_NULL;
 }
 
-int64_t event_sequence(const struct plan *p, const struct event *ev)
+static int64_t sequence_in_job(struct bytes job, const struct event *ev)
 {
-    struct bytes text = event_header(ev, EVENT_HEADER_SEQUENCE), job = bytes_str(p->job);
+    struct bytes text = event_header(ev, EVENT_HEADER_SEQUENCE);
     int64_t n = -1;
 
     if (text.n <= job.n || !bytes_starts(text, job) || text.p[job.n] != ':' ||
         number_parse_int(bytes_of(text.p + job.n + 1, text.n - job.n - 1), &n) != 0)
         return -1;
     return n >= 0 && n < INT64_MAX / 2 ? n : -1;
+}
+
+int64_t event_sequence(const struct plan *p, const struct event *ev)
+{
+    return sequence_in_job(bytes_str(p->job), ev);
+}
+
+struct bytes event_id(const struct event *ev)
+{
+    struct bytes suffix = BYTES_LIT(".events");
+
+    if (ev->offset < 0 || ev->topic.n <= suffix.n)
+        return BYTES_NULL;
+
+    struct bytes job = bytes_of(ev->topic.p, ev->topic.n - suffix.n);
+    if (!bytes_eq(bytes_of(job.p + job.n, suffix.n), suffix) ||
+        sequence_in_job(job, ev) != ev->offset)
+        return BYTES_NULL;
+    return event_header(ev, EVENT_HEADER_ID);
 }
 
 struct operator *decider_operator(const struct decider *d, int node)

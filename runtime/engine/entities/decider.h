@@ -19,6 +19,8 @@
 #define EVENT_HEADER_TOPIC "leat.command.topic"
 // The type tags of the event's data (record/type_tags.h).
 #define EVENT_HEADER_TYPES "leat.types"
+// An id that the event gets again if a restore loses it, and the same command is decided again.
+#define EVENT_HEADER_ID "leat.event.id"
 
 enum decider_mode {
     DECIDER_DECIDES,
@@ -41,6 +43,7 @@ struct decider {
     struct uuid commands_id; // the id of the topic JOB.commands
     struct clock_jump *jump; // as in job_config
     bool records_types;      // whether new events get EVENT_HEADER_TYPES
+    bool records_ids;        // whether they get EVENT_HEADER_ID
 
     // These fields are set by the operator. If the record fails, `decided` is false again.
     bool would_emit;
@@ -52,6 +55,9 @@ struct decider {
 struct bytes event_header(const struct event *ev, const char *name);
 // Returns the sequence number of an event that this job has written, or -1.
 int64_t event_sequence(const struct plan *p, const struct event *ev);
+// Returns the id of the entity's event, of any job, that is at the record's position. Returns
+// BYTES_NULL if it has none, or if the record has merely inherited the headers of one.
+struct bytes event_id(const struct event *ev);
 
 struct operator *decider_operator(const struct decider *d, int node);
 // Returns 1 if the key has a result, or 0.

@@ -3,6 +3,7 @@
 
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
@@ -15,11 +16,13 @@
 #include "runtime/engine/input/input_ends.h"
 #include "runtime/engine/modes/lost_database.h"
 #include "runtime/engine/modes/shadow_job_version.h"
+#include "runtime/plan/sinks/plan_sinks.h"
 
 #define SEQUENCE_NUMBER "entity:sequence"
 #define AHEAD_NUMBER "entity:ahead"
 #define DECIDED_NUMBER "entity:decided"
 #define TYPED_NUMBER "entity:typed"
+#define IDENTIFIED_NUMBER "entity:identified"
 #define SENT_UNTIL_NUMBER "entity:sent_until"
 
 enum { EXPIRE_AT_LEAST = 256 }; // results per step, besides two for each new one
@@ -30,6 +33,7 @@ struct entity_numbers {
     int64_t decided;    // after a restore, the offset below which commands are not decided again
     int64_t sent_until; // after a loss, the time up to which commands are not sent again; else 0
     int64_t typed;      // 1 if there are events, and each has its type tags (invariant 7); else 0
+    int64_t identified; // likewise for ids (invariant 8)
 };
 
 struct job_entities {
@@ -42,6 +46,8 @@ struct job_entities {
     bool restores;       // whether the results of own events are missing
     bool has_warned;     // whether the restoring has been logged
     bool noted_untyped;  // whether the events without type tags have been warned of
+    bool noted_no_ids;   // likewise for those without ids
+    bool is_unnoticed;   // lost_database_is_unnoticed, while the first events are awaited
     bool time_lags;      // whether decided events have yet to move the watermark
     int64_t sequence;    // the number in the header of the event that is being read, or -1
     int64_t records;     // what the open step's count of records differs by (invariant 5)
@@ -76,7 +82,8 @@ int job_entities_load(struct job *j, struct err *e)
     *x = (struct job_entities){.decider = x->decider,
                                .progress = x->progress,
                                .has_warned = x->has_warned,
-                               .noted_untyped = x->noted_untyped};
+                               .noted_untyped = x->noted_untyped,
+                               .noted_no_ids = x->noted_no_ids};
     int rc = s->ops->number_get(s, SEQUENCE_NUMBER, &n->log.sequence, e);
     if (rc >= 0)
         rc = s->ops->number_get(s, AHEAD_NUMBER, &n->log.ahead, e);
@@ -86,6 +93,8 @@ int job_entities_load(struct job *j, struct err *e)
         rc = s->ops->number_get(s, SENT_UNTIL_NUMBER, &n->sent_until, e);
     if (rc >= 0)
         rc = s->ops->number_get(s, TYPED_NUMBER, &n->typed, e);
+    if (rc >= 0)
+        rc = s->ops->number_get(s, IDENTIFIED_NUMBER, &n->identified, e);
     x->now = *n;
     return rc < 0 ? rc : 0;
 }
@@ -201,6 +210,32 @@ static void choose_tags(struct job *j)
             source_of(j, x->events)->plan->topic, c->name, c->entity);
 }
 
+static bool has_deadlines(const struct plan *p)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (plan_node_has(&p->nodes[i], TRAIT_DEADLINES))
+            return true;
+    return false;
+}
+
+// Keeps invariant 8.
+static void choose_ids(struct job *j)
+{
+    struct job_entities *x = j->entities;
+    bool has_none = x->now.identified == 0 && x->now.log.sequence > 0;
+
+    x->decider->records_ids = !has_none && feature_level() >= LEVEL_OF_EVENT_IDS;
+    if (!has_none || x->noted_no_ids)
+        return;
+    x->noted_no_ids = true;
+    if (plan_has_sinks(j->plan) && has_deadlines(j->plan))
+        trace_job(TRACE_WARN, j->plan->job,
+                  "topic %s has events without ids, so a deadline that fires again after a restore "
+                  "may be delivered under a new id, unless the job's sinks set `id`: see `leat "
+                  "docs webhooks`",
+                  source_of(j, x->events)->plan->topic);
+}
+
 int job_entities_bound(struct job *j, struct err *e)
 {
     struct job_entities *x = j->entities;
@@ -217,6 +252,7 @@ int job_entities_bound(struct job *j, struct err *e)
     d->commands_id = source_of(j, x->commands)->topic.id;
     j->in.decision_time = max_i64(job_clock(j), d->earliest);
     choose_tags(j);
+    choose_ids(j);
     if (j->in.skips_commands) {
         skip_commands(j);
         return 0;
@@ -227,6 +263,7 @@ int job_entities_bound(struct job *j, struct err *e)
     int64_t end = x->caught_up ? x->events->stable : input_end(x->events);
     x->caught_up = x->events->next >= end || (x->caught_up && x->now.log.ahead > 0);
     d->mode = x->caught_up ? DECIDER_DECIDES : DECIDER_WAITS;
+    x->is_unnoticed = !x->caught_up && x->now.log.sequence == 0 && lost_database_is_unnoticed(j);
     if (x->now.sent_until != 0)
         finish_loss(j);
     if (!x->caught_up ||
@@ -317,28 +354,57 @@ static int stop_at_foreign(struct job *j, const struct input_part *p)
     return 1;
 }
 
+// Returns a topic that would get its records again under invariant 6, or NULL.
+static const char *repeated_topic(const struct plan *p)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (n->kind == NODE_TO && !plan_is_event_topic(p, n->to.topic) &&
+            strcmp(n->to.topic, plan_commands(p)->commands_topic) != 0 &&
+            !command_topics_contain(bytes_str(n->to.topic)))
+            return n->to.topic;
+    return NULL;
+}
+
+static int stop_at_loss(struct job *j, const char *topic)
+{
+    j->stop_after = true;
+    (void)err_set_tagged(&j->stop_err, LEAT_ESTOPPED, ERR_TAG_DATABASE_OLDER,
+                         "the job database is lost, and no published position shows what the job "
+                         "has sent to topic %s. Restore the job from a backup. Otherwise `leat "
+                         "outbox accept %s --reason ...` publishes its outputs again, including "
+                         "commands for the jobs of other servers",
+                         topic, j->plan->job);
+    return 1;
+}
+
 // Notes the time of the next event, if the database that decided it is lost. It is looked at before
 // the records of other inputs too. A published position and `leat outbox match` find the repeats
-// exactly, so they go first.
-static void notice_loss(struct job *j)
+// exactly, so they go first. Returns 1 if the job stops for a decision.
+static int notice_loss(struct job *j)
 {
     struct job_entities *x = j->entities;
     const struct input_part *p = x->events;
     bool is_lost = x->now.sent_until != 0 || (x->now.log.sequence == 0 && j->claim.repeats == 0 &&
                                               !lost_database_has_recovered(j));
 
-    if (is_lost && p != NULL && p->has_head && p->class == 0 &&
-        !bytes_is_null(event_header(&p->event, EVENT_HEADER_OFFSET)) &&
-        !fail_switch("loss_repeats_commands"))
-        x->now.sent_until = max_i64(x->now.sent_until, p->event.time);
+    if (!is_lost || p == NULL || !p->has_head || p->class != 0 ||
+        bytes_is_null(event_header(&p->event, EVENT_HEADER_OFFSET)) ||
+        fail_switch("loss_repeats_commands"))
+        return 0;
+
+    const char *topic = x->now.sent_until == 0 ? repeated_topic(j->plan) : NULL;
+    if (topic != NULL && x->is_unnoticed)
+        return stop_at_loss(j, topic);
+    x->now.sent_until = max_i64(x->now.sent_until, p->event.time);
+    return 0;
 }
 
 int job_entities_before(struct job *j, struct input_part *p, bool *omit, struct err *e)
 {
     struct job_entities *x = j->entities;
 
-    if (x->decider->mode == DECIDER_WAITS)
-        notice_loss(j);
+    if (x->decider->mode == DECIDER_WAITS && notice_loss(j) == 1)
+        return 1;
     if (p == x->commands) {
         p->timed = false;
         *omit = p->record.offset < x->now.decided;
@@ -374,8 +440,10 @@ int job_entities_succeeded(struct job *j, struct err *e)
         x->events->epoch = -1;
     }
     d->sequence += n;
-    if (n > 0)
+    if (n > 0) {
         x->now.typed = d->records_types;
+        x->now.identified = d->records_ids;
+    }
     x->records += moved;
     x->time_lags = x->time_lags || n > 0;
     x->new_results++;
@@ -430,6 +498,8 @@ int job_entities_after(struct job *j, struct input_part *p, struct err *e)
         if (p->class == 0)
             x->now.typed = (x->now.typed != 0 || x->sequence == 0) &&
                            !bytes_is_null(event_header(&p->event, EVENT_HEADER_TYPES));
+        if (p->class == 0 && x->sequence >= 0)
+            x->now.identified = !bytes_is_null(event_header(&p->event, EVENT_HEADER_ID));
         event_log_read(&x->now.log, x->sequence);
     }
     return rc == 0 ? job_entities_move_time(j, e) : rc;
@@ -478,6 +548,8 @@ int job_entities_write(struct job *j, struct err *e)
         rc = put_changed(s, SENT_UNTIL_NUMBER, x->now.sent_until, &x->stored.sent_until, e);
     if (rc == 0)
         rc = put_changed(s, TYPED_NUMBER, x->now.typed, &x->stored.typed, e);
+    if (rc == 0)
+        rc = put_changed(s, IDENTIFIED_NUMBER, x->now.identified, &x->stored.identified, e);
     if (rc == 0 && x->now.sent_until != 0)
         rc = outputs_sift(&j->run.out, is_sent_command, j, e);
 

@@ -16,9 +16,13 @@
 //   5. A commit's count of records has the events by which the position moved, and no commands.
 //   6. A job that has lost its database, and does not recover from a published position, sends no
 //      command (command_topics.h) that is dated up to its last event: the lost database has sent
-//      those, and their results may be forgotten or expired.
+//      those, and their results may be forgotten or expired. If it has other outputs, it first
+//      waits for `leat outbox accept`.
 //   7. A new event gets type tags only if all earlier ones have them. A job that has events from an
 //      earlier edition, or imported ones, thus never mixes their strings with decimals and times.
+//   8. A new event gets an id only if all earlier events of the job have one, imported ones aside.
+//      Deliveries have otherwise been identified by positions, and an older backup would not know
+//      from where on they no longer are.
 //
 // The functions that take a job need j->entities, unless they say otherwise.
 #ifndef LEAT_ENGINE_ENTITIES_JOB_ENTITIES_H

@@ -7,6 +7,7 @@
 #include "runtime/base/hashmap_borrowed.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/random.h"
+#include "runtime/engine/entities/decider.h"
 #include "runtime/engine/input/input.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/sinks/delivery_id.h"
@@ -119,21 +120,31 @@ static void write_cause(struct delivery_buffer *b, const struct event *ev)
         buf_append_be64(&b->input, b->occurrence);
 }
 
-// Replaces the position in the id's input by the record's identity, if its source supplies one.
+static struct bytes identity_in_outbox(const struct inputs *in, const struct input_source *s,
+                                       const struct event *ev)
+{
+    const struct input_part *p = in->parts, *end = p + in->n_parts;
+
+    while (p < end && &in->sources[p->source] != s)
+        p++;
+    if (p == end || p->log->ops->identified_from == NULL)
+        return BYTES_NULL;
+    int64_t from = p->log->ops->identified_from(p->log);
+    return from != 0 && ev->offset >= from ? outbox_row_id(s->plan, ev) : BYTES_NULL;
+}
+
+// Replaces the position in the id's input by the record's identity, if its source supplies one. On
+// an external cluster, an earlier release may have delivered another job's events by position.
 static void write_identity(struct delivery_buffer *b, const struct event *ev)
 {
     const struct input_source *s = source_of(b, ev->topic);
+    struct bytes id = BYTES_NULL;
 
-    if (s == NULL || s->plan->outbox.table == NULL)
-        return;
-    const struct input_part *p = b->inputs->parts, *end = p + b->inputs->n_parts;
-    while (p < end && &b->inputs->sources[p->source] != s)
-        p++;
-    if (p == end || p->log->ops->identified_from == NULL)
-        return;
-    int64_t from = p->log->ops->identified_from(p->log);
-    struct bytes id = outbox_row_id(s->plan, ev);
-    if (from == 0 || ev->offset < from || bytes_is_null(id))
+    if (s != NULL && s->plan->outbox.table != NULL)
+        id = identity_in_outbox(b->inputs, s, ev);
+    else if (s != NULL && (s->is_events || !s->topic.remote))
+        id = event_id(ev);
+    if (bytes_is_null(id))
         return;
     buf_clear(&b->input);
     delivery_id_field(&b->input, BYTES_NULL); // no other cause begins like this

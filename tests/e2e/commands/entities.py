@@ -324,7 +324,17 @@ class Sagas(Case):
         self.assertEqual(charges, [list("aabb")] * 2)
 
     def test_without_a_position_a_name_does_not_make_a_topic_of_commands(self):
-        self.assertEqual(self.charges_after_a_loss(lose=Sagas.lose_position),
+        def lose_and_accept(_):
+            self.lose_position()
+            for _ in range(2):
+                job = self.server.wait_job("bank", lambda job: job["state"] == "stopped")
+                self.assertEqual(job["reason"], "database-older")
+                self.assertIn("has sent to topic other.commands", job["why"])
+                self.server.terminate()
+                self.server.start()
+            self.leat("outbox", "accept", "bank", "--reason", "test")
+
+        self.assertEqual(self.charges_after_a_loss(lose=lose_and_accept),
                          [list("aabb"), list("aaaabb")])
 
     def test_publishing_everything_again_sends_no_command_again(self):
