@@ -10,10 +10,8 @@ leat_outside_test(lifecycle lives.py --events 2 --seeds 16226 62138 5135 4335 28
 # A lost partition, a hanging disk, a fast clock and a flipped record, each on the leader of three nodes.
 leat_outside_test(lifecycle_bad_machines lives.py --events 1 --seeds 7110 32 739 114 --no-shrink
                   TIER optimised release)
-# A longer timeout with a rollback and passing weeks, and a shorter one with a switch.
-leat_outside_test(lifecycle_longer_timeout lives.py --events 2 --seeds 3542 --no-shrink
-                  TIER optimised release)
-leat_outside_test(lifecycle_shorter_timeout lives.py --events 2 --seed 55533 --only 1 --no-shrink
+# A longer timeout with a rollback and passing weeks, and a shorter one with a restore.
+leat_outside_test(lifecycle_timeouts lives.py --events 2 --seeds 3542 55533 --no-shrink
                   TIER optimised release)
 # A filter above a changelog topic, by a switch and by a reload.
 leat_outside_test(lifecycle_keyed_outputs lives.py --events 1 --seeds 2462 443 --no-shrink

@@ -60,7 +60,12 @@ class Operator:
             self.restart(m)
 
     def attend_to_problems(self, m: Machine):
-        for problem in self.life.clients.status(m)["problems"]:
+        status = self.life.clients.status(m)
+        for job in status["jobs"]:
+            for table in job.get("incomplete", {}).get("tables", []):
+                with self.life.model() as service:
+                    service.allow_incomplete(job["name"], table)
+        for problem in status["problems"]:
             if problem["code"] == "time-ahead":
                 self.set_time_back(m, problem["job"])
             elif problem["code"] == "outbox-old":

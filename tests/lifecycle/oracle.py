@@ -55,6 +55,7 @@ class Rows:
         self.floor: dict[object, int] = {}  # the oldest version that may still be served
         self.is_changing = False  # from a change of the service until all is complete again
         self.is_redefined = False  # meanwhile, rows of other code or of an earlier time may appear
+        self.is_incomplete = False  # leat has said so, and any earlier version may remain
 
     def get(self, key) -> tuple | None:
         return self.versions[key][-1] if key in self.versions else None
@@ -84,7 +85,7 @@ class Rows:
         invariant = "keyed" if self.is_changing and self.place != "table" else None
         for key in [*found, *self.versions]:
             row, versions = found.get(key), self.versions.get(key, [None])
-            if row == versions[-1]:
+            if row == versions[-1] or (self.is_incomplete and row in versions):
                 continue
             detail = f"{self.name}[{key}] is {row} instead of {versions[-1]}"
             if ordered and row not in versions:
