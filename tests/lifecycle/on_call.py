@@ -64,7 +64,7 @@ class Operator:
         for job in status["jobs"]:
             for table in job.get("incomplete", {}).get("tables", []):
                 with self.life.model() as service:
-                    service.allow_incomplete(job["name"], table)
+                    service.allow_incomplete(job["job"], table)
         for problem in status["problems"]:
             if problem["code"] == "time-ahead":
                 self.set_time_back(m, problem["job"])

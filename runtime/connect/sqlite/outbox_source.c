@@ -73,20 +73,21 @@ static void rows_committed(struct source_partition *p, int64_t next)
     }
 }
 
-// A failed insert also leaves a gap in the numbers, so one counts only after a restore.
+// A failed insert also leaves a gap in the numbers, so after the first row, a gap counts only if
+// the job may have been restored.
 static int rows_are_lost(struct source_partition *p, int64_t committed, struct err *e)
 {
     struct outbox_file *f = file_of(p);
     struct buf rows = BUF_EMPTY;
-    int64_t next;
+    int64_t first = max_i64(committed, 1), next;
 
-    if (!f->may_be_restored || committed < 1 || committed >= f->end)
+    if ((committed < 0 ? f->source->from_latest : !f->may_be_restored) || first >= f->end)
         return 0;
-    int rc = outbox_file_read(f, committed, 1, &rows, &next, e);
+    int rc = outbox_file_read(f, first, 1, &rows, &next, e);
     buf_deinit(&rows);
-    if (rc == 0 && next == committed)
+    if (rc == 0 && next == first)
         return err_set(e, LEAT_EAGAIN, "outbox %s is locked", f->name);
-    f->missed = rc == 0 && outbox_file_mark(f, committed + 1).offset != committed ? committed : 0;
+    f->missed = rc == 0 && outbox_file_mark(f, first + 1).offset != first ? first : 0;
     return rc != 0 ? rc : f->missed != 0;
 }
 

@@ -522,6 +522,19 @@ class LostInSqlite(unittest.TestCase):
         self.app.execute("update outbox set id = upper(id)")
         self.expect_doubt("has reused row numbers")
 
+    def test_a_recovered_table_lacks_the_rows_that_were_deleted_after_the_position(self) -> None:
+        self.start("delete", self.RELAY + self.COUNT)
+        self.insert("a")
+        self.expect("a")
+        self.await_deleted()
+        self.server.kill()
+        shutil.rmtree(self.server.data + "/jobs/relay")
+        self.expect_doubt("lack its deleted rows")
+        leat("outbox", "match", "relay", "--reason", "a test", "--data", self.server.data)
+        self.insert("b")
+        self.expect("ab")
+        self.server.wait_job("relay", lambda job: "incomplete" in job)
+
     def test_a_table_lacks_deleted_rows(self) -> None:
         self.start("delete", self.COUNT)
         self.insert("a")
