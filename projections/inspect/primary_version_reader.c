@@ -51,6 +51,14 @@ struct deadline_journal *primary_file_deadlines(struct primary_file *f)
     return &f->deadlines;
 }
 
+int64_t primary_file_producer_id(const struct primary_file *f)
+{
+    static const char sql[] = "SELECT value FROM _leat_meta WHERE name = 'producer_id'";
+    int64_t id = 0;
+
+    return db_query_int(primary_file_db(f), sql, &id, NULL) == 0 ? id : 0;
+}
+
 struct db *primary_file_db(const struct primary_file *f)
 {
     return f->db;

@@ -19,6 +19,8 @@ int primary_file_read(struct primary_file *f, struct err *e) LEAT_CHECKED;
 // Returns the primary's rounds of deadlines up to the commit that was read last. `f` owns them.
 struct deadline_journal *primary_file_deadlines(struct primary_file *f);
 struct db *primary_file_db(const struct primary_file *f);
+// Returns the id under which the primary publishes, or 0 if it cannot be read.
+int64_t primary_file_producer_id(const struct primary_file *f);
 
 // Copies the results of commands into the store's open step, and with `parked` also the parked
 // commands (command_results.h).

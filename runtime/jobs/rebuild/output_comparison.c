@@ -22,7 +22,8 @@ enum {
 };
 
 // Indexes of the counters that are stored for the whole comparison, and for each partition.
-enum { OUTPUTS, NOT_COMPARED, SUM, MASK, ROWS, TOTALS };
+// OTHERS counts the records that matched no output when read, and may be of other producers.
+enum { OUTPUTS, NOT_COMPARED, SUM, MASK, ROWS, OTHERS, TOTALS };
 enum {
     NEXT,    // the next offset to read
     BALANCE, // the number of new outputs, minus the number of records read from the topic
@@ -60,6 +61,7 @@ struct comparison {
     struct compared_topic *topics; // one for each of them
     int n_topics;
     bool wanted;
+    int64_t old_id; // see comparison_excuse_others; 0: nothing is excused
     int64_t totals[TOTALS], stored[TOTALS];
     bool loaded;
     struct err unread;
@@ -94,6 +96,11 @@ struct comparison *comparison_new(const struct plan *p, struct store *s, struct 
             c->topics[i] = (struct compared_topic){o.dests[i].topic, .seed = bytes_hash(name, 0)};
     }
     return c;
+}
+
+void comparison_excuse_others(struct comparison *c, int64_t old_id)
+{
+    c->old_id = old_id;
 }
 
 void comparison_add_topic(void *comparison, const char *topic)
@@ -456,7 +463,12 @@ static int take_record(struct comparison *c, const struct compared_topic *t, str
         return 0;
     }
     r.topic = bytes_str(t->name);
-    return keep(c, h, -1, &r, e);
+
+    int64_t rows = c->totals[ROWS];
+    int rc = keep(c, h, -1, &r, e);
+    c->totals[OTHERS] += c->totals[ROWS] >= rows && (l->part.log->ops->remote != NULL ||
+                                                     l->part.iter.header.producer_id != c->old_id);
+    return rc;
 }
 
 // Reads records from the partition until there are as many as the new version has produced, and at
@@ -550,6 +562,12 @@ static void count_difference(void *arg, const struct shadow_outputs_difference *
     json_put_close(json, '}');
 }
 
+static bool is_excused(const struct comparison *c, const struct comparison_result *r)
+{
+    return c->old_id != 0 && r->changed == 0 && r->only_new == 0 && c->totals[OTHERS] > 0 &&
+           (r->estimated || r->only_old <= c->totals[OTHERS]);
+}
+
 int comparison_result(struct comparison *c, struct comparison_result *out, struct err *e)
 {
     int64_t scale = c->totals[MASK] + 1;
@@ -565,15 +583,11 @@ int comparison_result(struct comparison *c, struct comparison_result *out, struc
     out->changed = out->changed * scale < out->outputs ? out->changed * scale : out->outputs;
     out->only_old *= scale;
     out->only_new *= scale;
+    if (is_excused(c, out)) {
+        out->only_old = 0;
+        out->differs = out->estimated = false;
+        buf_clear(&out->examples);
+        buf_append_str(&out->examples, "[]");
+    }
     return rc;
-}
-
-void comparison_excuse_others(struct comparison_result *r)
-{
-    if (r->changed > 0 || r->only_new > 0)
-        return;
-    r->only_old = 0;
-    r->differs = r->estimated = false;
-    buf_clear(&r->examples);
-    buf_append_str(&r->examples, "[]");
 }

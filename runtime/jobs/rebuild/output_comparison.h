@@ -35,6 +35,9 @@ struct comparison_result {
 struct comparison *comparison_new(const struct plan *p, struct store *s, struct source *topics,
                                   bool wanted, bool own_inputs);
 void comparison_free(struct comparison *c); // accepts NULL
+// For a version with unchanged code: if the topics have all of its outputs, their further records
+// are no difference, provided that others than the producer `old_id` may have written them.
+void comparison_excuse_others(struct comparison *c, int64_t old_id);
 // Includes a topic that matches one of the plan's patterns, even if the new version has no output
 // for it. Ignores any other topic.
 void comparison_add_topic(void *comparison, const char *topic);
@@ -65,8 +68,5 @@ int comparison_is_published(struct comparison *c, int dest, const struct outbox_
 bool comparison_covers(const struct comparison *c, const struct plan_node *n);
 int comparison_result(struct comparison *c, struct comparison_result *out,
                       struct err *e) LEAT_CHECKED;
-// For a version with unchanged code: if the topics have all of its outputs, drops their further
-// records from the result, since other producers have written those.
-void comparison_excuse_others(struct comparison_result *r);
 
 #endif

@@ -505,8 +505,6 @@ static int build_report(struct shadow_host *u, struct err *e)
         rc = u->store->ops->park_scan(u->store, NULL, NULL, mark_spent, u, e);
     if (rc >= 0)
         rc = comparison_result(u->comparison, &u->draft.compared, e);
-    if (rc >= 0 && u->is_unchanged)
-        comparison_excuse_others(&u->draft.compared);
     return rc < 0 ? rc : note_other_outputs(u, e);
 }
 
@@ -741,6 +739,8 @@ int shadow_host_open(struct shadow_host *u, struct job_config *c, struct source 
     bool compares = from == FROM_START && !u->is_incomparable && !rebuild_needs_pause(c->plan) &&
                     !plan_is_sharded(c->plan);
     u->comparison = comparison_new(c->plan, c->store, topics, compares, u->own_inputs);
+    if (u->is_unchanged)
+        comparison_excuse_others(u->comparison, primary_file_producer_id(u->file));
     c->mode = shadow_mode(&u->shadow);
     c->deadline_history = &primary_file_deadlines(u->file)->history;
     return open_pending(u, e);

@@ -369,6 +369,7 @@ class Versions(Case):
         self.server.terminate()
         for file in Path(self.server.data, "jobs", "j").glob("1.db*"):
             file.unlink()
+        Path(self.server.data, "published", "j").unlink()  # with which it would recover
         self.assertIn("would deliver its history again",
                       self.leat("plan", f"{self.server.folder}/j.lua", "--json", code=2))
 
