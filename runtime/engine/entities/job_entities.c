@@ -228,7 +228,7 @@ static void choose_ids(struct job *j)
     if (!has_none || x->noted_no_ids)
         return;
     x->noted_no_ids = true;
-    if (plan_has_sinks(j->plan) && has_deadlines(j->plan))
+    if (plan_has_sinks(j->plan) && has_deadlines(j->plan) && x->events->log->ops->remote == NULL)
         trace_job(TRACE_WARN, j->plan->job,
                   "topic %s has events without ids, so a deadline that fires again after a restore "
                   "may be delivered under a new id, unless the job's sinks set `id`: see `leat "
