@@ -8,6 +8,7 @@ The archive has a data directory for each class below whose `archive` is NAME. E
 a statement that takes its entry away, after which its check must fail.
 """
 import os
+import shutil
 import signal
 import sqlite3
 import sys
@@ -338,6 +339,156 @@ from "b" :to "copy"
             assert published(s, "id", "last") == ["x", "last"]
 
 
+class Identified(Entry):
+    """A job whose events all have ids gives one to the next."""
+    archive = "losses"
+    job = """entity "e" { evolve = function() end }
+  :command "make" { create = true, decide = function(_, _, ctx) ctx:event "Made" end }
+"""
+    removal = "delete from _leat_numbers where name = 'entity:identified'"
+
+    def make(self, name: str) -> None:
+        with self.server() as s:
+            s.settled("j")
+            s.produce("j.commands", {"command": "make", "id": name})
+            events = until("its event", lambda: [
+                r for r in s.consume("j.events", "--json") if r["key"] == name])
+            assert "leat.event.id" in events[0]["headers"], events
+
+    def leave(self) -> None:
+        self.make("x")
+
+    def check(self) -> None:
+        self.make("y")
+
+
+class FormerShards(Entry):
+    """A job that has lost its state keeps waiting, and names the number of shards that it had."""
+    archive = "losses"
+    job = """from "a" :to "out" """
+    removal = "delete from _leat_numbers where name = 'lost:shards'"
+
+    def leave(self) -> None:
+        s = self.server()
+        s.args += ["--shards", "j=2"]
+        s.file("leat.lua", FOREVER.replace("partitions = 1", "partitions = 2"))
+        with s:
+            until("a position is stored", lambda: list(self.data.glob("published/j+*of2")))
+        shutil.rmtree(self.data / "jobs/j")
+        self.check()
+        shutil.rmtree(self.data / "published")  # from which it would learn the number again
+
+    def check(self) -> None:
+        with self.server() as s:
+            why = s.wait_job("j", lambda job: job["state"] == "stopped")["why"]
+            assert "It had 2 shards" in why, why
+
+
+class MissedRows(Entry):
+    """A table stays incomplete once a restore has lost rows of its outbox in SQLite."""
+    archive = "losses"
+    output = """:by "aggregateid" :aggregate { n = count() } :into "t" """
+    removal = "delete from _leat_numbers where name glob 'missed *'"
+
+    def __init__(self, folder: str) -> None:
+        super().__init__(folder)
+        self.app = self.data / "app.db"
+        self.job = 'from.outbox { name = "o", sqlite = "%s", table = "o" } %s' % (
+            self.app, self.output)
+
+    def in_app(self, statement: str) -> list[tuple[object, ...]]:
+        with closing(sqlite3.connect(self.app, timeout=30)) as db, db:
+            return db.execute(statement).fetchall()
+
+    def relay(self, *names: str) -> None:
+        for name in names:
+            self.in_app(f"insert into o values (null, '{name}', 'a', 'k', 'T', '1')")
+            until("the row is deleted", lambda: not self.in_app("select 1 from o"))
+
+    def begin(self) -> None:
+        """Runs the job for one row."""
+        with self.server() as s:
+            self.in_app("pragma journal_mode = wal")
+            self.in_app("""create table o (seq integer primary key autoincrement, id text,
+                           aggregatetype text, aggregateid text, type text, payload text)""")
+            s.settled("j")
+            self.relay("a")
+
+    def leave(self) -> None:
+        self.begin()
+        # As if the job had read another row, and had then been restored.
+        self.in_app("update sqlite_sequence set seq = seq + 1")
+        self.in_app("insert into o values (null, 'c', 'a', 'k', 'T', '1')")
+        (self.data / "jobs/j/backed-up").unlink()
+        with self.server() as s:
+            s.settled("j")
+            self.relay("d")
+
+    def check(self) -> None:
+        with self.server() as s:
+            self.relay("e")
+            plan = leat("plan", s.args[-1], "--json", "--data", self.data).out
+            assert "some rows of outbox o" in plan, plan
+
+
+class ByRow(MissedRows):
+    """A recovered relay stops looking for the records of rows that its outbox has deleted."""
+    output = ':to "out"'
+    removal = "delete from _leat_numbers where name = 'lost:by-row'"
+
+    def leave(self) -> None:
+        self.begin()
+        position = (self.data / "published/j").read_bytes()
+        with self.server() as s:
+            self.relay("b")
+            published(s, "id", "b")
+        (self.data / "published/j").write_bytes(position)
+        shutil.rmtree(self.data / "jobs/j")
+        with self.server() as s:
+            s.wait_job("j", lambda job: "has deleted its latest rows" in job["why"])
+        # As if the server had stopped when the job had just reached its position.
+        self.sql("update _leat_numbers set value = 0 where name = 'lost:state'")
+
+    def check(self) -> None:
+        with self.server() as s:
+            self.relay("c", "d", "e")
+            assert published(s, "id", "e") == list("abcde")
+        assert not self.sql("select 1 from _leat_repeats"), "a record is still looked for"
+
+
+class LostRows(Entry):
+    """A spool remembers that rows of its outbox in PostgreSQL are lost."""
+    archive = "losses"
+    file = "postgres.db"
+    job = """from.outbox { name = "o", postgres = "env:APP", table = "o" }
+  :by "id" :aggregate { n = count() } :into "t" """
+    removal = "delete from notes where name = 'outbox o: lost rows'"
+
+    def leave(self) -> None:
+        with Postgres() as pg:
+            app = pg.database()
+            app.sql(OutboxIds.table)
+            with self.server(APP=app.url) as s:
+                until("the row is deleted", lambda: not app.sql("select 1 from o"))
+            shutil.rmtree(self.data / "jobs/j")
+            with self.server(APP=app.url) as s:
+                s.wait_job("j", lambda job: "another data directory" in job["why"])
+                leat("inputs", "resume", "j", "o", "--reason", "x", "--data", self.data)
+                s.wait_job("j", lambda job: "incomplete" in job)
+        # As if the server had stopped before the job stored what the spool had noted.
+        self.sql("delete from _leat_numbers where name glob 'missed *'")
+
+    def check(self) -> None:
+        with Postgres() as pg:
+            app = pg.database()
+            app.sql(OutboxIds.table)
+            with self.server(APP=app.url) as s:
+                s.wait_job("j", lambda job: "not the database" in job["why"])
+                leat("inputs", "resume", "j", "o", "--reason", "x", "--data", self.data)
+                until("the row is deleted", lambda: not app.sql("select 1 from o"))
+        assert self.sql("select 1 from _leat_numbers where name glob 'missed *'"), "no row is lost"
+
+
 class FiredInShadow(MutedTimer):
     """A version that has yet to take over knows that it has fired a timer, and publishes that."""
     job, old_job, flag = MutedTimer.old_job, MutedTimer.job, "--hold"
@@ -345,6 +496,7 @@ class FiredInShadow(MutedTimer):
 
 
 WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema, Corrections,
+                    Identified, FormerShards, MissedRows, ByRow,
                     ViewCorrections, MutedTimer, FiredInShadow)
 
 
@@ -359,7 +511,7 @@ def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None
 
 def make(name: str) -> None:
     with tempfile.TemporaryDirectory() as folder:
-        for kind in *WITHOUT_POSTGRES, SpentRequests, OutboxIds:
+        for kind in *WITHOUT_POSTGRES, SpentRequests, OutboxIds, LostRows:
             if kind.archive == name:
                 kind(folder).leave()
         pack(folder, f"entries-{name}")
