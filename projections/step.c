@@ -383,6 +383,7 @@ const struct store_ops jobfile_store_ops = {
     .outbox_readdress = outbox_readdress,
     .outbox_align = outbox_align,
     .repeat_strike = repeat_strike,
+    .repeat_forget = repeat_forget,
     .ruling_add = ruling_add,
     .ruling_get = ruling_get,
     .ruling_done = ruling_done,

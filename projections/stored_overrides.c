@@ -374,3 +374,16 @@ int repeat_strike(struct store *store, struct repeat r, struct err *e)
         rc = run_on_repeat(jf, JF_REPEAT_OTHER, r, 0, e);
     return rc == 1 ? LEAT_EFORK : jf_error(jf, rc, e);
 }
+
+int repeat_forget(struct store *store, int64_t key, int64_t *left, struct err *e)
+{
+    struct jobfile *jf = jobfile_of(store);
+    int rc = jf_inside(jf, e);
+
+    if (rc == 0)
+        rc = db_query_run(jf->db, "DELETE FROM _leat_repeats WHERE key = ?1", DB_ARGS(db_int(key)),
+                          e);
+    if (rc == 0)
+        *left -= db_changes(jf->db);
+    return jf_error(jf, rc, e);
+}

@@ -377,7 +377,8 @@ static const struct system_column rulings[] = {
      "`resume` for an input; `send` or `drop` for unpublished records of a deleted topic; `accept` "
      "or `match` for output topics that do not match the job database."},
     {"topic", "TEXT", "NOT NULL",
-     "The input or output that the action applies to; `*` for `accept` and `match`."},
+     "The input or output that the action applies to; `*` for `accept` and `match`; `(restore)` "
+     "for `leat restore --finish`."},
     {"from_offset", "INTEGER", "",
      "For `resume`, the offset at which to resume: -2 for the end, null for wherever the job can."},
     {"reason", "TEXT", "NOT NULL", "The reason that was given."},
@@ -556,7 +557,8 @@ static const struct system_table tables[] = {
         "`muted-item:<id>:<key>:<name>` marks a timer or buffered record that publishes nothing, "
         "because an earlier version has done so, until it fires or is set again. "
         "`muted-items:<id>` counts those marks. `other-outputs` is 1 if an earlier version has "
-        "published records that this one would not produce.")},
+        "published records that this one would not produce. `restore` has the flags of a "
+        "restore from which the job has not recovered yet.")},
     {TABLE("_leat_upgrades", upgrades,
            "The job changes that have been applied to this database, one in each row."),
      .created = CREATED_IF_MISSING},

@@ -52,7 +52,8 @@ static int accept(struct action *a, const char *kind, struct err *e)
                            DB_ARGS(db_text(a->ruling->topic)), &a->arena, &error, e);
     if (rc < 0)
         return rc;
-    uint32_t scope = sink_accept_scope(error != NULL ? error : "");
+    uint32_t scope = a->ruling->for_restore ? SINK_ACCEPT_RESTORE
+                                            : sink_accept_scope(error != NULL ? error : "");
     a->result = "accepted";
     return db_query_run(
         a->jf->db, "UPDATE _leat_sink_progress SET accepts = (random() << 32) | ?2 WHERE sink = ?1",

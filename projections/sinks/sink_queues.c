@@ -160,28 +160,15 @@ int sink_queues_check_plan(const char *path, const struct plan *p, struct err *e
     return rc;
 }
 
-static int pause_http_sinks(struct db *db, int64_t *n, struct err *e)
+int sink_queues_pause_restored(struct db *db, int64_t *n, struct err *e)
 {
-    int rc = db_query_run(db,
-                          "UPDATE _leat_sinks SET paused = 'restored from a backup, so it may "
-                          "repeat requests that the receiver has had' WHERE kind = 'http'",
-                          NULL, e);
+    int rc = has_sinks_table(db, e);
 
-    if (rc != 0 || db_changes(db) == 0)
+    if (rc != 1)
         return rc;
-    *n += db_changes(db);
-    return db_empty_wal(db, e);
-}
-
-int sink_queues_pause_restored(const char *path, int64_t *n, struct err *e)
-{
-    struct db *db = NULL;
-    int rc = db_open(&db, path, &(struct db_options){.mode = DB_WRITER}, e);
-
-    if (rc == 0)
-        rc = has_sinks_table(db, e);
-    if (rc == 1)
-        rc = pause_http_sinks(db, n, e);
-    db_close(db);
-    return err_wrap(e, rc, "%s", path);
+    rc =
+        db_query_run(db, "UPDATE _leat_sinks SET paused = coalesce(paused, ?1) WHERE kind = 'http'",
+                     DB_ARGS(db_str(SINK_PAUSED_BY_RESTORE)), e);
+    *n += rc == 0 ? db_changes(db) : 0;
+    return rc;
 }

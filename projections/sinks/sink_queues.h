@@ -10,6 +10,10 @@
 
 struct db;
 
+// The stored value by which the pause of a restore is recognized. It must not change.
+#define SINK_PAUSED_BY_RESTORE                                                                     \
+    "restored from a backup, so it may repeat requests that the receiver has had"
+
 struct sink_list {
     struct sink_status *items;
     size_t n;
@@ -28,7 +32,8 @@ int sink_queues_read(const char *path, struct arena *a, struct sink_list *out,
 // Fails with LEAT_EINVAL if deliveries are queued for a sink that the plan lacks, or need a reply
 // topic that it lacks. Read-only.
 int sink_queues_check_plan(const char *path, const struct plan *p, struct err *e) LEAT_CHECKED;
-// Pauses the HTTP sinks of a database that has just been restored, and adds their number to *n.
-int sink_queues_pause_restored(const char *path, int64_t *n, struct err *e) LEAT_CHECKED;
+// Pauses the HTTP sinks of a database that has just been restored, and adds their number to *n. An
+// earlier pause keeps its reason.
+int sink_queues_pause_restored(struct db *db, int64_t *n, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "projections/sinks/sink_queues.h"
+#include "projections/restore_mark.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/io/file.h"
 #include "runtime/base/tmpdir.h"
@@ -99,21 +99,29 @@ static int open_metadata(const struct restore *r, struct metadata *m, struct err
     return metadata_open(m, path_in(r, r->data_dir, DATADIR_META), &defaults, e);
 }
 
-// Pauses the HTTP sinks of the jobs that were extracted into the data directory `dir`. They would
-// repeat every request since the backup. A damaged database is left for its job to report.
-static int pause_sinks(struct restore *r, const char *dir, struct err *e)
+// Marks the databases of the jobs that were extracted into the data directory `dir`, and pauses
+// their HTTP sinks. A damaged database is left for its job to report.
+static int mark_jobs(struct restore *r, const char *dir, struct err *e)
 {
     struct arena *a = &r->repo->arena;
+    bool has_topics = r->job == NULL && manifest_file(r->manifest, DATADIR_META) != NULL;
+    int64_t flags = RESTORE_MARKED | (has_topics ? RESTORE_WITH_TOPICS : 0) |
+                    (r->is_newest ? 0 : RESTORE_NOT_NEWEST);
     int rc = 0;
 
-    for (const char **job = job_instances(dir, a); *job != NULL && rc == 0; job++)
+    for (const char **job = job_instances(dir, a); *job != NULL && rc == 0; job++) {
+        struct job_roles roles;
+
+        job_roles_read(dir, *job, &roles);
         for (const int *version = job_databases(dir, *job, a); *version != 0 && rc == 0;
              version++) {
             const char *path = arena_printf(a, PATH_JOB_FILE, dir, *job, *version, "db");
 
-            rc = sink_queues_pause_restored(path, &r->paused_sinks, e);
+            rc = restore_mark_write(path, *version == roles.of[JOB_RUNS] ? flags : 0,
+                                    &r->paused_sinks, e);
             rc = rc == LEAT_ECORRUPT ? 0 : rc;
         }
+    }
     return rc;
 }
 
@@ -254,7 +262,7 @@ static int restore_datadir(struct restore *r, struct err *e)
     if (rc == 0)
         rc = extract(r, "", r->data_dir, e);
     if (rc == 0)
-        rc = pause_sinks(r, r->data_dir, e);
+        rc = mark_jobs(r, r->data_dir, e);
     for (size_t i = 0; i < r->manifest->n_jobs && rc == 0; i++)
         if (i == 0 || strcmp(r->manifest->jobs[i].name, r->manifest->jobs[i - 1].name) != 0)
             rc = mark_missing_shards(r, r->data_dir, r->manifest->jobs[i].name, e);
@@ -419,7 +427,7 @@ static int restore_job(struct restore *r, int format, struct err *e)
     if (rc == 0)
         rc = check_shards(r, staging, e);
     if (rc == 0)
-        rc = pause_sinks(r, staging, e);
+        rc = mark_jobs(r, staging, e);
     if (rc == 0 && !adds)
         rc = mark_missing_shards(r, staging, r->job, e);
     if (rc == 0)

@@ -28,6 +28,7 @@ struct restore {
     const struct manifest *manifest;
     const char *data_dir;
     const char *job;             // the job to restore; NULL: the whole data directory
+    bool is_newest;              // whether the repository has no later backup
     const char *replaced;        // out: where the job's previous files are, if it had any
     const char *missing;         // out: the jobs and shards that are still missing, or NULL
     int64_t paused_sinks;        // out: how many HTTP sinks were paused, in all databases

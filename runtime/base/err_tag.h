@@ -14,6 +14,7 @@ enum err_tag {
     ERR_TAG_NEEDS_OPTION,    // the message recommends an option of `leat produce`
     ERR_TAG_TOPIC_MISSING,   // an input topic does not exist
     ERR_TAG_INPUT_LOST,      // the message recommends `leat inputs resume`
+    ERR_TAG_INPUT_AHEAD,     // PostgreSQL has been read further than the job's files say
     ERR_TAG_PARKED_LIMIT,    // a job has set aside too many failed records
     ERR_TAG_OUTBOX_FULL,     // a job must pause: too much of its output is unpublished
     ERR_TAG_SINK_FULL,       // a job must pause: the queue of a sink has reached its limit

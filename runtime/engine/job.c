@@ -204,6 +204,8 @@ static int get_ready(struct job *j, struct err *e)
     int rc = job_gate_check_barrier(j, e);
 
     if (rc == 0)
+        rc = restore_decision_load(j, e);
+    if (rc == 0)
         rc = schemas_register(j->run.schemas, e);
     if (rc == 0 && !j->mode.muted)
         rc = job_outputs_open(j, &about, e);
@@ -455,7 +457,7 @@ static void set_reason(struct job *j, struct job_status *s)
     } else if (stuck != NULL) {
         snprintf(s->why, sizeof s->why, "output %s/%d waits: %s", stuck->topic, stuck->partition,
                  stuck->why);
-    } else if (j->claim.repeats > 0 && j->nothing_left) {
+    } else if (j->claim.repeats > 0 && j->nothing_left && !(j->restore.flags & RESTORE_ACCEPTED)) {
         republish_warning(j->store, j->plan->job, s->why, sizeof s->why);
         s->reason = s->why[0] != 0 ? JOB_REASON_REPEATS_LEFT : JOB_REASON_NONE;
     }
@@ -504,6 +506,7 @@ static void publish_status(struct job *j)
                            .outbox_waiting = j->store->ops->outbox_waiting(j->store)};
 
     set_reason(j, &s);
+    restore_decision_report(j, &s);
     if (j->ready && j->mode.arg == NULL && !job_deadlines_await_set_back(j))
         s.time_ahead_ms = time_ahead_ms(j);
     if (j->ready)
@@ -757,6 +760,10 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     j->has_new_commit = false;
     if (rc == 0 && !j->mode.muted)
         rc = turn_relay(j, stepped, &t->worked, e);
+    if (rc == LEAT_ESTOPPED && restore_decision_answer(j, e)) {
+        t->wait_ms = 0;
+        return 0;
+    }
     if (rc != 0)
         return stop(j, rc, e);
     t->worked = progress_tracker_end_turn(j) || t->worked;
@@ -781,5 +788,6 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     publish_status(j);
     come_to_rest(j, true);
     DEBUG_ASSERT(is_between_calls(j));
-    return 0;
+    rc = restore_decision_turn(j, &t->wait_ms, e);
+    return rc == 0 || class_is_passing(rc) ? 0 : stop(j, rc, e);
 }

@@ -18,6 +18,7 @@
 #include "runtime/engine/run/operator_stats.h"
 #include "runtime/engine/modes/job_mode_hooks.h"
 #include "runtime/engine/job_stall_reason.h"
+#include "runtime/engine/restore_state.h"
 #include "runtime/engine/operator.h"
 #include "runtime/engine/publisher.h"
 #include "runtime/engine/source.h"
@@ -153,6 +154,7 @@ struct job_status {
     int64_t unread_ms;  // the timestamp of the oldest unread record; INT64_MAX: not known
     int64_t commit_p50_us, commit_p99_us; // how long the last 256 commits took
     struct event_progress events;         // how far the events of its entities are durable
+    struct restore_status restore;
 };
 
 int job_open(struct job **out, const struct job_config *c, struct err *e) LEAT_CHECKED;

@@ -19,6 +19,7 @@
 #include "runtime/engine/output/relay.h"
 #include "runtime/engine/run/run_event_time.h"
 #include "runtime/engine/step.h"
+#include "runtime/engine/errors/restore_decision.h"
 #include "runtime/engine/errors/suspect.h"
 
 enum {
@@ -79,6 +80,7 @@ struct job {
     struct fencing claim;
     struct position_recorder recorder;
     struct lost_database *lost; // NULL unless the database replaces one (modes/lost_database.h)
+    struct restore_decision restore;
     struct suspect suspect;
     struct job_gate gate;
     struct whole_transactions whole;

@@ -11,6 +11,7 @@
 
 #include "runtime/engine/delivery.h"
 #include "runtime/plan/sinks/sink_settings.h"
+#include "runtime/engine/sink_status.h"
 
 struct commit_gate;
 struct plan;
@@ -57,11 +58,12 @@ struct sink_results {
 };
 
 struct sink_pull_status {
-    int64_t pending;        // the mirrored rows that wait to be written
-    int64_t failures;       // the failed attempts since the sink was opened
-    bool idle;              // whether all that it has been notified of is written or parked
-    bool expects_more;      // whether its results can wait for the job's next step
-    bool needs_operator;    // whether it waits for `leat outbox accept` or for a schema change
+    int64_t pending;     // the mirrored rows that wait to be written
+    int64_t failures;    // the failed attempts since the sink was opened
+    bool idle;           // whether all that it has been notified of is written or parked
+    bool expects_more;   // whether its results can wait for the job's next step
+    bool needs_operator; // whether it waits for `leat outbox accept` or for a schema change
+    enum sink_claim claim;
     char why[ERR_TEXT_MAX]; // the reason why it cannot write at present, or ""
     // The message of the last failed attempt, which stays after `why` is cleared.
     char last_failure[ERR_TEXT_MAX];

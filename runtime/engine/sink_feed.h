@@ -35,7 +35,10 @@ struct feed_history {
 // override. The low half of an accept's id is a hash of that part of the sink's last error.
 #define SINK_CONFLICT_LABEL "conflict %08x"
 
-// Returns the low half of the id of an accept that answers this error. It is never 0.
+// The low half of the id of an accept that covers only a job database that is behind the sink.
+enum { SINK_ACCEPT_RESTORE = 2 };
+
+// Returns the low half of the id of an accept that answers this error. It is odd.
 static inline uint32_t sink_accept_scope(const char *error)
 {
     size_t n = strnlen(error, sizeof "conflict 12345678" - 1);

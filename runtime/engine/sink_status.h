@@ -16,14 +16,22 @@ enum sink_state {
     SINK_NEEDS_OPERATOR, // see sink_pull_status.needs_operator
 };
 
+// How far a PostgreSQL sink has got with its progress row since the job was opened.
+enum sink_claim {
+    SINK_UNCLAIMED,
+    SINK_CLAIMED,
+    SINK_CLAIM_LOST, // the row is another database's, and this database has never written
+};
+
 struct sink_status {
     char name[SINK_NAME_BYTES_MAX + 1];
     enum sink_kind kind;
     enum sink_state state;
     char why[ERR_TEXT_MAX]; // the reason of a state other than SINK_RUNNING
-    int64_t queued, bytes;  // the rows of the queue, the parked ones included
-    int64_t pending;        // the mirrored rows that wait to be written
-    int64_t in_flight;      // requests
+    enum sink_claim claim;
+    int64_t queued, bytes; // the rows of the queue, the parked ones included
+    int64_t pending;       // the mirrored rows that wait to be written
+    int64_t in_flight;     // requests
     int64_t parked;
     int64_t oldest_at; // when the oldest row of the queue was added; 0: the queue is empty
     bool full;         // whether the queue has reached a limit, so that the job stops reading

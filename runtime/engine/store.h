@@ -174,6 +174,8 @@ struct ruling {
     struct bytes topic, reason, who;
     int64_t from;
     int64_t at; // the time of the request; set by ruling_get
+    // Whether an `accept` is limited to what a restore has caused (errors/restore_decision.h).
+    bool for_restore;
 };
 
 // The topic that has the name now.
@@ -308,6 +310,8 @@ struct store_ops {
     // Inside a step: strikes one such repeat out and returns 1. Otherwise LEAT_EFORK if another has
     // its key, or 0.
     int (*repeat_strike)(struct store *s, struct repeat r, struct err *e);
+    // Inside a step: forgets the repeats that have this key, and subtracts them from *left.
+    int (*repeat_forget)(struct store *s, int64_t key, int64_t *left, struct err *e);
 
     // Housekeeping between steps: checkpoint, trimming. Cheap when there is nothing to do.
     int (*idle)(struct store *s, struct err *e);

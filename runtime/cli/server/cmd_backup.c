@@ -19,6 +19,7 @@
 #include "runtime/cli/page_check.h"
 #include "runtime/cli/server/copy_check.h"
 #include "runtime/cli/server/partition_damage.h"
+#include "runtime/cli/server/restore_finish.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/replication/replicated_directory.h"
@@ -488,30 +489,12 @@ static void append_restored(const struct restore *r, struct buf *out)
                     r->access.n_users, r->access.n_users == 1 ? "user" : "users",
                     r->access.n_tokens, r->access.n_tokens == 1 ? "token" : "tokens",
                     r->access.n_acls, r->access.n_acls == 1 ? "ACL" : "ACLs");
-    if (r->paused_sinks > 0)
-        wrap_append(out, stdout, 0,
-                    "HTTP sinks are paused, since they will repeat the requests made after the "
-                    "backup, with the same ids unless a captured table or an outbox of an earlier "
-                    "release is read again. `leat outbox resume %s` resumes them.",
-                    r->job != NULL ? r->job : "JOB");
     if (r->replaced != NULL)
         wrap_append(out, stdout, 0, "Its previous files are in %s.", r->replaced);
     if (r->job == NULL && manifest_file(r->manifest, DATADIR_META) != NULL)
         wrap_append(out, stdout, 0,
                     "Start the server, and restart its clients: new records will reuse the offsets "
                     "of records written after the backup.");
-    else if (manifest_shards(r->manifest, r->job) > 0)
-        wrap_append(
-            out, stdout, 0,
-            "Start the server. A shard that has published since the backup will stop; `leat "
-            "outbox accept %s` lets it continue, and it publishes those records again.%s",
-            r->job != NULL ? r->job : "JOB",
-            r->job != NULL ? "" : " For a job without shards, use `leat outbox match`.");
-    else
-        wrap_append(out, stdout, 0,
-                    "Start the server. A job that has published since the backup will stop; `leat "
-                    "outbox match %s` lets it continue without duplicates.",
-                    r->job != NULL ? r->job : "JOB");
 }
 
 static int restore(const struct args *a, struct repository *s, struct buf *out, struct err *e)
@@ -525,6 +508,8 @@ static int restore(const struct args *a, struct repository *s, struct buf *out, 
     r.data_dir = named != NULL && named[0] != 0 ? named : "data"; // never default to /var/lib/leat
     if (rc == 0)
         rc = repository_manifest(s, seal, &s->arena, &m, e);
+    if (rc == 0)
+        r.is_newest = seal == &s->seals[s->n_seals - 1];
     if (rc == 0)
         rc = run_restore(&r, e);
     if (rc == LEAT_ECORRUPT)
@@ -553,11 +538,18 @@ static int restore(const struct args *a, struct repository *s, struct buf *out, 
     } else {
         append_restored(&r, out);
     }
-    return 0;
+    return restore_finish_after(a, r.data_dir, out, e);
 }
 
 static int restore_run(struct args *a)
 {
+    if (args_has(a, "--accept") != (args_get(a, "--reason", "")[0] != 0))
+        return usage_error(a, "--accept and --reason TEXT go together; the reason is stored");
+    if (args_has(a, "--finish"))
+        return a->n_positional == 0 ? restore_finish_run(a)
+                                    : usage_error(a, "--finish takes no backup directory");
+    if (a->n_positional == 0 || args_has(a, "--http"))
+        return usage_error(a, "give a backup directory on this machine, or --finish");
     const char *dir = a->positional[0], *at = strrchr(dir, '@');
 
     if (at != NULL && number_parse_int(bytes_str(at + 1), &(int64_t){0}) == 0 &&
@@ -570,24 +562,36 @@ static int restore_run(struct args *a)
 
 const struct command command_restore = {
     .name = "restore",
-    .arguments = "DIR [N]",
-    .summary = "create a data directory from a backup",
+    .arguments = "DIR [N] | --finish",
+    .summary = "create a data directory from a backup, and let its jobs continue",
     .details =
         "Writes the newest backup in DIR, or backup N, into a new or empty data directory, and "
         "verifies every checksum. A server does not start on a directory whose restore was "
         "interrupted; run the command again. With --job, the files of one job are restored into "
         "the data directory of a stopped server, and its topics are left unchanged. A backup "
-        "that has only some of the job's shards replaces only those.",
+        "that has only some of the job's shards replaces only those.\n"
+        "--finish lists the outputs, inputs and sinks that wait after a restore or the loss of a "
+        "job database, with what would be lost or repeated. With --accept, one decision is stored "
+        "for all of them, and the jobs recover by themselves. Both work with or without a server.",
     .examples = "  leat restore /mnt/backups --data /var/lib/leat\n"
                 "  leat restore /mnt/backups 12 --data monday\n"
-                "  leat restore /mnt/backups --job shop",
-    .exits =
-        "0 ok, 1 the operation failed or the backup is damaged, 2 usage error, 4 the data "
-        "directory is in use or has conflicting files, 5 DIR exists but has no finished backup.",
-    .min_positional = 1,
+                "  leat restore /mnt/backups --job shop\n"
+                "  leat restore --finish\n"
+                "  leat restore --finish --accept --reason \"the disk was lost\"",
+    .exits = "0 ok, 1 the operation failed or the backup is damaged, 2 usage error, 3 the server "
+             "does not "
+             "respond, 4 the data directory is in use or has conflicting files, or --finish needs "
+             "--accept, 5 DIR exists but has no finished backup.",
+    .min_positional = 0,
     .max_positional = 2,
     .options = {{"--data", 'd', "DIR", "the data directory to create (data)"},
-                {"--job", 0, "JOB", "restore only this job, and move its current files aside"}},
+                {"--job", 0, "JOB", "restore only this job, and move its current files aside"},
+                {"--finish", 0, NULL, "list what waits after a restore; --job selects one job"},
+                {"--accept", 0, NULL, "accept the losses and repeats that --finish lists"},
+                {"--reason", 'r', "TEXT", "the reason for --accept, which is stored"},
+                HTTP_OPTION,
+                LOGIN_OPTIONS,
+                WAIT_OPTION},
     .run = restore_run,
     .checks_jobs_itself = true,
 };

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/trace.h"
@@ -240,7 +241,12 @@ static int may_start_over(struct pg_session *v, enum pg_verdict verdict, const c
     }
     // Record that the server was restored from a backup. Later WAL growth would hide the restore.
     int rc = verdict == PG_WENT_BACK ? pg_session_abort(v, NULL, NOTE_WENT_BACK, "yes", e) : 0;
-    return rc != 0 ? rc : pg_session_stop(v, NULL, why, e);
+    if (rc != 0)
+        return rc;
+    rc = pg_session_stop(v, NULL, why, e);
+    if (verdict == PG_RESTORED || verdict == PG_SLOT_AHEAD || verdict == PG_SLOT_UNCLAIMED)
+        e->tag = ERR_TAG_INPUT_AHEAD;
+    return rc;
 }
 
 // --- the tables ---

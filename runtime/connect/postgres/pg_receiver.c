@@ -7,6 +7,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "runtime/base/err_tag.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
 #include "runtime/base/thread_start.h"
@@ -170,6 +171,7 @@ static void *receiver_run(void *arg)
             (f->state == PG_RECEIVER_STREAMING || strcmp(logged.text, e.text) != 0))
             trace_job(TRACE_WARN, f->plan->job, "PostgreSQL: %s", e.text);
         logged = e;
+        f->tag = e.tag;
         pg_receiver_report(f, rc == LEAT_ESTOPPED ? PG_RECEIVER_STOPPED : PG_RECEIVER_FAILING,
                            e.text);
     }
@@ -217,7 +219,8 @@ static int wait_reason(struct pg_receiver *f, struct err *e)
         return err_set(e, LEAT_ECONNECT, "waits for PostgreSQL, which has not responded for %lld s",
                        (long long)(age_ms / 1000));
     if (f->state == PG_RECEIVER_STOPPED)
-        return err_set(e, f->resumed ? LEAT_EAGAIN : LEAT_ESTOPPED, "PostgreSQL: %s", f->why);
+        return err_set_tagged(e, f->resumed ? LEAT_EAGAIN : LEAT_ESTOPPED, (enum err_tag)f->tag,
+                              "PostgreSQL: %s", f->why);
     bool brief = f->state == PG_RECEIVER_WORKING && age_ms < TASK_REPORT_MS;
     return err_set(e, brief ? LEAT_EAGAIN : LEAT_ECONNECT, "waits for PostgreSQL: %s", f->why);
 }

@@ -54,6 +54,7 @@ struct pg_receiver {
     pthread_mutex_t lock; // guards the fields below
     enum pg_receiver_state state;
     char why[ERR_TEXT_MAX];         // what the receiver is doing, or its error; "" when STREAMING
+    int tag;                        // the tag of the error, when STOPPED
     char clean_error[ERR_TEXT_MAX]; // why processed outbox rows cannot be deleted or marked, or ""
     int64_t since_ms;               // when `state` began; if STREAMING, the last response
     bool resumed;                   // `leat inputs resume` was run; cleared once STREAMING

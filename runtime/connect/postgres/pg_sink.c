@@ -12,6 +12,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "runtime/base/err_tag.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/cond_timed_wait.h"
 #include "runtime/base/failpoint.h"
@@ -148,6 +149,12 @@ static int open_session(struct pg_sink *s, struct err *e)
         rc = await_gate(s, e);
     if (rc == 0)
         rc = sink_session_open(&s->session, &options, s->feed, &h, e);
+    bool is_lost = rc == LEAT_EFORK && e->tag == ERR_TAG_DATABASE_OLDER && h.written.seq == 0 &&
+                   h.written.changes == 0;
+    pthread_mutex_lock(&s->lock);
+    if (s->status.claim != SINK_CLAIMED)
+        s->status.claim = rc == 0 ? SINK_CLAIMED : is_lost ? SINK_CLAIM_LOST : SINK_UNCLAIMED;
+    pthread_mutex_unlock(&s->lock);
     if (rc != 0 || (h.accepts == 0 && s->session.at.seq == h.written.seq &&
                     s->session.at.changes == h.written.changes))
         return rc;

@@ -10,6 +10,7 @@
 //   edit        the amended value stands beside the original, and is what runs from now on
 #include "runtime/engine/errors/decision.h"
 
+#include "runtime/engine/errors/restore_decision.h"
 #include "runtime/engine/errors/parking.h"
 #include "runtime/engine/sinks/delivery_actions.h"
 #include "runtime/plan/entities/plan_entities.h"
@@ -87,6 +88,8 @@ static int rule(struct store *s, const struct ruling *ruling, struct err *e)
         return err_set(e, LEAT_EINVAL, "a reason is required for this action");
     if (r.kind >= RULING_SINK_PAUSE)
         return delivery_rule(s, &r, e);
+    if (r.for_restore)
+        return restore_decision_store(s, &r, e);
     if (ruling_is_about_all(r.kind))
         r.topic = BYTES_LIT(RULING_ALL_OUTPUTS);
     return s->ops->ruling_add(s, &r, e);

@@ -5,6 +5,7 @@
 #include "runtime/base/err_tag.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
+#include "runtime/engine/errors/restore_decision.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/modes/lost_database.h"
 #include "runtime/plan/entities/plan_entities.h"
@@ -211,7 +212,10 @@ static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
     c->readback.plan = a->job->plan;
     c->readback.source = a->job->source;
     c->readback.producer_id = a->job->store->producer_id;
-    c->readback.takes_rest = a->lost != NULL;
+    int decided = restore_decision_is_stored(a->job->store, e);
+    if (decided < 0)
+        return decided;
+    c->readback.takes_rest = a->lost != NULL || decided;
     for (; c->n_read < c->n_mismatches; c->n_read++) {
         struct err why = {0};
         const struct surplus *s = &c->mismatches[c->n_read];
@@ -266,6 +270,29 @@ static int attempt_run(struct attempt *a, struct outputs *o, struct err *e)
     return rc;
 }
 
+// Counts the records that the outputs have and the database lacks, without events.
+static int64_t count_surplus(struct attempt *a, const struct outputs *o)
+{
+    struct publisher *p = a->publisher;
+    int64_t n = 0;
+
+    for (size_t i = 0; i < a->request.n_counted; i++) {
+        const struct publisher_mark *there = &a->request.counted[i];
+
+        if (!plan_is_event_topic(a->job->plan, there->topic))
+            n += max_i64(there->made - mark_of(&a->request, there)->made, 0);
+    }
+    for (int i = 0; i < o->n_dests && p->ops->claim == NULL; i++)
+        for (int32_t k = 0; k < o->dests[i].n_partitions; k++) {
+            struct publisher_mark of = {o->dests[i].topic, o->dests[i].id, k, 0, 0};
+            const struct publisher_mark *m = mark_of(&a->request, &of);
+
+            if (!plan_is_event_topic(a->job->plan, m->topic))
+                n += max_i64(p->ops->count(p, a->job->store->producer_id, m) - m->made, 0);
+        }
+    return n;
+}
+
 int fencing_outputs(struct fencing *c, const struct override_context *job, struct outputs *o,
                     struct publisher *p, struct err *e)
 {
@@ -283,11 +310,14 @@ int fencing_outputs(struct fencing *c, const struct override_context *job, struc
     for (size_t i = 0; i < a.request.n_marks; i++) // copy the names, which outbox_align frees
         a.request.marks[i].topic = arena_strdup(&a.request.arena, a.request.marks[i].topic);
     rc = attempt_run(&a, o, e);
+    bool is_older = rc == LEAT_ESTOPPED && e->tag == ERR_TAG_DATABASE_OLDER && a.lost == NULL;
+    int64_t surplus = is_older ? count_surplus(&a, o) : 0;
     heap_free(a.request.marks);
     arena_deinit(&a.request.arena);
     if (rc != 0 && rc != LEAT_ESTOPPED)
         return rc;
     fencing_reset(c);
+    c->surplus = surplus;
     // Close the administrator's override even if it failed, so it cannot apply to a later mismatch.
     int last = rc == 0 ? s->ops->number_get(s, REPEATS_LEFT, &c->repeats, e)
                        : close_override(job, RULING_ALL_OUTPUTS, "the job has stopped again", e);

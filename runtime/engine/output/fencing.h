@@ -26,6 +26,7 @@ struct fencing {
     size_t n_mismatches, mismatches_cap, n_read;
     struct readback readback;
     int64_t repeats; // the number of published records that the job has yet to reproduce
+    int64_t surplus; // after a refusal: the published records that the database lacks
 };
 
 // Checks and claims the outputs. Call it outside of a step and before outputs_open, until it

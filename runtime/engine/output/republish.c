@@ -9,6 +9,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
+#include "runtime/engine/errors/restore_decision.h"
 #include "runtime/engine/sinks/delivery_reply.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
@@ -185,8 +186,8 @@ static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
 {
     struct withholding *w = arg;
     const char *topic = (const char *)row->topic.p;
-    int rc = w->store->ops->repeat_strike(
-        w->store, repeat_of(w->plan, topic, row->partition, row->key, row->value), e);
+    struct repeat repeat = repeat_of(w->plan, topic, row->partition, row->key, row->value);
+    int rc = w->store->ops->repeat_strike(w->store, repeat, e);
     struct bytes id = delivery_reply_id(row->value);
 
     // Release 0.2.0 stored such a hash for any record that begins like a reply.
@@ -198,6 +199,9 @@ static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
     w->left -= rc == 1;
     if (rc != LEAT_EFORK)
         return rc;
+    rc = restore_decision_is_stored(w->store, e);
+    if (rc != 0)
+        return rc < 0 ? rc : w->store->ops->repeat_forget(w->store, repeat.key, &w->left, e);
     return err_set_tagged(
         e, LEAT_ESTOPPED, ERR_TAG_OUTPUT_MISMATCH,
         "output %s: the record caused by %.*s differs from those that the job published "

@@ -10,6 +10,9 @@
 //   has the key of one, but a different value          a reason to stop: the two runs differ
 //   has another key                                    published
 //
+// After `leat restore --finish`, a difference stops nothing: that record and the later ones of its
+// key are published.
+//
 // In a reply topic of the plan, a sink's reply is recognized by its delivery's id alone.
 //
 // Skipping a number of records would not be enough: the second run may merge partitions in another

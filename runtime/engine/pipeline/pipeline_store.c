@@ -273,12 +273,13 @@ DIRECT_WRITE(ruling_done, (id, result, e), int64_t id, const char *result, struc
 DIRECT_WRITE(outbox_readdress, (to, e), const struct outbox_address *to, struct err *e)
 DIRECT_WRITE(outbox_align, (to, e), const struct outbox_alignment *to, struct err *e)
 DIRECT_WRITE(repeat_strike, (r, e), struct repeat r, struct err *e)
+DIRECT_WRITE(repeat_forget, (key, left, e), int64_t key, int64_t *left, struct err *e)
 
 #define WRAP(name) PIPELINE_WRAP(&p->store_ops, p->inner->ops, name, wrap_##name)
 
 void pipeline_wrap_store(struct pipeline *p)
 {
-    _Static_assert(sizeof(struct store_ops) == 42 * sizeof(void *), "wrap every function");
+    _Static_assert(sizeof(struct store_ops) == 43 * sizeof(void *), "wrap every function");
     WRAP(begin);
     WRAP(savepoint);
     WRAP(release);
@@ -320,6 +321,7 @@ void pipeline_wrap_store(struct pipeline *p)
     WRAP(outbox_readdress);
     WRAP(outbox_align);
     WRAP(repeat_strike);
+    WRAP(repeat_forget);
     WRAP(idle);
     p->store = *p->inner;
     p->store.ops = &p->store_ops;

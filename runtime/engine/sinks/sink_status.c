@@ -87,6 +87,7 @@ static bool describe_pull(struct sink_queue *q, struct sink_status *out)
 
     q->sink->ops->status(q->sink, &s);
     out->pending = s.pending;
+    out->claim = s.claim;
     out->failures = s.failures;
     if (s.needs_operator || s.why[0] != 0)
         out->state = s.needs_operator ? SINK_NEEDS_OPERATOR : SINK_WAITING;

@@ -30,6 +30,8 @@ static void explain_state(const struct sink_status *s, const char *job, struct b
     buf_append_str(out, s->why);
     if (s->state == SINK_PAUSED)
         buf_printf(out, "; `leat outbox resume %s %s` resumes it", job, s->name);
+    if (s->state == SINK_PAUSED && strcmp(s->why, SINK_PAUSED_BY_RESTORE) == 0)
+        buf_append_str(out, ", and `leat restore --finish` all that waits");
 }
 
 // Appends what is wrong with a sink, if anything is, and what to do.

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
@@ -341,6 +342,10 @@ static int require_accept(struct sink_session *s, const struct claim *c, struct 
                                      (unsigned)bytes_hash(bytes_str(state), c->fingerprint));
     if ((uint32_t)c->history->accepts == sink_accept_scope(label))
         return 0;
+    if (c->fingerprint == 0 && c->verdict != CLAIM_GAP)
+        return err_set_tagged(e, LEAT_EFORK, ERR_TAG_DATABASE_OLDER,
+                              "%s: %s (after a restore: leat restore --finish)", label,
+                              c->conflict.text);
     if (*c->further == 0)
         return err_set(e, LEAT_EFORK, "%s: %s", label, c->conflict.text);
     return err_set(e, LEAT_EFORK, "%s: %s (which also replaces other writers' rows in:%s)", label,
@@ -356,7 +361,9 @@ static int settle_row(struct sink_session *s, struct claim *c, struct err *e)
     for (int i = 0; i < s->feed->n_mirrors && rc == 0; i++)
         rc = adopt_mirror(s, c, i, e);
     // A position alone may be accepted in advance, as after a restore: nobody else loses rows.
-    if (rc == 0 && c->conflict.code != 0 && (h->accepts == 0 || c->fingerprint != 0))
+    bool is_accepted = h->accepts != 0 && c->fingerprint == 0 &&
+                       !((uint32_t)h->accepts == SINK_ACCEPT_RESTORE && c->verdict == CLAIM_GAP);
+    if (rc == 0 && c->conflict.code != 0 && !is_accepted)
         rc = require_accept(s, c, e);
     if (rc != 0)
         return rc;

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "projections/restore_mark.h"
+
+#include "projections/jobfile_internal.h"
+#include "projections/sinks/sink_queues.h"
+#include "runtime/db/db_query.h"
+
+static int has_numbers(struct db *db, struct err *e)
+{
+    return db_query_exists(db, "SELECT 1 FROM sqlite_schema WHERE name = '_leat_numbers'", NULL, e);
+}
+
+int restore_mark_write(const char *path, int64_t flags, int64_t *n_paused, struct err *e)
+{
+    const char *sql = flags != 0 ? "REPLACE INTO _leat_numbers VALUES ('" RESTORE_NUMBER "', ?1)"
+                                 : "DELETE FROM _leat_numbers WHERE name = '" RESTORE_NUMBER
+                                   "' AND value <> ?1";
+    struct db *db = NULL;
+    int rc = db_open(&db, path, &(struct db_options){.mode = DB_WRITER}, e);
+
+    if (rc == 0)
+        rc = has_numbers(db, e);
+    if (rc == 1)
+        rc = db_query_run(db, sql, DB_ARGS(db_int(flags)), e);
+    if (rc == 0)
+        rc = sink_queues_pause_restored(db, n_paused, e);
+    if (rc == 0)
+        rc = db_empty_wal(db, e);
+    db_close(db);
+    return err_wrap(e, rc, "%s", path);
+}
+
+int restore_mark_read(const char *path, int64_t *flags, struct err *e)
+{
+    struct db *db = NULL;
+    int rc = file_open_made(path, &db, e);
+
+    *flags = 0;
+    if (rc == LEAT_ENOTFOUND) {
+        err_clear(e);
+        return 0;
+    }
+    if (rc == 0)
+        rc = db_query_int(db,
+                          "SELECT coalesce(max(value), 0) FROM _leat_numbers"
+                          " WHERE name = '" RESTORE_NUMBER "'",
+                          flags, e);
+    db_close(db);
+    return err_wrap(e, rc, "%s", path);
+}

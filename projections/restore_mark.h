@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The flags of a restore (runtime/engine/restore_state.h) in a job database, without its store.
+#ifndef LEAT_PROJECTIONS_RESTORE_MARK_H
+#define LEAT_PROJECTIONS_RESTORE_MARK_H
+
+#include "runtime/base/err.h"
+#include "runtime/engine/restore_state.h"
+
+// Stores the flags in a database that has just been restored, or removes them if they are 0. Also
+// pauses its HTTP sinks, which would repeat every request since the backup, and counts those.
+int restore_mark_write(const char *path, int64_t flags, int64_t *n_paused,
+                       struct err *e) LEAT_CHECKED;
+// Reads the flags, which are 0 if the database is missing. It may be in use.
+int restore_mark_read(const char *path, int64_t *flags, struct err *e) LEAT_CHECKED;
+
+#endif

@@ -1,0 +1,397 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/jobs/dlq/restore_survey.h"
+
+#include <stdlib.h>
+
+#include "operators/operator_registry.h"
+#include "projections/jobfile.h"
+#include "projections/restore_mark.h"
+#include "projections/upgrade/view_outputs.h"
+#include "projections/views/view_row_types.h"
+#include "runtime/base/plural.h"
+#include "runtime/datadir/datadir.h"
+#include "runtime/datadir/job_path.h"
+#include "runtime/engine/errors/restore_decision.h"
+#include "runtime/jobs/hosted_job.h"
+#include "runtime/plan/sinks/plan_postgres_targets.h"
+#include "runtime/record/json_put.h"
+#include "runtime/replication/replicated_directory.h"
+#include "projections/upgrade/file_provenance.h"
+#include "projections/inspect/primary_version_reader.h"
+
+// The worst case of a step.
+#define EFFECT_NONE "none"
+#define EFFECT_SAME_IDS "repeats-with-ids" // the receiver can recognize every repeat
+#define EFFECT_MAY_REPEAT "may-repeat"     // only in the cases that the message names
+#define EFFECT_REPEATS "repeats"
+#define EFFECT_LOSES "loses"
+
+struct step {
+    const char *on, *name;
+    const char *action; // the word of the single command; NULL: the step is only acknowledged
+    const char *effect;
+    int64_t records; // the number of records concerned; 0: not known
+    const char *message;
+};
+
+// A survey while it runs.
+struct walk {
+    struct restore_survey *s;
+    struct arena *arena;
+    struct restore_status job;
+    bool is_behind; // the database lacks what the job has done, and no decision is stored
+};
+
+static void open_element(const struct restore_survey *s, struct buf *out)
+{
+    json_put_open(out, NULL, '{');
+    json_put_text(out, "job", s->plan->job);
+    json_put_count(out, "shard", s->plan->shard.count > 1 ? s->plan->shard.index : -1);
+}
+
+static void add_step(struct walk *w, const struct step *step)
+{
+    struct buf *out = &w->s->steps;
+
+    open_element(w->s, out);
+    json_put_text(out, "on", step->on);
+    json_put_text(out, "name", step->name);
+    json_put_text(out, "action", step->action);
+    json_put_text(out, "effect", step->effect);
+    json_put_count(out, "records", step->records > 0 ? step->records : -1);
+    json_put_text(out, "message", step->message);
+    json_put_close(out, '}');
+}
+
+static void add_other(struct walk *w, const char *sink, const char *why)
+{
+    open_element(w->s, &w->s->others);
+    json_put_text(&w->s->others, "sink", sink);
+    json_put_text(&w->s->others, "why", why);
+    json_put_close(&w->s->others, '}');
+}
+
+static void add_decision(struct walk *w, enum ruling_kind kind, const char *name)
+{
+    w->s->decisions[w->s->n_decisions++] =
+        (struct decision){.kind = DECISION_RULING,
+                          .ruling = {.kind = kind,
+                                     .topic = bytes_str(name),
+                                     .reason = bytes_str(w->s->reason),
+                                     .who = bytes_str(w->s->who),
+                                     .from = RULING_FROM_HERE,
+                                     .for_restore = true}};
+}
+
+// --- outputs ---
+
+static void describe_lost(const struct walk *w, struct step *step)
+{
+    step->action = w->job.lacks_position ? "accept" : "match";
+    step->effect = w->job.lacks_position ? EFFECT_REPEATS : EFFECT_MAY_REPEAT;
+    step->message =
+        arena_printf(w->arena, "%s. The job reports: %s",
+                     w->job.lacks_position ? "All results are published again"
+                                           : "The database is recomputed without publishing again",
+                     w->s->status->why);
+}
+
+static void describe_restored(const struct walk *w, struct step *step)
+{
+    static const char *const causes[] = {
+        [RESTORE_SHARDS] = "the cluster does not tell which shard has written them",
+        [RESTORE_SNAPSHOT] = "the job reads a new snapshot of a table",
+        [RESTORE_NO_INPUT] = "an outbox has removed its rows, so matching could drop new results"};
+    enum restore_outputs how = restore_outputs_of(w->s->plan, w->s->external);
+    const char *records = step->records > 0
+                              ? arena_printf(w->arena, "%lld record%s", COUNTED(step->records))
+                              : "records";
+
+    step->action = how == RESTORE_MATCH ? "match" : "accept";
+    step->effect = how == RESTORE_MATCH ? EFFECT_MAY_REPEAT : EFFECT_REPEATS;
+    if (how == RESTORE_MATCH)
+        step->message = arena_printf(
+            w->arena,
+            "The %s published after the backup will not be published again, unless a key gets "
+            "other values this time or its topic has deleted records%s",
+            records, w->s->external ? ", or other producers have written to that topic since" : "");
+    else
+        step->message = arena_printf(w->arena,
+                                     "The %s published after the backup will be published again if "
+                                     "their input still exists, because %s",
+                                     records, causes[how]);
+}
+
+static void survey_outputs(struct walk *w)
+{
+    const struct plan *p = w->s->plan;
+    bool is_older = w->s->status != NULL && w->s->status->reason == JOB_REASON_DATABASE_OLDER;
+    struct step step = {.on = "outputs", .records = w->job.published};
+
+    if (!is_older &&
+        (w->job.outputs_fit || w->job.is_lost || (w->job.flags & RESTORE_WITH_TOPICS) ||
+         !(plan_has_outputs(p) || p->errors.dead != NULL)))
+        return;
+    if (w->job.is_lost)
+        describe_lost(w, &step);
+    else
+        describe_restored(w, &step);
+    const char *views = view_outputs_warning_at(w->s->db, w->arena);
+    if (views != NULL)
+        step.message = arena_printf(w->arena, "%s. Warning: %s", step.message, views);
+    add_step(w, &step);
+}
+
+// --- inputs ---
+
+static bool is_captured(const struct plan_source *in)
+{
+    return in->postgres.address != NULL && in->outbox.table == NULL;
+}
+
+static bool is_read_again(const struct plan_source *in)
+{
+    return in->postgres.address != NULL && !in->postgres.polls && !is_captured(in) &&
+           !restore_loses_input(in) && in->outbox.after == OUTBOX_KEEP;
+}
+
+static void survey_input(struct walk *w, const struct plan_source *in)
+{
+    struct step step = {.on = "input",
+                        .name = in->topic,
+                        .action = in->postgres.address != NULL ? "resume" : NULL,
+                        .effect = EFFECT_LOSES};
+    bool is_kept = in->outbox.table != NULL && in->outbox.after == OUTBOX_BACKUP;
+
+    if (is_captured(in)) {
+        step.effect = EFFECT_REPEATS;
+        step.message = "If its slot has advanced, the table is read again, and each row is "
+                       "processed as it is now. The changes in between are not read";
+    } else if (restore_loses_input(in)) {
+        step.message = in->outbox.messages != NULL
+                           ? "The messages that the job has read since the backup are lost"
+                           : "The rows that the job has deleted or marked since the backup are "
+                             "missing from its tables and state";
+    } else if (is_read_again(in)) {
+        step.effect = EFFECT_REPEATS;
+        step.message = "If its slot has advanced, all rows of the outbox are processed again, "
+                       "including those from before the backup, unless the job has a :dedupe";
+    } else if (is_kept && (w->job.flags & RESTORE_NOT_NEWEST || w->job.is_lost)) {
+        step.message = "The rows that were deleted for a later backup are missing from the job's "
+                       "tables and state";
+    } else if (is_kept && in->postgres.address != NULL) {
+        step.effect = EFFECT_NONE;
+        step.message = "The outbox has kept the rows since the newest backup, and they are read";
+    } else {
+        return;
+    }
+    add_step(w, &step);
+}
+
+// --- sinks ---
+
+// Returns the cases in which a repeated delivery gets another id, or NULL if there are none.
+static const char *new_ids(const struct plan *p)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (n->kind == NODE_SOURCE && is_captured(&n->source))
+            return "the rows of a captured table's new snapshot";
+    return NULL;
+}
+
+static void survey_http(struct walk *w, const struct sink_status *sink)
+{
+    const char *except = new_ids(w->s->plan);
+
+    add_step(w,
+             &(struct step){
+                 .on = "sink",
+                 .name = sink->name,
+                 .action = "resume",
+                 .effect = except != NULL ? EFFECT_MAY_REPEAT : EFFECT_SAME_IDS,
+                 .message = arena_printf(
+                     w->arena,
+                     "Requests since the backup are sent again with the same ids, except for %s",
+                     except != NULL ? except : "the rows of an outbox that uses offsets as ids")});
+    add_decision(w, RULING_SINK_RESUME, sink->name);
+}
+
+// Describes what happens to the tables of a PostgreSQL sink, one step for each.
+static void survey_postgres(struct walk *w, const struct sink_status *sink)
+{
+    const struct plan *p = w->s->plan;
+    const struct postgres_target *t;
+    struct step step = {.on = "sink", .name = sink->name, .action = "accept"};
+
+    for (int i = 0; (t = plan_postgres_target(p, i)) != NULL; i++) {
+        if (t->columns != NULL || strcmp(t->sink.name, sink->name) != 0)
+            continue;
+        step.effect = EFFECT_NONE;
+        step.message = arena_printf(w->arena, "The mirror %s is copied again", t->table);
+        add_step(w, &step);
+    }
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        if ((t = plan_postgres_append(n)) == NULL || strcmp(t->sink.name, sink->name) != 0)
+            continue;
+        bool has_ids = plan_appends_ids(n);
+        const char *except = has_ids ? new_ids(p) : NULL;
+
+        step.effect = !has_ids ? EFFECT_REPEATS : except != NULL ? EFFECT_MAY_REPEAT : EFFECT_NONE;
+        step.message =
+            arena_printf(w->arena, "Rows in %s that the job produces again are %s%s", t->table,
+                         !has_ids         ? "appended twice, since the table has no delivery_id"
+                         : except != NULL ? "recognized by their delivery_id, except for "
+                                          : "recognized by their delivery_id",
+                         except != NULL ? except : "");
+        add_step(w, &step);
+    }
+    add_decision(w, RULING_SINK_ACCEPT, sink->name);
+}
+
+static void survey_sink(struct walk *w, const struct sink_status *stored)
+{
+    const struct sink_status *live = stored;
+
+    for (size_t i = 0; i < w->s->live_sinks.n; i++)
+        if (strcmp(w->s->live_sinks.items[i].name, stored->name) == 0)
+            live = &w->s->live_sinks.items[i];
+    bool is_paused = stored->state == SINK_PAUSED;
+    bool is_ours = is_paused && strcmp(stored->why, SINK_PAUSED_BY_RESTORE) == 0;
+    bool is_behind =
+        stored->kind == SINK_POSTGRES && !w->s->is_recovering &&
+        (live->claim == SINK_CLAIM_LOST || (w->is_behind && live->claim == SINK_UNCLAIMED));
+
+    if (is_ours)
+        survey_http(w, stored);
+    if (is_behind)
+        survey_postgres(w, stored);
+    if (is_paused && !is_ours)
+        add_other(w, stored->name, stored->why);
+    else if (live->state == SINK_NEEDS_OPERATOR && !is_behind)
+        add_other(w, stored->name, live->why);
+}
+
+// --- the survey ---
+
+int restore_survey_run(struct restore_survey *s, struct arena *a, struct err *e)
+{
+    const struct job_status *status = s->status;
+    struct walk w = {.s = s, .arena = a};
+    struct sink_list sinks = {0};
+
+    if (status != NULL)
+        w.job = status->restore;
+    int rc = restore_mark_read(s->db, &w.job.flags, e);
+    if (rc == 0)
+        rc = sink_queues_read(s->db, a, &sinks, e);
+    if (rc != 0)
+        return rc;
+    s->decisions = arena_alloc(a, (sinks.n + 1) * sizeof *s->decisions);
+    s->is_recovering = w.job.flags & RESTORE_ACCEPTED;
+    w.is_behind =
+        !s->is_recovering && (w.job.flags != 0 || w.job.is_lost || w.job.causes_stop ||
+                              (status != NULL && status->reason == JOB_REASON_REPEATS_LEFT));
+    if (w.is_behind)
+        survey_outputs(&w);
+    for (int i = 0; i < s->plan->n_nodes && w.is_behind; i++)
+        if (s->plan->nodes[i].kind == NODE_SOURCE)
+            survey_input(&w, &s->plan->nodes[i].source);
+    for (size_t i = 0; i < sinks.n; i++)
+        survey_sink(&w, &sinks.items[i]);
+    if (w.is_behind && s->steps.n > 0)
+        add_decision(&w, RULING_ACCEPT, RESTORE_RULING);
+    if (status != NULL && status->state == JOB_STOPPED && !w.job.causes_stop)
+        add_other(&w, NULL, status->why);
+    return 0;
+}
+
+void restore_survey_json(const struct restore_survey *s, bool accepted, struct buf *out)
+{
+    json_put_open(out, NULL, '{');
+    json_put_open(out, "steps", '[');
+    buf_append_bytes(out, buf_bytes(&s->steps));
+    json_put_close(out, ']');
+    json_put_open(out, "others", '[');
+    buf_append_bytes(out, buf_bytes(&s->others));
+    json_put_close(out, ']');
+    json_put_bool(out, "accepted", accepted);
+    json_put_bool(out, "recovering", s->is_recovering);
+    json_put_close(out, '}');
+}
+
+void restore_survey_deinit(struct restore_survey *s)
+{
+    buf_deinit(&s->steps);
+    buf_deinit(&s->others);
+}
+
+// --- without a server ---
+
+static int load_plan(const char *path, const char *instance, struct plan **out, struct err *e)
+{
+    struct script_options o = {.language = &job_language, .type_views = view_row_types_find};
+    const char *shard = strchr(instance, '/');
+    struct buf code = BUF_EMPTY;
+    struct provenance file = {0};
+    int rc = primary_file_code(path, &code, e);
+
+    if (shard != NULL) { // as in "weather/3of6"
+        char *of;
+
+        o.shard_index = (int)strtol(shard + 1, &of, 10);
+        o.shard_count = (int)strtol(of + strlen("of"), NULL, 10);
+    }
+    if (rc == 0)
+        rc = provenance_of_file(path, &file, e);
+    o.code = buf_bytes(&code);
+    o.editions.fallback = file.edition;
+    if (rc == 0)
+        rc = script_load(out, &o, e);
+    buf_deinit(&code);
+    return err_wrap(e, rc, "start the server, since the job's stored code does not load");
+}
+
+static int store_decisions(const struct restore_survey *s, struct err *e)
+{
+    struct store_commit commit = {.now = clock_wall_ms(clock_system())};
+    struct store *store;
+    int rc = jobfile_open_parked(&store, s->db, e);
+
+    if (rc != 0)
+        return rc;
+    rc = store->ops->begin(store, commit.now, e);
+    for (size_t i = 0; i < s->n_decisions && rc == 0; i++)
+        rc = decision_apply(store, &s->decisions[i], commit.now, e);
+    if (rc == 0)
+        rc = store->ops->commit(store, &commit, NULL, e);
+    jobfile_close(store);
+    return rc;
+}
+
+int restore_survey_stopped(const char *data_dir, const char *instance, const char *reason,
+                           const char *who, struct buf *out, struct err *e)
+{
+    struct restore_survey s = {.external =
+                                   datadir_check(fs_posix(), data_dir, NULL) == DATADIR_EXTERNAL,
+                               .reason = reason,
+                               .who = who};
+    struct arena a = {0};
+    struct plan *p = NULL;
+    int rc = replicated_directory_check_write(data_dir, instance, e);
+
+    if (rc == 0)
+        rc = job_path(data_dir, instance, JOB_RUNS, &a, &s.db, e);
+    if (rc == 0)
+        rc = load_plan(s.db, instance, &p, e);
+    s.plan = p;
+    if (rc == 0)
+        rc = restore_survey_run(&s, &a, e);
+    if (rc == 0 && reason != NULL && s.n_decisions > 0)
+        rc = store_decisions(&s, e);
+    if (rc == 0)
+        restore_survey_json(&s, reason != NULL, out);
+    restore_survey_deinit(&s);
+    plan_free(p);
+    arena_deinit(&a);
+    return rc;
+}

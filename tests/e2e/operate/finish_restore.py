@@ -1,0 +1,317 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""After a restore, one decision resumes every job, and only what it has announced is lost or
+repeated."""
+import json
+import shutil
+import sqlite3
+import sys
+import unittest
+from collections import Counter
+from collections.abc import Callable, Iterable
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.cluster import Cluster
+from tests.support.failover_cluster import BROKER_SETTINGS, FailoverCluster
+from tests.support.kafka_test_cluster import LeatBroker
+from tests.support.postgres_outbox_fixture import TABLE
+from tests.support.postgres_test_server import Postgres
+from tests.support.server import Server, leat, main, until
+from tests.support.webhook_receiver import Receiver
+
+OUTBOX = '''from.outbox { name = "%s", postgres = "env:PG", table = "%s", after = "%s" }
+  :select { n = "payload.n" } :to "%s.out"'''
+BODIES = {
+    "copy": 'from "in" :to "copy.out"',
+    "split": 'from "in" :to "split.out"',
+    "hook": 'local s = from "in" s:http "web" s:http "held"',
+    "books": '''local s = from "in"
+        s:postgres("bi", { table = "plain", columns = "n integer" })
+        s:postgres("bi", { table = "with_ids", columns = "event delivery_id, n integer" })
+        table "seen" [[ n integer primary key ]] :postgres("bi", { table = "seen" })
+        s:select { "n" } :into "seen"''',
+    "saga": '''local order = entity "order" { state = {}, evolve = function() end }
+        order:command "place" { create = true, params = { n = "integer" },
+          decide = function(c, s, ctx) ctx:event("Placed", c) end }
+        order:command "ship" { params = { n = "integer" },
+          decide = function(c, s, ctx) ctx:event("Shipped", c) end }
+        order:events() :where "type == 'Placed'" :map(function(e)
+          return { command = "ship", id = e.id, params = e.data, key = uuid(e.id) }
+        end) :to "saga.commands"''',
+    "kept": OUTBOX % ("kept", "kept", "backup", "kept"),
+    "drain": OUTBOX % ("drain", "drain", "delete", "drain"),
+}
+TOPICS = {"in": 2, "saga.commands": 1, "saga.events": 1} | {
+    f"{job}.out": 1 for job in ("copy", "split", "kept", "drain")}
+ACCEPT = ("--accept", "--reason", "a test")
+BEFORE, AFTER, LATER = range(1, 5), range(5, 9), range(9, 13)
+
+
+def files(jobs: Iterable[str]) -> dict[str, str]:
+    shards = {"split": ', shards = "by key"'}
+    return {f"{job}.lua": f'job "{job}" {{ version = 1, edition = 4{shards.get(job, "")} }}\n'
+            + BODIES[job] for job in jobs}
+
+
+class Service(unittest.TestCase):
+    """Writes BEFORE, takes a backup, writes AFTER, restores, and writes LATER."""
+
+    jobs: tuple[str, ...] = tuple(BODIES)
+    pg: Postgres
+    server: Server
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.pg = cls.enterClassContext(Postgres())
+
+    def setUp(self) -> None:
+        self.addCleanup(self.drop_slots)
+        self.app, self.web = self.pg.database(), self.enterContext(Receiver())
+        for table in "kept", "drain":
+            self.app.sql(TABLE.replace("outbox", table))
+        self.env = {"PG": self.app.url}
+        self.settings = f"""return {{ shards = {{ {"split = 2" * ("split" in self.jobs)} }},
+            sinks = {{ web = {{ http = '{self.web.url}/web' }}, bi = {{ postgres = 'env:PG' }},
+                       held = {{ http = '{self.web.url}/held' }} }} }}"""
+
+    def drop_slots(self) -> None:
+        until("the jobs' connections end", lambda: not self.pg.admin.sql(
+            "select from pg_replication_slots where active"))
+        self.pg.admin.sql("select pg_drop_replication_slot(slot_name) from pg_replication_slots")
+
+    def serve(self, *args: str) -> None:
+        self.server = Server(*args, settings=self.settings, env=self.env)
+        self.server.args += [self.server.file(*f) for f in files(self.jobs).items()]
+        self.enterContext(self.server)
+
+    def command(self, *args: str, code: int | None = 0) -> str:
+        return str(leat(*args, "--data", self.server.data, code=code).out)
+
+    def back_up(self) -> None:
+        self.backups = self.server.folder + "/backups"
+        self.write(BEFORE)
+        if "hook" in self.jobs:
+            self.command("outbox", "pause", "hook", "held", "--reason", "on purpose")
+        self.command("backup", self.backups)
+        self.write(AFTER)
+
+    def restore_all(self, *args: str) -> Any:
+        shutil.rmtree(self.server.data)
+        return json.loads(self.command("restore", self.backups, "--json", *args))["finish"]
+
+    def finish(self, *args: str, code: int = 0) -> Any:
+        """Runs the command as from another machine, once all jobs have loaded."""
+        def run() -> Any:
+            done = leat("restore", "--finish", "--json", "--http", self.server.http, "--token-file",
+                        self.server.file("token", self.server.token), *args, code=None)
+            return done if done.code in (0, 4) else None
+        done = until(self.server.trace, run)
+        self.assertEqual(done.code, code, done)
+        return json.loads(done.out)
+
+    # --- what the service has done ---
+
+    def observers(self) -> dict[str, Callable[[], list[int]]]:
+        def topic(name: str) -> Callable[[], list[int]]:
+            return lambda: [r["n"] for r in self.server.consume(name)]
+
+        def table(name: str) -> Callable[[], list[int]]:
+            return lambda: [int(row[0]) for row in self.app.sql(f"select n from {name}")
+                            ] if self.app.sql(f"select from pg_class where relname = '{name}'"
+                                              ) else []
+
+        every = {job: topic(f"{job}.out") for job in ("copy", "split", "kept", "drain")} | {
+            f"books {name}": table(name) for name in ("plain", "with_ids", "seen")} | {
+            "hook": lambda: list({r.id: r.json["n"] for r in self.web.under("/web")}.values()),
+            "saga": lambda: [e["data"]["n"] for e in self.server.consume("saga.events")
+                             if e["type"] == "Shipped"]}
+        return {name: see for name, see in every.items() if name.split()[0] in self.jobs}
+
+    def write(self, numbers: range) -> None:
+        self.server.produce("in", *({"n": n} for n in numbers), key="n")
+        if "saga" in self.jobs:
+            self.server.produce("saga.commands", *(
+                {"command": "place", "id": f"o{n}", "params": {"n": n}} for n in numbers), key="id")
+        for table in "kept", "drain":
+            self.app.sql(f"""insert into {table} (id, aggregatetype, aggregateid, type, payload)
+                select 'e' || n, 'order', 'o' || n, 'T', jsonb_build_object('n', n)
+                from generate_series({numbers[0]}, {numbers[-1]}) n""")
+        for name, see in self.observers().items():
+            def has_all(see: Callable[[], list[int]] = see) -> bool:
+                return set(numbers) <= set(see())
+            until(lambda: f"{name} has {see()}:\n{self.server.trace()}", has_all)  # noqa: B023
+        if "drain" in self.jobs:
+            until("the rows are deleted", lambda: not self.app.sql("select from drain"))
+        until(self.server.trace, lambda: not any(
+            s["queued"] for s in self.server.get("/v1/outbox").json["sinks"] if s["sink"] != "held"))
+
+    def expect(self, lost: Iterable[str] = (), twice: Iterable[str] = ()) -> None:
+        """Checks that the service works, and which outputs lack AFTER or have it twice."""
+        self.write(LATER)
+        until(lambda: str(self.finish()), lambda: not self.finish()["recovering"])
+        for name, see in self.observers().items():
+            copies = 0 if name in lost else 2 if name in twice else 1
+            self.assertEqual(Counter(see()), Counter([*BEFORE, *LATER, *list(AFTER) * copies]), name)
+        left = self.finish()
+        self.assertEqual(left["steps"], [])
+        self.assertEqual([(o["job"], o["sink"]) for o in left["others"]],
+                         [("hook", "held")] * ("hook" in self.jobs))
+        self.assertEqual(len(self.web.under("/held")) * ("hook" in self.jobs),
+                         len(BEFORE) * ("hook" in self.jobs))
+
+
+def effects(report: Any) -> set[tuple[str, str, str]]:
+    return {(s["job"], s["name"] or s["on"], s["effect"]) for s in report["steps"]}
+
+
+SINKS = {("hook", "web", "repeats-with-ids"), ("books", "bi", "none"), ("books", "bi", "repeats")}
+INPUTS = {("kept", "kept", "none"), ("drain", "drain", "loses")}
+MATCHED = {(job, "outputs", "may-repeat") for job in ("copy", "split", "saga", "kept")}
+
+
+class OwnBroker(Service):
+    def setUp(self) -> None:
+        super().setUp()
+        self.serve(*(f"--topic={name}={n}" for name, n in TOPICS.items()))
+        self.back_up()
+        self.server.terminate()
+
+    def test_a_whole_directory_with_one_command(self) -> None:
+        self.assertEqual(effects(self.restore_all(*ACCEPT)), SINKS | INPUTS)
+        self.server.start()
+        self.expect(lost=("copy", "split", "saga", "drain", "books seen"))
+
+    def test_each_job_beside_newer_topics(self) -> None:
+        for job in self.jobs:
+            self.assertIn("leat restore --finish --accept", " ".join(
+                self.command("restore", self.backups, "--job", job).split()))
+        announced = SINKS | INPUTS | MATCHED | {("drain", "outputs", "repeats")}
+        self.assertEqual(effects(json.loads(self.command("restore", "--finish", "--json", code=4))),
+                         announced)
+        self.server.start()
+        for job in "copy", "saga", "kept", "drain":
+            self.server.wait_job(job, lambda j: "leat restore --finish" in (j["why"] or ""))
+        report = self.finish(code=4)
+        self.assertEqual(effects(report), announced)
+        self.assertIn(("copy", len(AFTER)), [(s["job"], s["records"]) for s in report["steps"]])
+        self.finish(*ACCEPT)
+        self.server.kill()
+        self.server.start()
+        self.expect(twice=["books plain"])
+
+
+class OtherCauses(Service):
+    jobs = ("copy", "books")
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.serve("--topic", "in=2", "--topic", "copy.out=1")
+        self.back_up()
+        self.server.terminate()
+
+    def sink_waits(self, words: str) -> None:
+        self.server.wait_job("books", lambda j: any(
+            s["state"] == "needs-operator" and words in s["why"] for s in j.get("sinks", [])))
+
+    def test_rows_that_postgres_has_lost_are_not_accepted(self) -> None:
+        self.app.sql("update leat_progress set seq = 1")
+        self.command("restore", self.backups, "--job", "books", *ACCEPT)
+        self.server.start()
+        self.sink_waits("has lost commits")
+        self.finish(*ACCEPT)
+        self.assertEqual([o["sink"] for o in self.finish()["others"]], ["bi"])
+
+    def test_the_decision_ends_with_the_recovery(self) -> None:
+        self.command("restore", self.backups, "--job", "copy", *ACCEPT)
+        self.server.start()
+        self.expect()
+        self.server.terminate()
+        with closing(sqlite3.connect(self.server.data + "/jobs/copy/1.db")) as db, db:
+            db.execute("update _leat_relay set next_seq = 2, published_seq = 1")
+        self.server.start().wait_job("copy", lambda j: j["reason"] == "database-older")
+
+    def test_a_key_with_other_values_does_not_stop_the_matching(self) -> None:
+        self.command("restore", self.backups, "--job", "copy", *ACCEPT)
+        self.server.file("copy.lua", files(["copy"])["copy.lua"].replace(
+            ":to", ":map(function(v) return v.n == 6 and { n = 60 } or v end) :to"))
+        self.server.start()
+        self.write(LATER)
+        self.assertEqual(sorted(self.observers()["copy"]()), [*range(1, 13), 60])
+
+    def test_lost_databases(self) -> None:
+        shutil.rmtree(self.server.data + "/jobs")
+        self.server.file("copy.lua", files(["copy"])["copy.lua"].replace(":to", ':where "n > 0" :to'))
+        self.server.start().wait_job("copy", lambda j: j["reason"] == "database-older")
+        self.sink_waits("leat restore --finish")
+        self.assertEqual(effects(self.finish(*ACCEPT)), {
+            ("copy", "outputs", "may-repeat"), ("books", "bi", "none"), ("books", "bi", "repeats")})
+        self.write(LATER)
+        self.assertEqual({name: len(see()) for name, see in self.observers().items()},
+                         {"copy": 12, "books plain": 20, "books with_ids": 12, "books seen": 12})
+
+
+class OnKafka(Service):
+    jobs = ("copy", "split", "saga", "hook")
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.kafka = self.enterContext(LeatBroker(BROKER_SETTINGS))
+        self.kafka.create(TOPICS, {"retention.ms": -1})
+
+    def test_only_shards_publish_again(self) -> None:
+        self.serve("--kafka", self.kafka.address)
+        self.back_up()
+        self.server.produce("saga.commands", {"command": "ship", "id": "x", "params": {"n": 0}},
+                            key="id")
+        self.server.terminate()
+        self.restore_all()
+        self.server.start()
+
+        def repeats() -> int:
+            return sum(s["records"] or 0 for s in self.finish(code=4)["steps"]
+                       if s["effect"] == "repeats")
+        until("the shards have counted", lambda: repeats() == len(AFTER))
+        self.finish(*ACCEPT)
+        self.expect(twice=["split"])
+
+    def test_replicated_jobs(self) -> None:
+        self.jobs = ("copy", "saga", "hook")
+        self.settings = self.settings.replace("split = 2", "")
+        group = self.enterContext(FailoverCluster(self.kafka.address, files(self.jobs)))
+        self.server = group.start(settings=self.settings, env=self.env)
+        self.back_up()
+        self.server.terminate()
+        for job in self.jobs:
+            self.kafka.delete(group.state_topic(job))
+        self.restore_all()
+        self.server.start()
+        for job in self.jobs:
+            group.owner(job)
+        self.server = group.start(settings=self.settings, env=self.env)  # it forwards the requests
+        self.assertIn(("copy", "outputs", "may-repeat"), effects(self.finish(*ACCEPT)))
+        self.expect()
+
+
+class InCluster(Service):
+    jobs = ("copy", "hook", "books", "kept")
+
+    def test_the_decision_is_sent_to_a_follower(self) -> None:
+        cluster = self.enterContext(Cluster(
+            *(f"--topic={name}={n}" for name, n in TOPICS.items()), jobs=files(self.jobs),
+            settings=self.settings, env=self.env))
+        self.server = cluster.leader()
+        self.back_up()
+        for node in cluster.nodes:
+            node.erase()
+        self.command("restore", self.backups)
+        self.server = cluster.start().followers()[0]
+        self.assertEqual(effects(self.finish(*ACCEPT)), SINKS | {("kept", "kept", "none")})
+        self.expect(lost=("copy", "books seen"))
+
+
+if __name__ == "__main__":
+    main()
