@@ -18,13 +18,13 @@ from tests.support.server import ROOT, leat, main
 INIT_PRODUCER_ID = 22
 STEADY = ("--node-timeout", "5s")
 
-# These ask a server or read only the files that they are given. verify and restore concern the
+# These ask a server or read only the files that they are given. verify concerns the
 # directory itself, whatever its role.
 WITHOUT_JOB_STATE = """init check explain expr test torture run serve nodes tls user acl token
     reload switch rollback consume topics groups transactions schema try status top job console
-    audit restore verify docs completion send time deploy retire""".split()
+    audit verify docs completion send time deploy retire""".split()
 SAME_AS_LEADER = [("query", "sums", "total"), ("query", "sums", "select total from sums"),
-                  ("outbox", "sums"), ("outbox",), ("inputs", "sums"),
+                  ("outbox", "sums"), ("outbox",), ("inputs", "sums"), ("restore", "--finish"),
                   ("dlq", "show", "sums", "1"), ("dlq", "export", "sums")]
 # These print other details on a follower, so each has a part of the right output.
 FORWARDED = {("dlq", "list", "sums"): "negative", ("produce", "in", "--wait"): ""}

@@ -162,6 +162,8 @@ class Restore(Recovery):
         life.check_outputs()
         self.paused = False
         super().begin(life)
+        if life.operator.has_decided:
+            life.operator.await_restore()
         if self.paused:
             for job in self.jobs(life):
                 life.operator.resume_sinks(job)
@@ -175,6 +177,7 @@ class Restore(Recovery):
 
     def afterwards(self, life):
         super().afterwards(life)
+        life.operator.has_decided = False
         shutil.rmtree(self.backups, ignore_errors=True)
 
 

@@ -24,6 +24,7 @@ class Operator:
         self.life = life
         self.followed: Counter[tuple] = Counter()
         self.recovering: set[str] = set()  # the jobs that are known to have lost recent files
+        self.has_decided = False  # whether `leat restore --finish` has left nothing to do
         self.rolled_back: set[int] = set()  # versions, whose numbers no two jobs share
         self.trusts_clocks = False
         self.decisions: dict[tuple, dict] = {}  # about parked records, by job and position
@@ -105,6 +106,8 @@ class Operator:
         repeats that the sentence announces for it."""
         job, sentence = problem["job"], problem["sentence"]
         for offer in re.finditer(rf"leat (\w+ (match|accept|resume) {job}( [\w.]+)?)", sentence):
+            if self.has_decided:
+                raise Violation("advice", f"a restore needs a second command: {sentence}")
             if not self.may_try(m, offer[0]):
                 continue
             self.life.note(f"because: {sentence}")
@@ -208,7 +211,35 @@ class Operator:
         result = self.command(m, "restore", str(backups), "--json", *options)
         if result.code:
             raise Violation("advice", str(result))
-        return json.loads(result.out).get("sinks_paused", False)
+        self.has_decided = "finish" in json.loads(result.out)  # older releases lack the command
+        if self.has_decided:
+            self.accept_restore(m)
+        return not self.has_decided and json.loads(result.out).get("sinks_paused", False)
+
+    def accept_restore(self, m: Machine):
+        """Takes the one decision. The model allows the repeats that are announced as certain."""
+        result = self.command(m, "restore", "--finish", "--accept", "--reason", "lost", "--json")
+        if result.code:
+            raise Violation("advice", str(result))
+        with self.life.model() as service:
+            for step in json.loads(result.out)["steps"]:
+                if step["effect"] == "repeats" and step["on"] != "input":
+                    kind = "topic" if step["on"] == "outputs" else "appended"
+                    service.allow_repeats(step["job"], kind)
+
+    def await_restore(self):
+        """Waits for the recovery. The model allows the repeats of a matching that has failed."""
+
+        def attempt():
+            report = json.loads(self.life.choose("leader").admin("restore", "--finish", "--json"))
+            if report["recovering"]:
+                raise Unavailable(str(report))
+
+        self.life.wait("advice", attempt)
+        log = "".join(m.log() for m in self.life.hosting.nodes)
+        with self.life.model() as service:
+            for job in set(re.findall(r"([\w-]+)[/\w]*: as decided, records may repeat", log)):
+                service.allow_repeats(job, "topic")
 
     def resume_sinks(self, job: str):
         """Resumes the HTTP sinks after a restore, since the receiver remembers all ids."""

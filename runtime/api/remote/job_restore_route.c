@@ -57,7 +57,7 @@ const struct http_route route_job_restore = {
     .permission = PERMIT_READ_JOB,
     .summary = "Lists what waits after a restore or the loss of the job database (`steps`), and "
                "what waits for other reasons (`others`). The `effect` of a step is its worst "
-               "case: none, repeats-with-ids, may-repeat, repeats or loses.",
+               "case: none, repeats-with-ids, may-repeat, repeats, may-lose or loses.",
     .members = {{"accept", HTTP_BOOL, "store the decision for all steps", HTTP_OPTIONAL},
                 {"reason", HTTP_TEXT, "with accept: the reason, which is stored", HTTP_OPTIONAL},
                 {"who", HTTP_TEXT, "with the admin token: the name to store", HTTP_OPTIONAL}},

@@ -493,8 +493,8 @@ static void append_restored(const struct restore *r, struct buf *out)
         wrap_append(out, stdout, 0, "Its previous files are in %s.", r->replaced);
     if (r->job == NULL && manifest_file(r->manifest, DATADIR_META) != NULL)
         wrap_append(out, stdout, 0,
-                    "Start the server, and restart its clients: new records will reuse the offsets "
-                    "of records written after the backup.");
+                    "The records that were written to topics after the backup are lost. Start the "
+                    "server, and restart its clients: new records will reuse those offsets.");
 }
 
 static int restore(const struct args *a, struct repository *s, struct buf *out, struct err *e)

@@ -192,9 +192,8 @@ static int end_matching(struct job *j, int64_t *wait_ms, struct err *e)
     int rc = j->store->ops->number_get(j->store, REPEATS_LEFT, &left, e);
     if (rc < 0)
         return rc;
-    (void)snprintf(reason, sizeof reason, "%lld published record%s did not occur again",
-                   COUNTED(left));
-    trace_job(TRACE_WARN, plan_instance(j->plan), "as decided, the matching ends: %s", reason);
+    (void)snprintf(reason, sizeof reason, "%lld published record%s had no match", COUNTED(left));
+    trace_job(TRACE_WARN, plan_instance(j->plan), "as decided, records may repeat: %s", reason);
     struct decision d = override(RULING_ACCEPT, RULING_ALL_OUTPUTS, reason);
     *wait_ms = 0;
     return job_decide(j, &d, 1, j->now, e);

@@ -5,10 +5,12 @@
 #include "runtime/base/err_tag.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
+#include "runtime/base/trace.h"
 #include "runtime/engine/errors/restore_decision.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/modes/lost_database.h"
 #include "runtime/plan/entities/plan_entities.h"
+#include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
 struct closing {
@@ -227,6 +229,10 @@ static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
                 "%.365s. `leat outbox accept %s --reason ...` publishes the records again",
                 why.text, a->job->plan->job);
     }
+    if (a->lost == NULL && c->readback.n_gone > 0)
+        trace_job(TRACE_WARN, plan_instance(a->job->plan),
+                  "as decided, records may repeat: its topics have deleted %lld of them",
+                  (long long)c->readback.n_gone);
     return 0;
 }
 

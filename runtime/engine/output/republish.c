@@ -9,8 +9,10 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
+#include "runtime/base/trace.h"
 #include "runtime/engine/errors/restore_decision.h"
 #include "runtime/engine/sinks/delivery_reply.h"
+#include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
 enum { FETCH_BYTES = 1024 * 1024, MARKERS_EXPECTED = 16 };
@@ -180,6 +182,7 @@ struct withholding {
     struct store *store;
     const struct plan *plan;
     int64_t left;
+    int64_t n_differing; // the keys that are published again, as the operator has decided
 };
 
 static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
@@ -200,6 +203,7 @@ static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
     if (rc != LEAT_EFORK)
         return rc;
     rc = restore_decision_is_stored(w->store, e);
+    w->n_differing += rc == 1;
     if (rc != 0)
         return rc < 0 ? rc : w->store->ops->repeat_forget(w->store, repeat.key, &w->left, e);
     return err_set_tagged(
@@ -213,13 +217,18 @@ static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
 int republish_withhold(struct outputs *o, struct store *s, const struct plan *p, int64_t *left,
                        struct err *e)
 {
-    struct withholding w = {s, p, 0};
+    struct withholding w = {s, p, 0, 0};
     int rc = s->ops->number_get(s, REPEATS_LEFT, &w.left, e);
 
     if (rc < 0)
         return rc;
     *left = w.left;
     rc = outputs_sift(o, is_repeat, &w, e);
+    if (rc == 0 && w.n_differing > 0)
+        trace_job(TRACE_WARN, plan_instance(p),
+                  "as decided, records may repeat: %lld key%s got other values than before the "
+                  "restore",
+                  COUNTED(w.n_differing));
     if (rc == 0 && (rc = failpoint("after_withholding")) != 0)
         err_set(e, rc, "failpoint after_withholding");
     return rc == 0 ? s->ops->number_put(s, REPEATS_LEFT, w.left, e) : rc;

@@ -13,6 +13,7 @@
 #include "runtime/datadir/job_path.h"
 #include "runtime/engine/errors/restore_decision.h"
 #include "runtime/jobs/hosted_job.h"
+#include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 #include "runtime/record/json_put.h"
 #include "runtime/replication/replicated_directory.h"
@@ -24,6 +25,7 @@
 #define EFFECT_SAME_IDS "repeats-with-ids" // the receiver can recognize every repeat
 #define EFFECT_MAY_REPEAT "may-repeat"     // only in the cases that the message names
 #define EFFECT_REPEATS "repeats"
+#define EFFECT_MAY_LOSE "may-lose"
 #define EFFECT_LOSES "loses"
 
 struct step {
@@ -88,7 +90,7 @@ static void add_decision(struct walk *w, enum ruling_kind kind, const char *name
 static void describe_lost(const struct walk *w, struct step *step)
 {
     step->action = w->job.lacks_position ? "accept" : "match";
-    step->effect = w->job.lacks_position ? EFFECT_REPEATS : EFFECT_MAY_REPEAT;
+    step->effect = w->job.lacks_position ? EFFECT_REPEATS : EFFECT_MAY_LOSE;
     step->message =
         arena_printf(w->arena, "%s. The job reports: %s",
                      w->job.lacks_position ? "All results are published again"
@@ -113,8 +115,10 @@ static void describe_restored(const struct walk *w, struct step *step)
         step->message = arena_printf(
             w->arena,
             "The %s published after the backup will not be published again, unless a key gets "
-            "other values this time or its topic has deleted records%s",
-            records, w->s->external ? ", or other producers have written to that topic since" : "");
+            "other values this time, its topic has deleted records, or a result comes only after "
+            "the job has caught up%s",
+            records,
+            w->s->external ? ". They also repeat if others have written to their topic since" : "");
     else
         step->message = arena_printf(w->arena,
                                      "The %s published after the backup will be published again if "
@@ -190,29 +194,33 @@ static void survey_input(struct walk *w, const struct plan_source *in)
 
 // --- sinks ---
 
-// Returns the cases in which a repeated delivery gets another id, or NULL if there are none.
-static const char *new_ids(const struct plan *p)
+// Returns the case in which a repeated delivery gets another id, or NULL if there is none.
+static const char *new_ids(const struct walk *w)
 {
-    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+    const struct plan *p = w->s->plan;
+
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
         if (n->kind == NODE_SOURCE && is_captured(&n->source))
-            return "the rows of a captured table's new snapshot";
+            return ", except for the rows of a captured table's new snapshot";
+        if (n->kind == NODE_SOURCE && is_read_again(&n->source))
+            return ", unless the outbox still uses offsets as ids";
+        if (n->kind == NODE_SOURCE && (w->job.flags & RESTORE_WITH_TOPICS) &&
+            plan_is_event_topic(p, n->source.topic))
+            return ", except for events that are decided again, as after a deadline";
+    }
     return NULL;
 }
 
 static void survey_http(struct walk *w, const struct sink_status *sink)
 {
-    const char *except = new_ids(w->s->plan);
+    const char *except = new_ids(w);
+    struct step step = {.on = "sink", .name = sink->name, .action = "resume"};
 
-    add_step(w,
-             &(struct step){
-                 .on = "sink",
-                 .name = sink->name,
-                 .action = "resume",
-                 .effect = except != NULL ? EFFECT_MAY_REPEAT : EFFECT_SAME_IDS,
-                 .message = arena_printf(
-                     w->arena,
-                     "Requests since the backup are sent again with the same ids, except for %s",
-                     except != NULL ? except : "the rows of an outbox that uses offsets as ids")});
+    step.effect = except != NULL ? EFFECT_MAY_REPEAT : EFFECT_SAME_IDS;
+    step.message =
+        arena_printf(w->arena, "Requests since the backup are sent again with the same ids%s",
+                     except != NULL ? except : "");
+    add_step(w, &step);
     add_decision(w, RULING_SINK_RESUME, sink->name);
 }
 
@@ -234,14 +242,13 @@ static void survey_postgres(struct walk *w, const struct sink_status *sink)
         if ((t = plan_postgres_append(n)) == NULL || strcmp(t->sink.name, sink->name) != 0)
             continue;
         bool has_ids = plan_appends_ids(n);
-        const char *except = has_ids ? new_ids(p) : NULL;
+        const char *except = has_ids ? new_ids(w) : NULL;
 
         step.effect = !has_ids ? EFFECT_REPEATS : except != NULL ? EFFECT_MAY_REPEAT : EFFECT_NONE;
         step.message =
             arena_printf(w->arena, "Rows in %s that the job produces again are %s%s", t->table,
-                         !has_ids         ? "appended twice, since the table has no delivery_id"
-                         : except != NULL ? "recognized by their delivery_id, except for "
-                                          : "recognized by their delivery_id",
+                         has_ids ? "recognized by their delivery_id"
+                                 : "appended twice, since it has no delivery_id",
                          except != NULL ? except : "");
         add_step(w, &step);
     }

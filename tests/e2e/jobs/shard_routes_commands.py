@@ -31,7 +31,7 @@ ROUTES_FOR_ONE = {
     "get_job_changes": None, "get_job_versions": None, "switch_job": {}, "roll_back_job": {},
     "decide_by_id": [], "list_job_inputs": None, "list_parked_rows": None,
     "act_on_job": {"do": "accept", "on": "topics"}, "trace_row": {"table": "orders"},
-    "plan_job": {"code": ""},
+    "plan_job": {"code": ""}, "finish_job_restore": {},
 }
 # Routes that cover all shards or choose one, each with the test that shows it.
 ROUTES_FOR_ALL = {
@@ -312,7 +312,7 @@ class Changing(Fixture):
         Path(self.server.data, "jobs/shop/2of3/1.db-wal").unlink(missing_ok=True)
         Path(self.server.data, "jobs/shop/2of3/1.db").write_bytes(b"damaged" * 1000)
         self.assertIn("2of3", self.run_leat("verify", code=None).out)
-        self.assertIn("outbox accept shop", " ".join(
+        self.assertIn("restore --finish", " ".join(
             self.run_leat("restore", repository, "--job", "shop").out.split()))
         self.run_leat("verify")
         shutil.rmtree(self.server.data)

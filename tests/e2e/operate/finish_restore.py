@@ -7,7 +7,6 @@ import shutil
 import sqlite3
 import sys
 import unittest
-from collections import Counter
 from collections.abc import Callable, Iterable
 from contextlib import closing
 from pathlib import Path
@@ -95,6 +94,8 @@ class Service(unittest.TestCase):
         self.backups = self.server.folder + "/backups"
         self.write(BEFORE)
         if "hook" in self.jobs:
+            until(self.server.trace, lambda: not any(
+                s["queued"] for s in self.server.get("/v1/outbox").json["sinks"]))
             self.command("outbox", "pause", "hook", "held", "--reason", "on purpose")
         self.command("backup", self.backups)
         self.write(AFTER)
@@ -143,11 +144,11 @@ class Service(unittest.TestCase):
         for name, see in self.observers().items():
             def has_all(see: Callable[[], list[int]] = see) -> bool:
                 return set(numbers) <= set(see())
-            until(lambda: f"{name} has {see()}:\n{self.server.trace()}", has_all)  # noqa: B023
+            until(lambda: f"{name} has {see()}:\n{self.server.trace()}", has_all)
         if "drain" in self.jobs:
             until("the rows are deleted", lambda: not self.app.sql("select from drain"))
-        until(self.server.trace, lambda: not any(
-            s["queued"] for s in self.server.get("/v1/outbox").json["sinks"] if s["sink"] != "held"))
+        until(self.server.trace, lambda: all(s["sink"] == "held" or not s["queued"]
+                                             for s in self.server.get("/v1/outbox").json["sinks"]))
 
     def expect(self, lost: Iterable[str] = (), twice: Iterable[str] = ()) -> None:
         """Checks that the service works, and which outputs lack AFTER or have it twice."""
@@ -155,13 +156,12 @@ class Service(unittest.TestCase):
         until(lambda: str(self.finish()), lambda: not self.finish()["recovering"])
         for name, see in self.observers().items():
             copies = 0 if name in lost else 2 if name in twice else 1
-            self.assertEqual(Counter(see()), Counter([*BEFORE, *LATER, *list(AFTER) * copies]), name)
+            self.assertEqual(sorted(see()), sorted([*BEFORE, *LATER, *list(AFTER) * copies]), name)
         left = self.finish()
         self.assertEqual(left["steps"], [])
         self.assertEqual([(o["job"], o["sink"]) for o in left["others"]],
                          [("hook", "held")] * ("hook" in self.jobs))
-        self.assertEqual(len(self.web.under("/held")) * ("hook" in self.jobs),
-                         len(BEFORE) * ("hook" in self.jobs))
+        self.assertEqual(len(self.web.under("/held")), len(BEFORE) * ("hook" in self.jobs))
 
 
 def effects(report: Any) -> set[tuple[str, str, str]]:
@@ -213,12 +213,15 @@ class OtherCauses(Service):
         self.back_up()
         self.server.terminate()
 
+    def edit_copy(self, step: str) -> None:
+        self.server.file("copy.lua", files(["copy"])["copy.lua"].replace(":to", f"{step} :to"))
+
     def sink_waits(self, words: str) -> None:
         self.server.wait_job("books", lambda j: any(
             s["state"] == "needs-operator" and words in s["why"] for s in j.get("sinks", [])))
 
     def test_rows_that_postgres_has_lost_are_not_accepted(self) -> None:
-        self.app.sql("update leat_progress set seq = 1")
+        self.app.sql("update leat_progress set seq = 1, changes = 0")
         self.command("restore", self.backups, "--job", "books", *ACCEPT)
         self.server.start()
         self.sink_waits("has lost commits")
@@ -236,26 +239,26 @@ class OtherCauses(Service):
 
     def test_a_key_with_other_values_does_not_stop_the_matching(self) -> None:
         self.command("restore", self.backups, "--job", "copy", *ACCEPT)
-        self.server.file("copy.lua", files(["copy"])["copy.lua"].replace(
-            ":to", ":map(function(v) return v.n == 6 and { n = 60 } or v end) :to"))
+        self.edit_copy(":map(function(v) return v.n == 6 and { n = 60 } or v end)")
         self.server.start()
         self.write(LATER)
         self.assertEqual(sorted(self.observers()["copy"]()), [*range(1, 13), 60])
+        self.assertIn("records may repeat: 1 key got other values", self.server.trace())
 
     def test_lost_databases(self) -> None:
         shutil.rmtree(self.server.data + "/jobs")
-        self.server.file("copy.lua", files(["copy"])["copy.lua"].replace(":to", ':where "n > 0" :to'))
+        self.edit_copy(':where "n > 0"')
         self.server.start().wait_job("copy", lambda j: j["reason"] == "database-older")
         self.sink_waits("leat restore --finish")
         self.assertEqual(effects(self.finish(*ACCEPT)), {
-            ("copy", "outputs", "may-repeat"), ("books", "bi", "none"), ("books", "bi", "repeats")})
+            ("copy", "outputs", "may-lose"), ("books", "bi", "none"), ("books", "bi", "repeats")})
         self.write(LATER)
         self.assertEqual({name: len(see()) for name, see in self.observers().items()},
                          {"copy": 12, "books plain": 20, "books with_ids": 12, "books seen": 12})
 
 
 class OnKafka(Service):
-    jobs = ("copy", "split", "saga", "hook")
+    jobs: tuple[str, ...] = ("copy", "split", "saga", "hook")
 
     def setUp(self) -> None:
         super().setUp()
@@ -265,8 +268,6 @@ class OnKafka(Service):
     def test_only_shards_publish_again(self) -> None:
         self.serve("--kafka", self.kafka.address)
         self.back_up()
-        self.server.produce("saga.commands", {"command": "ship", "id": "x", "params": {"n": 0}},
-                            key="id")
         self.server.terminate()
         self.restore_all()
         self.server.start()
@@ -277,6 +278,20 @@ class OnKafka(Service):
         until("the shards have counted", lambda: repeats() == len(AFTER))
         self.finish(*ACCEPT)
         self.expect(twice=["split"])
+
+    def test_a_command_topic_that_clients_have_written(self) -> None:
+        """The last records of the topic are taken for the job's own, so its commands repeat."""
+        self.jobs = ("saga",)
+        self.settings = self.settings.replace("split = 2", "")
+        self.serve("--kafka", self.kafka.address)
+        self.back_up()
+        self.server.produce("saga.commands", *({"command": "none", "id": f"o{n}"} for n in AFTER),
+                            key="id")
+        self.server.terminate()
+        self.assertEqual(effects(self.restore_all(*ACCEPT)), {("saga", "outputs", "may-repeat")})
+        self.server.start()
+        self.expect()
+        self.assertIn("records may repeat", self.server.trace())
 
     def test_replicated_jobs(self) -> None:
         self.jobs = ("copy", "saga", "hook")

@@ -82,6 +82,7 @@ class Walk(unittest.TestCase):
         self.server.file("shop.lua", JOB.replace("order by id", "order by n"))
         self.expect("shop", "reload", "shop")
         self.expect("", "backup", "backups")
+        self.expect("No job waits", "restore", "--finish")
         self.server.file("more.lua", 'job "more" { edition = 4 } from "in" :to "more.out"')
         self.expect("deployed", "deploy", "more.lua")
         self.expect("retired", "retire", "more")
@@ -111,7 +112,7 @@ class Local(Walk):
         self.assertIn("authentication on: ok", checked.out)
         table = (ROOT / "runtime/cli/commands.def").read_text()
         untried = set(re.findall(r"^COMMAND\((\w+)\)", table, re.M)) - self.seen - WITHOUT_SERVER
-        self.assertEqual(untried, {"restore", "verify", "check", "nodes"})
+        self.assertEqual(untried, {"verify", "check", "nodes"})
 
     def test_with_a_secured_external_cluster(self):
         cluster = self.enterContext(SecuredServer("--topic", "in=1"))

@@ -344,8 +344,30 @@ class FiredInShadow(MutedTimer):
     removal = "delete from _leat_pending"
 
 
+class RestoreDecision(Entry):
+    """A restored job knows that the operator has accepted the matching of its outputs."""
+    archive = "restore"
+    job = 'from "a" :to "out"'
+    removal = "update _leat_numbers set value = 1 where name = 'restore'"
+
+    def leave(self) -> None:
+        with self.server() as s:
+            send(s, "a", {"n": 1})
+            leat("backup", s.folder + "/backups", "--data", self.data)
+            send(s, "a", {"n": 2})
+            s.terminate()
+            leat("restore", s.folder + "/backups", "--job", "j", "--accept", "--reason", "a test",
+                 "--data", self.data)
+
+    def check(self) -> None:
+        with self.server() as s:
+            s.produce("a", {"n": 3})
+            job = s.wait_job("j", lambda j: j["state"] == "stopped" or j["records_in"] == 2)
+            assert job["state"] != "stopped" and published(s, "n", 3) == [1, 2, 3], job
+
+
 WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema, Corrections,
-                    ViewCorrections, MutedTimer, FiredInShadow)
+                    ViewCorrections, MutedTimer, FiredInShadow, RestoreDecision)
 
 
 def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:
