@@ -198,14 +198,14 @@ static void survey_input(struct walk *w, const struct plan_source *in)
 static const char *new_ids(const struct walk *w)
 {
     const struct plan *p = w->s->plan;
+    bool keeps_events = w->job.flags != 0 && !(w->job.flags & RESTORE_WITH_TOPICS);
 
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
         if (n->kind == NODE_SOURCE && is_captured(&n->source))
             return ", except for the rows of a captured table's new snapshot";
         if (n->kind == NODE_SOURCE && is_read_again(&n->source))
             return ", unless the outbox still uses offsets as ids";
-        if (n->kind == NODE_SOURCE && (w->job.flags & RESTORE_WITH_TOPICS) &&
-            plan_is_event_topic(p, n->source.topic))
+        if (n->kind == NODE_SOURCE && !keeps_events && plan_is_event_topic(p, n->source.topic))
             return ", except for events that are decided again, as after a deadline";
     }
     return NULL;
