@@ -320,7 +320,7 @@ int ruling_done(struct store *s, int64_t id, const char *result, struct err *e);
 bool outbox_earlier(struct store *s, const char *topic, struct uuid id, struct uuid *out);
 int outbox_align(struct store *s, const struct outbox_alignment *to, struct err *e);
 int repeat_strike(struct store *s, struct repeat r, struct err *e);
-int repeat_forget(struct store *s, int64_t key, int64_t *left, struct err *e);
+int repeat_forget(struct store *s, const int64_t *key, struct err *e);
 int outbox_readdress(struct store *s, const struct outbox_address *to, struct err *e);
 
 // offsets.c

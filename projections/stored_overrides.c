@@ -347,9 +347,10 @@ static int align(struct jobfile *jf, const struct outbox_alignment *to, struct e
     for (size_t i = 0; i < to->n_repeats && rc == 0; i++)
         rc = run_on_repeat(jf, JF_REPEAT_ADD, to->repeats[i], ++n, e);
     if (rc == 0)
-        rc = db_exec(
-            jf->db,
-            "REPLACE INTO _leat_numbers SELECT '" REPEATS_LEFT "', count(*) FROM _leat_repeats", e);
+        rc = db_query_run(jf->db,
+                          "REPLACE INTO _leat_numbers SELECT '" REPEATS_LEFT
+                          "', count(*) - ?1 FROM _leat_repeats",
+                          DB_ARGS(db_int((int64_t)to->n_candidates)), e);
     return rc == 0 ? put_aligned(jf, to, e) : rc;
 }
 
@@ -375,15 +376,15 @@ int repeat_strike(struct store *store, struct repeat r, struct err *e)
     return rc == 1 ? LEAT_EFORK : jf_error(jf, rc, e);
 }
 
-int repeat_forget(struct store *store, int64_t key, int64_t *left, struct err *e)
+int repeat_forget(struct store *store, const int64_t *key, struct err *e)
 {
     struct jobfile *jf = jobfile_of(store);
     int rc = jf_inside(jf, e);
 
-    if (rc == 0)
-        rc = db_query_run(jf->db, "DELETE FROM _leat_repeats WHERE key = ?1", DB_ARGS(db_int(key)),
+    if (rc == 0 && key == NULL)
+        rc = db_exec(jf->db, "DELETE FROM _leat_repeats", e);
+    else if (rc == 0)
+        rc = db_query_run(jf->db, "DELETE FROM _leat_repeats WHERE key = ?1", DB_ARGS(db_int(*key)),
                           e);
-    if (rc == 0)
-        *left -= db_changes(jf->db);
     return jf_error(jf, rc, e);
 }

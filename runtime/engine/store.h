@@ -197,6 +197,7 @@ struct outbox_alignment {
     const struct publisher_mark *counts; // each of these partitions has got `made` rows
     const struct repeat *repeats;
     size_t n_counts, n_repeats;
+    size_t n_candidates; // how many of the repeats do not count for REPEATS_LEFT
     const struct ruling *ruling;
     const char *result;
     int64_t now;
@@ -310,8 +311,8 @@ struct store_ops {
     // Inside a step: strikes one such repeat out and returns 1. Otherwise LEAT_EFORK if another has
     // its key, or 0.
     int (*repeat_strike)(struct store *s, struct repeat r, struct err *e);
-    // Inside a step: forgets the repeats that have this key, and subtracts them from *left.
-    int (*repeat_forget)(struct store *s, int64_t key, int64_t *left, struct err *e);
+    // Inside a step: forgets the repeats that have this key, or all if it is NULL.
+    int (*repeat_forget)(struct store *s, const int64_t *key, struct err *e);
 
     // Housekeeping between steps: checkpoint, trimming. Cheap when there is nothing to do.
     int (*idle)(struct store *s, struct err *e);

@@ -16,7 +16,7 @@ static int survey(struct http_call *c, struct hosted_job *j, struct err *e)
                                .status = &status,
                                .reason = http_text(c, "reason"),
                                .who = api_operator_name(c)};
-    bool accepts = http_bool(c, "accept");
+    bool accepts = !http_bool(c, "dry_run");
 
     if (accepts && bytes_str(s.reason).n == 0)
         return err_set(e, LEAT_EUSAGE, "the operator action requires a reason, which is stored");
@@ -55,11 +55,12 @@ const struct http_route route_job_restore = {
     .name = "finish_job_restore",
     .scope = SCOPE_ADMIN,
     .permission = PERMIT_READ_JOB,
-    .summary = "Lists what waits after a restore or the loss of the job database (`steps`), and "
-               "what waits for other reasons (`others`). The `effect` of a step is its worst "
+    .summary = "Accepts what waits after a restore or the loss of the job database (`steps`), and "
+               "lists what waits for other reasons (`others`). The `effect` of a step is its worst "
                "case: none, repeats-with-ids, may-repeat, repeats, may-lose or loses.",
-    .members = {{"accept", HTTP_BOOL, "store the decision for all steps", HTTP_OPTIONAL},
-                {"reason", HTTP_TEXT, "with accept: the reason, which is stored", HTTP_OPTIONAL},
+    .members = {{"dry_run", HTTP_BOOL, "only list the steps", HTTP_OPTIONAL},
+                {"reason", HTTP_TEXT, "the reason, which is stored; not needed for a dry run",
+                 HTTP_OPTIONAL},
                 {"who", HTTP_TEXT, "with the admin token: the name to store", HTTP_OPTIONAL}},
     .handle = on_restore,
 };

@@ -134,7 +134,7 @@ static void survey_shard(struct finish *f, const struct shard_range *job, int sh
     int rc = shard_range_connect(job, &q, &e);
 
     json_put_open(&body, NULL, '{');
-    json_put_bool(&body, "accept", f->reason != NULL);
+    json_put_bool(&body, "dry_run", f->reason == NULL);
     if (f->reason != NULL)
         json_put_text(&body, "reason", f->reason);
     json_put_text(&body, "who", user_name(&f->arena));

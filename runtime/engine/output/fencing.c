@@ -207,6 +207,24 @@ static bool is_reproduced(const struct attempt *a, const struct outputs *o, cons
     return s->there.made > s->known && !plan_is_event_topic(a->job->plan, s->there.topic);
 }
 
+static int note_newest(void *arg, const struct store_offset *o)
+{
+    int64_t *newest = arg;
+
+    *newest = max_i64(*newest, max_i64(o->last_time, o->read_at));
+    return 0;
+}
+
+// Tests whether the topic may have others' records among the job's own. Changes of rows are left
+// out, since they can return to an earlier value with the same timestamp.
+static bool needs_candidates(const struct attempt *a, const struct outputs *o, const char *topic)
+{
+    int dest = outputs_dest(o, topic);
+
+    return a->publisher->ops->claim != NULL && a->lost == NULL && dest >= 0 &&
+           o->dests[dest].kinds == 0;
+}
+
 static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
 {
     struct fencing *c = a->claim;
@@ -215,12 +233,18 @@ static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
     c->readback.source = a->job->source;
     c->readback.producer_id = a->job->store->producer_id;
     int decided = restore_decision_is_stored(a->job->store, e);
-    if (decided < 0)
-        return decided;
+    c->readback.candidates_after = INT64_MIN;
+    int read = decided == 1 ? a->job->store->ops->offsets(a->job->store, note_newest,
+                                                          &c->readback.candidates_after, e)
+                            : decided;
+    if (read < 0)
+        return read;
     c->readback.takes_rest = a->lost != NULL || decided;
     for (; c->n_read < c->n_mismatches; c->n_read++) {
         struct err why = {0};
         const struct surplus *s = &c->mismatches[c->n_read];
+
+        c->readback.wants_candidates = decided && needs_candidates(a, o, s->there.topic);
         int rc = is_reproduced(a, o, s) ? readback_add(&c->readback, s, &why) : 0;
 
         if (rc != 0)
@@ -238,13 +262,20 @@ static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
 
 static int align(struct attempt *a, struct err *e)
 {
-    const struct fencing *c = a->claim;
+    struct fencing *c = a->claim;
+    struct readback *r = &c->readback;
+    size_t n = r->n_found + r->n_candidates;
+
+    ARRAY_RESERVE(r->found, r->found_cap, n);
+    for (size_t i = 0; i < r->n_candidates; i++)
+        r->found[r->n_found + i] = r->candidates[i];
     struct publisher_mark *counts =
         arena_alloc(&a->request.arena, c->n_mismatches * sizeof *counts);
     struct outbox_alignment to = {.counts = counts,
                                   .n_counts = c->n_mismatches,
-                                  .repeats = c->readback.found,
-                                  .n_repeats = c->readback.n_found,
+                                  .repeats = r->found,
+                                  .n_repeats = n,
+                                  .n_candidates = r->n_candidates,
                                   .ruling = &a->ruling,
                                   .result = "the job continues from the state in its database",
                                   .now = a->job->now};
@@ -252,9 +283,9 @@ static int align(struct attempt *a, struct err *e)
     for (size_t i = 0; i < c->n_mismatches; i++)
         counts[i] = c->mismatches[i].there;
     if (a->matches)
-        to.result = arena_printf(&a->request.arena, "%zu %s not published again", to.n_repeats,
-                                 to.n_repeats == 1 ? "record was already published, and is"
-                                                   : "records were already published, and are");
+        to.result = arena_printf(&a->request.arena, "%zu %s not published again", r->n_found,
+                                 r->n_found == 1 ? "record was already published, and is"
+                                                 : "records were already published, and are");
     return a->job->store->ops->outbox_align(a->job->store, &to, e);
 }
 

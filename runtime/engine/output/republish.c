@@ -15,7 +15,7 @@
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
-enum { FETCH_BYTES = 1024 * 1024, MARKERS_EXPECTED = 16 };
+enum { FETCH_BYTES = 1024 * 1024, MARKERS_EXPECTED = 16, CANDIDATES_MAX = 1000000 };
 
 // Hashes only a reply's id, because a repeated request may get another response.
 static struct repeat repeat_of_reply(const char *topic, struct bytes id)
@@ -37,6 +37,12 @@ static struct repeat repeat_of(const struct plan *p, const char *topic, int32_t 
 
     return (struct repeat){(int64_t)(bytes_is_null(key) ? where : bytes_hash(key, where)),
                            bytes_is_null(value) ? 0 : (int64_t)bytes_hash(value, where)};
+}
+
+static struct repeat candidate_of(struct repeat r, int64_t time)
+{
+    return (struct repeat){r.key,
+                           (int64_t)bytes_hash(bytes_of(&time, sizeof time), (uint64_t)r.value)};
 }
 
 // --- reading back ---
@@ -73,6 +79,11 @@ static int note_batch(struct readback *r, const struct surplus *s, struct bytes 
         ARRAY_RESERVE(r->found, r->found_cap, i + 1);
         r->found[i] =
             repeat_of(r->plan, s->there.topic, s->there.partition, record.key, record.value);
+        if (r->n_seen == 1)
+            r->has_seen_older = record.timestamp <= r->candidates_after;
+        if (r->wants_candidates && record.timestamp > r->candidates_after)
+            ARRAY_PUSH(r->candidates, r->n_candidates, r->candidates_cap,
+                       candidate_of(r->found[i], record.timestamp));
     }
     return rc;
 }
@@ -119,6 +130,7 @@ static void start_reading(struct readback *r, const struct surplus *s, int64_t s
     r->from = r->next = end - reach > start ? end - reach : start;
     r->end = end;
     r->n_seen = 0;
+    r->n_candidates = r->n_earlier_candidates;
     r->reading = true;
     if (r->log->ops->remote != NULL)
         r->log->ops->remote->read_from(r->log, &(struct source_place){r->from, -1, .aside = true});
@@ -151,7 +163,8 @@ static int advance(struct readback *r, const struct surplus *s, struct err *e)
     if (r->n_seen < wanted(s) && r->from <= start)
         return err_set(e, LEAT_ESTOPPED, "only %lld of the %lld records remain",
                        (long long)r->n_seen, (long long)wanted(s));
-    return r->n_seen < wanted(s);
+    return r->n_seen < wanted(s) || (r->wants_candidates && !r->has_seen_older && r->from > start &&
+                                     r->n_candidates < CANDIDATES_MAX);
 }
 
 int readback_add(struct readback *r, const struct surplus *s, struct err *e)
@@ -165,6 +178,7 @@ int readback_add(struct readback *r, const struct surplus *s, struct err *e)
         return err_wrap(e, rc, "reading back %s/%d", s->there.topic, s->there.partition);
     r->n_found += (size_t)min_i64(r->n_seen, wanted(s));
     r->n_gone += max_i64(wanted(s) - r->n_seen, 0);
+    r->n_earlier_candidates = r->n_candidates;
     r->from = r->end = 0;
     return 0;
 }
@@ -173,6 +187,7 @@ void readback_deinit(struct readback *r)
 {
     stop_reading(r);
     heap_free(r->found);
+    heap_free(r->candidates);
     *r = (struct readback){0};
 }
 
@@ -182,15 +197,28 @@ struct withholding {
     struct store *store;
     const struct plan *plan;
     int64_t left;
+    bool is_decided;     // whether the operator has accepted `leat restore --finish`
     int64_t n_differing; // the keys that are published again, as the operator has decided
 };
+
+// Strikes the record out, and its candidate. Returns what store_ops.repeat_strike does.
+static int strike(struct withholding *w, struct repeat r, int64_t time, struct err *e)
+{
+    struct store *s = w->store;
+    int exact = w->is_decided ? s->ops->repeat_strike(s, candidate_of(r, time), e) : 0;
+
+    if (exact < 0 && exact != LEAT_EFORK)
+        return exact;
+    int rc = s->ops->repeat_strike(s, r, e);
+    return exact == 1 && (rc == 0 || rc == LEAT_EFORK) ? 1 : rc;
+}
 
 static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
 {
     struct withholding *w = arg;
     const char *topic = (const char *)row->topic.p;
     struct repeat repeat = repeat_of(w->plan, topic, row->partition, row->key, row->value);
-    int rc = w->store->ops->repeat_strike(w->store, repeat, e);
+    int rc = w->left > 0 ? strike(w, repeat, row->time, e) : 0;
     struct bytes id = delivery_reply_id(row->value);
 
     // Release 0.2.0 stored such a hash for any record that begins like a reply.
@@ -202,10 +230,9 @@ static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
     w->left -= rc == 1;
     if (rc != LEAT_EFORK)
         return rc;
-    rc = restore_decision_is_stored(w->store, e);
-    w->n_differing += rc == 1;
-    if (rc != 0)
-        return rc < 0 ? rc : w->store->ops->repeat_forget(w->store, repeat.key, &w->left, e);
+    w->n_differing += w->is_decided;
+    if (w->is_decided)
+        return w->store->ops->repeat_forget(w->store, &repeat.key, e);
     return err_set_tagged(
         e, LEAT_ESTOPPED, ERR_TAG_OUTPUT_MISMATCH,
         "output %s: the record caused by %.*s differs from those that the job published "
@@ -217,13 +244,18 @@ static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
 int republish_withhold(struct outputs *o, struct store *s, const struct plan *p, int64_t *left,
                        struct err *e)
 {
-    struct withholding w = {s, p, 0, 0};
-    int rc = s->ops->number_get(s, REPEATS_LEFT, &w.left, e);
+    struct withholding w = {.store = s, .plan = p};
+    int rc = restore_decision_is_stored(s, e);
 
+    w.is_decided = rc == 1;
+    if (rc >= 0)
+        rc = s->ops->number_get(s, REPEATS_LEFT, &w.left, e);
     if (rc < 0)
         return rc;
     *left = w.left;
     rc = outputs_sift(o, is_repeat, &w, e);
+    if (rc == 0 && w.is_decided && w.left <= 0)
+        rc = s->ops->repeat_forget(s, NULL, e);
     if (rc == 0 && w.n_differing > 0)
         trace_job(TRACE_WARN, plan_instance(p),
                   "as decided, records may repeat: %lld key%s got other values than before the "

@@ -11,7 +11,9 @@
 //   has another key                                    published
 //
 // After `leat restore --finish`, a difference stops nothing: that record and the later ones of its
-// key are published.
+// key are published. And since an external cluster does not tell who has written a record, all
+// records that are newer than the database become candidates. A candidate must also have the same
+// timestamp, and no more records are withheld than the job has published.
 //
 // In a reply topic of the plan, a sink's reply is recognized by its delivery's id alone.
 //
@@ -38,6 +40,13 @@ struct readback {
     int64_t n_gone;
     struct repeat *found;
     size_t n_found, found_cap;
+    // If `wants_candidates` is set, the partition's records with a later timestamp are candidates.
+    bool wants_candidates;
+    int64_t candidates_after;
+    struct repeat *candidates;
+    size_t n_candidates, candidates_cap;
+    size_t n_earlier_candidates; // those of the partitions that have been read
+    bool has_seen_older;         // the reading has begun before the first candidate
     // The partition being read. If offsets `from` to `end` hold too few records, `from` is lowered.
     struct source_partition *log;
     bool reading;

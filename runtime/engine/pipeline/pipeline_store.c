@@ -273,7 +273,7 @@ DIRECT_WRITE(ruling_done, (id, result, e), int64_t id, const char *result, struc
 DIRECT_WRITE(outbox_readdress, (to, e), const struct outbox_address *to, struct err *e)
 DIRECT_WRITE(outbox_align, (to, e), const struct outbox_alignment *to, struct err *e)
 DIRECT_WRITE(repeat_strike, (r, e), struct repeat r, struct err *e)
-DIRECT_WRITE(repeat_forget, (key, left, e), int64_t key, int64_t *left, struct err *e)
+DIRECT_WRITE(repeat_forget, (key, e), const int64_t *key, struct err *e)
 
 #define WRAP(name) PIPELINE_WRAP(&p->store_ops, p->inner->ops, name, wrap_##name)
 

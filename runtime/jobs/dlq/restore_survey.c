@@ -118,7 +118,9 @@ static void describe_restored(const struct walk *w, struct step *step)
             "other values this time, its topic has deleted records, or a result comes only after "
             "the job has caught up%s",
             records,
-            w->s->external ? ". They also repeat if others have written to their topic since" : "");
+            w->s->external ? ". If others have written to their topic since, their timestamps must "
+                             "be equal too"
+                           : "");
     else
         step->message = arena_printf(w->arena,
                                      "The %s published after the backup will be published again if "

@@ -58,7 +58,7 @@ WALK: list[tuple[str, Any]] = [
     ("GET /v1/tasks", None),
     ("POST /v1/outbox/decisions", {"do": "drop", "job": "shop", "dry_run": True}),
     ("POST /v1/jobs/shop/actions", {"do": "accept", "on": "topics", "dry_run": True}),
-    ("POST /v1/jobs/shop/restore", {}),
+    ("POST /v1/jobs/shop/restore", {"dry_run": True}),
     ("POST /v1/jobs/shop/why", {"table": "orders", "key": ["a"]}),
     ("POST /v1/jobs/shop/plan", {"code": packed_job("shop.lua", JOB)}),
     ("POST /v1/jobs/shop/time", {"dry_run": True}),

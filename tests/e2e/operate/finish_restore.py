@@ -114,6 +114,12 @@ class Service(unittest.TestCase):
         self.assertEqual(done.code, code, done)
         return json.loads(done.out)
 
+    def accept(self) -> Any:
+        """Returns the list from before the decision, which may take several attempts."""
+        report = self.finish(code=4)
+        self.finish(*ACCEPT)
+        return report
+
     # --- what the service has done ---
 
     def observers(self) -> dict[str, Callable[[], list[int]]]:
@@ -250,7 +256,7 @@ class OtherCauses(Service):
         self.edit_copy(':where "n > 0"')
         self.server.start().wait_job("copy", lambda j: j["reason"] == "database-older")
         self.sink_waits("leat restore --finish")
-        self.assertEqual(effects(self.finish(*ACCEPT)), {
+        self.assertEqual(effects(self.accept()), {
             ("copy", "outputs", "may-lose"), ("books", "bi", "none"), ("books", "bi", "repeats")})
         self.write(LATER)
         self.assertEqual({name: len(see()) for name, see in self.observers().items()},
@@ -280,7 +286,6 @@ class OnKafka(Service):
         self.expect(twice=["split"])
 
     def test_a_command_topic_that_clients_have_written(self) -> None:
-        """The last records of the topic are taken for the job's own, so its commands repeat."""
         self.jobs = ("saga",)
         self.settings = self.settings.replace("split = 2", "")
         self.serve("--kafka", self.kafka.address)
@@ -291,7 +296,9 @@ class OnKafka(Service):
         self.assertEqual(effects(self.restore_all(*ACCEPT)), {("saga", "outputs", "may-repeat")})
         self.server.start()
         self.expect()
-        self.assertIn("records may repeat", self.server.trace())
+        self.assertEqual([c["params"]["n"] for c in self.server.consume("saga.commands")
+                          if c["command"] == "ship"], list(range(1, 13)))
+        self.assertNotIn("records may repeat", self.server.trace())
 
     def test_replicated_jobs(self) -> None:
         self.jobs = ("copy", "saga", "hook")
@@ -307,7 +314,7 @@ class OnKafka(Service):
         for job in self.jobs:
             group.owner(job)
         self.server = group.start(settings=self.settings, env=self.env)  # it forwards the requests
-        self.assertIn(("copy", "outputs", "may-repeat"), effects(self.finish(*ACCEPT)))
+        self.assertIn(("copy", "outputs", "may-repeat"), effects(self.accept()))
         self.expect()
 
 
@@ -324,7 +331,7 @@ class InCluster(Service):
             node.erase()
         self.command("restore", self.backups)
         self.server = cluster.start().followers()[0]
-        self.assertEqual(effects(self.finish(*ACCEPT)), SINKS | {("kept", "kept", "none")})
+        self.assertEqual(effects(self.accept()), SINKS | {("kept", "kept", "none")})
         self.expect(lost=("copy", "books seen"))
 
 
