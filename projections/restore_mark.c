@@ -48,3 +48,13 @@ int restore_mark_read(const char *path, int64_t *flags, struct err *e)
     db_close(db);
     return err_wrap(e, rc, "%s", path);
 }
+
+void restore_mark_remove_wal(const char *path)
+{
+    struct db *db = NULL;
+    struct err ignored = {0};
+
+    if (db_open(&db, path, &(struct db_options){.mode = DB_WRITER}, &ignored) == 0)
+        (void)!has_numbers(db, &ignored); // the first read opens the WAL
+    db_close(db);
+}

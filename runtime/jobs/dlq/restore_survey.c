@@ -2,6 +2,7 @@
 #include "runtime/jobs/dlq/restore_survey.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "operators/operator_registry.h"
 #include "projections/jobfile.h"
@@ -399,6 +400,8 @@ int restore_survey_stopped(const char *data_dir, const char *instance, const cha
         rc = store_decisions(&s, e);
     if (rc == 0)
         restore_survey_json(&s, reason != NULL, out);
+    if (s.db != NULL && access(s.db, F_OK) == 0)
+        restore_mark_remove_wal(s.db);
     restore_survey_deinit(&s);
     plan_free(p);
     arena_deinit(&a);
