@@ -174,6 +174,8 @@ struct ruling {
     struct bytes topic, reason, who;
     int64_t from;
     int64_t at; // the time of the request; set by ruling_get
+    // Whether an `accept` is limited to what a restore has caused (errors/restore_decision.h).
+    bool for_restore;
 };
 
 // The topic that has the name now.
@@ -195,6 +197,7 @@ struct outbox_alignment {
     const struct publisher_mark *counts; // each of these partitions has got `made` rows
     const struct repeat *repeats;
     size_t n_counts, n_repeats;
+    size_t n_candidates; // how many of the repeats do not count for REPEATS_LEFT
     const struct ruling *ruling;
     const char *result;
     int64_t now;
@@ -308,7 +311,8 @@ struct store_ops {
     // Inside a step: strikes one such repeat out and returns 1. Otherwise LEAT_EFORK if another has
     // its key, or 0.
     int (*repeat_strike)(struct store *s, struct repeat r, struct err *e);
-    int (*repeats_drop)(struct store *s, struct err *e); // deletes all of them, inside a step
+    // Inside a step: forgets the repeats that have this key, or all if it is NULL.
+    int (*repeat_forget)(struct store *s, const int64_t *key, struct err *e);
 
     // Housekeeping between steps: checkpoint, trimming. Cheap when there is nothing to do.
     int (*idle)(struct store *s, struct err *e);

@@ -285,9 +285,11 @@ bool lost_database_end(struct job *j)
 
 static int write_finished(void *arg, struct store *s, struct store_commit *c, struct err *e)
 {
-    int rc = s->ops->repeats_drop(s, e);
+    int rc = s->ops->repeat_forget(s, NULL, e);
 
     (void)arg, (void)c;
+    if (rc == 0)
+        rc = s->ops->number_put(s, REPEATS_LEFT, 0, e);
     return rc == 0 ? s->ops->number_put(s, BY_ROW_NUMBER, 0, e) : rc;
 }
 

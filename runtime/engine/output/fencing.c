@@ -5,10 +5,13 @@
 #include "runtime/base/err_tag.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
+#include "runtime/base/trace.h"
+#include "runtime/engine/errors/restore_decision.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/modes/lost_database.h"
 #include "runtime/engine/output/routed_topics.h"
 #include "runtime/plan/entities/plan_entities.h"
+#include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
 struct closing {
@@ -208,6 +211,24 @@ static bool is_reproduced(const struct attempt *a, const struct outputs *o, cons
     return s->there.made > s->known && !plan_is_event_topic(a->job->plan, s->there.topic);
 }
 
+static int note_newest(void *arg, const struct store_offset *o)
+{
+    int64_t *newest = arg;
+
+    *newest = max_i64(*newest, max_i64(o->last_time, o->read_at));
+    return 0;
+}
+
+// Tests whether the topic may have others' records among the job's own. Changes of rows are left
+// out, since they can return to an earlier value with the same timestamp.
+static bool needs_candidates(const struct attempt *a, const struct outputs *o, const char *topic)
+{
+    int dest = outputs_dest(o, topic);
+
+    return a->publisher->ops->claim != NULL && a->lost == NULL && dest >= 0 &&
+           o->dests[dest].kinds == 0;
+}
+
 static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
 {
     struct fencing *c = a->claim;
@@ -215,11 +236,20 @@ static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
     c->readback.plan = a->job->plan;
     c->readback.source = a->job->source;
     c->readback.producer_id = a->job->store->producer_id;
-    c->readback.takes_rest = a->lost != NULL;
     c->readback.by_row = a->lost != NULL && republish_knows_rows(a->job->plan);
+    int decided = restore_decision_is_stored(a->job->store, e);
+    c->readback.candidates_after = INT64_MIN;
+    int read = decided == 1 ? a->job->store->ops->offsets(a->job->store, note_newest,
+                                                          &c->readback.candidates_after, e)
+                            : decided;
+    if (read < 0)
+        return read;
+    c->readback.takes_rest = a->lost != NULL || decided;
     for (; c->n_read < c->n_mismatches; c->n_read++) {
         struct err why = {0};
         const struct surplus *s = &c->mismatches[c->n_read];
+
+        c->readback.wants_candidates = decided && needs_candidates(a, o, s->there.topic);
         int rc = is_reproduced(a, o, s) ? readback_add(&c->readback, s, &why) : 0;
 
         if (rc != 0)
@@ -228,18 +258,29 @@ static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
                 "%.365s. `leat outbox accept %s --reason ...` publishes the records again",
                 why.text, a->job->plan->job);
     }
+    if (a->lost == NULL && c->readback.n_gone > 0)
+        trace_job(TRACE_WARN, plan_instance(a->job->plan),
+                  "as decided, records may repeat: its topics have deleted %lld of them",
+                  (long long)c->readback.n_gone);
     return 0;
 }
 
 static int align(struct attempt *a, struct err *e)
 {
-    const struct fencing *c = a->claim;
+    struct fencing *c = a->claim;
+    struct readback *r = &c->readback;
+    size_t n = r->n_found + r->n_candidates;
+
+    ARRAY_RESERVE(r->found, r->found_cap, n);
+    for (size_t i = 0; i < r->n_candidates; i++)
+        r->found[r->n_found + i] = r->candidates[i];
     struct publisher_mark *counts =
         arena_alloc(&a->request.arena, c->n_mismatches * sizeof *counts);
     struct outbox_alignment to = {.counts = counts,
                                   .n_counts = c->n_mismatches,
-                                  .repeats = c->readback.found,
-                                  .n_repeats = c->readback.n_found,
+                                  .repeats = r->found,
+                                  .n_repeats = n,
+                                  .n_candidates = r->n_candidates,
                                   .ruling = &a->ruling,
                                   .result = "the job continues from the state in its database",
                                   .now = a->job->now};
@@ -247,9 +288,9 @@ static int align(struct attempt *a, struct err *e)
     for (size_t i = 0; i < c->n_mismatches; i++)
         counts[i] = c->mismatches[i].there;
     if (a->matches)
-        to.result = arena_printf(&a->request.arena, "%zu %s not published again", to.n_repeats,
-                                 to.n_repeats == 1 ? "record was already published, and is"
-                                                   : "records were already published, and are");
+        to.result = arena_printf(&a->request.arena, "%zu %s not published again", r->n_found,
+                                 r->n_found == 1 ? "record was already published, and is"
+                                                 : "records were already published, and are");
     return a->job->store->ops->outbox_align(a->job->store, &to, e);
 }
 
@@ -271,6 +312,29 @@ static int attempt_run(struct attempt *a, struct outputs *o, struct err *e)
     return rc;
 }
 
+// Counts the records that the outputs have and the database lacks, without events.
+static int64_t count_surplus(struct attempt *a, const struct outputs *o)
+{
+    struct publisher *p = a->publisher;
+    int64_t n = 0;
+
+    for (size_t i = 0; i < a->request.n_counted; i++) {
+        const struct publisher_mark *there = &a->request.counted[i];
+
+        if (!plan_is_event_topic(a->job->plan, there->topic))
+            n += max_i64(there->made - mark_of(&a->request, there)->made, 0);
+    }
+    for (int i = 0; i < o->n_dests && p->ops->claim == NULL; i++)
+        for (int32_t k = 0; k < o->dests[i].n_partitions; k++) {
+            struct publisher_mark of = {o->dests[i].topic, o->dests[i].id, k, 0, 0};
+            const struct publisher_mark *m = mark_of(&a->request, &of);
+
+            if (!plan_is_event_topic(a->job->plan, m->topic))
+                n += max_i64(p->ops->count(p, a->job->store->producer_id, m) - m->made, 0);
+        }
+    return n;
+}
+
 int fencing_outputs(struct fencing *c, const struct override_context *job, struct outputs *o,
                     struct publisher *p, struct err *e)
 {
@@ -288,11 +352,14 @@ int fencing_outputs(struct fencing *c, const struct override_context *job, struc
     for (size_t i = 0; i < a.request.n_marks; i++) // copy the names, which outbox_align frees
         a.request.marks[i].topic = arena_strdup(&a.request.arena, a.request.marks[i].topic);
     rc = attempt_run(&a, o, e);
+    bool is_older = rc == LEAT_ESTOPPED && e->tag == ERR_TAG_DATABASE_OLDER && a.lost == NULL;
+    int64_t surplus = is_older ? count_surplus(&a, o) : 0;
     heap_free(a.request.marks);
     arena_deinit(&a.request.arena);
     if (rc != 0 && rc != LEAT_ESTOPPED)
         return rc;
     fencing_reset(c);
+    c->surplus = surplus;
     // Close the administrator's override even if it failed, so it cannot apply to a later mismatch.
     int last = rc == 0 ? s->ops->number_get(s, REPEATS_LEFT, &c->repeats, e)
                        : close_override(job, RULING_ALL_OUTPUTS, "the job has stopped again", e);

@@ -9,10 +9,13 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
+#include "runtime/base/trace.h"
+#include "runtime/engine/errors/restore_decision.h"
 #include "runtime/engine/sinks/delivery_reply.h"
+#include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
-enum { FETCH_BYTES = 1024 * 1024, MARKERS_EXPECTED = 16 };
+enum { FETCH_BYTES = 1024 * 1024, MARKERS_EXPECTED = 16, CANDIDATES_MAX = 1000000 };
 
 // Hashes only a reply's id, because a repeated request may get another response.
 static struct repeat repeat_of_reply(const char *topic, struct bytes id)
@@ -73,6 +76,12 @@ static struct repeat repeat_of_row(bool has_history, const char *topic,
     return (struct repeat){0};
 }
 
+static struct repeat candidate_of(struct repeat r, int64_t time)
+{
+    return (struct repeat){r.key,
+                           (int64_t)bytes_hash(bytes_of(&time, sizeof time), (uint64_t)r.value)};
+}
+
 // --- reading back ---
 
 static int64_t wanted(const struct surplus *s)
@@ -110,6 +119,11 @@ static int note_batch(struct readback *r, const struct surplus *s, struct bytes 
         r->found[i] = by_row ? repeat_of_row(has_history, s->there.topic, &record, a)
                              : repeat_of(r->plan, s->there.topic, s->there.partition, record.key,
                                          record.value);
+        if (r->n_seen == 1)
+            r->has_seen_older = record.timestamp <= r->candidates_after;
+        if (r->wants_candidates && record.timestamp > r->candidates_after)
+            ARRAY_PUSH(r->candidates, r->n_candidates, r->candidates_cap,
+                       candidate_of(r->found[i], record.timestamp));
     }
     return rc;
 }
@@ -156,6 +170,7 @@ static void start_reading(struct readback *r, const struct surplus *s, int64_t s
     r->from = r->next = end - reach > start ? end - reach : start;
     r->end = end;
     r->n_seen = 0;
+    r->n_candidates = r->n_earlier_candidates;
     r->reading = true;
     if (r->log->ops->remote != NULL)
         r->log->ops->remote->read_from(r->log, &(struct source_place){r->from, -1, .aside = true});
@@ -188,7 +203,8 @@ static int advance(struct readback *r, const struct surplus *s, struct err *e)
     if (r->n_seen < wanted(s) && r->from <= start)
         return err_set(e, LEAT_ESTOPPED, "only %lld of the %lld records remain",
                        (long long)r->n_seen, (long long)wanted(s));
-    return r->n_seen < wanted(s);
+    return r->n_seen < wanted(s) || (r->wants_candidates && !r->has_seen_older && r->from > start &&
+                                     r->n_candidates < CANDIDATES_MAX);
 }
 
 int readback_add(struct readback *r, const struct surplus *s, struct err *e)
@@ -206,6 +222,7 @@ int readback_add(struct readback *r, const struct surplus *s, struct err *e)
         if (!r->by_row || r->found[i].key != 0)
             r->found[r->n_found++] = r->found[i];
     r->n_gone += wanted(s) - (int64_t)(r->n_found - first);
+    r->n_earlier_candidates = r->n_candidates;
     r->from = r->end = 0;
     return 0;
 }
@@ -214,6 +231,7 @@ void readback_deinit(struct readback *r)
 {
     stop_reading(r);
     heap_free(r->found);
+    heap_free(r->candidates);
     *r = (struct readback){0};
 }
 
@@ -223,6 +241,8 @@ struct withholding {
     struct store *store;
     const struct plan *plan;
     int64_t left;
+    bool is_decided;     // whether the operator has accepted `leat restore --finish`
+    int64_t n_differing; // the keys that are published again, as the operator has decided
     bool knows_rows, has_history;
     struct arena arena;
 };
@@ -237,16 +257,28 @@ static int strike_row(struct withholding *w, const struct outbox_row *row, struc
     return r.key != 0 ? w->store->ops->repeat_strike(w->store, r, e) : 0;
 }
 
+// Strikes the record out, and its candidate. Returns what store_ops.repeat_strike does.
+static int strike(struct withholding *w, struct repeat r, int64_t time, struct err *e)
+{
+    struct store *s = w->store;
+    int exact = w->is_decided ? s->ops->repeat_strike(s, candidate_of(r, time), e) : 0;
+
+    if (exact < 0 && exact != LEAT_EFORK)
+        return exact;
+    int rc = s->ops->repeat_strike(s, r, e);
+    return exact == 1 && (rc == 0 || rc == LEAT_EFORK) ? 1 : rc;
+}
+
 static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
 {
     struct withholding *w = arg;
     const char *topic = (const char *)row->topic.p;
+    struct repeat repeat = repeat_of(w->plan, topic, row->partition, row->key, row->value);
     struct bytes id = delivery_reply_id(row->value);
     int rc = w->knows_rows ? strike_row(w, row, e) : 0;
 
-    if (rc == 0)
-        rc = w->store->ops->repeat_strike(
-            w->store, repeat_of(w->plan, topic, row->partition, row->key, row->value), e);
+    if (rc == 0 && w->left > 0)
+        rc = strike(w, repeat, row->time, e);
     // Release 0.2.0 stored such a hash for any record that begins like a reply.
     if ((rc == 0 || rc == LEAT_EFORK) && !bytes_is_null(id)) {
         int struck = w->store->ops->repeat_strike(w->store, repeat_of_reply(topic, id), e);
@@ -256,6 +288,9 @@ static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
     w->left -= rc == 1;
     if (rc != LEAT_EFORK)
         return rc;
+    w->n_differing += w->is_decided;
+    if (w->is_decided)
+        return w->store->ops->repeat_forget(w->store, &repeat.key, e);
     return err_set_tagged(
         e, LEAT_ESTOPPED, ERR_TAG_OUTPUT_MISMATCH,
         "output %s: the record caused by %.*s differs from those that the job published "
@@ -269,13 +304,23 @@ int republish_withhold(struct outputs *o, struct store *s, const struct plan *p,
 {
     struct withholding w = {s, p, .knows_rows = republish_knows_rows(p),
                             .has_history = republish_reads_history(p)};
-    int rc = s->ops->number_get(s, REPEATS_LEFT, &w.left, e);
+    int rc = restore_decision_is_stored(s, e);
 
+    w.is_decided = rc == 1;
+    if (rc >= 0)
+        rc = s->ops->number_get(s, REPEATS_LEFT, &w.left, e);
     if (rc < 0)
         return rc;
     *left = w.left;
     rc = outputs_sift(o, is_repeat, &w, e);
     arena_deinit(&w.arena);
+    if (rc == 0 && w.is_decided && w.left <= 0)
+        rc = s->ops->repeat_forget(s, NULL, e);
+    if (rc == 0 && w.n_differing > 0)
+        trace_job(TRACE_WARN, plan_instance(p),
+                  "as decided, records may repeat: %lld key%s got other values than before the "
+                  "restore",
+                  COUNTED(w.n_differing));
     if (rc == 0 && (rc = failpoint("after_withholding")) != 0)
         err_set(e, rc, "failpoint after_withholding");
     return rc == 0 ? s->ops->number_put(s, REPEATS_LEFT, w.left, e) : rc;
