@@ -7,6 +7,7 @@
 #include "runtime/log/cleaner.h"
 #include "runtime/log/deferred_sync.h"
 #include "runtime/log/partition_replication.h"
+#include "runtime/log/producers.h"
 #include "runtime/log/read_damage.h"
 #include "runtime/log/transactions.h"
 
@@ -482,7 +483,27 @@ static int64_t publisher_count(struct publisher *p, int64_t producer_id,
     return rows;
 }
 
+static bool publisher_has_rows(struct publisher *p, const struct publisher_mark *m)
+{
+    struct embedded *em = container_of(p, struct embedded, publisher);
+    struct producer_state *known = NULL;
+    bool found = false;
+    size_t n = 0;
+
+    if (!broker_partition_has_files(em->broker, m->id, m->partition))
+        return false;
+    struct handle *h = handle_new(em, m->topic, m->id, m->partition);
+    if (handle_acquire(h, NULL) == 0 && partition_state(log_of(h), NULL) == PARTITION_READY)
+        n = partition_producers(log_of(h), &known);
+    for (size_t i = 0; i < n; i++)
+        found = found || known[i].id >= PRODUCER_ID_RESERVED;
+    heap_free(known);
+    handle_free(h);
+    return found;
+}
+
 static const struct publisher_ops publisher_ops = {.count = publisher_count,
+                                                   .has_rows = publisher_has_rows,
                                                    .topic = publisher_topic,
                                                    .batch_bytes_max = publisher_bytes_max,
                                                    .check_name = publisher_check_name,

@@ -20,6 +20,8 @@ int job_outputs_open(struct job *j, const struct override_context *about, struct
         rc = override_outputs(about, &j->run.out, e);
     if (rc != 0)
         return rc;
+    if (j->relay.unclaimed)
+        lost_database_warn_if_possible(j);
     relay_claimed(&j->relay);
     lost_database_begin(j);
     return 0;

@@ -83,6 +83,8 @@ struct publisher_ops {
     // How many rows the mark's partition has got from this producer, or -1 if it cannot tell. Only
     // a publisher without `claim` may have it.
     int64_t (*count)(struct publisher *p, int64_t producer_id, const struct publisher_mark *m);
+    // Tests whether the mark's partition is known to have got rows from any job. May be NULL.
+    bool (*has_rows)(struct publisher *p, const struct publisher_mark *m);
     // Ends the claim or the attempt, if there is one. No handle is open.
     void (*release)(struct publisher *p);
     // Describes the topic that has this name now, and creates it if there is none.

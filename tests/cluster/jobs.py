@@ -478,6 +478,8 @@ class Deploying(ClusterJobCase):
         self.cluster.start()
         self.assertEqual(self.query(leader), [{"total": 1}])
         self.until("the output is published again", lambda: len(leader.consume("out")) == 2)
+        self.assertIn("topic out already has records of a job",
+                      "".join(node.trace() for node in self.cluster.nodes))
 
     def test_a_job_that_has_lost_all_its_state_waits_for_a_decision(self):
         leader = self.create().start().leader()

@@ -13,6 +13,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/engine/deadlines/deadline_history.h"
 #include "runtime/engine/deadlines/round_offsets.h"
+#include "runtime/engine/entities/command_topics.h"
 #include "runtime/engine/job_outputs.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"
@@ -183,6 +184,38 @@ bool lost_database_is_unnoticed(const struct job *j)
         has_published = has_published || marks[i].made > 0;
     heap_free(marks);
     return j->lost == NULL && !has_published;
+}
+
+// Entities notice a loss by their events, and topics of commands usually have several writers.
+static bool shows_earlier_run(const struct job *j, const struct output_dest *d)
+{
+    struct publisher *p = j->config.publisher;
+
+    if (plan_is_event_topic(j->plan, d->topic) || command_topics_contain(bytes_str(d->topic)))
+        return false;
+    for (int32_t i = 0; i < d->n_partitions; i++)
+        if (p->ops->has_rows(p, &(struct publisher_mark){d->topic, d->id, i, 0, 0}))
+            return true;
+    return false;
+}
+
+void lost_database_warn_if_possible(const struct job *j)
+{
+    const struct outputs *o = &j->run.out;
+
+    // A shard would take the records of the other shards for those of an earlier run.
+    if (j->config.publisher->ops->has_rows == NULL || j->records_in > 0 || j->mode.arg != NULL ||
+        !j->plan->rebuild.mute || plan_is_sharded(j->plan) || !lost_database_is_unnoticed(j))
+        return;
+    for (const struct output_dest *d = o->dests; d < o->dests + o->n_dests; d++) {
+        if (!shows_earlier_run(j, d))
+            continue;
+        trace_job(TRACE_WARN, j->plan->job,
+                  "the job starts without state, but topic %s already has records of a job. If "
+                  "they are its own, its state was lost, and it now publishes them again",
+                  d->topic);
+        return;
+    }
 }
 
 static int write_accepted(void *arg, struct store *s, struct store_commit *c, struct err *e)

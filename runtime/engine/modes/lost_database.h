@@ -64,6 +64,9 @@ bool lost_database_has_recovered(const struct job *j);
 // Tests, between steps, whether the job has published nothing and knows of no earlier database. A
 // job with entities can learn of one from its events, and `leat outbox accept` then ends this.
 bool lost_database_is_unnoticed(const struct job *j);
+// Warns if a job that looks new has an output topic with the records of some job. They do not tell
+// of which, so the job goes on. Call it when the outputs have been claimed.
+void lost_database_warn_if_possible(const struct job *j);
 // Stops looking for the records of rows that the outboxes no longer have. Call it between steps,
 // when no input is left.
 int lost_database_finish(struct job *j, struct err *e) LEAT_CHECKED;

@@ -361,6 +361,22 @@ class OtherLosses(Case):
         self.leat("outbox", "accept", "j", "--reason", "test")
         until("all is published again", lambda: self.outputs() == [1, 3, 1, 3])
 
+    def test_a_job_without_a_position_is_warned_of(self):
+        self.start()
+        self.broker.produce("out", {"total": 0})
+        self.server.terminate()
+        self.server.start()
+        self.send(1)
+        self.expect(0, 1)
+        self.server.terminate()
+        self.server.start().settled("j")
+        self.assertNotIn("already has records of a job", self.server.trace())
+        self.lose()
+        shutil.rmtree(Path(self.server.data, "published"))
+        self.server.start()
+        until("all is published again", lambda: self.outputs() == [0, 1, 1])
+        self.assertIn("topic out already has records of a job", self.server.trace())
+
     def test_a_deployed_job_is_missed_and_recovers(self):
         self.start()
         self.server.terminate()
