@@ -4,10 +4,29 @@
 #include "projections/jobfile_internal.h"
 #include "projections/sinks/sink_queues.h"
 #include "runtime/db/db_query.h"
+#include "runtime/engine/sink_feed.h"
 
-static int has_numbers(struct db *db, struct err *e)
+static int has_table(struct db *db, const char *name, struct err *e)
 {
-    return db_query_exists(db, "SELECT 1 FROM sqlite_schema WHERE name = '_leat_numbers'", NULL, e);
+    return db_query_exists(db, "SELECT 1 FROM sqlite_schema WHERE name = ?1", DB_ARGS(db_str(name)),
+                           e);
+}
+
+// Removes the pending actions of an earlier restore's decision, which a backup may contain.
+static int undo_decision(struct db *db, struct err *e)
+{
+    int rc = has_table(db, "_leat_rulings", e);
+
+    if (rc == 1)
+        rc = db_query_run(db, "DELETE FROM _leat_rulings WHERE who = ?1 AND done_at IS NULL",
+                          DB_ARGS(db_str(RESTORE_WHO)), e);
+    if (rc == 0)
+        rc = has_table(db, "_leat_sink_progress", e);
+    if (rc == 1)
+        rc = db_query_run(
+            db, "UPDATE _leat_sink_progress SET accepts = 0 WHERE accepts & 0xffffffff = ?1",
+            DB_ARGS(db_int(SINK_ACCEPT_RESTORE)), e);
+    return rc;
 }
 
 int restore_mark_write(const char *path, int64_t flags, int64_t *n_paused, struct err *e)
@@ -19,9 +38,11 @@ int restore_mark_write(const char *path, int64_t flags, int64_t *n_paused, struc
     int rc = db_open(&db, path, &(struct db_options){.mode = DB_WRITER}, e);
 
     if (rc == 0)
-        rc = has_numbers(db, e);
+        rc = has_table(db, "_leat_numbers", e);
     if (rc == 1)
         rc = db_query_run(db, sql, DB_ARGS(db_int(flags)), e);
+    if (rc == 0)
+        rc = undo_decision(db, e);
     if (rc == 0)
         rc = sink_queues_pause_restored(db, n_paused, e);
     if (rc == 0)
@@ -55,6 +76,6 @@ void restore_mark_remove_wal(const char *path)
     struct err ignored = {0};
 
     if (db_open(&db, path, &(struct db_options){.mode = DB_WRITER}, &ignored) == 0)
-        (void)!has_numbers(db, &ignored); // the first read opens the WAL
+        (void)!has_table(db, "_leat_numbers", &ignored); // the first read opens the WAL
     db_close(db);
 }

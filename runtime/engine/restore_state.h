@@ -8,14 +8,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define RESTORE_NUMBER "restore"   // the row of _leat_numbers that has the flags below
-#define RESTORE_RULING "(restore)" // the topic of the decision's row in _leat_rulings
+#define RESTORE_NUMBER "restore"            // the row of _leat_numbers that has the flags below
+#define RESTORE_RULING "(restore)"          // the topic of the decision's row in _leat_rulings
+#define RESTORE_WHO "leat restore --finish" // the author of the overrides that a job issues itself
 
 enum {
-    RESTORE_MARKED = 1,      // `leat restore` has written the database
-    RESTORE_WITH_TOPICS = 2, // the topics come from the same backup
-    RESTORE_ACCEPTED = 4,    // the operator has accepted what `leat restore --finish` lists
-    RESTORE_NOT_NEWEST = 8,  // there is a later backup, for which outboxes have released rows
+    RESTORE_MARKED = 1,       // `leat restore` has written the database
+    RESTORE_WITH_TOPICS = 2,  // the topics come from the same backup
+    RESTORE_ACCEPTED = 4,     // the operator has accepted what `leat restore --finish` lists
+    RESTORE_NOT_NEWEST = 8,   // there is a later backup, for which outboxes have released rows
+    RESTORE_NOT_OUTPUTS = 16, // the accepted list had no step for the output topics
 };
 
 struct restore_status {
