@@ -558,7 +558,8 @@ static const struct system_table tables[] = {
         "because an earlier version has done so, until it fires or is set again. "
         "`muted-items:<id>` counts those marks. `other-outputs` is 1 if an earlier version has "
         "published records that this one would not produce. `restore` has the flags of a "
-        "restore from which the job has not recovered yet.")},
+        "restore from which the job has not recovered yet, and `repeats-newest` the latest "
+        "timestamp of the published records that it looks for.")},
     {TABLE("_leat_upgrades", upgrades,
            "The job changes that have been applied to this database, one in each row."),
      .created = CREATED_IF_MISSING},

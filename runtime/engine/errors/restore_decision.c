@@ -16,8 +16,6 @@
 
 enum { MATCH_GRACE_MS = 2000, IDLE_WAIT_MS_MAX = 600000 };
 
-#define WHO "leat restore --finish"
-
 bool restore_loses_input(const struct plan_source *s)
 {
     return s->outbox.table != NULL &&
@@ -50,6 +48,8 @@ int restore_decision_store(struct store *s, struct ruling *r, struct err *e)
     int64_t flags;
     int rc = read_flags(s, &flags, e);
 
+    flags &= ~(int64_t)RESTORE_NOT_OUTPUTS;
+    flags |= bytes_eq_str(r->topic, RULING_ALL_OUTPUTS) ? 0 : RESTORE_NOT_OUTPUTS;
     r->topic = BYTES_LIT(RESTORE_RULING);
     if (rc == 0)
         rc = s->ops->number_put(s, RESTORE_NUMBER, flags | RESTORE_ACCEPTED, e);
@@ -79,7 +79,7 @@ static struct decision override(enum ruling_kind kind, const char *topic, const 
                              .ruling = {.kind = kind,
                                         .topic = bytes_str(topic),
                                         .reason = bytes_str(reason),
-                                        .who = BYTES_LIT(WHO),
+                                        .who = BYTES_LIT(RESTORE_WHO),
                                         .from = RULING_FROM_HERE}};
 }
 
@@ -131,6 +131,12 @@ static bool is_caused_by_restore(const struct job *j, const struct err *why)
             (j->restore.flags != 0 || lost_database_position(j) != NULL));
 }
 
+static bool is_decided(const struct job *j, const struct err *why)
+{
+    return (j->restore.flags & RESTORE_ACCEPTED) &&
+           !(why->tag == ERR_TAG_DATABASE_OLDER && (j->restore.flags & RESTORE_NOT_OUTPUTS));
+}
+
 static void advise(struct err *why)
 {
     static const char advice[] = ". `leat restore --finish` decides this for all jobs at once";
@@ -147,9 +153,9 @@ bool restore_decision_answer(struct job *j, struct err *why)
     bool inputs = why->tag == ERR_TAG_INPUT_AHEAD && !x->has_answered_inputs;
     struct err e = {0};
 
-    if (!(x->flags & RESTORE_ACCEPTED) && is_caused_by_restore(j, why))
+    if (!is_decided(j, why) && is_caused_by_restore(j, why))
         advise(why);
-    if (!(x->flags & RESTORE_ACCEPTED) || !(outputs || inputs) ||
+    if (!is_decided(j, why) || !(outputs || inputs) ||
         (j->mode.muted && lost_database_position(j) == NULL))
         return false;
     int rc = job_abort(j, &e);
@@ -220,7 +226,9 @@ static bool needs_decision(struct job *j)
 static int drop_flags(void *arg, struct store *s, struct store_commit *c, struct err *e)
 {
     (void)arg, (void)c;
-    return s->ops->number_drop(s, RESTORE_NUMBER, e);
+    int rc = s->ops->number_drop(s, REPEATS_NEWEST, e);
+
+    return rc == 0 ? s->ops->number_drop(s, RESTORE_NUMBER, e) : rc;
 }
 
 int restore_decision_turn(struct job *j, int64_t *wait_ms, struct err *e)
@@ -256,7 +264,7 @@ void restore_decision_report(const struct job *j, struct job_status *s)
                                          .outputs_fit = j->ready && j->claim.repeats == 0,
                                          .published = j->claim.surplus};
     s->restore.causes_stop =
-        j->state == JOB_STOPPED && !(j->restore.flags & RESTORE_ACCEPTED) &&
+        j->state == JOB_STOPPED && !is_decided(j, &j->why) &&
         (is_caused_by_restore(j, &j->why) ||
          (j->why.tag == ERR_TAG_OUTPUT_MISMATCH && j->ready && j->claim.repeats > 0));
 }

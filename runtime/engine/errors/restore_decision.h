@@ -18,6 +18,7 @@
 //   1. Only errors with the tags of a restore are answered. Any other stops the job as usual.
 //   2. Each kind of error is answered once for each decision and opening of the job.
 //   3. The flags end with the recovery, so the decision does not cover a later failure.
+//   4. The outputs are answered only if the list had them, and a later restore undoes the decision.
 #ifndef LEAT_ENGINE_ERRORS_RESTORE_DECISION_H
 #define LEAT_ENGINE_ERRORS_RESTORE_DECISION_H
 
@@ -48,7 +49,7 @@ enum restore_outputs restore_outputs_of(const struct plan *p, bool external);
 // Tests whether the source removes what it has read, so that a restored job cannot read it again.
 bool restore_loses_input(const struct plan_source *s);
 
-// Stores the decision. Needs an open step.
+// Stores the decision, which covers the outputs if its topic is RULING_ALL_OUTPUTS. Needs a step.
 int restore_decision_store(struct store *s, struct ruling *r, struct err *e) LEAT_CHECKED;
 // Returns 1 if the database has the decision, 0 if not, or an error.
 int restore_decision_is_stored(struct store *s, struct err *e) LEAT_CHECKED;

@@ -225,6 +225,14 @@ static bool needs_candidates(const struct attempt *a, const struct outputs *o, c
            o->dests[dest].kinds == 0;
 }
 
+static int write_newest(void *arg, struct store *s, struct store_commit *c, struct err *e)
+{
+    const struct readback *r = arg;
+
+    (void)c;
+    return s->ops->number_put(s, REPEATS_NEWEST, r->newest, e);
+}
+
 static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
 {
     struct fencing *c = a->claim;
@@ -257,7 +265,8 @@ static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
         trace_job(TRACE_WARN, plan_instance(a->job->plan),
                   "as decided, records may repeat: its topics have deleted %lld of them",
                   (long long)c->readback.n_gone);
-    return 0;
+    struct job_transaction t = {.now = a->job->now, .write = write_newest, .arg = &c->readback};
+    return decided && c->readback.n_found > 0 ? job_transact(a->job->job, &t, e) : 0;
 }
 
 static int align(struct attempt *a, struct err *e)

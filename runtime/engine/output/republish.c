@@ -79,6 +79,7 @@ static int note_batch(struct readback *r, const struct surplus *s, struct bytes 
         ARRAY_RESERVE(r->found, r->found_cap, i + 1);
         r->found[i] =
             repeat_of(r->plan, s->there.topic, s->there.partition, record.key, record.value);
+        r->newest = max_i64(r->newest, record.timestamp);
         if (r->n_seen == 1)
             r->has_seen_older = record.timestamp <= r->candidates_after;
         if (r->wants_candidates && record.timestamp > r->candidates_after)
@@ -199,6 +200,9 @@ struct withholding {
     int64_t left;
     bool is_decided;     // whether the operator has accepted `leat restore --finish`
     int64_t n_differing; // the keys that are published again, as the operator has decided
+    int64_t newest;      // REPEATS_NEWEST
+    int64_t n_later;     // the withheld records with a later timestamp
+    char later[200];     // the cause of the first of those
 };
 
 // Strikes the record out, and its candidate. Returns what store_ops.repeat_strike does.
@@ -228,6 +232,9 @@ static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
         rc = struck != 0 ? struck : rc;
     }
     w->left -= rc == 1;
+    if (rc == 1 && row->time > w->newest && !plan_is_reply_topic(w->plan, topic) &&
+        w->n_later++ == 0)
+        (void)snprintf(w->later, sizeof w->later, "%.*s", BYTES_FMT(row->cause));
     if (rc != LEAT_EFORK)
         return rc;
     w->n_differing += w->is_decided;
@@ -244,10 +251,12 @@ static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
 int republish_withhold(struct outputs *o, struct store *s, const struct plan *p, int64_t *left,
                        struct err *e)
 {
-    struct withholding w = {.store = s, .plan = p};
+    struct withholding w = {.store = s, .plan = p, .newest = INT64_MAX};
     int rc = restore_decision_is_stored(s, e);
 
     w.is_decided = rc == 1;
+    if (w.is_decided)
+        rc = s->ops->number_get(s, REPEATS_NEWEST, &w.newest, e);
     if (rc >= 0)
         rc = s->ops->number_get(s, REPEATS_LEFT, &w.left, e);
     if (rc < 0)
@@ -261,6 +270,11 @@ int republish_withhold(struct outputs *o, struct store *s, const struct plan *p,
                   "as decided, records may repeat: %lld key%s got other values than before the "
                   "restore",
                   COUNTED(w.n_differing));
+    if (rc == 0 && w.n_later > 0)
+        trace_job(TRACE_WARN, plan_instance(p),
+                  "new records may be missing: it has withheld %lld record%s with the key and "
+                  "value of a published one, but a later timestamp. The first was caused by %s",
+                  COUNTED(w.n_later), w.later);
     if (rc == 0 && (rc = failpoint("after_withholding")) != 0)
         err_set(e, rc, "failpoint after_withholding");
     return rc == 0 ? s->ops->number_put(s, REPEATS_LEFT, w.left, e) : rc;

@@ -13,7 +13,9 @@
 // After `leat restore --finish`, a difference stops nothing: that record and the later ones of its
 // key are published. And since an external cluster does not tell who has written a record, all
 // records that are newer than the database become candidates. A candidate must also have the same
-// timestamp, and no more records are withheld than the job has published.
+// timestamp, and no more records are withheld than the job has published. A withheld record that
+// is later than all published ones may be a new one, or have its time from the clock: the job
+// warns.
 //
 // In a reply topic of the plan, a sink's reply is recognized by its delivery's id alone.
 //
@@ -23,6 +25,9 @@
 #define LEAT_ENGINE_OUTPUT_REPUBLISH_H
 
 #include "runtime/engine/output/outputs.h"
+
+// The row of _leat_numbers with readback.newest, from a decided match to the end of the restore.
+#define REPEATS_NEWEST "repeats-newest"
 
 // The records of an output partition, from `known` to `there.made`, that a restored database lacks.
 struct surplus {
@@ -38,6 +43,7 @@ struct readback {
     int64_t producer_id;
     bool takes_rest; // records that a topic no longer has are counted in n_gone, and are no error
     int64_t n_gone;
+    int64_t newest; // the latest timestamp of the records that have been read
     struct repeat *found;
     size_t n_found, found_cap;
     // If `wants_candidates` is set, the partition's records with a later timestamp are candidates.

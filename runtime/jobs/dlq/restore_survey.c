@@ -117,7 +117,8 @@ static void describe_restored(const struct walk *w, struct step *step)
             w->arena,
             "The %s published after the backup will not be published again, unless a key gets "
             "other values this time, its topic has deleted records, or a result comes only after "
-            "the job has caught up%s",
+            "the job has caught up%s. Until then, a new record is withheld if it equals a "
+            "published one that the job does not produce again",
             records,
             w->s->external ? ". If others have written to their topic since, their timestamps must "
                              "be equal too"
@@ -188,7 +189,8 @@ static void survey_input(struct walk *w, const struct plan_source *in)
                        "tables and state";
     } else if (is_kept && in->postgres.address != NULL) {
         step.effect = EFFECT_NONE;
-        step.message = "The outbox has kept the rows since the newest backup, and they are read";
+        step.message = "The outbox has kept the rows since this backup, unless a later one went "
+                       "to another directory, and they are read";
     } else {
         return;
     }
@@ -297,19 +299,21 @@ int restore_survey_run(struct restore_survey *s, struct arena *a, struct err *e)
     if (rc != 0)
         return rc;
     s->decisions = arena_alloc(a, (sinks.n + 1) * sizeof *s->decisions);
-    s->is_recovering = w.job.flags & RESTORE_ACCEPTED;
+    s->is_recovering = (w.job.flags & RESTORE_ACCEPTED) &&
+                       !(w.job.causes_stop && (w.job.flags & RESTORE_NOT_OUTPUTS));
     w.is_behind =
         !s->is_recovering && (w.job.flags != 0 || w.job.is_lost || w.job.causes_stop ||
                               (status != NULL && status->reason == JOB_REASON_REPEATS_LEFT));
     if (w.is_behind)
         survey_outputs(&w);
+    bool has_outputs = s->steps.n > 0;
     for (int i = 0; i < s->plan->n_nodes && w.is_behind; i++)
         if (s->plan->nodes[i].kind == NODE_SOURCE)
             survey_input(&w, &s->plan->nodes[i].source);
     for (size_t i = 0; i < sinks.n; i++)
         survey_sink(&w, &sinks.items[i]);
     if (w.is_behind && s->steps.n > 0)
-        add_decision(&w, RULING_ACCEPT, RESTORE_RULING);
+        add_decision(&w, RULING_ACCEPT, has_outputs ? RULING_ALL_OUTPUTS : RESTORE_RULING);
     if (status != NULL && status->state == JOB_STOPPED && !w.job.causes_stop)
         add_other(&w, NULL, status->why);
     return 0;

@@ -6,6 +6,7 @@ import json
 import shutil
 import sqlite3
 import sys
+import time
 import unittest
 from collections.abc import Callable, Iterable
 from contextlib import closing
@@ -250,6 +251,34 @@ class OtherCauses(Service):
         self.write(LATER)
         self.assertEqual(sorted(self.observers()["copy"]()), [*range(1, 13), 60])
         self.assertIn("records may repeat: 1 key got other values", self.server.trace())
+
+    def test_a_backup_does_not_carry_the_decision(self) -> None:
+        self.command("restore", self.backups, "--job", "books", *ACCEPT)
+        self.command("backup", self.backups)
+        self.command("restore", self.backups, "--job", "books")
+        self.server.start()
+        self.sink_waits("leat restore --finish")
+        self.assertEqual(len(self.observers()["books plain"]()), len([*BEFORE, *AFTER]))
+
+    def test_outputs_that_were_not_listed_need_another_decision(self) -> None:
+        self.server.file("books.lua", files(["books"])["books.lua"] + ' s:to "copy.out"')
+        self.server.start().produce("in", {"n": 9})
+        until(self.server.trace, lambda: self.observers()["copy"]().count(9) == 2)
+        self.command("backup", self.backups)
+        self.server.terminate()
+        self.assertNotIn("outputs", [s["on"] for s in self.restore_all(*ACCEPT)["steps"]])
+        with closing(sqlite3.connect(self.server.data + "/jobs/books/1.db")) as db, db:
+            db.execute("update _leat_relay set next_seq = 0, published_seq = -1")
+        self.server.start().wait_job("books", lambda j: j["reason"] == "database-older")
+        self.assertIn(("books", "outputs", "may-repeat"), effects(self.accept()))
+        self.server.wait_job("books", lambda j: j["state"] == "running")
+
+    def test_a_new_record_that_is_taken_for_a_published_one_is_reported(self) -> None:
+        self.command("restore", self.backups, "--job", "copy")
+        self.edit_copy(f':where "n ~= 6 or $time >= {time.time_ns() // 10**6}"')
+        self.server.start().produce("in", {"n": 6}, key="n")
+        self.accept()
+        until(self.server.trace, lambda: "it has withheld 1 record with" in self.server.trace())
 
     def test_lost_databases(self) -> None:
         shutil.rmtree(self.server.data + "/jobs")
