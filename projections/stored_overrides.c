@@ -349,8 +349,9 @@ static int align(struct jobfile *jf, const struct outbox_alignment *to, struct e
     if (rc == 0)
         rc = db_query_run(jf->db,
                           "REPLACE INTO _leat_numbers SELECT '" REPEATS_LEFT
-                          "', count(*) - ?1 FROM _leat_repeats",
-                          DB_ARGS(db_int((int64_t)to->n_candidates)), e);
+                          "', min(count(*), ?1 + coalesce((SELECT value FROM _leat_numbers"
+                          " WHERE name = '" REPEATS_LEFT "'), 0)) FROM _leat_repeats",
+                          DB_ARGS(db_int((int64_t)(to->n_repeats - to->n_candidates))), e);
     return rc == 0 ? put_aligned(jf, to, e) : rc;
 }
 

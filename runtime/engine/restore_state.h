@@ -23,7 +23,7 @@ enum {
 struct restore_status {
     int64_t flags;       // the stored flags; 0 without the row
     bool is_lost;        // the database replaces a lost one, and has not recovered yet
-    bool lacks_position; // it cannot recover, because the published position is unreadable
+    bool lacks_position; // it cannot recover, because it has no published position that fits
     bool outputs_fit;    // the job publishes, and looks for no published records
     bool causes_stop;    // the job has stopped for a reason that the decision would resolve
     int64_t published;   // the published records that the database lacks; 0: not known

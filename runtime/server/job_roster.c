@@ -205,8 +205,8 @@ static bool runs_without_file(const struct server *s, const char *name, const ch
              access(arena_printf(a, PATH_JOB_SUBMITTED, data_dir, instance), F_OK) != 0));
 }
 
-// Names the jobs that have run here, and have neither a file nor a directory. The code of a job
-// that `leat deploy` has sent was in that directory.
+// Names the jobs that have run here, and have lost their directory. The code that `leat deploy` has
+// sent was in it, so such a job runs its file, or not at all.
 static void warn_of_lost_jobs(struct server *s, struct arena *a)
 {
     const char *data_dir = s->config.data_dir, **name;
@@ -216,12 +216,19 @@ static void warn_of_lost_jobs(struct server *s, struct arena *a)
         return;
     }
     for (; *name != NULL; name++) {
-        if (job_roster_find(s, *name) == NULL &&
-            access(arena_printf(a, PATH_JOB, data_dir, *name), F_OK) != 0) {
+        if (access(arena_printf(a, PATH_JOB, data_dir, *name), F_OK) == 0) {
+            continue;
+        }
+        if (job_roster_find(s, *name) == NULL) {
             trace_job(TRACE_WARN, *name,
                       "the job has run here, but " PATH_JOB " is gone, so it does not run: restore "
                       "it, or deploy its last code again. If it was removed on purpose, also "
                       "delete its files in editions/ and published/",
+                      data_dir, *name);
+        } else if (!replication_options_include(&s->config.replication, *name)) {
+            trace_job(TRACE_WARN, *name,
+                      "the job has run here, but " PATH_JOB " is gone, so it starts with its file. "
+                      "If `leat deploy` had sent other code, deploy that again",
                       data_dir, *name);
         }
     }

@@ -47,6 +47,7 @@ struct job_entities {
     bool has_warned;     // whether the restoring has been logged
     bool noted_untyped;  // whether the events without type tags have been warned of
     bool noted_no_ids;   // likewise for those without ids
+    bool is_unplaced;    // the job has stopped under invariant 6
     bool is_unnoticed;   // lost_database_is_unnoticed, while the first events are awaited
     bool time_lags;      // whether decided events have yet to move the watermark
     int64_t sequence;    // the number in the header of the event that is being read, or -1
@@ -263,6 +264,7 @@ int job_entities_bound(struct job *j, struct err *e)
     int64_t end = x->caught_up ? x->events->stable : input_end(x->events);
     x->caught_up = x->events->next >= end || (x->caught_up && x->now.log.ahead > 0);
     d->mode = x->caught_up ? DECIDER_DECIDES : DECIDER_WAITS;
+    x->is_unplaced = false;
     x->is_unnoticed = !x->caught_up && x->now.log.sequence == 0 && lost_database_is_unnoticed(j);
     if (x->now.sent_until != 0)
         finish_loss(j);
@@ -365,9 +367,14 @@ static const char *repeated_topic(const struct plan *p)
     return NULL;
 }
 
+bool job_entities_is_unplaced(const struct job_entities *x)
+{
+    return x->is_unplaced;
+}
+
 static int stop_at_loss(struct job *j, const char *topic)
 {
-    j->stop_after = true;
+    j->stop_after = j->entities->is_unplaced = true;
     (void)err_set_tagged(&j->stop_err, LEAT_ESTOPPED, ERR_TAG_DATABASE_OLDER,
                          "the job database is lost, and no published position shows what the job "
                          "has sent to topic %s. Restore the job from a backup. Otherwise `leat "

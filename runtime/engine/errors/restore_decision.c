@@ -8,6 +8,7 @@
 #include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/trace.h"
+#include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/modes/lost_database.h"
@@ -25,14 +26,22 @@ bool restore_loses_input(const struct plan_source *s)
 
 enum restore_outputs restore_outputs_of(const struct plan *p, bool external)
 {
+    bool loses = false, is_captured = false;
+
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
-        if (n->kind == NODE_SOURCE && restore_loses_input(&n->source))
-            return RESTORE_NO_INPUT;
-        if (n->kind == NODE_SOURCE && n->source.postgres.address != NULL &&
-            n->source.outbox.table == NULL)
-            return RESTORE_SNAPSHOT;
+        if (n->kind != NODE_SOURCE)
+            continue;
+        loses = loses || restore_loses_input(&n->source);
+        is_captured =
+            is_captured || (n->source.postgres.address != NULL && n->source.outbox.table == NULL);
     }
-    return external && p->shard.count > 1 ? RESTORE_SHARDS : RESTORE_MATCH;
+    if (is_captured)
+        return RESTORE_SNAPSHOT;
+    if (loses && !republish_knows_rows(p))
+        return RESTORE_NO_INPUT;
+    if (external && p->shard.count > 1)
+        return RESTORE_SHARDS;
+    return loses ? RESTORE_ROWS : RESTORE_MATCH;
 }
 
 static int read_flags(struct store *s, int64_t *flags, struct err *e)
@@ -87,15 +96,15 @@ static bool lacks_position(const struct job *j)
 {
     const struct published_position *lost = lost_database_position(j);
 
-    return lost != NULL && lost->producer_id != j->store->producer_id;
+    return lost != NULL ? lost->producer_id != j->store->producer_id
+                        : j->entities != NULL && job_entities_is_unplaced(j->entities);
 }
 
 static int answer_outputs(struct job *j, struct err *e)
 {
     bool external = j->config.publisher->ops->claim != NULL;
-    bool matches = lost_database_position(j) != NULL
-                       ? !lacks_position(j)
-                       : restore_outputs_of(j->plan, external) == RESTORE_MATCH;
+    bool matches = !lacks_position(j) && (lost_database_position(j) != NULL ||
+                                          restore_outputs_of(j->plan, external) <= RESTORE_ROWS);
     struct decision d = override(matches ? RULING_MATCH : RULING_ACCEPT, RULING_ALL_OUTPUTS,
                                  "the job database is older than its outputs");
 
@@ -199,7 +208,11 @@ static int end_matching(struct job *j, int64_t *wait_ms, struct err *e)
     if (rc < 0)
         return rc;
     (void)snprintf(reason, sizeof reason, "%lld published record%s had no match", COUNTED(left));
-    trace_job(TRACE_WARN, plan_instance(j->plan), "as decided, records may repeat: %s", reason);
+    // A relay's remaining records are those of deleted rows. Only if values were compared too, as
+    // for PostgreSQL, can one of them have been published again.
+    bool by_row = restore_outputs_of(j->plan, false) == RESTORE_ROWS;
+    if (!by_row || republish_reads_history(j->plan))
+        trace_job(TRACE_WARN, plan_instance(j->plan), "as decided, records may repeat: %s", reason);
     struct decision d = override(RULING_ACCEPT, RULING_ALL_OUTPUTS, reason);
     *wait_ms = 0;
     return job_decide(j, &d, 1, j->now, e);
@@ -258,11 +271,12 @@ int restore_decision_turn(struct job *j, int64_t *wait_ms, struct err *e)
 
 void restore_decision_report(const struct job *j, struct job_status *s)
 {
-    s->restore = (struct restore_status){.flags = j->restore.flags,
-                                         .is_lost = lost_database_position(j) != NULL,
-                                         .lacks_position = lacks_position(j),
-                                         .outputs_fit = j->ready && j->claim.repeats == 0,
-                                         .published = j->claim.surplus};
+    s->restore =
+        (struct restore_status){.flags = j->restore.flags,
+                                .is_lost = lost_database_position(j) != NULL || lacks_position(j),
+                                .lacks_position = lacks_position(j),
+                                .outputs_fit = j->ready && j->claim.repeats == 0,
+                                .published = j->claim.surplus};
     s->restore.causes_stop =
         j->state == JOB_STOPPED && !is_decided(j, &j->why) &&
         (is_caused_by_restore(j, &j->why) ||

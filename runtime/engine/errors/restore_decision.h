@@ -39,6 +39,7 @@ struct restore_decision {
 // What happens to the records that a job has published after its backup.
 enum restore_outputs {
     RESTORE_MATCH,
+    RESTORE_ROWS, // they are matched by the ids of their rows, some of which an outbox has removed
     // For these reasons they are published again:
     RESTORE_SHARDS,   // an external cluster does not tell which shard has written a record
     RESTORE_SNAPSHOT, // a new snapshot of a table does not repeat its changes

@@ -354,8 +354,8 @@ static void add_output_doubts(const struct job *j, struct buf *out)
                    COUNTED(x->missing));
     // An external cluster does not tell who has produced a record.
     if (is_external(j) && j->claim.repeats > 0 && !republish_reads_history(j->plan))
-        buf_printf(add_doubt(out), "its last %lld record%s may repeat if others write its topics",
-                   COUNTED(j->claim.repeats));
+        buf_printf(add_doubt(out), "its last %lld record%s may repeat if others write its topics%s",
+                   COUNTED(j->claim.repeats), x->by_row != 0 ? "" : " and timestamps change");
     if (plan_has_sinks(j->plan) && j->plan->version > 1)
         buf_printf(add_doubt(out), "deliveries that earlier versions made differently get new ids");
     if (x->position.parked > 0)

@@ -6,6 +6,7 @@
 #include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/trace.h"
+#include "runtime/engine/entities/command_topics.h"
 #include "runtime/engine/errors/restore_decision.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/modes/lost_database.h"
@@ -13,6 +14,10 @@
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
+
+// Commands are candidates for this much longer, since a saga may have been behind in a partition.
+// Other records are not: an older one could be taken for a new one that equals it.
+enum { COMMAND_DISORDER_MS = 60 * 1000 };
 
 struct closing {
     int64_t id;
@@ -215,7 +220,18 @@ static int note_newest(void *arg, const struct store_offset *o)
 {
     int64_t *newest = arg;
 
-    *newest = max_i64(*newest, max_i64(o->last_time, o->read_at));
+    *newest = max_i64(*newest, min_i64(o->last_time, o->read_at));
+    return 0;
+}
+
+// Gives the time of the newest input record that the database or the lost one's position has.
+static int newest_input(const struct attempt *a, int64_t *newest, struct err *e)
+{
+    *newest = INT64_MIN + COMMAND_DISORDER_MS;
+    if (a->lost == NULL)
+        return a->job->store->ops->offsets(a->job->store, note_newest, newest, e);
+    for (size_t i = 0; i < a->lost->n_offsets; i++)
+        (void)note_newest(newest, &a->lost->offsets[i]);
     return 0;
 }
 
@@ -225,7 +241,7 @@ static bool needs_candidates(const struct attempt *a, const struct outputs *o, c
 {
     int dest = outputs_dest(o, topic);
 
-    return a->publisher->ops->claim != NULL && a->lost == NULL && dest >= 0 &&
+    return a->publisher->ops->claim != NULL && !a->claim->readback.by_row && dest >= 0 &&
            o->dests[dest].kinds == 0;
 }
 
@@ -244,20 +260,22 @@ static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
     c->readback.plan = a->job->plan;
     c->readback.source = a->job->source;
     c->readback.producer_id = a->job->store->producer_id;
-    c->readback.by_row = a->lost != NULL && republish_knows_rows(a->job->plan);
+    int64_t newest = 0;
     int decided = restore_decision_is_stored(a->job->store, e);
-    c->readback.candidates_after = INT64_MIN;
-    int read = decided == 1 ? a->job->store->ops->offsets(a->job->store, note_newest,
-                                                          &c->readback.candidates_after, e)
-                            : decided;
+    int read = decided >= 0 ? newest_input(a, &newest, e) : decided;
     if (read < 0)
         return read;
+    c->readback.by_row = a->lost != NULL ? republish_knows_rows(a->job->plan)
+                                         : restore_outputs_of(a->job->plan, false) == RESTORE_ROWS;
     c->readback.takes_rest = a->lost != NULL || decided;
+    c->readback.also_by_value = !c->readback.takes_rest;
     for (; c->n_read < c->n_mismatches; c->n_read++) {
         struct err why = {0};
         const struct surplus *s = &c->mismatches[c->n_read];
 
-        c->readback.wants_candidates = decided && needs_candidates(a, o, s->there.topic);
+        c->readback.wants_candidates = needs_candidates(a, o, s->there.topic);
+        c->readback.candidates_from =
+            newest - (command_topics_contain(bytes_str(s->there.topic)) ? COMMAND_DISORDER_MS : 0);
         int rc = is_reproduced(a, o, s) ? readback_add(&c->readback, s, &why) : 0;
 
         if (rc != 0)
@@ -268,10 +286,10 @@ static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
     }
     if (a->lost == NULL && c->readback.n_gone > 0)
         trace_job(TRACE_WARN, plan_instance(a->job->plan),
-                  "as decided, records may repeat: its topics have deleted %lld of them",
-                  (long long)c->readback.n_gone);
+                  "as decided, records may repeat: its topics have deleted %lld of them%s",
+                  (long long)c->readback.n_gone, c->readback.by_row ? ", or they have no id" : "");
     struct job_transaction t = {.now = a->job->now, .write = write_newest, .arg = &c->readback};
-    return decided && c->readback.n_found > 0 ? job_transact(a->job->job, &t, e) : 0;
+    return c->readback.n_found > 0 ? job_transact(a->job->job, &t, e) : 0;
 }
 
 static int align(struct attempt *a, struct err *e)

@@ -76,9 +76,10 @@ static struct repeat repeat_of_row(bool has_history, const char *topic,
     return (struct repeat){0};
 }
 
+// A candidate has a key of its own, so that another producer's record does not count as differing.
 static struct repeat candidate_of(struct repeat r, int64_t time)
 {
-    return (struct repeat){r.key,
+    return (struct repeat){~r.key,
                            (int64_t)bytes_hash(bytes_of(&time, sizeof time), (uint64_t)r.value)};
 }
 
@@ -116,13 +117,15 @@ static int note_batch(struct readback *r, const struct surplus *s, struct bytes 
             continue;
         size_t i = r->n_found + (size_t)(r->n_seen++ % wanted(s));
         ARRAY_RESERVE(r->found, r->found_cap, i + 1);
-        r->found[i] = by_row ? repeat_of_row(has_history, s->there.topic, &record, a)
-                             : repeat_of(r->plan, s->there.topic, s->there.partition, record.key,
-                                         record.value);
+        r->found[i] =
+            by_row ? repeat_of_row(has_history, s->there.topic, &record, a) : (struct repeat){0};
+        if (r->found[i].key == 0 && (!by_row || r->also_by_value))
+            r->found[i] =
+                repeat_of(r->plan, s->there.topic, s->there.partition, record.key, record.value);
         r->newest = max_i64(r->newest, record.timestamp);
         if (r->n_seen == 1)
-            r->has_seen_older = record.timestamp <= r->candidates_after;
-        if (r->wants_candidates && record.timestamp > r->candidates_after)
+            r->has_seen_older = record.timestamp < r->candidates_from;
+        if (r->wants_candidates && record.timestamp >= r->candidates_from)
             ARRAY_PUSH(r->candidates, r->n_candidates, r->candidates_cap,
                        candidate_of(r->found[i], record.timestamp));
     }
@@ -265,12 +268,19 @@ static int strike_row(struct withholding *w, const struct outbox_row *row, struc
 static int strike(struct withholding *w, struct repeat r, int64_t time, struct err *e)
 {
     struct store *s = w->store;
-    int exact = w->is_decided ? s->ops->repeat_strike(s, candidate_of(r, time), e) : 0;
+    int exact = s->ops->repeat_strike(s, candidate_of(r, time), e);
 
     if (exact < 0 && exact != LEAT_EFORK)
         return exact;
     int rc = s->ops->repeat_strike(s, r, e);
     return exact == 1 && (rc == 0 || rc == LEAT_EFORK) ? 1 : rc;
+}
+
+static int forget_key(struct store *s, int64_t key, struct err *e)
+{
+    int rc = s->ops->repeat_forget(s, &key, e);
+
+    return rc == 0 ? s->ops->repeat_forget(s, &(int64_t){~key}, e) : rc;
 }
 
 static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
@@ -280,6 +290,7 @@ static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
     struct repeat repeat = repeat_of(w->plan, topic, row->partition, row->key, row->value);
     struct bytes id = delivery_reply_id(row->value);
     int rc = w->knows_rows ? strike_row(w, row, e) : 0;
+    bool is_by_row = rc == 1;
 
     if (rc == 0 && w->left > 0)
         rc = strike(w, repeat, row->time, e);
@@ -290,14 +301,14 @@ static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
         rc = struck != 0 ? struck : rc;
     }
     w->left -= rc == 1;
-    if (rc == 1 && row->time > w->newest && !plan_is_reply_topic(w->plan, topic) &&
+    if (rc == 1 && !is_by_row && row->time > w->newest && !plan_is_reply_topic(w->plan, topic) &&
         w->n_later++ == 0)
         (void)snprintf(w->later, sizeof w->later, "%.*s", BYTES_FMT(row->cause));
     if (rc != LEAT_EFORK)
         return rc;
     w->n_differing += w->is_decided;
     if (w->is_decided)
-        return w->store->ops->repeat_forget(w->store, &repeat.key, e);
+        return forget_key(w->store, repeat.key, e);
     return err_set_tagged(
         e, LEAT_ESTOPPED, ERR_TAG_OUTPUT_MISMATCH,
         "output %s: the record caused by %.*s differs from those that the job published "
@@ -317,7 +328,7 @@ int republish_withhold(struct outputs *o, struct store *s, const struct plan *p,
     int rc = restore_decision_is_stored(s, e);
 
     w.is_decided = rc == 1;
-    if (w.is_decided)
+    if (rc >= 0)
         rc = s->ops->number_get(s, REPEATS_NEWEST, &w.newest, e);
     if (rc >= 0)
         rc = s->ops->number_get(s, REPEATS_LEFT, &w.left, e);
@@ -326,7 +337,7 @@ int republish_withhold(struct outputs *o, struct store *s, const struct plan *p,
     *left = w.left;
     rc = outputs_sift(o, is_repeat, &w, e);
     arena_deinit(&w.arena);
-    if (rc == 0 && w.is_decided && w.left <= 0)
+    if (rc == 0 && w.left <= 0)
         rc = s->ops->repeat_forget(s, NULL, e);
     if (rc == 0 && w.n_differing > 0)
         trace_job(TRACE_WARN, plan_instance(p),

@@ -11,17 +11,18 @@
 //   has another key                                    published
 //
 // After `leat restore --finish`, a difference stops nothing: that record and the later ones of its
-// key are published. And since an external cluster does not tell who has written a record, all
-// records that are newer than the database become candidates. A candidate must also have the same
-// timestamp, and no more records are withheld than the job has published. A withheld record that
-// is later than all published ones may be a new one, or have its time from the clock: the job
-// warns.
+// key are published.
+//
+// An external cluster does not tell who has written a record, so all records that are newer than
+// the database become candidates. A candidate must also have the same timestamp, and no more
+// records are withheld than the job has published. A withheld record that is later than all
+// published ones may be a new one, or have its time from the clock: the job warns.
 //
 // In a reply topic of the plan, a sink's reply is recognized by its delivery's id alone.
 //
-// After a lost database, a job without input topics produces again only the records of the rows
-// that its outboxes still have, so the above would stop it. It recognizes those records by their
-// header `id`, which is the row's, and publishes all others.
+// A job without input topics produces again only the records of the rows that its outboxes still
+// have, so the above would stop it. It recognizes those records by their header `id`, which is the
+// row's, and publishes all others.
 //
 // Skipping a number of records would not be enough: the second run may merge partitions in another
 // order, and new input may be interleaved with the old.
@@ -30,7 +31,7 @@
 
 #include "runtime/engine/output/outputs.h"
 
-// The row of _leat_numbers with readback.newest, from a decided match to the end of the restore.
+// The row of _leat_numbers with readback.newest of the last matching.
 #define REPEATS_NEWEST "repeats-newest"
 
 // The records of an output partition, from `known` to `there.made`, that a restored database lacks.
@@ -47,13 +48,14 @@ struct readback {
     int64_t producer_id;
     bool takes_rest; // records that a topic no longer has are counted in n_gone, and are no error
     bool by_row;     // records are recognized by their rows; those without an id count as gone
+    bool also_by_value; // with by_row: those without an id are recognized as in any other job
     int64_t n_gone;
     int64_t newest; // the latest timestamp of the records that have been read
     struct repeat *found;
     size_t n_found, found_cap;
-    // If `wants_candidates` is set, the partition's records with a later timestamp are candidates.
+    // If `wants_candidates` is set, the partition's records from this timestamp on are candidates.
     bool wants_candidates;
-    int64_t candidates_after;
+    int64_t candidates_from;
     struct repeat *candidates;
     size_t n_candidates, candidates_cap;
     size_t n_earlier_candidates; // those of the partitions that have been read

@@ -13,6 +13,7 @@
 #include "runtime/datadir/datadir.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/engine/errors/restore_decision.h"
+#include "runtime/engine/output/republish.h"
 #include "runtime/jobs/hosted_job.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
@@ -110,9 +111,18 @@ static void describe_restored(const struct walk *w, struct step *step)
                               ? arena_printf(w->arena, "%lld record%s", COUNTED(step->records))
                               : "records";
 
-    step->action = how == RESTORE_MATCH ? "match" : "accept";
-    step->effect = how == RESTORE_MATCH ? EFFECT_MAY_REPEAT : EFFECT_REPEATS;
-    if (how == RESTORE_MATCH)
+    step->action = how <= RESTORE_ROWS ? "match" : "accept";
+    step->effect = how <= RESTORE_ROWS ? EFFECT_MAY_REPEAT : EFFECT_REPEATS;
+    if (how == RESTORE_ROWS)
+        step->message = arena_printf(
+            w->arena,
+            "The %s published after the backup will not be published again, unless they lack their "
+            "row's id%s, or %s. A new row is withheld if it reuses the id and key of one of them "
+            "before the job has caught up",
+            records, republish_reads_history(w->s->plan) ? " or get other values" : "",
+            w->s->external ? "others have written to their topic since"
+                           : "their topic has deleted them");
+    else if (how == RESTORE_MATCH)
         step->message = arena_printf(
             w->arena,
             "The %s published after the backup will not be published again, unless a key gets "
