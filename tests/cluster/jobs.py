@@ -502,7 +502,8 @@ class Deploying(ClusterJobCase):
         leader = self.cluster.start().leader()
         leader.wait_job("sums", lambda job: job["reason"] == "database-older")
         self.assertEqual(len(leader.consume("out")), 1)
-        leat("outbox", "accept", "sums", "--reason", "test", "--data", leader.data)
+        done = leat("restore", "--finish", "--accept", "--reason", "test", "--data", leader.data)
+        self.assertIn("sums, outputs (repeats)", done.out)
         self.until("the output is published again", lambda: len(leader.consume("out")) == 2)
 
 

@@ -18,7 +18,11 @@ from tests.support.server import Result
 # Advice that has been followed this often in one episode does not work.
 TRIES_MAX = 3
 # The words by which leat announces that a job's topics may get records a second time.
-REPEATS = r"may repeat|may create duplicates|(publishes [\w ]+|published) again"
+# The services' records keep their timestamps, so a warning about those does not apply.
+REPEATS = (
+    r"may repeat(?! if [\w ]+ timestamps change)"
+    r"|may create duplicates|(publishes [\w ]+|published) again"
+)
 
 
 class Operator:

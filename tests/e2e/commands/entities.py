@@ -337,6 +337,17 @@ class Sagas(Case):
         self.assertEqual(self.charges_after_a_loss(lose=lose_and_accept),
                          [list("aabb"), list("aaaabb")])
 
+    def test_without_a_position_a_restore_is_finished_by_publishing_again(self):
+        def lose_and_finish(_):
+            self.lose_position()
+            self.server.wait_job("bank", lambda job: job["state"] == "stopped")
+            done = leat("restore", "--finish", "--accept", "--reason", "test", "--data",
+                        self.server.data)
+            self.assertIn("bank, outputs (repeats)", done.out)
+
+        self.assertEqual(self.charges_after_a_loss(lose=lose_and_finish),
+                         [list("aabb"), list("aaaabb")])
+
     def test_publishing_everything_again_sends_no_command_again(self):
         def lose_and_accept(_):
             self.server.file("bank.lua", SAGA.replace("+ 20", "+ 19"))

@@ -516,6 +516,21 @@ class LostInSqlite(unittest.TestCase):
         self.expect("abc")
         self.server.wait_job("relay", lambda job: job["lag"] == 0 and not job["why"])
 
+    def test_a_restored_relay_does_not_repeat_undeleted_rows(self) -> None:
+        self.start("delete", self.RELAY)
+        back_up(self.server)
+        for name in "ab":
+            self.insert(name)
+        self.expect("ab")
+        self.await_deleted()
+        self.server.terminate()
+        self.app.execute("insert into outbox values (2, 'b', 'a', 'k', 'T', '1')")
+        self.insert("c")
+        leat("restore", self.server.folder + "/backups", "--job", "relay", "--accept", "--reason",
+             "a test", "--data", self.server.data)
+        self.server.start()
+        self.expect("abc")
+
     def test_other_rows_under_the_same_numbers(self) -> None:
         self.start("keep", self.RELAY)
         self.lose_after("ab")

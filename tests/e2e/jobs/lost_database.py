@@ -358,7 +358,8 @@ class OtherLosses(Case):
                 self.send(2)
                 self.expect(1, 3)
             del self.server.args[-2:]
-        self.leat("outbox", "accept", "j", "--reason", "test")
+        self.assertIn("outputs (repeats)", self.leat("restore", "--finish", code=4))
+        self.leat("restore", "--finish", "--accept", "--reason", "test")
         until("all is published again", lambda: self.outputs() == [1, 3, 1, 3])
 
     def test_a_job_without_a_position_is_warned_of(self):
@@ -391,6 +392,11 @@ class OtherLosses(Case):
         self.leat("deploy", file)
         self.send(2)
         self.expect(1, 3)
+        self.assertNotIn("so it starts with its file", self.server.trace())
+        self.lose()
+        self.server.args.append(file)
+        self.server.start()
+        until("the warning", lambda: "is gone, so it starts with its file" in self.server.trace())
 
     def test_a_job_with_only_a_sink_loses_only_its_database(self):
         receiver = self.enterContext(Receiver(lambda _: 200))

@@ -177,7 +177,8 @@ def effects(report: Any) -> set[tuple[str, str, str]]:
 
 SINKS = {("hook", "web", "repeats-with-ids"), ("books", "bi", "none"), ("books", "bi", "repeats")}
 INPUTS = {("kept", "kept", "none"), ("drain", "drain", "loses")}
-MATCHED = {(job, "outputs", "may-repeat") for job in ("copy", "split", "saga", "kept")}
+MATCHED = {(job, "outputs", "may-repeat")
+           for job in ("copy", "split", "saga", "kept", "drain")}
 
 
 class OwnBroker(Service):
@@ -196,7 +197,7 @@ class OwnBroker(Service):
         for job in self.jobs:
             self.assertIn("leat restore --finish --accept", " ".join(
                 self.command("restore", self.backups, "--job", job).split()))
-        announced = SINKS | INPUTS | MATCHED | {("drain", "outputs", "repeats")}
+        announced = SINKS | INPUTS | MATCHED
         self.assertEqual(effects(json.loads(self.command("restore", "--finish", "--json", code=4))),
                          announced)
         self.server.start()
@@ -314,20 +315,45 @@ class OnKafka(Service):
         self.finish(*ACCEPT)
         self.expect(twice=["split"])
 
-    def test_a_command_topic_that_clients_have_written(self) -> None:
+    def share_a_command_topic(self) -> None:
         self.jobs = ("saga",)
         self.settings = self.settings.replace("split = 2", "")
         self.serve("--kafka", self.kafka.address)
+        self.server.settled("saga")
+        self.position = Path(self.server.data, "published/saga").read_bytes()
         self.back_up()
         self.server.produce("saga.commands", *({"command": "none", "id": f"o{n}"} for n in AFTER),
                             key="id")
         self.server.terminate()
+
+    def match_by_hand(self) -> None:
+        self.server.start().wait_job("saga", lambda j: j["reason"] == "database-older")
+        self.command("outbox", "match", "saga", "--reason", "a test")
+
+    def test_a_command_topic_that_clients_have_written(self) -> None:
+        self.share_a_command_topic()
         self.assertEqual(effects(self.restore_all(*ACCEPT)), {("saga", "outputs", "may-repeat")})
         self.server.start()
+        self.expect_each_command_once()
+
+    def test_the_same_with_a_manual_match(self) -> None:
+        self.share_a_command_topic()
+        self.restore_all()
+        self.match_by_hand()
+        self.expect_each_command_once()
+
+    def test_the_same_with_a_lost_database(self) -> None:
+        self.share_a_command_topic()
+        shutil.rmtree(self.server.data + "/jobs/saga")
+        Path(self.server.data, "published/saga").write_bytes(self.position)
+        self.match_by_hand()
+        self.expect_each_command_once()
+
+    def expect_each_command_once(self) -> None:
         self.expect()
         self.assertEqual([c["params"]["n"] for c in self.server.consume("saga.commands")
                           if c["command"] == "ship"], list(range(1, 13)))
-        self.assertNotIn("records may repeat", self.server.trace())
+        self.assertNotIn("as decided, records may repeat", self.server.trace())
 
     def test_replicated_jobs(self) -> None:
         self.jobs = ("copy", "saga", "hook")
