@@ -264,7 +264,6 @@ int job_entities_bound(struct job *j, struct err *e)
     int64_t end = x->caught_up ? x->events->stable : input_end(x->events);
     x->caught_up = x->events->next >= end || (x->caught_up && x->now.log.ahead > 0);
     d->mode = x->caught_up ? DECIDER_DECIDES : DECIDER_WAITS;
-    x->is_unplaced = false;
     x->is_unnoticed = !x->caught_up && x->now.log.sequence == 0 && lost_database_is_unnoticed(j);
     if (x->now.sent_until != 0)
         finish_loss(j);
@@ -367,9 +366,9 @@ static const char *repeated_topic(const struct plan *p)
     return NULL;
 }
 
-bool job_entities_is_unplaced(const struct job_entities *x)
+bool job_entities_is_unplaced(const struct job *j)
 {
-    return x->is_unplaced;
+    return j->entities != NULL && j->entities->is_unplaced && j->lost == NULL;
 }
 
 static int stop_at_loss(struct job *j, const char *topic)

@@ -69,7 +69,8 @@ bool job_entities_must_stop(const struct job *j, const char *entry);
 int job_entities_write(struct job *j, struct err *e) LEAT_CHECKED;
 // Returns the open step's count of records for the commit log. It accepts any job.
 int64_t job_entities_records(const struct job *j);
-// Tests whether the job has stopped because it has lost its database, and has no position.
-bool job_entities_is_unplaced(const struct job_entities *x);
+// Tests whether the job has lost its database, has no position, and awaits `leat outbox accept`.
+// It accepts any job.
+bool job_entities_is_unplaced(const struct job *j);
 
 #endif

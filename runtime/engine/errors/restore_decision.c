@@ -96,8 +96,7 @@ static bool lacks_position(const struct job *j)
 {
     const struct published_position *lost = lost_database_position(j);
 
-    return lost != NULL ? lost->producer_id != j->store->producer_id
-                        : j->entities != NULL && job_entities_is_unplaced(j->entities);
+    return lost != NULL ? lost->producer_id != j->store->producer_id : job_entities_is_unplaced(j);
 }
 
 static int answer_outputs(struct job *j, struct err *e)
