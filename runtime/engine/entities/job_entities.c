@@ -81,6 +81,7 @@ int job_entities_load(struct job *j, struct err *e)
     struct store *s = j->store;
 
     *x = (struct job_entities){.decider = x->decider,
+                               .is_unplaced = x->is_unplaced,
                                .progress = x->progress,
                                .has_warned = x->has_warned,
                                .noted_untyped = x->noted_untyped,
