@@ -47,7 +47,7 @@ struct publisher_claim {
 #define PUBLISHER_FILE_IS_OLDER                                                                    \
     "the job database is older than its published output (%.*s/%d has %lld records, the "          \
     "database has %lld): is it from a backup? Use the newer one; or `leat outbox match %s "        \
-    "--reason ...`, which publishes only what is missing; or `leat outbox accept %s "              \
+    "--reason ...`, which withholds what it finds there; or `leat outbox accept %s "               \
     "--reason ...`, which publishes the rest again"
 
 struct publisher_partition_ops {

@@ -239,10 +239,13 @@ class Restore(Recovery):
         self.paused = False
         super().begin(life)
         if life.operator.has_decided:
-            life.operator.await_restore()
+            self.finish(life)
         if self.paused:
             for job in self.jobs(life):
                 life.operator.resume_sinks(job)
+
+    def finish(self, life):
+        life.operator.await_restore()
 
     def while_down(self, life):
         if self.job == "all":
@@ -250,6 +253,8 @@ class Restore(Recovery):
                 shutil.rmtree(m.data)
         if self.jobs(life):
             self.paused = life.operator.restore(self.backups, self.job)
+        if life.operator.has_decided:
+            life.operator.accept_restore(life.hosting.nodes[0])
 
     def afterwards(self, life):
         super().afterwards(life)
@@ -284,6 +289,14 @@ class RestoreReplicas(Restore):
                 shutil.rmtree(m.data / "jobs" / job)
                 if job in self.contents[m]:
                     self.paused |= life.operator.restore(self.backups / m.name, job, m)
+
+    def finish(self, life):
+        """The jobs are spread over the processes, so the one command goes to a running one."""
+        operator = life.operator
+        jobs, operator.recovering = operator.recovering, set()  # no job gets its own commands
+        life.wait("advice", lambda: operator.accept_restore(operator.terminal()))
+        operator.recovering = jobs
+        super().finish(life)
 
 
 # --- releases and time ---

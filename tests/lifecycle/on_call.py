@@ -277,20 +277,18 @@ class Operator:
         if result.code:
             raise Violation("advice", str(result))
         self.has_decided = "finish" in json.loads(result.out)  # older releases lack the command
-        if self.has_decided:
-            self.accept_restore(m)
         return not self.has_decided and json.loads(result.out).get("sinks_paused", False)
 
     def accept_restore(self, m: Machine):
         """Takes the one decision. The model allows the repeats that are announced as certain."""
         result = self.command(m, "restore", "--finish", "--accept", "--reason", "lost", "--json")
-        if result.code:
-            raise Violation("advice", str(result))
         with self.life.model() as service:
-            for step in json.loads(result.out)["steps"]:
+            for step in json.loads(result.out or "{}").get("steps", []):
                 if step["effect"] == "repeats" and step["on"] != "input":
                     kind = "topic" if step["on"] == "outputs" else "appended"
                     service.allow_repeats(step["job"], kind)
+        if result.code:  # it has left out a job, such as one that has no owner yet
+            raise Unavailable(str(result))
 
     def await_restore(self):
         """Waits for the recovery. The model allows the repeats of a matching that has failed."""
