@@ -313,6 +313,7 @@ static int join_open(struct operator *o, struct err *e)
     struct join *j = (struct join *)o;
     int rc;
 
+    j->pending_mode = pending_mode(o);
     if (of_streams(o))
         return join_streams_open(j, e);
     arena_init(&j->arena);

@@ -9,6 +9,7 @@
 #include "operators/cache/waiting_records.h"
 #include "operators/support/pair_order.h"
 #include "operators/support/rowkey.h"
+#include "runtime/engine/pending_items.h"
 
 extern const struct word word_join;
 
@@ -60,9 +61,10 @@ struct join {
     struct key_partitions *partitions; // with a stream; NULL unless the order of pairs needs it
     struct arena arena;  // memory of the record that is being emitted after its wait
     struct queue queue;  // with a table: the records that wait for it; zeroed if none ever has
-    struct buf item;     // scratch space for an item of the queue
+    struct buf item;     // scratch space for an item of the queue, or for a pending item
     int *writers;        // the nodes whose watermarks make up the table's
     int n_writers;
+    const uint8_t *pending_mode;
     bool has_sinks; // with a stream: whether unmatched records need an occurrence
     bool has_plain_keys; // with a stream: only one input names windows, so no pair does
 };

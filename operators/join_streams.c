@@ -183,6 +183,19 @@ static int clear_other_side(struct join *j, int side, struct value *v, struct er
     return rc < 0 || own.type != VALUE_MISSING ? rc : join_values(j, v, &own, &j->arena, v, e);
 }
 
+static int emit_pending(struct join *j, struct waiting_record x, struct event *ev, struct err *e)
+{
+    struct pending_item item =
+        pending_unmatched(&ev->key, waiting_side(x) == SIDE_RIGHT, waiting_time(x), &j->item);
+    struct pending_scope outer;
+    int rc = pending_begin(&j->op, &item, &outer, e);
+
+    if (rc == 0)
+        rc = operator_emit(&j->op, OUT_MAIN, ev, e);
+    pending_end(&j->op, outer);
+    return rc;
+}
+
 static int emit_alone(struct join *j, struct waiting_record x, struct err *e)
 {
     struct arena *a = &j->arena;
@@ -204,7 +217,8 @@ static int emit_alone(struct join *j, struct waiting_record x, struct err *e)
     ev.time = ev.timestamp = lanes_window(&j->buffer.rows, waiting_side(x), waiting_time(x));
     ev.key = value_copy(array.n == 1 ? &array.items[0] : &key, a);
     view_of(&ev.view, NULL, v, a);
-    return operator_emit(&j->op, OUT_MAIN, &ev, e);
+    return *j->pending_mode == 0 ? operator_emit(&j->op, OUT_MAIN, &ev, e)
+                                 : emit_pending(j, x, &ev, e);
 }
 
 // The unmatched records of one key, side and time that have yet to be emitted. Their number tells
@@ -293,4 +307,5 @@ void join_streams_close(struct join *j)
 {
     waiting_close(&j->buffer);
     arena_deinit(&j->arena);
+    buf_deinit(&j->item);
 }

@@ -121,6 +121,12 @@ int join_wait_push(struct join *j, const struct event *ev, int64_t at, struct er
 {
     int rc;
 
+    if (*j->pending_mode != 0) {
+        struct pending_item item = pending_record(ev, &j->item);
+
+        if ((rc = pending_change(&j->op, &item, false, ev, e)) != 0)
+            return rc;
+    }
     buf_clear(&j->item);
     pack_int(&j->item, at);
     pack_int(&j->item, ev->time);
@@ -177,6 +183,21 @@ int64_t join_wait_output_watermark(struct join *j, int64_t w)
     return rc < 0 ? INT64_MIN : rc == 1 && t.arrival_wm < w ? t.arrival_wm : w;
 }
 
+static int look_up(struct join *j, struct event *ev, struct err *e)
+{
+    if (*j->pending_mode == 0)
+        return operator_self(&j->op, ev, e);
+
+    struct pending_item item = pending_record(ev, &j->item);
+    struct pending_scope outer;
+    int rc = pending_begin(&j->op, &item, &outer, e);
+
+    if (rc == 0)
+        rc = operator_self(&j->op, ev, e);
+    pending_end(&j->op, outer);
+    return rc;
+}
+
 // Emits the due records that arrived under the same watermark as the queue's first record. Later
 // records need another call, because their watermark must reach downstream operators first.
 int join_wait_watermark(struct join *j, int64_t w, struct err *e)
@@ -194,7 +215,7 @@ int join_wait_watermark(struct join *j, int64_t w, struct err *e)
         }
         rc = event_of(j, packed, &ev, e);
         if (rc == 0)
-            rc = operator_self(&j->op, &ev, e);
+            rc = look_up(j, &ev, e);
         if (rc < 0)
             return rc;
         queue_pop(&j->queue);

@@ -80,8 +80,16 @@ static int add(struct waiting_records *b, const struct event *ev, const struct v
     return 0;
 }
 
+static int note_pending(struct sort *s, const struct event *ev, struct err *e)
+{
+    struct pending_item item = pending_record(ev, &s->item);
+
+    return pending_change(&s->op, &item, false, ev, e);
+}
+
 static int sort_process(struct operator *o, struct event *ev, int input, struct err *e)
 {
+    struct sort *s = (struct sort *)o;
     const struct lanes *b = &buffer_of(o)->rows;
     const struct value *parts;
     int n = group_key_parts(&ev->key, &parts), rc = waiting_load(buffer_of(o), e);
@@ -93,8 +101,10 @@ static int sort_process(struct operator *o, struct event *ev, int input, struct 
         return err_set(e, LEAT_EKEY, "the record has no key: put :by before it");
     if (n != b->spec.n_key)
         return err_set(e, LEAT_EKEY, "the key has %d part%s, not %d", n, plural(n), b->spec.n_key);
-    if (ev->time >= o->watermark)
-        return add(buffer_of(o), ev, parts, e);
+    if (ev->time >= o->watermark) {
+        rc = *s->pending_mode != 0 ? note_pending(s, ev, e) : 0;
+        return rc != 0 ? rc : add(buffer_of(o), ev, parts, e);
+    }
     run_late(o->run, o, ev, o->watermark);
     return operator_emit(o, OUT_MAIN, ev, e);
 }

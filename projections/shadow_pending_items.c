@@ -19,6 +19,7 @@ enum statement {
     ADD_OLD,
     MARK_OLD,
     ADD_NEW,
+    UNREACHED,
     DROP_CAUSE,
     OWED,
     DISCARD,
@@ -42,12 +43,14 @@ static const char *const statements[STATEMENTS] = {
                                  " ON CONFLICT DO UPDATE SET in_old = ?6",
     [MARK_OLD] = UPDATE "in_old = ?6" ITEM,
     [ADD_NEW] = INSERT("in_new") " VALUES (?1, ?2, ?3, ?4, ?5, 1)"
-                                 " ON CONFLICT DO UPDATE SET in_new = 1, at = ?5",
+                                 " ON CONFLICT DO UPDATE SET in_new = in_new + 1, at = ?5",
+    [UNREACHED] = UPDATE "in_old = 1 WHERE op = ?1 AND in_old = 0 AND firing NOT NULL AND at > ?3"
+                         " AND kind <> ?4 AND CAST(name AS TEXT) GLOB ?2",
     [DROP_CAUSE] = UPDATE "cause = NULL" ITEM,
     [OWED] = "SELECT 1 FROM _leat_pending WHERE firing = ?1 AND " IS_OWED,
-    [DISCARD] = UPDATE "firing = NULL WHERE firing = ?1 AND kind <> ?2 AND NOT debt",
+    [DISCARD] = UPDATE "firing = NULL WHERE firing = ?1 AND kind < ?2 AND NOT debt",
     [COUNTERPART] = "SELECT 1 FROM _leat_pending WHERE op = ?1 AND key = ?2 AND firing IS NULL"
-                    " AND in_new = ?3 AND (in_old = 1) <> ?3",
+                    " AND (in_new > 0) = ?3 AND (in_old = 1) <> ?3",
 };
 
 struct pending_table {
@@ -164,6 +167,14 @@ int pending_table_put_new(struct pending_table *t, const char *op, const struct 
     return run(t, ADD_NEW, DB_ARGS(ITEM_ARGS(op, x)), NULL, e);
 }
 
+int pending_table_put_unreached(struct pending_table *t, const char *op, const char *names,
+                                int64_t horizon, struct err *e)
+{
+    return run(t, UNREACHED,
+               DB_ARGS(db_str(op), db_str(names), db_int(horizon), db_int(PENDING_DEADLINE)), NULL,
+               e);
+}
+
 int pending_table_inherit(struct pending_table *t, struct err *e)
 {
     static const char sql[] =
@@ -203,7 +214,7 @@ static int visit_row(void *arg, struct db_stmt *s)
                                      .kind = (enum pending_kind)db_column_int(s, 3),
                                      .at = db_column_int(s, 4)},
                             .in_old = (enum pending_presence)db_column_int(s, 5),
-                            .in_new = db_column_int(s, 6) != 0,
+                            .in_new = db_column_int(s, 6),
                             .has_fired = db_column_int(s, 7) != 0,
                             .has_debt = db_column_int(s, 8) != 0};
 
@@ -237,6 +248,7 @@ int pending_table_unmute_all(struct pending_table *t, struct err *e)
     // A semicolon follows the colon in ASCII.
     return exec(t,
                 "DELETE FROM _leat_numbers WHERE name > 'muted-item:' AND name < 'muted-item;';"
+                "DELETE FROM _leat_numbers WHERE name GLOB '" MUTED_UNTIL_NUMBER "*';"
                 "DELETE FROM _leat_numbers WHERE name GLOB '" MUTED_COUNT_NUMBER "*'",
                 e);
 }

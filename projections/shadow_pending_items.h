@@ -20,7 +20,8 @@ struct pending_row {
     struct bytes op;
     struct pending_item item;
     enum pending_presence in_old;
-    bool in_new, has_fired, has_debt;
+    int64_t in_new; // buffered records may share a name
+    bool has_fired, has_debt;
 };
 
 struct pending_table *pending_table_new(struct store *s);
@@ -50,11 +51,15 @@ int pending_table_put_old(struct pending_table *t, const char *op, const struct 
                           enum pending_presence presence, bool adds, struct err *e) LEAT_CHECKED;
 int pending_table_put_new(struct pending_table *t, const char *op, const struct pending_item *x,
                           struct err *e) LEAT_CHECKED;
+// Notes as pending in the old version what has fired by event time after `horizon`, under a name
+// that matches the GLOB pattern `names`.
+int pending_table_put_unreached(struct pending_table *t, const char *op, const char *names,
+                                int64_t horizon, struct err *e) LEAT_CHECKED;
 // Passes debts on from the firings that are owed to the items that they have set or caused.
 int pending_table_inherit(struct pending_table *t, struct err *e) LEAT_CHECKED;
 // Returns 1 if the outputs of the firing are owed, and otherwise 0.
 int pending_table_is_owed(struct pending_table *t, int64_t firing, struct err *e) LEAT_CHECKED;
-// Makes a timer's firing no longer count. Returns 1, or 0 for a record or a timer with a debt.
+// Makes a timer's firing no longer count. Returns 1, or 0 for other items or one with a debt.
 int pending_table_discard(struct pending_table *t, int64_t firing, struct err *e) LEAT_CHECKED;
 // Calls `each` for all rows. A result other than 0 ends the loop, and is passed on.
 int pending_table_each(struct pending_table *t, int (*each)(void *arg, const struct pending_row *r),
@@ -65,7 +70,7 @@ int pending_table_has_counterpart(struct pending_table *t, const struct pending_
 // Deletes the rows that no later match needs.
 int pending_table_end(struct pending_table *t, struct err *e) LEAT_CHECKED;
 
-// Deletes the marks of all muted items.
+// Deletes the marks and horizons of all muted items.
 int pending_table_unmute_all(struct pending_table *t, struct err *e) LEAT_CHECKED;
 // Lists the operator's timers that have fired and are parked in the database `db`.
 int pending_parked_timers(struct db *db, const char *op,

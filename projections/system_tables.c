@@ -189,9 +189,13 @@ static const struct system_column mirror_keys[] = {
 
 static const struct system_column pending[] = {
     {"op", "TEXT", "", "The id of the operator."},
-    {"key", "BLOB", "", "The key of a timer, or the position of a buffered record."},
-    {"name", "BLOB", "", "The name of a timer, or the time and the key of a buffered record."},
-    {"kind", "INTEGER", "", "0 for a timer, 1 for a deadline, 2 for a buffered record."},
+    {"key", "BLOB", "", "Its key, or the position of a buffered record."},
+    {"name", "BLOB", "",
+     "The name of a timer, the time and the key of a buffered record, the start of a window, or "
+     "the side and the time of an unmatched record."},
+    {"kind", "INTEGER", "",
+     "0 for a timer, 1 for a deadline, 2 for a buffered record, 3 for a window, and 4 for an "
+     "unmatched record of a join."},
     {"at", "INTEGER", "", "Its time, in milliseconds since 1970."},
     {"firing", "INTEGER", "",
      "The number of its last firing; null if it was set or cancelled since."},
@@ -202,7 +206,7 @@ static const struct system_column pending[] = {
      "1 if the primary version has yet to run its `parent` or `cause`."},
     {"in_old", "INTEGER", "DEFAULT 0",
      "1 if it is pending in the primary version, and 2 if it is muted there."},
-    {"in_new", "INTEGER", "DEFAULT 0", "1 if it is pending in this version."},
+    {"in_new", "INTEGER", "DEFAULT 0", "How often it is pending in this version."},
 };
 
 static const struct system_column owed[] = {
@@ -555,7 +559,9 @@ static const struct system_table tables[] = {
         "after a change. "
         "`muted-item:<id>:<key>:<name>` marks a timer or buffered record that publishes nothing, "
         "because an earlier version has done so, until it fires or is set again. "
-        "`muted-items:<id>` counts those marks. `other-outputs` is 1 if an earlier version has "
+        "`muted-until:<id>:<n>` is the time up to which an earlier version has emitted an "
+        "operator's windows or records, and `muted-until:<id>:<key>:<name>` is an exception. "
+        "`muted-items:<id>` counts what mutes. `other-outputs` is 1 if an earlier version has "
         "published records that this one would not produce.")},
     {TABLE("_leat_upgrades", upgrades,
            "The job changes that have been applied to this database, one in each row."),

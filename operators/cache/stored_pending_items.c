@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The formats of the rows are described in keyed.c, lanes.c and record_blocks.c.
+// The formats of the rows are described in keyed.c, lanes.c, record_blocks.c,
+// join_temporal_wait.c, aggregate.c and session_rows.c.
 #include "operators/cache/stored_pending_items.h"
 
 #include "operators/cache/buffered_event_codec.h"
@@ -8,28 +9,29 @@
 #include "operators/cache/lanes_rows.h"
 #include "operators/cache/pack.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
 #include "runtime/engine/state_blocks.h"
-#include "runtime/plan/operator_definition.h"
-
-extern const struct word word_process, word_sort;
+#include "runtime/record/key_parts.h"
 
 enum {
     KEYED_ROW_HEAD_BYTES = 16,
-    LANE_OWN_PARTS = 2,   // the side and the sequence number
+    LANE_OWN_PARTS = 2, // the side and the sequence number
+    BLOCK_SIDE_PART = 1,
     BLOCK_PIECE_PART = 2, // the part of a block's key that numbers its pieces
 };
 
 struct listing {
     struct pending_visitor visitor;
-    const char *id;
+    const struct stored_operator *op;
     int n_key;
     struct arena arena;
     struct buf scratch;
     struct err *err;
-    // The block whose pieces are being read: its time, its last flags and all of its records.
+    // The block whose pieces are being read: its time and side, its last flags and all of its records.
     int64_t block_time;
+    bool block_is_right;
     struct buf flags, records;
-    int64_t alive_from; // the records of blocks before this time have been emitted
+    int64_t alive_from; // the records of blocks that expire before it are gone
 };
 
 static int end_listing(struct listing *l, int rc)
@@ -43,7 +45,7 @@ static int end_listing(struct listing *l, int rc)
 
 static int damaged(const struct listing *l)
 {
-    return err_set(l->err, LEAT_ECORRUPT, "a state row of %s cannot be read", l->id);
+    return err_set(l->err, LEAT_ECORRUPT, "a state row of %s cannot be read", l->op->id);
 }
 
 static struct value key_of(struct listing *l, const struct value *parts)
@@ -80,44 +82,53 @@ static int list_key(void *arg, const struct state_key *k, struct bytes row)
     return rc;
 }
 
-static int list_timers(struct stored_state *s, const char *id, struct pending_visitor v,
-                       struct err *e)
+static int list_timers(struct listing *l, struct stored_state *s)
 {
-    struct listing l = {
-        .visitor = v, .id = id, .n_key = s->count_key_parts(s, id, false, e), .err = e};
-
-    return end_listing(&l, l.n_key <= 0 ? l.n_key : s->scan(s, id, false, list_key, &l, e));
+    l->n_key = s->count_key_parts(s, l->op->id, false, l->err);
+    return l->n_key <= 0 ? l->n_key : s->scan(s, l->op->id, false, list_key, l, l->err);
 }
 
-// --- sorted records ---
+// --- sorted and unmatched records ---
 
-// `row_key` is NULL if the content begins with the key.
-static int list_record(struct listing *l, int64_t time, const struct value *row_key,
-                       struct bytes content)
+struct stored_record {
+    int64_t time;
+    bool is_right, is_done;
+    const struct value *row_key; // NULL if the content begins with the key
+    struct bytes content;
+};
+
+static int list_record(struct listing *l, struct stored_record r)
 {
     struct value parts[LANES_PARTS_MAX];
-    struct event ev = {.time = time};
+    struct event ev = {.time = r.time};
+    bool is_sorted = l->op->holds == HOLDS_SORTED;
 
+    if (is_sorted ? r.is_done : !l->op->kept[r.is_right] || (r.is_done && !l->visitor.matched))
+        return 0;
     arena_reset(&l->arena);
-    for (int i = 0; row_key == NULL && i < l->n_key; i++)
-        if (unpack_value(&content, &parts[i]) != 0)
+    for (int i = 0; r.row_key == NULL && i < l->n_key; i++)
+        if (unpack_value(&r.content, &parts[i]) != 0)
             return damaged(l);
-    ev.key = key_of(l, row_key != NULL ? row_key : parts);
-    if (unpack_event(content, &ev, &l->arena) != 0)
+    ev.key = key_of(l, r.row_key != NULL ? r.row_key : parts);
+    if (is_sorted && unpack_event(r.content, &ev, &l->arena) != 0)
         return damaged(l);
-    struct pending_item item = pending_record(&ev, &l->scratch);
-    return l->visitor.each(l->visitor.arg, &item);
+    struct pending_item item = is_sorted
+                                   ? pending_record(&ev, &l->scratch)
+                                   : pending_unmatched(&ev.key, r.is_right, r.time, &l->scratch);
+
+    return (r.is_done ? l->visitor.matched : l->visitor.each)(l->visitor.arg, &item);
 }
 
 static int list_lane_row(void *arg, const struct state_key *k, struct bytes row)
 {
+    struct listing *l = arg;
     int64_t time;
     uint8_t flags;
 
     if (unpack_int(&row, &time) != 0 || unpack_u8(&row, &flags) != 0)
-        return damaged(arg);
-    return flags & ROW_DONE ? 0
-                            : list_record(arg, time, flags & ROW_OWN_KEY ? NULL : k->parts, row);
+        return damaged(l);
+    return list_record(l, (struct stored_record){time, k->parts[l->n_key].i != 0, flags & ROW_DONE,
+                                                 flags & ROW_OWN_KEY ? NULL : k->parts, row});
 }
 
 static int list_block(struct listing *l)
@@ -133,8 +144,9 @@ static int list_block(struct listing *l)
         time = (int64_t)((uint64_t)time + (uint64_t)l->block_time);
         bool done = i / 8 < l->flags.n && (l->flags.p[i / 8] & (1U << (i % 8))) != 0;
 
-        if (!done && time >= l->alive_from)
-            rc = list_record(l, time, NULL, content);
+        if (add_saturated(time, l->op->ahead[l->block_is_right]) >= l->alive_from)
+            rc = list_record(l,
+                             (struct stored_record){time, l->block_is_right, done, NULL, content});
     }
     buf_clear(&l->records);
     return rc;
@@ -149,39 +161,108 @@ static int add_piece(void *arg, const struct state_key *k, struct bytes piece)
     if (rc != 0 || unpack_run(&piece, &flags) != 0)
         return rc != 0 ? rc : damaged(l);
     l->block_time = k->window;
+    l->block_is_right = k->parts[BLOCK_SIDE_PART].i != 0;
     buf_clear(&l->flags);
     buf_append_bytes(&l->flags, flags);
     buf_append_bytes(&l->records, piece);
     return 0;
 }
 
-static int list_sorted(struct stored_state *s, const char *id, struct pending_visitor v,
-                       struct err *e)
+static int list_buffer(struct listing *l, struct stored_state *s)
 {
-    struct listing l = {.visitor = v, .id = id, .err = e, .alive_from = INT64_MIN};
-    int rc = s->count_key_parts(s, id, true, e);
+    const char *id = l->op->id;
+    int rc = s->count_key_parts(s, id, true, l->err);
 
     if (rc <= 0)
         return rc;
-    l.n_key = rc - LANE_OWN_PARTS;
-    if (l.n_key < 1 || l.n_key > LANES_PARTS_MAX)
-        return damaged(&l);
+    l->n_key = rc - LANE_OWN_PARTS;
+    if (l->n_key < 1 || l->n_key > LANES_PARTS_MAX)
+        return damaged(l);
     char *number = heap_printf(EXPIRED_NUMBER "%s", id),
          *blocks = heap_printf("%s" BLOCKS_SUFFIX, id);
 
-    rc = s->number_get(s, number, &l.alive_from, e);
+    rc = s->number_get(s, number, &l->alive_from, l->err);
     if (rc >= 0)
-        rc = s->scan(s, id, true, list_lane_row, &l, e);
+        rc = s->scan(s, id, true, list_lane_row, l, l->err);
     if (rc == 0)
-        rc = s->scan(s, blocks, true, add_piece, &l, e);
+        rc = s->scan(s, blocks, true, add_piece, l, l->err);
     heap_free(number);
     heap_free(blocks);
-    return end_listing(&l, rc == 0 ? list_block(&l) : rc);
+    return rc == 0 ? list_block(l) : rc;
 }
 
-pending_lister pending_lister_of(const char *word)
+// --- the queue of a temporal join ---
+
+static int list_queued(void *arg, const struct state_key *k, struct bytes row)
 {
-    if (strcmp(word, word_process.name) == 0)
-        return list_timers;
-    return strcmp(word, word_sort.name) == 0 ? list_sorted : NULL;
+    struct listing *l = arg;
+    struct event ev = {0};
+    int64_t unused;
+
+    (void)k;
+    arena_reset(&l->arena);
+    if (unpack_int(&row, &unused) != 0 || unpack_int(&row, &ev.time) != 0 ||
+        unpack_int(&row, &unused) != 0 || unpack_value(&row, &ev.key) != 0 ||
+        unpack_event(row, &ev, &l->arena) != 0 || key_parts_restore(&ev.key, &l->arena, NULL) != 0)
+        return damaged(l);
+    struct pending_item item = pending_record(&ev, &l->scratch);
+
+    return l->visitor.each(l->visitor.arg, &item);
+}
+
+// --- windows ---
+
+static int list_window(void *arg, const struct state_key *k, struct bytes blob)
+{
+    struct listing *l = arg;
+    const struct stored_operator *op = l->op;
+    int64_t end = op->window != NULL ? op->end_of(op->window, k->window) : k->window + op->size_ms;
+    int64_t due;
+    uint8_t version, n_exact;
+
+    if (unpack_u8(&blob, &version) != 0 ||
+        (op->holds == HOLDS_SESSIONS &&
+         (unpack_int(&blob, &end) != 0 || unpack_int(&blob, &due) != 0)) ||
+        unpack_u8(&blob, &n_exact) != 0 || (n_exact != 0 && n_exact != l->n_key))
+        return damaged(l);
+    arena_reset(&l->arena);
+    struct value *exact = arena_alloc(&l->arena, (size_t)l->n_key * sizeof *exact);
+
+    for (int i = 0; i < n_exact; i++)
+        if (unpack_value(&blob, &exact[i]) != 0)
+            return damaged(l);
+    struct value key = key_of(l, n_exact > 0 ? exact : k->parts);
+    struct pending_item item = pending_window(&key, k->window, end, &l->scratch);
+
+    return l->visitor.each(l->visitor.arg, &item);
+}
+
+static int list_windows(struct listing *l, struct stored_state *s)
+{
+    if (l->op->table != NULL)
+        return s->scan_fused(s, l->op->table, l->op->open_from, &l->n_key, list_window, l, l->err);
+    l->n_key = s->count_key_parts(s, l->op->id, true, l->err);
+    return l->n_key <= 0 ? l->n_key : s->scan(s, l->op->id, true, list_window, l, l->err);
+}
+
+int pending_list(struct stored_state *s, const struct stored_operator *op, struct pending_visitor v,
+                 struct err *e)
+{
+    struct listing l = {.visitor = v, .op = op, .err = e, .alive_from = INT64_MIN};
+
+    switch (op->holds) {
+    case HOLDS_TIMERS:
+        return end_listing(&l, list_timers(&l, s));
+    case HOLDS_SORTED:
+    case HOLDS_UNMATCHED:
+        return end_listing(&l, list_buffer(&l, s));
+    case HOLDS_QUEUED:
+        return end_listing(&l, s->scan(s, op->id, true, list_queued, &l, e));
+    case HOLDS_WINDOWS:
+    case HOLDS_SESSIONS:
+        return end_listing(&l, list_windows(&l, s));
+    case HOLDS_NOTHING:
+        break;
+    }
+    return 0;
 }

@@ -7,16 +7,39 @@
 
 #include "runtime/engine/pending_items.h"
 
+// What a listing must know of an operator.
+struct stored_operator {
+    const char *id;
+    enum {
+        HOLDS_NOTHING,
+        HOLDS_TIMERS,
+        HOLDS_SORTED,
+        HOLDS_QUEUED, // the records of a temporal join that waits
+        HOLDS_UNMATCHED,
+        HOLDS_WINDOWS,
+        HOLDS_SESSIONS
+    } holds;
+    // For a stream join, by side: whether unmatched records are emitted, and after how long.
+    bool kept[PENDING_LANES];
+    int64_t ahead[PENDING_LANES];
+    // For an aggregate:
+    const char *table;                // the fused table, or NULL
+    const struct plan_window *window; // NULL: only the size is known
+    int64_t (*end_of)(const struct plan_window *w, int64_t start);
+    int64_t size_ms;
+    int64_t open_from; // as for scan_fused
+};
+
 struct pending_visitor {
     // A result other than 0 ends the listing, and is passed on.
     int (*each)(void *arg, const struct pending_item *x);
     void *arg;
+    // Gets the records of a stream join that have found a partner. May be NULL.
+    int (*matched)(void *arg, const struct pending_item *x);
 };
 
-typedef int (*pending_lister)(struct stored_state *s, const char *id, struct pending_visitor v,
-                              struct err *e);
-
-// Returns the function for the operator with this name, or NULL if its items are not handed over.
-pending_lister pending_lister_of(const char *word);
+// A stream join's unmatched records may include some that have expired and been emitted.
+int pending_list(struct stored_state *s, const struct stored_operator *op, struct pending_visitor v,
+                 struct err *e) LEAT_CHECKED;
 
 #endif

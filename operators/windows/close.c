@@ -35,7 +35,7 @@ static int emit_final(struct aggregate *g, const struct group_window *w, const s
     parts = arena_alloc(a, (size_t)g->r.n_key * sizeof(*parts));
     results_parts(&g->r, group_key(group), group_exact(group), parts, a);
     ev = results_event(&g->r, parts, group->acc, w->start, window_end(g->window, w->start), a);
-    return operator_emit(&g->op, OUT_FINAL, &ev, e);
+    return results_emit_final(&g->r, &ev, w->start, e);
 }
 
 // --- groups that stay open ---

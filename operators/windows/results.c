@@ -7,6 +7,7 @@
 #include "operators/cache/pack.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
+#include "runtime/engine/pending_items.h"
 #include "runtime/plan/plan_names.h"
 #include "runtime/record/timestamp.h"
 
@@ -155,6 +156,7 @@ void results_close(struct results *r)
     heap_free(r->names);
     buf_deinit(&r->key);
     buf_deinit(&r->blob);
+    buf_deinit(&r->item);
     if (r->op == NULL)
         return;
     arena_deinit(&r->arena);
@@ -350,6 +352,21 @@ struct event results_event(struct results *r, struct value *parts, const void *a
     ev.key = event_key(r, parts, a);
     view_of(&ev.view, NULL, (struct value){.type = VALUE_OBJECT, .object = obj}, a);
     return ev;
+}
+
+int results_emit_final(struct results *r, struct event *ev, int64_t start, struct err *e)
+{
+    if (*pending_mode(r->op) == 0)
+        return operator_emit(r->op, OUT_FINAL, ev, e);
+
+    struct pending_item item = pending_window(&ev->key, start, ev->time + 1, &r->item);
+    struct pending_scope outer;
+    int rc = pending_begin(r->op, &item, &outer, e);
+
+    if (rc == 0)
+        rc = operator_emit(r->op, OUT_FINAL, ev, e);
+    pending_end(r->op, outer);
+    return rc;
 }
 
 struct value results_row(struct results *r, struct value *parts, const void *acc, int64_t start,

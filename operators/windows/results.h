@@ -33,7 +33,7 @@ struct results {
     struct key_spellings spellings;
     struct base64_columns base64;
     // The remaining fields are scratch space, which the operator uses too.
-    struct buf key, blob;
+    struct buf key, blob, item;
     struct arena arena;
     struct arena names_arena; // holds the names of the key's fields
 };
@@ -79,5 +79,8 @@ int results_changed(struct results *r, const struct event *cause, struct value *
 // The event of a window that has closed. It points into the arguments and into the arena.
 struct event results_event(struct results *r, struct value *parts, const void *acc, int64_t start,
                            int64_t end, struct arena *a);
+// Emits such an event on OUT_FINAL, as a pending item (pending_items.h).
+int results_emit_final(struct results *r, struct event *ev, int64_t start,
+                       struct err *e) LEAT_CHECKED;
 
 #endif

@@ -342,7 +342,7 @@ static int emit_final(struct sessions *x, const struct session *s, struct err *e
     parts = arena_alloc(a, (size_t)x->r.n_key * sizeof(*parts));
     results_parts(&x->r, s->key->k.key, s->exact, parts, a);
     ev = results_event(&x->r, parts, s->acc, s->b.start, s->b.end, a);
-    return operator_emit(&x->op, OUT_FINAL, &ev, e);
+    return results_emit_final(&x->r, &ev, s->b.start, e);
 }
 
 // Closes a session, which must be the first of its key.

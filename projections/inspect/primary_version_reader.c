@@ -7,6 +7,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
 #include "runtime/db/db_query.h"
+#include "runtime/engine/run/stored_watermarks.h"
 
 struct primary_file {
     struct db *db;
@@ -21,6 +22,8 @@ static void clear_primary(struct primary *l)
     hashmap_deinit(&l->parked);
     hashmap_deinit(&l->edits);
     hashmap_deinit(&l->disorders);
+    hashmap_deinit(&l->meetings);
+    hashmap_init(&l->meetings, random_entropy_u64());
     hashmap_init(&l->disorders, random_entropy_u64());
     hashmap_init(&l->parked, random_entropy_u64());
     hashmap_init(&l->edits, random_entropy_u64());
@@ -63,6 +66,7 @@ void primary_file_close(struct primary_file *f)
     hashmap_deinit(&f->primary->parked);
     hashmap_deinit(&f->primary->edits);
     hashmap_deinit(&f->primary->disorders);
+    hashmap_deinit(&f->primary->meetings);
     arena_deinit(&f->primary->arena);
     heap_free(f->primary->offsets);
     buf_deinit(&f->name);
@@ -107,12 +111,22 @@ static void add_edit(struct primary_file *f, struct db_stmt *s)
     (void)hashmap_put(&f->primary->edits, db_column_text(s, 0), value);
 }
 
+static void add_number(struct primary *l, struct hashmap *to, struct db_stmt *s)
+{
+    int64_t *number = arena_alloc(&l->arena, sizeof *number);
+
+    *number = db_column_int(s, 1);
+    (void)hashmap_put(to, db_column_text(s, 0), number);
+}
+
 static void add_disorder(struct primary_file *f, struct db_stmt *s)
 {
-    int64_t *ms = arena_alloc(&f->primary->arena, sizeof *ms);
+    add_number(f->primary, &f->primary->disorders, s);
+}
 
-    *ms = db_column_int(s, 1);
-    (void)hashmap_put(&f->primary->disorders, db_column_text(s, 0), ms);
+static void add_meeting(struct primary_file *f, struct db_stmt *s)
+{
+    add_number(f->primary, &f->primary->meetings, s);
 }
 
 static int read_rows(struct primary_file *f, const char *sql,
@@ -143,6 +157,10 @@ static int read_commit(struct primary_file *f, int64_t id, struct err *e)
     static const char disorders[] =
         "SELECT json_extract(n.value, '$.topic'), json_extract(n.value, '$.disorder_ms') AS ms"
         " FROM _leat_meta m, json_each(m.value, '$.nodes') n WHERE m.name = 'plan' AND ms > 0";
+    static const char meetings[] =
+        "SELECT json_extract(n.value, '$.fingerprint') || ' ' || json_extract(n.value, '$.id'),"
+        " w.value FROM _leat_meta m, json_each(m.value, '$.nodes') n, _leat_numbers w WHERE"
+        " m.name = 'plan' AND w.name = '" MEETING_PREFIX "' || json_extract(n.value, '$.id')";
 
     clear_primary(f->primary);
     int rc = db_query_int(f->db, clock, &f->primary->now, e);
@@ -154,6 +172,8 @@ static int read_commit(struct primary_file *f, int64_t id, struct err *e)
         rc = read_rows(f, edits, add_edit, e);
     if (rc == 0)
         rc = read_rows(f, disorders, add_disorder, e);
+    if (rc == 0)
+        rc = read_rows(f, meetings, add_meeting, e);
     if (rc == 0)
         f->primary->commit_id = id;
     return rc;

@@ -7,6 +7,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/engine/delivery.h"
 #include "runtime/engine/modes/shadow_job_version.h"
+#include "runtime/engine/run/stored_watermarks.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/testkit/chaos_picture.h"
 #include "runtime/testkit/driver_log.h"
@@ -54,6 +55,24 @@ static int add_offset(void *arg, const struct store_offset *o)
     return 0;
 }
 
+static int add_meetings(struct trial_shadow *s, struct store *running, struct err *e)
+{
+    const struct plan *p = s->test->plan;
+    struct arena *a = &s->test->arena;
+    struct buf name = BUF_EMPTY;
+    int rc = 0;
+
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes && rc >= 0; n++) {
+        int64_t *w = arena_alloc(a, sizeof *w);
+
+        rc = running->ops->number_get(running, arena_printf(a, MEETING_PREFIX "%s", n->id), w, e);
+        if (rc == 1)
+            (void)hashmap_put(&s->hooks.primary.meetings, primary_meeting(n, &name), w);
+    }
+    buf_deinit(&name);
+    return rc < 0 ? rc : 0;
+}
+
 static void copy_topic(struct driver_log *to, const struct driver_topic *from, bool with_records)
 {
     struct driver_topic *copy = driver_log_topic(to, from->name, from->n_parts - 1);
@@ -81,6 +100,9 @@ static int build(struct trial_shadow *s, const struct plan *plan, struct err *e)
     int rc = running->ops->offsets(running, add_offset, s, e);
 
     s->hooks.primary.now = driver_now(t->driver);
+    hashmap_init(&s->hooks.primary.meetings, 0);
+    if (rc == 0)
+        rc = add_meetings(s, running, e);
     if (rc == 0)
         rc = driver_open(&s->driver, &c, e);
     if (rc != 0)
@@ -189,6 +211,7 @@ int test_rebuild(lua_State *L)
                                        .caught_up = nothing_to_do}};
     const char *failure = build(&s, plan, &e) != 0 ? e.text : compare(&s, &e);
     driver_close(s.driver);
+    hashmap_deinit(&s.hooks.primary.meetings);
     if (failure != NULL)
         test_fails(L, t, "t:rebuild", failure);
     return 0;

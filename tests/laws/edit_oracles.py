@@ -21,17 +21,7 @@ REPEATED = "a {} is repeated"
 
 # The faults that leat is known to have, as patterns for the failure, the edit and the way of
 # deploying it. They are counted, but do not fail a run. Delete a row with its fault.
-EXPECTED_FAILURES = [
-    # A new version gets no past ticks, so what `every` has fed is incomplete.
-    (f"{HELD} for its ticks", "version", "*"),
-    # Windows are not handed over, so one that only one version has closed is lost or repeated.
-    (LOST.format("window"), "grace", "*"),
-    (REPEATED.format("window"), "grace", "*"),
-    (REPEATED.format("delivery"), "grace", "*"),
-    # An added :sort still holds records that the old version has published.
-    (REPEATED.format("buffered record"), "sort", "*"),
-    (REPEATED.format("delivery"), "sort", "*"),
-]
+EXPECTED_FAILURES = []
 
 # For each difference, the objection that announces it. "Outputs would differ" announces none of
 # them: it speaks of the past, and does not say that anything stays wrong.
@@ -44,8 +34,9 @@ ANNOUNCEMENTS = {
        for noun in ("buffered record", "timer", "deadline")},
     LOST.format("record"): _GONE.format("(timer|buffered record)"),
 }
-# This one announces any difference, but only the ticks of `every` are ever lost here.
-LOST_INPUT = "were deleted, and are missing from"
+# A job with `every` is not deterministic, since a new version gets no past ticks. This objection
+# may hold it although it is unchanged, and announces any difference in what the ticks lead to.
+NO_PAST_TICKS = r"records that version [^;]* are missing from [^;]* gets no past ticks of `every`"
 
 
 class Runs(NamedTuple):
@@ -154,10 +145,16 @@ def _differences(edit, exempt, runs):
 
 def _unchanged(edit, runs):
     for objections in filter(None, runs.got.objections):
-        for_ticks = edit.job.has_ticks and LOST_INPUT in objections
-        yield HELD + " for its ticks" * for_ticks, None, ""
+        if not (edit.job.has_ticks and re.fullmatch(NO_PAST_TICKS, objections)):
+            yield HELD, None, ""
     for f in property_test_oracles.against_itself(edit.job, 2, "", runs.old[-1], runs.got):
         yield "the result is not that of the live run", f.output, f.detail
+
+
+def _follows_ticks(edit, output):
+    name = output.name.split(".")[0]
+    return any(name in line for i, source in enumerate(edit.new) if re.search(r"= every\b", source)
+               for line in generate_job_edits.downstream(edit.new, i))
 
 
 def judge(edit, exempt, runs):
@@ -177,7 +174,7 @@ def judge(edit, exempt, runs):
         found.append(("records stay parked", None, got.parked[0]))
     heard, failures, announced = "\n".join(got.objections), [], []
     for what, output, detail in found:
-        lacks_ticks = output and edit.job.has_ticks and LOST_INPUT in heard
+        lacks_ticks = output and re.search(NO_PAST_TICKS, heard) and _follows_ticks(edit, output)
         name = output.name.split(".")[0] if output else ""
         phrase = ANNOUNCEMENTS.get(what, "").replace("{output}", name)
         if lacks_ticks or phrase and re.search(phrase, heard):

@@ -126,20 +126,6 @@ def _run_of(verdict):
     return Run(job, job.text(lines), {"entity": [*script, *checks, rebuild]})
 
 
-def _with_later_rebuild(engine, verdict, run, result):
-    """Returns the result without the rebuild in mid-run, if only that has failed as expected.
-
-    Where sources meet, an operator's watermark also depends on when they were idle. A rebuild does
-    not take that over yet, so its tables can lag until the next record, and a switch is held."""
-    *steps, last = run.scripts["entity"]
-    differs = re.search(r"t:rebuild: .* is different", result.error or "")
-    if not differs or verdict.job.sources == 1:
-        return result
-    steps = [step.replace("t:rebuild()", "t:restart()") for step in steps]
-    verdict.notes["lagging rebuild"] = True
-    return engine.run([run._replace(scripts={"entity": [*steps, last]})])[0]["entity"]
-
-
 def compare(engine, verdicts):
     """Runs the jobs that have a suitable source with an entity, and adds the differences to their
     Verdicts. Every other one reads its events back, as on an external cluster."""
@@ -148,7 +134,7 @@ def compare(engine, verdicts):
         chosen = [(v, run) for v in half if (run := _run_of(v))]
         answers = each.run([run for _, run in chosen]) if chosen else []
         for (verdict, run), results in zip(chosen, answers):
-            result = _with_later_rebuild(each, verdict, run, results["entity"])
+            result = results["entity"]
             verdict.runs["entity"] = run
             verdict.results["entity"], live = result, verdict.results["live"]
             if result.error or result.late or len(result.parked) != len(live.parked):

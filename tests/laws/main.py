@@ -40,7 +40,6 @@ class Totals:
             self.counts.update(plain=not plain.error, plain_parked=bool(plain.parked))
         self.counts.update(pipelined="pipelined" in verdict.results)
         self.counts.update(entities="entity" in verdict.results)
-        self.counts.update(lagging="lagging rebuild" in verdict.notes)
         self.counts.update(deadlines="deadlines" in verdict.results)
         self.counts.update(respelled="respelled" in verdict.results)
         if "shards" in verdict.notes:
@@ -80,8 +79,7 @@ class Totals:
             print("the fast paths were not compared with the plain paths: that needs a test build")
         if self.shards:
             print("jobs with shards:", ", ".join(f"{n} {x}" for x, n in self.shards.most_common()))
-        print(f"jobs also run with an entity, and rebuilt: {c['entities']} "
-              f"({c['lagging']} with the expected lag in mid-run)")
+        print(f"jobs also run with an entity, and rebuilt: {c['entities']}")
         print(f"jobs also run with deadlines, and rebuilt: {c['deadlines']}")
         print(f"jobs also run respelled: {c['respelled']}")
         injected = self.retries.total()

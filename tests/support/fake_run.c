@@ -371,6 +371,20 @@ struct pending_item pending_record(const struct event *ev, struct buf *scratch)
     return (struct pending_item){0};
 }
 
+struct pending_item pending_window(const struct value *key, int64_t start, int64_t end,
+                                   struct buf *scratch)
+{
+    (void)key, (void)start, (void)end, (void)scratch;
+    return (struct pending_item){0};
+}
+
+struct pending_item pending_unmatched(const struct value *key, bool is_right, int64_t time,
+                                      struct buf *scratch)
+{
+    (void)key, (void)is_right, (void)time, (void)scratch;
+    return (struct pending_item){0};
+}
+
 int pending_change(struct operator *o, const struct pending_item *x, bool cancels,
                    const struct event *ev, struct err *e)
 {

@@ -61,6 +61,8 @@ static void print_pending_item(struct api_client *r, struct value x)
                     api_client_text(r, &x, "kind"));
     if (position[0] != 0)
         terminal_printf(stdout, "%s", position);
+    else if (api_client_text(r, &x, "name")[0] == 0)
+        terminal_printf(stdout, "of key %s", api_client_text(r, &x, "key"));
     else
         terminal_printf(stdout, "\"%s\" of key %s", api_client_text(r, &x, "name"),
                         api_client_text(r, &x, "key"));
@@ -70,8 +72,11 @@ static void print_pending_item(struct api_client *r, struct value x)
 
 static void print_pending(struct api_client *r, struct value pending)
 {
-    static const char *const kinds[][2] = {
-        {"deadlines", "deadlines"}, {"timers", "timers"}, {"buffered_records", "buffered records"}};
+    static const char *const kinds[][2] = {{"deadlines", "deadlines"},
+                                           {"timers", "timers"},
+                                           {"buffered_records", "buffered records"},
+                                           {"windows", "windows"},
+                                           {"unmatched_records", "unmatched records"}};
     struct value_array examples = api_client_array(r, &pending, "examples");
 
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {

@@ -38,7 +38,9 @@ struct primary {
     struct hashmap parked;    // the primary's parked records, keyed by primary_name()
     struct hashmap edits;     // edited values of parked records, keyed by primary_subject()
     struct hashmap disorders; // each source's disorder in ms, as an int64_t, keyed by topic
-    bool unpublished;         // the output topics do not match the primary's database (republish.h)
+    // The watermarks of operators that have passed an idle source, keyed by primary_meeting().
+    struct hashmap meetings;
+    bool unpublished; // the output topics do not match the primary's database (republish.h)
     struct arena arena;
 };
 
@@ -52,6 +54,14 @@ static inline struct bytes primary_name(const struct parked_row *r, struct buf *
         buf_printf(out, "@%lld ", (long long)r->time);
         buf_append_bytes(out, r->key);
     }
+    return buf_bytes(out);
+}
+
+// Names an operator by its id and fingerprint, so that it has the same inputs in both versions.
+static inline struct bytes primary_meeting(const struct plan_node *n, struct buf *out)
+{
+    buf_clear(out);
+    buf_printf(out, "%016llx %s", (unsigned long long)n->fingerprint, n->id);
     return buf_bytes(out);
 }
 

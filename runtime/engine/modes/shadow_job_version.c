@@ -191,14 +191,37 @@ static bool follow_time(struct job *j, bool moves)
     return differs;
 }
 
+// Tests whether an operator lags the watermark that idle sources have given it in the primary; with
+// `moves`, raises it. That must wait until all input has run, which could otherwise be late.
+static bool follow_meetings(struct job *j, bool moves)
+{
+    const struct primary *l = j->in.lead;
+    struct buf name = BUF_EMPTY;
+    bool lags = false;
+
+    for (int i = 0; i < j->in.n_parts; i++)
+        if (l->meetings.n == 0 || !has_arrived(&j->in.parts[i]))
+            return false;
+    if (run_time_is_due(j->time, l->now))
+        return false;
+    for (int i = 0; i < j->in.plan->n_nodes; i++) {
+        const int64_t *w = hashmap_get(&l->meetings, primary_meeting(&j->in.plan->nodes[i], &name));
+
+        lags = (w != NULL && run_time_raise_meeting(j->time, i, *w, moves)) || lags;
+    }
+    buf_deinit(&name);
+    return lags;
+}
+
 static bool moves_time(struct job *j)
 {
-    return follow_time(j, false);
+    return follow_time(j, false) || follow_meetings(j, false);
 }
 
 static void set_time(struct job *j)
 {
-    (void)follow_time(j, true);
+    if (!follow_time(j, true))
+        (void)follow_meetings(j, true);
     idleness_write_shadow(&j->in, &j->silence);
 }
 

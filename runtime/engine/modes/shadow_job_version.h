@@ -7,7 +7,8 @@
 //
 //   offsets      it reads no record that the primary has not committed
 //   watermarks   none passes the primary's. A partition at the primary's offset is idle if the
-//                primary's is; a source with all partitions there takes the primary's watermarks
+//                primary's is; a source with all partitions there takes the primary's watermarks.
+//                So does an unchanged operator that the primary has let pass an idle source
 //   ticks        they follow the clock of the primary's last step
 //   actions      a record that fails is skipped or edited if that was done in the primary
 //

@@ -104,18 +104,70 @@ struct pending_item pending_record(const struct event *ev, struct buf *scratch)
                                  .at = ev->time};
 }
 
+// Returns an item of the key, whose name is a prefix and a time.
+static struct pending_item named_by_time(const struct value *key, const char *prefix, int64_t time,
+                                         struct buf *scratch)
+{
+    buf_clear(scratch);
+    append_key(scratch, key);
+    size_t split = scratch->n;
+
+    buf_printf(scratch, "%s%lld", prefix, (long long)time);
+    return (struct pending_item){.key = bytes_of(scratch->p, split),
+                                 .name = bytes_of(scratch->p + split, scratch->n - split),
+                                 .at = time};
+}
+
+struct pending_item pending_window(const struct value *key, int64_t start, int64_t end,
+                                   struct buf *scratch)
+{
+    struct pending_item x = named_by_time(key, "", start, scratch);
+
+    x.kind = PENDING_WINDOW;
+    x.at = end;
+    return x;
+}
+
+struct pending_item pending_unmatched(const struct value *key, bool is_right, int64_t time,
+                                      struct buf *scratch)
+{
+    struct pending_item x =
+        named_by_time(key, is_right ? UNMATCHED_RIGHT : UNMATCHED_LEFT, time, scratch);
+
+    x.kind = PENDING_UNMATCHED;
+    return x;
+}
+
 static void append_hex(struct buf *out, struct bytes b)
 {
     buf_append_byte(out, ':');
     hex_append(b, out);
 }
 
-const char *pending_muted_name(const char *op, const struct pending_item *x, struct buf *out)
+static const char *item_number(const char *prefix, const char *op, const struct pending_item *x,
+                               struct buf *out)
 {
     buf_clear(out);
-    buf_printf(out, MUTED_ITEM_NUMBER "%s", op);
+    buf_printf(out, "%s%s", prefix, op);
     append_hex(out, x->key);
     append_hex(out, x->name);
+    return buf_cstr(out);
+}
+
+const char *pending_muted_name(const char *op, const struct pending_item *x, struct buf *out)
+{
+    return item_number(MUTED_ITEM_NUMBER, op, x, out);
+}
+
+const char *pending_exception_name(const char *op, const struct pending_item *x, struct buf *out)
+{
+    return item_number(MUTED_UNTIL_NUMBER, op, x, out);
+}
+
+const char *pending_horizon_name(const char *op, int lane, struct buf *out)
+{
+    buf_clear(out);
+    buf_printf(out, MUTED_UNTIL_NUMBER "%s:%d", op, lane);
     return buf_cstr(out);
 }
 
@@ -158,39 +210,134 @@ int pending_log_load_muted(struct run *r, struct err *e)
     return 0;
 }
 
-static int count_down(struct run *r, int node, struct err *e)
+static bool is_muted(struct pending_scope s)
+{
+    return s.drops || s.spends;
+}
+
+// Changes the number of a node's marks and horizons. Downstream operators keep their modes for now,
+// since the last muted item has yet to run through them.
+static int count_muted(struct run *r, int node, int change, struct err *e)
 {
     const char *name = count_name(r, node);
     int64_t count = 0;
     int rc = r->store->ops->number_get(r->store, name, &count, e);
 
-    if (rc < 0 || count > 1)
-        return rc < 0 ? rc : r->store->ops->number_put(r->store, name, count - 1, e);
+    if (rc < 0)
+        return rc;
     run_undo_bytes(r, r->pending->modes, (size_t)r->plan->n_nodes);
-    r->pending->modes[node] = 0;
-    flag_neighbours(r);
-    return r->store->ops->number_drop(r->store, name, e);
+    if (count + change <= 0) {
+        r->pending->modes[node] = MODE_NEAR_MUTED;
+        return r->store->ops->number_drop(r->store, name, e);
+    }
+    r->pending->modes[node] |= MODE_HAS_MUTED;
+    return r->store->ops->number_put(r->store, name, count + change, e);
 }
 
-// Removes the item's mark and returns 1, or returns 0 if it has none.
+// Lets a record that fails take its changes of marks back.
+static int prepare_write(struct run *r, struct err *e)
+{
+    return r->closing || r->sp ? 0 : run_savepoint(r, e);
+}
+
+// Deletes a mark or a horizon.
+static int drop_muted(struct operator *o, const char *name, struct err *e)
+{
+    struct run *r = o->run;
+    int rc = prepare_write(r, e);
+
+    if (rc == 0)
+        rc = r->store->ops->number_drop(r->store, name, e);
+    return rc != 0 ? rc : count_muted(r, node_of(o), -1, e);
+}
+
+// Removes the item's mark and returns 1, or returns 0 if it has none. A mark counts the buffered
+// records that share its name.
 static int take_mark(struct operator *o, const struct pending_item *x, struct err *e)
 {
     struct run *r = o->run;
-    int64_t unused;
+    int64_t n;
 
     if (!(*pending_mode(o) & MODE_HAS_MUTED) || r->probe != 0)
         return 0;
     const char *name = pending_muted_name(o->node->id, x, &r->pending->scratch);
-    int rc = r->store->ops->number_get(r->store, name, &unused, e);
+    int rc = r->store->ops->number_get(r->store, name, &n, e);
 
     if (rc != 1)
         return rc;
-    rc = r->closing || r->sp ? 0 : run_savepoint(r, e); // a record that fails keeps the mark
-    if (rc == 0)
-        rc = r->store->ops->number_drop(r->store, name, e);
-    if (rc == 0)
-        rc = count_down(r, node_of(o), e);
+    rc = n > 1 ? prepare_write(r, e) : drop_muted(o, name, e);
+    if (rc == 0 && n > 1)
+        rc = r->store->ops->number_put(r->store, name, n - 1, e);
     return rc == 0 ? 1 : rc;
+}
+
+static int add_mark(struct operator *o, const struct pending_item *x, struct err *e)
+{
+    struct run *r = o->run;
+    const char *name = pending_muted_name(o->node->id, x, &r->pending->scratch);
+    int64_t n = 0;
+    int rc = prepare_write(r, e);
+
+    if (rc == 0)
+        rc = r->store->ops->number_get(r->store, name, &n, e);
+    if (rc >= 0)
+        rc = r->store->ops->number_put(r->store, name, x->kind == PENDING_RECORD ? n + 1 : 1, e);
+    return rc != 0 || n > 0 ? rc : count_muted(r, node_of(o), 1, e);
+}
+
+// Returns 1 if the old version has acted on a timer or record that the running item creates.
+static int inherits_mark(struct operator *o, const struct pending_item *x, struct err *e)
+{
+    struct run *r = o->run;
+    struct pending_log *l = r->pending;
+    int64_t horizon = x->kind == PENDING_RECORD ? INT64_MAX : INT64_MIN;
+
+    if (!is_muted(l->scope) || r->probe != 0)
+        return 0;
+    if (x->kind == PENDING_RECORD && l->scope.retimes)
+        return 1;
+    int rc = r->store->ops->number_get(
+        r->store, pending_horizon_name(o->node->id, pending_lane(x), &l->scratch), &horizon, e);
+
+    return rc < 0 ? rc : x->at <= horizon;
+}
+
+// Returns 1 if a horizon mutes the item. Items fire in the order of their times, unless a record is
+// parked, so the first one beyond the horizon deletes it.
+static int check_horizon(struct operator *o, const struct pending_item *x, struct err *e)
+{
+    struct run *r = o->run;
+    int64_t horizon;
+
+    if (!(*pending_mode(o) & MODE_HAS_MUTED) || r->probe != 0)
+        return 0;
+    const char *name = pending_horizon_name(o->node->id, pending_lane(x), &r->pending->scratch);
+    int rc = r->store->ops->number_get(r->store, name, &horizon, e);
+
+    if (rc != 1)
+        return rc;
+    if (x->at > horizon)
+        return operator_may_defer(o) ? 0 : drop_muted(o, name, e);
+    rc = r->store->ops->number_get(
+        r->store, pending_exception_name(o->node->id, x, &r->pending->scratch), &horizon, e);
+    return rc < 0 ? rc : !rc;
+}
+
+int pending_log_set_back(struct run *r, int64_t lowest, struct err *e)
+{
+    int rc = 0;
+
+    for (int i = 0; i < r->plan->n_nodes * PENDING_LANES && rc >= 0; i++) {
+        const struct plan_node *n = &r->plan->nodes[i / PENDING_LANES];
+        const char *name = pending_horizon_name(n->id, i % PENDING_LANES, &r->pending->scratch);
+        int64_t horizon = INT64_MIN;
+
+        if (n->traits.waits != NULL)
+            rc = r->store->ops->number_get(r->store, name, &horizon, e);
+        if (rc >= 0 && horizon > lowest)
+            rc = r->store->ops->number_put(r->store, name, lowest, e);
+    }
+    return rc < 0 ? rc : 0;
 }
 
 // --- the log ---
@@ -228,7 +375,12 @@ int pending_change(struct operator *o, const struct pending_item *x, bool cancel
     struct pending_log *l = o->run->pending;
 
     if (!logs(o)) {
-        int rc = take_mark(o, x, e);
+        int rc = cancels ? 0 : inherits_mark(o, x, e);
+
+        if (rc == 1)
+            return add_mark(o, x, e);
+        if (rc == 0 && x->kind != PENDING_RECORD)
+            rc = take_mark(o, x, e);
         return rc < 0 ? rc : 0;
     }
     struct pending_event *added =
@@ -241,6 +393,11 @@ int pending_change(struct operator *o, const struct pending_item *x, bool cancel
     append_position(&l->scratch, ev);
     added->cause = arena_copy(&l->arena, buf_bytes(&l->scratch));
     added->cause_key = added->item.key;
+    if (x->kind == PENDING_RECORD) {
+        buf_clear(&l->scratch);
+        append_key(&l->scratch, &ev->key);
+        added->cause_key = arena_copy(&l->arena, never_null(buf_bytes(&l->scratch)));
+    }
     return 0;
 }
 
@@ -263,8 +420,8 @@ int pending_begin(struct operator *o, const struct pending_item *x, struct pendi
                   struct err *e)
 {
     struct pending_log *l = o->run->pending;
-    struct pending_scope own = {0};
-    int rc = take_mark(o, x, e);
+    struct pending_scope own = {.retimes = x->kind != PENDING_RECORD && x->kind != PENDING_WINDOW};
+    int rc = x->kind > PENDING_RECORD ? check_horizon(o, x, e) : take_mark(o, x, e);
 
     *outer = l->scope;
     if (logs(o)) {
@@ -291,6 +448,8 @@ void pending_end(struct operator *o, struct pending_scope outer)
     if (logs(o))
         (void)add_event(o, (struct pending_event){.what = PENDING_RETURNED, .owner = outer.firing});
     change_scope(o->run, outer);
+    if (*pending_mode(o) == MODE_NEAR_MUTED && !is_muted(outer) && o->run->closing)
+        flag_neighbours(o->run);
 }
 
 const struct pending_event *pending_log_owner(const struct pending_log *l, bool delivery, size_t i)

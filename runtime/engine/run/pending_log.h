@@ -40,6 +40,8 @@ size_t pending_log_bytes(const struct pending_log *l);
 void pending_log_watch(struct run *r, const bool *watched);
 // Finds the operators that have muted items, as of the last commit.
 int pending_log_load_muted(struct run *r, struct err *e) LEAT_CHECKED;
+// Lowers the horizons of muted items to the watermark to which event time has been set back.
+int pending_log_set_back(struct run *r, int64_t lowest, struct err *e) LEAT_CHECKED;
 // Returns the firing that caused the step's output or delivery with index `i`, or NULL.
 const struct pending_event *pending_log_owner(const struct pending_log *l, bool delivery, size_t i);
 

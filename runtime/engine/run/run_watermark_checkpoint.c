@@ -20,6 +20,7 @@
 #include <stdio.h>
 
 #include "runtime/base/minmax.h"
+#include "runtime/engine/run/pending_log.h"
 #include "runtime/engine/run/stored_watermarks.h"
 
 #define CLOCK_NUMBER CLOCK_PREFIX "%s"
@@ -129,6 +130,17 @@ static int save_meetings(struct run_time *rt, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
+bool run_time_raise_meeting(struct run_time *rt, int node, int64_t w, bool raises)
+{
+    const struct operator *o = rt->run->ops[node];
+
+    if (!rt->closes || !meets(rt, node) || o->capped || w <= o->watermark)
+        return false;
+    if (raises) // the next pass applies the floor, and the step stores the result
+        rt->stored[node].floor = max_i64(rt->stored[node].floor, w);
+    return true;
+}
+
 static int save_bounds(struct run_time *rt, struct err *e)
 {
     struct run *r = rt->run;
@@ -236,7 +248,7 @@ int run_time_set_back(struct run_time *rt, int64_t clock, int64_t lowest, struct
             rc = set_back_operator(rt, i, lowest, e);
         }
     }
-    return rc;
+    return rc != 0 ? rc : pending_log_set_back(r, lowest, e);
 }
 
 // --- steps that ended early ---

@@ -34,6 +34,14 @@ static void add_stale_outputs(const struct handover *h, struct buf *out)
     buf_deinit(&stale);
 }
 
+static bool has_ticks(const struct plan *p)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (p->nodes[i].kind == NODE_EVERY)
+            return true;
+    return false;
+}
+
 void handover_objections(const struct handover *h, const struct handover_findings *f,
                          struct buf *out)
 {
@@ -47,7 +55,8 @@ void handover_objections(const struct handover *h, const struct handover_finding
         buf_printf(add_objection(out), "it is held on request, and its tables are in %s",
                    h->new_path);
     if (!h->back && input_gaps_of_build(h->data_dir, h->plan, h->from, &lack) != 0)
-        buf_append_str(add_objection(out), lack.text);
+        buf_printf(add_objection(out), "%s%s", lack.text,
+                   has_ticks(h->plan) ? ". A new version gets no past ticks of `every`" : "");
     if (!h->back && f->report->uncompared_line != 0)
         buf_printf(add_objection(out),
                    "the output on line %d is affected by the change, and %s not compared",

@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "operators/cache/stored_pending_items.h"
 #include "projections/shadow_pending_items.h"
 #include "projections/shadow_version_outputs.h"
 #include "projections/state/stored_state_reader.h"
@@ -14,6 +13,8 @@
 #include "runtime/base/plural.h"
 #include "runtime/db/db.h"
 #include "runtime/engine/errors/parked_record_locks.h"
+#include "runtime/jobs/rebuild/operator_successors.h"
+#include "runtime/jobs/rebuild/pending_horizons.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/record/json_put.h"
 
@@ -21,10 +22,10 @@
 
 enum { MATCH_ROWS_MIN = LEAT_TESTING ? 50 : 20000 }; // the fewest new rows that start a match
 
-// An operator of the old version that can have pending items, and leads to an output in either.
+// An operator that can have pending items, and leads to an output in either version.
 struct subject {
     const char *old_id, *id; // the second is its id in the new plan, if it is there
-    pending_lister list;
+    struct horizons horizons;
     int node;         // in the new plan; -1: it is gone
     bool has_changed; // so the versions may disagree even without parked records
     bool is_certain;  // an item that only the new version has cannot be ahead of the old one
@@ -175,50 +176,73 @@ const bool *pending_handover_watched(const struct pending_handover *h)
     return h->watched;
 }
 
-// Returns the only node of this kind whose id the other plan lacks, or -1.
-static int find_only_unmatched(const struct sketch *own, const struct sketch *other,
-                               const char *kind)
+// A pair of a muted record and a later one is new, but is muted with the rest.
+static bool leads_to_stream_join(const struct lineage *l, int node, struct arena *a)
 {
-    int found = -1, n = 0;
+    const bool *downstream = sketch_downstream(&l->is, node, a);
 
-    for (int i = 0; i < own->n_nodes; i++)
-        if (strcmp(own->nodes[i].kind, kind) == 0 &&
-            sketch_find_node(other, own->nodes[i].id) < 0) {
-            found = i;
-            n++;
-        }
-    return n == 1 ? found : -1;
+    for (int i = node + 1; i < l->is.n_nodes; i++)
+        if (downstream[i] && strcmp(l->is.nodes[i].kind, "join") == 0 &&
+            l->is.nodes[i].n_inputs > 1)
+            return true;
+    return false;
 }
 
-// An id is the path from the source, so it changes when an operator is added before it.
-static int find_successor(const struct lineage *l, int old_node)
-{
-    const struct sketch_node *was = &l->was.nodes[old_node];
-    int node = sketch_find_node(&l->is, was->id);
-
-    if (node >= 0)
-        return strcmp(l->is.nodes[node].kind, was->kind) == 0 ? node : -1;
-    return find_only_unmatched(&l->was, &l->is, was->kind) == old_node
-               ? find_only_unmatched(&l->is, &l->was, was->kind)
-               : -1;
-}
-
-static void add_subject(struct pending_handover *h, int old_node)
+static void add_subject(struct pending_handover *h, struct horizons z)
 {
     const struct lineage *l = &h->config.changes->lineage;
-    const struct sketch_node *was = &l->was.nodes[old_node];
-    struct subject s = {.old_id = was->id,
-                        .list = pending_lister_of(was->kind),
-                        .node = find_successor(l, old_node)};
+    struct subject s = {.old_id = z.was.node >= 0 ? z.was.stored.id : "",
+                        .id = z.is.stored.id,
+                        .horizons = z,
+                        .node = z.is.node};
 
-    s.id = s.node >= 0 ? l->is.nodes[s.node].id : was->id;
-    if (s.list == NULL || !(leads_to_output(&l->was, old_node, &h->arena) ||
-                            (s.node >= 0 && leads_to_output(&l->is, s.node, &h->arena))))
-        return;
-    s.has_changed = s.node < 0 || h->config.changes->may_differ[s.node];
+    if (s.node < 0)
+        s.id = sketch_find_node(&l->is, s.old_id) < 0
+                   ? s.old_id
+                   : arena_printf(&h->arena, "%s (old)", s.old_id);
+    s.has_changed = s.node < 0 || z.was.node < 0 || h->config.changes->may_differ[s.node];
     s.is_certain = s.node >= 0 && plan_node_sorts(&l->plan->nodes[s.node]) &&
-                   !waits_upstream(h, s.node, &h->arena);
+                   !waits_upstream(h, s.node, &h->arena) &&
+                   !leads_to_stream_join(l, s.node, &h->arena);
     ARRAY_PUSH(h->subjects, h->n_subjects, h->cap_subjects, s);
+}
+
+// Adds a new buffer on the way to an old output, where the old version has passed its records on.
+static void add_new_buffer(struct pending_handover *h, int node)
+{
+    const struct lineage *l = &h->config.changes->lineage;
+    struct horizons z = horizons_of(l, -1, node, &h->arena);
+
+    if ((z.is.stored.holds != HOLDS_SORTED && z.is.stored.holds != HOLDS_QUEUED) ||
+        operator_shared_outputs(&l->is, node, &l->was, &h->arena) == 0)
+        return;
+    const bool *downstream = sketch_downstream(&l->is, node, &h->arena);
+
+    for (struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++)
+        if (s->node >= 0 && downstream[s->node])
+            s->horizons.follows_added_buffer = true;
+    add_subject(h, z);
+}
+
+static void add_subjects(struct pending_handover *h)
+{
+    const struct lineage *l = &h->config.changes->lineage;
+    const int *successors = operator_successors(l, &h->arena);
+    bool *is_successor = arena_zalloc(&h->arena, (size_t)l->is.n_nodes + 1);
+
+    for (int i = 0; i < l->was.n_nodes; i++) {
+        struct horizons z = horizons_of(l, i, successors[i], &h->arena);
+
+        if (z.is.node >= 0)
+            is_successor[z.is.node] = true;
+        if (z.was.stored.holds != HOLDS_NOTHING &&
+            (leads_to_output(&l->was, i, &h->arena) ||
+             (z.is.node >= 0 && leads_to_output(&l->is, z.is.node, &h->arena))))
+            add_subject(h, z);
+    }
+    for (int i = 0; i < l->is.n_nodes; i++)
+        if (!is_successor[i])
+            add_new_buffer(h, i);
 }
 
 static const char *muted_count_name(struct pending_handover *h, const char *id)
@@ -245,9 +269,8 @@ int pending_handover_open(struct pending_handover *h, const struct pending_hando
     h->config = *c;
     h->table = pending_table_new(c->store);
     h->watched = arena_zalloc(&h->arena, (size_t)c->plan->n_nodes + 1);
-    // Negative control: nothing is handed over.
-    for (int i = 0; i < c->changes->lineage.was.n_nodes && !fail_switch("switch_no_pending"); i++)
-        add_subject(h, i);
+    if (!fail_switch("switch_no_pending")) // negative control: nothing is handed over
+        add_subjects(h);
     for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc >= 0; s++) {
         if (s->node < 0)
             continue;
@@ -322,23 +345,51 @@ bool pending_handover_wants_match(const struct pending_handover *h)
 
 struct listing {
     struct pending_handover *h;
-    const struct subject *subject;
+    struct subject *subject;
     struct stored_state_reader reader;
     bool halted, has_muted;
     struct err *err;
 };
+
+// Tests whether an unmatched record has been emitted. Its row may remain, without any sign of that.
+static bool has_expired(struct listing *l, const struct pending_item *x)
+{
+    const struct horizons *z = &l->subject->horizons;
+    int lane = pending_lane(x);
+
+    if (x->at > z->was.horizon[lane] || x->at <= z->old_muted_until[lane])
+        return false;
+    buf_clear(&l->h->scratch);
+    buf_printf(&l->h->scratch, "%s:-1@-1", l->subject->old_id);
+    struct outbox_row r = {.cause = buf_bytes(&l->h->scratch),
+                           .key = x->key,
+                           .time = add_saturated(x->at, z->was.stored.ahead[lane])};
+
+    return !l->h->config.is_unprocessed(l->h->config.arg, &r);
+}
+
+// Keeps a record that the old version has paired from being published as unmatched.
+static int put_matched(void *arg, const struct pending_item *x)
+{
+    struct listing *l = arg;
+
+    return pending_table_put_old(l->h->table, l->subject->id, x, ITEM_MUTED, false, l->err);
+}
 
 static int put_old(void *arg, const struct pending_item *x)
 {
     struct listing *l = arg;
     const char *op = l->subject->id, *old_op = l->subject->old_id;
     int64_t unused;
-    int rc = l->has_muted
-                 ? l->reader.state.number_get(&l->reader.state,
-                                              pending_muted_name(old_op, x, &l->h->scratch),
-                                              &unused, l->err)
-                 : 0;
+    int rc = 0;
 
+    if (x->kind > PENDING_RECORD)
+        rc = horizons_old_mutes(&l->subject->horizons, &l->reader.state, x, &l->h->scratch, l->err);
+    else if (l->has_muted)
+        rc = l->reader.state.number_get(
+            &l->reader.state, pending_muted_name(old_op, x, &l->h->scratch), &unused, l->err);
+    if (rc == 0 && x->kind == PENDING_UNMATCHED && has_expired(l, x))
+        return 0;
     l->h->n_old++;
     if (rc < 0)
         return rc;
@@ -350,33 +401,42 @@ static int put_new(void *arg, const struct pending_item *x)
 {
     struct listing *l = arg;
 
+    if (x->kind == PENDING_UNMATCHED && x->at <= l->subject->horizons.is.horizon[pending_lane(x)])
+        return 0;
     return pending_table_put_new(l->h->table, l->subject->id, x, l->err);
 }
 
 // A timer whose function has failed is still pending, as a parked record.
-static int list(struct listing *l, struct db *db, const char *id,
-                int (*put)(void *arg, const struct pending_item *x))
+static int list(struct listing *l, struct db *db, const struct stored_operator *op,
+                struct pending_visitor v)
 {
     l->reader = stored_state_reader_of(db);
-    int rc = l->subject->list(&l->reader.state, id, (struct pending_visitor){put, l}, l->err);
+    int rc = pending_list(&l->reader.state, op, v, l->err);
 
-    return rc != 0 ? rc : pending_parked_timers(db, id, put, l, l->err);
+    return rc != 0 || op->holds != HOLDS_TIMERS
+               ? rc
+               : pending_parked_timers(db, op->id, v.each, l, l->err);
 }
 
 static int list_both(struct listing *l)
 {
-    struct db *old = l->h->config.old_db;
+    struct db *old = l->h->config.old_db, *own = pending_table_db(l->h->table);
+    struct horizons *z = &l->subject->horizons;
     int rc = db_begin(old, l->err);
 
+    if (rc == 0)
+        rc = horizons_read(z, old, own, *l->h->config.old_now, l->err);
     if (rc == 0)
         rc = has_muted(l->h, l->subject->old_id, old, l->err);
     l->has_muted = rc == 1;
     if (rc >= 0)
-        rc = list(l, old, l->subject->old_id, put_old);
+        rc = list(l, old, &z->was.stored, (struct pending_visitor){put_old, l, put_matched});
     db_rollback(old);
+    if (rc == 0)
+        rc = horizons_put_unreached(z, l->h->table, l->halted, l->err);
     if (rc != 0 || !l->halted || l->subject->node < 0)
         return rc;
-    return list(l, pending_table_db(l->h->table), l->subject->id, put_new);
+    return list(l, own, &z->is.stored, (struct pending_visitor){.each = put_new, .arg = l});
 }
 
 int pending_handover_match(struct pending_handover *h, bool halted, struct err *e)
@@ -384,7 +444,7 @@ int pending_handover_match(struct pending_handover *h, bool halted, struct err *
     int rc = pending_table_begin(h->table, is_debt, h, e);
 
     h->n_added = h->n_old = 0;
-    for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc == 0; s++)
+    for (struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc == 0; s++)
         if (s->node < 0 ? halted : h->watched[s->node])
             rc = list_both(&(struct listing){.h = h, .subject = s, .halted = halted, .err = e});
     return rc != 0 ? rc : pending_table_inherit(h->table, e);
@@ -409,8 +469,19 @@ static enum pending_fate fate_of(const struct pending_handover *h, const struct 
 {
     if (!r->in_new && r->has_fired && (r->has_debt || r->in_old == ITEM_PENDING))
         return FATE_PUBLISHED;
+    // A window that only the old version has is one for which the new code has had no record yet.
+    if (!r->in_new && s->node >= 0 &&
+        (r->item.kind == PENDING_WINDOW || horizons_is_delayed(&s->horizons)))
+        return FATES;
     if (!r->in_new)
         return r->in_old == ITEM_PENDING && !r->has_debt && s->has_changed ? FATE_LOST : FATES;
+    bool has_passed = horizons_has_passed(&s->horizons, &r->item) && !r->has_debt;
+
+    if (r->item.kind > PENDING_RECORD)
+        return has_passed && r->in_old != ITEM_PENDING ? FATE_MUTED : FATE_CONTINUES;
+    // The old version's timer of this name is a later one, which the new version has yet to set.
+    if (r->item.kind == PENDING_TIMER && has_passed && horizons_is_delayed(&s->horizons))
+        return FATE_MUTED;
     if (r->in_old == ITEM_PENDING || r->has_debt)
         return FATE_CONTINUES;
     if (r->in_old == ITEM_MUTED)
@@ -458,16 +529,44 @@ static int settle_row(void *arg, const struct pending_row *r)
         if (rc == 1)
             fate = r->in_new ? FATE_CONTINUES : FATES;
     }
+    if (fate != FATE_MUTED && fate != FATE_PUBLISHED && r->item.kind > PENDING_RECORD &&
+        s < h->subjects + h->n_subjects && horizons_has_passed(&s->horizons, &r->item) &&
+        (r->in_old == ITEM_PENDING || r->has_debt)) {
+        int rc =
+            horizons_store_exception(&s->horizons, h->config.store, &r->item, &h->scratch, x->err);
+
+        if (rc != 0)
+            return rc;
+    }
     if (fate == FATES)
         return 0;
     x->report->counts[r->item.kind][fate]++;
     add_example(x->report, fate, r);
     if (fate != FATE_MUTED)
         return 0;
-    x->report->unsure[r->item.kind] += r->in_old != ITEM_MUTED && !s->is_certain;
+    x->report->unsure[r->item.kind] += r->in_old != ITEM_MUTED && !s->is_certain && s->has_changed;
+    if (r->item.kind > PENDING_RECORD)
+        return 0;
     s->n_muted++;
-    return h->config.store->ops->number_put(
-        h->config.store, pending_muted_name(s->id, &r->item, &h->scratch), 1, x->err);
+    return h->config.store->ops->number_put(h->config.store,
+                                            pending_muted_name(s->id, &r->item, &h->scratch),
+                                            r->item.kind == PENDING_RECORD ? r->in_new : 1, x->err);
+}
+
+// Stores the horizons that mute items, or that a muted item upstream may need.
+static int store_horizons(struct pending_handover *h, struct err *e)
+{
+    bool has_muted = false;
+    int rc = 0;
+
+    for (struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++)
+        has_muted = has_muted || s->n_muted > 0 || horizons_lag(&s->horizons);
+    for (struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc >= 0; s++)
+        if (has_muted && s->node >= 0 && h->watched[s->node]) {
+            rc = horizons_store(&s->horizons, h->config.store, &h->scratch, e);
+            s->n_muted += rc > 0 ? rc : 0;
+        }
+    return rc < 0 ? rc : 0;
 }
 
 static int settle(struct pending_handover *h, struct pending_report *out, struct err *e)
@@ -479,6 +578,8 @@ static int settle(struct pending_handover *h, struct pending_report *out, struct
         s->n_muted = 0;
     if (rc == 0)
         rc = pending_table_each(h->table, settle_row, &(struct settling){h, out, e}, e);
+    if (rc == 0)
+        rc = store_horizons(h, e);
     for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc == 0; s++)
         if (s->n_muted > 0)
             rc = store->ops->number_put(store, muted_count_name(h, s->id), s->n_muted, e);
@@ -500,7 +601,9 @@ static const struct {
     const char *noun, *member;
 } kinds[PENDING_KINDS] = {[PENDING_TIMER] = {"timer", "timers"},
                           [PENDING_DEADLINE] = {"deadline", "deadlines"},
-                          [PENDING_RECORD] = {"buffered record", "buffered_records"}};
+                          [PENDING_RECORD] = {"buffered record", "buffered_records"},
+                          [PENDING_WINDOW] = {"window", "windows"},
+                          [PENDING_UNMATCHED] = {"unmatched record", "unmatched_records"}};
 static const char *const fates[FATES] = {"continue", "published", "not_repeated", "lost"};
 
 void pending_report_objections(const struct pending_report *r, int from, struct buf *out)
@@ -527,7 +630,7 @@ static void write_example(const struct pending_example *x, int fate, struct buf 
     json_put_text(json, "kind", kinds[x->kind].noun);
     json_put_text(json, "operator", x->op);
     json_put_bytes(json, x->kind == PENDING_RECORD ? "position" : "key", bytes_str(x->key));
-    if (x->kind != PENDING_RECORD)
+    if (x->kind < PENDING_RECORD)
         json_put_bytes(json, "name", bytes_str(x->name));
     json_put_time(json, "time", x->at);
     json_put_close(json, '}');

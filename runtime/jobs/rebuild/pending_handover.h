@@ -14,6 +14,9 @@
 // Muting is an objection too, unless the old version is known to have had the item. An item with a
 // debt (projections/shadow_pending_items.h) is never muted or lost, and is PUBLISHED if fired.
 //
+// Windows and the unmatched records of joins are decided by time (pending_horizons.h). The records
+// in a buffer that only the new version has are muted, if it leads to an output of the old one.
+//
 // An operator is watched only if it or its upstream has changed, a parked record holds one of its
 // keys, or it has muted items. The outputs of its firings wait in _leat_owed. Whenever they have
 // become many, those of items that the old version no longer has are dropped.
@@ -47,6 +50,7 @@ struct pending_handover_config {
     const struct version_changes *changes; // must outlive the handover
     struct store *store;
     struct db *old_db;
+    const int64_t *old_now; // the wall-clock time of the old version's last step
     // Tests whether the old version has yet to run the record that caused this row.
     bool (*is_unprocessed)(void *arg, const struct outbox_row *r);
     void *arg;

@@ -708,6 +708,7 @@ static int open_pending(struct shadow_host *u, struct err *e)
                                         .changes = &u->changes,
                                         .store = u->store,
                                         .old_db = primary_file_db(u->file),
+                                        .old_now = &u->shadow.primary.now,
                                         .is_unprocessed = is_unprocessed,
                                         .arg = u};
     int rc = pending_handover_open(u->pending, &c, e);

@@ -344,8 +344,19 @@ class FiredInShadow(MutedTimer):
     removal = "delete from _leat_pending"
 
 
+class MutedWindow(MutedTimer):
+    """A window that version 1 has emitted, and that a longer grace keeps open, is not repeated."""
+    archive = "windows"
+    windows = """from "a" { time = "at", idle = false } :by "id" :window { size = "1s", grace = "%ds" }
+  :aggregate { n = count() } :final() :where "id ~= 'clock'" :to "out"
+from "b" :to "copy"
+"""
+    job, old_job = windows % 60, windows % 0
+    removal = "delete from _leat_numbers where name glob 'muted-until:*'"
+
+
 WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema, Corrections,
-                    ViewCorrections, MutedTimer, FiredInShadow)
+                    ViewCorrections, MutedTimer, FiredInShadow, MutedWindow)
 
 
 def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/jobs/rebuild/pending_horizons.h"
+
+#include "operators/windows/window.h"
+#include "projections/state/stored_state_reader.h"
+#include "projections/upgrade/watermark_floors.h"
+#include "runtime/base/minmax.h"
+#include "runtime/record/json_get.h"
+
+#define ZONE_SHIFT_MAX_MS (INT64_C(2) * 24 * 3600 * 1000)
+
+// --- what an operator holds ---
+
+static bool setting_is(const struct sketch_node *n, const char *name, const char *value,
+                       struct arena *a)
+{
+    return strcmp(json_get_text(&n->config, name, "", a), value) == 0;
+}
+
+static bool has_final_reader(const struct sketch *o, int node)
+{
+    for (const struct sketch_node *n = o->nodes; n < o->nodes + o->n_nodes; n++)
+        for (int i = 0; i < n->n_inputs; i++)
+            if (n->inputs[i].node == node &&
+                strcmp(n->inputs[i].port, plan_port_names[OUT_FINAL]) == 0)
+                return true;
+    return false;
+}
+
+static void describe_windows(struct horizon_side *s, const struct sketch_node *n, struct arena *a)
+{
+    s->stored.holds = setting_is(n, "window", "session", a) ? HOLDS_SESSIONS : HOLDS_WINDOWS;
+    s->stored.table = json_get_text(&n->config, "table", NULL, a);
+    s->stored.end_of = window_end;
+    s->stored.size_ms = json_get_int(&n->config, "size_ms", 0, a);
+    s->delay[0] = json_get_int(&n->config, "grace_ms", 0, a);
+}
+
+// A record expires when the watermark has passed the time that join_streams.c gives.
+static void describe_stream_join(struct horizon_side *s, const struct sketch_node *n,
+                                 struct arena *a)
+{
+    int64_t grace = json_get_int(&n->config, "grace_ms", 0, a);
+
+    s->stored.holds = HOLDS_UNMATCHED;
+    s->stored.kept[0] = !setting_is(n, "join", "inner", a);
+    s->stored.kept[1] = setting_is(n, "join", "outer", a);
+    s->stored.ahead[0] = add_saturated(max_i64(json_get_int(&n->config, "hi_ms", 0, a), 0), grace);
+    s->stored.ahead[1] = add_saturated(max_i64(-json_get_int(&n->config, "lo_ms", 0, a), 0), grace);
+    for (int lane = 0; lane < PENDING_LANES; lane++)
+        s->delay[lane] = add_saturated(s->stored.ahead[lane], 1);
+}
+
+static struct horizon_side side_of(const struct sketch *o, int node, struct arena *a)
+{
+    struct horizon_side s = {.sketch = o, .node = node, .horizon = {INT64_MIN, INT64_MIN}};
+
+    if (node < 0)
+        return s;
+    const struct sketch_node *n = &o->nodes[node];
+
+    s.stored = (struct stored_operator){.id = n->id, .open_from = INT64_MIN};
+    if (strcmp(n->kind, "process") == 0) {
+        s.stored.holds = HOLDS_TIMERS;
+    } else if (strcmp(n->kind, "sort") == 0) {
+        s.stored.holds = HOLDS_SORTED;
+        s.delay[0] = 1;
+    } else if (strcmp(n->kind, "aggregate") == 0 && has_final_reader(o, node)) {
+        describe_windows(&s, n, a);
+    } else if (strcmp(n->kind, "join") == 0 && setting_is(n, "with", "stream", a)) {
+        describe_stream_join(&s, n, a);
+    } else if (strcmp(n->kind, "join") == 0 && setting_is(n, "with", "as-of", a)) {
+        s.stored.holds = HOLDS_QUEUED;
+    }
+    return s;
+}
+
+static bool have_same_windows(const struct sketch_node *x, const struct sketch_node *y,
+                              struct arena *a)
+{
+    static const char *const numbers[] = {"size_ms", "every_ms", "offset_ms", "months",
+                                          "first_month"};
+
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
+        if (json_get_int(&x->config, numbers[i], 0, a) !=
+            json_get_int(&y->config, numbers[i], 0, a))
+            return false;
+    return setting_is(x, "tz", json_get_text(&y->config, "tz", "", a), a);
+}
+
+struct horizons horizons_of(const struct lineage *l, int old_node, int node, struct arena *a)
+{
+    struct horizons z = {.was = side_of(&l->was, old_node, a),
+                         .is = side_of(&l->is, node, a),
+                         .old_muted_until = {INT64_MIN, INT64_MIN}};
+
+    if (old_node < 0 || node < 0)
+        return z;
+    bool is_fixed = z.was.stored.holds == HOLDS_WINDOWS;
+
+    if (z.was.stored.holds != z.is.stored.holds ||
+        (is_fixed && !have_same_windows(&l->was.nodes[old_node], &l->is.nodes[node], a)))
+        z.is = side_of(&l->is, -1, a);
+    else if (is_fixed)
+        z.was.stored.window = z.is.stored.window = &l->plan->nodes[node].aggregate.window;
+    return z;
+}
+
+// --- horizons ---
+
+static bool has_horizons(const struct horizons *z)
+{
+    return z->was.node >= 0 && z->is.node >= 0 && z->is.stored.holds != HOLDS_QUEUED;
+}
+
+static bool mutes_by_horizon(const struct horizons *z)
+{
+    return z->is.stored.holds != HOLDS_TIMERS && z->is.stored.holds != HOLDS_SORTED;
+}
+
+// Tests whether the new version has items in a lane that event time makes due.
+static bool has_lane(const struct horizons *z, int lane)
+{
+    return z->is.stored.holds == HOLDS_UNMATCHED ? z->is.stored.kept[lane] : lane == 0;
+}
+
+static bool lags(const struct horizons *z, int lane)
+{
+    return has_horizons(z) && has_lane(z, lane) && z->is.horizon[lane] < z->was.horizon[lane];
+}
+
+static int read_side(struct horizon_side *s, struct db *db, struct err *e)
+{
+    int64_t w = INT64_MIN;
+    int rc = s->node < 0 ? 0 : watermark_derive(db, s->sketch, s->node, &w, e);
+
+    for (int lane = 0; lane < PENDING_LANES; lane++)
+        s->horizon[lane] = watermark_less(w, s->delay[lane]);
+    if (s->stored.holds == HOLDS_WINDOWS)
+        s->stored.open_from = watermark_less(s->horizon[0], s->stored.size_ms + ZONE_SHIFT_MAX_MS);
+    return rc;
+}
+
+int horizons_read(struct horizons *z, struct db *old, struct db *own, int64_t old_now,
+                  struct err *e)
+{
+    struct stored_state_reader r = stored_state_reader_of(old);
+    struct buf name = BUF_EMPTY;
+    int rc = read_side(&z->was, old, e);
+
+    if (rc == 0)
+        rc = read_side(&z->is, own, e);
+    if (z->was.stored.holds == HOLDS_TIMERS)
+        z->was.horizon[1] = old_now;
+    for (int lane = 0; lane < PENDING_LANES && rc >= 0 && z->was.node >= 0; lane++) {
+        int64_t *until = &z->old_muted_until[lane];
+
+        *until = INT64_MIN;
+        rc = r.state.number_get(&r.state, pending_horizon_name(z->was.stored.id, lane, &name),
+                                until, e);
+        z->was.horizon[lane] = max_i64(z->was.horizon[lane], *until);
+    }
+    buf_deinit(&name);
+    return rc < 0 ? rc : 0;
+}
+
+int horizons_old_mutes(const struct horizons *z, struct stored_state *old,
+                       const struct pending_item *x, struct buf *scratch, struct err *e)
+{
+    int64_t unused;
+
+    if (x->at > z->old_muted_until[pending_lane(x)])
+        return 0;
+    int rc = old->number_get(old, pending_exception_name(z->was.stored.id, x, scratch), &unused, e);
+
+    return rc < 0 ? rc : !rc;
+}
+
+int horizons_put_unreached(const struct horizons *z, struct pending_table *t, bool halted,
+                           struct err *e)
+{
+    static const char *const sides[PENDING_LANES] = {UNMATCHED_LEFT "*", UNMATCHED_RIGHT "*"};
+    int rc = 0;
+
+    for (int lane = 0; lane < PENDING_LANES && rc == 0 && has_horizons(z); lane++)
+        if (has_lane(z, lane) && (!halted || z->is.horizon[lane] > z->was.horizon[lane]))
+            rc = pending_table_put_unreached(
+                t, z->is.stored.id, z->is.stored.holds == HOLDS_UNMATCHED ? sides[lane] : "*",
+                z->was.horizon[lane], e);
+    return rc;
+}
+
+bool horizons_has_passed(const struct horizons *z, const struct pending_item *x)
+{
+    return lags(z, pending_lane(x)) && x->at <= z->was.horizon[pending_lane(x)];
+}
+
+bool horizons_lag(const struct horizons *z)
+{
+    return lags(z, 0) || lags(z, 1);
+}
+
+bool horizons_is_delayed(const struct horizons *z)
+{
+    return has_horizons(z) && (lags(z, 0) || z->follows_added_buffer) &&
+           z->was.sketch->nodes[z->was.node].own == z->is.sketch->nodes[z->is.node].own;
+}
+
+int horizons_store_exception(const struct horizons *z, struct store *s,
+                             const struct pending_item *x, struct buf *scratch, struct err *e)
+{
+    return s->ops->number_put(s, pending_exception_name(z->is.stored.id, x, scratch), 1, e);
+}
+
+int horizons_store(const struct horizons *z, struct store *s, struct buf *scratch, struct err *e)
+{
+    int n = 0, rc = 0;
+
+    for (int lane = 0; lane < PENDING_LANES && rc == 0 && has_horizons(z); lane++) {
+        bool is_needed =
+            mutes_by_horizon(z) ? lags(z, lane) : lane == 0 || z->is.stored.holds == HOLDS_TIMERS;
+
+        if (is_needed)
+            rc = s->ops->number_put(s, pending_horizon_name(z->is.stored.id, lane, scratch),
+                                    z->was.horizon[lane], e);
+        n += is_needed && mutes_by_horizon(z);
+    }
+    return rc < 0 ? rc : n;
+}

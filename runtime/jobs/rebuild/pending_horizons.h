@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Compares how far event time has come for one operator in two versions of a job. Its *horizon* is
+// the latest pending_item.at that it has acted on: for windows, the watermark less the grace. A
+// changed grace or disorder, or an added source, moves the horizons of all operators downstream.
+//
+//   the new horizon is   items between the two horizons
+//   later                have fired in shadow mode only, so their outputs are owed
+//   earlier              have had their effect in the old version, so they are muted
+//
+// Names cannot tell this, since an item may exist in only one version while the other still holds
+// its cause further upstream. Windows and unmatched records are therefore muted by the old horizon
+// itself, which is stored as one number. Those that the old version has put off for a parked record
+// are stored as exceptions. A timer or a sorted record before that horizon is muted when a muted
+// item creates it (runtime/engine/pending_items.h).
+#ifndef LEAT_JOBS_REBUILD_PENDING_HORIZONS_H
+#define LEAT_JOBS_REBUILD_PENDING_HORIZONS_H
+
+#include "operators/cache/stored_pending_items.h"
+#include "projections/shadow_pending_items.h"
+#include "projections/upgrade/version_lineage.h"
+
+// One operator in one version.
+struct horizon_side {
+    const struct sketch *sketch;
+    int node; // -1: this version lacks the operator
+    struct stored_operator stored;
+    int64_t delay[PENDING_LANES];   // how far each horizon lags the watermark
+    int64_t horizon[PENDING_LANES]; // as of the last horizons_read
+};
+
+struct horizons {
+    struct horizon_side was, is;
+    int64_t old_muted_until[PENDING_LANES]; // the horizon that the old version has inherited
+    bool follows_added_buffer;              // the new version has a further buffer upstream
+};
+
+// Describes an operator and its successor. Either may be -1. If the two hold different things, such
+// as windows of different sizes, `is.node` is -1.
+struct horizons horizons_of(const struct lineage *l, int old_node, int node, struct arena *a);
+// Derives both horizons. `old` must be in a transaction, and has fired deadlines up to `old_now`.
+int horizons_read(struct horizons *z, struct db *old, struct db *own, int64_t old_now,
+                  struct err *e) LEAT_CHECKED;
+
+// Returns 1 if the old version's horizon mutes its window or unmatched record, and otherwise 0.
+int horizons_old_mutes(const struct horizons *z, struct stored_state *old,
+                       const struct pending_item *x, struct buf *scratch,
+                       struct err *e) LEAT_CHECKED;
+// Notes that the old version has yet to reach what the new one has fired beyond the old horizon.
+int horizons_put_unreached(const struct horizons *z, struct pending_table *t, bool halted,
+                           struct err *e) LEAT_CHECKED;
+// Tests whether the item lies before the old horizon, while the new version lags behind that.
+bool horizons_has_passed(const struct horizons *z, const struct pending_item *x);
+// Tests whether any horizon of the new version is earlier than the old one.
+bool horizons_lag(const struct horizons *z);
+// Tests whether an unchanged operator has yet to get input that it has had in the old version.
+bool horizons_is_delayed(const struct horizons *z);
+
+// Stores that the old version has put the item off, so that its horizon does not mute it.
+int horizons_store_exception(const struct horizons *z, struct store *s,
+                             const struct pending_item *x, struct buf *scratch,
+                             struct err *e) LEAT_CHECKED;
+// Stores the old horizons that may be needed. Returns how many of them mute items by themselves.
+int horizons_store(const struct horizons *z, struct store *s, struct buf *scratch,
+                   struct err *e) LEAT_CHECKED;
+
+#endif

@@ -1,0 +1,29 @@
+-- SPDX-License-Identifier: Apache-2.0
+-- The job of ../switch.lua, with the settings in which its versions differ.
+return function(o)
+  local records = from "in" { time = "at", idle = false } :by "id"
+  records:to "copy"
+  local real = records:where "id ~= 'clock'"
+  local counts = real:window { size = o.size or "10s", grace = o.grace } :aggregate { n = count() }
+  counts:into(table "counts" "id text, window_start time, n integer, primary key (id, window_start)")
+  counts:final():to "windows"
+  counts:final():window { size = "20s" } :aggregate { total = sum "n" } :final() :to "totals"
+  counts:final():sort():to "sorted"
+  real:window { gap = "5s", grace = o.grace } :aggregate { n = count() } :final() :to "sessions"
+
+  local orders = from "orders" { time = "at", idle = false } :by "id"
+  local payments = from "payments" { time = "at", idle = false } :by "id"
+  orders:join(payments, { kind = "left", as = "paid", within = { "0s", o.within or "10s" } })
+    :where "id ~= 'clock'" :to "joined"
+
+  local events = from "events" { time = "at", idle = false, disorder = "10s" } :by "id"
+  local twice = events:flatmap(function(v) return { v, v } end)
+  if o.sorts then twice = twice:sort() end
+  twice:to "twice"
+
+  local rates = table("rates", "id text primary key, rate integer", { history = "1d" })
+  from "rates" { time = "at", idle = false } :into(rates)
+  from "sales" { time = "at", idle = false }
+    :join(rates, { on = "id", at = "at", as = "r", kind = "left", wait = o.wait or "10s" })
+    :where "id ~= 'clock'" :to "priced"
+end

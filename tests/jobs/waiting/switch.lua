@@ -1,0 +1,89 @@
+-- SPDX-License-Identifier: Apache-2.0
+-- Windows and the records in buffers are emitted once, although a new version emits them later and
+-- a rollback emits them earlier.
+job "waiting" { version = 1, edition = 4 }
+require "waiting_job" {}
+
+local LONGER = "longer.lua"
+
+local function send(t, topic, id, second) t:send(topic, { id = id, at = second * 1000 }) end
+
+local function switch(t, file, objection)
+  local heard = t:switch(file, { accept = true }) or ""
+  assert(heard:find(objection, 1, true), heard)
+end
+
+local function expect_windows(t, rows)
+  for _, topic in ipairs { "windows", "totals", "sorted", "sessions" } do t:expect(topic, rows) end
+end
+
+test("a longer grace repeats no window, nor what it has led to", function(t)
+  send(t, "in", "a", 1)
+  send(t, "in", "b", 30)
+  expect_windows(t, { { id = "a" } })
+  switch(t, LONGER, "2 pending windows that version 1 has already acted on")
+  t:restart()
+  send(t, "in", "clock", 200)
+  expect_windows(t, { { id = "b" } })
+  t:rows("select id from counts order by id", { { id = "a" }, { id = "b" } })
+end)
+
+test("a shorter grace publishes the windows that only it has closed", function(t)
+  send(t, "in", "a", 1)
+  send(t, "in", "clock", 30)
+  expect_windows(t, { { id = "a" } })
+  t:switch(LONGER, { accept = true })
+  send(t, "in", "b", 31)
+  send(t, "in", "clock", 60)
+  expect_windows(t, {})
+  t:rollback { accept = true }
+  expect_windows(t, { { id = "b" } })
+  send(t, "in", "clock", 200)
+  expect_windows(t, {})
+end)
+
+test("the open windows of another size hold the switch", function(t)
+  send(t, "in", "a", 1)
+  switch(t, "resized.lua", "1 window of version 1 would be lost")
+end)
+
+test("an unmatched record is emitted once", function(t)
+  local function clock(second)
+    send(t, "orders", "clock", second)
+    send(t, "payments", "clock", second)
+  end
+  send(t, "orders", "a", 1)
+  clock(20)
+  t:expect("joined", { { id = "a" } })
+  switch(t, LONGER, "1 pending unmatched record that")
+  send(t, "orders", "b", 50)
+  clock(70)
+  t:expect("joined", {})
+  t:rollback { accept = true }
+  t:expect("joined", { { id = "b" } })
+  clock(200)
+  t:expect("joined", {})
+end)
+
+test("a record that waits for a table is emitted once", function(t)
+  send(t, "sales", "a", 1)
+  send(t, "sales", "clock", 20)
+  t:expect("priced", { { id = "a" } })
+  switch(t, LONGER, "pending buffered record")
+  send(t, "sales", "b", 50)
+  send(t, "sales", "clock", 70)
+  t:expect("priced", {})
+  t:rollback { accept = true }
+  t:expect("priced", { { id = "b" } })
+  send(t, "sales", "clock", 200)
+  t:expect("priced", {})
+end)
+
+test("an added sort does not repeat the records that it holds", function(t)
+  send(t, "events", "a", 5)
+  t:expect("twice", { { id = "a" }, { id = "a" } })
+  t:switch(LONGER, { accept = true })
+  send(t, "events", "b", 2)
+  send(t, "events", "clock", 100)
+  t:expect("twice", { { id = "b" }, { id = "b" } })
+end)
