@@ -27,7 +27,7 @@ struct listing {
     struct arena arena;
     struct buf scratch;
     struct err *err;
-    // The block whose pieces are being read: its time and side, its last flags and all of its records.
+    // The block whose pieces are being read: its time, side and last flags, and its records.
     int64_t block_time;
     bool block_is_right;
     struct buf flags, records;
@@ -88,7 +88,7 @@ static int list_timers(struct listing *l, struct stored_state *s)
     return l->n_key <= 0 ? l->n_key : s->scan(s, l->op->id, false, list_key, l, l->err);
 }
 
-// --- sorted and unmatched records ---
+// --- records in lanes and blocks ---
 
 struct stored_record {
     int64_t time;
@@ -100,21 +100,21 @@ struct stored_record {
 static int list_record(struct listing *l, struct stored_record r)
 {
     struct value parts[LANES_PARTS_MAX];
-    struct event ev = {.time = r.time};
-    bool is_sorted = l->op->holds == HOLDS_SORTED;
+    struct event ev = {.partition = -1, .offset = -1, .time = r.time};
+    bool is_of_join = l->op->holds == HOLDS_UNMATCHED;
 
-    if (is_sorted ? r.is_done : !l->op->kept[r.is_right] || (r.is_done && !l->visitor.matched))
+    if (is_of_join ? !l->op->kept[r.is_right] || (r.is_done && !l->visitor.matched) : r.is_done)
         return 0;
     arena_reset(&l->arena);
     for (int i = 0; r.row_key == NULL && i < l->n_key; i++)
         if (unpack_value(&r.content, &parts[i]) != 0)
             return damaged(l);
     ev.key = key_of(l, r.row_key != NULL ? r.row_key : parts);
-    if (is_sorted && unpack_event(r.content, &ev, &l->arena) != 0)
+    if (l->op->holds == HOLDS_SORTED && unpack_event(r.content, &ev, &l->arena) != 0)
         return damaged(l);
-    struct pending_item item = is_sorted
-                                   ? pending_record(&ev, &l->scratch)
-                                   : pending_unmatched(&ev.key, r.is_right, r.time, &l->scratch);
+    struct pending_item item = is_of_join
+                                   ? pending_unmatched(&ev.key, r.is_right, r.time, &l->scratch)
+                                   : pending_record(&ev, &l->scratch);
 
     return (r.is_done ? l->visitor.matched : l->visitor.each)(l->visitor.arg, &item);
 }
@@ -254,6 +254,7 @@ int pending_list(struct stored_state *s, const struct stored_operator *op, struc
     case HOLDS_TIMERS:
         return end_listing(&l, list_timers(&l, s));
     case HOLDS_SORTED:
+    case HOLDS_READINGS:
     case HOLDS_UNMATCHED:
         return end_listing(&l, list_buffer(&l, s));
     case HOLDS_QUEUED:

@@ -14,8 +14,9 @@ struct stored_operator {
         HOLDS_NOTHING,
         HOLDS_TIMERS,
         HOLDS_SORTED,
-        HOLDS_QUEUED, // the records of a temporal join that waits
-        HOLDS_UNMATCHED,
+        HOLDS_QUEUED,    // the records of a temporal join that waits
+        HOLDS_READINGS,  // the records of a sliding window
+        HOLDS_UNMATCHED, // this and the following are muted by a horizon
         HOLDS_WINDOWS,
         HOLDS_SESSIONS
     } holds;

@@ -27,6 +27,7 @@
 #include "operators/windows/window.h"
 #include "runtime/base/heap.h"
 #include "runtime/engine/delivery.h"
+#include "runtime/engine/pending_items.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
 struct last {
@@ -37,6 +38,7 @@ struct last {
     struct sliding sliding;
     uint64_t *acc; // scratch accumulators for look_back
     bool has_sinks;
+    const uint8_t *pending_mode;
 };
 
 // --- results ---
@@ -172,6 +174,18 @@ static uint64_t count_simultaneous(const struct lane_record *r)
     return lane_index(l, r->time, r->seq) - lane_index(l, r->time, INT64_MIN);
 }
 
+static int emit_pending(struct last *x, struct event *ev, struct err *e)
+{
+    struct pending_item item = pending_record(ev, &x->r.item);
+    struct pending_scope outer;
+    int rc = pending_begin(&x->op, &item, &outer, e);
+
+    if (rc == 0)
+        rc = operator_emit(&x->op, OUT_MAIN, ev, e);
+    pending_end(&x->op, outer);
+    return rc;
+}
+
 static int emit(struct last *x, struct lane_record *r, struct err *e)
 {
     struct event ev = {.partition = -1, .offset = -1, .time = r->time, .timestamp = r->time};
@@ -192,7 +206,8 @@ static int emit(struct last *x, struct lane_record *r, struct err *e)
         ev.key = x->r.n_key == 1 ? parts[0] : (struct value){.type = VALUE_ARRAY, .array = &array};
         view_of(&ev.view, NULL, (struct value){.type = VALUE_OBJECT, .object = obj}, &a);
         uint64_t outer = run_set_occurrence(x->op.run, x->has_sinks ? count_simultaneous(r) : 0);
-        rc = operator_emit(&x->op, OUT_MAIN, &ev, e);
+        rc = *x->pending_mode == 0 ? operator_emit(&x->op, OUT_MAIN, &ev, e)
+                                   : emit_pending(x, &ev, e);
         (void)run_set_occurrence(x->op.run, outer);
     }
     acc_clear(x);
@@ -264,6 +279,15 @@ static int emit_now(struct last *x, struct lane_record *r, struct err *e)
     return emit(x, r, e);
 }
 
+// A stored reading has no position, so its pending item has none.
+static int note_pending(struct last *x, const struct event *ev, struct err *e)
+{
+    struct event reading = {.partition = -1, .offset = -1, .time = ev->time, .key = ev->key};
+    struct pending_item item = pending_record(&reading, &x->r.item);
+
+    return pending_change(&x->op, &item, false, ev, e);
+}
+
 static int last_process(struct operator *o, struct event *ev, int input, struct err *e)
 {
     struct last *x = (struct last *)o;
@@ -290,6 +314,8 @@ static int last_process(struct operator *o, struct event *ev, int input, struct 
         return operator_emit(o, OUT_LATE, ev, e);
     }
     rc = keep(x, ev, parts, false, &r, e);
+    if (rc == 0 && *x->pending_mode != 0)
+        rc = note_pending(x, ev, e);
     return rc == 0 && out == o->watermark ? emit_now(x, r, e) : rc;
 }
 
@@ -390,6 +416,7 @@ static int last_open(struct operator *o, struct err *e)
     int rc;
 
     x->window = &o->node->aggregate.window;
+    x->pending_mode = pending_mode(o);
     x->has_sinks = plan_has_sinks(run_plan(o->run));
     rc = window_check(x->window, e);
     rc = rc < 0 ? rc : results_open(&x->r, o, e);

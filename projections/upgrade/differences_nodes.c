@@ -267,13 +267,57 @@ static void changed_names(struct finding *f, const struct sketch_node *was, int 
         node_differs(f, is, d);
 }
 
+static int count_sorts(const struct sketch *o)
+{
+    int n = 0;
+
+    for (int i = 0; i < o->n_nodes; i++)
+        n += is_kind(&o->nodes[i], "sort");
+    return n;
+}
+
+// When a sort is added or removed, its id may pass to another one, along with the buffered records.
+static void changed_place(struct finding *f, int old, int i)
+{
+    const struct sketch_node *is = &f->is->nodes[i];
+
+    if (!is_kind(is, "sort") || count_sorts(f->was) == count_sorts(f->is) ||
+        (reads_the_same(f, &f->was->nodes[old], is) &&
+         sketch_shared_outputs(f->was, old, f->is, f->arena) ==
+             sketch_shared_outputs(f->is, i, f->was, f->arena)))
+        return;
+    node_differs(f, is,
+                 (struct difference){.class = UPGRADE_REBUILD,
+                                     .sign = '~',
+                                     .text = "is now at another place",
+                                     .why = "its buffered records would be emitted there"});
+}
+
 // --- gone ---
+
+// Tests whether an operator may hold timers, windows or records that it has yet to emit.
+static bool may_wait(struct finding *f, const struct sketch_node *n)
+{
+    struct value timer = json_get(&n->config, "timer", f->arena);
+
+    if (is_kind(n, "aggregate"))
+        return strcmp(json_get_text(&n->config, "window", "none", f->arena), "none") != 0;
+    if (is_kind(n, "join"))
+        return n->n_inputs > 1 || json_get_int(&n->config, "wait_ms", -1, f->arena) >= 0;
+    return is_kind(n, "sort") || (is_kind(n, "process") && value_is_object(&timer));
+}
 
 static void gone_node(struct finding *f, int i)
 {
     const struct sketch_node *n = &f->was->nodes[i], *keeper = keeper_behind(f, f->was, f->is, i);
     struct difference d = {.class = UPGRADE_FROM_NOW, .sign = '-', .text = "is gone", .why = ""};
 
+    if (keeper != NULL && n->shape != 0 && may_wait(f, n)) // --from-now alone must not drop that
+        node_differs(f, n,
+                     (struct difference){.class = UPGRADE_REMOVED,
+                                         .sign = '-',
+                                         .text = "is gone",
+                                         .why = "what it has yet to emit is deleted"});
     if (keeper != NULL)
         feeds_keeper(&d, f, keeper);
     else if (n->shape != 0) {
@@ -341,6 +385,7 @@ void find_nodes(struct finding *f)
                 changed_node(f, &f->was->nodes[old], i);
             changed_timing(f, &f->was->nodes[old], &f->is->nodes[i]);
             changed_names(f, &f->was->nodes[old], i);
+            changed_place(f, old, i);
             begins_to_remember(f, &f->was->nodes[old], &f->is->nodes[i]);
         }
     }

@@ -217,3 +217,30 @@ int sketch_read(struct sketch *o, struct bytes json, struct arena *a, struct err
     rc = read_tables(o, a, e);
     return rc < 0 ? rc : read_nodes(o, a, e);
 }
+
+// Hashes the name of a node's topic or sink. Returns 0 if the node is no output.
+static uint64_t destination_of(const struct sketch_node *n, struct arena *a)
+{
+    if (!sketch_is_output(n, a))
+        return 0;
+    const char *topic = json_get_text(&n->config, "topic", "", a);
+
+    return bytes_hash(bytes_str(json_get_text(&n->config, "sink", topic, a)), topic[0] != 0) | 1;
+}
+
+uint64_t sketch_shared_outputs(const struct sketch *own, int node, const struct sketch *other,
+                                 struct arena *a)
+{
+    const bool *downstream = sketch_downstream(own, node, a);
+    uint64_t sum = 0;
+
+    for (int i = node; i < own->n_nodes; i++) {
+        uint64_t destination = downstream[i] ? destination_of(&own->nodes[i], a) : 0;
+        bool is_shared = false;
+
+        for (int k = 0; k < other->n_nodes && destination != 0 && !is_shared; k++)
+            is_shared = destination_of(&other->nodes[k], a) == destination;
+        sum += is_shared ? destination : 0;
+    }
+    return sum;
+}

@@ -126,16 +126,6 @@ static bool needs_floor(const struct derivation *d, const struct sketch *is, int
     return false;
 }
 
-// Returns the watermark at which the node has closed the windows that it had closed before.
-static int64_t floor_of(const struct derivation *d, int old, const struct plan_node *n)
-{
-    if (n->kind != NODE_AGGREGATE || n->aggregate.window.kind == WINDOW_LAST)
-        return d->watermarks[old];
-    int64_t grace = json_get_int(&d->was->nodes[old].config, "grace_ms", 0, d->arena);
-
-    return add_saturated(d->watermarks[old], n->aggregate.window.grace_ms - grace);
-}
-
 int watermark_floors_write(struct db *db, const struct sketch *was, const struct sketch *is,
                            struct arena *a, struct err *e)
 {
@@ -149,10 +139,8 @@ int watermark_floors_write(struct db *db, const struct sketch *was, const struct
         int old = sketch_find_node(was, is->nodes[i].id);
 
         if (old >= 0 && d.watermarks[old] != INT64_MIN && needs_floor(&d, is, i))
-            rc = db_query_run(
-                db, "INSERT INTO _leat_numbers VALUES ('" FLOOR_PREFIX "' || ?1, ?2)",
-                DB_ARGS(db_str(is->nodes[i].id), db_int(floor_of(&d, old, &is->plan->nodes[i]))),
-                e);
+            rc = db_query_run(db, "INSERT INTO _leat_numbers VALUES ('" FLOOR_PREFIX "' || ?1, ?2)",
+                              DB_ARGS(db_str(is->nodes[i].id), db_int(d.watermarks[old])), e);
     }
     return rc;
 }

@@ -5,8 +5,7 @@
 // Most watermarks are not stored, but follow from those of the sources and from the plan. Under a
 // new plan they may come out lower, as when an operator gains a source, and closed windows would
 // open again. So the upgrade computes them once more under the old plan, and stores the results as
-// lower bounds, which the engine applies (runtime/engine/run/run_watermark_checkpoint.c). A
-// longer grace would open closed windows too, so it raises the bound by as much.
+// lower bounds, which the engine applies (runtime/engine/run/run_watermark_checkpoint.c).
 #ifndef LEAT_PROJECTIONS_UPGRADE_WATERMARK_FLOORS_H
 #define LEAT_PROJECTIONS_UPGRADE_WATERMARK_FLOORS_H
 

@@ -6,7 +6,8 @@ file(GLOB_RECURSE jobs CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/jobs/*.lua)
 list(FILTER jobs EXCLUDE REGEX "/hostile.lua$")
 # These are modules, or versions to which a test upgrades.
 list(FILTER jobs EXCLUDE REGEX
-     "tests/jobs/(upgrade/|waiting/(lib/|longer|resized)|semantics/changed/|entities/(lib/|fixed|never_decides|other_evolve|projects))")
+     "tests/jobs/(upgrade/|semantics/changed/|entities/(lib/|fixed|never_decides|other_evolve|projects))")
+list(FILTER jobs EXCLUDE REGEX "tests/jobs/waiting/(lib/|longer|moved|resized|unsorted)")
 foreach(job IN LISTS jobs)
     file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${job})
     string(REGEX REPLACE "^tests/(.*).lua$" "\\1" name ${path})

@@ -32,8 +32,11 @@ ANNOUNCEMENTS = {
     # A reload is refused until the user agrees to drop an operator's data.
     **{LOST.format(noun): _GONE.format(noun) + "|to drop its data"
        for noun in ("buffered record", "timer", "deadline")},
+    LOST.format("window"): "to drop its data",
     LOST.format("record"): _GONE.format("(timer|buffered record)"),
 }
+# This one announces that what follows from the rows of a changelog source is published again.
+ROWS_REPEAT = "deliver nothing except the changes of rows"
 # A job with `every` is not deterministic, since a new version gets no past ticks. This objection
 # may hold it although it is unchanged, and announces any difference in what the ticks lead to.
 NO_PAST_TICKS = r"records that version [^;]* are missing from [^;]* gets no past ticks of `every`"
@@ -58,6 +61,11 @@ def _is_keyed(edit, output):
     path = [x for x in generate_job_edits.path_to(edit.new, output)[1:]
             if x not in ("set", "select", "name")]
     return bool(output.by_key or output.mirrors or path[:1] == ["changes"])
+
+
+def _has_changes(edit, output):
+    """Tests whether a handover may add the changes between the two versions' rows to an output."""
+    return bool({"changes", "changelog"} & set(generate_job_edits.path_to(edit.new, output)))
 
 
 def _count(output, result, name=None):
@@ -105,7 +113,10 @@ def _delayed_records(edit, output, runs):
     old, new, got = (_count(output, x) for x in (runs.old[-1], runs.new[-1], runs.got))
     if old == new:
         noun = {"timer": "timer", "grace": "window"}.get(edit.kind, "buffered record")
-        yield from _compare(output, noun, old, old, got)
+        # After `from_now`, state from the old logic gives values that neither version publishes.
+        others = Counter({x: n for x, n in got.items() if runs.from_now and x not in old})
+        most = old | (got if _has_changes(edit, output) else others)
+        yield from _compare(output, noun, old, most, got)
 
 
 def _records(edit, output, runs):
@@ -118,8 +129,8 @@ def _records(edit, output, runs):
     most = want + new[0] if is_first else want
     if edit.way == "reload":  # a record that waits in a join has already passed the old code
         want, most = want & old[-1], most | old[-1]
-    if {"changes", "changelog"} & set(generate_job_edits.path_to(edit.new, output)):
-        most |= got  # the handover may add the changes between the two versions' rows
+    if _has_changes(edit, output):
+        most |= got
     yield from _compare(output, "record", want, most, got)
 
 
@@ -151,10 +162,22 @@ def _unchanged(edit, runs):
         yield "the result is not that of the live run", f.output, f.detail
 
 
-def _follows_ticks(edit, output):
+def _follows(edit, output, pattern):
+    """Tests whether an output is downstream of a line that has the pattern."""
     name = output.name.split(".")[0]
-    return any(name in line for i, source in enumerate(edit.new) if re.search(r"= every\b", source)
+    return any(name in line for i, source in enumerate(edit.new) if re.search(pattern, source)
                for line in generate_job_edits.downstream(edit.new, i))
+
+
+def _is_announced(edit, what, output, heard):
+    if not output:
+        return False
+    if re.search(NO_PAST_TICKS, heard) and _follows(edit, output, r"= every\b"):
+        return True
+    if what.endswith(REPEATED[4:]) and ROWS_REPEAT in heard:
+        return _follows(edit, output, "changelog = true")
+    phrase = ANNOUNCEMENTS.get(what, "").replace("{output}", output.name.split(".")[0])
+    return bool(phrase and re.search(phrase, heard))
 
 
 def judge(edit, exempt, runs):
@@ -174,10 +197,7 @@ def judge(edit, exempt, runs):
         found.append(("records stay parked", None, got.parked[0]))
     heard, failures, announced = "\n".join(got.objections), [], []
     for what, output, detail in found:
-        lacks_ticks = output and re.search(NO_PAST_TICKS, heard) and _follows_ticks(edit, output)
-        name = output.name.split(".")[0] if output else ""
-        phrase = ANNOUNCEMENTS.get(what, "").replace("{output}", name)
-        if lacks_ticks or phrase and re.search(phrase, heard):
+        if _is_announced(edit, what, output, heard):
             announced.append(what)
             continue
         want = (runs.old if edit.way == "rollback" else runs.new)[-1].outputs

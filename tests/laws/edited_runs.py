@@ -14,7 +14,8 @@ NEW = "new.lua"
 DEPLOYMENTS = {
     "switch": [f'local heard = {{ t:switch("{NEW}", {{ accept = true }}) or "" }}'],
     "reload": [f'local heard = {{}} t:upgrade("{NEW}")'],
-    "from now": [f'local heard = {{}} t:upgrade("{NEW}", {{ from_now = true, drop = true }})'],
+    "from now": [f'local heard = {{}} t:upgrade("{NEW}", {{ from_now = true }})'],
+    "drop": [f'local heard = {{}} t:upgrade("{NEW}", {{ from_now = true, drop = true }})'],
 }
 DEPLOYMENTS["rollback"] = [*DEPLOYMENTS["switch"], 'heard[2] = t:rollback({ accept = true }) or ""']
 
@@ -63,10 +64,12 @@ def _judge_edit(engine, edit, exempt, old, new, run, got):
     if any(x.error for x in old + new):
         notes["outcome"] = "not a valid job"
         return verdict
-    if from_now := edit.way == "reload" and _is_refused(edit, got):
-        refusal, run = got.error, _edited_run(edit, "from now")
-        got = engine.run([run])[0][edit.way]._replace(objections=[refusal])
-        verdict.runs[edit.way], verdict.results[edit.way] = run, got
+    from_now = edit.way == "reload" and _is_refused(edit, got)
+    for deployment in ("from now", "drop") if from_now else ():
+        if _is_refused(edit, got):
+            refusals, run = [*got.objections, got.error], _edited_run(edit, deployment)
+            got = engine.run([run])[0][edit.way]._replace(objections=refusals)
+            verdict.runs[edit.way], verdict.results[edit.way] = run, got
     if _is_refused(edit, got):
         notes["outcome"] = "refused"
         return verdict

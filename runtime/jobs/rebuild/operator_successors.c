@@ -1,36 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/jobs/rebuild/operator_successors.h"
 
-#include "runtime/record/json_get.h"
-
 enum rule { BY_ID_AND_OUTPUTS, BY_CODE_AND_OUTPUTS, BY_ID, BY_BEING_ALONE, RULES };
-
-// Hashes the name of a node's topic or sink. Returns 0 if the node is no output.
-static uint64_t destination_of(const struct sketch_node *n, struct arena *a)
-{
-    if (!sketch_is_output(n, a))
-        return 0;
-    const char *topic = json_get_text(&n->config, "topic", "", a);
-
-    return bytes_hash(bytes_str(json_get_text(&n->config, "sink", topic, a)), topic[0] != 0) | 1;
-}
-
-uint64_t operator_shared_outputs(const struct sketch *own, int node, const struct sketch *other,
-                                 struct arena *a)
-{
-    const bool *downstream = sketch_downstream(own, node, a);
-    uint64_t sum = 0;
-
-    for (int i = node; i < own->n_nodes; i++) {
-        uint64_t destination = downstream[i] ? destination_of(&own->nodes[i], a) : 0;
-        bool is_shared = false;
-
-        for (int k = 0; k < other->n_nodes && destination != 0 && !is_shared; k++)
-            is_shared = destination_of(&other->nodes[k], a) == destination;
-        sum += is_shared ? destination : 0;
-    }
-    return sum;
-}
 
 // One version's side of the matching.
 struct side {
@@ -50,8 +21,8 @@ static int count_unmatched(const struct side *s, const char *kind)
 static bool have_same_outputs(const struct side *was, int old, const struct side *is, int node)
 {
     struct arena a = {0};
-    bool same = operator_shared_outputs(was->sketch, old, is->sketch, &a) ==
-                operator_shared_outputs(is->sketch, node, was->sketch, &a);
+    bool same = sketch_shared_outputs(was->sketch, old, is->sketch, &a) ==
+                sketch_shared_outputs(is->sketch, node, was->sketch, &a);
 
     arena_deinit(&a);
     return same;

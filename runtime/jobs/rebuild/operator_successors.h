@@ -18,8 +18,5 @@
 
 // Returns, for each node of the old version, its node in the new one or -1.
 int *operator_successors(const struct lineage *l, struct arena *a);
-// Hashes the outputs downstream of a node that `other` has too. Returns 0 if there are none.
-uint64_t operator_shared_outputs(const struct sketch *own, int node, const struct sketch *other,
-                                 struct arena *a);
 
 #endif

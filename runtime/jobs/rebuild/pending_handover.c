@@ -176,16 +176,24 @@ const bool *pending_handover_watched(const struct pending_handover *h)
     return h->watched;
 }
 
-// A pair of a muted record and a later one is new, but is muted with the rest.
-static bool leads_to_stream_join(const struct lineage *l, int node, struct arena *a)
+// Tests whether muting the node's records leaves all outputs as the old version has published them.
+// A pair with a later record is muted although it is new, and row changes are never muted.
+static bool mutes_exactly(const struct lineage *l, int node, struct arena *a)
 {
     const bool *downstream = sketch_downstream(&l->is, node, a);
+    bool *has_rows = arena_zalloc(a, (size_t)l->is.n_nodes);
 
-    for (int i = node + 1; i < l->is.n_nodes; i++)
-        if (downstream[i] && strcmp(l->is.nodes[i].kind, "join") == 0 &&
-            l->is.nodes[i].n_inputs > 1)
-            return true;
-    return false;
+    for (int i = 0; i < l->is.n_nodes; i++) {
+        const struct plan_node *n = &l->plan->nodes[i];
+
+        has_rows[i] = n->kind == NODE_CHANGES || (n->kind == NODE_SOURCE && n->source.changelog);
+        for (int k = 0; k < n->n_inputs; k++)
+            has_rows[i] = has_rows[i] || has_rows[n->inputs[k].node];
+        if (downstream[i] && ((strcmp(l->is.nodes[i].kind, "join") == 0 && n->n_inputs > 1) ||
+                              (has_rows[i] && sketch_is_output(&l->is.nodes[i], a))))
+            return false;
+    }
+    return true;
 }
 
 static void add_subject(struct pending_handover *h, struct horizons z)
@@ -202,8 +210,7 @@ static void add_subject(struct pending_handover *h, struct horizons z)
                    : arena_printf(&h->arena, "%s (old)", s.old_id);
     s.has_changed = s.node < 0 || z.was.node < 0 || h->config.changes->may_differ[s.node];
     s.is_certain = s.node >= 0 && plan_node_sorts(&l->plan->nodes[s.node]) &&
-                   !waits_upstream(h, s.node, &h->arena) &&
-                   !leads_to_stream_join(l, s.node, &h->arena);
+                   !waits_upstream(h, s.node, &h->arena) && mutes_exactly(l, s.node, &h->arena);
     ARRAY_PUSH(h->subjects, h->n_subjects, h->cap_subjects, s);
 }
 
@@ -213,8 +220,8 @@ static void add_new_buffer(struct pending_handover *h, int node)
     const struct lineage *l = &h->config.changes->lineage;
     struct horizons z = horizons_of(l, -1, node, &h->arena);
 
-    if ((z.is.stored.holds != HOLDS_SORTED && z.is.stored.holds != HOLDS_QUEUED) ||
-        operator_shared_outputs(&l->is, node, &l->was, &h->arena) == 0)
+    if (z.is.stored.holds < HOLDS_SORTED || z.is.stored.holds > HOLDS_READINGS ||
+        sketch_shared_outputs(&l->is, node, &l->was, &h->arena) == 0)
         return;
     const bool *downstream = sketch_downstream(&l->is, node, &h->arena);
 
@@ -477,6 +484,8 @@ static enum pending_fate fate_of(const struct pending_handover *h, const struct 
         return r->in_old == ITEM_PENDING && !r->has_debt && s->has_changed ? FATE_LOST : FATES;
     bool has_passed = horizons_has_passed(&s->horizons, &r->item) && !r->has_debt;
 
+    if (s->horizons.was.stored.holds == HOLDS_READINGS && !has_passed)
+        return r->in_old == ITEM_MUTED ? FATE_MUTED : FATE_CONTINUES;
     if (r->item.kind > PENDING_RECORD)
         return has_passed && r->in_old != ITEM_PENDING ? FATE_MUTED : FATE_CONTINUES;
     // The old version's timer of this name is a later one, which the new version has yet to set.
@@ -618,7 +627,7 @@ void pending_report_objections(const struct pending_report *r, int from, struct 
             buf_printf(out,
                        "%sit has %lld pending %s%s that version %d has already acted on or never "
                        "had (after --accept, these change state and tables, but publish and "
-                       "deliver nothing)",
+                       "deliver nothing except the changes of rows)",
                        out->n > 0 ? "; " : "", unsure, kinds[k].noun, plural(unsure), from);
     }
 }

@@ -65,6 +65,9 @@ static struct horizon_side side_of(const struct sketch *o, int node, struct aren
     } else if (strcmp(n->kind, "sort") == 0) {
         s.stored.holds = HOLDS_SORTED;
         s.delay[0] = 1;
+    } else if (strcmp(n->kind, "aggregate") == 0 && setting_is(n, "window", "last", a)) {
+        s.stored.holds = HOLDS_READINGS;
+        s.delay[0] = json_get_int(&n->config, "grace_ms", 0, a);
     } else if (strcmp(n->kind, "aggregate") == 0 && has_final_reader(o, node)) {
         describe_windows(&s, n, a);
     } else if (strcmp(n->kind, "join") == 0 && setting_is(n, "with", "stream", a)) {
@@ -115,7 +118,7 @@ static bool has_horizons(const struct horizons *z)
 
 static bool mutes_by_horizon(const struct horizons *z)
 {
-    return z->is.stored.holds != HOLDS_TIMERS && z->is.stored.holds != HOLDS_SORTED;
+    return z->is.stored.holds >= HOLDS_UNMATCHED;
 }
 
 // Tests whether the new version has items in a lane that event time makes due.

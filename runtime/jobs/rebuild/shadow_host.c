@@ -264,11 +264,9 @@ static int keep_if_owed(struct shadow_host *u, int dest, const struct outbox_row
     const struct pending_event *owner =
         pending_log_owner(u->shadow.log, topic_is_sink(r->topic), i);
     int kinds = kinds_of(u, dest, r);
-    // A buffered record is not the only cause of the row changes that follow it. And a row that a
-    // timer has changed may change again before the switchover.
-    bool is_of_item =
-        owner != NULL && !(kinds & OUTPUT_LETTERS) &&
-        !((kinds & OUTPUT_ROWS) && (owner->item.kind == PENDING_RECORD || is_corrected(u, r)));
+    // A row that an item has changed may change again before the switchover, which corrects it.
+    bool is_of_item = owner != NULL && !(kinds & OUTPUT_LETTERS) &&
+                      !((kinds & OUTPUT_ROWS) && is_corrected(u, r));
 
     if (is_owed(u, dest, r)) {
         u->owes_parked = true;

@@ -347,8 +347,8 @@ class FiredInShadow(MutedTimer):
 class MutedWindow(MutedTimer):
     """A window that version 1 has emitted, and that a longer grace keeps open, is not repeated."""
     archive = "windows"
-    windows = """from "a" { time = "at", idle = false } :by "id" :window { size = "1s", grace = "%ds" }
-  :aggregate { n = count() } :final() :where "id ~= 'clock'" :to "out"
+    windows = """from "a" { time = "at", idle = false } :by "id" :where "id ~= 'clock'"
+  :window { size = "1s", grace = "%ds" } :aggregate { n = count() } :final() :to "out"
 from "b" :to "copy"
 """
     job, old_job = windows % 60, windows % 0

@@ -14,15 +14,18 @@ local function switch(t, file, objection)
 end
 
 local function expect_windows(t, rows)
-  for _, topic in ipairs { "windows", "totals", "sorted", "sessions" } do t:expect(topic, rows) end
+  for _, topic in ipairs { "windows", "totals", "sorted", "sessions", "sliding" } do
+    t:expect(topic, rows)
+  end
 end
 
 test("a longer grace repeats no window, nor what it has led to", function(t)
   send(t, "in", "a", 1)
-  send(t, "in", "b", 30)
+  send(t, "in", "clock", 30)
   expect_windows(t, { { id = "a" } })
   switch(t, LONGER, "2 pending windows that version 1 has already acted on")
   t:restart()
+  send(t, "in", "b", 31)
   send(t, "in", "clock", 200)
   expect_windows(t, { { id = "b" } })
   t:rows("select id from counts order by id", { { id = "a" }, { id = "b" } })
@@ -86,4 +89,11 @@ test("an added sort does not repeat the records that it holds", function(t)
   send(t, "events", "b", 2)
   send(t, "events", "clock", 100)
   t:expect("twice", { { id = "b" }, { id = "b" } })
+  t:expect("twice_sorted", { { id = "b" }, { id = "b" }, { id = "a" }, { id = "a" } })
+end)
+
+test("a reload neither moves nor drops the records of a sort unasked", function(t)
+  send(t, "events", "a", 5)
+  t:upgrade("moved.lua", { from_now = true, drop = true, refused = "is now at another place" })
+  t:upgrade("unsorted.lua", { from_now = true, refused = "to drop its data" })
 end)

@@ -5,11 +5,13 @@ return function(o)
   records:to "copy"
   local real = records:where "id ~= 'clock'"
   local counts = real:window { size = o.size or "10s", grace = o.grace } :aggregate { n = count() }
-  counts:into(table "counts" "id text, window_start time, n integer, primary key (id, window_start)")
+  counts:into(table "counts"
+    "id text, window_start time, n integer, primary key (id, window_start)")
   counts:final():to "windows"
   counts:final():window { size = "20s" } :aggregate { total = sum "n" } :final() :to "totals"
   counts:final():sort():to "sorted"
   real:window { gap = "5s", grace = o.grace } :aggregate { n = count() } :final() :to "sessions"
+  real:window { last = "5s", grace = o.grace } :aggregate { n = count() } :to "sliding"
 
   local orders = from "orders" { time = "at", idle = false } :by "id"
   local payments = from "payments" { time = "at", idle = false } :by "id"
@@ -20,6 +22,10 @@ return function(o)
   local twice = events:flatmap(function(v) return { v, v } end)
   if o.sorts then twice = twice:sort() end
   twice:to "twice"
+  twice:sort():to "twice_sorted"
+  local ids = events:select { "id" }
+  if not o.is_unsorted then ids = ids:sort():name "sorted_ids" end
+  ids:aggregate { n = count() } :name "per_id" :into "per_id"
 
   local rates = table("rates", "id text primary key, rate integer", { history = "1d" })
   from "rates" { time = "at", idle = false } :into(rates)
