@@ -20,6 +20,7 @@ enum statement {
     MARK_OLD,
     ADD_NEW,
     UNREACHED,
+    REACHED,
     DROP_CAUSE,
     OWED,
     DISCARD,
@@ -46,6 +47,7 @@ static const char *const statements[STATEMENTS] = {
                                  " ON CONFLICT DO UPDATE SET in_new = in_new + 1, at = ?5",
     [UNREACHED] = UPDATE "in_old = 1 WHERE op = ?1 AND in_old = 0 AND firing NOT NULL AND at > ?3"
                          " AND kind <> ?4 AND CAST(name AS TEXT) GLOB ?2",
+    [REACHED] = UPDATE "in_old = 0 WHERE op = ?1 AND kind = ?2 AND firing NOT NULL AND at <= ?3",
     [DROP_CAUSE] = UPDATE "cause = NULL" ITEM,
     [OWED] = "SELECT 1 FROM _leat_pending WHERE firing = ?1 AND " IS_OWED,
     [DISCARD] = UPDATE "firing = NULL WHERE firing = ?1 AND kind < ?2 AND NOT debt",
@@ -173,6 +175,12 @@ int pending_table_put_unreached(struct pending_table *t, const char *op, const c
     return run(t, UNREACHED,
                DB_ARGS(db_str(op), db_str(names), db_int(horizon), db_int(PENDING_DEADLINE)), NULL,
                e);
+}
+
+int pending_table_put_reached(struct pending_table *t, const char *op, enum pending_kind kind,
+                              int64_t horizon, struct err *e)
+{
+    return run(t, REACHED, DB_ARGS(db_str(op), db_int(kind), db_int(horizon)), NULL, e);
 }
 
 int pending_table_inherit(struct pending_table *t, struct err *e)

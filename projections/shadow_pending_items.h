@@ -55,6 +55,9 @@ int pending_table_put_new(struct pending_table *t, const char *op, const struct 
 // that matches the GLOB pattern `names`.
 int pending_table_put_unreached(struct pending_table *t, const char *op, const char *names,
                                 int64_t horizon, struct err *e) LEAT_CHECKED;
+// Notes that the old version has had the firings of this kind up to `horizon`.
+int pending_table_put_reached(struct pending_table *t, const char *op, enum pending_kind kind,
+                              int64_t horizon, struct err *e) LEAT_CHECKED;
 // Passes debts on from the firings that are owed to the items that they have set or caused.
 int pending_table_inherit(struct pending_table *t, struct err *e) LEAT_CHECKED;
 // Returns 1 if the outputs of the firing are owed, and otherwise 0.

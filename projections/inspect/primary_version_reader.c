@@ -159,8 +159,9 @@ static int read_commit(struct primary_file *f, int64_t id, struct err *e)
         " FROM _leat_meta m, json_each(m.value, '$.nodes') n WHERE m.name = 'plan' AND ms > 0";
     static const char meetings[] =
         "SELECT json_extract(n.value, '$.fingerprint') || ' ' || json_extract(n.value, '$.id'),"
-        " w.value FROM _leat_meta m, json_each(m.value, '$.nodes') n, _leat_numbers w WHERE"
-        " m.name = 'plan' AND w.name = '" MEETING_PREFIX "' || json_extract(n.value, '$.id')";
+        " max(w.value) FROM _leat_meta m, json_each(m.value, '$.nodes') n, _leat_numbers w WHERE"
+        " m.name = 'plan' AND w.name IN ('" MEETING_PREFIX "' || json_extract(n.value, '$.id'),"
+        " '" HELD_BACK_PREFIX "' || json_extract(n.value, '$.id')) GROUP BY 1";
 
     clear_primary(f->primary);
     int rc = db_query_int(f->db, clock, &f->primary->now, e);

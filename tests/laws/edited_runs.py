@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Test of law 6: a generated job is edited while it runs, by a switch, a rollback or a reload."""
 
+import copy
 from collections import Counter
 
 import edit_oracles
@@ -48,7 +49,11 @@ def _edited_run(edit, deployment):
     (old, new), (script, *parts) = _texts(edit), _parts(edit, True)
     for step, part in zip(DEPLOYMENTS[deployment], parts):
         script += [step, *part]
-    return Run(edit.job, old, {edit.way: script}, {NEW: new},
+    job = copy.copy(edit.job)
+    if edit.kind == "key":  # the topic then gets its rows under new keys, which an append does not
+        job.copies = [c for c in job.copies if f'"{c.of.name}"' not in edit.new[edit.place]
+                      or c.key]
+    return Run(job, old, {edit.way: script}, {NEW: new},
                None if edit.way == "rollback" else new)
 
 

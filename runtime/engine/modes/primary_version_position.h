@@ -38,7 +38,7 @@ struct primary {
     struct hashmap parked;    // the primary's parked records, keyed by primary_name()
     struct hashmap edits;     // edited values of parked records, keyed by primary_subject()
     struct hashmap disorders; // each source's disorder in ms, as an int64_t, keyed by topic
-    // The watermarks of operators that have passed an idle source, keyed by primary_meeting().
+    // The watermarks that do not follow from those of the sources, keyed by primary_meeting().
     struct hashmap meetings;
     bool unpublished; // the output topics do not match the primary's database (republish.h)
     struct arena arena;

@@ -191,8 +191,19 @@ static bool follow_time(struct job *j, bool moves)
     return differs;
 }
 
+// Tests whether a partition has the primary's offset and watermark. Other settings may keep it from
+// that watermark.
+static bool has_primary_time(const struct inputs *in, const struct input_part *p)
+{
+    const struct store_offset *o = primary_offset(in, p);
+    const struct watermark *m = &in->sources[p->source].wm;
+
+    return has_arrived(p) && (o == NULL || max_i64(m->parts[p->slot].w, m->w) >= o->watermark);
+}
+
 // Tests whether an operator lags the watermark that idle sources have given it in the primary; with
-// `moves`, raises it. That must wait until all input has run, which could otherwise be late.
+// `moves`, raises it. That must wait until all input has run, which could otherwise be late. So
+// a step raises only one operator, whose results may be the input of the next.
 static bool follow_meetings(struct job *j, bool moves)
 {
     const struct primary *l = j->in.lead;
@@ -200,14 +211,14 @@ static bool follow_meetings(struct job *j, bool moves)
     bool lags = false;
 
     for (int i = 0; i < j->in.n_parts; i++)
-        if (l->meetings.n == 0 || !has_arrived(&j->in.parts[i]))
+        if (l->meetings.n == 0 || !has_primary_time(&j->in, &j->in.parts[i]))
             return false;
     if (run_time_is_due(j->time, l->now))
         return false;
-    for (int i = 0; i < j->in.plan->n_nodes; i++) {
+    for (int i = 0; i < j->in.plan->n_nodes && !lags; i++) {
         const int64_t *w = hashmap_get(&l->meetings, primary_meeting(&j->in.plan->nodes[i], &name));
 
-        lags = (w != NULL && run_time_raise_meeting(j->time, i, *w, moves)) || lags;
+        lags = w != NULL && run_time_raise_meeting(j->time, i, *w, moves);
     }
     buf_deinit(&name);
     return lags;

@@ -31,8 +31,9 @@ bool run_time_moves_first(const struct run_time *rt);
 bool run_time_is_due(struct run_time *rt, int64_t now);
 // Returns the next wall-clock time at which something is due without new records, or INT64_MAX.
 int64_t run_time_next_due(const struct run_time *rt, int64_t now);
-// Tests whether an operator with several inputs lags `w`, to which idle sources have let it go in
-// another version of the job. With `raises`, the next step takes it there.
+// Tests whether an operator lags `w`, to which idle sources have let it go in another version of
+// the job. That can happen where inputs meet, and after a temporal join that waits.
+// With `raises`, the next step takes it there.
 bool run_time_raise_meeting(struct run_time *rt, int node, int64_t w, bool raises);
 
 // --- in a step ---

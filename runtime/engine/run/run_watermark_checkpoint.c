@@ -134,7 +134,8 @@ bool run_time_raise_meeting(struct run_time *rt, int node, int64_t w, bool raise
 {
     const struct operator *o = rt->run->ops[node];
 
-    if (!rt->closes || !meets(rt, node) || o->capped || w <= o->watermark)
+    if (!rt->closes || o->capped || w <= o->watermark ||
+        !(meets(rt, node) || run_is_held_back(rt, node)))
         return false;
     if (raises) // the next pass applies the floor, and the step stores the result
         rt->stored[node].floor = max_i64(rt->stored[node].floor, w);

@@ -214,14 +214,18 @@ static void add_subject(struct pending_handover *h, struct horizons z)
     ARRAY_PUSH(h->subjects, h->n_subjects, h->cap_subjects, s);
 }
 
+static bool is_buffer(const struct horizon_side *s)
+{
+    return s->stored.holds >= HOLDS_SORTED && s->stored.holds <= HOLDS_READINGS;
+}
+
 // Adds a new buffer on the way to an old output, where the old version has passed its records on.
 static void add_new_buffer(struct pending_handover *h, int node)
 {
     const struct lineage *l = &h->config.changes->lineage;
     struct horizons z = horizons_of(l, -1, node, &h->arena);
 
-    if (z.is.stored.holds < HOLDS_SORTED || z.is.stored.holds > HOLDS_READINGS ||
-        sketch_shared_outputs(&l->is, node, &l->was, &h->arena) == 0)
+    if (!is_buffer(&z.is) || sketch_shared_outputs(&l->is, node, &l->was, &h->arena) == 0)
         return;
     const bool *downstream = sketch_downstream(&l->is, node, &h->arena);
 
@@ -229,6 +233,17 @@ static void add_new_buffer(struct pending_handover *h, int node)
         if (s->node >= 0 && downstream[s->node])
             s->horizons.follows_added_buffer = true;
     add_subject(h, z);
+}
+
+static bool follows_removed_buffer(struct pending_handover *h, int old_node)
+{
+    const struct sketch *was = &h->config.changes->lineage.was;
+
+    for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++)
+        if (s->node < 0 && is_buffer(&s->horizons.was) &&
+            sketch_downstream(was, s->horizons.was.node, &h->arena)[old_node])
+            return true;
+    return false;
 }
 
 static void add_subjects(struct pending_handover *h)
@@ -240,6 +255,7 @@ static void add_subjects(struct pending_handover *h)
     for (int i = 0; i < l->was.n_nodes; i++) {
         struct horizons z = horizons_of(l, i, successors[i], &h->arena);
 
+        z.follows_removed_buffer = follows_removed_buffer(h, i);
         if (z.is.node >= 0)
             is_successor[z.is.node] = true;
         if (z.was.stored.holds != HOLDS_NOTHING &&
@@ -470,12 +486,13 @@ int pending_handover_is_owed(struct pending_handover *h, int64_t firing, bool is
 
 // --- fates ---
 
-// Returns FATES for an item that has had its effect, or has none in either version.
+// Returns FATES for an item that has had its effect, or has none in either version. So it does for
+// a buffered record with a debt, whose outputs count as those of its cause.
 static enum pending_fate fate_of(const struct pending_handover *h, const struct subject *s,
                                  const struct pending_row *r)
 {
     if (!r->in_new && r->has_fired && (r->has_debt || r->in_old == ITEM_PENDING))
-        return FATE_PUBLISHED;
+        return r->item.kind == PENDING_RECORD && r->in_old != ITEM_PENDING ? FATES : FATE_PUBLISHED;
     // A window that only the old version has is one for which the new code has had no record yet.
     if (!r->in_new && s->node >= 0 &&
         (r->item.kind == PENDING_WINDOW || horizons_is_delayed(&s->horizons)))
@@ -495,6 +512,8 @@ static enum pending_fate fate_of(const struct pending_handover *h, const struct 
         return FATE_CONTINUES;
     if (r->in_old == ITEM_MUTED)
         return FATE_MUTED;
+    if (horizons_is_ahead(&s->horizons, &r->item))
+        return FATE_CONTINUES;
     return !s->has_changed || (r->item.kind != PENDING_RECORD && is_new_name(h, s, r->item.name))
                ? FATE_CONTINUES
                : FATE_MUTED;

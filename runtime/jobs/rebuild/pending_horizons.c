@@ -190,6 +190,13 @@ int horizons_put_unreached(const struct horizons *z, struct pending_table *t, bo
             rc = pending_table_put_unreached(
                 t, z->is.stored.id, z->is.stored.holds == HOLDS_UNMATCHED ? sides[lane] : "*",
                 z->was.horizon[lane], e);
+    if (!halted || z->is.stored.holds != HOLDS_TIMERS || !horizons_is_delayed(z))
+        return rc;
+    // A timer that the old version has under the same name was set by a record that is yet to come.
+    if (rc == 0)
+        rc = pending_table_put_reached(t, z->is.stored.id, PENDING_TIMER, z->was.horizon[0], e);
+    if (rc == 0)
+        rc = pending_table_put_reached(t, z->is.stored.id, PENDING_DEADLINE, z->was.horizon[1], e);
     return rc;
 }
 
@@ -203,10 +210,20 @@ bool horizons_lag(const struct horizons *z)
     return lags(z, 0) || lags(z, 1);
 }
 
+static bool is_unchanged(const struct horizons *z)
+{
+    return has_horizons(z) &&
+           z->was.sketch->nodes[z->was.node].own == z->is.sketch->nodes[z->is.node].own;
+}
+
+bool horizons_is_ahead(const struct horizons *z, const struct pending_item *x)
+{
+    return z->follows_removed_buffer && is_unchanged(z) && x->at > z->was.horizon[pending_lane(x)];
+}
+
 bool horizons_is_delayed(const struct horizons *z)
 {
-    return has_horizons(z) && (lags(z, 0) || z->follows_added_buffer) &&
-           z->was.sketch->nodes[z->was.node].own == z->is.sketch->nodes[z->is.node].own;
+    return is_unchanged(z) && (lags(z, 0) || z->follows_added_buffer);
 }
 
 int horizons_store_exception(const struct horizons *z, struct store *s,

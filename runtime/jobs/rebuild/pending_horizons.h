@@ -33,6 +33,7 @@ struct horizons {
     struct horizon_side was, is;
     int64_t old_muted_until[PENDING_LANES]; // the horizon that the old version has inherited
     bool follows_added_buffer;              // the new version has a further buffer upstream
+    bool follows_removed_buffer;            // the old version has
 };
 
 // Describes an operator and its successor. Either may be -1. If the two hold different things, such
@@ -46,13 +47,16 @@ int horizons_read(struct horizons *z, struct db *old, struct db *own, int64_t ol
 int horizons_old_mutes(const struct horizons *z, struct stored_state *old,
                        const struct pending_item *x, struct buf *scratch,
                        struct err *e) LEAT_CHECKED;
-// Notes that the old version has yet to reach what the new one has fired beyond the old horizon.
+// Notes which of the new version's firings the old one has yet to reach, where names cannot tell.
 int horizons_put_unreached(const struct horizons *z, struct pending_table *t, bool halted,
                            struct err *e) LEAT_CHECKED;
 // Tests whether the item lies before the old horizon, while the new version lags behind that.
 bool horizons_has_passed(const struct horizons *z, const struct pending_item *x);
 // Tests whether any horizon of the new version is earlier than the old one.
 bool horizons_lag(const struct horizons *z);
+// Tests whether an unchanged operator's item may come from a record that the old version still
+// holds in a buffer upstream.
+bool horizons_is_ahead(const struct horizons *z, const struct pending_item *x);
 // Tests whether an unchanged operator has yet to get input that it has had in the old version.
 bool horizons_is_delayed(const struct horizons *z);
 

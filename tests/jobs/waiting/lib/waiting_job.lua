@@ -23,6 +23,9 @@ return function(o)
   if o.sorts then twice = twice:sort() end
   twice:to "twice"
   twice:sort():to "twice_sorted"
+  twice:process {
+    on = function(_, ctx) ctx:timer("quiet", ctx.time + 1000) end,
+    timer = function(_, ctx) return { id = ctx.key } end } :to "quiet"
   local ids = events:select { "id" }
   if not o.is_unsorted then ids = ids:sort():name "sorted_ids" end
   ids:aggregate { n = count() } :name "per_id" :into "per_id"
