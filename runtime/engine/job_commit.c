@@ -247,6 +247,14 @@ int job_write_outputs(struct job *j, struct err *e)
     return rc != 0 ? rc : outputs_write(&j->run.out, j->store, e);
 }
 
+// Never returns 0, even with a test's clock, since that marks a commit that is no step.
+static int64_t step_micros(const struct job *j)
+{
+    int64_t micros = (clock_mono_ns(j->config.clock) - j->timing.started) / 1000;
+
+    return micros > 0 ? micros : 1;
+}
+
 static int prepare(struct job *j, struct store_commit *c, struct err *e)
 {
     int rc = inputs_write(&j->in, e);
@@ -257,13 +265,12 @@ static int prepare(struct job *j, struct store_commit *c, struct err *e)
         j->offsets = heap_realloc(j->offsets, (size_t)j->in.n_parts * sizeof *j->offsets);
         j->cap_offsets = j->in.n_parts;
     }
-    *c =
-        (struct store_commit){.offsets = j->offsets,
-                              .n_offsets = inputs_offsets(&j->in, j->offsets),
-                              .now = j->now,
-                              .records = job_entities_records(j),
-                              .micros = (clock_mono_ns(j->config.clock) - j->timing.started) / 1000,
-                              .silence = buf_bytes(&j->silence)};
+    *c = (struct store_commit){.offsets = j->offsets,
+                               .n_offsets = inputs_offsets(&j->in, j->offsets),
+                               .now = j->now,
+                               .records = job_entities_records(j),
+                               .micros = step_micros(j),
+                               .silence = buf_bytes(&j->silence)};
     c->n_rounds = job_deadlines_rounds(j, &c->rounds);
     return 0;
 }

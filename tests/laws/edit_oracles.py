@@ -129,6 +129,9 @@ def _records(edit, output, runs):
     most = want + new[0] if is_first else want
     if edit.way == "reload":  # a record that waits in a join has already passed the old code
         want, most = want & old[-1], most | old[-1]
+    if any(f'"{output.name}"' in x and "503" in x for x in edit.job.prelude):
+        # A delivery that is retried may arrive after its version has been replaced.
+        want, most = want & old[-1] & new[-1], most | old[-1] | new[-1]
     if _has_changes(edit, output):
         most |= got
     yield from _compare(output, "record", want, most, got)

@@ -91,6 +91,25 @@ static bool have_same_windows(const struct sketch_node *x, const struct sketch_n
     return setting_is(x, "tz", json_get_text(&y->config, "tz", "", a), a);
 }
 
+// Counts the operators up to `node` that `other` lacks. Returns -1 if one of them is no filter.
+static int count_own_filters(const struct sketch *own, int node, const struct sketch *other,
+                             struct arena *a)
+{
+    int n = 0;
+
+    for (int i = 0; i <= node; i++) {
+        int twin = sketch_find_node(other, own->nodes[i].id);
+
+        if ((twin >= 0 && other->nodes[twin].own == own->nodes[i].own) ||
+            !sketch_downstream(own, i, a)[node])
+            continue;
+        if (strcmp(own->nodes[i].kind, "where") != 0)
+            return -1;
+        n++;
+    }
+    return n;
+}
+
 struct horizons horizons_of(const struct lineage *l, int old_node, int node, struct arena *a)
 {
     struct horizons z = {.was = side_of(&l->was, old_node, a),
@@ -99,6 +118,10 @@ struct horizons horizons_of(const struct lineage *l, int old_node, int node, str
 
     if (old_node < 0 || node < 0)
         return z;
+    int removed = count_own_filters(&l->was, old_node, &l->is, a);
+    int added = count_own_filters(&l->is, node, &l->was, a);
+
+    z.follows_other_filter = removed >= 0 && added >= 0 && removed + added > 0;
     bool is_fixed = z.was.stored.holds == HOLDS_WINDOWS;
 
     if (z.was.stored.holds != z.is.stored.holds ||
@@ -190,9 +213,11 @@ int horizons_put_unreached(const struct horizons *z, struct pending_table *t, bo
             rc = pending_table_put_unreached(
                 t, z->is.stored.id, z->is.stored.holds == HOLDS_UNMATCHED ? sides[lane] : "*",
                 z->was.horizon[lane], e);
-    if (!halted || z->is.stored.holds != HOLDS_TIMERS || !horizons_is_delayed(z))
+    if (!halted || z->is.stored.holds != HOLDS_TIMERS ||
+        !(horizons_is_delayed(z) || z->follows_other_filter))
         return rc;
-    // A timer that the old version has under the same name was set by a record that is yet to come.
+    // A timer that the old version has under the same name was set by a record that the new one
+    // has yet to get, or has dropped.
     if (rc == 0)
         rc = pending_table_put_reached(t, z->is.stored.id, PENDING_TIMER, z->was.horizon[0], e);
     if (rc == 0)

@@ -34,6 +34,7 @@ struct horizons {
     int64_t old_muted_until[PENDING_LANES]; // the horizon that the old version has inherited
     bool follows_added_buffer;              // the new version has a further buffer upstream
     bool follows_removed_buffer;            // the old version has
+    bool follows_other_filter;              // it gets other records, but nothing else has changed
 };
 
 // Describes an operator and its successor. Either may be -1. If the two hold different things, such
