@@ -20,7 +20,8 @@ foreach(job IN LISTS jobs)
     if(name MATCHES "functions_text|semantics_(temporal_lag|values|old_rows)") # these take minutes
         leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER soak)
     elseif(NOT name MATCHES
-           "debezium_order|view_(changes|pacing|images)|library_versions|semantics_.*latest|_random_")
+           "debezium_order|view_(changes|pacing|images)|library_versions|semantics_.*latest|_random_"
+           AND NOT name STREQUAL "jobs_waiting_switch") # its many switches would take minutes
         # The part `faults` has no time left for these.
         leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER kafka)
     endif()
