@@ -32,6 +32,7 @@ ANNOUNCEMENTS = {
     # A reload is refused until the user agrees to drop an operator's data.
     **{LOST.format(noun): _GONE.format(noun) + "|to drop its data"
        for noun in ("buffered record", "timer", "deadline")},
+    REPEATED.format("record"): "may have fired and set again",
     LOST.format("window"): "to drop its data",
     LOST.format("record"): _GONE.format("(timer|buffered record)"),
 }

@@ -570,6 +570,9 @@ static int settle_row(void *arg, const struct pending_row *r)
         return 0;
     x->report->counts[r->item.kind][fate]++;
     add_example(x->report, fate, r);
+    x->report->doubtful += fate == FATE_PUBLISHED && !r->has_debt && s->node >= 0 &&
+                           h->config.changes->is_edited[s->node] &&
+                           horizons_may_have_fired(&s->horizons, &r->item);
     if (fate != FATE_MUTED)
         return 0;
     x->report->unsure[r->item.kind] += r->in_old != ITEM_MUTED && !s->is_certain && s->has_changed;
@@ -636,6 +639,10 @@ static const char *const fates[FATES] = {"continue", "published", "not_repeated"
 
 void pending_report_objections(const struct pending_report *r, int from, struct buf *out)
 {
+    if (r->doubtful > 0)
+        buf_printf(out,
+                   "%sit would publish %lld timer%s that version %d may have fired and set again",
+                   out->n > 0 ? "; " : "", COUNTED((long long)r->doubtful), from);
     for (int k = 0; k < PENDING_KINDS; k++) {
         long long lost = r->counts[k][FATE_LOST], unsure = r->unsure[k];
 

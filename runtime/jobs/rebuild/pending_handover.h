@@ -41,6 +41,7 @@ struct pending_example {
 struct pending_report {
     int64_t counts[PENDING_KINDS][FATES];
     int64_t unsure[PENDING_KINDS]; // the muted items that the old version may never have had
+    int64_t doubtful; // the published timers and deadlines that the old version may have fired too
     struct pending_example examples[FATES][FATE_EXAMPLES_MAX];
     int n_examples[FATES];
 };

@@ -246,6 +246,11 @@ bool horizons_is_ahead(const struct horizons *z, const struct pending_item *x)
     return z->follows_removed_buffer && is_unchanged(z) && x->at > z->was.horizon[pending_lane(x)];
 }
 
+bool horizons_may_have_fired(const struct horizons *z, const struct pending_item *x)
+{
+    return x->kind < PENDING_RECORD && is_unchanged(z) && x->at <= z->was.horizon[pending_lane(x)];
+}
+
 bool horizons_is_delayed(const struct horizons *z)
 {
     return is_unchanged(z) && (lags(z, 0) || z->follows_added_buffer);

@@ -58,6 +58,9 @@ bool horizons_lag(const struct horizons *z);
 // Tests whether an unchanged operator's item may come from a record that the old version still
 // holds in a buffer upstream.
 bool horizons_is_ahead(const struct horizons *z, const struct pending_item *x);
+// Tests whether the old version has the same code for a timer, and has reached its time. The timer
+// that it still has under that name may then be a later one.
+bool horizons_may_have_fired(const struct horizons *z, const struct pending_item *x);
 // Tests whether an unchanged operator has yet to get input that it has had in the old version.
 bool horizons_is_delayed(const struct horizons *z);
 

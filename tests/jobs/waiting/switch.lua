@@ -105,6 +105,17 @@ test("a sort that returns repeats no timer that a record in it will set again", 
   t:expect("quiet", { { id = "clock" }, { id = "a" } })
 end)
 
+test("a timer that another filter has set again is not taken for one that is owed", function(t)
+  send(t, "pings", "a", 1)
+  t:switch(LONGER, { accept = true })
+  t:rollback { accept = true }
+  send(t, "pings", "clock", 10)
+  send(t, "pings", "a", 20)
+  t:expect("silent", { { id = "a" } })
+  t:switch(LONGER, { accept = true })
+  t:expect("silent", {})
+end)
+
 test("a reload neither moves nor drops the records of a sort unasked", function(t)
   send(t, "events", "a", 5)
   t:upgrade("moved.lua", { from_now = true, drop = true, refused = "is now at another place" })

@@ -26,6 +26,9 @@ return function(o)
   twice:process {
     on = function(_, ctx) ctx:timer("quiet", ctx.time + 1000) end,
     timer = function(_, ctx) return { id = ctx.key } end } :to "quiet"
+  from "pings" { time = "at", idle = false } :by "id" :where(o.pings or "at ~= 0") :process {
+    on = function(_, ctx) ctx:timer("silent", ctx.time + 1000) end,
+    timer = function(_, ctx) return { id = ctx.key } end } :where "id ~= 'clock'" :to "silent"
   local ids = events:select { "id" }
   if not o.is_unsorted then ids = ids:sort():name "sorted_ids" end
   ids:aggregate { n = count() } :name "per_id" :into "per_id"
