@@ -41,6 +41,8 @@ ROWS_REPEAT = "deliver nothing except the changes of rows"
 # A job with `every` is not deterministic, since a new version gets no past ticks. This objection
 # may hold it although it is unchanged, and announces any difference in what the ticks lead to.
 NO_PAST_TICKS = r"records that version [^;]* are missing from [^;]* gets no past ticks of `every`"
+# Nor can a new version read the rows that the old one has deleted from an outbox, or marked.
+DELETED_ROWS = r"records that version \d+ has read were deleted, and are missing from [^;]*"
 
 
 class Runs(NamedTuple):
@@ -159,8 +161,10 @@ def _differences(edit, exempt, runs):
 
 
 def _unchanged(edit, runs):
+    drains_outbox = any("from.outbox" in x and 'after = "keep"' not in x for x in edit.old)
     for objections in filter(None, runs.got.objections):
-        if not (edit.job.has_ticks and re.fullmatch(NO_PAST_TICKS, objections)):
+        if not (edit.job.has_ticks and re.fullmatch(NO_PAST_TICKS, objections)
+                or drains_outbox and re.fullmatch(DELETED_ROWS, objections)):
             yield HELD, None, ""
     for f in property_test_oracles.against_itself(edit.job, 2, "", runs.old[-1], runs.got):
         yield "the result is not that of the live run", f.output, f.detail
