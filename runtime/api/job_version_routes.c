@@ -7,6 +7,7 @@
 #include "runtime/record/json_put.h"
 #include "runtime/server/deploy_report.h"
 #include "runtime/server/failover/code_submission.h"
+#include "runtime/server/switch_order.h"
 
 // Returns whether the caller may see examples of the rows of the version that is being built.
 static bool sees_examples(const struct http_call *c, const struct hosted_job *j)
@@ -52,8 +53,10 @@ static int command_on_main(struct server *s, void *arg, struct err *e)
 
     (void)server_jobs(s, &jobs);
     bool waited = rebuild_is_stuck(jobs[i]->rebuild, NULL);
+    server_set_switch_order(s, o->hold ? SWITCH_HOLD : SWITCH_PROCEED);
     int rc = o->act(s, i, e);
 
+    server_set_switch_order(s, SWITCH_AS_STORED);
     return rc != 0 ? rc : server_approve_rebuild(s, i, waited, o->accept, o->hold, e);
 }
 

@@ -60,8 +60,26 @@ int deploy_check_older(const struct plan *p, const struct job_host *host, struct
                    p->version, roles.of[JOB_RUNS], (long long)highest + 1);
 }
 
-static int decide_start(const struct hosted_job *j, const struct job_host *host,
-                        struct start_decision *out, struct err *e)
+void server_set_switch_order(struct server *s, enum switch_order order)
+{
+    s->switch_order = order;
+}
+
+// Tests whether the version must be held, but would replace the running one at once.
+static bool escapes_hold(const struct server *s, const struct plan *p, const struct job_versions *v,
+                         const struct job_roles *roles)
+{
+    enum version_start start = job_versions_decide(p, v, NULL);
+
+    if (v->runs == 0 || v->runs == p->version || v->lost || start == VERSION_BESIDE ||
+        start == VERSION_REFUSED)
+        return false;
+    return s->switch_order == SWITCH_AS_STORED ? roles->held == p->version
+                                               : s->switch_order == SWITCH_HOLD;
+}
+
+static int decide_start(const struct server *s, const struct hosted_job *j,
+                        const struct job_host *host, struct start_decision *out, struct err *e)
 {
     const struct plan *p = j->plan;
     struct job_versions v;
@@ -74,6 +92,12 @@ static int decide_start(const struct hosted_job *j, const struct job_host *host,
         (void)err_set(&out->declined, LEAT_EINVAL,
                       "version %d was rolled back, and version %d is running: set another version, "
                       "or roll forward with `leat switch %s`",
+                      p->version, v.runs, p->job);
+    else if (rc == 0 && escapes_hold(s, p, &v, &roles))
+        (void)err_set(&out->declined, LEAT_EINVAL,
+                      "version %d cannot be held, and has not started: it does not run in shadow "
+                      "mode, so it would replace version %d at once and publish all its outputs. "
+                      "To start it, run `leat switch %s` without --hold",
                       p->version, v.runs, p->job);
     else if (rc != 0 || job_versions_decide(p, &v, NULL) != VERSION_BESIDE)
         return rc;
@@ -100,7 +124,7 @@ int deploy_check_retired(struct server *s, const struct hosted_job *j, struct er
 {
     struct job_host host = server_host(s);
     struct start_decision p;
-    int rc = decide_start(j, &host, &p, e);
+    int rc = decide_start(s, j, &host, &p, e);
 
     return rc == 0 && p.declined.code != 0 ? refuse_retired(j->plan, &host, p.beside, e) : 0;
 }
@@ -127,7 +151,7 @@ int deploy_open(struct server *s, size_t i, struct err *e)
     struct job_host host = server_host(s);
     struct hosted_job *j = s->jobs[i];
     struct start_decision p;
-    int rc = decide_start(j, &host, &p, e);
+    int rc = decide_start(s, j, &host, &p, e);
 
     if (rc != 0 || p.beside == 0)
         return rc != 0 ? rc : version_files_end_build(host.data_dir, plan_instance(j->plan), 0, e);
@@ -191,7 +215,7 @@ int deploy_reload(struct server *s, size_t i, struct hosted_job *j, const struct
                   struct err *e)
 {
     struct start_decision p;
-    int rc = decide_start(j, host, &p, e);
+    int rc = decide_start(s, j, host, &p, e);
 
     if (rc != 0 || p.beside == 0)
         return rc;

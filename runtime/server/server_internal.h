@@ -12,6 +12,7 @@
 #include "runtime/server/node_role.h"
 #include "runtime/server/registry/remote_schema_registry.h"
 #include "runtime/server/server.h"
+#include "runtime/server/switch_order.h"
 #include "runtime/base/list.h"
 #include "runtime/http/login_sessions.h"
 
@@ -38,6 +39,7 @@ struct server {
     size_t n_jobs;
     size_t n_hidden; // the last slots, which server_jobs leaves out (job_roster.c)
     _Atomic(struct deployed_job *) deployed; // the first job; `jobs` has a slot for each shard
+    enum switch_order switch_order;
     int64_t started_ms;
     pthread_mutex_t gate; // held while a job reruns a record suspected of a crash (suspect.c)
     char token[SECRET_SIZE];

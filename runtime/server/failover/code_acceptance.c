@@ -184,8 +184,10 @@ static int switch_version(struct replicated_shard *shard, const struct submissio
 {
     struct server *s = shard->server;
     bool waited = rebuild_is_stuck(s->jobs[shard->slot]->rebuild, NULL);
-    int rc = go_forward(shard, how, e);
 
+    server_set_switch_order(s, how->hold ? SWITCH_HOLD : SWITCH_PROCEED);
+    int rc = go_forward(shard, how, e);
+    server_set_switch_order(s, SWITCH_AS_STORED);
     return rc != 0 ? rc : server_approve_rebuild(s, shard->slot, waited, how->accept, how->hold, e);
 }
 
