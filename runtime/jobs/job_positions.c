@@ -70,7 +70,7 @@ static int add_versions(struct listing *l, const char *name)
     if (roles.retired != 0 && l->out->for_retention) // in a cluster, it still has a state log
         return 0;
     int rc = add_version(l, name, JOB_RUNS);
-    for (int i = 0; rc == 0 && l->out->for_retention && i < roles.n_kept; i++)
+    for (int i = 0; rc == 0 && l->out->with_kept && i < roles.n_kept; i++)
         rc = add_kept(l, name, roles.kept[i].version);
     return rc == 0 && roles.of[JOB_BUILDS] != 0 ? add_version(l, name, JOB_BUILDS) : rc;
 }

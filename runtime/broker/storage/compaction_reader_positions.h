@@ -28,7 +28,8 @@ struct position {
 
 struct positions {
     struct broker *broker;
-    bool for_retention;    // the list has no groups, but the versions that are kept for a rollback
+    bool for_retention;    // the list has no groups, and no retired jobs
+    bool with_kept;        // it has the job versions that are kept for a rollback
     const char **jobs;     // the only jobs to list, NULL-terminated; NULL: all that have files
     const char **required; // jobs that must have files, and are listed too; may be NULL
     struct position *list; // sorted by topic, partition and offset

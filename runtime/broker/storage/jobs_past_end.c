@@ -20,7 +20,14 @@ static bool warn_if_past_end(struct slots *s, const struct position *at)
     int64_t end = partition_flushed(slot->partition);
     bool is_past = at->next > end && partition_state(slot->partition, NULL) == PARTITION_READY;
     slot_unref(slot);
-    if (is_past)
+    if (is_past && at->kept != 0)
+        trace_about(TRACE_WARN, trace_partition("broker", t->name, at->partition),
+                    "version %d of %s, which is kept, is at offset %lld of %s/%d, which ends at "
+                    "%lld, so it %s if it runs again",
+                    at->kept, at->reader, (long long)at->next, t->name, at->partition,
+                    (long long)end,
+                    at->epoch >= 0 ? "needs `leat inputs resume`" : "may skip new records");
+    else if (is_past)
         trace_about(TRACE_WARN, trace_partition("broker", t->name, at->partition),
                     "%s is at offset %lld of %s/%d, which ends at %lld, so it %s", at->reader,
                     (long long)at->next, t->name, at->partition, (long long)end,
@@ -51,6 +58,7 @@ void jobs_past_end_check(struct broker *b)
     if (b->config.replicated || b->config.list_jobs == NULL)
         return;
     positions_init(&jobs, b);
+    jobs.with_kept = true; // a rollback would continue from their offsets
     if (b->config.list_jobs(b->data_path, &jobs, &e) != 0)
         trace(TRACE_WARN, "broker", "cannot check whether a job is past the end of its input: %s",
               e.text);

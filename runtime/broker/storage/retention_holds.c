@@ -19,7 +19,7 @@ void retention_holds_init(struct retention_holds *h, struct broker *b)
                                   .broker = b,
                                   .unknown = {.reader = "a job", .holds = true}};
     positions_init(&h->positions, b);
-    h->positions.for_retention = true;
+    h->positions.for_retention = h->positions.with_kept = true;
     pthread_mutex_init(&h->lock, NULL);
 }
 

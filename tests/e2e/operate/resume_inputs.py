@@ -165,6 +165,21 @@ class ReusedOffsets(Case):
         self.resume()
         self.expect_count(13)
 
+    def test_a_kept_version_that_is_past_the_end_of_an_older_copy(self) -> None:
+        self.server.start()
+        self.save(2)
+        self.run_leat("switch", "j")
+        self.server.terminate()
+        self.copy_back()
+        for path in self.data.glob("jobs/j/2.db*"):  # so only the kept version is past the end
+            path.unlink()
+        self.grow_without_the_job(4, 2)
+        self.assertIn("version 1 of job j, which is kept, is at offset 3 of t/0",
+                      self.server.trace())
+        self.expect_count(8)
+        self.assertIn("truncated before the job's position",
+                      self.run_leat("rollback", "j", code=1).out)
+
     def test_a_crash_is_not_taken_for_a_loss(self) -> None:
         shutil.copy(self.old / "partition-ends", self.data)  # a crash leaves it behind too
         self.grow_without_the_job(1)
