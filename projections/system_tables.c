@@ -553,6 +553,8 @@ static const struct system_table tables[] = {
         "keys of an operator have been written, for the warnings about mixed keys. `corrections` "
         "exists while the state table of that name may have records that correct the job's outputs "
         "after a change. "
+        "`lacks-deleted <topic>:<id>` and `lacks-skipped <topic>:<id>` mark an operator or table "
+        "that had missed records of the topic when its version was migrated. "
         "`muted-item:<id>:<key>:<name>` marks a timer or buffered record that publishes nothing, "
         "because an earlier version has done so, until it fires or is set again. "
         "`muted-items:<id>` counts those marks. `other-outputs` is 1 if an earlier version has "

@@ -3,6 +3,7 @@
 
 #include <sqlite3.h>
 
+#include "projections/upgrade/missing_state.h"
 #include "projections/upgrade/version_pair_databases.h"
 #include "projections/upgrade/view_upgrade.h"
 #include "projections/state/state_rows.h"
@@ -241,6 +242,7 @@ int copy_unchanged_into(struct store *s, const struct lineage *l, const char *ol
         if (n->kind == NODE_SOURCE)
             copy_offsets(&p, n->source.topic, !l->changed[i]);
     }
+    missing_state_mark(&p, l);
     copy_parked(&p, l);
     migrate_views(&p, l);
     copy_metadata(&p, l);

@@ -2,7 +2,8 @@
 //
 // _leat_numbers stores the offset at which a job began in each input partition, and how far the
 // partition had been compacted (runtime/engine/input/compaction_gaps.h). A job version whose tables
-// were migrated from an earlier version counts as having read every record.
+// were migrated from an earlier version has read different records for different parts. It has a
+// mark "lacks-deleted TOPIC:PART" or "lacks-skipped TOPIC:PART" for each part that has missed some.
 #include "projections/upgrade/missing_state.h"
 
 #include "projections/upgrade/version_pair_databases.h"
@@ -25,6 +26,18 @@
 #define WAS_RESUMED(file)                                                                          \
     "EXISTS (SELECT 1 FROM " file "._leat_rulings r WHERE what = 'resume' AND r.topic = o.topic"   \
     " AND result IS NOT '" RULING_NO_EFFECT "')"
+// SQL aggregates over the offsets rows `o` of a topic, for the records that a version has missed.
+#define DELETED(file) "iif(" IS_MIGRATED(file) ", 0, sum(" NUMBER(file, "began") "))"
+#define HAS_SKIPPED(file)                                                                          \
+    WAS_RESUMED(file)                                                                              \
+    " AND EXISTS (SELECT 1 FROM " file "._leat_numbers WHERE name = '" PASSED_OVER                 \
+    "' AND value > 0)"
+#define LACKS_DELETED "lacks-deleted"
+#define LACKS_SKIPPED "lacks-skipped"
+// SQL for the highest mark of the topic ?1. A semicolon follows the colon in ASCII.
+#define MARKS(kind)                                                                                \
+    "(SELECT max(value) FROM _leat_numbers WHERE name > '" kind                                    \
+    " ' || ?1 || ':' AND name < '" kind " ' || ?1 || ';')"
 
 enum { KEYS_SHOWN = 3 };
 
@@ -71,15 +84,22 @@ bool missing_state_needs_start(const struct plan_node *n)
     return reads_topic(n) && !n->source.from_latest;
 }
 
+static struct missing_input missing_input_of(const struct plan_node *n, struct db_stmt *s)
+{
+    int64_t deleted = missing_state_needs_start(n) ? db_column_int(s, 0) : 0;
+    int64_t marked = db_column_int(s, 2);
+    bool has_skipped = db_column_int(s, 1) != 0, inherits_skip = db_column_int(s, 3) != 0;
+
+    return (struct missing_input){.deleted = deleted + marked,
+                                  .skipped = has_skipped || inherits_skip,
+                                  .is_marked = !has_skipped && (marked > 0 || inherits_skip)};
+}
+
 int missing_state_input(const struct plan *p, const char *path, struct missing_input *out,
                         struct err *e)
 {
-    static const char sql[] = "SELECT iif(" IS_MIGRATED("main") ", 0, sum(" NUMBER(
-        "main",
-        "began") ")),"
-                 " " WAS_RESUMED("main") " AND EXISTS (SELECT 1 FROM _leat_numbers"
-                                         " WHERE name = '" PASSED_OVER
-                                         "' AND value > 0) FROM _leat_offsets o WHERE topic = ?1";
+    static const char sql[] = "SELECT " DELETED("main") ", " HAS_SKIPPED("main") ", " MARKS(
+        LACKS_DELETED) ", " MARKS(LACKS_SKIPPED) " FROM _leat_offsets o WHERE topic = ?1";
     struct db *db;
     int rc = file_open_made(path, &db, e);
 
@@ -93,12 +113,72 @@ int missing_state_input(const struct plan *p, const char *path, struct missing_i
             continue;
         rc = db_query_first(db, sql, DB_ARGS(db_str(n->source.topic)), &s, e);
         if (rc == 1)
-            out[i] = (struct missing_input){missing_state_needs_start(n) ? db_column_int(s, 0) : 0,
-                                            db_column_int(s, 1) != 0};
+            out[i] = missing_input_of(n, s);
         db_stmt_free(s);
     }
     db_close(db);
     return rc < 0 && rc != LEAT_ESQL ? rc : 0; // an older release's database lacks these tables
+}
+
+int missing_state_marked(const struct lineage *l, const char *path, bool *lacking, struct err *e)
+{
+    struct db *db;
+    int rc = file_open_made(path, &db, e);
+
+    if (rc != 0)
+        return rc;
+    for (int i = 0; i < l->n && rc >= 0; i++) {
+        rc = db_query_exists(db,
+                             "SELECT 1 FROM _leat_numbers WHERE name GLOB 'lacks-*'"
+                             " AND substr(name, instr(name, ':') + 1) = ?1",
+                             DB_ARGS(db_str(lineage_name(l, i))), e);
+        lacking[i] = lacking[i] || rc == 1;
+    }
+    db_close(db);
+    lineage_spread(l, lacking);
+    return rc < 0 ? rc : 0;
+}
+
+static void put_mark(struct pair *p, const char *kind, const char *topic, const char *part,
+                     int64_t value)
+{
+    if (value > 0)
+        pair_run(p, "REPLACE INTO main._leat_numbers VALUES ('%q %q:%q', %lld)", kind, topic, part,
+                 (long long)value);
+}
+
+// A changed part lacks what the migration could not read, and an unchanged one what it did before.
+static void mark_downstream(struct pair *p, const struct lineage *l, int node)
+{
+    const struct plan_node *n = &l->plan->nodes[node];
+    const char *topic = n->source.topic;
+    bool *reached = arena_zalloc(l->arena, (size_t)l->n * sizeof *reached);
+    int64_t own = 0, inherited = 0;
+    bool has_skipped = pair_int(
+        p, "SELECT " HAS_SKIPPED("old") " FROM old._leat_offsets o WHERE topic = %Q", topic);
+
+    if (missing_state_needs_start(n)) {
+        own = pair_int(
+            p, "SELECT sum(" NUMBER("main", "began") ") FROM main._leat_offsets o WHERE topic = %Q",
+            topic);
+        inherited = pair_int(
+            p, "SELECT " DELETED("old") " FROM old._leat_offsets o WHERE topic = %Q", topic);
+    }
+    reached[node] = true;
+    lineage_spread(l, reached);
+    for (int i = 0; i < l->n; i++) {
+        if (!reached[i] || !lineage_has_state(l, i))
+            continue;
+        put_mark(p, LACKS_DELETED, topic, lineage_name(l, i), l->changed[i] ? own : inherited);
+        put_mark(p, LACKS_SKIPPED, topic, lineage_name(l, i), !l->changed[i] && has_skipped);
+    }
+}
+
+void missing_state_mark(struct pair *p, const struct lineage *l)
+{
+    for (int i = 0; i < l->plan->n_nodes; i++)
+        if (reads_topic(&l->plan->nodes[i]))
+            mark_downstream(p, l, i);
 }
 
 static bool any_partition(struct pair *p, const char *topic, const char *condition)

@@ -7,6 +7,8 @@
 
 #include "projections/upgrade/version_lineage.h"
 
+struct pair;
+
 struct missing_state {
     enum input_loss *losses; // for each source: what only the old version could read
     int64_t parked;          // parked records of the old version that the new one has never seen
@@ -23,6 +25,7 @@ struct missing_rows {
 struct missing_input {
     int64_t deleted; // those that were deleted before it began
     bool skipped;    // it has continued after a gap
+    bool is_marked;  // they are missing only from the parts of missing_state_marked
 };
 
 // Returns whether a node is a source that reads its topic from the first record ever written.
@@ -30,6 +33,11 @@ bool missing_state_needs_start(const struct plan_node *n);
 // Sets the entry in `out` of each source that has missed records. It scans no job table.
 int missing_state_input(const struct plan *p, const char *path, struct missing_input *out,
                         struct err *e) LEAT_CHECKED;
+// Flags the operators and tables that had missed records when the database at `path` was migrated.
+int missing_state_marked(const struct lineage *l, const char *path, bool *lacking,
+                         struct err *e) LEAT_CHECKED;
+// Stores those marks in a migration. Call it after the numbers of unchanged parts are copied.
+void missing_state_mark(struct pair *p, const struct lineage *l);
 // Finds the operators and tables of `p` that differ from the plan stored in `old_path`. If that is
 // NULL, all are new.
 int missing_state_lineage(struct lineage *out, const struct plan *p, const char *old_path,

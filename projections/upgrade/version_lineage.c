@@ -212,6 +212,11 @@ void lineage_trace(struct lineage *l)
     while (need_written_tables(l));
 }
 
+void lineage_spread(const struct lineage *l, bool *marked)
+{
+    propagate(l->feeds, l->n, marked, DOWNSTREAM);
+}
+
 const char *lineage_name(const struct lineage *l, int part)
 {
     return part < l->is.n_nodes ? l->is.nodes[part].id : l->is.tables[part - l->is.n_nodes].name;

@@ -48,5 +48,7 @@ int lineage_owner(const struct lineage *l, const char *id);
 bool lineage_is_cleaned(const struct lineage *l, int node);
 // Flags the operators and tables that cannot be fully rebuilt. `losses` has an entry per operator.
 bool *lineage_incomplete(const struct lineage *l, const enum input_loss *losses);
+// Marks all operators and tables that depend on a marked one.
+void lineage_spread(const struct lineage *l, bool *marked);
 
 #endif

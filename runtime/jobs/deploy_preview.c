@@ -70,17 +70,17 @@ static int find_partial_results(struct preview *o, const char *data_dir, int fro
 {
     const struct plan *p = o->plan;
     struct missing_input *missing = arena_zalloc(&o->arena, (size_t)p->n_nodes * sizeof *missing);
+    char *path = job_version_path(data_dir, plan_instance(p), p->version);
     int rc = 0;
 
-    if (preview_same_version(o) && !preview_is_rebuild(o)) {
-        char *path = job_version_path(data_dir, plan_instance(p), p->version);
-
+    if (preview_same_version(o) && !preview_is_rebuild(o))
         rc = missing_state_input(p, path, missing, e);
-        heap_free(path);
-    }
     retained_input_of_new_sources(data_dir, p, from, o->external != NULL ? &o->found : NULL,
                                   missing);
-    return rc != 0 ? rc : partial_results_find(&o->partial, p, missing, &o->arena, e);
+    if (rc == 0)
+        rc = partial_results_find(&o->partial, p, path, missing, &o->arena, e);
+    heap_free(path);
+    return rc;
 }
 
 int preview_check_inputs(struct preview *o, const char *data_dir, struct err *e)

@@ -214,11 +214,9 @@ static void append_cause(const char *topic, struct missing_input m, struct buf *
                    topic);
 }
 
-static void name_results(struct partial_results *r, const struct lineage *l,
-                         const enum input_loss *losses, struct buf *names)
+static void name_results(struct partial_results *r, const struct lineage *l, const bool *lacking,
+                         struct buf *names)
 {
-    const bool *lacking = lineage_incomplete(l, losses);
-
     r->tables = arena_alloc(l->arena, (size_t)l->n * sizeof *r->tables);
     for (int k = 0; k < l->n; k++) {
         int i = (k + l->plan->n_nodes) % l->n; // visits the tables before the operators
@@ -233,23 +231,29 @@ static void name_results(struct partial_results *r, const struct lineage *l,
     }
 }
 
-int partial_results_find(struct partial_results *out, const struct plan *p,
+int partial_results_find(struct partial_results *out, const struct plan *p, const char *path,
                          const struct missing_input *missing, struct arena *a, struct err *e)
 {
     enum input_loss *losses = arena_zalloc(a, (size_t)p->n_nodes * sizeof *losses);
     struct buf causes = BUF_EMPTY, names = BUF_EMPTY;
     struct lineage l;
+    bool has_marks = false;
 
     *out = (struct partial_results){0};
     for (int i = 0; i < p->n_nodes; i++) {
         if (missing[i].deleted == 0 && !missing[i].skipped)
             continue;
-        losses[i] = LOSS_RECORDS;
+        losses[i] = missing[i].is_marked ? LOSS_NONE : LOSS_RECORDS;
+        has_marks = has_marks || missing[i].is_marked;
         append_cause(p->nodes[i].source.topic, missing[i], &causes);
     }
     int rc = causes.n > 0 ? missing_state_lineage(&l, p, NULL, a, e) : 0;
-    if (rc == 0 && causes.n > 0)
-        name_results(out, &l, losses, &names);
+    if (rc == 0 && causes.n > 0) {
+        bool *lacking = lineage_incomplete(&l, losses);
+
+        rc = has_marks ? missing_state_marked(&l, path, lacking, e) : 0;
+        name_results(out, &l, lacking, &names);
+    }
     if (names.n > 0)
         out->why =
             arena_printf(a, "%s, so they are missing from %s", buf_cstr(&causes), buf_cstr(&names));

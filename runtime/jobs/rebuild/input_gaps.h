@@ -50,8 +50,9 @@ struct partial_results {
     int n_tables;
 };
 
-// Finds the results that depend on missing input. `missing` has an entry for each node.
-int partial_results_find(struct partial_results *out, const struct plan *p,
+// Finds the results that depend on missing input. `missing` has an entry for each node, as from
+// missing_state_input for the database at `path`, which is read only if an entry is marked.
+int partial_results_find(struct partial_results *out, const struct plan *p, const char *path,
                          const struct missing_input *missing, struct arena *a,
                          struct err *e) LEAT_CHECKED;
 // Appends the member "incomplete", unless all results are complete.

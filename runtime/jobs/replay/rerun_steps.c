@@ -268,7 +268,9 @@ static int find_partial_results(struct replay_session *p, struct rerun *r, struc
         arena_zalloc(&p->arena, (size_t)r->plan->n_nodes * sizeof *missing);
     int rc = missing_state_input(r->plan, p->file.path, missing, e);
 
-    return rc != 0 ? rc : partial_results_find(&r->partial, r->plan, missing, &p->arena, e);
+    return rc != 0
+               ? rc
+               : partial_results_find(&r->partial, r->plan, p->file.path, missing, &p->arena, e);
 }
 
 int rerun(struct replay_session *p, struct rerun *r, struct err *e)

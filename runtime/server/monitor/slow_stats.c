@@ -87,7 +87,8 @@ static bool misses_the_same(const struct job_sample *a, const struct job_sample 
 {
     for (int i = 0; i < a->n_nodes; i++)
         if (a->missing[i].deleted != b->missing[i].deleted ||
-            a->missing[i].skipped != b->missing[i].skipped)
+            a->missing[i].skipped != b->missing[i].skipped ||
+            a->missing[i].is_marked != b->missing[i].is_marked)
             return false;
     return true;
 }
@@ -122,7 +123,7 @@ static void read_missing_input(struct job_sample *j, const struct job_sample *wa
                  : missing_state_input(p, j->version_db, j->missing, &e);
     if (is_known && misses_the_same(j, was))
         j->partial = copy_results(was->partial, a);
-    else if (rc != 0 || partial_results_find(&j->partial, p, j->missing, a, &e) != 0)
+    else if (rc != 0 || partial_results_find(&j->partial, p, j->version_db, j->missing, a, &e) != 0)
         j->missing = NULL;
     if (rc != 0)
         j->commits = -1; // the next sample reads again

@@ -43,6 +43,36 @@ class IncompleteInput(unittest.TestCase):
     def note(self, job):
         return self.server.wait_job(job, lambda status: "incomplete" in status)["incomplete"]
 
+    def test_a_version_with_carry(self):
+        def switch(version, *tables):
+            self.server.file("j.lua", job(version, *tables))
+            leat("switch", "j", "--accept", "--data", self.server.data)
+            self.server.wait_job("j", lambda j: j["version"] == version)
+
+        def job(version, *tables):
+            return (f'job "j" {{ version = {version}, rebuild = {{ carry = true }} }}\n'
+                    'local sales = from "sales"\n' + "".join(
+                        f'sales :into(table "{t}" "shop text primary key")\n' for t in tables))
+
+        def expect(*tables):
+            self.server.wait_job("j", lambda j: j.get("incomplete", {}).get("tables") == [*tables])
+
+        self.run_jobs(j=job(1, "whole"))
+        self.server.produce("sales", *[{"shop": "a"}] * 6)
+        self.server.settled("j")
+        with self.server.connect() as c:
+            c.delete_records("sales", 0, 4)
+        switch(2, "whole", "added")
+        self.assertEqual(self.note("j"), {"why": BEGAN + "added", "tables": ["added"]})
+        switch(3, "whole", "added", "third")
+        expect("added", "third")
+        self.run_jobs(j=job(1, "late").replace('"j"', '"k"'))
+        self.note("k")
+        self.server.file("j.lua", job(2, "late").replace('"j"', '"k"'))
+        leat("switch", "k", "--accept", "--data", self.server.data)
+        self.run_jobs(j=job(2, "late").replace('"j"', '"k"'))
+        self.assertEqual(self.note("k")["tables"], ["late"])
+
     def test_a_new_job(self):
         jobs = {"fresh": TOTALS % ("fresh", ""), "latest": TOTALS % ("latest", 'from = "latest"'),
                 "copies": STATELESS}

@@ -344,8 +344,30 @@ class FiredInShadow(MutedTimer):
     removal = "delete from _leat_pending"
 
 
+class MigratedGaps(Entry):
+    """A table that a migration has computed from the remaining records is reported as such."""
+    archive = "carry"
+    file = "2.db"
+    old_job = 'local a = from "a" a:into(table "whole" "n integer primary key")\n'
+    version, job = 2, old_job + 'a:into(table "added" "n integer primary key")'
+    removal = "delete from _leat_numbers where name glob 'lacks-*'"
+
+    def leave(self) -> None:
+        with self.server(self.old_job, 1) as s:
+            send(s, "a", {"n": 1}, {"n": 2})
+            with s.connect() as c:
+                c.delete_records("a", 0, 1)
+            s.file("job.lua", (HEAD % 2).replace(" }", ", rebuild = { carry = true } }") + self.job)
+            leat("switch", "j", "--accept", "--data", self.data)
+
+    def check(self) -> None:
+        with self.server() as s:
+            said = leat("plan", s.args[-1], "--data", self.data, code=None).out
+            assert "missing from table added." in said, said
+
+
 WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema, Corrections,
-                    ViewCorrections, MutedTimer, FiredInShadow)
+                    ViewCorrections, MutedTimer, FiredInShadow, MigratedGaps)
 
 
 def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:
