@@ -4,10 +4,12 @@
 #include <sqlite3.h>
 
 #include "projections/jobfile_internal.h"
+#include "projections/shadow_version_outputs.h"
 #include "projections/upgrade/file_provenance.h"
 #include "runtime/base/hex.h"
 #include "runtime/base/number.h"
 #include "runtime/db/db_query.h"
+#include "runtime/engine/modes/primary_version_position.h"
 
 static const struct db_options throwaway = {
     .mode = DB_WRITER, .create = true, .throwaway = true, .cache_bytes = DB_READER_CACHE_BYTES};
@@ -227,8 +229,11 @@ static int read_summary(struct replay_file *f, struct err *e)
         {&f->code_from,
          "SELECT coalesce(min(commit_id), -1) FROM _leat_journal WHERE kind = 'code'"},
         {&f->rules_from, "SELECT max(commit_id) FROM _leat_journal WHERE kind = 'rules'"},
-        {&f->outputs, "SELECT iif(EXISTS (SELECT 1 FROM _leat_rulings), -1, coalesce((SELECT value"
-                      " FROM _leat_meta WHERE name = 'outbox_id'), 0))"},
+        // A version that was rolled back to has suppressed some outputs, and corrected others.
+        {&f->outputs, "SELECT iif(EXISTS (SELECT 1 FROM _leat_rulings UNION ALL SELECT 1 FROM"
+                      " _leat_numbers WHERE name IN ('" MUTED_NUMBER "', '" OTHER_OUTPUTS_NUMBER
+                      "')), -1, coalesce("
+                      "(SELECT value FROM _leat_meta WHERE name = 'outbox_id'), 0))"},
     };
     int rc = db_prepare(f->db, logged_sql, &f->logged, e);
 

@@ -270,7 +270,7 @@ static void find_objections(struct rebuild *r)
         .tables = r->check != NULL ? table_comparison_objection(r->check) : NULL};
 
     handover_objections(&h, &found, &r->objections);
-    if (r->objections.n > 0 && !r->accepted && r->obstacle.code == 0)
+    if (r->objections.n > 0 && r->obstacle.code == 0)
         handover_preview(&h);
     heap_free(h.old_path);
 }
@@ -432,6 +432,7 @@ static struct switchover_facts gather(struct rebuild *r, struct hosted_job *old,
     struct switchover_facts f = {.now_ms = now,
                                  .catch_ups = shadow_host_catch_ups(r->next->understudy),
                                  .quiesced = is_quiesced(old),
+                                 .reporting = shadow_host_is_reporting(r->next->understudy),
                                  .accepted = r->accepted};
 
     pthread_mutex_lock(&r->lock);
@@ -445,7 +446,7 @@ static struct switchover_facts gather(struct rebuild *r, struct hosted_job *old,
     if (f.has_report && r->switchover.state == SWITCHOVER_CATCHING_UP) {
         find_obstacle(r, old, http);
         f.comparing = check_tables(r);
-        if (!f.comparing)
+        if (!f.comparing && !r->accepted) // it lists all keyed outputs, while the job pauses
             find_objections(r);
         r->parked_then = r->status.parked;
     }

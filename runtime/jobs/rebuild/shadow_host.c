@@ -30,9 +30,6 @@ enum { COPY_RESULTS_MS = 1000 }; // the interval at which the results of command
 enum { NICENESS = 5 };           // lowers the rebuild's priority below the server's other threads
 enum { FROM_START = 1, FROM_THE_MIDDLE }; // where in the inputs the new version started
 
-// A number that is 1 if the output topics have records that this version would not produce.
-#define OTHER_OUTPUTS_NUMBER "other-outputs"
-
 struct shadow_host {
     struct shadow_hooks shadow;
     char *primary_path;
@@ -68,7 +65,7 @@ struct shadow_host {
 
     pthread_mutex_t lock; // guards the fields below
     int64_t halt;         // when the job was asked to halt, in monotonic ns; 0: it was not
-    bool halted, reported;
+    bool reporting, halted, reported;
     struct switch_report report;
     int64_t catch_ups;
 };
@@ -568,8 +565,12 @@ static int on_caught_up(struct shadow_hooks *f, struct err *e)
         return 0; // no other result leads to the next poll
     if (rc < 0 || comparison_has_unread(u->comparison))
         return rc != 0 ? rc : LEAT_EAGAIN;
+    pthread_mutex_lock(&u->lock);
+    u->reporting = u->halt != 0 && u->halt == u->halt_seen;
+    pthread_mutex_unlock(&u->lock);
     rc = u->halt_seen != 0 ? transact(u, build_report, e) : 0;
     pthread_mutex_lock(&u->lock);
+    u->reporting = u->reporting && rc == 0;
     u->catch_ups++;
     if (rc == 0 && u->halt != 0 && u->halt == u->halt_seen) {
         move_report(&u->report, &u->draft);
@@ -755,8 +756,16 @@ void shadow_host_halt(struct shadow_host *u, bool halts)
 {
     pthread_mutex_lock(&u->lock);
     u->halt = halts ? clock_mono_ns(clock_system()) : 0;
-    u->halted = u->reported = false;
+    u->reporting = u->halted = u->reported = false;
     pthread_mutex_unlock(&u->lock);
+}
+
+bool shadow_host_is_reporting(struct shadow_host *u)
+{
+    pthread_mutex_lock(&u->lock);
+    bool reporting = u->reporting;
+    pthread_mutex_unlock(&u->lock);
+    return reporting;
 }
 
 bool shadow_host_report(struct shadow_host *u, struct switch_report *out)

@@ -58,6 +58,8 @@ int64_t shadow_host_catch_ups(struct shadow_host *u);
 // If `halts` is true, the new version catches up with the paused old version, reports their
 // differences, and halts. If it is false, the new version resumes.
 void shadow_host_halt(struct shadow_host *u, bool halts);
+// Returns whether the new version has begun the report for the present request to halt.
+bool shadow_host_is_reporting(struct shadow_host *u);
 // Returns whether the new version has halted. The first true result also stores its report in *out.
 bool shadow_host_report(struct shadow_host *u, struct switch_report *out);
 

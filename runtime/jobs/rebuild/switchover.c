@@ -36,7 +36,7 @@ static enum switchover_do attempt(struct switchover *h, const struct switchover_
         h->state = SWITCHOVER_CATCHING_UP;
         return SWITCHOVER_DO_HALT;
     }
-    if (f->has_report ? f->blocked : f->now_ms >= h->until_ms) {
+    if (f->has_report ? f->blocked : !f->reporting && f->now_ms >= h->until_ms) {
         switchover_give_up(h, f);
         return SWITCHOVER_DO_RESUME;
     }

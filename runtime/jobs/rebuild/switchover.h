@@ -12,6 +12,8 @@
 //
 // The old version is paused only briefly. It resumes after a timeout, or if it has outputs that
 // cannot be published. The state is then BUILDING, and the next attempt has twice the timeout.
+// The timeout does not end an attempt whose report is being computed: that work grows with the
+// pending timers, and every later attempt would have to do all of it again.
 //
 // Before a switchover, snapshots of both versions' tables are compared. If that does not finish at
 // once, both versions resume, and the next attempt begins when the comparison has ended.
@@ -50,6 +52,7 @@ struct switchover_facts {
     int64_t now_ms;
     int64_t catch_ups;   // how many times the new version has reached the old one's offsets
     bool quiesced;       // the old version is paused, and has published what it can
+    bool reporting;      // the new version has reached the old one, and is computing its report
     bool has_report;     // the new version has halted and compared itself with the old one
     bool comparing;      // the two versions' tables are still being compared
     bool blocked;        // the switchover is impossible for now, even with approval

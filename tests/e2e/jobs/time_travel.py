@@ -205,6 +205,19 @@ class TimeTravel(unittest.TestCase):
         self.sql("update _leat_meta set value = 1 where name = 'outbox_id'")
         self.assertIn("produces 2 output records", self.leat("replay", code=4).out)
 
+    def test_outputs_are_not_counted_after_an_upgrade_and_a_rollback(self) -> None:
+        self.send(1)
+        self.server.terminate()
+        self.sql("delete from _leat_journal where kind = 'rules'")
+        self.server.start()
+        self.server.file("j.lua", JOB.replace("version = 1", "version = 2"))
+        self.leat("switch")
+        self.server.produce("in", {"k": "a", "n": 2, "at": hour(2)}, key="k")
+        self.server.settled("j")
+        self.leat("rollback")
+        self.server.terminate()
+        self.assertIn("reproduces its stored rows", self.leat("replay").out)
+
     def test_what_the_job_has_not_run_is_not_run(self) -> None:
         with self.server.connect() as c:
             _, producer, epoch = until("a producer id", lambda: (

@@ -44,6 +44,20 @@ static void test_each_report_leads_to_its_state(void **state)
     }
 }
 
+static void test_a_report_that_has_begun_outlasts_the_timeout(void **state)
+{
+    struct switchover_facts f = {0};
+    struct switchover h = {0};
+
+    (void)state;
+    given_catching_up(&h, &f);
+    f.reporting = true;
+    f.now_ms += 10 * (int64_t)SWITCHOVER_TIMEOUT_MS_MAX;
+    assert_int_equal(switchover_step(&h, &f), SWITCHOVER_DO_NOTHING);
+    f.has_report = true;
+    assert_int_equal(switchover_step(&h, &f), SWITCHOVER_DO_SWITCH);
+}
+
 static void test_an_accepted_switch_needs_a_new_report(void **state)
 {
     struct switchover h = {.state = SWITCHOVER_HELD};
@@ -99,6 +113,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_report_leads_to_its_state),
+        cmocka_unit_test(test_a_report_that_has_begun_outlasts_the_timeout),
         cmocka_unit_test(test_an_accepted_switch_needs_a_new_report),
         cmocka_unit_test(test_the_old_version_runs_while_large_tables_are_compared),
         cmocka_unit_test(test_the_timeout_doubles_up_to_its_limit),
