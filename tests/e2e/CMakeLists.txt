@@ -9,7 +9,8 @@ foreach(name http_api transactions commands entities cdc dlq lifecycle protobuf_
 endforeach()
 # Scripts that measure memory, or are too slow under the sanitizers.
 foreach(name state_migration dead_letter_scenario docs_command example_readmes secured_commands
-             view_operations keyed_outputs live_views postgres_memory pending_handover)
+             view_operations keyed_outputs live_views postgres_memory pending_handover
+             keyed_output_formats)
     set(options_${name} TIER optimised release)
 endforeach()
 set(options_docs TIER optimised ENV ${on_release} LEAT_BUILD=${CMAKE_SOURCE_DIR}/build/release)

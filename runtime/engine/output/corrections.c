@@ -29,7 +29,7 @@ void correction_encode(const struct outbox_row *r, struct buf *out)
     delivery_id_field(out, r->cause);
 }
 
-static bool decode(struct bytes in, struct outbox_row *r)
+bool correction_decode(struct bytes in, struct outbox_row *r)
 {
     struct bytes *fields[] = {&r->topic, &r->key, &r->value, &r->headers, &r->cause};
     size_t at = HEAD_BYTES;
@@ -153,7 +153,7 @@ static int read_one(void *arg, const struct state_key *k, struct bytes blob)
     struct reading *x = arg;
     struct outbox_row row;
 
-    if (!decode(blob, &row))
+    if (!correction_decode(blob, &row))
         return err_set(x->err, LEAT_ECORRUPT, "a queued correction of an output cannot be read");
     x->last = k->window;
     return x->each(x->arg, &row);

@@ -33,6 +33,8 @@ struct run;
 
 // Appends the stored form of an output, or of a delivery as from delivery_to_row.
 void correction_encode(const struct outbox_row *r, struct buf *out);
+// Reads that form, and returns false if it is damaged. *r points into `in`.
+bool correction_decode(struct bytes in, struct outbox_row *r);
 
 // One append. Set `store`, which must have an open step, and `last_commit`. Zero the rest.
 struct corrections_writer {

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "runtime/base/array.h"
+#include "runtime/base/endian.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
@@ -114,9 +115,16 @@ static void capture_delivery(struct output_listing *l, struct buffered_delivery 
 static void capture(struct output_listing *l, struct bytes row_key, bool deletes)
 {
     struct run *r = &l->run;
+    uint8_t occurrence[8];
 
     for (size_t i = 0; i < r->out.n; i++)
         capture_record(l, outputs_row(&r->out, &r->out.rows[i]), deletes);
+    // The receiver may have seen a business id with the request that this one corrects.
+    store_be64(occurrence, l->config.occurrence);
+    for (size_t i = 0; i < r->deliveries->n; i++)
+        if (r->deliveries->items[i].numbered)
+            delivery_id_derive(r->deliveries->items[i].d.id,
+                               bytes_of(occurrence, sizeof occurrence));
     delivery_buffer_number(r->deliveries);
     for (size_t i = 0; i < r->deliveries->n; i++)
         capture_delivery(l, r->deliveries->items[i], row_key, deletes);

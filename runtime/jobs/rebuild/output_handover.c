@@ -52,7 +52,7 @@ struct differ {
     struct output_handover config;
     struct keyed_change change;
     bool in_place, is_preview, is_done;
-    bool only_checks;    // the outputs are computed, and not kept
+    bool only_checks;    // the outputs are computed, and kept only if the job has shards
     bool refuses;        // whether an output that cannot be corrected fails the change
     int64_t time;        // the event time of the corrections
     uint64_t occurrence; // tells their deliveries from those of any other change
@@ -76,6 +76,9 @@ struct differ {
     struct group group;
     struct buf destination;
     int64_t updated, deleted; // the counts for `destination`
+    bool gains_keys;          // it gets a key that this shard has not given it before
+    bool loses_foreign_key;   // it loses a key that belongs to another shard
+    struct buf racing;        // the first destination whose keys may move to another shard
     struct corrections_summary summary;
 };
 
@@ -88,8 +91,8 @@ void corrections_summary_deinit(struct corrections_summary *s)
 
 static void differ_deinit(struct differ *d)
 {
-    struct buf *all[] = {&d->key,        &d->destination, &d->group.key,
-                         &d->group.kept, &d->group.added, &d->group.deletion};
+    struct buf *all[] = {&d->key,         &d->destination,    &d->group.key, &d->group.kept,
+                         &d->group.added, &d->group.deletion, &d->racing};
 
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         buf_deinit(all[i]);
@@ -107,9 +110,9 @@ static int add_output(void *arg, const struct listed_output *o, struct err *e)
     struct differ *d = arg;
     bool is_sink = bytes_starts(bytes_str(o->destination), BYTES_LIT(SINK_PREFIX));
 
-    if (d->only_checks)
+    if (d->only_checks && !plan_is_sharded(d->config.plan))
         return 0;
-    if (d->is_preview && ++d->n_listed > PREVIEW_OUTPUTS_MAX)
+    if (d->is_preview && !d->only_checks && ++d->n_listed > PREVIEW_OUTPUTS_MAX)
         return err_set(e, LEAT_ECANCELED, "there are too many outputs");
     if (!keyed_change_covers(&d->change, d->config.plan, !is_sink,
                              o->destination + (is_sink ? strlen(SINK_PREFIX) : 0)))
@@ -227,6 +230,9 @@ static void end_destination(struct differ *d)
     if (d->updated + d->deleted == 0)
         return;
     name += is_sink ? strlen(SINK_PREFIX) : 0;
+    if (plan_is_sharded(d->config.plan) && d->racing.n == 0 && d->deleted > 0 &&
+        (d->gains_keys || d->loses_foreign_key))
+        buf_printf(&d->racing, "%s %s", is_sink ? "sink" : "topic", name);
     if (text->n < SUMMARY_TEXT_BYTES) {
         buf_printf(text, "%s%s %s: %lld key%s to update, %lld to delete", text->n > 0 ? "; " : "",
                    is_sink ? "sink" : "topic", name, COUNTED(d->updated), (long long)d->deleted);
@@ -238,6 +244,15 @@ static void end_destination(struct differ *d)
     json_put_int(json, "deleted", d->deleted);
     buf_append_byte(json, '}');
     d->updated = d->deleted = 0;
+    d->gains_keys = d->loses_foreign_key = false;
+}
+
+static bool is_of_other_shard(const struct plan *p, const struct buf *correction)
+{
+    struct outbox_row r;
+
+    return plan_is_sharded(p) && correction_decode(buf_bytes(correction), &r) &&
+           (bytes_is_null(r.key) || plan_shard_of_key(p, r.key) != p->shard.index);
 }
 
 static int queue_group(struct differ *d, struct err *e)
@@ -255,6 +270,9 @@ static int queue_group(struct differ *d, struct err *e)
     }
     d->deleted += deletes;
     d->updated += !deletes;
+    d->gains_keys = d->gains_keys || (g->deletion.n == 0 && g->kept.n == 0);
+    if (deletes && is_of_other_shard(d->config.plan, &g->deletion))
+        d->loses_foreign_key = true;
     if (d->is_preview)
         return 0;
 
@@ -328,6 +346,16 @@ static void add_failures(const struct differ *d, struct buf *out)
             separator, COUNTED(d->new_failures), d->failure.text);
 }
 
+// In place this is only a warning, since a shard must not refuse what the others have applied.
+static void add_race(const struct differ *d, struct buf *out)
+{
+    if (d->racing.n > 0) // shards correct their keys independently
+        buf_printf(out,
+                   "%s%.*s may lose a key that moves to another shard, if this shard deletes it "
+                   "after the other has written it (use a new destination)",
+                   out->n > 0 ? "; " : "", BYTES_FMT(buf_bytes(&d->racing)));
+}
+
 static void report(struct differ *d)
 {
     const char *job = plan_instance(d->config.plan);
@@ -335,6 +363,7 @@ static void report(struct differ *d)
     if (d->summary.text.n > 0)
         trace_job(TRACE_INFO, job, "outputs are corrected (%s)", buf_cstr(&d->summary.text));
     add_failures(d, &d->change.stale);
+    add_race(d, &d->change.stale);
     if (d->change.stale.n > 0)
         trace_job(TRACE_WARN, job, "%s", buf_cstr(&d->change.stale));
     if (d->dropped > 0)
@@ -445,6 +474,7 @@ void output_handover_find_stale(const struct output_handover *h, const char *new
 
     if (rehearse(&d, new_path) == 0) // any other error fails output_handover_queue too
         add_failures(&d, &d.change.stale);
+    add_race(&d, &d.change.stale);
     buf_append_bytes(out, buf_bytes(&d.change.stale));
     differ_deinit(&d);
 }

@@ -111,6 +111,30 @@ class Changes(Case):
         self.leat("switch", "j", "--accept")
         self.expect(ann=1, bot=None)
 
+    def test_a_key_that_may_move_to_another_shard_holds_the_change(self) -> None:
+        job = """local t = from "views" { key = "user" } :by "user" :aggregate { n = count() }
+                 t:changes() :to("counts", { key = "%s" })"""
+        self.start(job % "user", "--shards", "j=2")
+        self.send(*({"user": "a" * i} for i in range(1, 9)))
+        self.save(2, job % "user .. 'a'")
+        self.assertIn("topic counts may lose a key that moves to another shard",
+                      self.leat("switch", "j", code=4))
+        self.leat("switch", "j", "--accept")
+        self.assertIn("moves to another shard", self.leat("rollback", "j", code=4))
+
+    def test_a_correction_has_another_id_than_the_request_that_it_corrects(self) -> None:
+        def with_id(body: str) -> str:
+            return body.replace('path = "/:$key"', 'path = "/:$key", id = "$key"')
+        self.start(with_id(ALL))
+        self.send({"user": "ann"})
+        self.n_records = self.n_requests = 0
+        self.expect(ann=1)
+        self.save(2, with_id(TENFOLD))
+        self.leat("switch", "j", "--accept")
+        self.expect(ann=10)
+        self.leat("rollback", "j", "--accept")
+        self.expect(ann=1)
+
     def test_control_without_the_handover_the_old_rows_stay(self) -> None:
         self.given(fail="no_output_handover")
         self.save(2, PEOPLE)
@@ -176,6 +200,27 @@ class Kills(Case):
         self.restart()
         self.send({"user": "ann"})
         self.assertEqual(self.records()[self.n_records:], [("bot", None), ("ann", 1), ("ann", 2)])
+
+    def test_a_rollback_and_a_reload_publish_the_difference_once(self) -> None:
+        self.given()
+        self.save(2, PEOPLE)
+        self.leat("switch", "j", "--accept")
+        self.expect(ann=1, bot=None)
+        self.server.terminate()
+        for failpoint in (*KILLS[:2], "switch_copied", "switch_stored"):
+            self.restart(f"{failpoint}=kill")
+            self.leat("rollback", "j", "--accept", code=None)
+            self.expect_kill()
+        self.restart()
+        self.expect(ann=2, bot=1)
+        for failpoint, factor in zip(KILLS, (10, 20, 30)):
+            self.server.terminate()
+            self.restart(f"{failpoint}=kill")
+            self.save(1, TENFOLD.replace("10", str(factor)))
+            self.leat("reload", "j", code=None)
+            self.expect_kill()
+            self.restart()
+            self.expect(ann=2 * factor, bot=factor)
 
     def test_a_restart_with_an_edited_file_publishes_the_difference_once(self) -> None:
         self.given()
