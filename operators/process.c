@@ -20,6 +20,7 @@
 // call; a large one is edited in place (operators/cache/process_state_edits.h).
 #include "operators/support/calls.h"
 #include "operators/cache/process_state_edits.h"
+#include "operators/cache/stored_pending_items.h"
 #include "operators/support/mixed_keys.h"
 
 #include "runtime/base/limits.h"
@@ -598,6 +599,13 @@ static const struct operator_type operator_process = {
 static bool sets_deadlines(struct fn *f)
 {
     return f != NULL && fn_calls_method(f, "deadline");
+}
+
+bool process_timers_set_timers(const struct plan_node *n)
+{
+    struct fn *timer = n->word->runs == &operator_process ? settings_of(n)->timer : NULL;
+
+    return timer != NULL && (fn_calls_method(timer, "timer") || sets_deadlines(timer));
 }
 
 static void process_refine(const struct plan_node *n, struct plan_traits *traits)

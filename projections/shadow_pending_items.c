@@ -26,7 +26,8 @@ enum statement {
     STATEMENTS
 };
 
-// ?1 to ?5 are the operator and the item. A timer that sets itself again keeps its debt.
+// ?1 to ?5 are the operator and the item. A timer that sets itself again keeps its debt. in_new is
+// 2 for an item that the old version has at another time.
 static const char *const statements[STATEMENTS] = {
     [FORGET] = "DELETE FROM _leat_pending" ITEM,
     [CHANGE] =
@@ -39,15 +40,17 @@ static const char *const statements[STATEMENTS] = {
                                  " ON CONFLICT DO UPDATE SET firing = coalesce(firing, ?7),"
                                  " parent = coalesce(parent, excluded.parent) RETURNING firing",
     [ADD_OLD] = INSERT("in_old") " VALUES (?1, ?2, ?3, ?4, ?5, ?6)"
-                                 " ON CONFLICT DO UPDATE SET in_old = ?6",
+                                 " ON CONFLICT DO UPDATE SET in_old = ?6,"
+                                 " at = iif(firing IS NULL, ?5, at)",
     [MARK_OLD] = UPDATE "in_old = ?6" ITEM,
     [ADD_NEW] = INSERT("in_new") " VALUES (?1, ?2, ?3, ?4, ?5, 1)"
-                                 " ON CONFLICT DO UPDATE SET in_new = 1, at = ?5",
+                                 " ON CONFLICT DO UPDATE SET at = ?5,"
+                                 " in_new = 1 + (in_old = 1 AND at <> ?5)",
     [DROP_CAUSE] = UPDATE "cause = NULL" ITEM,
     [OWED] = "SELECT 1 FROM _leat_pending WHERE firing = ?1 AND " IS_OWED,
     [DISCARD] = UPDATE "firing = NULL WHERE firing = ?1 AND kind <> ?2 AND NOT debt",
     [COUNTERPART] = "SELECT 1 FROM _leat_pending WHERE op = ?1 AND key = ?2 AND firing IS NULL"
-                    " AND in_new = ?3 AND (in_old = 1) <> ?3",
+                    " AND (in_new > 0) = ?3 AND (in_old = 1) <> ?3",
 };
 
 struct pending_table {
@@ -205,7 +208,8 @@ static int visit_row(void *arg, struct db_stmt *s)
                             .in_old = (enum pending_presence)db_column_int(s, 5),
                             .in_new = db_column_int(s, 6) != 0,
                             .has_fired = db_column_int(s, 7) != 0,
-                            .has_debt = db_column_int(s, 8) != 0};
+                            .has_debt = db_column_int(s, 8) != 0,
+                            .has_moved = db_column_int(s, 6) == 2};
 
     return v->each(v->arg, &r);
 }

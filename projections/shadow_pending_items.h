@@ -21,6 +21,7 @@ struct pending_row {
     struct pending_item item;
     enum pending_presence in_old;
     bool in_new, has_fired, has_debt;
+    bool has_moved; // both versions have it, at different times
 };
 
 struct pending_table *pending_table_new(struct store *s);

@@ -18,5 +18,7 @@ typedef int (*pending_lister)(struct stored_state *s, const char *id, struct pen
 
 // Returns the function for the operator with this name, or NULL if its items are not handed over.
 pending_lister pending_lister_of(const char *word);
+// Tests whether the node is a :process whose timer function may set a timer or a deadline.
+bool process_timers_set_timers(const struct plan_node *n);
 
 #endif

@@ -17,6 +17,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/db/db_query.h"
+#include "runtime/plan/editions/edition_notes.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
@@ -104,6 +105,12 @@ static bool has_other_schema(struct pair *p, const struct plan_node *n)
             return true;
     }
     return false;
+}
+
+// Returns the names of the job's rules that differ between the editions of the versions, or "".
+static const char *changed_rules(const struct lineage *l)
+{
+    return edition_differences(l->plan, l->was.edition, l->is.edition, l->arena);
 }
 
 static const char job_has_changed[] = "the job has changed";
@@ -422,6 +429,16 @@ struct table_diff *table_diff_open(const struct plan *p, const char *new_path, c
     return d;
 }
 
+const char *table_diff_edition_change(struct table_diff *d)
+{
+    const struct lineage *l = &d->lineage;
+    const char *rules = changed_rules(l);
+
+    return rules[0] == 0 ? NULL
+                         : arena_printf(&d->arena, "from %d to %d (%s)", l->was.edition,
+                                        l->is.edition, rules);
+}
+
 void table_diff_cancel(struct table_diff *d)
 {
     atomic_store(&d->cancelled, true);
@@ -475,13 +492,14 @@ int table_diff_changes(const struct plan *p, const char *old_path, struct arena 
 {
     const char **reasons = NULL;
     int rc = trace_changes(&out->lineage, p, old_path, a, &reasons, e);
+    bool has_other_rules = rc == 0 && changed_rules(&out->lineage)[0] != 0;
 
     out->was_upgraded = false;
     out->is_edited = arena_zalloc(a, (size_t)p->n_nodes + 1);
     out->may_differ = arena_zalloc(a, (size_t)p->n_nodes + 1);
     for (int i = 0; i < p->n_nodes && rc == 0; i++) {
         out->is_edited[i] = reasons[i] == job_has_changed;
-        out->may_differ[i] = reasons[i] != NULL;
+        out->may_differ[i] = reasons[i] != NULL || has_other_rules;
         out->was_upgraded = out->was_upgraded || reasons[i] == changed_in_place;
     }
     return rc;

@@ -22,6 +22,8 @@ struct table_diff *table_diff_open(const struct plan *p, const char *new_path, c
 int table_diff_run(struct table_diff *d, struct buf *json, struct buf *unexplained,
                    struct err *e) LEAT_CHECKED;
 // Makes a running table_diff_run fail soon. Called from another thread.
+// Returns a phrase such as "from 3 to 4 (nulls)" if the edition changes a rule of the job, or NULL.
+const char *table_diff_edition_change(struct table_diff *d);
 void table_diff_cancel(struct table_diff *d);
 void table_diff_free(struct table_diff *d); // accepts NULL
 
@@ -29,7 +31,7 @@ void table_diff_free(struct table_diff *d); // accepts NULL
 struct version_changes {
     struct lineage lineage;
     bool *is_edited;   // the code or the settings differ
-    bool *may_differ;  // that, or the old version has run with other code or schemas before
+    bool *may_differ;  // that, or the old version has run with other code, schemas or rules
     bool was_upgraded; // a change has been applied to the old version in place
 };
 

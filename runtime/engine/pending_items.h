@@ -30,6 +30,8 @@ struct pending_scope {
     size_t firing; // 1 + the index of its event in the log; 0: none
     bool drops;    // it is a muted timer, whose outputs are taken back
     bool spends;   // it is a muted record, which runs as a spent one (outputs.spent)
+    bool
+        only_rows; // a row that a muted timer has changed is running: events made of it are dropped
 };
 
 // The result is valid until the operator is closed.
@@ -49,7 +51,7 @@ int pending_change(struct operator *o, const struct pending_item *x, bool cancel
 int pending_begin(struct operator *o, const struct pending_item *x, struct pending_scope *outer,
                   struct err *e) LEAT_CHECKED;
 void pending_end(struct operator *o, struct pending_scope outer);
-// Lets the outputs of a muted timer through until pending_end, and returns true. Returns false if
+// Lets a muted timer reach keyed outputs until pending_end, and returns true. Returns false if
 // no muted timer is firing. It may be called in any mode.
 bool pending_unmute(struct operator *o, struct pending_scope *outer);
 

@@ -2,10 +2,12 @@
 #include "runtime/engine/run/pending_log.h"
 
 #include "runtime/base/array.h"
+#include "runtime/base/err_tag.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/hex.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
+#include "runtime/plan/changelogs/keyed_outputs.h"
 
 enum {
     MODE_LOGS = 1,
@@ -30,12 +32,14 @@ void pending_log_free(struct pending_log *l)
     buf_deinit(&l->scratch);
     heap_free(l->events);
     heap_free(l->modes);
+    heap_free(l->changes);
+    heap_free(l->event_outputs);
     heap_free(l);
 }
 
 void pending_log_clear(struct pending_log *l)
 {
-    l->n = 0;
+    l->n = l->n_changes = 0;
     arena_reset(&l->arena);
 }
 
@@ -244,10 +248,33 @@ int pending_change(struct operator *o, const struct pending_item *x, bool cancel
     return 0;
 }
 
+// Moves the waiting changes of tables to the list. A failure is stored as a change of the table -1.
+static void take_changes(struct run *r)
+{
+    struct pending_log *l = r->pending;
+    struct tables *t = r->store->tables;
+    struct pending_row_change x = {.scope = l->scope};
+    int rc = r->watches && !r->closing && r->probe == 0;
+
+    x.scope.only_rows = x.scope.only_rows || x.scope.drops;
+    x.scope.drops = false;
+    while (rc == 1 && (rc = t->ops->next_change(t, r->arena, &x.change, &l->change_failure)) != 0) {
+        if (rc < 0) {
+            l->change_failure.code = rc;
+            x.change.table = -1;
+        }
+        run_undo_bytes(r, &l->n_changes, sizeof l->n_changes);
+        ARRAY_PUSH(l->changes, l->n_changes, l->cap_changes, x);
+    }
+}
+
 static void change_scope(struct run *r, struct pending_scope next)
 {
     struct pending_log *l = r->pending;
 
+    take_changes(r);
+    if (next.only_rows && l->event_outputs == NULL)
+        l->event_outputs = plan_event_outputs(r->plan);
     if (l->scope.drops)
         outputs_undo(&r->out, l->scope_outputs);
     if (l->scope.drops && r->deliveries != NULL)
@@ -282,7 +309,7 @@ bool pending_unmute(struct operator *o, struct pending_scope *outer)
 {
     *outer = o->run->pending->scope;
     if (outer->drops)
-        change_scope(o->run, (struct pending_scope){0});
+        change_scope(o->run, (struct pending_scope){.only_rows = true});
     return outer->drops;
 }
 
@@ -291,6 +318,35 @@ void pending_end(struct operator *o, struct pending_scope outer)
     if (logs(o))
         (void)add_event(o, (struct pending_event){.what = PENDING_RETURNED, .owner = outer.firing});
     change_scope(o->run, outer);
+}
+
+// Enters a scope again, so that its firing owns the outputs that follow.
+static void resume_scope(struct run *r, struct pending_scope scope)
+{
+    if (scope.firing != r->pending->scope.firing)
+        (void)add_event(r->ops[0],
+                        (struct pending_event){.what = PENDING_RETURNED, .owner = scope.firing});
+    change_scope(r, scope);
+}
+
+int pending_log_next_change(struct run *r, size_t i, struct table_change *out, struct err *e)
+{
+    struct pending_log *l = r->pending;
+
+    take_changes(r);
+    if (i == l->n_changes)
+        return 0;
+    *out = l->changes[i].change;
+    if (out->table < 0)
+        return err_forward(e, l->change_failure.code, &l->change_failure);
+    resume_scope(r, l->changes[i].scope);
+    return 1;
+}
+
+void pending_log_end_changes(struct run *r, struct pending_scope outer)
+{
+    resume_scope(r, outer);
+    r->pending->n_changes = 0;
 }
 
 const struct pending_event *pending_log_owner(const struct pending_log *l, bool delivery, size_t i)

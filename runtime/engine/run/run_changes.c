@@ -10,6 +10,7 @@
 #include "runtime/engine/run/run.h"
 
 #include "runtime/base/limits.h"
+#include "runtime/engine/run/pending_log.h"
 
 int run_watch(struct run *r, struct err *e)
 {
@@ -73,17 +74,23 @@ static int send_all(struct run *r, const struct event *cause, const struct table
 int run_changes(struct run *r, const struct event *cause, struct err *e)
 {
     struct tables *t = r->store->tables;
+    struct pending_scope outer = r->pending->scope;
     struct table_change c;
-    int n = 0, rc;
+    size_t n = 0, n_listed = 0;
+    int rc;
 
-    while ((rc = t->ops->next_change(t, r->arena, &c, e)) == 1) {
-        if (++n > RECORD_OUTPUTS_MAX)
-            return err_set(e, LEAT_EBUDGET, "one record changes rows more than %d times",
+    // The list of the pending log can also begin in this loop, with a timer downstream of a change.
+    while ((rc = r->pending->n_changes > 0 ? pending_log_next_change(r, n_listed++, &c, e)
+                                           : t->ops->next_change(t, r->arena, &c, e)) == 1) {
+        rc = ++n <= RECORD_OUTPUTS_MAX
+                 ? send_all(r, cause, &c, e)
+                 : err_set(e, LEAT_EBUDGET, "one record changes rows more than %d times",
                            RECORD_OUTPUTS_MAX);
-        rc = send_all(r, cause, &c, e);
         if (rc != 0)
-            return rc;
+            break;
     }
+    if (r->pending->n_changes > 0)
+        pending_log_end_changes(r, outer);
     return rc;
 }
 

@@ -8,6 +8,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/random.h"
 #include "runtime/engine/input/input.h"
+#include "runtime/engine/run/pending_log.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/sinks/delivery_id.h"
 #include "runtime/plan/outbox_settings.h"
@@ -253,6 +254,8 @@ int run_deliver(struct run *r, const struct plan_node *n, struct event *ev,
     ASSERT(b != NULL);
     if (r->plan->shard.index > 0 && plan_is_broadcast_node(r->plan, n))
         return 0; // shard 0 delivers the same record
+    if (pending_log_drops(r->pending, n - r->plan->nodes))
+        return 0;
     write_cause(b, ev);
     x.cause = bytes_hash(buf_bytes(&b->input), 0);
     if (b->n > 0 && b->items[b->n - 1].cause == x.cause)

@@ -14,6 +14,8 @@
 #include "runtime/base/plural.h"
 #include "runtime/db/db.h"
 #include "runtime/engine/errors/parked_record_locks.h"
+#include "runtime/expr/expr.h"
+#include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/record/json_put.h"
 
@@ -28,13 +30,16 @@ struct subject {
     int node;         // in the new plan; -1: it is gone
     bool has_changed; // so the versions may disagree even without parked records
     bool is_certain;  // an item that only the new version has cannot be ahead of the old one
+    bool reads_clock; // it or an operator upstream of it may read the wall clock
+    bool may_repeat;  // in either version, a timer may set itself again
+    bool has_settled; // a timer of it is published or muted
     int64_t n_muted;
 };
 
 // The strings in the functions of an operator of the old version.
 struct old_code {
     const char *id;
-    bool has_timers;
+    bool has_timers, may_repeat;
     struct name_set constants;
 };
 
@@ -90,7 +95,8 @@ void pending_handover_read_old_code(struct pending_handover *h, const struct pla
     for (struct plan_node *n = old->nodes; n < old->nodes + old->n_nodes; n++) {
         if (!plan_node_has(n, TRAIT_TIMERS))
             continue;
-        struct old_code code = {arena_strdup(&h->arena, n->id), n->traits.waits != NULL, {0}};
+        struct old_code code = {arena_strdup(&h->arena, n->id), n->traits.waits != NULL,
+                                .may_repeat = process_timers_set_timers(n)};
 
         ARRAY_PUSH(h->old_codes, h->n_old_codes, h->cap_old_codes, code);
         fn_facts_of_node(n, copy_constants, h);
@@ -148,6 +154,48 @@ static bool waits_upstream(const struct pending_handover *h, int node, struct ar
             sketch_downstream(&h->config.changes->lineage.is, i, a)[node])
             return true;
     return false;
+}
+
+static void find_clock_in_function(void *found, const struct fn_facts *facts)
+{
+    if (name_set_may_have(&facts->constants, BYTES_LIT("now"))) // it may be ctx.now
+        *(bool *)found = true;
+}
+
+static int find_clock_in_expression(void *arg, struct plan_expr *x)
+{
+    (void)arg;
+    return x->compiled != NULL && expr_reads_clock(x->compiled);
+}
+
+// This may err towards true, which only has the two versions' timers compared.
+static bool may_read_clock(const struct pending_handover *h, int node, struct arena *a)
+{
+    bool found = false;
+
+    for (int i = 0; i <= node && !found; i++) {
+        struct plan_node *n = &h->config.plan->nodes[i];
+
+        if (i != node && !sketch_downstream(&h->config.changes->lineage.is, i, a)[node])
+            continue;
+        found = plan_node_exprs(n, find_clock_in_expression, NULL) != 0;
+        fn_facts_of_node(n, find_clock_in_function, &found);
+    }
+    return found;
+}
+
+// Notes what can make the times of a subject's timers differ, other than their offsets.
+static void examine_timers(struct pending_handover *h, struct subject *s)
+{
+    if (s->node < 0 || !plan_node_has(&h->config.plan->nodes[s->node], TRAIT_TIMERS))
+        return;
+    s->may_repeat = process_timers_set_timers(&h->config.plan->nodes[s->node]);
+    for (const struct old_code *old = h->old_codes; old < h->old_codes + h->n_old_codes; old++)
+        s->may_repeat = s->may_repeat || (old->may_repeat && strcmp(old->id, s->old_id) == 0);
+    s->may_repeat = s->may_repeat && s->has_changed;
+    s->reads_clock = h->config.plan->nodes[s->node].traits.waits != NULL &&
+                     may_read_clock(h, s->node, &h->arena);
+    s->has_changed = s->has_changed || s->reads_clock;
 }
 
 static void watch_from(struct pending_handover *h, int node)
@@ -218,6 +266,7 @@ static void add_subject(struct pending_handover *h, int old_node)
     s.has_changed = s.node < 0 || h->config.changes->may_differ[s.node];
     s.is_certain = s.node >= 0 && plan_node_sorts(&l->plan->nodes[s.node]) &&
                    !waits_upstream(h, s.node, &h->arena);
+    examine_timers(h, &s);
     ARRAY_PUSH(h->subjects, h->n_subjects, h->cap_subjects, s);
 }
 
@@ -462,6 +511,12 @@ static int settle_row(void *arg, const struct pending_row *r)
         return 0;
     x->report->counts[r->item.kind][fate]++;
     add_example(x->report, fate, r);
+    if (fate == FATE_CONTINUES && r->has_moved && !r->has_debt) {
+        x->report->repeating[r->item.kind] += s->may_repeat;
+        x->report->by_clock[r->item.kind] += s->reads_clock;
+    }
+    if (r->item.kind != PENDING_RECORD && (fate == FATE_PUBLISHED || fate == FATE_MUTED))
+        s->has_settled = true;
     if (fate != FATE_MUTED)
         return 0;
     x->report->unsure[r->item.kind] += r->in_old != ITEM_MUTED && !s->is_certain;
@@ -470,18 +525,46 @@ static int settle_row(void *arg, const struct pending_row *r)
         h->config.store, pending_muted_name(s->id, &r->item, &h->scratch), 1, x->err);
 }
 
+// Views and changes { latest = true } emit at the commit, so no firing owns what follows them.
+// Returns the line of an output that gets events in this way from a subject's timers, or 0.
+static int find_unowned_events(const struct pending_handover *h, const struct subject *s)
+{
+    const struct lineage *l = &h->config.changes->lineage;
+    const struct plan *p = h->config.plan;
+    bool *reached = heap_zalloc((size_t)l->n), *events = plan_event_outputs(p);
+    int line = 0;
+
+    reached[s->node] = true;
+    lineage_spread(l, reached);
+    for (int i = 0; i < l->n; i++)
+        reached[i] = reached[i] && (i < p->n_nodes ? p->nodes[i].kind == NODE_CHANGES &&
+                                                         p->nodes[i].changes.latest
+                                                   : l->is.tables[i - p->n_nodes].select != NULL);
+    lineage_spread(l, reached);
+    for (int i = 0; i < p->n_nodes && line == 0; i++)
+        line = reached[i] && events[i] ? p->nodes[i].line : 0;
+    heap_free(reached);
+    heap_free(events);
+    return line;
+}
+
 static int settle(struct pending_handover *h, struct pending_report *out, struct err *e)
 {
     struct store *store = h->config.store;
     int rc = pending_table_unmute_all(h->table, e);
 
-    for (struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++)
+    for (struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++) {
         s->n_muted = 0;
+        s->has_settled = false;
+    }
     if (rc == 0)
         rc = pending_table_each(h->table, settle_row, &(struct settling){h, out, e}, e);
     for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc == 0; s++)
         if (s->n_muted > 0)
             rc = store->ops->number_put(store, muted_count_name(h, s->id), s->n_muted, e);
+    for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++)
+        if (s->has_settled && s->node >= 0 && out->unowned_line == 0)
+            out->unowned_line = find_unowned_events(h, s);
     (void)failpoint("switch_matched");
     return rc;
 }
@@ -503,6 +586,13 @@ static const struct {
                           [PENDING_RECORD] = {"buffered record", "buffered_records"}};
 static const char *const fates[FATES] = {"continue", "published", "not_repeated", "lost"};
 
+static void object_to_moved(long long n, int kind, int from, const char *risk, struct buf *out)
+{
+    if (n > 0)
+        buf_printf(out, "%sit has %lld pending %s%s at another time than version %d, and %s",
+                   out->n > 0 ? "; " : "", n, kinds[kind].noun, plural(n), from, risk);
+}
+
 void pending_report_objections(const struct pending_report *r, int from, struct buf *out)
 {
     for (int k = 0; k < PENDING_KINDS; k++) {
@@ -517,7 +607,17 @@ void pending_report_objections(const struct pending_report *r, int from, struct 
                        "had (after --accept, these change state and tables, but publish and "
                        "deliver nothing)",
                        out->n > 0 ? "; " : "", unsure, kinds[k].noun, plural(unsure), from);
+        object_to_moved(r->repeating[k], k, from,
+                        "its timer function sets timers, so a firing may be skipped or repeated",
+                        out);
+        object_to_moved(r->by_clock[k], k, from,
+                        "a time that is computed from the clock starts over (use ctx.time)", out);
     }
+    if (r->unowned_line != 0)
+        buf_printf(out,
+                   "%sthe output on line %d makes events of the changes of a view or of `latest`, "
+                   "so those that its overdue or fired timers cause would be lost or repeated",
+                   out->n > 0 ? "; " : "", r->unowned_line);
 }
 
 static void write_example(const struct pending_example *x, int fate, struct buf *json)

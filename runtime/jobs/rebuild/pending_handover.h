@@ -14,9 +14,12 @@
 // Muting is an objection too, unless the old version is known to have had the item. An item with a
 // debt (projections/shadow_pending_items.h) is never muted or lost, and is PUBLISHED if fired.
 //
-// An operator is watched only if it or its upstream has changed, a parked record holds one of its
-// keys, or it has muted items. The outputs of its firings wait in _leat_owed. Whenever they have
-// become many, those of items that the old version no longer has are dropped.
+// An item that continues at another time is an objection if it may set itself again, since the old
+// version does not store how often it has fired, or if its time may come from the wall clock.
+//
+// An operator is watched only if it or its upstream has changed or reads the clock, a parked record
+// holds one of its keys, or it has muted items. The outputs of its firings wait in _leat_owed.
+// Whenever they have become many, those of items that the old version no longer has are dropped.
 #ifndef LEAT_JOBS_REBUILD_PENDING_HANDOVER_H
 #define LEAT_JOBS_REBUILD_PENDING_HANDOVER_H
 
@@ -38,6 +41,9 @@ struct pending_example {
 struct pending_report {
     int64_t counts[PENDING_KINDS][FATES];
     int64_t unsure[PENDING_KINDS]; // the muted items that the old version may never have had
+    // The items that continue at another time, and may set themselves again or depend on the clock.
+    int64_t repeating[PENDING_KINDS], by_clock[PENDING_KINDS];
+    int unowned_line; // an output of events that published or muted timers cause indirectly, or 0
     struct pending_example examples[FATES][FATE_EXAMPLES_MAX];
     int n_examples[FATES];
 };

@@ -28,8 +28,14 @@ static void *compare(void *arg)
         buf_clear(&c->objection);
         buf_printf(&c->objection, "its tables could not be compared: %s", e.text);
     } else if (c->objection.n > 0) {
-        buf_append_str(&c->objection, " would differ, and no change of the job explains that "
-                                      "(rebuild = { carry = true } keeps the old rows)");
+        const char *edition = table_diff_edition_change(c->diff);
+
+        if (edition != NULL)
+            buf_printf(&c->objection, " would differ, possibly because the edition changes %s",
+                       edition);
+        else
+            buf_append_str(&c->objection, " would differ, and no change of the job explains that");
+        buf_append_str(&c->objection, " (rebuild = { carry = true } keeps the old rows)");
     }
     atomic_store(&c->done, true);
     return NULL;

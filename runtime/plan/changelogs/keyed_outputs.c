@@ -123,6 +123,18 @@ bool plan_has_keyed_outputs(const struct plan *p)
     return any;
 }
 
+bool *plan_event_outputs(const struct plan *p)
+{
+    struct side s = side_of(p, p->nodes);
+    bool *events = heap_zalloc((size_t)p->n_nodes + 1);
+
+    for (int i = 0; i < p->n_nodes; i++)
+        events[i] = (p->nodes[i].kind == NODE_TO || plan_node_sink(&p->nodes[i]) != NULL) &&
+                    !is_keyed_output(&s, i);
+    heap_free(s.flows);
+    return events;
+}
+
 bool plan_node_stores_records(const struct plan_node *n)
 {
     return n->kind == NODE_TO && n->retracts && ((n->row_effects & ROWS_REKEYED) || n->to.has_key);

@@ -19,6 +19,8 @@ struct keyed_change {
 };
 
 bool plan_has_keyed_outputs(const struct plan *p);
+// Returns flags by node, which are set for the outputs that are not keyed. The caller frees them.
+bool *plan_event_outputs(const struct plan *p);
 // Tests whether all outputs that write the topic or the sink of this name can be listed.
 bool plan_corrects_destination(const struct plan *p, bool is_topic, const char *name);
 // Tests whether the node is a `to` whose retraction state has each record that it has published.

@@ -2,12 +2,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that timers, deadlines and sorted records have their effects once across a switch."""
 import json
+import os
+import re
 import signal
 import sqlite3
 import sys
 import time
 import unittest
 from contextlib import closing
+from itertools import product
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
@@ -26,6 +29,9 @@ TIMEOUT = SOURCE + """ %(before)s :process {
     if v.paid then ctx:cancel "due" elseif v.id ~= "clock" then %(sets)s end
   end,
   timer = function(name, ctx) return { id = ctx.key } end }"""
+# The failpoints of a switch or rollback of timers, in order. keyed_outputs.py has those of rows.
+STEPS = ("rebuild_muted", "switch_resting", "switch_at_rest", "switch_matched", "switch_level",
+         "switch_copied", "switch_stored", "switch_ended", "switch_started")
 SORTED = SOURCE + ' :set { n = "%s * 10" } :sort()'
 SAGA = """local order = entity "%s" { evolve = function(s, e) s.status = e.type end }
 order:command "place" { create = true, decide = function(c, s, ctx) ctx:event "Placed" end }
@@ -55,6 +61,7 @@ class Case(unittest.TestCase):
         self.sink, self.options = sink, options
         self.server = Server(
             "--topic", "in=1", "--topic", "out=1", "--topic", "other=1",
+            "--topic", "orders=1", "--topic", "rows=1",
             env={"LEAT_FAIL": fail},
             settings=f'return {{ sinks = {{ crm = {{ http = "{self.receiver.url}" }} }} }}')
         self.addCleanup(self.server.close)
@@ -65,12 +72,13 @@ class Case(unittest.TestCase):
 
     def save(self, version, stream):
         if "entity" not in stream:
-            stream = f'local s = {stream}\ns:to "out"\n' + ('s:http "crm"' if self.sink else "")
+            stream = stream if "local s =" in stream else f"local s = {stream}"
+            stream += '\ns:to "out"\n' + ('s:http "crm"' if self.sink else "")
         head = f'job "j" {{ version = {version}, {self.options} }}\n'
         return self.server.file("j.lua", head + stream + '\nfrom "other" :to "copy"\n')
 
     def leat(self, *args, code=0):
-        done = leat(*args, "--data", self.server.data, code=code, timeout=600)
+        done = leat(*args, "--data", self.server.data, code=code, timeout=3600)
         return done.out + done.err
 
     def switch(self, version, stream, *flags, code=0):
@@ -207,6 +215,81 @@ class Timers(Case):
             self.assertEqual(self.rows(1, "select count(*) from _leat_upgrades"), [(0,)])
 
 
+class Repeats(Case):
+    AGAIN = SOURCE + """ :process {
+      on = function(v, ctx) if v.id ~= "clock" then ctx:timer("due", ctx.time + %d * 60000) end end,
+      timer = function(name, ctx)
+        ctx:timer(name, ctx.time + dur "1d") return { id = ctx.key } end }"""
+    # The timer changes a row, and `out` gets an event of that change.
+    EXPIRY = 'local t = table "t" "id text primary key, late integer"\n' + SOURCE + """ :process {
+      on = function(v, ctx) if v.id ~= "clock" and not v.quiet then
+        ctx.db.t:put { id = v.id, late = 0 } ctx:timer("due", ctx.time + %d * 60000) end end,
+      timer = function(name, ctx) ctx.db.t:put { id = ctx.key, late = 1 } end }
+    local rows = %s
+    rows:to "rows"
+    local s = rows:where "late == 1 and $old.late == 0" """
+
+    def test_a_timer_that_sets_itself_again_holds_a_switch_and_a_rollback(self):
+        self.start(self.AGAIN % 60)
+        self.t = ago(600)
+        self.send(self.at("a", 0), self.at("clock", 10))
+        risk = "1 pending timer at another time than version %d, and its timer function sets timers"
+        self.assertIn(risk % 1, self.switch(2, self.AGAIN % 5, code=4))
+        self.leat("switch", "j", "--accept")
+        self.assertIn(risk % 2, self.leat("rollback", "j", code=4))
+        self.switch(3, self.AGAIN % 5)
+
+    def test_a_deadline_from_the_clock_is_not_repeated_by_unchanged_code(self):
+        for stream in (TIMEOUT % {"before": before, "check": "true",
+                                  "sets": f'ctx:deadline("due", {now} + v.wait)'}
+                       for before, now in [("", "ctx.now"), (':set { now_ms = "$now" }',
+                                                             "v.now_ms")]):
+            self.start(stream)
+            self.send({"id": "done", "at": ago(0), "wait": 1},
+                      {"id": "waits", "at": ago(0), "wait": 60 * MINUTE_MS})
+            self.expect("done")
+            self.assertIn("computed from the clock starts over", self.switch(2, stream, code=4))
+            self.leat("switch", "j", "--accept")
+            self.send({"id": "last", "at": ago(0), "wait": 2})
+            self.expect("done", "last")
+
+    def expire(self, rows, minutes):
+        self.start(self.EXPIRY % (minutes, rows), sink=True)
+        self.t = ago(600)
+        self.send(self.at("a", 0))
+        self.send(self.at("clock", 10))
+
+    def test_an_event_of_a_row_that_a_timer_changes_is_sent_once(self):
+        for rows, (was, now) in product(("t:changes()", "t:changelog()"), [(5, 60), (60, 5)]):
+            with self.subTest(rows=rows, was=was):
+                self.expire(rows, was)
+                self.switch(2, self.EXPIRY % (now, rows), "--accept")
+                self.send(self.at("last", 11), self.at("clock", 100))
+                self.expect("a", "last")
+                self.assertEqual({r["id"]: r["late"] for r in self.server.consume("rows")},
+                                 {"a": 1, "last": 1})
+
+    def test_so_is_one_of_a_timer_that_fires_inside_a_later_record(self):
+        def job(minutes):  # the empty topic holds the watermark back
+            return (self.EXPIRY % (minutes, "t:changes()")).replace(
+                ":process", ':merge(from "orders" { time = "at", idle = false }) :process')
+        self.start(job(5))
+        self.t = ago(600)
+        self.send(self.at("a", 0), self.at("a", 10, quiet=True))
+        self.expect("a")
+        self.switch(2, job(60), "--accept")
+        self.send(self.at("a", 100), self.at("a", 200), self.at("last", 200), self.at("last", 300))
+        self.expect("a", "a", "last")
+
+    def test_an_event_that_no_firing_owns_holds_the_switch(self):
+        view = 'view "v" "select id, late from t" { materialized = true, key = "id" } :changes()'
+        for rows in "t:changes { latest = true }", view:
+            with self.subTest(rows):
+                self.expire(rows, 5)
+                self.assertIn("makes events of the changes of a view or of `latest`",
+                              self.switch(2, self.EXPIRY % (60, rows), code=4))
+
+
 class Sagas(Case):
     def fees(self, *wanted):
         def found():
@@ -252,6 +335,29 @@ class Sorted(Case):
 
 
 class Holds(Case):
+    def test_a_version_that_would_start_at_once_is_not_started_by_a_hold(self):
+        self.shorten()
+        self.leat("switch", "j", "--hold", code=None)
+        self.options = 'rebuild = { outputs = "publish" }'
+        self.save(2, timeout(5))
+        self.assertIn("cannot be held", self.leat("reload", "j", code=1))
+        self.server.terminate()
+        self.server.start()
+        self.assertIn("cannot be held", self.switch(3, timeout(5), "--hold", code=1))
+        self.send({"id": "clock", "at": ago(0)})
+        self.assertEqual((self.server.job("j")["version"], self.server.consume("out")), (1, []))
+        self.leat("switch", "j")
+        self.expect("old")
+
+    def test_rows_that_differ_under_another_edition_name_it(self):
+        job = 'from "in" :select { "id", "n" } :into(table "t" "id text primary key, n integer")' \
+              '\nlocal s = from "orders"'
+        self.start(job, options="edition = 2")
+        self.send({"id": "a", "n": 1}, {"id": "a", "n": None})
+        self.options = "edition = 3"
+        self.assertIn("possibly because the edition changes from 2 to 3 (nulls",
+                      self.switch(2, job, code=4))
+
     def test_a_sink_holds_the_switch_only_if_its_path_has_changed(self):
         self.shorten(sink=True)
         self.assertNotIn("continue", self.switch(2, timeout(60)))
@@ -260,6 +366,10 @@ class Holds(Case):
 
 
 class Crashes(Case):
+    # One timer becomes overdue, and the other is pending again.
+    BOTH = TIMEOUT % {"before": "", "check": "true",
+                      "sets": 'ctx:timer("due", ctx.time + v.%s * 60000)'}
+
     def switch_through_a_kill(self):
         self.leat("switch", "j", "--accept", code=None)
         self.assertEqual(self.server.process.wait(60), -signal.SIGKILL)
@@ -268,22 +378,32 @@ class Crashes(Case):
         self.leat("switch", "j", "--accept")
 
     def test_each_effect_happens_once_after_a_kill_at_any_step(self):
-        for point in ("rebuild_muted", "switch_at_rest", "switch_matched", "switch_copied",
-                      "switch_stored", "switch_started"):
+        for point in STEPS:
             with self.subTest(point):
-                # One timer becomes overdue, and the other is pending again.
-                both = TIMEOUT % {"before": "", "check": "true",
-                                  "sets": 'ctx:timer("due", ctx.time + v[%d] * 60000)'}
-                both = both.replace("v[%d]", "v.%s")
-                self.start(both % "v1", fail=f"{point}=kill", sink=True)
+                self.start(self.BOTH % "v1", fail=f"{point}=kill", sink=True)
                 self.t = ago(600)
                 self.send(self.at("done", 0, v1=5, v2=60), self.at("owed", 0, v1=60, v2=5),
                           self.at("last", 0, v1=70, v2=70), self.at("clock", 10))
                 self.expect("done")
-                self.save(2, both % "v2")
+                self.save(2, self.BOTH % "v2")
                 self.switch_through_a_kill()
+                self.send(self.at("done2", 10, v1=60, v2=5), self.at("owed2", 10, v1=5, v2=60),
+                          self.at("clock", 20))
+                self.expect("done", "owed", "done2")
+                self.roll_back_through_a_kill(point)
                 self.send(self.at("clock", 100))
-                self.expect("done", "owed", "last")
+                self.expect("done", "owed", "done2", "owed2", "last")
+
+    def roll_back_through_a_kill(self, point):
+        self.server.terminate()
+        self.server.env = {"LEAT_FAIL": f"{point}=kill"}
+        self.server.start()
+        self.leat("rollback", "j", "--accept", code=None)
+        self.assertEqual(self.server.process.wait(60), -signal.SIGKILL)
+        self.server.env = {}
+        self.server.start()
+        if self.server.job("j")["version"] == 2:  # an unfinished rollback is requested again
+            self.leat("rollback", "j", "--accept")
 
     def test_many_owed_outputs_are_published_in_parts(self):
         self.start(timeout(60), fail="switch_owed_released=kill")
@@ -296,19 +416,52 @@ class Crashes(Case):
 
 
 class Memory(Case):
-    def test_a_switch_with_many_pending_deadlines_stays_within_the_budget(self):
-        n, then = size(100_000, 1_000_000), ago(10)
-        self.start(timeout(60))
-        for first in range(0, n, 20_000):  # every second one becomes overdue
-            self.send(*({"id": f"k{i}", "at": then + i % 2 * 10 * MINUTE_MS}
-                        for i in range(first, first + 20_000)))
-        before = memory_kib(self.server.process.pid)
-        said = self.switch(2, timeout(9))
-        self.assertIn(f"continue: {n // 2}; published at the switchover: {n // 2};", said)
-        self.server.wait_job("j", lambda j: j["records_out"] == n // 2, seconds=600)
-        grown_mib = (memory_kib(self.server.process.pid) - before) // 1024
-        print(f"the peak has grown by {grown_mib} MiB")
-        self.assertLess(grown_mib, 256)
+    """Every order has a deadline and a row, and each switch changes all of both."""
+    BUDGET_MIB = 112 + 32 + 64  # of one job: state, outputs and page cache (docs/jobs/tuning.md)
+    ROWS = """
+local orders = table "orders" "id text primary key, minutes integer"
+from "orders" :set { minutes = "%d" } :into(orders)
+orders:changes() :to "rows"
+"""
+
+    def save(self, version, stream):
+        minutes = int(re.findall(r"ctx.time \+ (\d+)", stream)[0]) // MINUTE_MS
+        path = super().save(version, stream)
+        return self.server.file("j.lua", Path(path).read_text() + self.ROWS % minutes)
+
+    def measure(self, version, minutes, n_outputs):
+        self.server.terminate()  # a new process has a new peak
+        self.server.start()
+        began = time.monotonic()
+        said = self.switch(version, timeout(minutes), "--accept")
+        switched = time.monotonic()
+        self.server.wait_job("j", lambda j: j["records_out"] >= n_outputs, seconds=3600)
+        self.server.settled("j")
+        peak_mib = memory_kib(self.server.process.pid) // 1024
+        print(f"version {version}: {peak_mib} MiB, switched after {switched - began:.1f} s, "
+              f"published after {time.monotonic() - began:.1f} s")
+        self.assertLess(peak_mib, self.BUDGET_MIB)
+        return said
+
+    def test_a_switch_of_many_deadlines_and_rows_stays_within_the_budget(self):
+        n, then = int(os.environ.get("LEAT_ORDERS", size(20_000, 1_000_000))), ago(10)
+        keys = [f"k{i}" for i in range(n)]
+        self.start(timeout(600))
+        for first in range(0, n, 20_000):
+            orders = [{"id": key, "at": then} for key in keys[first:first + 20_000]]
+            self.server.produce("orders", *orders, key="id")
+            self.send(*orders)
+        self.server.settled("j")
+        for version, minutes, fate in (2, 5, "published at the switchover"), (3, 600, "repeated"):
+            said = self.measure(version, minutes, 2 * n if version == 2 else n)
+            self.assertIn(f"{fate}: {n};", said)
+            self.assertEqual(sorted(r["id"] for r in self.server.consume("out")), sorted(keys))
+            changes = self.server.consume("rows")
+            self.assertEqual(len(changes), version * n)
+            self.assertEqual({r["id"]: r["minutes"] for r in changes},
+                             dict(self.rows(version, "select id, minutes from orders")))
+            self.assertEqual(changes[-1]["minutes"], minutes)
+        self.assertEqual(self.marks(3), n + 1)  # each is pending again, and will publish nothing
 
 
 class NegativeControls(Case):
