@@ -28,7 +28,8 @@ enum statement {
     STATEMENTS
 };
 
-// ?1 to ?5 are the operator and the item. A timer that sets itself again keeps its debt.
+// ?1 to ?5 are the operator and the item. A timer that sets itself again keeps its debt. in_new is
+// 2 for a timer or deadline that the old version has at another time, and counts other items.
 static const char *const statements[STATEMENTS] = {
     [FORGET] = "DELETE FROM _leat_pending" ITEM,
     [CHANGE] =
@@ -41,10 +42,12 @@ static const char *const statements[STATEMENTS] = {
                                  " ON CONFLICT DO UPDATE SET firing = coalesce(firing, ?7),"
                                  " parent = coalesce(parent, excluded.parent) RETURNING firing",
     [ADD_OLD] = INSERT("in_old") " VALUES (?1, ?2, ?3, ?4, ?5, ?6)"
-                                 " ON CONFLICT DO UPDATE SET in_old = ?6",
+                                 " ON CONFLICT DO UPDATE SET in_old = ?6,"
+                                 " at = iif(firing IS NULL, ?5, at)",
     [MARK_OLD] = UPDATE "in_old = ?6" ITEM,
     [ADD_NEW] = INSERT("in_new") " VALUES (?1, ?2, ?3, ?4, ?5, 1)"
-                                 " ON CONFLICT DO UPDATE SET in_new = in_new + 1, at = ?5",
+                                 " ON CONFLICT DO UPDATE SET at = ?5, in_new ="
+                                 " iif(kind < 2, 1 + (in_old = 1 AND at <> ?5), in_new + 1)",
     [UNREACHED] = UPDATE "in_old = 1 WHERE op = ?1 AND in_old = 0 AND firing NOT NULL AND at > ?3"
                          " AND kind <> ?4 AND CAST(name AS TEXT) GLOB ?2",
     [REACHED] = UPDATE "in_old = 0 WHERE op = ?1 AND kind = ?2 AND firing NOT NULL AND at <= ?3",
@@ -224,7 +227,9 @@ static int visit_row(void *arg, struct db_stmt *s)
                             .in_old = (enum pending_presence)db_column_int(s, 5),
                             .in_new = db_column_int(s, 6),
                             .has_fired = db_column_int(s, 7) != 0,
-                            .has_debt = db_column_int(s, 8) != 0};
+                            .has_debt = db_column_int(s, 8) != 0,
+                            .has_moved = db_column_int(s, 3) < PENDING_RECORD &&
+                                         db_column_int(s, 6) == 2};
 
     return v->each(v->arg, &r);
 }

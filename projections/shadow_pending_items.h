@@ -22,6 +22,7 @@ struct pending_row {
     enum pending_presence in_old;
     int64_t in_new; // buffered records may share a name
     bool has_fired, has_debt;
+    bool has_moved; // both versions have this timer or deadline, at different times
 };
 
 struct pending_table *pending_table_new(struct store *s);

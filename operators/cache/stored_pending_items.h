@@ -42,5 +42,7 @@ struct pending_visitor {
 // A stream join's unmatched records may include some that have expired and been emitted.
 int pending_list(struct stored_state *s, const struct stored_operator *op, struct pending_visitor v,
                  struct err *e) LEAT_CHECKED;
+// Tests whether the node is a :process whose timer function may set a timer or a deadline.
+bool process_timers_set_timers(const struct plan_node *n);
 
 #endif

@@ -57,6 +57,8 @@ struct pending_scope {
     bool drops;    // it is muted and no record, so its outputs are taken back
     bool spends;   // it is a muted record, which runs as a spent one (outputs.spent)
     bool retimes;  // what it emits may have had another time in the old version
+    // A row that a muted item has changed is running, so events that are made of it are dropped.
+    bool only_rows;
 };
 
 // The result is valid until the operator is closed.
@@ -83,9 +85,13 @@ int pending_change(struct operator *o, const struct pending_item *x, bool cancel
 int pending_begin(struct operator *o, const struct pending_item *x, struct pending_scope *outer,
                   struct err *e) LEAT_CHECKED;
 void pending_end(struct operator *o, struct pending_scope outer);
-// Lets the outputs of a muted timer through until pending_end, and returns true. Returns false if
+// Lets a muted timer reach keyed outputs until pending_end, and returns true. Returns false if
 // no muted timer is firing. It may be called in any mode.
 bool pending_unmute(struct operator *o, struct pending_scope *outer);
+// Counts the running record `ev` as late if it is new, and adds to a window or an unmatched record
+// that is muted. Only the kind, the lane and the time of `x` matter.
+int pending_count_late(struct operator *o, const struct pending_item *x, struct event *ev,
+                       struct err *e) LEAT_CHECKED;
 
 // Read-only access to the state tables of a job database, which may be that of another version.
 // A table that does not exist has no rows and no key parts.

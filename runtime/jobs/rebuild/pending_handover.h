@@ -17,9 +17,12 @@
 // Windows and the unmatched records of joins are decided by time (pending_horizons.h). The records
 // in a buffer that only the new version has are muted, if it leads to an output of the old one.
 //
-// An operator is watched only if it or its upstream has changed, a parked record holds one of its
-// keys, or it has muted items. The outputs of its firings wait in _leat_owed. Whenever they have
-// become many, those of items that the old version no longer has are dropped.
+// An item that continues at another time is an objection if it may set itself again, since the old
+// version does not store how often it has fired, or if its time may come from the wall clock.
+//
+// An operator is watched only if it or its upstream has changed or reads the clock, a parked record
+// holds one of its keys, or it has muted items. The outputs of its firings wait in _leat_owed.
+// Whenever they have become many, those of items that the old version no longer has are dropped.
 #ifndef LEAT_JOBS_REBUILD_PENDING_HANDOVER_H
 #define LEAT_JOBS_REBUILD_PENDING_HANDOVER_H
 
@@ -42,6 +45,9 @@ struct pending_report {
     int64_t counts[PENDING_KINDS][FATES];
     int64_t unsure[PENDING_KINDS]; // the muted items that the old version may never have had
     int64_t doubtful; // the published timers and deadlines that the old version may have fired too
+    // The items that continue at another time, and may set themselves again or depend on the clock.
+    int64_t repeating[PENDING_KINDS], by_clock[PENDING_KINDS];
+    int unowned_line; // an output of events that published or muted timers cause indirectly, or 0
     struct pending_example examples[FATES][FATE_EXAMPLES_MAX];
     int n_examples[FATES];
 };

@@ -355,8 +355,30 @@ from "b" :to "copy"
     removal = "delete from _leat_numbers where name glob 'muted-until:*'"
 
 
+class MigratedGaps(Entry):
+    """A table that a migration has computed from the remaining records is reported as such."""
+    archive = "carry"
+    file = "2.db"
+    old_job = 'local a = from "a" a:into(table "whole" "n integer primary key")\n'
+    version, job = 2, old_job + 'a:into(table "added" "n integer primary key")'
+    removal = "delete from _leat_numbers where name glob 'lacks-*'"
+
+    def leave(self) -> None:
+        with self.server(self.old_job, 1) as s:
+            send(s, "a", {"n": 1}, {"n": 2})
+            with s.connect() as c:
+                c.delete_records("a", 0, 1)
+            s.file("job.lua", (HEAD % 2).replace(" }", ", rebuild = { carry = true } }") + self.job)
+            leat("switch", "j", "--accept", "--data", self.data)
+
+    def check(self) -> None:
+        with self.server() as s:
+            said = leat("plan", s.args[-1], "--data", self.data, code=None).out
+            assert "missing from table added." in said, said
+
+
 WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema, Corrections,
-                    ViewCorrections, MutedTimer, FiredInShadow, MutedWindow)
+                    ViewCorrections, MutedTimer, FiredInShadow, MutedWindow, MigratedGaps)
 
 
 def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:
