@@ -228,8 +228,8 @@ static int visit_row(void *arg, struct db_stmt *s)
                             .in_new = db_column_int(s, 6),
                             .has_fired = db_column_int(s, 7) != 0,
                             .has_debt = db_column_int(s, 8) != 0,
-                            .has_moved = db_column_int(s, 3) < PENDING_RECORD &&
-                                         db_column_int(s, 6) == 2};
+                            .has_moved =
+                                db_column_int(s, 3) < PENDING_RECORD && db_column_int(s, 6) == 2};
 
     return v->each(v->arg, &r);
 }

@@ -267,12 +267,15 @@ static void changed_names(struct finding *f, const struct sketch_node *was, int 
         node_differs(f, is, d);
 }
 
-static int count_sorts(const struct sketch *o)
+// Counts the sorts that compete for an id: those on the same path, and those downstream of them.
+static int count_rivals(const struct sketch *o, const char *id)
 {
+    const char *number = strrchr(id, '#');
+    size_t stem = number != NULL && strchr(number, '/') == NULL ? (size_t)(number - id) : strlen(id);
     int n = 0;
 
     for (int i = 0; i < o->n_nodes; i++)
-        n += is_kind(&o->nodes[i], "sort");
+        n += is_kind(&o->nodes[i], "sort") && strncmp(o->nodes[i].id, id, stem) == 0;
     return n;
 }
 
@@ -281,7 +284,8 @@ static void changed_place(struct finding *f, int old, int i)
 {
     const struct sketch_node *is = &f->is->nodes[i];
 
-    if (!is_kind(is, "sort") || count_sorts(f->was) == count_sorts(f->is) ||
+    if (!is_kind(is, "sort") || (f->is->plan != NULL && f->is->plan->nodes[i].name != NULL) ||
+        count_rivals(f->was, is->id) == count_rivals(f->is, is->id) ||
         (reads_the_same(f, &f->was->nodes[old], is) &&
          sketch_shared_outputs(f->was, old, f->is, f->arena) ==
              sketch_shared_outputs(f->is, i, f->was, f->arena)))
@@ -296,14 +300,18 @@ static void changed_place(struct finding *f, int old, int i)
 // --- gone ---
 
 // Tests whether an operator may hold timers, windows or records that it has yet to emit.
-static bool may_wait(struct finding *f, const struct sketch_node *n)
+static bool may_wait(struct finding *f, int node)
 {
+    const struct sketch_node *n = &f->was->nodes[node];
     struct value timer = json_get(&n->config, "timer", f->arena);
 
     if (is_kind(n, "aggregate"))
-        return strcmp(json_get_text(&n->config, "window", "none", f->arena), "none") != 0;
+        return strcmp(json_get_text(&n->config, "window", "", f->arena), "last") == 0 ||
+               sketch_has_final_reader(f->was, node);
+    if (is_kind(n, "join") && n->n_inputs > 1)
+        return strcmp(json_get_text(&n->config, "join", "", f->arena), "inner") != 0;
     if (is_kind(n, "join"))
-        return n->n_inputs > 1 || json_get_int(&n->config, "wait_ms", -1, f->arena) >= 0;
+        return json_get_int(&n->config, "wait_ms", -1, f->arena) >= 0;
     return is_kind(n, "sort") || (is_kind(n, "process") && value_is_object(&timer));
 }
 
@@ -312,7 +320,7 @@ static void gone_node(struct finding *f, int i)
     const struct sketch_node *n = &f->was->nodes[i], *keeper = keeper_behind(f, f->was, f->is, i);
     struct difference d = {.class = UPGRADE_FROM_NOW, .sign = '-', .text = "is gone", .why = ""};
 
-    if (keeper != NULL && n->shape != 0 && may_wait(f, n)) // --from-now alone must not drop that
+    if (keeper != NULL && n->shape != 0 && may_wait(f, i)) // --from-now alone must not drop that
         node_differs(f, n,
                      (struct difference){.class = UPGRADE_REMOVED,
                                          .sign = '-',

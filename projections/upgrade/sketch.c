@@ -218,6 +218,16 @@ int sketch_read(struct sketch *o, struct bytes json, struct arena *a, struct err
     return rc < 0 ? rc : read_nodes(o, a, e);
 }
 
+bool sketch_has_final_reader(const struct sketch *o, int node)
+{
+    for (const struct sketch_node *n = o->nodes; n < o->nodes + o->n_nodes; n++)
+        for (int i = 0; i < n->n_inputs; i++)
+            if (n->inputs[i].node == node &&
+                strcmp(n->inputs[i].port, plan_port_names[OUT_FINAL]) == 0)
+                return true;
+    return false;
+}
+
 // Hashes the name of a node's topic or sink. Returns 0 if the node is no output.
 static uint64_t destination_of(const struct sketch_node *n, struct arena *a)
 {

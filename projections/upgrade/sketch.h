@@ -75,6 +75,8 @@ struct sketch_table *sketch_find_table(const struct sketch *o, const char *name)
 struct sketch_column *sketch_find_column(const struct sketch_table *t, const char *name);
 // Flags node `from` and all nodes downstream of it.
 bool *sketch_downstream(const struct sketch *o, int from, struct arena *a);
+// Tests whether anything reads the closed windows of an aggregate.
+bool sketch_has_final_reader(const struct sketch *o, int node);
 // Hashes the outputs downstream of a node that `other` has too. Returns 0 if there are none.
 uint64_t sketch_shared_outputs(const struct sketch *own, int node, const struct sketch *other,
                                struct arena *a);

@@ -17,16 +17,6 @@ static bool setting_is(const struct sketch_node *n, const char *name, const char
     return strcmp(json_get_text(&n->config, name, "", a), value) == 0;
 }
 
-static bool has_final_reader(const struct sketch *o, int node)
-{
-    for (const struct sketch_node *n = o->nodes; n < o->nodes + o->n_nodes; n++)
-        for (int i = 0; i < n->n_inputs; i++)
-            if (n->inputs[i].node == node &&
-                strcmp(n->inputs[i].port, plan_port_names[OUT_FINAL]) == 0)
-                return true;
-    return false;
-}
-
 static void describe_windows(struct horizon_side *s, const struct sketch_node *n, struct arena *a)
 {
     s->stored.holds = setting_is(n, "window", "session", a) ? HOLDS_SESSIONS : HOLDS_WINDOWS;
@@ -68,7 +58,7 @@ static struct horizon_side side_of(const struct sketch *o, int node, struct aren
     } else if (strcmp(n->kind, "aggregate") == 0 && setting_is(n, "window", "last", a)) {
         s.stored.holds = HOLDS_READINGS;
         s.delay[0] = json_get_int(&n->config, "grace_ms", 0, a);
-    } else if (strcmp(n->kind, "aggregate") == 0 && has_final_reader(o, node)) {
+    } else if (strcmp(n->kind, "aggregate") == 0 && sketch_has_final_reader(o, node)) {
         describe_windows(&s, n, a);
     } else if (strcmp(n->kind, "join") == 0 && setting_is(n, "with", "stream", a)) {
         describe_stream_join(&s, n, a);
