@@ -163,6 +163,12 @@ int join_streams_process(struct join *j, struct event *ev, int side, struct err 
         pair_order_note(j->partitions, &j->op, ev, max_i64(b->spec.ahead[0], b->spec.ahead[1]));
     rc = meet_other_forms(j, k.parts, ev, side, &met, e);
     rc = rc < 0 ? rc : meet(j, &k, ev, side, &met, e);
+    if (*j->pending_mode != 0 && rc >= 0 && !met && b->spec.kept[side]) {
+        struct pending_item item =
+            pending_unmatched(&ev->key, side == SIDE_RIGHT, ev->time, &j->item);
+
+        rc = pending_count_late(&j->op, &item, ev, e);
+    }
     return rc < 0 ? rc : wait_for_others(j, &k, ev, side, met, e);
 }
 

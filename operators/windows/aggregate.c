@@ -594,6 +594,8 @@ static int aggregate_process(struct operator *o, struct event *ev, int input, st
     }
     if (first <= last)
         rc = count_windows(g, first, last, ev, e);
+    if (*g->r.pending_mode != 0 && rc == 0 && first <= last && !late)
+        rc = results_count_late(&g->r, ev, window_end(g->window, first), e);
     if (rc < 0 || !late)
         return rc;
     run_late(o->run, o, ev, o->watermark);

@@ -38,7 +38,6 @@ struct last {
     struct sliding sliding;
     uint64_t *acc; // scratch accumulators for look_back
     bool has_sinks;
-    const uint8_t *pending_mode;
 };
 
 // --- results ---
@@ -206,7 +205,7 @@ static int emit(struct last *x, struct lane_record *r, struct err *e)
         ev.key = x->r.n_key == 1 ? parts[0] : (struct value){.type = VALUE_ARRAY, .array = &array};
         view_of(&ev.view, NULL, (struct value){.type = VALUE_OBJECT, .object = obj}, &a);
         uint64_t outer = run_set_occurrence(x->op.run, x->has_sinks ? count_simultaneous(r) : 0);
-        rc = *x->pending_mode == 0 ? operator_emit(&x->op, OUT_MAIN, &ev, e)
+        rc = *x->r.pending_mode == 0 ? operator_emit(&x->op, OUT_MAIN, &ev, e)
                                    : emit_pending(x, &ev, e);
         (void)run_set_occurrence(x->op.run, outer);
     }
@@ -314,7 +313,7 @@ static int last_process(struct operator *o, struct event *ev, int input, struct 
         return operator_emit(o, OUT_LATE, ev, e);
     }
     rc = keep(x, ev, parts, false, &r, e);
-    if (rc == 0 && *x->pending_mode != 0)
+    if (rc == 0 && *x->r.pending_mode != 0)
         rc = note_pending(x, ev, e);
     return rc == 0 && out == o->watermark ? emit_now(x, r, e) : rc;
 }
@@ -416,7 +415,6 @@ static int last_open(struct operator *o, struct err *e)
     int rc;
 
     x->window = &o->node->aggregate.window;
-    x->pending_mode = pending_mode(o);
     x->has_sinks = plan_has_sinks(run_plan(o->run));
     rc = window_check(x->window, e);
     rc = rc < 0 ? rc : results_open(&x->r, o, e);

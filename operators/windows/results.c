@@ -132,6 +132,7 @@ int results_open(struct results *r, struct operator *o, struct err *e)
 {
     r->op = o;
     r->spellings.op = o;
+    r->pending_mode = pending_mode(o);
     r->fused = o->node->aggregate.table >= 0;
     arena_init(&r->arena);
     arena_init(&r->names_arena);
@@ -354,9 +355,15 @@ struct event results_event(struct results *r, struct value *parts, const void *a
     return ev;
 }
 
+int results_count_late(struct results *r, struct event *ev, int64_t end, struct err *e)
+{
+    return pending_count_late(r->op, &(struct pending_item){.kind = PENDING_WINDOW, .at = end}, ev,
+                              e);
+}
+
 int results_emit_final(struct results *r, struct event *ev, int64_t start, struct err *e)
 {
-    if (*pending_mode(r->op) == 0)
+    if (*r->pending_mode == 0)
         return operator_emit(r->op, OUT_FINAL, ev, e);
 
     struct pending_item item = pending_window(&ev->key, start, ev->time + 1, &r->item);

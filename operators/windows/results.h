@@ -32,6 +32,7 @@ struct results {
     enum logical *key_columns; // the column type of each part, if keys are converted; or NULL
     struct key_spellings spellings;
     struct base64_columns base64;
+    const uint8_t *pending_mode;
     // The remaining fields are scratch space, which the operator uses too.
     struct buf key, blob, item;
     struct arena arena;
@@ -79,7 +80,10 @@ int results_changed(struct results *r, const struct event *cause, struct value *
 // The event of a window that has closed. It points into the arguments and into the arena.
 struct event results_event(struct results *r, struct value *parts, const void *acc, int64_t start,
                            int64_t end, struct arena *a);
-// Emits such an event on OUT_FINAL, as a pending item (pending_items.h).
+// Counts a record as late if the window that it has entered is muted. Needs *pending_mode != 0.
+int results_count_late(struct results *r, struct event *ev, int64_t end,
+                       struct err *e) LEAT_CHECKED;
+// Emits a window's event on OUT_FINAL, as a pending item (pending_items.h).
 int results_emit_final(struct results *r, struct event *ev, int64_t start,
                        struct err *e) LEAT_CHECKED;
 

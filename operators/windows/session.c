@@ -323,6 +323,8 @@ static int sessions_process(struct operator *o, struct event *ev, int input, str
         rows_of(x, k->list + at, n, &before);
     rc = n == 0 ? begin(x, k, at, ev, parts, e) : grow(x, k, at, n, ev, e);
     DEBUG_ASSERT(session_key_is_sound(x, k));
+    if (*x->r.pending_mode != 0 && rc == 0)
+        rc = results_count_late(&x->r, ev, k->list[at]->b.end, e);
     if (rc < 0 || o->node->n_outs[OUT_CHANGES] == 0)
         return rc;
     return tell(x, k->list[at], &before, ev, e);

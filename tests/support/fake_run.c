@@ -399,6 +399,13 @@ int pending_begin(struct operator *o, const struct pending_item *x, struct pendi
     return 0;
 }
 
+int pending_count_late(struct operator *o, const struct pending_item *x, struct event *ev,
+                       struct err *e)
+{
+    (void)o, (void)x, (void)ev, (void)e;
+    return 0;
+}
+
 bool pending_unmute(struct operator *o, struct pending_scope *outer)
 {
     (void)o, (void)outer;

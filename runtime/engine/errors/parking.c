@@ -53,6 +53,7 @@
 #include "runtime/engine/class.h"
 #include "runtime/engine/errors/dead_letter.h"
 #include "runtime/engine/modes/primary_version_position.h"
+#include "runtime/engine/run/pending_log.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_lookup_joins.h"
@@ -320,6 +321,18 @@ static bool must_wait(const struct parking *p, struct parked_row *row)
     return true;
 }
 
+// What a muted item has emitted must publish nothing when it is retried either.
+static int spend_if_muted(struct parking *p, int64_t id, struct err *e)
+{
+    struct pending_scope scope = p->run->pending->scope;
+    char name[48];
+
+    if (!scope.drops && !scope.spends)
+        return 0;
+    snprintf(name, sizeof name, PUBLISHED_PREFIX "%lld", (long long)id);
+    return p->store->ops->number_put(p->store, name, PUBLISHED_OUTPUTS, e);
+}
+
 int parking_add(struct parking *p, const struct parking_record *rec, int class, const char *message,
                 struct err *e)
 {
@@ -341,6 +354,8 @@ int parking_add(struct parking *p, const struct parking_record *rec, int class, 
     set_holds(p, &row, NULL);
     if (rc == 0)
         rc = p->store->ops->park_add(p->store, &row, e);
+    if (rc == 0)
+        rc = spend_if_muted(p, row.id, e);
     if (rc != 0)
         return rc;
     (void)load_row(p, &row);

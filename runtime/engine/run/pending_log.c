@@ -327,6 +327,25 @@ static int check_horizon(struct operator *o, const struct pending_item *x, struc
     return rc < 0 ? rc : !rc;
 }
 
+int pending_count_late(struct operator *o, const struct pending_item *x, struct event *ev,
+                       struct err *e)
+{
+    struct run *r = o->run;
+    struct pending_scope scope = r->pending->scope;
+    int64_t horizon;
+
+    if (!(*pending_mode(o) & MODE_HAS_MUTED) || r->probe != 0 || is_muted(scope) ||
+        scope.only_rows || r->out.spent)
+        return 0;
+    int rc = r->store->ops->number_get(
+        r->store, pending_horizon_name(o->node->id, pending_lane(x), &r->pending->scratch),
+        &horizon, e);
+
+    if (rc == 1 && x->at <= horizon)
+        run_late(r, o, ev, horizon);
+    return rc < 0 ? rc : 0;
+}
+
 int pending_log_set_back(struct run *r, int64_t lowest, struct err *e)
 {
     int rc = 0;

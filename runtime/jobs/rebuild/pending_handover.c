@@ -754,7 +754,7 @@ void pending_report_objections(const struct pending_report *r, int from, struct 
     if (r->unowned_line != 0)
         buf_printf(out,
                    "%sthe output on line %d makes events of the changes of a view or of `latest`, "
-                   "so those that its overdue or fired timers cause would be lost or repeated",
+                   "so those that its timers or windows cause would be lost or repeated",
                    out->n > 0 ? "; " : "", r->unowned_line);
 }
 

@@ -31,6 +31,30 @@ test("a longer grace repeats no window, nor what it has led to", function(t)
   t:rows("select id from counts order by id", { { id = "a" }, { id = "b" } })
 end)
 
+test("a new record in a window that is not repeated is counted as late", function(t)
+  send(t, "in", "a", 1)
+  send(t, "orders", "a", 1)
+  for _, topic in ipairs { "in", "orders", "payments" } do send(t, topic, "clock", 30) end
+  t:switch(LONGER, { accept = true })
+  send(t, "in", "b", 2)
+  send(t, "orders", "b", 2)
+  send(t, "in", "c", 31)
+  t:rows("select count(distinct op) as ops, count(*) as n from _leat_late", { { ops = 3, n = 3 } })
+end)
+
+test("the result of such a window publishes nothing after a retry", function(t)
+  send(t, "in", "a", 1)
+  send(t, "in", "clock", 30)
+  t:expect("single", { { id = "a" } })
+  t:switch(LONGER, { accept = true })
+  send(t, "in", "a", 2)
+  send(t, "in", "clock", 200)
+  t:parked { { key = "a" } }
+  t:retry { value = { id = "a", n = 1 } }
+  t:parked {}
+  t:expect("single", {})
+end)
+
 test("a shorter grace publishes the windows that only it has closed", function(t)
   send(t, "in", "a", 1)
   send(t, "in", "clock", 30)

@@ -9,6 +9,7 @@ return function(o)
     "id text, window_start time, n integer, primary key (id, window_start)")
   counts:final():to "windows"
   counts:final():window { size = "20s" } :aggregate { total = sum "n" } :final() :to "totals"
+  counts:final():map(function(v) assert(v.n < 2) return v end):to "single"
   counts:final():sort():to "sorted"
   real:window { gap = "5s", grace = o.grace } :aggregate { n = count() } :final() :to "sessions"
   real:window { last = "5s", grace = o.grace } :aggregate { n = count() } :to "sliding"
