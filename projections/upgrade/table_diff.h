@@ -21,9 +21,9 @@ struct table_diff *table_diff_open(const struct plan *p, const char *new_path, c
 // each unexplained difference.
 int table_diff_run(struct table_diff *d, struct buf *json, struct buf *unexplained,
                    struct err *e) LEAT_CHECKED;
-// Makes a running table_diff_run fail soon. Called from another thread.
 // Returns a phrase such as "from 3 to 4 (nulls)" if the edition changes a rule of the job, or NULL.
 const char *table_diff_edition_change(struct table_diff *d);
+// Makes a running table_diff_run fail soon. Called from another thread.
 void table_diff_cancel(struct table_diff *d);
 void table_diff_free(struct table_diff *d); // accepts NULL
 

@@ -30,8 +30,8 @@ struct pending_scope {
     size_t firing; // 1 + the index of its event in the log; 0: none
     bool drops;    // it is a muted timer, whose outputs are taken back
     bool spends;   // it is a muted record, which runs as a spent one (outputs.spent)
-    bool
-        only_rows; // a row that a muted timer has changed is running: events made of it are dropped
+    // A row that a muted timer has changed is running, so events made of it are dropped.
+    bool only_rows;
 };
 
 // The result is valid until the operator is closed.

@@ -248,6 +248,13 @@ int pending_change(struct operator *o, const struct pending_item *x, bool cancel
     return 0;
 }
 
+bool pending_log_is_event_output(struct run *r, const struct plan_node *n)
+{
+    if (r->pending->event_outputs == NULL)
+        r->pending->event_outputs = plan_event_outputs(r->plan);
+    return r->pending->event_outputs[n - r->plan->nodes];
+}
+
 // Moves the waiting changes of tables to the list. A failure is stored as a change of the table -1.
 static void take_changes(struct run *r)
 {
@@ -273,8 +280,6 @@ static void change_scope(struct run *r, struct pending_scope next)
     struct pending_log *l = r->pending;
 
     take_changes(r);
-    if (next.only_rows && l->event_outputs == NULL)
-        l->event_outputs = plan_event_outputs(r->plan);
     if (l->scope.drops)
         outputs_undo(&r->out, l->scope_outputs);
     if (l->scope.drops && r->deliveries != NULL)

@@ -11,6 +11,7 @@
 
 #include "runtime/engine/output/outputs.h"
 #include "runtime/engine/pending_items.h"
+#include "runtime/engine/run/run.h"
 #include "runtime/engine/table.h"
 
 struct pending_event {
@@ -42,14 +43,16 @@ struct pending_log {
     struct pending_row_change *changes; // those of the running record
     size_t n_changes, cap_changes;
     struct err change_failure; // why the last of them could not be read, or the code 0
-    bool *event_outputs;       // from plan_event_outputs; NULL until a scope has `only_rows`
+    bool *event_outputs;       // from plan_event_outputs; NULL until it is needed
     struct buf scratch;
 };
 
+bool pending_log_is_event_output(struct run *r, const struct plan_node *n);
+
 // Tests whether what the output node emits now must be dropped, since the old version has sent it.
-static inline bool pending_log_drops(const struct pending_log *l, ptrdiff_t node)
+static inline bool pending_log_drops(struct run *r, const struct plan_node *n)
 {
-    return l->scope.only_rows && l->event_outputs[node];
+    return (r->pending->scope.only_rows || r->out.spent) && pending_log_is_event_output(r, n);
 }
 
 struct pending_log *pending_log_new(const struct plan *p);

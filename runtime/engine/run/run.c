@@ -686,7 +686,7 @@ int run_output(struct run *r, const struct plan_node *to, struct event *ev, stru
                              .offset = ev->offset};
     int rc = 0;
 
-    if (pending_log_drops(r->pending, to - r->plan->nodes))
+    if (pending_log_drops(r, to))
         return 0;
     if (r->out.n - r->out_start.n >= RECORD_OUTPUTS_MAX)
         return err_set(e, LEAT_EBUDGET, "one record produces more than %d outputs",

@@ -254,7 +254,7 @@ int run_deliver(struct run *r, const struct plan_node *n, struct event *ev,
     ASSERT(b != NULL);
     if (r->plan->shard.index > 0 && plan_is_broadcast_node(r->plan, n))
         return 0; // shard 0 delivers the same record
-    if (pending_log_drops(r->pending, n - r->plan->nodes))
+    if (pending_log_drops(r, n))
         return 0;
     write_cause(b, ev);
     x.cause = bytes_hash(buf_bytes(&b->input), 0);
