@@ -15,10 +15,11 @@
 #include "runtime/base/heap.h"
 #include "runtime/testkit/crash_points.h"
 #include "runtime/testkit/driver_log.h"
+#include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/testkit/driver_shards.h"
 #include "runtime/testkit/simulated_postgres.h"
-#include "runtime/plan/sinks/plan_http_settings.h"
+#include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/testkit/simulated_receiver.h"
 
 enum { TURNS_MAX = 1000000 }; // without coming to rest: a job that feeds itself
@@ -63,9 +64,7 @@ static bool ends_step(void *arg, int64_t records)
 static bool has_business_ids(const struct plan *p, const char *sink)
 {
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
-        if (plan_node_sink(n) != NULL && plan_node_sink_kind(n) == SINK_HTTP &&
-            strcmp(plan_node_sink(n)->name, sink) == 0 &&
-            ((const struct plan_http *)n->settings)->has_id)
+        if (plan_node_has_business_id(n) && strcmp(plan_node_sink(n)->name, sink) == 0)
             return true;
     return false;
 }

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "runtime/base/array.h"
-#include "runtime/base/endian.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
@@ -18,6 +17,7 @@
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/sinks/delivery_id.h"
+#include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/plan/sinks/http_request_rules.h"
 
@@ -103,10 +103,10 @@ static void capture_delivery(struct output_listing *l, struct buffered_delivery 
     }
     o.key = take_scratch(l);
     hash_content(&o, (struct bytes[]){x.d.body, x.d.options}, 2);
-    if (deletes) {
+    if (deletes)
         x.d.body = BYTES_LIT("null");
+    if (deletes && (x.node == NULL || !plan_node_has_business_id(x.node)))
         delivery_id_derive(x.d.id, x.d.body);
-    }
     struct outbox_row row = delivery_to_row(l->run.deliveries, &x);
     push(l, &o, &row);
 }
@@ -115,16 +115,9 @@ static void capture_delivery(struct output_listing *l, struct buffered_delivery 
 static void capture(struct output_listing *l, struct bytes row_key, bool deletes)
 {
     struct run *r = &l->run;
-    uint8_t occurrence[8];
 
     for (size_t i = 0; i < r->out.n; i++)
         capture_record(l, outputs_row(&r->out, &r->out.rows[i]), deletes);
-    // The receiver may have seen a business id with the request that this one corrects.
-    store_be64(occurrence, l->config.occurrence);
-    for (size_t i = 0; i < r->deliveries->n; i++)
-        if (r->deliveries->items[i].numbered)
-            delivery_id_derive(r->deliveries->items[i].d.id,
-                               bytes_of(occurrence, sizeof occurrence));
     delivery_buffer_number(r->deliveries);
     for (size_t i = 0; i < r->deliveries->n; i++)
         capture_delivery(l, r->deliveries->items[i], row_key, deletes);

@@ -26,6 +26,7 @@
 #include "runtime/engine/output/output_listing.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/record/json_put.h"
 #include "runtime/schema/schema_lookup_blocking.h"
 #include "scripts/script.h"
@@ -52,7 +53,7 @@ struct differ {
     struct output_handover config;
     struct keyed_change change;
     bool in_place, is_preview, is_done;
-    bool only_checks;    // the outputs are computed, and kept only if the job has shards
+    bool only_checks;    // the outputs are computed, and kept only if they can be a risk
     bool refuses;        // whether an output that cannot be corrected fails the change
     int64_t time;        // the event time of the corrections
     uint64_t occurrence; // tells their deliveries from those of any other change
@@ -76,6 +77,9 @@ struct differ {
     struct group group;
     struct buf destination;
     int64_t updated, deleted; // the counts for `destination`
+    int64_t replaced;         // those of its keys that this shard has given it before
+    bool gains_foreign_key;   // it gets a new key that belongs to another shard
+    struct buf discarding;    // the first sink whose receiver may discard corrections
     bool gains_keys;          // it gets a key that this shard has not given it before
     bool loses_foreign_key;   // it loses a key that belongs to another shard
     struct buf racing;        // the first destination whose keys may move to another shard
@@ -92,7 +96,7 @@ void corrections_summary_deinit(struct corrections_summary *s)
 static void differ_deinit(struct differ *d)
 {
     struct buf *all[] = {&d->key,         &d->destination,    &d->group.key, &d->group.kept,
-                         &d->group.added, &d->group.deletion, &d->racing};
+                         &d->group.added, &d->group.deletion, &d->racing,    &d->discarding};
 
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         buf_deinit(all[i]);
@@ -105,12 +109,22 @@ static void differ_deinit(struct differ *d)
 
 // --- listing ---
 
+// Tests whether the sink has requests with ids that the job chooses.
+static bool has_business_ids(const struct plan *p, const char *sink)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (plan_node_has_business_id(n) && strcmp(plan_node_sink(n)->name, sink) == 0)
+            return true;
+    return false;
+}
+
 static int add_output(void *arg, const struct listed_output *o, struct err *e)
 {
     struct differ *d = arg;
     bool is_sink = bytes_starts(bytes_str(o->destination), BYTES_LIT(SINK_PREFIX));
 
-    if (d->only_checks && !plan_is_sharded(d->config.plan))
+    if (d->only_checks && !plan_is_sharded(d->config.plan) &&
+        !(is_sink && has_business_ids(d->config.plan, o->destination + strlen(SINK_PREFIX))))
         return 0;
     if (d->is_preview && !d->only_checks && ++d->n_listed > PREVIEW_OUTPUTS_MAX)
         return err_set(e, LEAT_ECANCELED, "there are too many outputs");
@@ -230,9 +244,17 @@ static void end_destination(struct differ *d)
     if (d->updated + d->deleted == 0)
         return;
     name += is_sink ? strlen(SINK_PREFIX) : 0;
-    if (plan_is_sharded(d->config.plan) && d->racing.n == 0 && d->deleted > 0 &&
-        (d->gains_keys || d->loses_foreign_key))
+    if (plan_is_sharded(d->config.plan) && d->racing.n == 0 &&
+        ((d->deleted > 0 && d->gains_keys) || d->loses_foreign_key ||
+         (d->gains_foreign_key &&
+          keyed_change_continues(&d->change, d->config.plan, !is_sink, name))))
         buf_printf(&d->racing, "%s %s", is_sink ? "sink" : "topic", name);
+    if (is_sink && d->replaced > 0 && d->discarding.n == 0 &&
+        has_business_ids(d->config.plan, name))
+        buf_printf(&d->discarding,
+                   "sink %s sets `id`, so its receiver may discard %lld correction%s as already "
+                   "seen (to have them applied, change `id` too)",
+                   name, COUNTED(d->replaced));
     if (text->n < SUMMARY_TEXT_BYTES) {
         buf_printf(text, "%s%s %s: %lld key%s to update, %lld to delete", text->n > 0 ? "; " : "",
                    is_sink ? "sink" : "topic", name, COUNTED(d->updated), (long long)d->deleted);
@@ -243,8 +265,8 @@ static void end_destination(struct differ *d)
     json_put_int(json, "updated", d->updated);
     json_put_int(json, "deleted", d->deleted);
     buf_append_byte(json, '}');
-    d->updated = d->deleted = 0;
-    d->gains_keys = d->loses_foreign_key = false;
+    d->updated = d->deleted = d->replaced = 0;
+    d->gains_keys = d->gains_foreign_key = d->loses_foreign_key = false;
 }
 
 static bool is_of_other_shard(const struct plan *p, const struct buf *correction)
@@ -270,7 +292,11 @@ static int queue_group(struct differ *d, struct err *e)
     }
     d->deleted += deletes;
     d->updated += !deletes;
-    d->gains_keys = d->gains_keys || (g->deletion.n == 0 && g->kept.n == 0);
+    bool gains = g->deletion.n == 0 && g->kept.n == 0;
+    d->replaced += !gains;
+    d->gains_keys = d->gains_keys || gains;
+    if (gains && is_of_other_shard(d->config.plan, &g->added))
+        d->gains_foreign_key = true;
     if (deletes && is_of_other_shard(d->config.plan, &g->deletion))
         d->loses_foreign_key = true;
     if (d->is_preview)
@@ -346,12 +372,14 @@ static void add_failures(const struct differ *d, struct buf *out)
             separator, COUNTED(d->new_failures), d->failure.text);
 }
 
-// In place this is only a warning, since a shard must not refuse what the others have applied.
-static void add_race(const struct differ *d, struct buf *out)
+// In place these are only warnings, since a shard must not refuse what the others have applied.
+static void add_risks(const struct differ *d, struct buf *out)
 {
+    if (d->discarding.n > 0)
+        buf_printf(out, "%s%.*s", out->n > 0 ? "; " : "", BYTES_FMT(buf_bytes(&d->discarding)));
     if (d->racing.n > 0) // shards correct their keys independently
         buf_printf(out,
-                   "%s%.*s may lose a key that moves to another shard, if this shard deletes it "
+                   "%s%.*s may lose a key that moves to another shard, if one shard deletes it "
                    "after the other has written it (use a new destination)",
                    out->n > 0 ? "; " : "", BYTES_FMT(buf_bytes(&d->racing)));
 }
@@ -363,7 +391,7 @@ static void report(struct differ *d)
     if (d->summary.text.n > 0)
         trace_job(TRACE_INFO, job, "outputs are corrected (%s)", buf_cstr(&d->summary.text));
     add_failures(d, &d->change.stale);
-    add_race(d, &d->change.stale);
+    add_risks(d, &d->change.stale);
     if (d->change.stale.n > 0)
         trace_job(TRACE_WARN, job, "%s", buf_cstr(&d->change.stale));
     if (d->dropped > 0)
@@ -474,7 +502,7 @@ void output_handover_find_stale(const struct output_handover *h, const char *new
 
     if (rehearse(&d, new_path) == 0) // any other error fails output_handover_queue too
         add_failures(&d, &d.change.stale);
-    add_race(&d, &d.change.stale);
+    add_risks(&d, &d.change.stale);
     buf_append_bytes(out, buf_bytes(&d.change.stale));
     differ_deinit(&d);
 }

@@ -8,6 +8,7 @@
 #include "runtime/plan/plan_fingerprint.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_views.h"
+#include "runtime/plan/sinks/plan_http_settings.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/plan/sinks/topic_pattern.h"
 
@@ -135,6 +136,12 @@ bool *plan_event_outputs(const struct plan *p)
     return events;
 }
 
+bool plan_node_has_business_id(const struct plan_node *n)
+{
+    return plan_node_sink(n) != NULL && plan_node_sink_kind(n) == SINK_HTTP &&
+           ((const struct plan_http *)n->settings)->has_id;
+}
+
 bool plan_node_stores_records(const struct plan_node *n)
 {
     return n->kind == NODE_TO && n->retracts && ((n->row_effects & ROWS_REKEYED) || n->to.has_key);
@@ -182,6 +189,17 @@ bool plan_corrects_destination(const struct plan *p, bool is_topic, const char *
             all = all && s.flows[i].keyed && s.flows[i].unlisted == NULL;
     heap_free(s.flows);
     return all;
+}
+
+bool plan_keys_destination(const struct plan *p, bool is_topic, const char *name)
+{
+    struct side s = side_of(p, p->nodes);
+    bool any = false;
+
+    for (int i = 0; i < p->n_nodes; i++)
+        any = any || (is_keyed_output(&s, i) && writes(&p->nodes[i], is_topic, name));
+    heap_free(s.flows);
+    return any;
 }
 
 static bool shares_destination(const struct side *s, int node, const struct plan_node *output)
@@ -258,6 +276,7 @@ static void decide(struct keyed_change *c, const struct side sides[2], int node,
     if (why != NULL)
         return;
     c->any = true;
+    c->continues[node] = was.flow.keyed;
     list_writers(&sides[0], output);
     list_writers(&sides[1], output);
 }
@@ -282,7 +301,8 @@ void keyed_change_find(struct keyed_change *c, const struct plan *before, const 
     struct side sides[2] = {side_of(before, aligned), side_of(after, after->nodes)};
 
     *c = (struct keyed_change){.before = heap_zalloc((size_t)before->n_nodes + 1),
-                               .after = heap_zalloc((size_t)after->n_nodes + 1)};
+                               .after = heap_zalloc((size_t)after->n_nodes + 1),
+                               .continues = heap_zalloc((size_t)after->n_nodes + 1)};
     sides[0].listed = c->before;
     sides[1].listed = c->after;
     for (int i = 0; i < after->n_nodes; i++)
@@ -297,14 +317,26 @@ void keyed_change_deinit(struct keyed_change *c)
 {
     heap_free(c->before);
     heap_free(c->after);
+    heap_free(c->continues);
     buf_deinit(&c->stale);
+}
+
+static bool any_writes(const struct plan *p, const bool *nodes, bool is_topic, const char *name)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (nodes[i] && is_output(&p->nodes[i]) && writes(&p->nodes[i], is_topic, name))
+            return true;
+    return false;
 }
 
 bool keyed_change_covers(const struct keyed_change *c, const struct plan *after, bool is_topic,
                          const char *name)
 {
-    for (int i = 0; i < after->n_nodes; i++)
-        if (c->after[i] && is_output(&after->nodes[i]) && writes(&after->nodes[i], is_topic, name))
-            return true;
-    return false;
+    return any_writes(after, c->after, is_topic, name);
+}
+
+bool keyed_change_continues(const struct keyed_change *c, const struct plan *after, bool is_topic,
+                            const char *name)
+{
+    return any_writes(after, c->continues, is_topic, name);
 }

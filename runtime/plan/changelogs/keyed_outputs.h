@@ -13,12 +13,17 @@
 
 struct keyed_change {
     bool *before, *after; // by node of each plan: whether the listing of the outputs runs it
+    bool *continues;      // by node of the later plan: whether the earlier one has its destination
     bool any;             // whether any output is listed
     struct buf stale;     // a sentence about the outputs that cannot be corrected, or empty
     int stale_node;       // the first of those, in the later plan
 };
 
 bool plan_has_keyed_outputs(const struct plan *p);
+// Tests whether the node is an `http` with the option `id`.
+bool plan_node_has_business_id(const struct plan_node *n);
+// Tests whether an output that writes the topic or the sink of this name is keyed.
+bool plan_keys_destination(const struct plan *p, bool is_topic, const char *name);
 // Returns flags by node, which are set for the outputs that are not keyed. The caller frees them.
 bool *plan_event_outputs(const struct plan *p);
 // Tests whether all outputs that write the topic or the sink of this name can be listed.
@@ -34,5 +39,8 @@ void keyed_change_deinit(struct keyed_change *c);
 // Tests whether a listed output of `after` writes the topic or the sink of this name.
 bool keyed_change_covers(const struct keyed_change *c, const struct plan *after, bool is_topic,
                          const char *name);
+// Tests whether it does, and the earlier plan has a keyed output to that destination too.
+bool keyed_change_continues(const struct keyed_change *c, const struct plan *after, bool is_topic,
+                            const char *name);
 
 #endif

@@ -122,18 +122,40 @@ class Changes(Case):
         self.leat("switch", "j", "--accept")
         self.assertIn("moves to another shard", self.leat("rollback", "j", code=4))
 
-    def test_a_correction_has_another_id_than_the_request_that_it_corrects(self) -> None:
-        def with_id(body: str) -> str:
-            return body.replace('path = "/:$key"', 'path = "/:$key", id = "$key"')
+    def test_so_does_one_that_one_shard_only_deletes_and_another_only_adds(self) -> None:
+        job = """local t = from "views" { key = "user" } :where "user == '%s'" :by "user"
+                   :aggregate { n = count() }
+                 t:changes() :to("counts", { key = "'%s'" })"""
+        self.start(job % ("", ""), "--shards", "j=2")
+        self.send(*({"user": "a" * i} for i in range(1, 9)))
+        lines = self.server.leat("consume", "views", "--json").out.splitlines()
+        one, other = {r["partition"]: r["key"] for r in map(json.loads, lines)}.values()
+        self.save(2, job % (one, one))
+        self.leat("switch", "j", "--accept")
+        self.save(3, job % (other, one))
+        self.assertIn("moves to another shard", self.leat("switch", "j", code=4))
+
+    def test_corrections_keep_a_business_id_and_say_so(self) -> None:
+        def with_id(body: str, expression: str = "$key") -> str:
+            return body.replace('path = "/:$key"', f'path = "/:$key", id = "{expression}"')
+        risk = "sink crm sets `id`, so its receiver may discard 1 correction"
         self.start(with_id(ALL))
         self.send({"user": "ann"})
         self.n_records = self.n_requests = 0
         self.expect(ann=1)
-        self.save(2, with_id(TENFOLD))
+        self.save(2, with_id(ALL))
+        self.leat("switch", "j")
+        self.save(3, with_id(TENFOLD))
+        self.assertIn(risk, self.leat("switch", "j", code=4))
         self.leat("switch", "j", "--accept")
-        self.expect(ann=10)
-        self.leat("rollback", "j", "--accept")
-        self.expect(ann=1)
+        until("the correction has arrived",
+              lambda: any(r.json["n"] == 10 for r in self.receiver.under()))
+        self.assertEqual(len(self.requests()), 1)
+        self.assertIn(risk, self.leat("rollback", "j", code=4))
+        self.save(4, with_id(ALL, "$key .. '/2'"))
+        self.leat("switch", "j", code=4)
+        self.leat("switch", "j", "--accept")
+        until("a new id has arrived", lambda: self.requests()[1:] == [("ann", 1)])
 
     def test_control_without_the_handover_the_old_rows_stay(self) -> None:
         self.given(fail="no_output_handover")
