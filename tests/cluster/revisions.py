@@ -71,6 +71,20 @@ class Revisions(Case):
         node = self.return_with_an_older_file({"LEAT_FAIL": "submit_unseen"})
         self.assertEqual(self.fee(node), 999)
 
+    def test_a_version_that_cannot_be_held_is_not_deployed(self):
+        leader = self.begin()
+        follower = self.cluster.followers()[0]
+        code = job_code(2, "2 * n")
+        follower.file("sums.lua", code.replace(
+            "version = 2", 'version = 2, rebuild = { outputs = "publish" }'))
+        refusal = self.command(follower, "switch", "sums", "--hold", code=1)
+        self.assertIn("cannot be held", refusal.err)
+        leader.kill()
+        self.send(self.cluster.leader(), 3)
+        self.expect(follower)
+        self.command(follower, "switch", "sums")
+        self.until("version 2 runs", lambda: self.query(follower) == [{"total": 12}])
+
     def test_a_backup_has_the_record_and_the_code_that_is_being_built(self):
         leader = self.begin()
         leader.file("sums.lua", job_code(2, "2 * n"))

@@ -58,6 +58,11 @@ void handover_objections(const struct handover *h, const struct handover_finding
                    "it has no entity \"%s\", so it skips the events that version %d has applied",
                    f->report->skipped_entity, h->from);
     pending_report_objections(&f->report->pending, h->from, out);
+    if (f->report->outdated > 0)
+        buf_printf(add_objection(out),
+                   "its overdue timers publish %lld row%s to an output that cannot be corrected, "
+                   "which may overwrite newer values of those keys",
+                   COUNTED(f->report->outdated));
     add_stale_outputs(h, out);
     if (c->unread.code != 0)
         buf_printf(add_objection(out), "its outputs could not be compared with topic %s",

@@ -515,7 +515,9 @@ static int settle_row(void *arg, const struct pending_row *r)
         x->report->repeating[r->item.kind] += s->may_repeat;
         x->report->by_clock[r->item.kind] += s->reads_clock;
     }
-    if (r->item.kind != PENDING_RECORD && (fate == FATE_PUBLISHED || fate == FATE_MUTED))
+    if (r->item.kind != PENDING_RECORD &&
+        (fate == FATE_PUBLISHED ||
+         (fate == FATE_MUTED && (r->in_old != ITEM_MUTED || s->has_changed))))
         s->has_settled = true;
     if (fate != FATE_MUTED)
         return 0;

@@ -224,6 +224,16 @@ static int is_firing_owed(struct shadow_host *u, int dest, const struct outbox_r
     return rc < 0 ? rc : pending_handover_is_owed(u->pending, r->id, rc == 1, u->err);
 }
 
+static bool test_destination(struct shadow_host *u, const struct outbox_row *r,
+                             bool (*test)(const struct plan *p, bool is_topic, const char *name))
+{
+    bool is_sink = topic_is_sink(r->topic);
+
+    buf_clear(&u->name);
+    buf_append_bytes(&u->name, r->topic);
+    return test(u->plan, !is_sink, buf_cstr(&u->name) + (is_sink ? strlen(SINK_PREFIX) : 0));
+}
+
 static int recheck_owed(void *arg, const struct outbox_row *r)
 {
     struct shadow_host *u = arg;
@@ -233,25 +243,15 @@ static int recheck_owed(void *arg, const struct outbox_row *r)
     if (dest >= 0 || topic_is_sink(r->topic)) {
         rc = is_owed(u, dest, r);
         u->owes_parked = u->owes_parked || rc == 1;
-        if (rc == 0 && r->id != 0)
-            rc = is_firing_owed(u, dest, r);
+        if (rc == 0 && r->id != 0 && (rc = is_firing_owed(u, dest, r)) == 1)
+            u->draft.outdated += u->match == MATCH_HALTED && (kinds_of(u, dest, r) & OUTPUT_ROWS) &&
+                                 test_destination(u, r, plan_keys_destination);
     }
     u->draft.owed += rc == 1;
     if (rc != 0)
         return rc < 0 ? rc : 0;
     rc = compare(u, dest, r, SIZE_MAX, u->err);
     return rc < 0 ? rc : OWED_DELETE;
-}
-
-// Tests whether the switchover sends the current rows to this destination (output_handover.h).
-static bool is_corrected(struct shadow_host *u, const struct outbox_row *r)
-{
-    bool is_sink = topic_is_sink(r->topic);
-
-    buf_clear(&u->name);
-    buf_append_bytes(&u->name, r->topic);
-    return plan_corrects_destination(u->plan, !is_sink,
-                                     buf_cstr(&u->name) + (is_sink ? strlen(SINK_PREFIX) : 0));
 }
 
 // Keeps the step's output or delivery with index `i` and returns 1, if it may be owed.
@@ -265,7 +265,8 @@ static int keep_if_owed(struct shadow_host *u, int dest, const struct outbox_row
     // timer has changed may change again before the switchover.
     bool is_of_item =
         owner != NULL && !(kinds & OUTPUT_LETTERS) &&
-        !((kinds & OUTPUT_ROWS) && (owner->item.kind == PENDING_RECORD || is_corrected(u, r)));
+        !((kinds & OUTPUT_ROWS) && (owner->item.kind == PENDING_RECORD ||
+                                    test_destination(u, r, plan_corrects_destination)));
 
     if (is_owed(u, dest, r)) {
         u->owes_parked = true;

@@ -33,6 +33,7 @@ struct switch_report {
     char first_parked[240]; // position and error of the first newly failed record
     bool unpublished;       // the old version has outputs that are not in their topics yet
     struct pending_report pending;
+    int64_t outdated;         // the owed rows of timers, which may have changed again since
     int uncompared_line;      // the line of a changed output that was not compared, or 0
     char skipped_entity[128]; // an entity whose events only the old version applies, or ""
 };

@@ -288,6 +288,45 @@ class Repeats(Case):
                 self.expire(rows, 5)
                 self.assertIn("makes events of the changes of a view or of `latest`",
                               self.switch(2, self.EXPIRY % (60, rows), code=4))
+                self.leat("switch", "j", "--accept")
+                self.switch(3, self.EXPIRY % (60, rows))  # unchanged code is not held again
+
+    def test_an_overdue_row_of_an_output_that_cannot_be_corrected_holds_the_switch(self):
+        rows = "t:changes() :map(function(v, ctx) return ctx.db.t:get(v.id) end)"
+        self.expire(rows, 60)
+        self.assertIn("publish 1 row to an output that cannot be corrected",
+                      self.switch(2, self.EXPIRY % (5, rows), code=4))
+
+    EVENTS = """local t = table "t" "id text primary key, n integer"
+      %s :into(t)
+      t:changes() :to "rows"
+      local s = t:changes() :where "$old.n == nil" """
+
+    def test_a_retried_record_repeats_no_event_of_its_row(self):
+        def job(check):
+            return self.EVENTS % f"{SOURCE} :map(function(v) assert({check}) return v end)"
+        self.start(job("true"), sink=True)
+        self.send({"id": "a", "n": 1, "at": ago(0)})
+        self.expect("a")
+        self.switch(2, job("v.n > 1"), "--accept")
+        self.save(2, job("v.n > 0"))
+        self.leat("reload", "j", "--from-now")
+        self.leat("dlq", "retry", "j", "--all", code=None)
+        until("the record has run", lambda: self.rows(2, "select 1 from t"))
+        self.send({"id": "last", "n": 2, "at": ago(0)})
+        self.expect("a", "last")
+
+    def test_nor_does_a_muted_sorted_record(self):
+        def job(time):
+            return self.EVENTS % (SOURCE.replace('"at"', f'"{time}"') + " :sort()")
+        self.start(job("at"), sink=True)
+        self.t = ago(600)
+        self.send(self.at("a", 0, n=1, wait=60), self.at("a", 10, n=2, wait=60))
+        self.expect("a")
+        self.switch(2, job("at + wait * 60000 - (n - 1) * 600000"), "--accept")
+        self.assertGreater(self.marks(2), 0)
+        self.send(self.at("last", 100, n=1, wait=0), self.at("last", 200, n=1, wait=0))
+        self.expect("a", "last")
 
 
 class Sagas(Case):
