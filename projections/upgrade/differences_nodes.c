@@ -271,7 +271,8 @@ static void changed_names(struct finding *f, const struct sketch_node *was, int 
 static int count_rivals(const struct sketch *o, const char *id)
 {
     const char *number = strrchr(id, '#');
-    size_t stem = number != NULL && strchr(number, '/') == NULL ? (size_t)(number - id) : strlen(id);
+    bool is_numbered = number != NULL && strchr(number, '/') == NULL;
+    size_t stem = is_numbered ? (size_t)(number - id) : strlen(id);
     int n = 0;
 
     for (int i = 0; i < o->n_nodes; i++)
