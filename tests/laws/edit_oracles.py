@@ -118,7 +118,7 @@ def _delayed_records(edit, output, runs):
         noun = {"timer": "timer", "grace": "window"}.get(edit.kind, "buffered record")
         # After `from_now`, state from the old logic gives values that neither version publishes.
         others = Counter({x: n for x, n in got.items() if runs.from_now and x not in old})
-        most = old | (got if _has_changes(edit, output) else others)
+        most = old | others
         yield from _compare(output, noun, old, most, got)
 
 
