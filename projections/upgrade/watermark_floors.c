@@ -88,6 +88,19 @@ static int derive_all(struct derivation *d, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
+int watermark_derive(struct db *db, const struct sketch *plan, int node, int64_t *w, struct err *e)
+{
+    struct arena a = {0};
+    struct derivation d = {.db = db, .was = plan, .arena = &a, .slowest = INT64_MAX};
+
+    d.watermarks = arena_zalloc(&a, (size_t)plan->n_nodes * sizeof *d.watermarks);
+    int rc = derive_all(&d, e);
+
+    *w = d.watermarks[node];
+    arena_deinit(&a);
+    return rc;
+}
+
 static bool keeps_windows(const struct sketch *was, const struct sketch *is, int node)
 {
     const struct plan_node *n = &is->plan->nodes[node];

@@ -12,6 +12,9 @@
 #include "projections/upgrade/sketch.h"
 #include "runtime/db/db.h"
 
+// Computes the watermark that a node of the database's plan has as of its last commit.
+int watermark_derive(struct db *db, const struct sketch *plan, int node, int64_t *w,
+                     struct err *e) LEAT_CHECKED;
 // Replaces the stored floors, inside the upgrade's transaction. `is` must have its plan.
 int watermark_floors_write(struct db *db, const struct sketch *was, const struct sketch *is,
                            struct arena *a, struct err *e) LEAT_CHECKED;

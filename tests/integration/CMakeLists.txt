@@ -7,6 +7,7 @@ list(FILTER jobs EXCLUDE REGEX "/hostile.lua$")
 # These are modules, or versions to which a test upgrades.
 list(FILTER jobs EXCLUDE REGEX
      "tests/jobs/(upgrade/|semantics/changed/|entities/(lib/|fixed|never_decides|other_evolve|projects))")
+list(FILTER jobs EXCLUDE REGEX "tests/jobs/waiting/(lib/|longer|moved|resized|unsorted)")
 foreach(job IN LISTS jobs)
     file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${job})
     string(REGEX REPLACE "^tests/(.*).lua$" "\\1" name ${path})
@@ -19,7 +20,8 @@ foreach(job IN LISTS jobs)
     if(name MATCHES "functions_text|semantics_(temporal_lag|values|old_rows)") # these take minutes
         leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER soak)
     elseif(NOT name MATCHES
-           "debezium_order|view_(changes|pacing|images)|library_versions|semantics_.*latest|_random_")
+           "debezium_order|view_(changes|pacing|images)|library_versions|semantics_.*latest|_random_"
+           AND NOT name STREQUAL "jobs_waiting_switch") # its many switches would take minutes
         # The part `faults` has no time left for these.
         leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER kafka)
     endif()

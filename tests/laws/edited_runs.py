@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Test of law 6: a generated job is edited while it runs, by a switch, a rollback or a reload."""
 
+import copy
 from collections import Counter
 
 import edit_oracles
@@ -14,7 +15,8 @@ NEW = "new.lua"
 DEPLOYMENTS = {
     "switch": [f'local heard = {{ t:switch("{NEW}", {{ accept = true }}) or "" }}'],
     "reload": [f'local heard = {{}} t:upgrade("{NEW}")'],
-    "from now": [f'local heard = {{}} t:upgrade("{NEW}", {{ from_now = true, drop = true }})'],
+    "from now": [f'local heard = {{}} t:upgrade("{NEW}", {{ from_now = true }})'],
+    "drop": [f'local heard = {{}} t:upgrade("{NEW}", {{ from_now = true, drop = true }})'],
 }
 DEPLOYMENTS["rollback"] = [*DEPLOYMENTS["switch"], 'heard[2] = t:rollback({ accept = true }) or ""']
 
@@ -47,7 +49,11 @@ def _edited_run(edit, deployment):
     (old, new), (script, *parts) = _texts(edit), _parts(edit, True)
     for step, part in zip(DEPLOYMENTS[deployment], parts):
         script += [step, *part]
-    return Run(edit.job, old, {edit.way: script}, {NEW: new},
+    job = copy.copy(edit.job)
+    if edit.kind == "key":  # the topic then gets its rows under new keys, which an append does not
+        job.copies = [c for c in job.copies if f'"{c.of.name}"' not in edit.new[edit.place]
+                      or c.key]
+    return Run(job, old, {edit.way: script}, {NEW: new},
                None if edit.way == "rollback" else new)
 
 
@@ -63,10 +69,12 @@ def _judge_edit(engine, edit, exempt, old, new, run, got):
     if any(x.error for x in old + new):
         notes["outcome"] = "not a valid job"
         return verdict
-    if from_now := edit.way == "reload" and _is_refused(edit, got):
-        refusal, run = got.error, _edited_run(edit, "from now")
-        got = engine.run([run])[0][edit.way]._replace(objections=[refusal])
-        verdict.runs[edit.way], verdict.results[edit.way] = run, got
+    from_now = edit.way == "reload" and _is_refused(edit, got)
+    for deployment in ("from now", "drop") if from_now else ():
+        if _is_refused(edit, got):
+            refusals, run = [*got.objections, got.error], _edited_run(edit, deployment)
+            got = engine.run([run])[0][edit.way]._replace(objections=refusals)
+            verdict.runs[edit.way], verdict.results[edit.way] = run, got
     if _is_refused(edit, got):
         notes["outcome"] = "refused"
         return verdict

@@ -17,6 +17,7 @@
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/sinks/delivery_id.h"
+#include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/plan/sinks/http_request_rules.h"
 
@@ -102,10 +103,10 @@ static void capture_delivery(struct output_listing *l, struct buffered_delivery 
     }
     o.key = take_scratch(l);
     hash_content(&o, (struct bytes[]){x.d.body, x.d.options}, 2);
-    if (deletes) {
+    if (deletes)
         x.d.body = BYTES_LIT("null");
+    if (deletes && (x.node == NULL || !plan_node_has_business_id(x.node)))
         delivery_id_derive(x.d.id, x.d.body);
-    }
     struct outbox_row row = delivery_to_row(l->run.deliveries, &x);
     push(l, &o, &row);
 }

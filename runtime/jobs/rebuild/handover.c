@@ -34,6 +34,14 @@ static void add_stale_outputs(const struct handover *h, struct buf *out)
     buf_deinit(&stale);
 }
 
+static bool has_ticks(const struct plan *p)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (p->nodes[i].kind == NODE_EVERY)
+            return true;
+    return false;
+}
+
 void handover_objections(const struct handover *h, const struct handover_findings *f,
                          struct buf *out)
 {
@@ -47,7 +55,8 @@ void handover_objections(const struct handover *h, const struct handover_finding
         buf_printf(add_objection(out), "it is held on request, and its tables are in %s",
                    h->new_path);
     if (!h->back && input_gaps_of_build(h->data_dir, h->plan, h->from, &lack) != 0)
-        buf_append_str(add_objection(out), lack.text);
+        buf_printf(add_objection(out), "%s%s", lack.text,
+                   has_ticks(h->plan) ? ". A new version gets no past ticks of `every`" : "");
     if (!h->back && f->report->uncompared_line != 0)
         buf_printf(add_objection(out),
                    "the output on line %d is affected by the change, and %s not compared",
@@ -58,6 +67,11 @@ void handover_objections(const struct handover *h, const struct handover_finding
                    "it has no entity \"%s\", so it skips the events that version %d has applied",
                    f->report->skipped_entity, h->from);
     pending_report_objections(&f->report->pending, h->from, out);
+    if (f->report->outdated > 0)
+        buf_printf(add_objection(out),
+                   "its overdue timers publish %lld row%s to an output that cannot be corrected, "
+                   "which may overwrite newer values of those keys",
+                   COUNTED(f->report->outdated));
     add_stale_outputs(h, out);
     if (c->unread.code != 0)
         buf_printf(add_objection(out), "its outputs could not be compared with topic %s",

@@ -14,9 +14,15 @@
 // Muting is an objection too, unless the old version is known to have had the item. An item with a
 // debt (projections/shadow_pending_items.h) is never muted or lost, and is PUBLISHED if fired.
 //
-// An operator is watched only if it or its upstream has changed, a parked record holds one of its
-// keys, or it has muted items. The outputs of its firings wait in _leat_owed. Whenever they have
-// become many, those of items that the old version no longer has are dropped.
+// Windows and the unmatched records of joins are decided by time (pending_horizons.h). The records
+// in a buffer that only the new version has are muted, if it leads to an output of the old one.
+//
+// An item that continues at another time is an objection if it may set itself again, since the old
+// version does not store how often it has fired, or if its time may come from the wall clock.
+//
+// An operator is watched only if it or its upstream has changed or reads the clock, a parked record
+// holds one of its keys, or it has muted items. The outputs of its firings wait in _leat_owed.
+// Whenever they have become many, those of items that the old version no longer has are dropped.
 #ifndef LEAT_JOBS_REBUILD_PENDING_HANDOVER_H
 #define LEAT_JOBS_REBUILD_PENDING_HANDOVER_H
 
@@ -38,6 +44,10 @@ struct pending_example {
 struct pending_report {
     int64_t counts[PENDING_KINDS][FATES];
     int64_t unsure[PENDING_KINDS]; // the muted items that the old version may never have had
+    int64_t doubtful; // the published timers and deadlines that the old version may have fired too
+    // The items that continue at another time, and may set themselves again or depend on the clock.
+    int64_t repeating[PENDING_KINDS], by_clock[PENDING_KINDS];
+    int unowned_line; // an output of events that published or muted timers cause indirectly, or 0
     struct pending_example examples[FATES][FATE_EXAMPLES_MAX];
     int n_examples[FATES];
 };
@@ -47,6 +57,7 @@ struct pending_handover_config {
     const struct version_changes *changes; // must outlive the handover
     struct store *store;
     struct db *old_db;
+    const int64_t *old_now; // the wall-clock time of the old version's last step
     // Tests whether the old version has yet to run the record that caused this row.
     bool (*is_unprocessed)(void *arg, const struct outbox_row *r);
     void *arg;

@@ -30,9 +30,6 @@ enum { COPY_RESULTS_MS = 1000 }; // the interval at which the results of command
 enum { NICENESS = 5 };           // lowers the rebuild's priority below the server's other threads
 enum { FROM_START = 1, FROM_THE_MIDDLE }; // where in the inputs the new version started
 
-// A number that is 1 if the output topics have records that this version would not produce.
-#define OTHER_OUTPUTS_NUMBER "other-outputs"
-
 struct shadow_host {
     struct shadow_hooks shadow;
     char *primary_path;
@@ -69,7 +66,7 @@ struct shadow_host {
 
     pthread_mutex_t lock; // guards the fields below
     int64_t halt;         // when the job was asked to halt, in monotonic ns; 0: it was not
-    bool halted, reported;
+    bool reporting, halted, reported;
     struct switch_report report;
     int64_t catch_ups;
 };
@@ -228,6 +225,16 @@ static int is_firing_owed(struct shadow_host *u, int dest, const struct outbox_r
     return rc < 0 ? rc : pending_handover_is_owed(u->pending, r->id, rc == 1, u->err);
 }
 
+static bool test_destination(struct shadow_host *u, const struct outbox_row *r,
+                             bool (*test)(const struct plan *p, bool is_topic, const char *name))
+{
+    bool is_sink = topic_is_sink(r->topic);
+
+    buf_clear(&u->name);
+    buf_append_bytes(&u->name, r->topic);
+    return test(u->plan, !is_sink, buf_cstr(&u->name) + (is_sink ? strlen(SINK_PREFIX) : 0));
+}
+
 static int recheck_owed(void *arg, const struct outbox_row *r)
 {
     struct shadow_host *u = arg;
@@ -237,25 +244,15 @@ static int recheck_owed(void *arg, const struct outbox_row *r)
     if (dest >= 0 || topic_is_sink(r->topic)) {
         rc = is_owed(u, dest, r);
         u->owes_parked = u->owes_parked || rc == 1;
-        if (rc == 0 && r->id != 0)
-            rc = is_firing_owed(u, dest, r);
+        if (rc == 0 && r->id != 0 && (rc = is_firing_owed(u, dest, r)) == 1)
+            u->draft.outdated += u->match == MATCH_HALTED && (kinds_of(u, dest, r) & OUTPUT_ROWS) &&
+                                 test_destination(u, r, plan_keys_destination);
     }
     u->draft.owed += rc == 1;
     if (rc != 0)
         return rc < 0 ? rc : 0;
     rc = compare(u, dest, r, SIZE_MAX, u->err);
     return rc < 0 ? rc : OWED_DELETE;
-}
-
-// Tests whether the switchover sends the current rows to this destination (output_handover.h).
-static bool is_corrected(struct shadow_host *u, const struct outbox_row *r)
-{
-    bool is_sink = topic_is_sink(r->topic);
-
-    buf_clear(&u->name);
-    buf_append_bytes(&u->name, r->topic);
-    return plan_corrects_destination(u->plan, !is_sink,
-                                     buf_cstr(&u->name) + (is_sink ? strlen(SINK_PREFIX) : 0));
 }
 
 // Keeps the step's output or delivery with index `i` and returns 1, if it may be owed.
@@ -265,11 +262,9 @@ static int keep_if_owed(struct shadow_host *u, int dest, const struct outbox_row
     const struct pending_event *owner =
         pending_log_owner(u->shadow.log, topic_is_sink(r->topic), i);
     int kinds = kinds_of(u, dest, r);
-    // A buffered record is not the only cause of the row changes that follow it. And a row that a
-    // timer has changed may change again before the switchover.
-    bool is_of_item =
-        owner != NULL && !(kinds & OUTPUT_LETTERS) &&
-        !((kinds & OUTPUT_ROWS) && (owner->item.kind == PENDING_RECORD || is_corrected(u, r)));
+    // A row that an item has changed may change again before the switchover, which corrects it.
+    bool is_of_item = owner != NULL && !(kinds & OUTPUT_LETTERS) &&
+                      !((kinds & OUTPUT_ROWS) && test_destination(u, r, plan_corrects_destination));
 
     if (is_owed(u, dest, r)) {
         u->owes_parked = true;
@@ -569,8 +564,12 @@ static int on_caught_up(struct shadow_hooks *f, struct err *e)
         return 0; // no other result leads to the next poll
     if (rc < 0 || comparison_has_unread(u->comparison))
         return rc != 0 ? rc : LEAT_EAGAIN;
+    pthread_mutex_lock(&u->lock);
+    u->reporting = u->halt != 0 && u->halt == u->halt_seen;
+    pthread_mutex_unlock(&u->lock);
     rc = u->halt_seen != 0 ? transact(u, build_report, e) : 0;
     pthread_mutex_lock(&u->lock);
+    u->reporting = u->reporting && rc == 0;
     u->catch_ups++;
     if (rc == 0 && u->halt != 0 && u->halt == u->halt_seen) {
         move_report(&u->report, &u->draft);
@@ -709,6 +708,7 @@ static int open_pending(struct shadow_host *u, struct err *e)
                                         .changes = &u->changes,
                                         .store = u->store,
                                         .old_db = primary_file_db(u->file),
+                                        .old_now = &u->shadow.primary.now,
                                         .is_unprocessed = is_unprocessed,
                                         .arg = u};
     int rc = pending_handover_open(u->pending, &c, e);
@@ -758,8 +758,16 @@ void shadow_host_halt(struct shadow_host *u, bool halts)
 {
     pthread_mutex_lock(&u->lock);
     u->halt = halts ? clock_mono_ns(clock_system()) : 0;
-    u->halted = u->reported = false;
+    u->reporting = u->halted = u->reported = false;
     pthread_mutex_unlock(&u->lock);
+}
+
+bool shadow_host_is_reporting(struct shadow_host *u)
+{
+    pthread_mutex_lock(&u->lock);
+    bool reporting = u->reporting;
+    pthread_mutex_unlock(&u->lock);
+    return reporting;
 }
 
 bool shadow_host_report(struct shadow_host *u, struct switch_report *out)
