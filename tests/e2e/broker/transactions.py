@@ -87,11 +87,18 @@ class Producer:
 
 def values(server: Server, partition: int) -> list[bytes]:
     """Returns the values that a read_committed consumer receives."""
+    batches, aborted = [], []
     with server.connect(60) as c:
-        got = c.fetch("t", partition, 0, max_wait_ms=0, committed=True)
+        while True:  # a fetch ends with its segment
+            start = batches[-1].base_offset + batches[-1].last_offset_delta + 1 if batches else 0
+            got = c.fetch("t", partition, start, max_wait_ms=0, committed=True)
+            if not got.data:
+                break
+            batches += parse_batches(got.data)
+            aborted += got.aborted
     found, hidden = [], set()
-    for b in parse_batches(got.data):
-        if (b.producer_id, b.base_offset) in got.aborted:
+    for b in batches:
+        if (b.producer_id, b.base_offset) in aborted:
             hidden.add(b.producer_id)
         if b.attributes & CONTROL:
             hidden.discard(b.producer_id)
