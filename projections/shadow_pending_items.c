@@ -290,3 +290,12 @@ int pending_parked_timers(struct db *db, const char *op,
                    " WHERE entry = ?1 || '/timer' AND key NOT NULL AND state <> 'skipped'",
                    DB_ARGS(db_str(op)), visit_parked, &(struct item_visitor){each, arg}, e);
 }
+
+int pending_is_parked_window(struct db *db, const char *op, const struct pending_item *x,
+                             struct err *e)
+{
+    return db_query_exists(db,
+                           "SELECT 1 FROM _leat_parked WHERE entry = ?1 || '/final' AND key = ?2"
+                           " AND time = ?3 AND state <> 'skipped'",
+                           DB_ARGS(db_str(op), db_blob(x->key), db_int(x->at - 1)), e);
+}

@@ -80,5 +80,8 @@ int pending_table_unmute_all(struct pending_table *t, struct err *e) LEAT_CHECKE
 int pending_parked_timers(struct db *db, const char *op,
                           int (*each)(void *arg, const struct pending_item *x), void *arg,
                           struct err *e) LEAT_CHECKED;
+// Returns 1 if the result of the operator's window is a parked record in `db`, and otherwise 0.
+int pending_is_parked_window(struct db *db, const char *op, const struct pending_item *x,
+                             struct err *e) LEAT_CHECKED;
 
 #endif

@@ -111,15 +111,37 @@ static const char *mark_value(const struct pg_column *mark)
     return mark->type == OID_BOOL ? "true" : NULL;
 }
 
-void pg_outbox_order(const struct pg_table *t, struct arena *a, struct buf *sql)
+static void exclude_marked(const struct pg_table *t, struct arena *a, struct buf *sql)
 {
-    const struct pg_column *seq = sequence_of(t), *mark = mark_of(t);
+    const struct pg_column *mark = mark_of(t);
 
     if (mark != NULL && mark->type == OID_INT8 && outbox_names_mark(t->plan))
         buf_printf(sql, " and coalesce(%s, 0) = 0", pg_conn_identifier(a, mark->name));
     else if (mark != NULL)
         buf_printf(sql, " and %s is %s", pg_conn_identifier(a, mark->name),
                    mark->type == OID_BOOL ? "not true" : "null");
+}
+
+// Only the statistics remember deleted rows, and a crash of PostgreSQL resets them.
+void pg_outbox_find_cleaned(const struct pg_table *t, struct arena *a, struct buf *sql)
+{
+    if (mark_of(t) == NULL) {
+        buf_printf(sql,
+                   "select from (select %u::oid union select relid from pg_partition_tree(%u::oid))"
+                   " t (id) where pg_stat_get_tuples_deleted(id) > 0 limit 1",
+                   t->oid, t->oid);
+        return;
+    }
+    buf_printf(sql, "select from %s where not (true", t->name);
+    exclude_marked(t, a, sql);
+    buf_append_str(sql, ") limit 1");
+}
+
+void pg_outbox_order(const struct pg_table *t, struct arena *a, struct buf *sql)
+{
+    const struct pg_column *seq = sequence_of(t);
+
+    exclude_marked(t, a, sql);
     buf_printf(sql, " order by %s",
                seq != NULL ? pg_conn_identifier(a, seq->name)
                            : "age(xmin) desc, cmin::text::bigint, ctid");

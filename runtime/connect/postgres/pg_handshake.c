@@ -402,16 +402,27 @@ static void choose_identity(struct pg_session *v, struct pg_session_table *t)
 }
 
 // Notes that another state of the job may have cleaned up rows that the spool lacks.
-static void note_lost_rows(struct pg_session_table *t, const struct pg_facts *f,
-                           enum pg_verdict verdict)
+static int note_lost_rows(struct pg_session *v, struct pg_session_table *t,
+                          const struct pg_facts *f, enum pg_verdict verdict, struct err *e)
 {
     bool is_older =
         (f->restored || verdict == PG_SLOT_AHEAD) && t->table.plan->outbox.after != OUTBOX_BACKUP;
+    int rc = is_older || verdict == PG_SLOT_UNCLAIMED;
 
-    if (!pg_outbox_is_cleaned(&t->table) || !(is_older || verdict == PG_SLOT_UNCLAIMED))
-        return;
+    if (!pg_outbox_is_cleaned(&t->table))
+        return 0;
+    if (rc == 0 && v->plan->polls && verdict == PG_BEGIN) { // no slot tells of an earlier reader
+        struct buf sql = BUF_EMPTY;
+
+        pg_outbox_find_cleaned(&t->table, &v->scratch, &sql);
+        rc = pg_conn_row(v->conn, buf_cstr(&sql), &v->scratch, NULL, 0, e);
+        buf_deinit(&sql);
+    }
+    if (rc != 1)
+        return rc;
     t->table.stream.has_lost_rows = true;
     pg_session_set_note(&t->notes[TABLE_LOST_ROWS], "yes");
+    return 0;
 }
 
 static int warn_of_ids(struct pg_session *v, const struct pg_table *t, struct err *e)
@@ -535,8 +546,9 @@ int pg_handshake(struct pg_session *v, struct err *e)
     waivers_end(v);
     for (int i = 0; i < v->n_tables && rc == 0; i++) {
         choose_identity(v, &v->tables[i]);
-        note_lost_rows(&v->tables[i], &f, verdict);
-        rc = warn_of_ids(v, &v->tables[i].table, e);
+        rc = note_lost_rows(v, &v->tables[i], &f, verdict, e);
+        if (rc == 0)
+            rc = warn_of_ids(v, &v->tables[i].table, e);
     }
     if (rc == 0 && verdict != PG_CONTINUE)
         rc = note_repeats(v, &f, e);

@@ -490,6 +490,8 @@ static int try_row(struct parking *p, struct parked_row *row, const struct parki
     p->blocker = 0;
     p->may_overwrite = overwrite != 0 || bytes_eq_str(row->entry, COMMANDS_ENTRY);
     p->run->out.spent = (spent & PUBLISHED_OUTPUTS) != 0;
+    if (p->run->out.spent)
+        pending_log_begin_retry(p->run);
     why.code = rc = again->rerun(again->arg, row, &why);
     p->run->out.spent = p->may_overwrite = false;
     if (rc != 0 && class_of(rc) == 0) {

@@ -202,14 +202,18 @@ static bool shows_earlier_run(const struct job *j, const struct output_dest *d)
 void lost_database_warn_if_possible(const struct job *j)
 {
     const struct outputs *o = &j->run.out;
+    struct position_store *positions = j->config.positions;
 
-    // A shard would take the records of the other shards for those of an earlier run.
     if (j->config.publisher->ops->has_rows == NULL || j->records_in > 0 || j->mode.arg != NULL ||
-        !j->plan->rebuild.mute || plan_is_sharded(j->plan) || !lost_database_is_unnoticed(j))
+        !j->plan->rebuild.mute || !lost_database_is_unnoticed(j))
         return;
     for (const struct output_dest *d = o->dests; d < o->dests + o->n_dests; d++) {
         if (!shows_earlier_run(j, d))
             continue;
+        // Asked second, since another shard may begin to publish at any time. The first one warns.
+        if (plan_is_sharded(j->plan) &&
+            (positions == NULL || positions->has_other_shard(positions, j->plan)))
+            return;
         trace_job(TRACE_WARN, j->plan->job,
                   "the job starts without state, but topic %s already has records of a job. If "
                   "they are its own, its state was lost, and it now publishes them again",

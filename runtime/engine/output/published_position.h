@@ -24,12 +24,16 @@ struct published_position {
     struct arena arena;
 };
 
+struct plan;
+
 // The place where the position of one job or shard is stored.
 struct position_store {
     // Appends what was stored last. Returns LEAT_ENOTFOUND if there is nothing.
     int (*get)(struct position_store *s, struct buf *out, struct err *e);
     // Replaces it atomically and durably.
     int (*put)(struct position_store *s, struct bytes encoded, struct err *e);
+    // Tests whether another shard of the job may have published. Each stores its position first.
+    bool (*has_other_shard)(struct position_store *s, const struct plan *p);
 };
 
 void published_position_encode(const struct published_position *p, struct buf *out);

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/engine/run/pending_log.h"
 
+#include <string.h>
+
 #include "runtime/base/array.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/heap.h"
@@ -219,6 +221,23 @@ static bool is_muted(struct pending_scope s)
     return s.drops || s.spends;
 }
 
+// Tests whether a muted item is running, or a row that it has changed, or the retry of its result.
+static bool is_repeat(const struct run *r)
+{
+    return is_muted(r->pending->scope) || r->pending->scope.only_rows || r->out.spent;
+}
+
+void pending_log_begin_retry(struct run *r)
+{
+    uint8_t *modes = r->pending->modes;
+
+    if (memchr(modes, MODE_LOGS, (size_t)r->plan->n_nodes) != NULL) // nothing is muted yet
+        return;
+    for (int i = 0; i < r->plan->n_nodes; i++)
+        if (modes[i] == 0)
+            modes[i] = MODE_NEAR_MUTED;
+}
+
 // Changes the number of a node's marks and horizons. Downstream operators keep their modes for now,
 // since the last muted item has yet to run through them.
 static int count_muted(struct run *r, int node, int change, struct err *e)
@@ -294,9 +313,9 @@ static int inherits_mark(struct operator *o, const struct pending_item *x, struc
 {
     struct run *r = o->run;
     struct pending_log *l = r->pending;
-    int64_t horizon = x->kind == PENDING_RECORD ? INT64_MAX : INT64_MIN;
+    int64_t horizon = x->kind == PENDING_RECORD && is_muted(l->scope) ? INT64_MAX : INT64_MIN;
 
-    if (!is_muted(l->scope) || r->probe != 0)
+    if (!is_repeat(r) || r->probe != 0)
         return 0;
     if (x->kind == PENDING_RECORD && l->scope.retimes)
         return 1;
@@ -331,11 +350,9 @@ int pending_count_late(struct operator *o, const struct pending_item *x, struct 
                        struct err *e)
 {
     struct run *r = o->run;
-    struct pending_scope scope = r->pending->scope;
     int64_t horizon;
 
-    if (!(*pending_mode(o) & MODE_HAS_MUTED) || r->probe != 0 || is_muted(scope) ||
-        scope.only_rows || r->out.spent)
+    if (!(*pending_mode(o) & MODE_HAS_MUTED) || r->probe != 0 || is_repeat(r))
         return 0;
     int rc = r->store->ops->number_get(
         r->store, pending_horizon_name(o->node->id, pending_lane(x), &r->pending->scratch),
@@ -490,7 +507,7 @@ bool pending_unmute(struct operator *o, struct pending_scope *outer)
 {
     *outer = o->run->pending->scope;
     if (outer->drops)
-        change_scope(o->run, (struct pending_scope){.only_rows = true});
+        change_scope(o->run, (struct pending_scope){.only_rows = true, .retimes = outer->retimes});
     return outer->drops;
 }
 

@@ -63,6 +63,8 @@ size_t pending_log_bytes(const struct pending_log *l);
 void pending_log_watch(struct run *r, const bool *watched);
 // Finds the operators that have muted items, as of the last commit.
 int pending_log_load_muted(struct run *r, struct err *e) LEAT_CHECKED;
+// Makes all operators report their items, so that a spent record can mute those that it creates.
+void pending_log_begin_retry(struct run *r);
 // Lowers the horizons of muted items to the watermark to which event time has been set back.
 int pending_log_set_back(struct run *r, int64_t lowest, struct err *e) LEAT_CHECKED;
 // Gives the i-th change of the running record and enters its scope, or returns 0 after the last.

@@ -26,6 +26,7 @@
 #include "runtime/engine/output/output_listing.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/plan/sinks/plan_http_settings.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/record/json_put.h"
 #include "runtime/schema/schema_lookup_blocking.h"
@@ -235,6 +236,23 @@ static int list_old(struct differ *d, const struct plan *p, struct store *s, str
 
 // --- the difference ---
 
+// Tests whether the sink has paths that lack the record's key, so that any shard may write them.
+static bool has_paths_of_any_shard(const struct plan *p, const char *sink)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        const struct plan_http *h = plan_node_http(n);
+        bool has_key = false;
+
+        if (h == NULL || h->n_parameters == 0 || strcmp(h->sink.name, sink) != 0)
+            continue;
+        for (const struct plan_field *x = h->parameters; x < h->parameters + h->n_parameters; x++)
+            has_key = has_key || (x->expr.text != NULL && strcmp(x->expr.text, "$key") == 0);
+        if (!has_key || h->has_key)
+            return true;
+    }
+    return false;
+}
+
 static void end_destination(struct differ *d)
 {
     struct buf *text = &d->summary.text, *json = &d->summary.json;
@@ -246,6 +264,7 @@ static void end_destination(struct differ *d)
     name += is_sink ? strlen(SINK_PREFIX) : 0;
     if (plan_is_sharded(d->config.plan) && d->racing.n == 0 &&
         ((d->deleted > 0 && d->gains_keys) || d->loses_foreign_key ||
+         (d->deleted > 0 && is_sink && has_paths_of_any_shard(d->config.plan, name)) ||
          (d->gains_foreign_key &&
           keyed_change_continues(&d->change, d->config.plan, !is_sink, name))))
         buf_printf(&d->racing, "%s %s", is_sink ? "sink" : "topic", name);

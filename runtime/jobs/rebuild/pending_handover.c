@@ -10,7 +10,6 @@
 #include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
-#include "runtime/base/plural.h"
 #include "runtime/db/db.h"
 #include "runtime/engine/errors/parked_record_locks.h"
 #include "runtime/expr/expr.h"
@@ -18,7 +17,6 @@
 #include "runtime/jobs/rebuild/pending_horizons.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/fn_facts.h"
-#include "runtime/record/json_put.h"
 
 #define LAST_FIRING_NUMBER COMPARED "firing"
 
@@ -33,7 +31,7 @@ struct subject {
     bool is_certain;  // an item that only the new version has cannot be ahead of the old one
     bool reads_clock; // it or an operator upstream of it may read the wall clock
     bool may_repeat;  // in either version, a timer may set itself again
-    bool has_settled; // a timer of it is published or muted
+    bool has_settled; // an item of it is published or muted
     int64_t n_muted;
 };
 
@@ -423,21 +421,24 @@ struct listing {
     struct err *err;
 };
 
+// Tests whether the old version has parked or put off what the operator emits at that time.
+static bool is_unemitted(struct listing *l, struct bytes key, int64_t time)
+{
+    buf_clear(&l->h->scratch);
+    buf_printf(&l->h->scratch, "%s:-1@-1", l->subject->old_id);
+    struct outbox_row r = {.cause = buf_bytes(&l->h->scratch), .key = key, .time = time};
+
+    return l->h->config.is_unprocessed(l->h->config.arg, &r);
+}
+
 // Tests whether an unmatched record has been emitted. Its row may remain, without any sign of that.
 static bool has_expired(struct listing *l, const struct pending_item *x)
 {
     const struct horizons *z = &l->subject->horizons;
     int lane = pending_lane(x);
 
-    if (x->at > z->was.horizon[lane] || x->at <= z->old_muted_until[lane])
-        return false;
-    buf_clear(&l->h->scratch);
-    buf_printf(&l->h->scratch, "%s:-1@-1", l->subject->old_id);
-    struct outbox_row r = {.cause = buf_bytes(&l->h->scratch),
-                           .key = x->key,
-                           .time = add_saturated(x->at, z->was.stored.ahead[lane])};
-
-    return !l->h->config.is_unprocessed(l->h->config.arg, &r);
+    return x->at <= z->was.horizon[lane] && x->at > z->old_muted_until[lane] &&
+           !is_unemitted(l, x->key, add_saturated(x->at, z->was.stored.ahead[lane]));
 }
 
 // Keeps a record that the old version has paired from being published as unmatched.
@@ -475,7 +476,13 @@ static int put_new(void *arg, const struct pending_item *x)
 
     if (x->kind == PENDING_UNMATCHED && x->at <= l->subject->horizons.is.horizon[pending_lane(x)])
         return 0;
-    return pending_table_put_new(l->h->table, l->subject->id, x, l->err);
+    int rc = x->kind == PENDING_WINDOW && is_unemitted(l, x->key, x->at - 1)
+                 ? pending_is_parked_window(l->h->config.old_db, l->subject->old_id, x, l->err)
+                 : 0;
+
+    if (rc == 1) // it has closed in the old version, but has had no effect
+        rc = pending_table_put_old(l->h->table, l->subject->id, x, ITEM_PENDING, true, l->err);
+    return rc < 0 ? rc : pending_table_put_new(l->h->table, l->subject->id, x, l->err);
 }
 
 // A timer whose function has failed is still pending, as a parked record.
@@ -626,9 +633,8 @@ static int settle_row(void *arg, const struct pending_row *r)
         x->report->repeating[r->item.kind] += s->may_repeat;
         x->report->by_clock[r->item.kind] += s->reads_clock;
     }
-    if (r->item.kind != PENDING_RECORD &&
-        (fate == FATE_PUBLISHED ||
-         (fate == FATE_MUTED && (r->in_old != ITEM_MUTED || s->has_changed))))
+    if (fate == FATE_PUBLISHED ||
+        (fate == FATE_MUTED && (r->in_old != ITEM_MUTED || s->has_changed)))
         s->has_settled = true;
     if (fate != FATE_MUTED)
         return 0;
@@ -658,7 +664,7 @@ static int store_horizons(struct pending_handover *h, struct err *e)
 }
 
 // Views and changes { latest = true } emit at the commit, so no firing owns what follows them.
-// Returns the line of an output that gets events in this way from a subject's timers, or 0.
+// Returns the line of an output that gets events in this way from a subject's items, or 0.
 static int find_unowned_events(const struct pending_handover *h, const struct subject *s)
 {
     const struct lineage *l = &h->config.changes->lineage;
@@ -709,85 +715,4 @@ int pending_handover_end_match(struct pending_handover *h, struct pending_report
     int rc = out != NULL ? settle(h, out, e) : 0;
 
     return rc != 0 ? rc : pending_table_end(h->table, e);
-}
-
-// --- the report ---
-
-static const struct {
-    const char *noun, *member;
-} kinds[PENDING_KINDS] = {[PENDING_TIMER] = {"timer", "timers"},
-                          [PENDING_DEADLINE] = {"deadline", "deadlines"},
-                          [PENDING_RECORD] = {"buffered record", "buffered_records"},
-                          [PENDING_WINDOW] = {"window", "windows"},
-                          [PENDING_UNMATCHED] = {"unmatched record", "unmatched_records"}};
-static const char *const fates[FATES] = {"continue", "published", "not_repeated", "lost"};
-
-static void object_to_moved(long long n, int kind, int from, const char *risk, struct buf *out)
-{
-    if (n > 0)
-        buf_printf(out, "%sit has %lld pending %s%s at another time than version %d, and %s",
-                   out->n > 0 ? "; " : "", n, kinds[kind].noun, plural(n), from, risk);
-}
-
-void pending_report_objections(const struct pending_report *r, int from, struct buf *out)
-{
-    if (r->doubtful > 0)
-        buf_printf(out,
-                   "%sit would publish %lld timer%s that version %d may have fired and set again",
-                   out->n > 0 ? "; " : "", COUNTED((long long)r->doubtful), from);
-    for (int k = 0; k < PENDING_KINDS; k++) {
-        long long lost = r->counts[k][FATE_LOST], unsure = r->unsure[k];
-
-        if (lost > 0)
-            buf_printf(out, "%s%lld %s%s of version %d would be lost", out->n > 0 ? "; " : "", lost,
-                       kinds[k].noun, plural(lost), from);
-        if (unsure > 0)
-            buf_printf(out,
-                       "%sit has %lld pending %s%s that version %d has already acted on or never "
-                       "had (after --accept, these change state and tables, but publish and "
-                       "deliver nothing except the changes of rows)",
-                       out->n > 0 ? "; " : "", unsure, kinds[k].noun, plural(unsure), from);
-        object_to_moved(r->repeating[k], k, from,
-                        "its timer function sets timers, so a firing may be skipped or repeated",
-                        out);
-        object_to_moved(r->by_clock[k], k, from,
-                        "a time that is computed from the clock starts over (use ctx.time)", out);
-    }
-    if (r->unowned_line != 0)
-        buf_printf(out,
-                   "%sthe output on line %d makes events of the changes of a view or of `latest`, "
-                   "so those that its timers or windows cause would be lost or repeated",
-                   out->n > 0 ? "; " : "", r->unowned_line);
-}
-
-static void write_example(const struct pending_example *x, int fate, struct buf *json)
-{
-    json_put_open(json, NULL, '{');
-    json_put_text(json, "fate", fates[fate]);
-    json_put_text(json, "kind", kinds[x->kind].noun);
-    json_put_text(json, "operator", x->op);
-    json_put_bytes(json, x->kind == PENDING_RECORD ? "position" : "key", bytes_str(x->key));
-    if (x->kind < PENDING_RECORD)
-        json_put_bytes(json, "name", bytes_str(x->name));
-    json_put_time(json, "time", x->at);
-    json_put_close(json, '}');
-}
-
-void pending_report_write(const struct pending_report *r, bool with_examples, struct buf *json)
-{
-    json_put_open(json, "pending", '{');
-    for (int k = 0; k < PENDING_KINDS; k++) {
-        json_put_open(json, kinds[k].member, '{');
-        for (int fate = 0; fate < FATES; fate++)
-            json_put_int(json, fates[fate], r->counts[k][fate]);
-        json_put_close(json, '}');
-    }
-    if (with_examples) {
-        json_put_open(json, "examples", '[');
-        for (int fate = 0; fate < FATES; fate++)
-            for (int i = 0; i < r->n_examples[fate]; i++)
-                write_example(&r->examples[fate][i], fate, json);
-        json_put_close(json, ']');
-    }
-    json_put_close(json, '}');
 }

@@ -21,6 +21,7 @@ struct position_file {
     struct position_store base;
     const char *data_dir, *directory, *path, *temporary;
     struct stat home; // the data directory when the job started
+    bool sees_all;    // all shards of the job run here, and store their positions
     struct arena arena;
 };
 
@@ -50,6 +51,20 @@ static int put(struct position_store *s, struct bytes encoded, struct err *e)
     return rc == 0 ? io_file_sync(f->directory, e) : rc;
 }
 
+static const char *shard_path(struct position_file *f, const struct plan *p, int index)
+{
+    return arena_printf(&f->arena, "%s/%s+%dof%d", f->directory, p->job, index, p->shard.count);
+}
+
+static bool has_other_shard(struct position_store *s, const struct plan *p)
+{
+    bool found = !of(s)->sees_all;
+
+    for (int i = 0; i < p->shard.count && !found; i++)
+        found = i != p->shard.index && stat(shard_path(of(s), p, i), &(struct stat){0}) == 0;
+    return found;
+}
+
 struct position_store *position_file_new(const char *data_dir, const struct plan *p)
 {
     if (!lost_database_is_recoverable(p))
@@ -58,13 +73,12 @@ struct position_store *position_file_new(const char *data_dir, const struct plan
     struct position_file *f = heap_zalloc(sizeof *f);
     struct arena *a = &f->arena;
 
-    f->base = (struct position_store){.get = get, .put = put};
+    f->base = (struct position_store){.get = get, .put = put, .has_other_shard = has_other_shard};
     f->data_dir = arena_strdup(a, data_dir);
     (void)stat(data_dir, &f->home);
     f->directory = arena_printf(a, PATH_PUBLISHED, data_dir);
     // No job's name has a plus sign or a tilde.
-    f->path = plan_is_sharded(p) ? arena_printf(a, "%s/%s+%dof%d", f->directory, p->job,
-                                                p->shard.index, p->shard.count)
+    f->path = plan_is_sharded(p) ? shard_path(f, p, p->shard.index)
                                  : arena_printf(a, "%s/%s", f->directory, p->job);
     f->temporary = arena_printf(a, "%s~", f->path);
     return &f->base;
@@ -157,6 +171,7 @@ int position_file_adopt(struct position_store *s, const struct plan *p, struct s
                       (p->rebuild.mute || stored.version == p->version);
     int shards = is_replicated ? 0 : former_shards(of(s), p, rc == 0 ? stored.now : INT64_MIN);
 
+    of(s)->sees_all = !is_replicated && feature_level() >= LEVEL_OF_PUBLISHED_POSITION;
     if (is_replicated)
         rc = is_of_lost && published_position_has_input(&stored) ? adopt(store, NULL, 0, e) : 0;
     else if (rc != 0 && rc != LEAT_ENOTFOUND)

@@ -46,6 +46,28 @@ class Outbox(RelayTest):
         self.await_cleaned()
         self.assertEqual(self.app.one("select count(*) from outbox"), "5")
 
+    def lose_polled_rows(self, after: str) -> None:
+        self.server.file("job.lua", f"""job "relay" {{ version = 1 }}
+            from.outbox {{ name = "shop", postgres = "env:SHOP", table = "outbox", {POLLING},
+                           after = "{after}" }}
+              :by "type" :aggregate {{ n = count() }} :into "counts" """)
+        self.insert(1)
+        self.server.start()
+        self.await_cleaned()
+        self.assertNotIn("incomplete", self.server.job("relay"))
+        self.stop()
+        shutil.rmtree(Path(self.server.data, "jobs"))
+        self.insert(2)
+        self.server.start()
+        job = self.server.wait_job("relay", lambda j: "incomplete" in j)
+        self.assertEqual(job["incomplete"]["tables"], ["counts"])
+
+    def test_a_lost_job_that_polls_lacks_the_deleted_rows_and_says_so(self) -> None:
+        self.lose_polled_rows("delete")
+
+    def test_a_lost_job_that_polls_lacks_the_marked_rows_and_says_so(self) -> None:
+        self.lose_polled_rows("mark")
+
     def test_other_layouts(self) -> None:
         self.app.sql("""drop table outbox; create table outbox ("Id" text primary key, no int,
                         "Type" text, body text, paid bool);

@@ -378,6 +378,19 @@ class OtherLosses(Case):
         until("all is published again", lambda: self.outputs() == [0, 1, 1])
         self.assertIn("topic out already has records of a job", self.server.trace())
 
+    def test_so_are_shards(self):
+        self.start(TOTALS.replace('"in"', '"in" { key = "k" }'), "--shards", "j=2", partitions=2)
+        self.send(1)
+        self.expect(1)
+        self.server.terminate()
+        self.server.start().settled("j")
+        self.assertNotIn("already has records of a job", self.server.trace())
+        self.lose()
+        shutil.rmtree(Path(self.server.data, "published"))
+        self.server.start()
+        until("all is published again", lambda: self.outputs() == [1, 1])
+        self.assertIn("topic out already has records of a job", self.server.trace())
+
     def test_a_deployed_job_is_missed_and_recovers(self):
         self.start()
         self.server.terminate()

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Turns the report of a handover into objections and JSON.
+#include "runtime/jobs/rebuild/pending_handover.h"
+
+#include "runtime/base/plural.h"
+#include "runtime/record/json_put.h"
+
+static const struct {
+    const char *noun, *member;
+} kinds[PENDING_KINDS] = {[PENDING_TIMER] = {"timer", "timers"},
+                          [PENDING_DEADLINE] = {"deadline", "deadlines"},
+                          [PENDING_RECORD] = {"buffered record", "buffered_records"},
+                          [PENDING_WINDOW] = {"window", "windows"},
+                          [PENDING_UNMATCHED] = {"unmatched record", "unmatched_records"}};
+static const char *const fates[FATES] = {"continue", "published", "not_repeated", "lost"};
+
+static void object_to_moved(long long n, int kind, int from, const char *risk, struct buf *out)
+{
+    if (n > 0)
+        buf_printf(out, "%sit has %lld pending %s%s at another time than version %d, and %s",
+                   out->n > 0 ? "; " : "", n, kinds[kind].noun, plural(n), from, risk);
+}
+
+void pending_report_objections(const struct pending_report *r, int from, struct buf *out)
+{
+    if (r->doubtful > 0)
+        buf_printf(out,
+                   "%sit would publish %lld timer%s that version %d may have fired and set again",
+                   out->n > 0 ? "; " : "", COUNTED((long long)r->doubtful), from);
+    for (int k = 0; k < PENDING_KINDS; k++) {
+        long long lost = r->counts[k][FATE_LOST], unsure = r->unsure[k];
+
+        if (lost > 0)
+            buf_printf(out, "%s%lld %s%s of version %d would be lost", out->n > 0 ? "; " : "", lost,
+                       kinds[k].noun, plural(lost), from);
+        if (unsure > 0)
+            buf_printf(out,
+                       "%sit has %lld pending %s%s that version %d has already acted on or never "
+                       "had (after --accept, these change state and tables, but publish and "
+                       "deliver nothing except the changes of rows)",
+                       out->n > 0 ? "; " : "", unsure, kinds[k].noun, plural(unsure), from);
+        object_to_moved(r->repeating[k], k, from,
+                        "its timer function sets timers, so a firing may be skipped or repeated",
+                        out);
+        object_to_moved(r->by_clock[k], k, from,
+                        "a time that is computed from the clock starts over (use ctx.time)", out);
+    }
+    if (r->unowned_line != 0)
+        buf_printf(out,
+                   "%sthe output on line %d makes events of the changes of a view or of `latest`, "
+                   "so those that its timers, windows or buffers cause would be lost or repeated",
+                   out->n > 0 ? "; " : "", r->unowned_line);
+}
+
+static void write_example(const struct pending_example *x, int fate, struct buf *json)
+{
+    json_put_open(json, NULL, '{');
+    json_put_text(json, "fate", fates[fate]);
+    json_put_text(json, "kind", kinds[x->kind].noun);
+    json_put_text(json, "operator", x->op);
+    json_put_bytes(json, x->kind == PENDING_RECORD ? "position" : "key", bytes_str(x->key));
+    if (x->kind < PENDING_RECORD)
+        json_put_bytes(json, "name", bytes_str(x->name));
+    json_put_time(json, "time", x->at);
+    json_put_close(json, '}');
+}
+
+void pending_report_write(const struct pending_report *r, bool with_examples, struct buf *json)
+{
+    json_put_open(json, "pending", '{');
+    for (int k = 0; k < PENDING_KINDS; k++) {
+        json_put_open(json, kinds[k].member, '{');
+        for (int fate = 0; fate < FATES; fate++)
+            json_put_int(json, fates[fate], r->counts[k][fate]);
+        json_put_close(json, '}');
+    }
+    if (with_examples) {
+        json_put_open(json, "examples", '[');
+        for (int fate = 0; fate < FATES; fate++)
+            for (int i = 0; i < r->n_examples[fate]; i++)
+                write_example(&r->examples[fate][i], fate, json);
+        json_put_close(json, ']');
+    }
+    json_put_close(json, '}');
+}
