@@ -22,7 +22,7 @@ foreach(job IN LISTS jobs)
         leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER soak)
     elseif(NOT name MATCHES
            "debezium_order|view_(changes|pacing|images)|library_versions|semantics_.*latest|_random_"
-           AND NOT name STREQUAL "jobs_waiting_switch") # its many switches would take minutes
+           AND NOT name MATCHES "^jobs_(waiting|indirect)_switch$") # their switches take minutes
         # The part `faults` has no time left for these.
         leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER kafka)
     endif()
