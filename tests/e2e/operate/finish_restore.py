@@ -177,8 +177,7 @@ def effects(report: Any) -> set[tuple[str, str, str]]:
 
 SINKS = {("hook", "web", "repeats-with-ids"), ("books", "bi", "none"), ("books", "bi", "repeats")}
 INPUTS = {("kept", "kept", "none"), ("drain", "drain", "loses")}
-MATCHED = {(job, "outputs", "may-repeat")
-           for job in ("copy", "split", "saga", "kept", "drain")}
+MATCHED = {(job, "outputs", "may-repeat") for job in ("copy", "split", "saga", "kept")}
 
 
 class OwnBroker(Service):
@@ -197,7 +196,7 @@ class OwnBroker(Service):
         for job in self.jobs:
             self.assertIn("leat restore --finish --accept", " ".join(
                 self.command("restore", self.backups, "--job", job).split()))
-        announced = SINKS | INPUTS | MATCHED
+        announced = SINKS | INPUTS | MATCHED | {("drain", "outputs", "may-lose")}
         self.assertEqual(effects(json.loads(self.command("restore", "--finish", "--json", code=4))),
                          announced)
         self.server.start()
