@@ -112,7 +112,9 @@ static void describe_restored(const struct walk *w, struct step *step)
                               : "records";
 
     step->action = how <= RESTORE_ROWS ? "match" : "accept";
-    step->effect = how == RESTORE_MATCH ? EFFECT_MAY_REPEAT : how == RESTORE_ROWS ? EFFECT_MAY_LOSE : EFFECT_REPEATS;
+    step->effect = how == RESTORE_MATCH  ? EFFECT_MAY_REPEAT
+                   : how == RESTORE_ROWS ? EFFECT_MAY_LOSE
+                                         : EFFECT_REPEATS;
     if (how == RESTORE_ROWS)
         step->message = arena_printf(
             w->arena,
