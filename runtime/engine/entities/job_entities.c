@@ -129,8 +129,10 @@ static int find_parts(struct job *j, struct err *e)
     return 0;
 }
 
-static void hide(struct input_part *p)
+static void hide(struct job *j, struct input_part *p)
 {
+    if (p->has_head) // the step may end before inputs_fill builds the merge again
+        merge_clear(&j->in.merge);
     if (p->has_head || p->awaits)
         input_drop_fetched(p);
     p->has_head = false;
@@ -147,7 +149,7 @@ static void skip_commands(struct job *j)
     x->restores =
         j->in.lead != NULL && shadow_limit(j->in.lead, s->plan->topic, &s->topic, 0) == INT64_MAX;
     if (x->restores) { // the primary version has no entities, so the commands wait for the switch
-        hide(p);
+        hide(j, p);
     } else if (fail_switch("rebuild_decides")) { // negative control: events are no longer facts
         x->decider->mode = DECIDER_DECIDES;
     } else {
@@ -270,7 +272,7 @@ int job_entities_bound(struct job *j, struct err *e)
         finish_loss(j);
     if (!x->caught_up ||
         (job_entities_unsettled(j) && (is_asked_to_rest(j) || job_deadlines_await_events(j))))
-        hide(x->commands);
+        hide(j, x->commands);
     return report_progress(x);
 }
 

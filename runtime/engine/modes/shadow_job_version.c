@@ -88,6 +88,7 @@ static void bound_input(struct job *j)
         if (p->has_head && p->record.offset >= p->limit) { // the primary's offset has moved back
             input_drop_fetched(p);
             p->has_head = false;
+            merge_clear(&j->in.merge);
         }
         p->stable = min_i64(p->stable, p->limit);
     }
