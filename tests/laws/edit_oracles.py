@@ -36,7 +36,7 @@ ANNOUNCEMENTS = {
     LOST.format("window"): "to drop its data",
     LOST.format("record"): _GONE.format("(timer|buffered record)"),
 }
-# This one announces that what follows from the rows of a changelog source is published again.
+# This one announces that what follows from changes() or a changelog source is published again.
 ROWS_REPEAT = "deliver nothing except the changes of rows"
 # A job with `every` is not deterministic, since a new version gets no past ticks. This objection
 # may hold it although it is unchanged, and announces any difference in what the ticks lead to.
@@ -182,8 +182,9 @@ def _is_announced(edit, what, output, heard):
         return False
     if re.search(NO_PAST_TICKS, heard) and _follows(edit, output, r"= every\b"):
         return True
-    if what.endswith(REPEATED[4:]) and ROWS_REPEAT in heard:
-        return _follows(edit, output, "changelog = true")
+    has_rows = _has_changes(edit, output) or _follows(edit, output, "changelog = true")
+    if what.endswith(REPEATED[4:]) and ROWS_REPEAT in heard and has_rows:
+        return True
     phrase = ANNOUNCEMENTS.get(what, "").replace("{output}", output.name.split(".")[0])
     return bool(phrase and re.search(phrase, heard))
 
