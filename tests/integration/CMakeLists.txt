@@ -8,7 +8,7 @@ list(FILTER jobs EXCLUDE REGEX "/hostile.lua$")
 list(FILTER jobs EXCLUDE REGEX
      "tests/jobs/(upgrade/|semantics/changed/|entities/(lib/|fixed|never_decides|other_evolve|projects))")
 list(FILTER jobs EXCLUDE REGEX "tests/jobs/waiting/(lib/|longer|moved|resized|unsorted)")
-list(FILTER jobs EXCLUDE REGEX "tests/jobs/indirect/(lib/|longer|removed)")
+list(FILTER jobs EXCLUDE REGEX "tests/jobs/indirect/(lib/|longer|removed|sorted)")
 foreach(job IN LISTS jobs)
     file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${job})
     string(REGEX REPLACE "^tests/(.*).lua$" "\\1" name ${path})

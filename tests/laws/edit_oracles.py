@@ -38,6 +38,8 @@ ANNOUNCEMENTS = {
 }
 # This one announces that what follows from changes() or a changelog source is published again.
 ROWS_REPEAT = "deliver nothing except the changes of rows"
+# This one announces the same for what follows from timers downstream of muted items.
+TIMERS_REPEAT = "already fired, and those would fire again"
 # A job with `every` is not deterministic, since a new version gets no past ticks. This objection
 # may hold it although it is unchanged, and announces any difference in what the ticks lead to.
 NO_PAST_TICKS = r"records that version [^;]* are missing from [^;]* gets no past ticks of `every`"
@@ -185,6 +187,9 @@ def _is_announced(edit, what, output, heard):
     has_rows = _has_changes(edit, output) or _follows(edit, output, "changelog = true")
     if what.endswith(REPEATED[4:]) and ROWS_REPEAT in heard and has_rows:
         return True
+    if what.endswith(REPEATED[4:]) and TIMERS_REPEAT in heard:
+        if _follows(edit, output, r"\btimer = "):
+            return True
     phrase = ANNOUNCEMENTS.get(what, "").replace("{output}", output.name.split(".")[0])
     return bool(phrase and re.search(phrase, heard))
 

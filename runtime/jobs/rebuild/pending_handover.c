@@ -32,6 +32,7 @@ struct subject {
     bool reads_clock; // it or an operator upstream of it may read the wall clock
     bool may_repeat;  // in either version, a timer may set itself again
     bool has_settled; // an item of it is published or muted
+    bool gains_muted; // a timer or record of it is muted that was not before
     int64_t n_muted;
 };
 
@@ -642,6 +643,7 @@ static int settle_row(void *arg, const struct pending_row *r)
     if (r->item.kind > PENDING_RECORD)
         return 0;
     s->n_muted++;
+    s->gains_muted = s->gains_muted || (r->in_old != ITEM_MUTED && s->has_changed);
     return h->config.store->ops->number_put(h->config.store,
                                             pending_muted_name(s->id, &r->item, &h->scratch),
                                             r->item.kind == PENDING_RECORD ? r->in_new : 1, x->err);
@@ -686,6 +688,22 @@ static int find_unowned_events(const struct pending_handover *h, const struct su
     return line;
 }
 
+// A timer that a muted item sets is muted only up to the old version's watermark. But a later
+// record of its key fires a timer ahead of that. Returns the line of such timers, or 0.
+static int find_later_timers(const struct pending_handover *h, const struct subject *s)
+{
+    struct arena a = {0};
+    const bool *downstream = sketch_downstream(&h->config.changes->lineage.is, s->node, &a);
+    int line = 0;
+
+    for (const struct subject *t = h->subjects; t < h->subjects + h->n_subjects && line == 0; t++)
+        if (t != s && t->node >= 0 && downstream[t->node] &&
+            t->horizons.was.stored.holds == HOLDS_TIMERS)
+            line = h->config.plan->nodes[t->node].line;
+    arena_deinit(&a);
+    return line;
+}
+
 static int settle(struct pending_handover *h, struct pending_report *out, struct err *e)
 {
     struct store *store = h->config.store;
@@ -693,7 +711,7 @@ static int settle(struct pending_handover *h, struct pending_report *out, struct
 
     for (struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++) {
         s->n_muted = 0;
-        s->has_settled = false;
+        s->has_settled = s->gains_muted = false;
     }
     if (rc == 0)
         rc = pending_table_each(h->table, settle_row, &(struct settling){h, out, e}, e);
@@ -702,9 +720,12 @@ static int settle(struct pending_handover *h, struct pending_report *out, struct
     for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc == 0; s++)
         if (s->n_muted > 0)
             rc = store->ops->number_put(store, muted_count_name(h, s->id), s->n_muted, e);
-    for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++)
+    for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++) {
         if (s->has_settled && s->node >= 0 && out->unowned_line == 0)
             out->unowned_line = find_unowned_events(h, s);
+        if (s->gains_muted && s->node >= 0 && out->refiring_line == 0)
+            out->refiring_line = find_later_timers(h, s);
+    }
     (void)failpoint("switch_matched");
     return rc;
 }

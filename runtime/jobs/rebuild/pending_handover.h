@@ -47,7 +47,8 @@ struct pending_report {
     int64_t doubtful; // the published timers and deadlines that the old version may have fired too
     // The items that continue at another time, and may set themselves again or depend on the clock.
     int64_t repeating[PENDING_KINDS], by_clock[PENDING_KINDS];
-    int unowned_line; // an output of events that published or muted timers cause indirectly, or 0
+    int unowned_line;  // an output of events that published or muted timers cause indirectly, or 0
+    int refiring_line; // a :process whose timers may be set again by muted items, or 0
     struct pending_example examples[FATES][FATE_EXAMPLES_MAX];
     int n_examples[FATES];
 };

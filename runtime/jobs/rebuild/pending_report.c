@@ -46,6 +46,11 @@ void pending_report_objections(const struct pending_report *r, int from, struct 
         object_to_moved(r->by_clock[k], k, from,
                         "a time that is computed from the clock starts over (use ctx.time)", out);
     }
+    if (r->refiring_line != 0)
+        buf_printf(out,
+                   "%sits pending records or timers may set timers on line %d that version %d has "
+                   "already fired, and those would fire again",
+                   out->n > 0 ? "; " : "", r->refiring_line, from);
     if (r->unowned_line != 0)
         buf_printf(out,
                    "%sthe output on line %d makes events of the changes of a view or of `latest`, "

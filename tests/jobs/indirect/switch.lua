@@ -70,3 +70,9 @@ test("a reload does not drop the open windows in a table unasked", function(t)
   t:upgrade("removed.lua", { from_now = true, refused = "to drop its data" })
   t:upgrade("removed.lua", { from_now = true, drop = true })
 end)
+
+test("an added sort holds the switch if its records may set timers that have fired", function(t)
+  send(t, "timed", "a", 1)
+  local heard = t:switch("sorted.lua", { accept = true }) or ""
+  assert(heard:find("those would fire again", 1, true), heard)
+end)

@@ -32,6 +32,8 @@ return function(o)
   remind(checked, "retried_timers")
   checked:sort():to "retried_sorted"
 
+  remind(o.is_sorted and part "timed" :sort():name "added" or part "timed", "timed_timers")
+
   window "fixed" :where(o.is_fixed and "true" or "n + id > 0"):to "fixed_windows"
 
   local stored = table "fused_counts"
