@@ -51,23 +51,32 @@ int restore_mark_write(const char *path, int64_t flags, int64_t *n_paused, struc
     return err_wrap(e, rc, "%s", path);
 }
 
-int restore_mark_read(const char *path, int64_t *flags, struct err *e)
+static int read_number(const char *path, const char *sql, int64_t *value, struct err *e)
 {
     struct db *db = NULL;
     int rc = file_open_made(path, &db, e);
 
-    *flags = 0;
+    *value = 0;
     if (rc == LEAT_ENOTFOUND) {
         err_clear(e);
         return 0;
     }
     if (rc == 0)
-        rc = db_query_int(db,
-                          "SELECT coalesce(max(value), 0) FROM _leat_numbers"
-                          " WHERE name = '" RESTORE_NUMBER "'",
-                          flags, e);
+        rc = db_query_int(db, sql, value, e);
     db_close(db);
     return err_wrap(e, rc, "%s", path);
+}
+
+#define NUMBER_SQL(name) "SELECT coalesce(max(value), 0) FROM _leat_numbers WHERE name = '" name "'"
+
+int restore_mark_read(const char *path, int64_t *flags, struct err *e)
+{
+    return read_number(path, NUMBER_SQL(RESTORE_NUMBER), flags, e);
+}
+
+int restore_mark_unmatched(const char *path, int64_t *n, struct err *e)
+{
+    return read_number(path, NUMBER_SQL(REPEATS_LEFT), n, e);
 }
 
 void restore_mark_remove_wal(const char *path)

@@ -13,6 +13,8 @@ int restore_mark_write(const char *path, int64_t flags, int64_t *n_paused,
                        struct err *e) LEAT_CHECKED;
 // Reads the flags, which are 0 if the database is missing. It may be in use.
 int restore_mark_read(const char *path, int64_t *flags, struct err *e) LEAT_CHECKED;
+// Likewise reads how many published records the job has yet to produce again.
+int restore_mark_unmatched(const char *path, int64_t *n, struct err *e) LEAT_CHECKED;
 // Removes the empty WAL and its index, which read-only connections leave behind, if it can.
 void restore_mark_remove_wal(const char *path);
 

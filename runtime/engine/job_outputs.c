@@ -6,6 +6,20 @@
 #include "runtime/engine/output/corrections.h"
 #include "runtime/engine/output/routed_topics.h"
 
+static int note_progress(void *found, const struct store_offset *o)
+{
+    *(bool *)found = *(bool *)found || o->next > 0;
+    return 0;
+}
+
+// Tests whether the database has taken over from another version, or has read any input.
+static bool has_state(const struct job *j)
+{
+    bool found = j->just_promoted;
+
+    return j->store->ops->offsets(j->store, note_progress, &found, &(struct err){0}) == 0 && found;
+}
+
 int job_outputs_open(struct job *j, const struct override_context *about, struct err *e)
 {
     struct publisher *p = j->config.publisher;
@@ -20,7 +34,7 @@ int job_outputs_open(struct job *j, const struct override_context *about, struct
         rc = override_outputs(about, &j->run.out, e);
     if (rc != 0)
         return rc;
-    if (j->relay.unclaimed)
+    if (j->relay.unclaimed && !has_state(j))
         lost_database_warn_if_possible(j);
     relay_claimed(&j->relay);
     lost_database_begin(j);

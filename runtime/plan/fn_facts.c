@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/plan/fn_facts.h"
 
+#include "runtime/expr/expr.h"
 #include "runtime/plan/plan.h"
 
 const struct fn_facts fn_facts_unknown = {
@@ -81,4 +82,24 @@ bool name_set_has(const struct name_set *s, struct bytes name)
             low = middle + 1;
     }
     return false;
+}
+
+static void find_clock_in_function(void *found, const struct fn_facts *facts)
+{
+    if (name_set_may_have(&facts->constants, BYTES_LIT("now"))) // it may be ctx.now
+        *(bool *)found = true;
+}
+
+static int find_clock_in_expression(void *arg, struct plan_expr *x)
+{
+    (void)arg;
+    return x->compiled != NULL && expr_reads_clock(x->compiled);
+}
+
+bool fn_facts_may_read_clock(struct plan_node *n)
+{
+    bool found = plan_node_exprs(n, find_clock_in_expression, NULL) != 0;
+
+    fn_facts_of_node(n, find_clock_in_function, &found);
+    return found;
 }

@@ -206,5 +206,7 @@ static inline bool name_set_may_have(const struct name_set *s, struct bytes name
 {
     return s->is_open || name_set_has(s, name);
 }
+// Tests whether the node's expressions or functions read the wall clock. It may err towards true.
+bool fn_facts_may_read_clock(struct plan_node *n);
 
 #endif

@@ -57,7 +57,7 @@ const struct http_route route_job_restore = {
     .permission = PERMIT_READ_JOB,
     .summary = "Accepts what waits after a restore or the loss of the job database (`steps`), and "
                "lists what waits for other reasons (`others`). The `effect` of a step is its worst "
-               "case: none, repeats-with-ids, may-repeat, repeats, may-lose or loses.",
+               "case: none, repeats-with-ids, may-repeat, repeats, may-change, may-lose or loses.",
     .members = {{"dry_run", HTTP_BOOL, "only list the steps", HTTP_OPTIONAL},
                 {"reason", HTTP_TEXT, "the reason, which is stored; not needed for a dry run",
                  HTTP_OPTIONAL},

@@ -22,6 +22,7 @@ struct outbox {
     struct arena arena;
     struct table_print *table; // the table to print; NULL with --json
     struct buf json;
+    struct buf matching; // a line for each job that looks for published records
     int n;
     bool external; // the topics are on an external cluster
     bool deleted;  // some pending records are for a deleted topic
@@ -68,6 +69,13 @@ static int ask_server(struct outbox *o, const struct shard_range *one, struct er
     struct value_array rows = api_client_array(&q, &q.root, "out");
     for (size_t i = 0; i < rows.n; i++)
         add_row(o, one, &rows.items[i], !is_remote || json_get_flag(&q.root, "external", &q.arena));
+    rows = api_client_array(&q, &q.root, "unsure");
+    for (size_t i = 0; i < rows.n; i++)
+        if (strcmp(json_get_text(&rows.items[i], "reason", "", &q.arena),
+                   job_reason_name(JOB_REASON_REPEATS_LEFT)) == 0)
+            wrap_append(&o->matching, stdout, 0, "%s: %s.",
+                        shard_range_instance(one, one->first, &q.arena),
+                        json_get_text(&rows.items[i], "why", "", &q.arena));
     api_client_close(&q);
     return rc;
 }
@@ -102,6 +110,7 @@ static int read_topics(struct outbox *o, const struct shard_range *r, int shard,
     const char *path;
     struct shard_range one = shard_range_only(r, shard);
     struct backlog *b = NULL;
+    char matching[ERR_TEXT_MAX];
 
     if (shard_range_is_forwarded(&one))
         return ask_server(o, &one, e);
@@ -110,6 +119,9 @@ static int read_topics(struct outbox *o, const struct shard_range *r, int shard,
 
     if (rc == 0)
         rc = backlog_read(r->data_dir, path, &o->arena, &b, e);
+    if (rc == 0 && backlog_matching(path, r->job, matching))
+        wrap_append(&o->matching, stdout, 0, "%s %s.", shard_range_instance(r, shard, &o->arena),
+                    matching);
     rc = read_guard_check(&guard, rc, e);
     read_guard_deinit(&guard);
     for (; rc == 0 && b != NULL; b = b->next) {
@@ -202,6 +214,8 @@ static void print(struct outbox *o)
                  "Rows for a deleted topic stay pending until you run\n"
                  "`leat outbox send JOB --reason TEXT` or `leat outbox drop JOB --reason TEXT`.");
     }
+    if (aligned && !args_has(o->args, "--json"))
+        terminal_write(stdout, buf_bytes(&o->matching));
 }
 
 static int list(struct args *a)
@@ -223,6 +237,7 @@ static int list(struct args *a)
         print(&o);
     table_print_free(o.table);
     buf_deinit(&o.json);
+    buf_deinit(&o.matching);
     arena_deinit(&o.arena);
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
 }

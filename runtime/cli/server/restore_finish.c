@@ -8,6 +8,7 @@
 #include "runtime/cli/output.h"
 #include "runtime/cli/shard_range.h"
 #include "runtime/cli/term/terminal.h"
+#include "runtime/datadir/admin.h"
 #include "runtime/datadir/datadir.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/db/db.h"
@@ -160,7 +161,8 @@ static int survey_server(struct finish *f, struct err *e)
     return rc;
 }
 
-// Surveys the command's data directory if no server has it open, and keeps one from starting.
+// Surveys the command's data directory if no server has it open. Only a decision takes the lock,
+// which keeps a server from starting.
 static int survey(struct finish *f, struct err *e)
 {
     const struct args *a = f->args;
@@ -171,8 +173,8 @@ static int survey(struct finish *f, struct err *e)
     struct db_lock lock = {.fd = -1};
     int rc;
 
-    if (names_server || access(path, F_OK) != 0 ||
-        db_lock_acquire(&lock, path, &(struct err){0}) != 0)
+    if (names_server || access(path, F_OK) != 0 || !admin_is_stale(data_dir) ||
+        (f->reason != NULL && db_lock_acquire(&lock, path, &(struct err){0}) != 0))
         rc = survey_server(f, e);
     else if ((rc = datadir_check(fs_posix(), data_dir, e)) > 0)
         survey_directory(f, data_dir);

@@ -8,11 +8,13 @@
 #include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/trace.h"
+#include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/modes/lost_database.h"
 #include "runtime/engine/sink_status.h"
+#include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_shard.h"
 
 enum { MATCH_GRACE_MS = 2000, IDLE_WAIT_MS_MAX = 600000 };
@@ -178,34 +180,78 @@ bool restore_decision_answer(struct job *j, struct err *why)
 
 // --- ending ---
 
-// Returns how long an idle job may still produce results, since idle inputs close windows.
-static int64_t match_grace_ms(const struct plan *p)
+static bool awaits_watermark(const struct job *j)
 {
+    return run_time_next_due(j->time, j->now) != INT64_MAX;
+}
+
+// Returns how long an idle job may still produce results, since idle inputs close windows.
+static int64_t match_grace_ms(const struct job *j)
+{
+    const struct plan *p = j->plan;
     int64_t idle_ms = 0;
 
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
         if (n->kind == NODE_SOURCE)
             idle_ms = max_i64(idle_ms, n->source.idle_ms);
-    return min_i64(idle_ms, IDLE_WAIT_MS_MAX) + MATCH_GRACE_MS;
+    return (awaits_watermark(j) ? min_i64(idle_ms, IDLE_WAIT_MS_MAX) : 0) + MATCH_GRACE_MS;
 }
 
-static int end_matching(struct job *j, int64_t *wait_ms, struct err *e)
+// Tests whether an idle job may yet send a command that it sent before the restore. A deadline
+// that was due then is due now, unless its time comes from the clock.
+static bool may_send_later(const struct job *j)
+{
+    bool may = awaits_watermark(j);
+
+    for (int i = 0; i < j->plan->n_nodes && job_deadlines_first(j) != INT64_MAX; i++)
+        may = may || fn_facts_may_read_clock(&j->plan->nodes[i]);
+    return may;
+}
+
+static int forget_repeats(void *arg, struct store *s, struct store_commit *c, struct err *e)
+{
+    (void)arg, (void)c;
+    int rc = s->ops->repeat_forget(s, NULL, e);
+
+    if (rc == 0)
+        rc = s->ops->number_drop(s, REPEATS_OWN, e);
+    return rc == 0 ? s->ops->number_put(s, REPEATS_LEFT, 0, e) : rc;
+}
+
+static int forget_own_commands(struct job *j, int64_t left, struct err *e)
+{
+    int rc = job_transact(j, &(struct job_transaction){.now = j->now, .write = forget_repeats}, e);
+
+    if (rc != 0)
+        return rc;
+    j->recorder.records_out = -1; // the published position was not stored during the matching
+    trace_job(TRACE_INFO, plan_instance(j->plan),
+              "the matching has ended without %lld command%s that the job had sent to itself",
+              COUNTED(left));
+    return 0;
+}
+
+static int end_matching(struct job *j, int64_t left, int64_t *wait_ms, struct err *e)
 {
     struct restore_decision *x = &j->restore;
-    int64_t left = 0;
+    int64_t own = 0;
     char reason[100];
 
     if (!j->status.done) // this includes sinks, whose replies are matched too
         return 0;
-    x->idle_since = x->idle_since != 0 ? x->idle_since : j->ran;
-    int64_t due_ms = x->idle_since + match_grace_ms(j->plan) - j->ran;
-    if (due_ms > 0) {
-        *wait_ms = min_i64(*wait_ms, due_ms);
-        return 0;
-    }
-    int rc = j->store->ops->number_get(j->store, REPEATS_LEFT, &left, e);
+    int rc = j->store->ops->number_get(j->store, REPEATS_OWN, &own, e);
     if (rc < 0)
         return rc;
+    bool is_complete = left <= own && !may_send_later(j);
+    if (!is_complete && !(x->flags & RESTORE_ACCEPTED))
+        return 0;
+    x->idle_since = x->idle_since != 0 ? x->idle_since : j->ran;
+    int64_t due_ms = x->idle_since + match_grace_ms(j) - j->ran;
+    *wait_ms = min_i64(*wait_ms, max_i64(due_ms, 0));
+    if (due_ms > 0)
+        return 0;
+    if (is_complete)
+        return forget_own_commands(j, left, e);
     (void)snprintf(reason, sizeof reason, "%lld published record%s had no match", COUNTED(left));
     // A relay's remaining records are those of deleted rows. Only if values were compared too, as
     // for PostgreSQL, can one of them have been published again.
@@ -213,7 +259,6 @@ static int end_matching(struct job *j, int64_t *wait_ms, struct err *e)
     if (!by_row || republish_reads_history(j->plan))
         trace_job(TRACE_WARN, plan_instance(j->plan), "as decided, records may repeat: %s", reason);
     struct decision d = override(RULING_ACCEPT, RULING_ALL_OUTPUTS, reason);
-    *wait_ms = 0;
     return job_decide(j, &d, 1, j->now, e);
 }
 
@@ -240,6 +285,8 @@ static int drop_flags(void *arg, struct store *s, struct store_commit *c, struct
     (void)arg, (void)c;
     int rc = s->ops->number_drop(s, REPEATS_NEWEST, e);
 
+    if (rc == 0)
+        rc = s->ops->number_drop(s, REPEATS_OWN, e);
     return rc == 0 ? s->ops->number_drop(s, RESTORE_NUMBER, e) : rc;
 }
 
@@ -249,16 +296,17 @@ int restore_decision_turn(struct job *j, int64_t *wait_ms, struct err *e)
     int64_t left = 0;
 
     // Only a job without a backlog has heard from all its sources.
-    if (x->flags == 0 || j->state != JOB_RUNNING || !j->ready || !j->nothing_left ||
-        j->uninformed || j->mode.arg != NULL || job_has_sealed_step(j) || job_is_at_rest(j))
+    if ((x->flags == 0 && j->claim.repeats == 0) || j->state != JOB_RUNNING || !j->ready ||
+        !j->nothing_left || j->uninformed || j->mode.arg != NULL || job_has_sealed_step(j) ||
+        job_is_at_rest(j))
         return 0;
     int rc = j->store->ops->number_get(j->store, REPEATS_LEFT, &left, e);
     if (rc < 0)
         return rc;
     if (left > 0)
-        return x->flags & RESTORE_ACCEPTED ? end_matching(j, wait_ms, e) : 0;
+        return end_matching(j, left, wait_ms, e);
     j->claim.repeats = 0;
-    if (needs_decision(j))
+    if (x->flags == 0 || needs_decision(j))
         return 0;
     rc = job_transact(j, &(struct job_transaction){.now = j->now, .write = drop_flags}, e);
     if (rc == 0) {

@@ -11,6 +11,7 @@
 //   ACCEPTED   a record differs from the published one   publish its key           the same
 //   ACCEPTED   PostgreSQL was read further               resume those inputs       the same
 //   ACCEPTED   idle, with records not produced again     accept                    the same
+//   any        idle, with only its own commands left     stop matching             the same
 //   any        inputs, outputs and sinks all fit                                   none
 //
 // Invariants:

@@ -245,12 +245,13 @@ static bool needs_candidates(const struct attempt *a, const struct outputs *o, c
            o->dests[dest].kinds == 0;
 }
 
-static int write_newest(void *arg, struct store *s, struct store_commit *c, struct err *e)
+static int write_readback(void *arg, struct store *s, struct store_commit *c, struct err *e)
 {
     const struct readback *r = arg;
+    int rc = s->ops->number_put(s, REPEATS_NEWEST, r->newest, e);
 
     (void)c;
-    return s->ops->number_put(s, REPEATS_NEWEST, r->newest, e);
+    return rc == 0 ? s->ops->number_put(s, REPEATS_OWN, r->n_own, e) : rc;
 }
 
 static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
@@ -288,7 +289,7 @@ static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
         trace_job(TRACE_WARN, plan_instance(a->job->plan),
                   "as decided, records may repeat: its topics have deleted %lld of them%s",
                   (long long)c->readback.n_gone, c->readback.by_row ? ", or they have no id" : "");
-    struct job_transaction t = {.now = a->job->now, .write = write_newest, .arg = &c->readback};
+    struct job_transaction t = {.now = a->job->now, .write = write_readback, .arg = &c->readback};
     return c->readback.n_found > 0 ? job_transact(a->job->job, &t, e) : 0;
 }
 

@@ -12,6 +12,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/engine/errors/restore_decision.h"
 #include "runtime/engine/sinks/delivery_reply.h"
+#include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
@@ -81,6 +82,13 @@ static struct repeat candidate_of(struct repeat r, int64_t time)
 {
     return (struct repeat){~r.key,
                            (int64_t)bytes_hash(bytes_of(&time, sizeof time), (uint64_t)r.value)};
+}
+
+static bool is_own_command(const struct plan *p, const char *topic)
+{
+    const struct plan_commands *commands = plan_commands(p);
+
+    return commands != NULL && strcmp(commands->commands_topic, topic) == 0;
 }
 
 // --- reading back ---
@@ -226,6 +234,8 @@ int readback_add(struct readback *r, const struct surplus *s, struct err *e)
         if (!r->by_row || r->found[i].key != 0)
             r->found[r->n_found++] = r->found[i];
     r->n_gone += wanted(s) - (int64_t)(r->n_found - first);
+    if (is_own_command(r->plan, s->there.topic))
+        r->n_own += (int64_t)(r->n_found - first);
     r->n_earlier_candidates = r->n_candidates;
     r->from = r->end = 0;
     return 0;
@@ -245,6 +255,7 @@ struct withholding {
     struct store *store;
     const struct plan *plan;
     int64_t left;
+    int64_t own;         // REPEATS_OWN
     bool is_decided;     // whether the operator has accepted `leat restore --finish`
     int64_t n_differing; // the keys that are published again, as the operator has decided
     int64_t newest;      // REPEATS_NEWEST
@@ -301,6 +312,7 @@ static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
         rc = struck != 0 ? struck : rc;
     }
     w->left -= rc == 1;
+    w->own -= rc == 1 && w->own > 0 && is_own_command(w->plan, topic);
     if (rc == 1 && !is_by_row && row->time > w->newest && !plan_is_reply_topic(w->plan, topic) &&
         w->n_later++ == 0)
         (void)snprintf(w->later, sizeof w->later, "%.*s", BYTES_FMT(row->cause));
@@ -332,11 +344,16 @@ int republish_withhold(struct outputs *o, struct store *s, const struct plan *p,
         rc = s->ops->number_get(s, REPEATS_NEWEST, &w.newest, e);
     if (rc >= 0)
         rc = s->ops->number_get(s, REPEATS_LEFT, &w.left, e);
+    if (rc >= 0)
+        rc = s->ops->number_get(s, REPEATS_OWN, &w.own, e);
     if (rc < 0)
         return rc;
+    int64_t own = w.own;
     *left = w.left;
     rc = outputs_sift(o, is_repeat, &w, e);
     arena_deinit(&w.arena);
+    if (rc == 0 && w.own != own)
+        rc = s->ops->number_put(s, REPEATS_OWN, w.own, e);
     if (rc == 0 && w.left <= 0)
         rc = s->ops->repeat_forget(s, NULL, e);
     if (rc == 0 && w.n_differing > 0)

@@ -20,6 +20,9 @@
 //
 // In a reply topic of the plan, a sink's reply is recognized by its delivery's id alone.
 //
+// A job's commands for its own entities are matched, but not waited for: the job applies the events
+// that they have caused, and those may cancel the deadline that sent them.
+//
 // A job without input topics produces again only the records of the rows that its outboxes still
 // have, so the above would stop it. It recognizes those records by their header `id`, which is the
 // row's, and publishes all others.
@@ -33,6 +36,8 @@
 
 // The row of _leat_numbers with readback.newest of the last matching.
 #define REPEATS_NEWEST "repeats-newest"
+// The row with how many of REPEATS_LEFT are commands for the job's own entities.
+#define REPEATS_OWN "repeats-own"
 
 // The records of an output partition, from `known` to `there.made`, that a restored database lacks.
 struct surplus {
@@ -50,6 +55,7 @@ struct readback {
     bool by_row;     // records are recognized by their rows; those without an id count as gone
     bool also_by_value; // with by_row: those without an id are recognized as in any other job
     int64_t n_gone;
+    int64_t n_own;  // how many of `found` are commands for the job's own entities
     int64_t newest; // the latest timestamp of the records that have been read
     struct repeat *found;
     size_t n_found, found_cap;

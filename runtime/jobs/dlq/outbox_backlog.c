@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/jobs/dlq/outbox_backlog.h"
 
+#include <stdio.h>
+
+#include "projections/restore_mark.h"
 #include "runtime/base/datetime.h"
+#include "runtime/base/plural.h"
 #include "runtime/datadir/datadir.h"
 #include "runtime/broker/metadata/metadata_peek.h"
 #include "runtime/datadir/layout.h"
@@ -46,6 +50,25 @@ int backlog_read(const char *data_dir, const char *path, struct arena *a, struct
     if (datadir_check(fs_posix(), data_dir, NULL) != DATADIR_EXTERNAL)
         r.meta = arena_printf(a, PATH_META, data_dir);
     return jobfile_outbox(path, take, &r, e);
+}
+
+bool backlog_matching(const char *path, const char *job, char out[ERR_TEXT_MAX])
+{
+    int64_t n = 0, flags = 0;
+
+    if (restore_mark_unmatched(path, &n, &(struct err){0}) != 0 || n <= 0 ||
+        restore_mark_read(path, &flags, &(struct err){0}) != 0)
+        return false;
+    snprintf(out, ERR_TEXT_MAX,
+             "waits to produce %lld record%s again that it published before its database was "
+             "restored or lost. %s`leat outbox accept %s --reason ...` ends the wait now, and "
+             "records may then repeat",
+             COUNTED(n),
+             flags & RESTORE_ACCEPTED ? "It stops waiting once it has caught up, and idle inputs "
+                                        "have had the time to close its windows. "
+                                      : "",
+             job);
+    return true;
 }
 
 bool backlog_is_stuck(const struct backlog *b, const struct job_status *status)

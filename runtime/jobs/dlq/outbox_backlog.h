@@ -19,6 +19,9 @@ struct backlog {
 // Reads the backlog, ordered by topic and partition. *out is NULL if nothing is pending.
 int backlog_read(const char *data_dir, const char *path, struct arena *a, struct backlog **out,
                  struct err *e) LEAT_CHECKED;
+// Describes the matching of published records, as a predicate for the job's name or version.
+// Returns false if the job looks for none.
+bool backlog_matching(const char *path, const char *job, char out[ERR_TEXT_MAX]);
 // Returns whether `leat outbox send` or `drop` may act on these unpublished records. With the
 // embedded broker, their topic must have been deleted. On an external cluster they may still be in
 // flight, so `status` must report their topic as blocked, unless `status` is NULL.

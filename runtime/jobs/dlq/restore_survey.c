@@ -12,6 +12,7 @@
 #include "runtime/base/plural.h"
 #include "runtime/datadir/datadir.h"
 #include "runtime/datadir/job_path.h"
+#include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/errors/restore_decision.h"
 #include "runtime/engine/output/republish.h"
 #include "runtime/jobs/hosted_job.h"
@@ -27,6 +28,7 @@
 #define EFFECT_SAME_IDS "repeats-with-ids" // the receiver can recognize every repeat
 #define EFFECT_MAY_REPEAT "may-repeat"     // only in the cases that the message names
 #define EFFECT_REPEATS "repeats"
+#define EFFECT_MAY_CHANGE "may-change" // results may differ from those before the restore
 #define EFFECT_MAY_LOSE "may-lose"
 #define EFFECT_LOSES "loses"
 
@@ -160,6 +162,21 @@ static void survey_outputs(struct walk *w)
     if (views != NULL)
         step.message = arena_printf(w->arena, "%s. Warning: %s", step.message, views);
     add_step(w, &step);
+}
+
+// The rounds of deadlines since the backup are lost, so their races with records are run again.
+static void survey_deadlines(struct walk *w)
+{
+    bool leaves_no_trace = (w->job.flags & RESTORE_WITH_TOPICS) && w->s->steps.n == 0;
+
+    if (leaves_no_trace || w->job.is_lost || !plan_has_deadlines(w->s->plan))
+        return;
+    add_step(w, &(struct step){
+                    .on = "deadlines",
+                    .effect = EFFECT_MAY_CHANGE,
+                    .message = "Deadlines that have fired since the backup may fire at another "
+                               "place among the records, or not at all. Tables and results can "
+                               "then change, and contradict what was already published or sent"});
 }
 
 // --- inputs ---
@@ -324,6 +341,8 @@ int restore_survey_run(struct restore_survey *s, struct arena *a, struct err *e)
             survey_input(&w, &s->plan->nodes[i].source);
     for (size_t i = 0; i < sinks.n; i++)
         survey_sink(&w, &sinks.items[i]);
+    if (w.is_behind)
+        survey_deadlines(&w);
     if (w.is_behind && s->steps.n > 0)
         add_decision(&w, RULING_ACCEPT, has_outputs ? RULING_ALL_OUTPUTS : RESTORE_RULING);
     if (status != NULL && status->state == JOB_STOPPED && !w.job.causes_stop)

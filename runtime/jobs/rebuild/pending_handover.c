@@ -13,7 +13,6 @@
 #include "runtime/base/plural.h"
 #include "runtime/db/db.h"
 #include "runtime/engine/errors/parked_record_locks.h"
-#include "runtime/expr/expr.h"
 #include "runtime/jobs/rebuild/operator_successors.h"
 #include "runtime/jobs/rebuild/pending_horizons.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
@@ -157,18 +156,6 @@ static bool waits_upstream(const struct pending_handover *h, int node, struct ar
     return false;
 }
 
-static void find_clock_in_function(void *found, const struct fn_facts *facts)
-{
-    if (name_set_may_have(&facts->constants, BYTES_LIT("now"))) // it may be ctx.now
-        *(bool *)found = true;
-}
-
-static int find_clock_in_expression(void *arg, struct plan_expr *x)
-{
-    (void)arg;
-    return x->compiled != NULL && expr_reads_clock(x->compiled);
-}
-
 // This may err towards true, which only has the two versions' timers compared.
 static bool may_read_clock(const struct pending_handover *h, int node, struct arena *a)
 {
@@ -179,8 +166,7 @@ static bool may_read_clock(const struct pending_handover *h, int node, struct ar
 
         if (i != node && !sketch_downstream(&h->config.changes->lineage.is, i, a)[node])
             continue;
-        found = plan_node_exprs(n, find_clock_in_expression, NULL) != 0;
-        fn_facts_of_node(n, find_clock_in_function, &found);
+        found = fn_facts_may_read_clock(n);
     }
     return found;
 }

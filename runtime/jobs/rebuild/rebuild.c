@@ -5,6 +5,7 @@
 
 #include "projections/upgrade/table_diff.h"
 #include "projections/jobfile.h"
+#include "runtime/jobs/dlq/outbox_backlog.h"
 #include "runtime/jobs/job_versions.h"
 #include "runtime/jobs/rebuild/state_migration.h"
 #include "runtime/jobs/rebuild/handover.h"
@@ -288,15 +289,19 @@ static int check_claim(struct rebuild *r, struct hosted_job *old, struct err *e)
 
 static void find_obstacle(struct rebuild *r, struct hosted_job *old, struct http_server *http)
 {
+    bool runs = old->state == HOSTED_RUNNING;
+    char matching[ERR_TEXT_MAX];
+
     if (check_claim(r, old, &r->obstacle) != 0 ||
         job_versions_check_sinks(r->host.data_dir, plan_of(r),
                                  &(struct job_versions){.runs = r->from}, &r->obstacle) != 0)
         return;
-    if (r->report.unpublished)
-        (void)err_set(&r->obstacle, LEAT_EBUSY,
-                      "version %d has outputs to publish, or to match after a restore (%s)",
-                      r->from,
-                      old->state == HOSTED_RUNNING ? "see `leat outbox`" : "run it once more");
+    if (r->report.unpublished && runs && backlog_matching(old->db, plan_of(r)->job, matching))
+        (void)err_set(&r->obstacle, LEAT_EBUSY, "version %d %s", r->from, matching);
+    else if (r->report.unpublished)
+        (void)err_set(&r->obstacle, LEAT_EBUSY, "version %d has outputs to publish%s", r->from,
+                      runs ? " (see `leat outbox`)"
+                           : ", or to match after a restore (run it once more)");
     else
         r->obstacle.code =
             http_check_job(http, &r->wanted->http, hosted_job_face(old), &r->obstacle);

@@ -378,6 +378,21 @@ class OtherLosses(Case):
         until("all is published again", lambda: self.outputs() == [0, 1, 1])
         self.assertIn("topic out already has records of a job", self.server.trace())
 
+    def test_a_job_with_state_is_not_warned_of(self):
+        self.start()
+        self.send(1)
+        self.expect(1)
+        self.server.file("job.lua", TOTALS.replace("version = 1", "version = 2"))
+        self.leat("switch", "j")
+        self.server.settled("j")
+        self.assertNotIn("starts without state", self.server.trace())
+        self.server.terminate()
+        self.server.start().settled("j")
+        self.leat("rollback", "j")
+        self.send(2)
+        self.expect(1, 3)
+        self.assertNotIn("starts without state", self.server.trace())
+
     def test_a_deployed_job_is_missed_and_recovers(self):
         self.start()
         self.server.terminate()

@@ -2,13 +2,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """After a restore, one decision resumes every job, and only what it has announced is lost or
 repeated."""
+import fcntl
 import json
 import shutil
 import sqlite3
+import struct
 import sys
 import time
 import unittest
 from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -290,6 +293,89 @@ class OtherCauses(Service):
         self.write(LATER)
         self.assertEqual({name: len(see()) for name, see in self.observers().items()},
                          {"copy": 12, "books plain": 20, "books with_ids": 12, "books seen": 12})
+
+
+TIMEOUTS = """job "j" { version = 1, edition = 4 }
+local order = entity "order" { state = {}, evolve = function() end }
+order:command "place" { create = true, decide = function(c, s, ctx) ctx:event "Placed" end }
+order:command "expire" { decide = function(c, s, ctx) ctx:event "Expired" end }
+local due = order:events() :process {
+  on = function(e, ctx)
+    if e.type == "Placed" then ctx:deadline("pay", ctx.time + 100) else ctx:cancel "pay" end
+  end,
+  timer = function() return { command = "expire" } end }
+due :to "j.commands"
+from "in" { idle = "10m" } :to "out"
+"""
+
+
+class Deadlines(unittest.TestCase):
+    """A deadline fires after the backup. In the restored job, the resulting event cancels it."""
+
+    def restore(self, code: str, *args: str) -> Any:
+        self.server = Server("-t", "in=1", "-t", "out=1")
+        self.server.args.append(self.server.file("j.lua", code))
+        self.enterContext(self.server).settled("j")
+        backups = self.server.folder + "/backups"
+        self.expire("a")
+        self.command("backup", backups)
+        self.expire("b")
+        self.server.terminate()
+        return json.loads(self.command("restore", backups, "--job", "j", "--json", *args))["finish"]
+
+    def command(self, *args: str, code: int = 0) -> str:
+        done = leat(*args, "--data", self.server.data, code=code)
+        return " ".join((done.out + done.err).split())
+
+    def expire(self, order: str) -> None:
+        self.server.produce("j.commands", {"command": "place", "id": order}, key="id")
+        until(self.server.trace, lambda: (order, "Expired") in [
+            (e["id"], e["type"]) for e in self.server.consume("j.events")])
+        self.server.settled("j")
+
+    def switch(self, text: str, code: int = 0) -> str:
+        self.server.file("j.lua", text.replace("version = 1", "version = 2"))
+        return self.command("switch", "j", "--accept", code=code)
+
+    def expect_end_without_warning(self) -> None:
+        until(self.server.trace, lambda: "ended without 1 command" in self.server.trace())
+        self.switch(TIMEOUTS)
+        self.expire("c")
+        self.assertEqual([c["command"] for c in self.server.consume("j.commands")],
+                         ["place", "expire"] * 3)
+        self.assertNotIn("may repeat", self.server.trace())
+
+    def test_own_commands_are_not_waited_for(self) -> None:
+        self.assertIn(("j", "deadlines", "may-change"), effects(self.restore(TIMEOUTS, *ACCEPT)))
+        self.server.start()
+        self.expect_end_without_warning()
+
+    def test_the_same_with_a_manual_match(self) -> None:
+        self.restore(TIMEOUTS)
+        self.server.start().wait_job("j", lambda j: j["reason"] == "database-older")
+        self.command("outbox", "match", "j", "--reason", "a test")
+        self.expect_end_without_warning()
+
+    def test_other_records_are_waited_for_and_named(self) -> None:
+        text = TIMEOUTS + 'due :to "out"'
+        self.restore(text)
+        self.server.start().wait_job("j", lambda j: j["reason"] == "database-older")
+        self.command("outbox", "match", "j", "--reason", "a test")
+        self.server.wait_job("j", lambda j: j["reason"] == "repeats-left")
+        self.assertIn("j waits to produce 2 records again", self.command("outbox"))
+        self.assertIn("version 1 waits to produce 2 records again", self.switch(text, code=1))
+        self.command("restore", "--finish", *ACCEPT)
+        until(self.server.trace, lambda: "2 published records had no match" in self.server.trace())
+
+    def test_the_list_leaves_the_lock_to_a_starting_server(self) -> None:
+        self.restore(TIMEOUTS)
+        with ThreadPoolExecutor() as pool, open(self.server.data + "/LOCK", "r+b") as lock:
+            listing = pool.submit(self.command, "restore", "--finish", code=4)
+            free = struct.pack("hhqqi4x", fcntl.F_WRLCK, 0, 0, 0, 0)
+            while not listing.done():
+                holder = fcntl.fcntl(lock, fcntl.F_OFD_GETLK, free)
+                self.assertEqual(struct.unpack_from("h", holder)[0], fcntl.F_UNLCK)
+            self.assertIn("j, deadlines (may-change)", listing.result())
 
 
 class OnKafka(Service):
