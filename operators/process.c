@@ -629,6 +629,9 @@ static void process_tables(struct declaring *d)
 
     const struct fn_facts *facts = fn_facts(timer);
 
+    d->effects->timers_only_emit = !name_set_may_have(&facts->constants, BYTES_LIT("state")) &&
+                                   !fact_may(facts->uses_db) && !fn_calls_method(timer, "cancel") &&
+                                   !process_timers_set_timers(d->node);
     for (const struct fn_row *r = facts->rows; r < facts->rows + facts->n_rows; r++)
         if (fn_row_overwrites(r))
             declare_table(d, plan_table_find(d->plan, r->table), TABLE_ON_TIMER);

@@ -2,9 +2,43 @@
 //
 // Named integers that the engine and operators store in _leat_numbers.
 #include "projections/jobfile_internal.h"
+#include "projections/upgrade/differences.h"
+#include "projections/upgrade/version_pair_databases.h"
+#include "runtime/engine/output/divergence.h"
+#include "runtime/engine/pending_items.h"
+
+// Changes before the first record, and those of indexes and of commands, alter no stored result.
+static int find_divergence(struct db *db, int64_t *bits, struct err *e)
+{
+    static const struct {
+        enum divergence bit;
+        const char *sql;
+    } tests[] = {
+        {DIVERGED_CODE,
+         "SELECT count(*) FROM _leat_upgrades WHERE class <> 'in place' OR"
+         " (what LIKE '%operator' OR what LIKE '%table') AND text NOT LIKE 'index %' AND"
+         " why NOT IN ('" WHY_UNUSED "', '" WHY_COMMANDS "')"},
+        {DIVERGED_CARRY, "SELECT count(*) FROM _leat_meta WHERE name = '" PAIR_MIGRATED "'"},
+        {DIVERGED_MUTED, "SELECT count(*) FROM _leat_numbers WHERE value > 0 AND"
+                         " name GLOB '" MUTED_COUNT_NUMBER "*'"}};
+
+    *bits = 0;
+    for (size_t i = 0; i < ARRAY_LEN(tests); i++) {
+        int64_t n = 0;
+        int rc = db_query_int(db, tests[i].sql, &n, e);
+
+        if (rc < 0)
+            return rc;
+        *bits |= n > 0 ? tests[i].bit : 0;
+    }
+    return 1;
+}
 
 int number_get(struct store *store, const char *name, int64_t *v, struct err *e)
 {
+    if (strcmp(name, DIVERGENCE_OF_VERSION_NUMBER) == 0)
+        return find_divergence(jobfile_of(store)->db, v, e);
+
     struct db_stmt *s;
     int rc = jf_own(jobfile_of(store), JF_NUMBER_GET, &s, e);
 

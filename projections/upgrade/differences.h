@@ -28,6 +28,10 @@ enum upgrade_class { // ordered from the most harmless to the most costly
     UPGRADE_REBUILD,
 };
 
+// The reasons of changes in place that leave all results as they are. _leat_upgrades has them.
+#define WHY_UNUSED "nothing has been read yet"
+#define WHY_COMMANDS "earlier events are kept as they are"
+
 struct difference {
     enum upgrade_class class;
     bool from_now;    // this rebuild can be avoided with --from-now

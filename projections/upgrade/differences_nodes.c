@@ -211,7 +211,7 @@ static void changed_node(struct finding *f, const struct sketch_node *was, int i
     if (is_kind(is, "command")) {
         d.class = UPGRADE_IN_PLACE;
         d.text = "its commands have changed";
-        d.why = "earlier events are kept as they are";
+        d.why = WHY_COMMANDS;
     }
     if (d.class == UPGRADE_FROM_NOW)
         d.why = "earlier results are not recomputed";

@@ -15,6 +15,7 @@
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/input/input_ends.h"
 #include "runtime/engine/job_parts.h"
+#include "runtime/engine/output/divergence.h"
 
 // The most deadlines and rounds of one step, and the most bytes of its rounds' offsets.
 enum { STEP_DEADLINES_MAX = 10000, STEP_ROUND_BYTES_MAX = 4 << 20 };
@@ -222,8 +223,9 @@ static int fire_round(struct job *j, struct err *e)
             break;
         if (step_is_full(j))
             return 0;
-        d->n_fired++;
-        rc = fire_one(j, o, e);
+        rc = d->n_fired++ == 0 ? divergence_note_firing(j, e) : 0;
+        if (rc == 0)
+            rc = fire_one(j, o, e);
         if (rc != 0)
             return rc;
     }
@@ -238,6 +240,9 @@ static int begin_round(struct job *j, struct deadline_round round, struct err *e
     struct job_deadlines *d = j->deadlines;
 
     ASSERT(round.number > d->last_number);
+    int rc = d->last_number == 0 ? divergence_note_first_round(j, e) : 0;
+    if (rc != 0)
+        return rc;
     round.offsets = arena_copy(&d->step_arena, round.offsets);
     ARRAY_PUSH(d->rounds, d->n_rounds, d->cap_rounds, round);
     d->last_number = round.number;

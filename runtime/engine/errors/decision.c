@@ -14,6 +14,7 @@
 #include "runtime/engine/errors/parking.h"
 #include "runtime/engine/sinks/delivery_actions.h"
 #include "runtime/plan/entities/plan_entities.h"
+#include "runtime/engine/output/divergence.h"
 
 static int retry(struct store *s, struct parked_row *row, const struct decision *d, int64_t now,
                  struct arena *a, struct err *e)
@@ -63,6 +64,10 @@ static int apply(struct store *s, const struct decision *d, int64_t now, struct 
                        "fix the operator at which it failed, and retry it",
                        (long long)d->id);
     if (row.class == LEAT_ESINK && (rc = delivery_decide(s, &row, d, a, e)) != 0)
+        return rc;
+    if ((d->kind == DECISION_EDIT || d->kind == DECISION_SKIP) && row.class != LEAT_ESINK &&
+        !bytes_eq_str(row.entry, COMMANDS_ENTRY) &&
+        (rc = s->ops->number_put(s, DIVERGED_DEAD_LETTERS_NUMBER, 1, e)) != 0)
         return rc;
     switch (d->kind) {
     case DECISION_RETRY:

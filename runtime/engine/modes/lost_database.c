@@ -22,6 +22,7 @@
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
+#include "runtime/engine/output/divergence.h"
 
 #define STATE_NUMBER "lost:state"
 #define UNREAD_NUMBER "lost:unread"
@@ -29,6 +30,9 @@
 #define BY_ROW_NUMBER "lost:by-row"
 #define INCARNATION_HIGH_NUMBER "lost:incarnation-high"
 #define INCARNATION_LOW_NUMBER "lost:incarnation-low"
+// What surrounds the doubts in the reason of a stop.
+#define BEFORE_DOUBTS " without publishing again, but "
+#define AFTER_DOUBTS ". `leat outbox accept"
 
 enum { STATE_NONE, STATE_LOST, STATE_CONFIRMED, STATE_UNPLACED }; // these values are stored
 
@@ -113,6 +117,29 @@ static int commit_number(struct job *j, struct change change, int64_t *copy, str
 static int move_to(struct job *j, int64_t state, struct err *e)
 {
     return commit_number(j, (struct change){STATE_NUMBER, state}, &j->lost->state, e);
+}
+
+// The topics keep what the lost database has published, so its divergence remains.
+static int write_confirmed(void *arg, struct store *s, struct store_commit *c, struct err *e)
+{
+    const struct job *j = arg;
+    const struct published_position *p = &j->lost->position;
+    int64_t bits = (p->divergence & ~DIVERGED_MUTED) |
+                   (p->fingerprint != j->plan->fingerprint ? DIVERGED_CODE : 0);
+    int rc = s->ops->number_put(s, DIVERGED_EARLIER_NUMBER, bits, e);
+
+    (void)c;
+    return rc == 0 ? s->ops->number_put(s, STATE_NUMBER, STATE_CONFIRMED, e) : rc;
+}
+
+static int confirm(struct job *j, struct err *e)
+{
+    struct job_transaction t = {.now = j->now, .write = write_confirmed, .arg = j};
+    int rc = j->lost->state == STATE_CONFIRMED ? 0 : job_transact(j, &t, e);
+
+    if (rc == 0)
+        j->lost->state = STATE_CONFIRMED;
+    return rc;
 }
 
 static int load_numbers(struct job *j, struct err *e)
@@ -247,12 +274,14 @@ int lost_database_load(struct job *j, struct err *e)
     rc = j->store->ops->ruling_get(j->store, true, RULING_ALL_OUTPUTS, &r, e);
     if (rc >= 0 && j->lost->state == STATE_UNPLACED && (rc == 0 || r.kind != RULING_ACCEPT))
         return stop_unplaced(j, e);
+    bool is_matched = rc == 1 && r.kind != RULING_ACCEPT;
     if (rc == 1)
-        rc = move_to(j, r.kind == RULING_ACCEPT ? STATE_NONE : STATE_CONFIRMED, e);
+        rc = is_matched ? 0 : move_to(j, STATE_NONE, e);
     if (rc == 0 && j->lost->state == STATE_NONE && j->lost->is_in_mode)
         return err_set(e, LEAT_EAGAIN, "the job opens its inputs again");
-    return rc != 0 || j->lost->state == STATE_NONE || j->lost->is_in_mode ? rc
-                                                                          : load_position(j, e);
+    if (rc == 0 && j->lost->state != STATE_NONE && !j->lost->is_in_mode)
+        rc = load_position(j, e);
+    return rc == 0 && is_matched ? confirm(j, e) : rc;
 }
 
 struct uuid lost_database_incarnation(const struct job *j)
@@ -338,12 +367,39 @@ static bool has_other_code(const struct job *j)
     return j->lost->position.fingerprint != j->plan->fingerprint;
 }
 
+// Tests whether the job's results depend on more than one record at a time, or wait in a queue.
+static bool has_state(const struct plan *p)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (p->nodes[i].shape != 0)
+            return true;
+    return p->n_tables > 0 || plan_has_sinks(p);
+}
+
+static void add_history_doubts(const struct job *j, struct buf *out)
+{
+    int64_t bits = j->lost->position.divergence;
+    struct buf causes = BUF_EMPTY;
+
+    if (has_state(j->plan))
+        divergence_list(j->plan, bits, &causes);
+    if (causes.n > 0)
+        buf_printf(add_doubt(out), "state and tables may differ from what it has published%s (%s)",
+                   plan_has_sinks(j->plan) ? ", and queued deliveries may be lost" : "",
+                   buf_cstr(&causes));
+    if (bits & DIVERGED_MUTED)
+        buf_printf(add_doubt(out), "timers and windows that an earlier version has published "
+                                   "may repeat");
+    buf_deinit(&causes);
+}
+
 static void add_output_doubts(const struct job *j, struct buf *out)
 {
     const struct lost_database *x = j->lost;
 
     if (has_other_code(j))
         buf_printf(add_doubt(out), "its code has changed, so its topics keep the old results");
+    add_history_doubts(j, out);
     if (x->unread > 0)
         buf_printf(add_doubt(out), "up to %lld record%s that %s may repeat", COUNTED(x->unread),
                    x->by_row != 0 ? "are deleted or have no id" : "its topics have deleted");
@@ -357,19 +413,11 @@ static void add_output_doubts(const struct job *j, struct buf *out)
         buf_printf(add_doubt(out), "its last %lld record%s may repeat if others write its topics%s",
                    COUNTED(j->claim.repeats), x->by_row != 0 ? "" : " and timestamps change");
     if (plan_has_sinks(j->plan) && j->plan->version > 1)
-        buf_printf(add_doubt(out), "deliveries that earlier versions made differently get new ids");
+        buf_printf(add_doubt(out), "deliveries that earlier versions made differently get new ids, "
+                                   "or are lost if they were queued");
     if (x->position.parked > 0)
         buf_printf(add_doubt(out), "the outputs of %lld parked record%s may be lost",
                    COUNTED(x->position.parked));
-}
-
-// Tests whether the job's results depend on more than one record at a time, or wait in a queue.
-static bool has_state(const struct plan *p)
-{
-    for (int i = 0; i < p->n_nodes; i++)
-        if (p->nodes[i].shape != 0)
-            return true;
-    return p->n_tables > 0 || plan_has_sinks(p);
 }
 
 // Gives the mark of the outbox's row with this number, or zeroes if it has no such row.
@@ -459,14 +507,33 @@ static int add_input_doubt(const struct job *j, struct buf *out, struct err *e)
 
 static int stop_in_doubt(const struct job *j, struct buf *doubts, struct err *e)
 {
-    int rc = err_set_tagged(e, LEAT_ESTOPPED, ERR_TAG_DATABASE_OLDER,
-                            "the job database is lost. `leat outbox match %s` recomputes it "
-                            "without publishing again, but %.280s. `leat outbox accept %s` "
-                            "publishes everything again",
-                            j->plan->job, buf_cstr(doubts), j->plan->job);
+    static const char format[] =
+        "the job database is lost. `leat outbox match %s` recomputes it" BEFORE_DOUBTS
+        "%.*s%s" AFTER_DOUBTS " %s` publishes everything again";
+    static const char more[] = "... (the log has all)";
+    const char *job = j->plan->job;
+    int room = (int)max_i64(ERR_TEXT_MAX - (int64_t)(sizeof format + 2 * strlen(job)), sizeof more);
+    bool is_cut = doubts->n > (size_t)room;
+
+    if (is_cut)
+        trace_job(TRACE_WARN, plan_instance(j->plan), "if its lost database is recomputed, %s",
+                  buf_cstr(doubts));
+    int rc = err_set_tagged(e, LEAT_ESTOPPED, ERR_TAG_DATABASE_OLDER, format, job,
+                            is_cut ? room - (int)strlen(more) : room, buf_cstr(doubts),
+                            is_cut ? more : "", job);
 
     buf_deinit(doubts);
     return rc;
+}
+
+struct bytes lost_database_doubts(const char *why)
+{
+    const char *start = strstr(why, BEFORE_DOUBTS), *end = strstr(why, AFTER_DOUBTS);
+
+    if (start == NULL || end == NULL || end < start)
+        return BYTES_NULL;
+    start += strlen(BEFORE_DOUBTS);
+    return bytes_of(start, (size_t)(end - start));
 }
 
 int lost_database_found(struct job *j, const struct publisher_claim *topics, int64_t unread,

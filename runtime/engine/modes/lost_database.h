@@ -8,7 +8,7 @@
 //   state      event                                       action                        next
 //   NONE       the database is new, and a position exists  take over the identity        LOST
 //   LOST       the topics have nothing of the job                                        NONE
-//   LOST       the outputs or inputs raise a doubt         stop, and list the doubts     LOST
+//   LOST       outputs, inputs or history raise a doubt    stop, and list the doubts     LOST
 //   LOST       `leat outbox match`                                                       CONFIRMED
 //   NONE       it is new, and the position is of no use    stop                          UNPLACED
 //   not NONE   `leat outbox accept`                        publish everything from here  NONE
@@ -58,6 +58,8 @@ int lost_database_found(struct job *j, const struct publisher_claim *topics, int
 void lost_database_begin(struct job *j);
 // Stops the job if there is a doubt. Call it after the inputs have been opened.
 int lost_database_check(struct job *j, struct err *e) LEAT_CHECKED;
+// Returns the doubts in the reason of such a stop, or BYTES_NULL for another reason.
+struct bytes lost_database_doubts(const char *why);
 
 // Tests whether the job has reached a published position since it was opened.
 bool lost_database_has_recovered(const struct job *j);

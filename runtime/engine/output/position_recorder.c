@@ -11,6 +11,7 @@
 #include "runtime/engine/output/published_position.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/engine/output/divergence.h"
 
 enum { INTERVAL_MS = 5000, RETRY_MS = 500 };
 
@@ -72,8 +73,10 @@ static int take_note(struct job *j, struct err *e)
         rc = s->ops->park_keys(s, count_parked, &p->parked, e);
     if (rc == 0) // a round's number is its clock, unless the clock was set back
         rc = s->ops->number_get(s, DEADLINE_ROUND_NUMBER, &p->deadline_clock, e);
+    p->deadline_clock = min_i64(p->deadline_clock, j->now);
+    if (rc >= 0)
+        rc = divergence_read(j, p->deadline_clock, &p->divergence, e);
     if (rc >= 0) {
-        p->deadline_clock = min_i64(p->deadline_clock, j->now);
         add_counts(j, &c);
         published_position_encode(p, &j->recorder.note);
         j->recorder.note_row = j->relay.seen_last;
@@ -85,11 +88,11 @@ static int take_note(struct job *j, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
-static void store_note(struct job *j)
+static int put_position(struct job *j, const struct buf *encoded)
 {
     struct position_recorder *r = &j->recorder;
     struct err e = {0};
-    int rc = j->config.positions->put(j->config.positions, buf_bytes(&r->note), &e);
+    int rc = j->config.positions->put(j->config.positions, buf_bytes(encoded), &e);
 
     if (rc != 0 && !r->has_warned)
         trace_job(TRACE_WARN, plan_instance(j->plan),
@@ -97,10 +100,42 @@ static void store_note(struct job *j)
                   "database is lost: %s",
                   e.text);
     r->has_warned = rc != 0;
-    if (rc != 0)
+    return rc;
+}
+
+static void store_note(struct job *j)
+{
+    struct position_recorder *r = &j->recorder;
+
+    if (put_position(j, &r->note) != 0)
         return;
     r->is_missing = false;
     buf_clear(&r->note);
+}
+
+// Adds the job's divergence to the stored position, which need not wait for any outputs.
+static void amend(struct job *j)
+{
+    struct position_recorder *r = &j->recorder;
+    struct published_position p = {0};
+    struct buf encoded = BUF_EMPTY;
+    struct err e = {0};
+    int64_t bits = 0;
+    int rc = 0;
+
+    if (published_position_load(&p, j->config.positions, &e) == 0 &&
+        p.producer_id == j->store->producer_id)
+        rc = divergence_read(j, p.deadline_clock, &bits, &e);
+    if (rc == 0 && (bits & ~p.divergence) != 0) {
+        p.divergence |= bits;
+        published_position_encode(&p, &encoded);
+        rc = put_position(j, &encoded);
+    }
+    r->may_lack_firing = false;
+    r->divergence = rc == 0 ? p.divergence : 0;
+    r->commits = rc == 0 ? j->commits : -1;
+    buf_deinit(&encoded);
+    published_position_deinit(&p);
 }
 
 static bool may_record(const struct job *j)
@@ -143,6 +178,20 @@ static void record(struct job *j)
     if (j->recorder.note.n == 0 && j->sealed.stage == STAGE_NONE && is_outdated(j) &&
         is_settled(j) && take_note(j, &(struct err){0}) == 0 && is_note_published(j))
         store_note(j);
+    if (j->sealed.stage == STAGE_NONE)
+        amend(j);
+}
+
+static void record_firing(struct job *j)
+{
+    const struct position_recorder *r = &j->recorder;
+
+    if (!r->may_lack_firing || !r->has_racing_deadlines || (r->divergence & DIVERGED_DEADLINES) ||
+        is_resting(j))
+        return;
+    job_confirm(j);
+    if (j->sealed.stage == STAGE_NONE)
+        amend(j);
 }
 
 void position_recorder_start(struct job *j)
@@ -153,19 +202,24 @@ void position_recorder_start(struct job *j)
     if (j->config.positions == NULL || j->mode.arg != NULL || r->has_started)
         return;
     r->has_started = true;
+    r->has_racing_deadlines = divergence_by_deadlines_is_possible(j->plan);
     r->is_missing = published_position_load(&stored, j->config.positions, &(struct err){0}) != 0 ||
                     stored.producer_id != j->store->producer_id ||
                     stored.fingerprint != j->plan->fingerprint;
     published_position_deinit(&stored);
     if (r->is_missing && may_record(j) && take_note(j, &(struct err){0}) == 0)
         store_note(j);
+    if (may_record(j))
+        amend(j);
 }
 
 int64_t position_recorder_turn(struct job *j)
 {
     struct position_recorder *r = &j->recorder;
 
-    if (!may_record(j) || (r->note.n == 0 && !is_outdated(j))) {
+    if (may_record(j))
+        record_firing(j);
+    if (!may_record(j) || (r->note.n == 0 && !is_outdated(j) && r->commits == j->commits)) {
         r->due = 0;
         return INT64_MAX;
     }

@@ -9,7 +9,9 @@
 //   outdated  the timer is due, and the job is settled     note the last commit         noted
 //   noted     the outputs of that commit are durable       store the note               current
 //   any       the job closes                               both at once, if possible
+//   any       the job diverges (divergence.h)              amend the stored position    the same
 //
+// A position is amended in the turn in which a deadline fires, and otherwise by the timer.
 // A position may be old: the broker counts the producer's records, so the later ones can be found.
 // A job therefore continues if it cannot store one. Without outputs it need not store any.
 #ifndef LEAT_ENGINE_OUTPUT_POSITION_RECORDER_H
@@ -22,11 +24,15 @@ struct job;
 // Initialize it to zero.
 struct position_recorder {
     bool has_started, has_warned;
-    bool is_missing;     // the stored position is of another producer or of other code
-    int64_t records_out; // the job's count of outputs at the last note
-    int64_t due;         // when the timer is due, by job.ran; 0: it is not set
-    struct buf note;     // an encoded position that waits for its outputs, or empty
-    int64_t note_row;    // the id of the last outbox row of that position
+    bool is_missing;           // the stored position is of another producer or of other code
+    bool has_racing_deadlines; // see divergence_by_deadlines_is_possible
+    bool may_lack_firing;      // deadlines may have fired after the stored position
+    int64_t divergence;        // that of the stored position, as of the last amendment
+    int64_t commits;           // the job's count of commits at that time
+    int64_t records_out;       // the job's count of outputs at the last note
+    int64_t due;               // when the timer is due, by job.ran; 0: it is not set
+    struct buf note;           // an encoded position that waits for its outputs, or empty
+    int64_t note_row;          // the id of the last outbox row of that position
 };
 
 // Call it when the job has become ready, before it publishes anything.

@@ -50,6 +50,7 @@ void published_position_encode(const struct published_position *p, struct buf *o
         put_int(out, p->offsets[i].mark.offset);
         put_int(out, p->offsets[i].mark.sign);
     }
+    put_int(out, p->divergence);
     buf_append_be64(out, bytes_hash(buf_bytes(out), 0));
 }
 
@@ -135,6 +136,8 @@ static void take_position(struct reader *r, struct published_position *p)
         p->offsets[i].mark.offset = take_int(r);
         p->offsets[i].mark.sign = take_int(r);
     }
+    if (r->rest.n > 0)
+        p->divergence = take_int(r);
 }
 
 static int decode(struct published_position *p, struct bytes encoded, struct err *e)

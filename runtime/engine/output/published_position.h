@@ -18,6 +18,7 @@ struct published_position {
     int64_t now;            // the job's clock
     int64_t deadline_clock; // the time up to which deadlines have fired; 0: none has
     int64_t parked;         // parked records other than commands, whose outputs are not published
+    int64_t divergence;     // a mask of enum divergence
     struct store_offset *offsets;
     struct publisher_mark *counts; // each with `made` as its count, and without a topic name
     size_t n_offsets, n_counts;

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "runtime/base/datetime.h"
+#include "runtime/engine/output/divergence.h"
 
 static void note_last(struct run *r, const struct run_sample *x, const struct event *ev)
 {
@@ -74,10 +75,15 @@ static int write_sample(struct run *r, const struct run_sample *x, struct err *e
 
 int run_trim(struct run *r, struct err *e)
 {
+    bool is_by_clock = false;
     int rc = 0;
 
-    for (size_t i = 0; i < r->n_samples && rc == 0; i++)
+    for (size_t i = 0; i < r->n_samples && rc == 0; i++) {
         rc = write_sample(r, &r->samples[i], e);
+        is_by_clock = is_by_clock || r->samples[i].clock_at != WATERMARK_NONE;
+    }
+    if (rc == 0 && is_by_clock)
+        rc = r->store->ops->number_put(r->store, DIVERGED_LATE_NUMBER, 1, e);
     r->n_samples = 0;
     r->sample_bytes.n = 0;
     return rc;

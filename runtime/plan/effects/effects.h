@@ -113,6 +113,7 @@ struct node_effects {
     enum key_ties ties;         // at the next nodes, from a temporal join on
     uint16_t *tables;           // the enum table_mode bits of each of plan.tables
     int n_tables;
+    bool timers_only_emit; // the function that its timers call uses no state, tables or timers
     struct field_use *uses;
     struct field_write *writes;
     size_t n_uses, n_writes;

@@ -343,6 +343,99 @@ class Doubts(Case):
         self.expect_doubt("up to 1 record that its topics have deleted may repeat")
 
 
+class History(Case):
+    def expect_cause(self, text, kill=False):
+        self.lose(kill)
+        self.server.start()
+        self.expect_doubt(text)
+
+    def test_a_record_after_a_deadline(self):
+        self.start(DEADLINES.replace("return {", "ctx.state.is_due = true; return {"))
+        self.send(1)
+        self.expect(1)
+        self.send(3600000)
+        self.server.settled("j")
+        self.expect_cause("may differ from what it has published (fired deadlines)")
+        self.assertIn("(may-lose): The database is recomputed without publishing again, but state",
+                      " ".join(self.leat("restore", "--finish", code=4).split()))
+        self.leat("restore", "--finish", "--accept", "--reason", "test")
+        self.send(2, key="b")
+        self.expect(1, 2)
+
+    def test_a_deadline_whose_delivery_is_queued_at_a_kill(self):
+        receiver = self.enterContext(Receiver(lambda _: 503))
+        self.start(DEADLINES.replace(':to "out"', ':http "crm"'),
+                   settings=f'return {{ sinks = {{ crm = {{ http = "{receiver.url}" }} }} }}')
+        self.server.settled("j")
+        file = Path(self.server.data, "published/j")
+        first = file.read_bytes()
+        self.send(1)
+        until("the position is amended", lambda: file.read_bytes() != first)
+        self.expect_cause("queued deliveries may be lost (fired deadlines)", kill=True)
+
+    def test_a_deadline_that_only_emits_raises_no_doubt(self):
+        self.start(DEADLINES.replace("total = ctx.state.n", "total = #ctx.key"))
+        for totals in (1,), (1, 2):
+            self.send(1, key="k" * len(totals))
+            self.expect(*totals)
+        self.lose()
+        self.server.start()
+        self.send(1, key="kkk")
+        self.expect(1, 2, 3)
+
+    def test_a_change_in_place_is_remembered_after_a_recovery(self):
+        self.start()
+        self.send(1)
+        self.expect(1)
+        self.server.file("job.lua", TOTALS.replace("v.n\n", "v.n * 2\n"))
+        self.leat("reload", "j", "--from-now")
+        self.expect_cause("(changes in place)")
+        self.leat("outbox", "match", "j", "--reason", "test")
+        self.send(1)
+        self.expect(1, 4)
+        self.expect_cause("(changes in place)")
+
+    def test_a_new_query_raises_no_doubt(self):
+        self.start(AMOUNTS)
+        self.send(1)
+        self.expect(1)
+        self.server.file("job.lua", AMOUNTS + 'query "one" { sql = "select 1 as n" }')
+        self.leat("reload", "j")
+        self.lose()
+        self.server.start()
+        self.send(2)
+        self.expect(1, 3)
+
+    def test_a_muted_deadline(self):
+        self.start(DEADLINES)
+        self.send(1)
+        self.expect(1)
+        self.server.file("job.lua", DEADLINES.replace("version = 1", "version = 2")
+                         .replace("+ v.n", "+ 3600000"))
+        self.leat("switch", "j", "--accept")
+        self.server.settled("j")
+        self.expect_cause("timers and windows that an earlier version has published may repeat")
+
+    def test_carried_state_and_a_skipped_record(self):
+        self.start()
+        self.send(0, key="b")
+        self.send(1)
+        self.expect(1)
+        self.server.file("job.lua", TOTALS.replace("version = 1",
+                                                   "version = 2, rebuild = { carry = true }"))
+        self.leat("switch", "j", "--accept")
+        self.leat("dlq", "skip", "j", "1", "--reason", "test")
+        self.expect_cause("(carried state, skipped or edited records)")
+
+    def test_a_late_record_and_the_clock(self):
+        self.start(WINDOWS.replace(":by", ':where "$now > 0" :by'))
+        self.send(1)
+        self.expect(1)
+        self.server.leat("produce", "in", "--time", "-1h", stdin='{"k":"a","n":2}\n')
+        self.server.settled("j")
+        self.expect_cause("(late records, its use of the clock)")
+
+
 class OtherLosses(Case):
     def test_another_number_of_shards(self):
         self.start(TOTALS.replace('"in"', '"in" { key = "k" }'), partitions=2)

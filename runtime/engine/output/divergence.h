@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The reasons why a job's state may differ from what its present code computes from its inputs.
+// The published position carries them, since they are lost with the job database.
+#ifndef LEAT_ENGINE_OUTPUT_DIVERGENCE_H
+#define LEAT_ENGINE_OUTPUT_DIVERGENCE_H
+
+#include "runtime/base/buf.h"
+#include "runtime/base/err.h"
+
+struct job;
+struct plan;
+
+enum divergence {               // these values are stored
+    DIVERGED_DEADLINES = 1,     // deadlines have fired between records
+    DIVERGED_CODE = 2,          // the code was changed in place
+    DIVERGED_CARRY = 4,         // state was migrated from another version
+    DIVERGED_MUTED = 8,         // an earlier version has published items that are still pending
+    DIVERGED_DEAD_LETTERS = 16, // parked records were skipped or edited
+    DIVERGED_LATE = 32,         // records were late because of the clock or of other partitions
+    DIVERGED_RESUMED = 64,      // an input was resumed past some records
+};
+
+// The store computes this number: the bits CODE, CARRY and MUTED, from its other tables.
+#define DIVERGENCE_OF_VERSION_NUMBER "(divergence)"
+// Names in _leat_numbers: two flags, and the bits that a lost database has left to this one.
+#define DIVERGED_DEAD_LETTERS_NUMBER "diverged:dead-letters"
+#define DIVERGED_LATE_NUMBER "diverged:late"
+#define DIVERGED_EARLIER_NUMBER "diverged:earlier"
+
+// Tests whether it matters to state, tables or sinks between which records the deadlines fire.
+bool divergence_by_deadlines_is_possible(const struct plan *p);
+// Call these in a step: before the job's first round of deadlines, and when deadlines fire.
+int divergence_note_first_round(struct job *j, struct err *e) LEAT_CHECKED;
+int divergence_note_firing(struct job *j, struct err *e) LEAT_CHECKED;
+// Gives the bits of the last commit, between steps, for a position with that `deadline_clock`.
+int divergence_read(struct job *j, int64_t deadline_clock, int64_t *bits,
+                    struct err *e) LEAT_CHECKED;
+// Appends a list of what can make the recomputed state, tables and deliveries differ: the reasons
+// in `bits` other than MUTED, and the plan's uses of the clock. It may be empty.
+void divergence_list(const struct plan *p, int64_t bits, struct buf *out);
+
+#endif
