@@ -93,6 +93,7 @@ void divergence_list(const struct plan *p, int64_t bits, struct buf *out)
                   {(bits & DIVERGED_DEAD_LETTERS) != 0, "skipped or edited records"},
                   {(bits & DIVERGED_LATE) != 0, "late records"},
                   {(bits & DIVERGED_RESUMED) != 0, "a resumed input"},
+                  {(bits & DIVERGED_SET_BACK) != 0, "a set-back of its time"},
                   {keeps_results_of_clock(p), "its use of the clock"}};
 
     for (size_t i = 0; i < ARRAY_LEN(causes); i++)
@@ -131,16 +132,14 @@ int divergence_note_firing(struct job *j, struct err *e)
 int divergence_read(struct job *j, int64_t deadline_clock, int64_t *bits, struct err *e)
 {
     int64_t version = 0, earlier = 0, decided = 0, late = 0, by_clock = 0, round = 0, first = -1;
+    int64_t set_back = 0;
     const struct {
         const char *name;
         int64_t *value;
-    } numbers[] = {{DIVERGENCE_OF_VERSION_NUMBER, &version},
-                   {DIVERGED_EARLIER_NUMBER, &earlier},
-                   {DIVERGED_DEAD_LETTERS_NUMBER, &decided},
-                   {"late", &late},
-                   {DIVERGED_LATE_NUMBER, &by_clock},
-                   {DEADLINE_ROUND_NUMBER, &round},
-                   {FIRST_FIRING_NUMBER, &first}};
+    } numbers[] = {{DIVERGENCE_OF_VERSION_NUMBER, &version}, {DIVERGED_EARLIER_NUMBER, &earlier},
+                   {DIVERGED_DEAD_LETTERS_NUMBER, &decided}, {"late", &late},
+                   {DIVERGED_LATE_NUMBER, &by_clock},        {DEADLINE_ROUND_NUMBER, &round},
+                   {DEADLINE_SET_BACK_NUMBER, &set_back},    {FIRST_FIRING_NUMBER, &first}};
 
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         if (j->store->ops->number_get(j->store, numbers[i].name, numbers[i].value, e) < 0)
@@ -152,5 +151,6 @@ int divergence_read(struct job *j, int64_t deadline_clock, int64_t *bits, struct
     *bits |= decided != 0 ? DIVERGED_DEAD_LETTERS : 0;
     *bits |= by_clock != 0 || (late > 0 && j->in.n_parts > 1) ? DIVERGED_LATE : 0;
     *bits |= j->passed_over > 0 ? DIVERGED_RESUMED : 0;
+    *bits |= set_back > 0 ? DIVERGED_SET_BACK : 0;
     return 0;
 }

@@ -19,6 +19,7 @@ enum divergence {               // these values are stored
     DIVERGED_DEAD_LETTERS = 16, // parked records were skipped or edited
     DIVERGED_LATE = 32,         // records were late because of the clock or of other partitions
     DIVERGED_RESUMED = 64,      // an input was resumed past some records
+    DIVERGED_SET_BACK = 128,    // the job's time was set back
 };
 
 // The store computes this number: the bits CODE, CARRY and MUTED, from its other tables.
