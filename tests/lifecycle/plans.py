@@ -142,6 +142,7 @@ def failure_of(life: Life, violation: Violation, begun: int, options) -> Failure
             jobs = [(j["job"], j["state"], j["why"]) for j in status["jobs"]]
             life.note(f"{m} reports the problems {problems}, and the jobs {jobs}")
     if options.keep:
+        Path(options.keep).mkdir(parents=True, exist_ok=True)
         kept = tempfile.mkdtemp(prefix="life-", dir=options.keep)
         for m in life.hosting.machines:
             m.kill()

@@ -30,9 +30,6 @@
 #define BY_ROW_NUMBER "lost:by-row"
 #define INCARNATION_HIGH_NUMBER "lost:incarnation-high"
 #define INCARNATION_LOW_NUMBER "lost:incarnation-low"
-// What surrounds the doubts in the reason of a stop.
-#define BEFORE_DOUBTS " without publishing again, but "
-#define AFTER_DOUBTS ". `leat outbox accept"
 
 enum { STATE_NONE, STATE_LOST, STATE_CONFIRMED, STATE_UNPLACED }; // these values are stored
 
@@ -512,8 +509,8 @@ static int add_input_doubt(const struct job *j, struct buf *out, struct err *e)
 static int stop_in_doubt(const struct job *j, struct buf *doubts, struct err *e)
 {
     static const char format[] =
-        "the job database is lost. `leat outbox match %s` recomputes it" BEFORE_DOUBTS
-        "%.*s%s" AFTER_DOUBTS " %s` publishes everything again";
+        "the job database is lost. `leat outbox match %s` recomputes it without publishing again, "
+        "but %.*s%s. `leat outbox accept %s` publishes everything again";
     static const char more[] = "... (the log has all)";
     const char *job = j->plan->job;
     int room = (int)max_i64(ERR_TEXT_MAX - (int64_t)(sizeof format + 2 * strlen(job)), sizeof more);
@@ -528,16 +525,6 @@ static int stop_in_doubt(const struct job *j, struct buf *doubts, struct err *e)
 
     buf_deinit(doubts);
     return rc;
-}
-
-struct bytes lost_database_doubts(const char *why)
-{
-    const char *start = strstr(why, BEFORE_DOUBTS), *end = strstr(why, AFTER_DOUBTS);
-
-    if (start == NULL || end == NULL || end < start)
-        return BYTES_NULL;
-    start += strlen(BEFORE_DOUBTS);
-    return bytes_of(start, (size_t)(end - start));
 }
 
 int lost_database_found(struct job *j, const struct publisher_claim *topics, int64_t unread,

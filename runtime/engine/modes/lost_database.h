@@ -58,8 +58,6 @@ int lost_database_found(struct job *j, const struct publisher_claim *topics, int
 void lost_database_begin(struct job *j);
 // Stops the job if there is a doubt. Call it after the inputs have been opened.
 int lost_database_check(struct job *j, struct err *e) LEAT_CHECKED;
-// Returns the doubts in the reason of such a stop, or BYTES_NULL for another reason.
-struct bytes lost_database_doubts(const char *why);
 
 // Tests whether the job has reached a published position since it was opened.
 bool lost_database_has_recovered(const struct job *j);

@@ -5,7 +5,6 @@
 #include "runtime/base/minmax.h"
 #include "runtime/engine/deadlines/deadline_history.h"
 #include "runtime/engine/job_parts.h"
-#include "runtime/expr/expr.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/fn_facts.h"
@@ -55,26 +54,13 @@ bool divergence_by_deadlines_is_possible(const struct plan *p)
     return false;
 }
 
-static void find_clock_in_function(void *found, const struct fn_facts *facts)
-{
-    if (name_set_may_have(&facts->constants, BYTES_LIT("now"))) // it may be ctx.now
-        *(bool *)found = true;
-}
-
-static int find_clock_in_expression(void *arg, struct plan_expr *x)
-{
-    (void)arg;
-    return x->compiled != NULL && expr_reads_clock(x->compiled);
-}
-
 // Commands are not decided again, so their clock does not count.
 static bool keeps_results_of_clock(const struct plan *p)
 {
     for (int i = 0; i < p->n_nodes; i++) {
         struct plan_node *n = &p->nodes[i];
-        bool found = n->kind == NODE_EVERY || plan_node_exprs(n, find_clock_in_expression, NULL);
+        bool found = n->kind == NODE_EVERY || fn_facts_may_read_clock(n);
 
-        fn_facts_of_node(n, find_clock_in_function, &found);
         if (found && i != plan_commands_node(p) &&
             (keeps_results(p, n) || feeds_kept_results(p, i)))
             return true;

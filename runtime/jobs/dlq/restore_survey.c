@@ -14,7 +14,6 @@
 #include "runtime/datadir/job_path.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/errors/restore_decision.h"
-#include "runtime/engine/modes/lost_database.h"
 #include "runtime/engine/output/republish.h"
 #include "runtime/jobs/hosted_job.h"
 #include "runtime/plan/entities/plan_entities.h"
@@ -95,16 +94,13 @@ static void add_decision(struct walk *w, enum ruling_kind kind, const char *name
 static void describe_lost(const struct walk *w, struct step *step)
 {
     const char *why = w->s->status->why;
-    struct bytes doubts = lost_database_doubts(why);
 
     step->action = w->job.lacks_position ? "accept" : "match";
     step->effect = w->job.lacks_position ? EFFECT_REPEATS : EFFECT_MAY_LOSE;
     const char *action = w->job.lacks_position
                              ? "All results are published again"
                              : "The database is recomputed without publishing again";
-    if (doubts.n > 0)
-        step->message = arena_printf(w->arena, "%s, but %.*s", action, BYTES_FMT(doubts));
-    else if (why[0] != 0)
+    if (why[0] != 0)
         step->message = arena_printf(w->arena, "%s. The job reports: %s", action, why);
     else
         step->message = arena_printf(
