@@ -356,8 +356,8 @@ class History(Case):
         self.send(3600000)
         self.server.settled("j")
         self.expect_cause("may differ from what it has published (fired deadlines)")
-        self.assertIn("(may-lose): The database is recomputed without publishing again, but state",
-                      " ".join(self.leat("restore", "--finish", code=4).split()))
+        self.assertRegex(" ".join(self.leat("restore", "--finish", code=4).split()),
+                         r"\(may-lose\): The database is recomputed .* \(fired deadlines\)")
         self.leat("restore", "--finish", "--accept", "--reason", "test")
         self.send(2, key="b")
         self.expect(1, 2)
