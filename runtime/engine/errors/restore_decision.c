@@ -243,8 +243,10 @@ static int end_matching(struct job *j, int64_t left, int64_t *wait_ms, struct er
     if (rc < 0)
         return rc;
     bool is_complete = left <= own && !may_send_later(j);
-    if (!is_complete && !(x->flags & RESTORE_ACCEPTED))
+    if (!is_complete && !(x->flags & RESTORE_ACCEPTED)) {
+        x->idle_since = 0;
         return 0;
+    }
     x->idle_since = x->idle_since != 0 ? x->idle_since : j->ran;
     int64_t due_ms = x->idle_since + match_grace_ms(j) - j->ran;
     *wait_ms = min_i64(*wait_ms, max_i64(due_ms, 0));
