@@ -491,6 +491,8 @@ static void append_restored(const struct restore *r, struct buf *out)
                     r->access.n_acls, r->access.n_acls == 1 ? "ACL" : "ACLs");
     if (r->replaced != NULL)
         wrap_append(out, stdout, 0, "Its previous files are in %s.", r->replaced);
+    if (r->paused_sinks > 0)
+        wrap_append(out, stdout, 0, "HTTP sinks are paused until the restore is finished.");
     if (r->job == NULL && manifest_file(r->manifest, DATADIR_META) != NULL)
         wrap_append(out, stdout, 0,
                     "The records that were written to topics after the backup are lost. Start the "
