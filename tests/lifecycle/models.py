@@ -58,6 +58,7 @@ class Service:
     webhook: tuple[str, str]  # a job, and the path that it calls in every round
     edits: dict[str, Edit]
     logs: dict[str, str]  # for each job, the topics and PostgreSQL tables that it appends to
+    readers: dict[str, list[str]] = {}  # for a job, the other jobs that read its events
 
     def __init__(self, life, rng: random.Random):
         self.life, self.rng, self.round = life, rng, 0
@@ -209,6 +210,7 @@ class Shop(Service):
     EARLY_REVIEWS = (("elm", 1), ("yew", 2), ("yew", 5))
     LONG_TIMEOUT_S = 55 * DAY_S
     logs = {"orders": "order_log", "reviews": "reviews.published"}
+    readers = {"orders": ["billing"]}
     edits = {
         "longer-timeout": Edit(
             "billing",

@@ -4,7 +4,7 @@
 import json
 import re
 import shutil
-from collections import Counter
+from collections import Counter, defaultdict
 from contextlib import contextmanager, suppress
 from functools import partial
 from itertools import count
@@ -17,6 +17,7 @@ from tests.support.server import Result
 
 # Advice that has been followed this often in one episode does not work.
 TRIES_MAX = 3
+MINUTE_MS = 60_000
 # The words by which leat announces that a job's topics may get records a second time.
 # The services' records keep their timestamps, so a warning about those does not apply.
 REPEATS = (
@@ -35,6 +36,7 @@ class Operator:
         self.trusts_clocks = False
         self.fault = None  # of a machine, which interrupts commands
         self.decisions: dict[tuple, dict] = {}  # about parked records, by job and position
+        self.clock_errors: dict[str, list[int]] = defaultdict(list)  # in ms, by misdated job
 
     def work(self, reads_status: bool) -> bool:
         """Attends to every machine. Returns whether it has done something."""
@@ -139,17 +141,30 @@ class Operator:
                 self.reconcile(m, {"job": job["job"], "sentence": job["why"]})
 
     def set_time_back(self, m: Machine, job: str):
-        """Follows the runbook. The services' timeouts are far shorter than 10 minutes."""
+        """Follows the runbook. The services' longest timeout is 90 days."""
         self.admit_future_records(m)
+        self.correct_readers(m, job)
         if not self.may_try(m, f"set the time of {job} back"):
             return
         accept = ["--accept"] if "--accept" in m.admin("time", job) else []
         try:
-            m.admin("time", "set-back", job, "--move", "10m", *accept, "--reason", "a wrong clock")
+            m.admin("time", "set-back", job, "--move", "90d", *accept, "--reason", "a wrong clock")
         except Unavailable as refusal:
             if "leat nodes raise" in str(refusal):
                 m.admin("nodes", "raise")
             raise
+
+    def correct_readers(self, m: Machine, job: str):
+        """Lets the jobs that read a job's events subtract the error of the clock from them."""
+        service, known = self.life.service, self.clock_errors[job]
+        if job not in service.readers:
+            return
+        error_ms = json.loads(m.admin("time", job, "--json"))["ahead_ms"]
+        if error_ms and all(abs(error_ms - ms) > 10 * MINUTE_MS for ms in known):
+            known.append(error_ms)
+            for reader in service.readers[job]:
+                self.reload(reader, service.versions[reader], "file")
+                self.command(m, "dlq", "retry", reader, "--class", "ahead")
 
     def admit_future_records(self, m: Machine):
         advice = r"(message\.timestamp\.after\.max\.ms) of topic ([\w.-]+)"
@@ -177,7 +192,12 @@ class Operator:
 
     def text_of(self, job: str, version: Version) -> str:
         service = self.life.service
-        return version.text((service.folder / f"{job}.lua").read_text(), service.edits)
+        text = version.text((service.folder / f"{job}.lua").read_text(), service.edits)
+        for writer, errors in self.clock_errors.items():
+            if errors:
+                source = f'from "{writer}.events"'
+                text = text.replace(source, f'{source} {{ time = "{corrected_time(errors)}" }}')
+        return text
 
     def save(self, job: str, version: Version):
         """Writes a job's file on every node."""
@@ -309,6 +329,15 @@ class Operator:
         if any(j.name == job and "webhook" in j.features for j in self.life.service.jobs):
             words = ("outbox", "resume", job, "--reason", "restored")
             self.life.wait("advice", lambda: self.life.choose("leader").admin(*words))
+
+
+def corrected_time(errors_ms: list[int]) -> str:
+    """Returns the runbook's expression, with a case for each error of the clock."""
+    expression, smaller_ms = "$time", 0
+    for ms in sorted(errors_ms):
+        expression = f"$time > $now + {smaller_ms + MINUTE_MS} and $time - {ms} or {expression}"
+        smaller_ms = ms
+    return expression
 
 
 def is_named(m: Machine, message: str) -> bool:
