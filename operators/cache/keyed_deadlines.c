@@ -188,12 +188,13 @@ static int shift_key(struct keyed *k, const struct keyblock *key, struct deadlin
     if (rc < 0)
         return rc;
     for (struct keyed_timer *t = b.timers; t < b.timers + b.n_timers; t++) {
-        if (!t->deadline || t->at < plan->from)
+        // An earlier misdated record has set one before `from`, but nearer to it than to the clock.
+        if (!t->deadline || t->at < plan->from - (plan->from - plan->clock) / 2)
             continue;
         shift->n_found++;
-        shift->first = min_i64(shift->first, t->at);
-        shift->last = max_i64(shift->last, t->at);
-        if (t->at - plan->from > plan->within_ms)
+        shift->first = min_i64(shift->first, max_i64(t->at, plan->from));
+        shift->last = max_i64(shift->last, max_i64(t->at, plan->from));
+        if (max_i64(t->at - plan->from, plan->from - t->at) > plan->within_ms)
             continue;
         shift->n_moved++;
         t->at = plan->clock + (t->at - plan->from);

@@ -16,12 +16,16 @@
 #include "runtime/engine/job_parts.h"
 
 #include "runtime/base/datetime.h"
+#include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
+#include "runtime/engine/deadlines/job_deadlines.h"
+#include "runtime/engine/deadlines/time_set_back.h"
 #include "runtime/engine/delivery.h"
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/errors/dlq_derived_record.h"
 #include "runtime/engine/errors/edited_value.h"
 #include "runtime/engine/input/source_stage.h"
+#include "runtime/plan/plan_shard.h"
 #include "runtime/record/conform.h"
 
 #define FINAL_SUFFIX "/final"
@@ -313,6 +317,13 @@ static int source_again(struct job *j, int node, const struct parked_row *row, s
     rc = source_stage_again(&j->run, s, &ev, input_decode(s, &raw, &ev, e), e);
     if (rc == SOURCE_STAGE_DONE)
         return 0;
+    if (rc == 0 && row->class == LEAT_EAHEAD && ev.time > j->now + TIME_AHEAD_MS &&
+        plan_has_deadlines(j->plan))
+        trace_job(TRACE_WARN, plan_instance(j->plan),
+                  "%.*s/%d@%lld keeps a time that is %lld s ahead of the clock. Deadlines that are "
+                  "computed from it wait that much longer, and a set-back does not move them",
+                  BYTES_FMT(row->topic), row->partition, (long long)row->offset,
+                  (long long)((ev.time - j->now) / 1000));
     if (rc == 0)
         return enter_again(j, (struct plan_input){node, OUT_MAIN}, &ev, e);
     probed = class_of(rc) != 0 ? probe_raw(j, s, &raw, rc, e) : 0;

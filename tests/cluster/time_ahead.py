@@ -56,6 +56,11 @@ JOINED = CLICKS.replace('from "clicks"', 'local clicks = from "clicks"').replace
 clicks:join(from "quiet" { idle = "200ms" } :by "$key", { as = "q", within = { "0s", "1h" } })
   :aggregate { n = count() } :into "pairs"
 """
+READER = """job "carts" { version = 1, edition = 4 }
+from "in" { time = "at", idle = false, ahead = "%s" } :by "id" :process {
+  on = function(e, ctx) ctx:deadline("idle", ctx.time + 1000) end,
+  timer = function(name, ctx) return { id = ctx.key } end } :to "expired"
+"""
 LENIENT = BROKER_SETTINGS | {"log.message.timestamp.after.max.ms": 100 * DAY_MS}
 BROKER = "return { broker = { %s } }" % ", ".join(
     f'["{name}"] = "{value}"' for name, value in LENIENT.items())
@@ -226,6 +231,26 @@ class OneServer(Case):
         self.fast.touch()
         self.open("wakes", 30 * DAY_MS)
         self.until("they fire", lambda: self.fired().keys() == {"before", "new", "after", "later"})
+
+    def test_a_deadline_before_the_newest_misdated_record_moves_too(self):
+        self.single(*TOPICS, "--topic", "in=1", code=READER % "1h")
+        self.fast.touch()
+        future = now_ms() + 8 * DAY_MS
+        self.server.produce("in", {"id": "a", "at": future + 1_800_000},
+                            {"id": "b", "at": future + 2_400_000})
+        self.server.wait_job("carts", lambda job: job["records_in"] == 2)
+        self.fast.unlink()
+        self.set_back("--move", "1h")
+        self.until("both fire", lambda: len(self.server.consume("expired")) == 2)
+
+    def test_a_retry_that_keeps_a_future_time_is_warned_of(self):
+        self.single(*TOPICS, "--topic", "in=1", code=READER % "1h")
+        self.server.produce("in", {"id": "a", "at": now_ms() + 8 * DAY_MS})
+        self.server.wait_job("carts", lambda job: job["parked"] == 1)
+        self.server.file("job.lua", READER % "30d")
+        self.leat("reload", "carts", "--from-now")
+        self.leat("dlq", "retry", "carts", "--class", "ahead")
+        self.until("it warns", lambda: "a set-back does not move them" in self.server.trace())
 
     def test_the_golden_journal_is_replayed(self):
         if os.environ.get("RECORD") and not GOLDEN.exists():
