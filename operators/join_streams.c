@@ -193,13 +193,8 @@ static int emit_pending(struct join *j, struct waiting_record x, struct event *e
 {
     struct pending_item item =
         pending_unmatched(&ev->key, waiting_side(x) == SIDE_RIGHT, waiting_time(x), &j->item);
-    struct pending_scope outer;
-    int rc = pending_begin(&j->op, &item, &outer, e);
 
-    if (rc == 0)
-        rc = operator_emit(&j->op, OUT_MAIN, ev, e);
-    pending_end(&j->op, outer);
-    return rc;
+    return pending_emit(&j->op, &item, OUT_MAIN, ev, e);
 }
 
 static int emit_alone(struct join *j, struct waiting_record x, struct err *e)

@@ -173,13 +173,8 @@ static int emit(struct sort *s, struct event *ev, struct err *e)
         return operator_emit(&s->op, OUT_MAIN, ev, e);
 
     struct pending_item item = pending_record(ev, &s->item);
-    struct pending_scope outer;
-    int rc = pending_begin(&s->op, &item, &outer, e);
 
-    if (rc == 0)
-        rc = operator_emit(&s->op, OUT_MAIN, ev, e);
-    pending_end(&s->op, outer);
-    return rc;
+    return pending_emit(&s->op, &item, OUT_MAIN, ev, e);
 }
 
 // Emits all records with the same key and event time as `first`.

@@ -188,7 +188,7 @@ static int shift_key(struct keyed *k, const struct keyblock *key, struct deadlin
     if (rc < 0)
         return rc;
     for (struct keyed_timer *t = b.timers; t < b.timers + b.n_timers; t++) {
-        // An earlier misdated record has set one before `from`, but nearer to it than to the clock.
+        // A deadline before `from` counts as misdated if it is nearer to `from` than to the clock.
         if (!t->deadline || t->at < plan->from - (plan->from - plan->clock) / 2)
             continue;
         shift->n_found++;

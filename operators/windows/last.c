@@ -176,13 +176,8 @@ static uint64_t count_simultaneous(const struct lane_record *r)
 static int emit_pending(struct last *x, struct event *ev, struct err *e)
 {
     struct pending_item item = pending_record(ev, &x->r.item);
-    struct pending_scope outer;
-    int rc = pending_begin(&x->op, &item, &outer, e);
 
-    if (rc == 0)
-        rc = operator_emit(&x->op, OUT_MAIN, ev, e);
-    pending_end(&x->op, outer);
-    return rc;
+    return pending_emit(&x->op, &item, OUT_MAIN, ev, e);
 }
 
 static int emit(struct last *x, struct lane_record *r, struct err *e)
@@ -206,7 +201,7 @@ static int emit(struct last *x, struct lane_record *r, struct err *e)
         view_of(&ev.view, NULL, (struct value){.type = VALUE_OBJECT, .object = obj}, &a);
         uint64_t outer = run_set_occurrence(x->op.run, x->has_sinks ? count_simultaneous(r) : 0);
         rc = *x->r.pending_mode == 0 ? operator_emit(&x->op, OUT_MAIN, &ev, e)
-                                   : emit_pending(x, &ev, e);
+                                     : emit_pending(x, &ev, e);
         (void)run_set_occurrence(x->op.run, outer);
     }
     acc_clear(x);

@@ -367,13 +367,8 @@ int results_emit_final(struct results *r, struct event *ev, int64_t start, struc
         return operator_emit(r->op, OUT_FINAL, ev, e);
 
     struct pending_item item = pending_window(&ev->key, start, ev->time + 1, &r->item);
-    struct pending_scope outer;
-    int rc = pending_begin(r->op, &item, &outer, e);
 
-    if (rc == 0)
-        rc = operator_emit(r->op, OUT_FINAL, ev, e);
-    pending_end(r->op, outer);
-    return rc;
+    return pending_emit(r->op, &item, OUT_FINAL, ev, e);
 }
 
 struct value results_row(struct results *r, struct value *parts, const void *acc, int64_t start,

@@ -9,14 +9,14 @@
 
 enum { MOVE_NO_DEADLINES = -1 };
 
-// The deadlines from `from` to `from + within_ms` move to the same distance from `clock`.
+// The misdated deadlines within `within_ms` of `from` move to the same distance from `clock`.
 struct time_set_back {
     int64_t clock;     // the wall-clock time to which the job returns
     int64_t from;      // the future time that records have had; INT64_MAX: none had one
     int64_t within_ms; // the range that moves, or MOVE_NO_DEADLINES
 };
 
-// A pass over an operator's deadlines at or after `plan.from`.
+// A pass over an operator's deadlines that are nearer to `plan.from` than to `plan.clock`.
 struct deadline_shift {
     struct time_set_back plan;
     bool applies; // false: the deadlines are only counted

@@ -85,6 +85,18 @@ int pending_change(struct operator *o, const struct pending_item *x, bool cancel
 int pending_begin(struct operator *o, const struct pending_item *x, struct pending_scope *outer,
                   struct err *e) LEAT_CHECKED;
 void pending_end(struct operator *o, struct pending_scope outer);
+// Emits `ev` as the result of the item.
+static inline int pending_emit(struct operator *o, const struct pending_item *x,
+                               enum plan_port port, struct event *ev, struct err *e)
+{
+    struct pending_scope outer;
+    int rc = pending_begin(o, x, &outer, e);
+
+    if (rc == 0)
+        rc = operator_emit(o, port, ev, e);
+    pending_end(o, outer);
+    return rc;
+}
 // Lets a muted timer reach keyed outputs until pending_end, and returns true. Returns false if
 // no muted timer is firing. It may be called in any mode.
 bool pending_unmute(struct operator *o, struct pending_scope *outer);

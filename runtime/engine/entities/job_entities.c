@@ -214,14 +214,6 @@ static void choose_tags(struct job *j)
             source_of(j, x->events)->plan->topic, c->name, c->entity);
 }
 
-static bool has_deadlines(const struct plan *p)
-{
-    for (int i = 0; i < p->n_nodes; i++)
-        if (plan_node_has(&p->nodes[i], TRAIT_DEADLINES))
-            return true;
-    return false;
-}
-
 // Keeps invariant 8.
 static void choose_ids(struct job *j)
 {
@@ -232,7 +224,8 @@ static void choose_ids(struct job *j)
     if (!has_none || x->noted_no_ids)
         return;
     x->noted_no_ids = true;
-    if (plan_has_sinks(j->plan) && has_deadlines(j->plan) && x->events->log->ops->remote == NULL)
+    if (plan_has_sinks(j->plan) && plan_has_deadlines(j->plan) &&
+        x->events->log->ops->remote == NULL)
         trace_job(TRACE_WARN, j->plan->job,
                   "topic %s has events without ids, so a deadline that fires again after a restore "
                   "may be delivered under a new id, unless the job's sinks set `id`: see `leat "
