@@ -4,6 +4,7 @@
 #include "runtime/base/clock.h"
 #include "runtime/base/minmax.h"
 #include "runtime/browse/record_json.h"
+#include "runtime/client/kafka/message_event.h"
 #include "runtime/client/kafka/client.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
@@ -40,14 +41,7 @@ static struct match *match_at(struct event_scan *s, size_t i)
 
 static void keep_if_matches(struct event_scan *s, const struct kafka_message *m, struct arena *a)
 {
-    struct event ev = {.topic = bytes_str(s->topic),
-                       .offset = m->offset,
-                       .timestamp = m->timestamp,
-                       .time = m->timestamp,
-                       .key = value_of_key(m->key),
-                       .key_raw = m->key,
-                       .headers = m->headers,
-                       .n_headers = m->n_headers};
+    struct event ev = message_event(s->topic, m);
     struct err why;
 
     if (!bytes_eq(m->key, s->id) || record_view(&s->options, &ev, m->value, a, &why) != 0 ||

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/cli/term/table.h"
 
+#include <stdio.h>
+
 #include "runtime/cli/term/escape_untrusted_text.h"
 #include "runtime/base/array.h"
 #include "runtime/base/number.h"
@@ -256,14 +258,30 @@ static void write_markdown(struct table_print *t, struct buf *out)
 
 // --- machine-readable formats ---
 
+// TSV has no quotes, so a row of one empty cell can only be a blank line.
+static void warn_of_blank_line(void)
+{
+    static bool warned;
+
+    if (!warned)
+        fputs("warning: a row with one empty cell is a blank line in TSV, which many readers "
+              "skip: use --format csv, or add a column\n",
+              stderr);
+    warned = true;
+}
+
 static void write_separated(struct table_print *t, struct buf *out)
 {
     bool csv = t->style.format == TABLE_CSV;
 
     for (size_t i = t->style.continued ? t->n_columns : 0; i < t->n_cells; i++) {
         struct bytes text = t->cells[i].null ? BYTES_NULL : t->cells[i].text;
-        if (csv) // readers skip a blank line
-            csv_put_cell(out, text, text.n == 0 && t->n_columns == 1);
+        bool is_blank = text.n == 0 && t->n_columns == 1;
+
+        if (is_blank && !csv)
+            warn_of_blank_line();
+        if (csv)
+            csv_put_cell(out, text, is_blank);
         else
             put_escaped(text, "\\\t\r\n", "\\trn", out);
         buf_append_byte(out, (i + 1) % t->n_columns == 0 ? '\n' : csv ? ',' : '\t');

@@ -11,6 +11,7 @@
 #include "runtime/browse/missing_fields.h"
 #include "runtime/record/json_text.h"
 #include "runtime/browse/record_json.h"
+#include "runtime/client/kafka/message_event.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/heap.h"
@@ -464,15 +465,7 @@ static int decode(struct printer *p, struct bytes value, struct event *ev, struc
 bool printer_add(struct printer *p, const struct kafka_message *m)
 {
     struct value keep = value_bool(true);
-    struct event ev = {.topic = bytes_str(p->topic),
-                       .partition = m->partition,
-                       .offset = m->offset,
-                       .timestamp = m->timestamp,
-                       .time = m->timestamp,
-                       .key = value_of_key(m->key),
-                       .key_raw = m->key,
-                       .headers = m->headers,
-                       .n_headers = m->n_headers};
+    struct event ev = message_event(p->topic, m);
     struct expr_env env = {.event = &ev, .now = m->timestamp, .arena = &p->arena};
     struct err e = {0};
     int rc = 0;
