@@ -37,6 +37,7 @@ struct rows {
     struct db_stmt **gets;     // the statement of `get` for each table
     struct hashmap statements; // the prepared statements of ctx.db:sql, by their text
     int n_warnings;            // how many of them were warned of
+    int n_range_warnings;      // how many of their written values were warned of
 };
 
 struct rows *rows_of(struct jobfile *jf);

@@ -4,13 +4,16 @@
 // connection inside the step, so the policy is narrow: reading the job's tables, views and the
 // public _leat tables; writing the job's own tables only. What could end the transaction is refused
 // by its words (OR ROLLBACK and its kin) before SQLite sees it. Statements are kept by their text.
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
 #include "projections/tables/changes.h"
 #include "projections/tables/history.h"
+#include "projections/tables/hook.h"
 #include "projections/tables/rows.h"
+#include "projections/tables/sum_range.h"
 #include "projections/tables/write_back.h"
 #include "projections/sql/sql_fence.h"
 #include "projections/sql/sql_hidden_columns.h"
@@ -316,6 +319,39 @@ static int read_rows(struct jobfile *jf, struct db_stmt *s, struct arena *a, str
     return rc;
 }
 
+// Warns of values that the verbs would refuse. Failing would break jobs that use them as bounds.
+static void check_ranges(struct jobfile *jf, struct preupdate_row *w, int table)
+{
+    const struct jobtable *t = &jf->ddl.tables[table];
+    int *n_warnings = &rows_of(jf)->n_range_warnings;
+
+    for (int i = 0; w->op != SQLITE_DELETE && i < t->n_columns && *n_warnings < WARNINGS_MAX; i++) {
+        const struct column *c = &t->columns[i];
+        bool is_time = c->type == LOGICAL_TIME;
+        struct view_cell v;
+
+        if ((!is_time && c->type != LOGICAL_REAL && c->type != LOGICAL_ANY) || c->is_virtual)
+            continue;
+        bool is_known = preupdate_row_read(w, NEW_ROW, i, &v) == 0;
+        if (is_known &&
+            (is_time ? v.type != SQLITE_INTEGER || sum_range_has_time(v.i, column_has_micros(c))
+                     : v.type != SQLITE_FLOAT || isfinite(v.f)))
+            continue;
+        ++*n_warnings;
+        trace_job(TRACE_WARN, jf->plan->job,
+                  "ctx.db:sql %s %s to %s.%s, which queries and changes() cannot represent: "
+                  "limit the value, or write null",
+                  is_known ? "writes" : "may write",
+                  is_time ? "a time outside the years 1 to 9999" : "infinity", t->name, c->name);
+    }
+}
+
+static void watch_ranges(struct jobfile *jf, hook_note_cb note)
+{
+    for (int i = 0; i < jf->ddl.n_tables; i++)
+        hook_watch(jf, i, HOOK_RANGES, note);
+}
+
 int rows_sql(struct tables *tables, struct bytes sql, const struct value *params, struct arena *a,
              struct value *rows, struct err *e)
 {
@@ -348,7 +384,11 @@ int rows_sql(struct tables *tables, struct bytes sql, const struct value *params
             tables->trace,
             &(struct table_touch){.table = -1, .modes = TOUCH_ORDER | TOUCH_OVERWRITE});
     db_set_cpu_limit(jf->db, time_limit_call_ms());
+    if (!reads)
+        watch_ranges(jf, check_ranges);
     rc = read_rows(jf, s, a, rows, e);
+    if (!reads)
+        watch_ranges(jf, NULL);
     if (rc >= 0 && !reads)
         rc = rows_end_statement(jf, e);
     db_set_deadline(jf->db, 0);

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "projections/domains/operation_domains.h"
 #include "runtime/base/minmax.h"
@@ -13,10 +14,17 @@
 enum { SCALE_OF_SECONDS = -3, SCALE_OF_MICROS = 3, EXPONENT_MAX = 18 };
 
 struct unit {
-    enum { MEASURE_ANY, MEASURE_NUMBER, MEASURE_TEXT } measure;
+    enum {
+        MEASURE_ANY, // fits every unit, like null and 0
+        MEASURE_NUMBER,
+        MEASURE_TEXT,
+        MEASURE_UNTYPED,  // an unscaled number or a string, such as a JSON member
+        MEASURE_QUOTIENT, // a divided time
+    } measure;
     int low, high; // the number is 10^low to 10^high times its value, or its milliseconds
     const struct column *column; // a decimal, time or bool that it derives from, or NULL
     const struct sql_expr *expr; // NULL for the column that receives a value
+    double divisor;              // what a quotient's stored time was divided by; 0 if unknown
 };
 
 struct lint {
@@ -113,6 +121,9 @@ static struct unit column_unit(const struct column *c)
         return number(0, NULL);
     case LOGICAL_TEXT:
         return (struct unit){.measure = MEASURE_TEXT};
+    case LOGICAL_ANY:
+    case LOGICAL_JSON:
+        return (struct unit){.measure = c != NULL ? MEASURE_UNTYPED : MEASURE_ANY};
     default:
         return (struct unit){0};
     }
@@ -133,6 +144,32 @@ static struct unit literal_unit(const struct sql_expr *x)
     return u;
 }
 
+// Gives an untyped value the measure of the value that it meets.
+static struct unit typed_like(struct lint *l, struct unit u, struct unit other)
+{
+    if (u.measure != MEASURE_UNTYPED || other.measure == MEASURE_ANY)
+        return u;
+    if (is_of(other, LOGICAL_TIME) && u.expr != NULL)
+        warn(l, other.column,
+             arena_printf(l->arena, "write cast(%s as integer), or use unixepoch() for a string",
+                          sql_expr_label(u.expr, l->arena)));
+    if (other.column != NULL)
+        u.measure = is_of(other, LOGICAL_TIME) ? MEASURE_ANY : MEASURE_NUMBER;
+    return u;
+}
+
+static struct unit unify_quotient(struct lint *l, struct unit q, struct unit other)
+{
+    if (other.measure == MEASURE_TEXT && other.expr != NULL)
+        warn(l, q.column, "convert the string with unixepoch()");
+    if (other.measure != MEASURE_NUMBER || !is_of(other, LOGICAL_TIME))
+        return q;
+    int digits = other.low - column_unit(q.column).low + (q.divisor == 1e3 ? 3 : 6);
+    if ((q.divisor == 1e3 || q.divisor == 1e6) && digits != 0)
+        warn_of_scale(l, other.column, q.expr, digits);
+    return other;
+}
+
 // Returns the unit of two values that are compared, added or alternatives, or warns.
 static struct unit unify(struct lint *l, struct unit a, struct unit b)
 {
@@ -141,11 +178,15 @@ static struct unit unify(struct lint *l, struct unit a, struct unit b)
     if (a.expr != NULL && a.expr->kind == EXPR_ROW && b.expr->kind == EXPR_ROW)
         for (int i = 0; i < a.expr->n_args && i < b.expr->n_args; i++)
             (void)unify(l, unit_of(l, a.expr->args[i]), unit_of(l, b.expr->args[i]));
+    a = typed_like(l, a, b);
+    b = typed_like(l, b, a);
     if (a.measure == MEASURE_ANY || b.measure == MEASURE_ANY)
         return a.measure == MEASURE_ANY && (a.expr == NULL || a.expr->kind != EXPR_ROW) ? b : a;
+    if (a.measure == MEASURE_QUOTIENT || b.measure == MEASURE_QUOTIENT)
+        return a.measure == MEASURE_QUOTIENT ? unify_quotient(l, a, b) : unify_quotient(l, b, a);
     if (a.measure == b.measure && a.low <= b.high && b.low <= a.high)
-        return (struct unit){a.measure, (int)max_i64(a.low, b.low), (int)min_i64(a.high, b.high), c,
-                             a.expr};
+        return (struct unit){
+            a.measure, (int)max_i64(a.low, b.low), (int)min_i64(a.high, b.high), c, a.expr, 0};
     if (c == NULL)
         return a;
     if (a.measure != b.measure)
@@ -164,6 +205,8 @@ static struct unit factor_unit(struct lint *l, const struct sql_expr *x)
     struct unit u = unit_of(l, x);
     double f, power = 1;
 
+    if (u.measure == MEASURE_UNTYPED || u.measure == MEASURE_TEXT)
+        u.measure = MEASURE_NUMBER;
     if (x->kind != EXPR_LITERAL || number_parse_float(bytes_str(x->op), &f) != 0)
         return u;
     for (int digits = 1; digits <= EXPONENT_MAX; digits++) {
@@ -174,13 +217,26 @@ static struct unit factor_unit(struct lint *l, const struct sql_expr *x)
     return u;
 }
 
+static struct unit quotient_unit(struct unit time, const struct sql_expr *factor, bool divides)
+{
+    double f, divisor = time.measure == MEASURE_QUOTIENT ? time.divisor : time.low == time.high;
+    struct unit u = {.measure = MEASURE_QUOTIENT, .column = time.column};
+
+    if (factor->kind == EXPR_LITERAL && number_parse_float(bytes_str(factor->op), &f) == 0 && f > 0)
+        u.divisor = divides ? divisor * f : divisor / f;
+    return u;
+}
+
 static struct unit product_unit(struct lint *l, const struct sql_expr *x)
 {
     struct unit a = factor_unit(l, x->args[0]), b = factor_unit(l, x->args[1]);
     bool divides = operation_is(x, "/,");
 
-    if (a.measure != MEASURE_NUMBER || b.measure != MEASURE_NUMBER ||
-        (divides && is_of(a, LOGICAL_TIME)))
+    if (a.measure == MEASURE_QUOTIENT || (divides && is_of(a, LOGICAL_TIME)))
+        return is_of(b, LOGICAL_DECIMAL) && !divides ? b : quotient_unit(a, b.expr, divides);
+    if (b.measure == MEASURE_QUOTIENT)
+        return is_of(a, LOGICAL_DECIMAL) || divides ? a : quotient_unit(b, a.expr, false);
+    if (a.measure != MEASURE_NUMBER || b.measure != MEASURE_NUMBER)
         return (struct unit){0};
     a.low += divides ? -b.high : b.low;
     a.high += divides ? -b.low : b.high;
@@ -201,33 +257,55 @@ static struct unit case_unit(struct lint *l, const struct sql_expr *x)
     return result;
 }
 
+// Checks a divided time that is argument `i` of a date function.
+static void check_seconds(struct lint *l, const struct sql_expr *call, int i, struct unit q)
+{
+    const char *next = i + 1 < call->n_args ? sql_expr_label(call->args[i + 1], l->arena) : "";
+    int per_second = column_has_micros(q.column) ? 1000000 : 1000;
+
+    if (q.divisor != per_second ||
+        (strcasecmp(next, "'unixepoch'") != 0 && strcasecmp(next, "'auto'") != 0))
+        warn(l, q.column,
+             arena_printf(l->arena, "pass (%s / %d.0), 'unixepoch' to %s()", q.column->name,
+                          per_second, call->op));
+}
+
 static struct unit call_unit(struct lint *l, const struct sql_expr *x)
 {
     bool reads_date = operation_is(x, "date,time,datetime,strftime,julianday,unixepoch,");
-    bool formats = operation_is(x, "||,printf,format,like,glob,substr,json_object,json_array,") ||
-                   (x->kind == EXPR_CAST && strcmp(sql_expr_affinity(x), "TEXT") == 0);
+    bool keeps = x->kind == EXPR_CAST || x->kind == EXPR_COLLATE ||
+                 operation_is(x, "abs,round,floor,ceil,ceiling,trunc,likely,unlikely,");
+    // Any function that is not known to ignore the scale needs the value, not its stored form.
+    bool needs_value = operation_is(x, "||,like,glob,") ||
+                       (x->kind == EXPR_CALL && !keeps && !operation_is(x, "typeof,sign,")) ||
+                       (x->kind == EXPR_CAST && strcmp(sql_expr_affinity(x), "TEXT") == 0);
     struct unit u = {0};
 
     for (int i = x->n_args - 1; i >= 0; i--) {
         u = unit_of(l, x->args[i]);
-        if (reads_date && is_of(u, LOGICAL_TIME))
+        if (u.measure == MEASURE_QUOTIENT && !reads_date)
+            continue;
+        if (u.measure == MEASURE_QUOTIENT)
+            check_seconds(l, x, i, u);
+        else if (reads_date && is_of(u, LOGICAL_TIME))
             warn(l, u.column,
                  arena_printf(l->arena, "pass %s, 'unixepoch' to %s()",
                               scaled(l, u.expr, SCALE_OF_SECONDS - u.low), x->op));
-        else if (formats && is_of(u, LOGICAL_TIME))
+        else if (needs_value && is_of(u, LOGICAL_TIME))
             warn_of_text(l, u.column, NULL);
         else if (is_of(u, LOGICAL_DECIMAL) && u.low > 0 &&
-                 (formats || (operation_is(x, "round,floor,ceil,ceiling,trunc,") &&
-                              (x->n_args > 1 || u.expr->kind == EXPR_COLUMN))))
+                 (needs_value || (operation_is(x, "round,floor,ceil,ceiling,trunc,") &&
+                                  (x->n_args > 1 || u.expr->kind == EXPR_COLUMN))))
             warn_of_scale(l, u.column, u.expr, -u.low);
     }
     if (operation_is(x, "unixepoch,"))
         return number(SCALE_OF_SECONDS, NULL);
     if (operation_is(x, "date,datetime,"))
         return (struct unit){.measure = MEASURE_TEXT};
-    bool keeps = x->kind == EXPR_CAST || x->kind == EXPR_COLLATE ||
-                 operation_is(x, "abs,round,floor,ceil,ceiling,trunc,");
-    return keeps && !formats && u.measure == MEASURE_NUMBER ? u : (struct unit){0};
+    if (!keeps || needs_value)
+        return (struct unit){.measure = MEASURE_UNTYPED};
+    bool converts = u.measure == MEASURE_UNTYPED || u.measure == MEASURE_TEXT;
+    return converts && x->kind != EXPR_COLLATE ? number(0, NULL) : u;
 }
 
 static struct unit operation_unit(struct lint *l, const struct sql_expr *x)

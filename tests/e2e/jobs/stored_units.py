@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests the places where SQL meets the stored forms of decimals and times."""
+import re
 import sys
 import tempfile
 import unittest
@@ -27,6 +28,13 @@ MISTAKES = [
     ("x real as ({}) check (x = 3)", "price", "(price / 100.0)"),
     ("x decimal(9,2) as (case when n > 1 then price else {} end)", "5", "(5 * 100)"),
     ("x text as (date({})) check (x is '2026-01-02')", "at", "(at / 1000.0), 'unixepoch'"),
+    ("x text as (date({})) check (x is '2026-01-02')", "at / 1000", "(at / 1000.0), 'unixepoch'"),
+    ("x time(6) check (date({}, 'unixepoch') > '2')", "x / 1000 + 1", "(x / 1000000.0)"),
+    ("x time as ({}) check (x = at)", "at / 1000", "((at / 1000) * 1000)"),
+    ("x any default 4 check (price < {})", "x", "(x * 100)"),
+    ("x json check (price < {})", "json_extract(x, '$.a')", "(json_extract(x, '$.a') * 100)"),
+    ("x any default 4 check (at > {})", "x", "cast(x as integer)"),
+    ("check (pow({}, 2) = 9)", "price", "(price / 100.0)"),
 ]
 ROW = {"id": 1, "price": "3.00", "n": 2, "at": "2026-01-02T00:00:00Z"}
 
@@ -65,6 +73,7 @@ class Definitions(Case):
         source = job(*(d.format(right) for d, _, right in MISTAKES),
                      "x decimal(9,2) as (round(price * n * 1.19)) check (x >= 0 and x > price)",
                      "x decimal(30,2) default 1.5 check (x < 2)", "x time as (at + 60000)",
+                     "x text as (date(at / 86400000 * 86400, 'unixepoch'))",
                      "x bool default 1 check (x in (0, 1))")
         self.assertEqual(self.warnings(source), [])
         server = self.start(source)
@@ -91,6 +100,25 @@ class Sums(Case):
                 self.rows(server, "select sum(n) as n, (select count(*) from _leat_parked"
                                   " where class = 'type') as parked from t"),
                 [{"n": 8, "parked": 0} if fail else {"n": 4, "parked": 4}])
+
+
+class Warnings(Case):
+    def test_raw_sql_out_of_range(self) -> None:
+        server = self.start("""job "j" { edition = 4 }
+            table "t" [[ id integer primary key, at time, us time(6), r real, a any ]]
+            from "in" :map(function(v, ctx) ctx.db:sql(v.sql) end)""")
+        for sql, columns in (("insert into t values (1, 1, 3e14, 1e308, 'x')", []),
+                             ("update t set at = us, r = r * 2, a = -9e999", ["at", "r", "a"])):
+            server.produce("in", {"sql": sql})
+            server.settled("j")
+            self.assertEqual(re.findall(r"sql writes .* to t\.(\w+)", server.trace()), columns)
+
+    def test_a_blank_line_in_tsv(self) -> None:
+        server = self.start(job("x text"))
+        server.settled("j")
+        for sql, n in ("select null union select ''", 1), ("select null, ''", 0), ("select 1", 0):
+            result = server.leat("query", "j", sql, "--format", "tsv")
+            self.assertEqual(result.err.count("blank line"), n)
 
 
 class Ctes(Case):
