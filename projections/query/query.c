@@ -30,18 +30,24 @@
 #include "runtime/db/db_query.h"
 #include "runtime/plan/plan_query_routing.h"
 
-// Tests whether `merge` gives the column a collation itself.
+// Tests whether each use of the column in `merge` has a COLLATE. A `*` is a use without one.
 static bool collates(const char *merge, const char *column, struct arena *a)
 {
     struct sql_token t, before = {0};
     struct sql_lexer lexer;
 
     sql_lexer_init(&lexer, bytes_str(merge));
-    for (; (t = sql_next(&lexer)).kind != SQL_END && t.kind != SQL_BAD; before = t)
-        if (sql_is(t, "collate") && (before.kind == SQL_WORD || before.kind == SQL_NAME) &&
-            strcasecmp(sql_name(before, a), column) == 0)
-            return true;
-    return false;
+    for (; (t = sql_next(&lexer)).kind != SQL_END && t.kind != SQL_BAD; before = t) {
+        struct sql_lexer ahead = lexer;
+        struct sql_token next = sql_next(&ahead);
+
+        if (sql_is_punct(t, '*') && (sql_is(next, "from") || sql_is_punct(next, ',')))
+            return false;
+        if ((t.kind == SQL_WORD || t.kind == SQL_NAME) && !sql_is(before, "as") &&
+            strcasecmp(sql_name(t, a), column) == 0 && !sql_is(next, "collate"))
+            return false;
+    }
+    return true;
 }
 
 // Returns the collations of the columns for a merge. Where 0.2.0 may run another shard, whose part
@@ -68,9 +74,9 @@ static const enum part_collation *result_collations(struct reader *r, const stru
         if (is_exact)
             out[i] = written;
         else if (written != out[i] && c->out->warning == NULL && q->named != NULL &&
-                 !collates(q->named->merge, asked->names[i], a))
+                 q->named->merge != NULL && !collates(q->named->merge, asked->names[i], a))
             c->out->warning = arena_printf(
-                a, "before edition 4, the collation of %s is lost: write `collate` in merge",
+                a, "before edition 4, the collation of %s is lost: `collate` each use in merge",
                 asked->names[i]);
     }
     return out;

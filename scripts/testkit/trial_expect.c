@@ -5,6 +5,7 @@
 //
 // Where a test looks is noted among its acts: a variation of the test must show the same there.
 #include "runtime/base/datetime.h"
+#include "runtime/base/sql_text.h"
 #include "runtime/base/suggest.h"
 #include "runtime/engine/store.h"
 #include "runtime/plan/sinks/plan_http_settings.h"
@@ -188,6 +189,18 @@ static void run_sql(lua_State *L, struct testing *t, struct bytes sql, const str
         test_fails(L, t, "sql", e.text);
 }
 
+static bool has_order_by(const char *sql)
+{
+    struct sql_token t, before = {0};
+    struct sql_lexer lexer;
+
+    sql_lexer_init(&lexer, bytes_str(sql));
+    for (; (t = sql_next(&lexer)).kind != SQL_END && t.kind != SQL_BAD; before = t)
+        if (sql_is(before, "order") && sql_is(t, "by"))
+            return true;
+    return false;
+}
+
 static int test_rows(lua_State *L)
 {
     struct testing *t = test_observes(L);
@@ -201,7 +214,7 @@ static int test_rows(lua_State *L)
         test_parked_checked(t);
     if (strstr(lua_tostring(L, 2), "_leat_view_errors") != NULL)
         t->view_errors = test_view_errors_text(t);
-    if (strcasestr(lua_tostring(L, 2), "order by") == NULL)
+    if (!has_order_by(lua_tostring(L, 2)))
         got = test_interleave(t, &want, &got, NULL, test_row_equals);
     diff = test_diff(t, &want, &got, test_row_equals);
     if (diff != NULL)
@@ -235,7 +248,7 @@ static int test_query(lua_State *L)
     test_check_params(L, t, q, &given);
     test_take_list(L, t, 4, "t:query", &want);
     got = test_run_query(L, t, q, &given, &next);
-    if (q->page == NULL && strcasestr(q->merge != NULL ? q->merge : q->sql, "order by") == NULL)
+    if (q->page == NULL && !has_order_by(q->merge != NULL ? q->merge : q->sql))
         got = test_interleave(t, &want, &got, NULL, test_matches);
     test_check_columns(L, t, q, &want, &got);
     diff = test_diff(t, &want, &got, test_matches);

@@ -136,8 +136,19 @@ class Warnings(unittest.TestCase):
                 merge = "select json_array(x) v from rows order by x" }}"""
             said = run("check", HEAD % edition + job, "--json").out
             self.assertEqual(said.count("the merge of query q"), n, (edition, column))
-        mended = job.replace("c x", "c collate nocase x").replace("by x", "by x collate nocase")
-        self.assertNotIn("the merge of", run("check", HEAD % 3 + mended, "--json").out)
+        partly = job.replace("c x", "c collate nocase x").replace("by x", "by x collate nocase")
+        partly = partly.replace("json_array(x)", "count(distinct x)")
+        self.assertIn("the merge of", run("check", HEAD % 3 + partly, "--json").out)
+        collated = partly.replace("distinct x", "distinct x collate nocase")
+        self.assertNotIn("the merge of", run("check", HEAD % 3 + collated, "--json").out)
+
+    def test_only_the_keywords_order_by_make_a_test_compare_the_order(self):
+        for end, code in ("/* order by */", 0), ("where 'order by' > ''", 0), ("order\n by 1", 1):
+            sql = f"[[select 1 n union all select 2 {end}]]"
+            for call in f"rows({sql}", 'query("q", {}':
+                job = f"""query "q" {{ sql = "select 1", merge = {sql} }}
+                    test("order", function(t) t:{call}, {{ {{ n = 2 }}, {{ n = 1 }} }}) end)"""
+                run("test", 'job "j" from "in" :to "out" ' + job, "--shards", "2", code=code)
 
     def test_rows_has_one_value(self):
         job = HEAD % 3 + 'query "q" { sql = "select 1", rows = "default" }'
