@@ -5,7 +5,7 @@
 // stamps the slots of the row's old and new value. So the memory is fixed, nothing overflows, and
 // a collision or a rolled-back write only causes a needless run.
 //
-//   state      event                                 next state  a reader is told
+//   state      event                                 next state  result of a read
 //   unwatched  a reader asks                         wanted      "changed"
 //   wanted     a step begins                         watched     "changed"
 //   watched    a step begins, a minute after the     unwatched   "changed" if its snapshot precedes

@@ -48,12 +48,11 @@ void command_warnings_after(struct command_warnings *w, const struct job *j,
     if (!w->noted_sender && j->parking.count > w->n_parked &&
         may_be_unmarked_request(p, j->run.arena)) {
         w->noted_sender = true;
-        trace_job(
-            TRACE_WARN, j->plan->job,
-            "the parked command at offset %lld counts as produced, so a bulk retry runs it. "
-            "If leat 0.2.0 has received it over HTTP, its caller is told of its failure: skip "
-            "it and others like it with `leat dlq skip`",
-            (long long)p->record.offset);
+        trace_job(TRACE_WARN, j->plan->job,
+                  "the parked command at offset %lld counts as produced, so a bulk retry runs it. "
+                  "If leat 0.2.0 received it over HTTP, the client already got an error: skip "
+                  "it and others like it with `leat dlq skip`",
+                  (long long)p->record.offset);
     }
 }
 

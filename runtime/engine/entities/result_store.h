@@ -16,7 +16,7 @@ struct stored_result {
     struct command_result result;
 };
 
-// The refusals of commands that no caller is told of.
+// The refusals of commands that have no waiting client.
 struct refusals {
     int64_t count;
     int64_t expires_at; // when the result of the last one does; 0: it is gone
