@@ -289,24 +289,33 @@ int primary_file_read(struct primary_file *f, struct err *e)
     return rc;
 }
 
+// Names a timer's or window's result as primary_name does, and numbers those with the same name.
+#define DERIVED_NAME "time, hex(key), row_number() OVER (PARTITION BY time, hex(key))"
+
+// Commands are left out because a shadow never decides them.
 int primary_file_count_unskipped(struct primary_file *f, struct store *shadow, int64_t *n,
                                  struct err *e)
 {
     static const char skipped[] =
-        "SELECT json_group_array(json_array(topic, partition, offset)) FROM _leat_parked WHERE"
-        " state = 'skipped' AND waits_for > 0 AND offset >= 0 AND " JF_IS_RECORD
-        " AND entry <> ?1 AND reason <> ?2";
+        "WITH s AS (SELECT * FROM _leat_parked WHERE state = 'skipped' AND waits_for > 0 AND"
+        " entry <> ?1 AND reason <> ?2 AND " JF_IS_RECORD "),"
+        " d(time, key, n) AS (SELECT " DERIVED_NAME " FROM s WHERE offset < 0)"
+        " SELECT json_group_array(json_array(topic, partition, offset)),"
+        " (SELECT json_group_array(json_array(time, key, n)) FROM d) FROM s WHERE offset >= 0";
     static const char processed[] =
         "SELECT count(*) FROM (SELECT topic, partition, value ->> 2 FROM json_each(?1),"
         " _leat_offsets WHERE topic = value ->> 0 AND partition = value ->> 1"
-        " EXCEPT SELECT topic, partition, offset FROM _leat_parked)";
+        " UNION SELECT value ->> 0, value ->> 1, value ->> 2 FROM json_each(?2)"
+        " EXCEPT SELECT topic, partition, offset FROM _leat_parked"
+        " EXCEPT SELECT " DERIVED_NAME " FROM _leat_parked WHERE offset < 0 AND " JF_IS_RECORD ")";
     struct db_stmt *s = NULL;
     int rc = db_query_first(f->db, skipped, DB_ARGS(db_str(COMMANDS_ENTRY), db_str(PAIR_COUNTED)),
                             &s, e);
 
     if (rc == 1)
         rc = db_query_number(jobfile_of(shadow)->db, processed,
-                             DB_ARGS(db_text(db_column_text(s, 0))), n, e);
+                             DB_ARGS(db_text(db_column_text(s, 0)), db_text(db_column_text(s, 1))),
+                             n, e);
     db_stmt_free(s);
     return rc < 0 ? rc : 0;
 }

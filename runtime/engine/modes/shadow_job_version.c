@@ -519,6 +519,30 @@ static int cancel_retries(struct job *j, struct err *e)
     return rc == 0 && ids.n > 0 ? parking_load(&j->parking, e) : rc;
 }
 
+// An automatic retry follows the clock, so it can read other rows than the primary's did. Both
+// results are valid, but only a version that is built from the start has its outputs compared.
+static int warn_of_retry(struct job *j, struct err *e)
+{
+    struct parked_row row;
+    struct buf name = BUF_EMPTY;
+
+    if (j->parking.count == 0 || !j->in.lead->is_continued || hooks_of(j)->has_warned_of_retry ||
+        !(plan_has_outputs(j->plan) || plan_has_sinks(j->plan)))
+        return 0;
+    int rc = j->store->ops->park_due(j->store, j->run.arena, &row, e);
+    if (rc != 1 || row.next_at > j->parking.now)
+        return rc < 0 ? rc : 0;
+    (void)primary_name(&row, &name);
+    trace_job(TRACE_WARN, plan_instance(j->plan),
+              "version %d retries parked records while it catches up, starting with %s, and may "
+              "read other rows than the running version did. Check its tables against the outputs "
+              "that were published for those records",
+              j->plan->version, buf_cstr(&name));
+    buf_deinit(&name);
+    hooks_of(j)->has_warned_of_retry = true;
+    return 0;
+}
+
 // Repeats the actions that are due. After a restart they are all repeated again, which is harmless
 // because an action that has resolved its record no longer finds it.
 static int act(struct job *j, const struct parking_again *again, struct err *e)
@@ -526,6 +550,8 @@ static int act(struct job *j, const struct parking_again *again, struct err *e)
     const struct primary_actions *a;
     int rc = cancel_retries(j, e);
 
+    if (rc == 0)
+        rc = warn_of_retry(j, e);
     while (rc == 0 && (a = due_actions(j)) != NULL) {
         hooks_of(j)->primary.next_actions = a->commit_id + 1;
         rc = j->parking.count > 0 ? repeat_commit(j, a, again, e) : 0;

@@ -57,6 +57,7 @@ struct shadow_hooks {
     // Whether the shadow has reached the primary's offsets; polling then pauses. Set by
     // shadow_job_version.c.
     bool arriving;
+    bool has_warned_of_retry;
 };
 
 // Returns the job_config.mode of a job that is opened as a shadow. `hooks` must outlive the job.

@@ -446,6 +446,7 @@ class ActionsWithTwoSources(Case):
         from "in" :map(function(v, ctx)
           if v.i == 7 and ctx.db.seen:get(1) == nil then ctx:retry "not yet" end
           return { i = v.i } end) :into(table "t" [[ i integer primary key ]])"""
+    WINDOW = ':window { size = "1ms" } :aggregate { n = count() } :final()'
 
     def begin(self, body: str, errors: str, *parked: int) -> None:
         self.code = (body, f"errors = {{ {errors} }}")
@@ -533,6 +534,47 @@ class ActionsWithTwoSources(Case):
         self.skip(2)
         self.run_leat("dlq", "retry", "j", "1")
         self.assertIn("processed 1 record", self.rebuild(3, code=4))
+
+    def block_a_result(self, operator: str) -> None:
+        self.begin(self.NEEDS.replace('from "in"', f"""from "in" {{ idle = false }} :by "i"
+            {operator}
+            :by "i > 0" :process {{ on = function(v, ctx) ctx.state.i = v.i return v end }}"""),
+                   'retry = { "1h" }')
+        self.send(7, 8, 9)
+
+    def expect_held_for_a_result(self, operator: str) -> None:
+        self.block_a_result(operator)
+        self.send_other(1)
+        self.skip(2)
+        self.run_leat("dlq", "retry", "j", "1")
+        self.assertNotIn(8, self.rows())
+        self.assertIn("processed 1 record", self.run_leat("rollback", "j", code=4))
+
+    def test_a_skipped_window_result_holds_the_rollback(self) -> None:
+        self.expect_held_for_a_result(self.WINDOW)
+
+    def test_a_skipped_timer_result_holds_the_rollback(self) -> None:
+        self.expect_held_for_a_result(""":process {
+            on = function(v, ctx) ctx:timer(tostring(v.i), ctx.time + 1) end,
+            timer = function(name) return { i = tonumber(name) } end }""")
+
+    def test_a_result_that_is_skipped_again_holds_nothing(self) -> None:
+        self.block_a_result(self.WINDOW)
+        self.skip(2)
+        self.skip(1)
+        self.expect_kept([0])
+
+    def test_an_automatic_retry_in_a_rollback_is_reported(self) -> None:
+        self.begin(self.NEEDS.split(":into(table")[0] + ':to "out"', 'retry = { "1h" }', 7)
+        self.rebuild(3)
+        self.run_leat("rollback", "j")
+        self.assertNotIn("retries parked records", self.server.trace())
+        self.rebuild(4)
+        self.send_other(1)
+        with contextlib.closing(sqlite3.connect(self.db(2))) as db, db:  # the hour has passed
+            db.execute("UPDATE _leat_parked SET next_at = 1 WHERE state = 'retry'")
+        self.run_leat("rollback", "j")
+        self.assertIn("while it catches up, starting with in:0@1", self.server.trace())
 
     def test_an_automatic_retry_does_not_precede_a_skip(self) -> None:
         self.begin(self.NEEDS, 'retry = { "1h" }')
