@@ -451,7 +451,7 @@ static int warn_of_rollback(struct pg_session *v, struct pg_session_table *t, st
     }
     if (rc == 0) {
         sign = "is read by a job whose files were copied, or got another owner or mode";
-        rc = backed_up_is_copy(v->receiver->path);
+        rc = v->receiver->is_copy;
     }
     if (rc == 0 && t->table.plan->outbox.after != OUTBOX_MARK) {
         sign = "has fewer deletions in its statistics than the job has processed rows, as after "
@@ -519,11 +519,8 @@ static void mark_original(struct pg_session *v)
         awaits_backup = awaits_backup || v->tables[i].table.plan->outbox.after == OUTBOX_BACKUP;
     }
     v->receiver->has_checked_rollback = true;
-    if (!cleans || !plan_has_state(v->receiver->plan))
-        return;
-    (void)backed_up_offset(v->receiver->path, (struct uuid){0}); // creates the file
-    if (!awaits_backup && backed_up_is_copy(v->receiver->path))
-        backed_up_touch(v->receiver->path);
+    if (v->receiver->is_copy || (cleans && plan_has_state(v->receiver->plan)))
+        backed_up_end_check(v->receiver->path, BACKED_UP_POSTGRES, awaits_backup);
 }
 
 // --- continuing ---

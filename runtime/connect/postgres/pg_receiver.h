@@ -62,6 +62,7 @@ struct pg_receiver {
     bool behind;       // the receiver has not caught up with the server since it connected
     int64_t wal_bytes; // WAL retained by the slot; -1: unknown
 
+    bool is_copy;              // the job's files were a copy when it started
     bool has_checked_rollback; // set by the first handshake; private to the receiver's thread
 };
 

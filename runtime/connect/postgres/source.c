@@ -241,6 +241,8 @@ struct source_link *postgres_source_new(const struct plan *p, const struct sourc
     struct postgres_source *s = heap_zalloc(sizeof *s);
     s->link = (struct source_link){{&postgres_source_ops}, .destroy = destroy};
     pg_receiver_init(&s->receiver, p, host);
+    s->receiver.is_copy = host->job_file != NULL && plan_postgres_of(p)->polls &&
+                          backed_up_begin_check(host->job_file, BACKED_UP_POSTGRES, false);
     s->streams = heap_zalloc((size_t)s->receiver.n_sources * sizeof *s->streams);
     return &s->link;
 }

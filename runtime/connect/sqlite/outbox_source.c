@@ -70,9 +70,7 @@ static void rows_committed(struct source_partition *p, int64_t next)
 
     outbox_file_committed(f, next);
     if (f->may_be_restored && next > f->missed) {
-        (void)backed_up_offset(job_file_of(p), (struct uuid){0}); // creates the file
-        if (f->plan->after != OUTBOX_BACKUP) // otherwise the mtime is that of the last backup
-            backed_up_touch(job_file_of(p));
+        backed_up_end_check(job_file_of(p), f->name, f->plan->after == OUTBOX_BACKUP);
         f->may_be_restored = false;
     }
 }
@@ -287,7 +285,7 @@ struct source_link *outbox_source_new(const struct plan *p, const struct sources
     for (struct outbox_file *f = s->files; f < s->files + s->n_files; f++) {
         if (s->job_file == NULL || !(outbox_deletes(f->plan) || f->skips_marked))
             continue;
-        f->may_be_restored = backed_up_may_be_restored(s->job_file);
+        f->may_be_restored = backed_up_begin_check(s->job_file, f->name, true);
         f->warns = plan_has_state(p) ? p->job : NULL;
     }
     if (s->n_files > 0)

@@ -107,7 +107,7 @@ class Outbox(RelayTest):
         self.server.start()
         until("the warning", lambda: "more deletions" in self.server.trace())
 
-    def roll_back(self, after: str, sql: str, warning: str, cp: str = "-r") -> None:
+    def roll_back(self, after: str, sql: str, warning: str, cp: str = "snapshot") -> None:
         self.app.sql("alter table outbox add if not exists published_at timestamptz")
         self.server.file("job.lua", f"""job "relay" {{ version = 1 }}
             from.outbox {{ name = "shop", postgres = "env:SHOP", table = "outbox",
@@ -126,8 +126,8 @@ class Outbox(RelayTest):
         self.app.sql(sql)
         shutil.rmtree(self.server.data)
         shutil.copytree(self.server.folder + "/copy2", self.server.data)
-        if cp == "-r":
-            Path(self.server.data, "jobs/relay/backed-up").touch()
+        if cp == "snapshot":
+            Path(self.server.data, "jobs/relay/backed-up").write_text("")
         self.server.start()
         until(self.server.trace, lambda: warning in self.server.trace())
 

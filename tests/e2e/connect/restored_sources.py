@@ -666,8 +666,25 @@ class LostInSqlite(unittest.TestCase):
         shutil.rmtree(self.server.data)
         shutil.copytree(copy, self.server.data, copy_function=copy_file)
 
-    def test_a_copy_without_times_gets_a_warning(self) -> None:
+    def test_a_copy_without_times_lacks_deleted_rows(self) -> None:
         self.roll_back(shutil.copyfile)
+        if not Path(self.server.data, "jobs/relay/backed-up").read_text():
+            self.skipTest("the file system has no birth times")
+        self.server.start().wait_job("relay", lambda job: "incomplete" in job)
+
+    def test_another_outbox_cannot_hide_a_copy(self) -> None:
+        self.roll_back(shutil.copy2)
+        self.app.execute("alter table outbox rename to away")
+        self.server.start()
+        until("the marker", lambda: list(Path(self.server.data).glob("jobs/*/backed-up.*")))
+        self.server.kill()
+        Path(self.server.data, "jobs/relay/backed-up").write_text("")  # now it is no copy
+        self.app.execute("alter table away rename to outbox")
+        self.server.start().wait_job("relay", lambda job: "incomplete" in job)
+
+    def test_a_snapshot_gets_a_warning(self) -> None:
+        self.roll_back(shutil.copyfile)
+        Path(self.server.data, "jobs/relay/backed-up").write_text("")
         self.assertNotIn("lacks row", self.server.trace())
         self.server.start()
         until("the warning", lambda: "outbox shop lacks row 2," in self.server.trace())

@@ -844,13 +844,45 @@ class RetriedRequest(Senders):
         assert self.sql("select id from _leat_parked") == [(1,)]
 
 
+class BirthTime(MissedRows):
+    """The birth time in `backed-up` shows a copy that has no other sign."""
+    archive = "copies"
+
+    def leave(self) -> None:
+        self.begin()
+        self.in_app("update sqlite_sequence set seq = seq + 1")
+
+    def remove(self) -> None:
+        (self.data / "jobs/j/backed-up").write_text("")
+
+    def check(self) -> None:
+        (self.data / "jobs/j/backed-up").touch()
+        super().check()
+
+
+class UncheckedOutbox(BirthTime):
+    """A marker makes an outbox check for lost rows after a restart."""
+
+    def leave(self) -> None:
+        super().leave()
+        (self.data / "jobs/j/backed-up").unlink()
+        self.in_app("alter table o rename to away")
+        with self.server():
+            until("the marker", lambda: list(self.data.glob("jobs/j/backed-up.*")))
+        self.in_app("alter table away rename to o")
+        super().remove()
+
+    def remove(self) -> None:
+        next(self.data.glob("jobs/j/backed-up.*")).unlink()
+
+
 WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema, Corrections,
                     Identified, FormerShards, MissedRows, ByRow, ReplacedInput,
                     ViewCorrections, MutedTimer, FiredInShadow, RestoreDecision,
                     MutedWindow, MigratedGaps, SkippedRecord, DivergedPosition, EarlierDivergence,
                     LateByClock, FirstFiring, NewestRepeat, OwnRepeats, GoneRecords,
                     MigratedGoneRecords, UnreadOffsets, Senders, UnknownSenders, Refused,
-                    RetriedRequest)
+                    RetriedRequest, BirthTime, UncheckedOutbox)
 
 
 def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:
