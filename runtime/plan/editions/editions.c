@@ -367,6 +367,12 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
         {"unique-conflicts", 4,
          "a command that violates `unique` or a primary key fails with status 500, and is parked",
          "it is refused with status 409", false, line_of_table_beside_entities},
+    [RULE_HTTP_BODIES] = {"http-bodies", 4, ":http sends every record as JSON",
+                          "an unchanged record keeps its bytes, as with :to", true, line_of_node},
+    [RULE_SINK_CHANGES] = {"sink-changes", 4, "a sink gets a changelog's records",
+                           "it gets the changes that :to publishes", true, line_of_node},
+    [RULE_UNPACKED_ANY] = {"unpacked-any", 4, "the payload of Protobuf's Any is bytes",
+                           "it has the fields of its message", false, line_of_node},
 };
 
 bool edition_has(int edition, enum language_rule rule)
