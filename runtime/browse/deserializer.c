@@ -51,6 +51,7 @@ struct deserializer {
     struct decoder *decoder;          // created by the first deserializer_view that needs it
     struct hashmap cache;             // maps a schema id or guid to its struct cache
     struct arena arena;               // holds the cache entries
+    bool unpacks_any;
     deserializer_find_proto *find_proto;
     struct unframed *unframed;
     struct arena protos;  // holds the list `unframed`, `wildcard` and `context`
@@ -128,13 +129,22 @@ static int add_unframed(struct deserializer *l, struct bytes topic, bool is_key,
     if (message == NULL)
         return 0;
     int rc = json_encoding_of(message, true, &l->protos, &encoding, e);
+    if (rc == 0 && l->unpacks_any)
+        rc = json_encoding_unpack_any(&encoding, &l->protos, e);
     if (rc != 0)
         return rc;
     u->cache.encoding = encoding;
-    u->decoder = decoder_new(
-        NULL, &(struct decoding){
-                  .reader = message, .fields = l->fields, .for_display = true, .unframed = true});
+    u->decoder = decoder_new(NULL, &(struct decoding){.reader = message,
+                                                      .fields = l->fields,
+                                                      .for_display = true,
+                                                      .unframed = true,
+                                                      .unpacks_any = l->unpacks_any});
     return 0;
+}
+
+void deserializer_unpack_any(struct deserializer *l)
+{
+    l->unpacks_any = true;
 }
 
 int deserializer_use_proto(struct deserializer *l, bool is_key, const struct schema *message,
@@ -262,7 +272,8 @@ static int load_schema(struct deserializer *l, const struct framing *f, struct c
                       ? arena_printf(&l->arena, "unknown schema guid: %s", l->registry_error.text)
                       : arena_printf(&l->arena, "unknown schema id %d: %s", f->id,
                                      l->registry_error.text);
-    else if (json_encoding_make(&k.entry.text, &l->arena, &k.encoding, &why) != 0)
+    else if (json_encoding_make(&k.entry.text, &l->arena, &k.encoding, &why) != 0 ||
+             (l->unpacks_any && json_encoding_unpack_any(&k.encoding, &l->arena, &why) != 0))
         k = (struct cache){.error =
                                arena_printf(&l->arena, "schema id %d: %s", k.entry.id, why.text)};
     *out = arena_alloc(&l->arena, sizeof k);
@@ -382,6 +393,7 @@ int deserializer_view(struct deserializer *l, struct deserializer_part part, str
         l->decoder = decoder_new(l->catalog, &(struct decoding){.context = l->context,
                                                                 .fields = l->fields,
                                                                 .types_only = true,
+                                                                .unpacks_any = l->unpacks_any,
                                                                 .for_display = true});
     if (decoder_scan(l->decoder, part.raw, part.header, a, v, &why) == 0 ||
         (k->entry.text.kind == SCHEMA_JSON &&

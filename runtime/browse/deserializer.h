@@ -97,4 +97,7 @@ static inline struct bytes decoded_part_or(const struct decoded_part *x, struct 
 // Appends the JSON fields "schema_id" and "schema", with `prefix`, if `x` was decoded by a schema.
 void decoded_part_put_schema(const struct decoded_part *x, const char *prefix, struct buf *out);
 
+// Shows the payload of each Protobuf Any as its fields. Call it before any other function.
+void deserializer_unpack_any(struct deserializer *l);
+
 #endif

@@ -80,6 +80,7 @@ enum meta {
     META_HEADER, // the header that node.name names
     META_OLD,
     META_VALUE, // the whole value; $value['a b'] is parsed as a path instead
+    META_MESSAGE,
 };
 
 enum expr_kind {

@@ -41,6 +41,32 @@ static int read_root(const struct machine *m, struct value *out)
     return value_force(out, m->env->arena, m->e);
 }
 
+// Reads the name with which the hidden field of a Protobuf message begins. JSON has it in "@type".
+static int read_message_name(const struct machine *m, struct value *out)
+{
+    const struct value *root = &m->env->event->view.root;
+    struct value_iter it;
+    struct bytes name;
+
+    *out = VALUE_OF_MISSING;
+    if (value_is_nil(root))
+        return 0;
+    if (value_is_object(root)) {
+        value_iter_init(&it, root, m->env->arena);
+        while (value_iter_token(&it, &name, out, NULL) == 1) {
+            if (value_is_hidden(out))
+                *out = value_text(bytes_of(out->s.p, strnlen((const char *)out->s.p, out->s.n)));
+            else if (!bytes_eq_str(name, "@type"))
+                continue;
+            if (value_force(out, m->env->arena, NULL) == 0 && out->type == VALUE_TEXT)
+                return 0;
+        }
+    }
+    return err_set(m->e, LEAT_ETYPE,
+                   "the record is not a Protobuf message: read $message before an operator builds "
+                   "a new record. In a test or an edit, give the name in the field \"@type\"");
+}
+
 static int read_meta(const struct machine *m, const struct insn *i, struct value *out)
 {
     const struct event *ev = m->env->event;
@@ -72,6 +98,8 @@ static int read_meta(const struct machine *m, const struct insn *i, struct value
         return value_force(out, m->env->arena, m->e);
     case META_VALUE:
         return read_root(m, out);
+    case META_MESSAGE:
+        return read_message_name(m, out);
     }
     UNREACHABLE("every meta is read");
 }

@@ -235,6 +235,7 @@ static const struct type *type_of_meta(const struct parser *p, enum meta meta)
         return &type_integer;
     case META_TOPIC:
     case META_HEADER:
+    case META_MESSAGE:
         return &type_text;
     }
     UNREACHABLE("every meta has a type");
@@ -262,6 +263,9 @@ static const struct reference_entry metas[] = {
                     .about = "The whole record. Use it for fields whose names have characters "
                              "other than letters, digits and `_`.",
                     .example = "$value['customer']"},
+    [META_MESSAGE] = {"$message", "string",
+                      .about = "The full name of the Protobuf message that the record is.",
+                      .example = "$topic == 'accounts' and $message == 'bank.Closed'"},
 };
 
 const struct reference_entry *expr_meta_term(int i)

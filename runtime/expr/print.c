@@ -92,7 +92,7 @@ static void print_path(const struct node *n, struct buf *out)
 static void print_meta(const struct node *n, struct buf *out)
 {
     static const char *const names[] = {"$key",    "$time",   "$now", "$topic", "$partition",
-                                        "$offset", "$header", "$old", "$value"};
+                                        "$offset", "$header", "$old", "$value", "$message"};
 
     buf_append_str(out, names[n->meta]);
     if (n->meta == META_HEADER)

@@ -4,7 +4,9 @@
 #include "runtime/plan/plan_schema_subjects.h"
 
 #include "runtime/base/number.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/schema/message_choice.h"
+#include "runtime/schema/protobuf/pb_any.h"
 
 // --- binding ---
 
@@ -48,6 +50,8 @@ int plan_subject_bind(struct plan *p, struct plan_schema *s, const struct catalo
     if (rc != 0)
         return rc;
     *named = *s->subject->schema->type;
+    if (entry->text.kind == SCHEMA_PROTOBUF && !is_key && plan_follows(p, RULE_UNPACKED_ANY))
+        *named = *pb_unpacked_type(pb_schema_of(s->subject->schema), &p->arena);
     named->name = plan_schema_label(s, &p->arena);
     s->type = named;
     s->meaning = s->name;

@@ -92,6 +92,37 @@ static void check_traits(struct check *c, const struct pairing *field, const str
     }
 }
 
+// Returns the name of a time type without its package, such as "MicroTimestamp", or "". Debezium's
+// and Kafka Connect's types of one name have the same unit.
+static struct bytes time_type(const struct field_tree *f)
+{
+    static const char *const packages[] = {"io.debezium.time.", "org.apache.kafka.connect.data."};
+
+    for (size_t i = 0; i < ARRAY_LEN(packages); i++) {
+        size_t n = strlen(packages[i]);
+
+        if (bytes_starts(f->connect_name, bytes_str(packages[i])))
+            return bytes_of(f->connect_name.p + n, f->connect_name.n - n);
+    }
+    return BYTES_LIT("");
+}
+
+// Reports a changed unit. A refusal would stop the connector after an ALTER TABLE.
+static void check_time_unit(struct check *c, const struct pairing *field,
+                            const struct field_tree *was)
+{
+    struct bytes from = time_type(was), to = time_type(field->now);
+
+    if (from.n == 0 || bytes_eq(from, to))
+        return;
+    if (to.n == 0)
+        to = bytes_str(field->now->logical != NULL ? field->now->logical : field->now->form);
+    findings_add(c->findings, FINDING_REPORTED, "unit", field->path,
+                 "its unit of time changes from %.*s to %.*s: a consumer that uses the bare number "
+                 "would mix both. Jobs with format = \"debezium\" convert each record",
+                 BYTES_FMT(from), BYTES_FMT(to));
+}
+
 // Returns whether records written with schema version `v` get this field's default when read. If
 // `v` also lacks the parent field, they do only if the parent's default is an object.
 static bool takes_default(const struct pairing *field, size_t v)
@@ -154,6 +185,7 @@ static void check_field(void *arg, const struct pairing *field)
     if (c->versions[v]->source.kind == c->next->source.kind)
         check_logical(c, field, field->was[v]);
     check_traits(c, field, field->was[v]);
+    check_time_unit(c, field, field->was[v]);
     check_default(c, field);
     check_symbols(c, field, field->was[v]);
 }

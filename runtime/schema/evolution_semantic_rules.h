@@ -5,6 +5,7 @@
 //
 //   logical    a logical type is changed or removed; a decimal may gain precision at its scale
 //   unit       a declared unit, currency, timezone or scale is changed or removed
+//              Debezium's unit of time changes, which is only reported
 //   default    a default changes, and some version does not have the field
 //   symbol     an enum loses a symbol, and has a default that old records would be read as
 //   required   a field without a default, or a required property, is removed

@@ -33,9 +33,10 @@ struct field_tree {
     struct bytes symbol_fallback;    // enum default for unknown symbols; BYTES_NULL: none
     const struct field_tree *fields; // the child fields, in the schema's order
     size_t n_fields;
-    bool abridged;       // child fields are omitted, because of recursion or a size limit
-    struct bytes record; // Avro: unqualified name of the enclosing record
-    uint32_t number;     // Protobuf: the field number; otherwise 0
+    bool abridged;             // child fields are omitted, because of recursion or a size limit
+    struct bytes record;       // Avro: unqualified name of the enclosing record
+    struct bytes connect_name; // Avro: Kafka Connect's name of an integer's type; may be empty
+    uint32_t number;           // Protobuf: the field number; otherwise 0
 };
 
 static inline const struct type *type_as_optional(const struct type *t, struct arena *a)

@@ -107,12 +107,14 @@ static void note_times(struct json_encoding *s, size_t n_types, struct arena *a)
     }
 }
 
-static int of_message(struct json_encoding *s, struct arena *a, struct err *e)
+static int of_message(struct json_encoding *s, bool unpacks_any, struct arena *a, struct err *e)
 {
     struct decoding *how = arena_alloc(a, sizeof *how);
 
-    *how = (struct decoding){
-        .reader = s->unframed ? s->schema : NULL, .for_display = true, .unframed = s->unframed};
+    *how = (struct decoding){.reader = s->unframed ? s->schema : NULL,
+                             .for_display = true,
+                             .unframed = s->unframed,
+                             .unpacks_any = unpacks_any};
     return schema_ops_of(SCHEMA_PROTOBUF)->compile(s->schema, how, a, &s->program, e);
 }
 
@@ -125,7 +127,7 @@ int json_encoding_make(const struct schema_text *t, struct arena *a,
 
     *out = s;
     if (rc == 0 && t->kind == SCHEMA_PROTOBUF)
-        return of_message(s, a, e);
+        return of_message(s, false, a, e);
     if (rc != 0 || t->kind != SCHEMA_AVRO)
         return rc;
     s->root = avro_of(s->schema)->root;
@@ -143,7 +145,18 @@ int json_encoding_of(const struct schema *schema, bool unframed, struct arena *a
     struct json_encoding *s = arena_alloc(a, sizeof *s);
     *s = (struct json_encoding){.schema = schema, .unframed = unframed};
     *out = s;
-    return of_message(s, a, e);
+    return of_message(s, false, a, e);
+}
+
+int json_encoding_unpack_any(const struct json_encoding **s, struct arena *a, struct err *e)
+{
+    if ((*s)->schema->source.kind != SCHEMA_PROTOBUF)
+        return 0;
+
+    struct json_encoding *copy = arena_alloc(a, sizeof *copy);
+    *copy = **s;
+    *s = copy;
+    return of_message(copy, true, a, e);
 }
 
 void json_encoding_put_prefix(const struct json_encoding *s, int32_t id, struct buf *out)

@@ -50,4 +50,8 @@ int json_encoding_write(const struct json_encoding *s, const struct value *v,
                         const struct schema_writing *w, struct buf *out,
                         struct err *e) LEAT_CHECKED;
 
+// Replaces `*s` by an encoding that shows a Protobuf Any as "@type" and the fields of its payload.
+int json_encoding_unpack_any(const struct json_encoding **s, struct arena *a,
+                             struct err *e) LEAT_CHECKED;
+
 #endif

@@ -30,6 +30,8 @@ struct decoding {
     bool is_key;      // the input is keys; fail if the reader schema drops part of a key
     bool for_display; // an unrepresentable number becomes a string instead of an error
     bool unframed;    // Protobuf: a record is the reader's message alone, without id and indexes
+    bool unpacks_any; // Protobuf: the payload of an Any is decoded too (pb_any.h)
+    bool keeps_name;  // Protobuf: every record has a hidden field, with the name of its message
 };
 
 struct decoder;

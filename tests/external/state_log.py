@@ -193,6 +193,13 @@ class Election(Case):
         first[0].process.stdin.close()
         second[1 - moving.shard].wait("assigned")
 
+    def test_a_member_that_gives_up_leaving_exits_and_is_replaced(self):
+        [first], [second] = self.start("a:1", fail="owner_group_close=drop"), self.start("b:1")
+        first.own()
+        first.process.stdin.close()
+        self.assertEqual(first.process.wait(60), 0)
+        second.own()
+
 
 class Slow(Case):
     """These wait for delays of the election, or move many bytes."""

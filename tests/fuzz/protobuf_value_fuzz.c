@@ -17,6 +17,7 @@ enum { SCHEMAS = 3, MEMORY_MAX = 256 << 20 };
 static struct arena kept;
 static const struct schema *schemas[SCHEMAS];
 static const void *reads[SCHEMAS][SCHEMAS], *rereads[SCHEMAS], *shows[SCHEMAS];
+static const void *unpacks[SCHEMAS], *shows_unpacked[SCHEMAS];
 
 static const void *compiled(const struct schema *writer, struct decoding how)
 {
@@ -39,6 +40,11 @@ static void prepare(void)
             abort();
         rereads[i] = compiled(schemas[i], (struct decoding){.unframed = true});
         shows[i] = compiled(schemas[i], (struct decoding){.for_display = true});
+        unpacks[i] = compiled(
+            schemas[i],
+            (struct decoding){.reader = schemas[i], .unpacks_any = true, .keeps_name = true});
+        shows_unpacked[i] =
+            compiled(schemas[i], (struct decoding){.for_display = true, .unpacks_any = true});
     }
     for (size_t i = 0; i < SCHEMAS; i++)
         for (size_t k = 0; k < SCHEMAS; k++)
@@ -75,6 +81,24 @@ static void check_round_trip(size_t schema, const struct value *v, struct arena 
         abort();
 }
 
+// Checks that unpacking each Any changes no written byte, also after a stay in state.
+static void check_unpacked(size_t schema, struct bytes input, struct arena *a)
+{
+    struct buf state = BUF_EMPTY;
+    struct view plain, unpacked, again;
+    struct value stored;
+    struct err e;
+
+    if (pb_scan(unpacks[schema], input, a, &unpacked, &e) != 0)
+        return;
+    if (pb_scan(reads[schema][schema], input, a, &plain, &e) != 0 ||
+        value_write_state(&unpacked.root, &state, NULL) != 0 ||
+        value_decode(FORMAT_STATE, arena_move(a, &state), a, &stored, NULL) != 0 ||
+        !bytes_eq(written(schema, &plain.root, false, a, &again),
+                  written(schema, &stored, false, a, &again)))
+        abort();
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct buf json = BUF_EMPTY;
@@ -98,6 +122,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     if (pb_scan(shows[writer], input, &a, &v, &e) == 0 && value_write_json(&v.root, &json, &e) != 0)
         abort();
+    if (pb_scan(shows_unpacked[writer], input, &a, &v, &e) == 0 &&
+        value_write_json(&v.root, &json, &e) != 0)
+        abort();
+    check_unpacked(writer, input, &a);
     if (value_decode(FORMAT_JSON, input, &a, &v.root, &e) == 0)
         (void)written(reader, &v.root, true, &a, &again);
     if (a.used > MEMORY_MAX)

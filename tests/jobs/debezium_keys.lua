@@ -122,8 +122,19 @@ test("a row whose deletion was missed does not come back", function(t)
   move(t, 11, "a", 1, 2)
   send(t, "d", 21, 2, "a")
   send(t, "c", 31, 3, "new")
-  send(t, "d", 32, 3, "new")
+  send(t, "d", 32, 3) -- `before` has only the key, so the key is not deferrable
   t:rows("select * from rows", {})
+  t:rows("select value from _leat_numbers where name like 'shared-keys:%'", { { value = 1 } })
+end)
+
+test("a row stays if another with its key is inserted and deleted", function(t)
+  fill(t)
+  for _ = 1, 2 do
+    send(t, "c", 11, 3, "new")
+    send(t, "d", 12, 3, "new")
+    has(t, "1a 2b 3c")
+    t:restart()
+  end
   t:rows("select value from _leat_numbers where name like 'shared-keys:%'", { { value = 1 } })
 end)
 

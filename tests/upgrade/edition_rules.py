@@ -83,6 +83,13 @@ CASES = [
           :postgres("pg", { table = "log", columns = "id integer, at time" })""",
      't:send("in", { op = "c", after = { id = 1, at = 1767225600000 } }, { key = { id = 1 } })',
      't:parked {}', 't:parked { { topic = "in" } }'),
+    ("unpacked-any",
+     """from "in" { proto = "box.proto" } :map(function(v)
+          local n = 0 for _ in pairs(v.any) do n = n + 1 end
+          return { n = n, url = v.any.type_url } end) :to "out" """,
+     't:send("in", { any = { ["@type"] = "x/Box" } })',
+     't:expect("out", { { n = 2, url = "x/Box" } })',
+     't:expect("out", { { n = 3, url = "x/Box" } })'),
     ("text-as-bytes", 'from "in" :to("out", { proto = "seal.proto" })',
      't:send("in", { mark = "YW5u" })',
      't:expect("out", { { mark = "ann" } })', 't:expect("out", { { mark = "YW5u" } })'),

@@ -10,6 +10,8 @@ from tests.support.server import leat
 def run(command, job, *args, code=0):
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "job.lua").write_text(job)
+        Path(folder, "box.proto").write_text("""syntax = "proto3";
+            import "google/protobuf/any.proto"; message Box { google.protobuf.Any any = 1; }""")
         Path(folder, "seal.proto").write_text('syntax = "proto3"; message Seal { bytes mark = 1; }')
         return leat(command, "job.lua", *args, cwd=folder, code=code)
 

@@ -413,6 +413,7 @@ const struct command command_consume = {
          {"--key-proto", 0, "FILE", "decode keys that have no schema id with this .proto file"},
          {"--message", 0, "NAME", "the message of --proto, if the file has several"},
          {"--key-message", 0, "NAME", "the message of --key-proto"},
+         {"--unpack-any", 0, NULL, "print the payload of a Protobuf Any as its fields"},
          REGISTRY_OPTION,
          LOGIN_OPTIONS,
          {"--max", 'n', "N", "stop after N records"},

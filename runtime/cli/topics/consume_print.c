@@ -174,6 +174,8 @@ int printer_open(struct printer **out, const struct args *a, struct err *e)
     p->json = args_has(a, "--json") || output_format(a) == TABLE_NDJSON;
     p->fields = fieldplan_new();
     p->deserializer = args_has(a, "--raw") ? NULL : deserializer_of_command(a, p->fields);
+    if (p->deserializer != NULL && args_has(a, "--unpack-any"))
+        deserializer_unpack_any(p->deserializer);
     if (p->deserializer != NULL)
         deserializer_for_topic(p->deserializer, bytes_str(p->topic));
     if (record_format(args_get(a, "--as", "json"), "--as", &p->format, e) != 0 ||

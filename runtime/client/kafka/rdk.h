@@ -64,6 +64,8 @@
     X(rd_kafka_assign)                                                                             \
     X(rd_kafka_poll_set_consumer)                                                                  \
     X(rd_kafka_consumer_poll)                                                                      \
+    X(rd_kafka_consumer_close_queue) \
+    X(rd_kafka_consumer_closed) \
     X(rd_kafka_consumer_close)                                                                     \
     X(rd_kafka_message_destroy)                                                                    \
     X(rd_kafka_message_timestamp)                                                                  \
@@ -114,6 +116,7 @@
     X(rd_kafka_DeleteTopics)                                                                       \
     X(rd_kafka_queue_new)                                                                          \
     X(rd_kafka_queue_destroy)                                                                      \
+    X(rd_kafka_queue_poll_callback) \
     X(rd_kafka_queue_poll)                                                                         \
     X(rd_kafka_event_error)                                                                        \
     X(rd_kafka_event_error_string)                                                                 \

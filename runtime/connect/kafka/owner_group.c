@@ -25,6 +25,7 @@ enum {
     HEARTBEAT_MS = 300,      // members learn of a rebalance from their next heartbeat
     HANDOVER_MS = 60 * 1000, // the longest wait for a revoked shard, which then counts as lost
     JOIN_MS = 90 * 1000,     // the longest wait for a first assignment, before a new attempt
+    CLOSE_MS = 5000,         // the longest wait for a consumer to close, beyond the session timeout
     RETRY_MS = 1000,
     DENIED_RETRY_MS = 5000,
 };
@@ -266,13 +267,36 @@ static bool await_first_assignment(struct member *m)
     return true;
 }
 
+// Leaves the group, with a timeout. Before librdkafka 2.4.0, a cooperative consumer may never close
+// if an assignment arrives meanwhile (github.com/confluentinc/librdkafka/issues/4527).
+static void close_consumer(struct member *m)
+{
+    int64_t timeout = m->group->election->session_ms + CLOSE_MS, until = now_ms() + timeout;
+    rd_kafka_queue_t *events = m->rdk->rd_kafka_queue_new(m->rk);
+    rd_kafka_error_t *error = m->rdk->rd_kafka_consumer_close_queue(m->rk, events);
+
+    while (error == NULL && !m->rdk->rd_kafka_consumer_closed(m->rk)) {
+        if (now_ms() > until || failpoint("owner_group_close") != 0) {
+            trace_job(TRACE_WARN, m->group->job,
+                      "leaving group %s took more than %lld ms, so the other members wait for the "
+                      "session to expire",
+                      m->group_id, (long long)timeout);
+            break;
+        }
+        m->rdk->rd_kafka_queue_poll_callback(events, TURN_MS);
+    }
+    if (error != NULL) // after a fatal error, the consumer cannot leave
+        m->rdk->rd_kafka_error_destroy(error);
+    m->rdk->rd_kafka_queue_destroy(events);
+}
+
 static void leave(struct member *m)
 {
     revoke(m, NULL);
     set_member(m->group, false);
     m->closing = true;
     bool may_destroy = await_first_assignment(m);
-    m->rdk->rd_kafka_consumer_close(m->rk);
+    close_consumer(m);
     if (may_destroy || m->has_assignment)
         consumer_destroy(m->rdk, m->rk);
     else

@@ -7,6 +7,7 @@
 #include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/engine/input/debezium_entry.h"
+#include "runtime/schema/debezium/connect.h"
 #include "runtime/schema/json_object.h"
 
 #define TRUNCATES BYTES_LIT("t")
@@ -85,6 +86,7 @@ struct applying {
     struct bytes entry;
     bool has_stored;
     struct debezium_entry stored;
+    struct bytes snapshots; // the entry SNAPSHOTS
     // The row's columns, and the gaps among them that are not filled yet.
     struct value_object columns;
     struct debezium_gap *gaps;
@@ -262,14 +264,9 @@ static bool is_stale(const struct debezium_entry *row, struct bytes snapshots)
 
 static int write_row(struct applying *x, const struct debezium_entry *row, struct err *e)
 {
-    struct bytes snapshots;
-    int rc = get(x->rows, SNAPSHOTS, x->arena, &snapshots, e);
-
-    if (rc != 0)
-        return rc;
     x->out->entry = x->entry;
-    x->out->more_stale = (row != NULL && is_stale(row, snapshots)) -
-                         (x->has_stored && is_stale(&x->stored, snapshots));
+    x->out->more_stale = (row != NULL && is_stale(row, x->snapshots)) -
+                         (x->has_stored && is_stale(&x->stored, x->snapshots));
     return put(x->rows, x->entry, row != NULL ? debezium_entry_encode(row, x->arena) : BYTES_NULL,
                e);
 }
@@ -409,6 +406,13 @@ static int displace(struct applying *x, struct debezium_entry *row, struct err *
     return 0;
 }
 
+// Tests whether a delete has all columns, as under a deferrable key, and `kept` may still exist.
+static bool may_be_deferrable(const struct applying *x, const struct debezium_entry *kept)
+{
+    return x->change->position.log == DEBEZIUM_LOG_POSTGRES && !is_stale(kept, x->snapshots) &&
+           members_of(x->change->before, x->arena).n >= members_of(x->stored.json, x->arena).n;
+}
+
 // Applies a delete to one of several rows with the same key, and keeps the others. Returns 1 if it
 // has, 0 if the delete concerns the only row, or an error.
 static int remove_one_of_several(struct applying *x, struct err *e)
@@ -427,10 +431,12 @@ static int remove_one_of_several(struct applying *x, struct err *e)
     // A plain insert and its delete look the same over a row whose deletion the job has missed.
     bool may_be_deleted = !c->changes_key && s->moved_in == 0 && s->n == 1 &&
                           kept.position.commit_us != c->position.commit_us;
-    if (taken == 0 && (may_be_deleted || kept.unknown.n > 0 || (kept.flags & ROW_UNREADABLE))) {
+    if (taken == 0 && ((may_be_deleted && !may_be_deferrable(x, &kept)) || kept.unknown.n > 0 ||
+                       (kept.flags & ROW_UNREADABLE))) {
         x->out->may_lose_row = true;
         return 0;
     }
+    x->out->may_revive_row = taken == 0 && may_be_deleted;
     if (taken == 0)
         x->out->row = kept.json;
     else
@@ -457,6 +463,27 @@ static bool continues_stored(const struct applying *x)
            bytes_eq(debezium_origin(at, x->arena), debezium_origin(was, x->arena));
 }
 
+// Tests whether the change adds a row other than the stored one, which is not known to be deleted.
+static bool overwrites_row(const struct applying *x)
+{
+    const struct debezium_change *c = x->change;
+    struct debezium_position was = x->stored.position;
+
+    if (!x->has_stored || !(c->is_create || c->position.is_snapshot) || c->changes_key ||
+        c->position.log == 0 || (x->stored.flags & ROW_UNREADABLE) ||
+        is_stale(&x->stored, x->snapshots))
+        return false;
+
+    // The rows of one snapshot or statement share a position. In SQL Server, so do their updates.
+    bool is_sibling = was.is_snapshot == c->position.is_snapshot &&
+                      was.offset != c->position.offset &&
+                      (was.is_snapshot || was.log != DEBEZIUM_LOG_SQL_SERVER) &&
+                      is_at(x, debezium_origin(&was, x->arena));
+    was.is_snapshot = false; // an insert after a snapshot's position is not part of it
+    return (is_sibling || debezium_is_redelivered(&was, &c->position)) &&
+           !describes(c->row, &x->stored, x->arena);
+}
+
 // Without `stores`, the change is older than the stored row, whose values it must not take.
 static int upsert(struct applying *x, bool stores, struct err *e)
 {
@@ -480,6 +507,7 @@ static int upsert(struct applying *x, bool stores, struct err *e)
     if (rc == 0 && c->n_gaps > 0)
         rc = write_columns(x, &row, e);
     row.unknown = list_gaps(x);
+    x->out->overwrites_row = stores && overwrites_row(x);
     if (rc == 0 && stores)
         rc = displace(x, &row, e);
     if (rc == 0 && stores)
@@ -580,6 +608,8 @@ int debezium_rows_apply(const struct debezium_rows *d, const struct debezium_cha
     x.entry = row_entry(c->key, a);
 
     int rc = get(d, x.entry, a, &out->before, e);
+    if (rc == 0)
+        rc = get(d, SNAPSHOTS, a, &x.snapshots, e);
     x.has_stored = !bytes_is_null(out->before);
     if (rc != 0 || (x.has_stored && (rc = debezium_entry_decode(out->before, &x.stored, e)) != 0))
         return rc;

@@ -67,6 +67,8 @@ struct debezium_outcome {
     int more_stale;             // the change in the number of stale rows
     struct bytes doubtful_null; // a column that became null and may be unchanged, or BYTES_NULL
     bool may_lose_row;          // the key may have another row, which cannot be restored
+    bool may_revive_row;        // a restored row may be one whose deletion the job has missed
+    bool overwrites_row;        // a new row has taken the key of another, which was not deleted
 };
 
 // Applies a change other than a truncate. Fails with LEAT_EMISSING or LEAT_ESCHEMA if the row's

@@ -13,7 +13,15 @@
 //
 //   stale-rows:ID       rows that the last snapshot of their table lacks
 //   doubtful-nulls:ID   updates with a null that may stand for an unchanged value
-//   shared-keys:ID      changes that may have lost a row under a deferrable key
+//   shared-keys:ID      changes that may have lost or revived a row under a deferrable key
+//
+// It also warns of a key that is not unique. One such key is tracked, in memory:
+//
+//   state       event                                       next state
+//   none        an insert overwrites another row            suspected
+//   suspected   the job has caught up in all partitions     reported
+//   either      the same transaction deletes from that key  none: the key is deferrable
+//   either      a truncate                                  none: it may have been in between
 #include "runtime/engine/input/debezium_stage.h"
 
 #include <stdio.h>
@@ -28,6 +36,13 @@
 
 enum { NAME_BYTES = 300 };
 
+struct duplicate_key {
+    struct err warning; // the code is 0 if there is no such key
+    uint64_t hash;
+    int64_t commit_us;
+    bool is_reported;
+};
+
 struct debezium_stage {
     struct source_stage stage;
     struct debezium_rows rows;
@@ -35,6 +50,7 @@ struct debezium_stage {
     int64_t n_stale;
     bool knows_stale, has_logged_stale;
     struct err null_warning, key_warning; // the code is 0 until the first occurrence
+    struct duplicate_key duplicate;
 };
 
 // A truncate that is being turned into records.
@@ -109,6 +125,25 @@ static void log_warning(const struct run *r, const char *text)
     trace_job(TRACE_WARN, r->plan->job, "%s", text);
 }
 
+static void track_duplicate(struct duplicate_key *k, const struct input_source *s,
+                            const struct event *ev, const struct debezium_outcome *o)
+{
+    const struct debezium_change *c = ev->change;
+
+    if (k->warning.code != 0 && c->op == DEBEZIUM_DELETE && c->position.commit_us == k->commit_us &&
+        bytes_hash(c->key, 0) == k->hash)
+        *k = (struct duplicate_key){0};
+    if (k->warning.code != 0 || !o->overwrites_row)
+        return;
+    k->hash = bytes_hash(c->key, 0);
+    k->commit_us = c->position.commit_us;
+    (void)err_set(&k->warning, LEAT_EKEY,
+                  "%.90s/%d@%lld adds a row under the key of another, and replaces it: the key is "
+                  "not unique, or a delete or truncate is missing. Check the connector's "
+                  "message.key.columns and skipped.operations, and take a new snapshot",
+                  s->plan->topic, ev->partition, (long long)ev->offset);
+}
+
 // Counts what an applied change has left in doubt, and logs the first doubt of each kind.
 static int note_outcome(struct run *r, const struct input_source *s, const struct event *ev,
                         const struct debezium_outcome *o, struct err *e)
@@ -116,6 +151,7 @@ static int note_outcome(struct run *r, const struct input_source *s, const struc
     struct debezium_stage *d = stage_of(r, s);
     int rc = 0;
 
+    track_duplicate(&d->duplicate, s, ev, o);
     if (ev->change->op == DEBEZIUM_UPSERT && ev->change->shape != 0 && !o->is_ignored &&
         debezium_columns_check(&d->columns, r->plan, &r->plan->nodes[s->node], ev, o->before,
                                r->arena))
@@ -137,9 +173,17 @@ static int note_outcome(struct run *r, const struct input_source *s, const struc
                       s->plan->topic, ev->partition, (long long)ev->offset);
         log_warning(r, d->key_warning.text);
     }
+    if (o->may_revive_row && d->key_warning.code == 0) {
+        (void)err_set(&d->key_warning, LEAT_ESCHEMA,
+                      "%.90s/%d@%lld deletes the newer of two rows with one key, and the job keeps "
+                      "the older. Unless the table's primary key is DEFERRABLE, the job has missed "
+                      "that row's deletion: have the connector snapshot the table",
+                      s->plan->topic, ev->partition, (long long)ev->offset);
+        log_warning(r, d->key_warning.text);
+    }
     if (o->doubtful_null.n > 0)
         rc = count(r, s, "doubtful-nulls", 1, e);
-    if (rc == 0 && o->may_lose_row)
+    if (rc == 0 && (o->may_lose_row || o->may_revive_row))
         rc = count(r, s, "shared-keys", 1, e);
     if (rc != 0 || o->more_stale == 0)
         return rc;
@@ -177,11 +221,17 @@ static bool report_stale(struct run *r, const struct input_source *s, int64_t la
 static void stage_warning(struct run *r, const struct input_source *s, int64_t lag, bool may_read,
                           struct err *out)
 {
-    const struct debezium_stage *d = stage_of(r, s);
+    struct debezium_stage *d = stage_of(r, s);
 
+    if (d->duplicate.warning.code != 0 && !d->duplicate.is_reported && lag <= 0) {
+        d->duplicate.is_reported = true;
+        log_warning(r, d->duplicate.warning.text);
+    }
     if (report_stale(r, s, lag, may_read, out))
         return;
     *out = d->key_warning.code != 0 ? d->key_warning : d->null_warning;
+    if (d->duplicate.is_reported)
+        *out = d->duplicate.warning;
     if (out->code == 0)
         *out = d->columns.warning;
 }
@@ -217,6 +267,8 @@ static int truncate_rows(struct truncation *t,
 {
     const struct debezium_change *c = t->event->change;
 
+    if (c->scope == DEBEZIUM_ALL_ROWS)
+        stage_of(t->run, t->source)->duplicate = (struct duplicate_key){0};
     if (c->scope == DEBEZIUM_NO_ROWS)
         return keep_stale(t->run, t->source, &c->position, t->err);
     return debezium_rows_truncate(rows_of(t->run, t->source), c, each, t, t->err);

@@ -9,7 +9,9 @@
 #include "runtime/base/random.h"
 #include "runtime/engine/errors/edited_value.h"
 #include "runtime/engine/input/schema_cache.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_schema_subjects.h"
+#include "runtime/plan/schemas/plan_protobuf.h"
 #include "runtime/record/conform.h"
 #include "runtime/record/passthrough_token.h"
 #include "runtime/schema/debezium/debezium.h"
@@ -167,6 +169,8 @@ static void open_source(struct schemas *s, int node)
                                .types_only = n->source.types_only,
                                .times_as_ms = n->source.times_as_ms,
                                .is_key = k == 1,
+                               .unpacks_any = k == 0 && plan_follows(s->plan, RULE_UNPACKED_ANY),
+                               .keeps_name = k == 0 && plan_protobuf_reads_name(s->plan),
                                .unframed = plan_node_schema(n, k)->proto != NULL};
 
         if (n->source.debezium.options != NULL)

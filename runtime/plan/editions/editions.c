@@ -15,6 +15,7 @@
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/plan_schema_subjects.h"
+#include "runtime/plan/schemas/plan_protobuf.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 
 // --- the jobs that a rule affects ---
@@ -73,6 +74,8 @@ static unsigned rules_of_node(const struct plan_node *n)
 
     if (n->kind == NODE_SOURCE && reads_times_from_text(&n->source.schema))
         rules |= RULE_BIT(RULE_TIME_NOTATION);
+    if (n->kind == NODE_SOURCE && plan_protobuf_reads_any(n))
+        rules |= RULE_BIT(RULE_UNPACKED_ANY);
     if (n->kind == NODE_SOURCE && n->source.postgres.address != NULL)
         rules |= RULE_BIT(RULE_MONEY_AMOUNTS);
     if (n->kind == NODE_AGGREGATE && n->aggregate.ttl_ms > 0 && n->n_outs[OUT_CHANGES] > 0)
@@ -371,8 +374,8 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
                           "an unchanged record keeps its bytes, as with :to", true, line_of_node},
     [RULE_SINK_CHANGES] = {"sink-changes", 4, "a sink gets a changelog's records",
                            "it gets the changes that :to publishes", true, line_of_node},
-    [RULE_UNPACKED_ANY] = {"unpacked-any", 4, "the payload of Protobuf's Any is bytes",
-                           "it has the fields of its message", false, line_of_node},
+    [RULE_UNPACKED_ANY] = {"unpacked-any", 4, "Protobuf's Any has only type_url and value",
+                           "it also has its decoded message, as `unpacked`", false, line_of_node},
 };
 
 bool edition_has(int edition, enum language_rule rule)
@@ -430,7 +433,7 @@ int plan_feature_level(const struct plan *p)
     for (int i = 0; i < p->n_tables; i++)
         if (p->tables[i].n_key > 0 && p->tables[i].key[0].was_split)
             level = LEVEL_OF_JOB_LANGUAGE;
-    if (plan_paths_overlap(p))
+    if (plan_paths_overlap(p) || plan_protobuf_reads_name(p) || plan_protobuf_has_similar_names(p))
         level = LEVEL_OF_JOB_LANGUAGE;
     for (const struct plan_query *q = p->queries; q < p->queries + p->n_queries; q++)
         if (q->page != NULL || q->all_rows || q->timeout_ms != 0)

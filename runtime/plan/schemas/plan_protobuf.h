@@ -17,4 +17,12 @@ void plan_protobuf_meaning(const struct plan_schema *s, struct arena *a, struct 
 // Returns whether both schemas are bound to the same message of the same .proto file.
 bool plan_protobuf_same(const struct plan_schema *a, const struct plan_schema *b);
 
+// Returns whether the values of a source may contain an Any.
+bool plan_protobuf_reads_any(const struct plan_node *source);
+// Returns whether an expression of the job uses $message.
+bool plan_protobuf_reads_name(const struct plan *p);
+// Returns whether a proto3 message has fields whose names differ only in case and underscores.
+// Feature level 1 cannot parse such a schema with libprotobuf 3.21.
+bool plan_protobuf_has_similar_names(const struct plan *p);
+
 #endif

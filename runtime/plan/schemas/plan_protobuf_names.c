@@ -3,6 +3,7 @@
 
 #include "runtime/base/hashmap.h"
 #include "runtime/base/random.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/record/json_put.h"
 #include "runtime/schema/protobuf/protobuf.h"
@@ -14,6 +15,7 @@ struct walk {
     const struct pb_message **messages;
     size_t n;
     struct arena *arena;
+    bool has_any; // a field that the walk has followed is an Any
 };
 
 // Returns whether the source's records reach an operator that can keep them, such as :process.
@@ -47,7 +49,8 @@ static bool follows(const struct walk *w, const struct pb_message *m, const stru
 static struct walk walk_messages(const struct plan_subject *s, bool all_fields, struct arena *a)
 {
     const struct pb_schema *pb = pb_schema_of(s->schema);
-    struct walk w = {s, all_fields, arena_alloc(a, pb->n_messages * sizeof *w.messages), 1, a};
+    struct walk w = {s, all_fields, arena_alloc(a, pb->n_messages * sizeof *w.messages),
+                     1, a,          pb->message->well_known == PB_ANY};
     bool *seen = arena_zalloc(a, pb->n_messages * sizeof *seen);
 
     w.messages[0] = pb->message;
@@ -56,6 +59,8 @@ static struct walk walk_messages(const struct plan_subject *s, bool all_fields, 
         const struct pb_message *m = w.messages[i];
 
         for (const struct pb_field *f = m->fields; f < m->fields + m->n_fields; f++) {
+            w.has_any |=
+                f->message != NULL && f->message->well_known == PB_ANY && follows(&w, m, f);
             if (f->message == NULL || f->message->well_known != PB_PLAIN || seen[f->message->id] ||
                 !follows(&w, m, f))
                 continue;
@@ -64,6 +69,18 @@ static struct walk walk_messages(const struct plan_subject *s, bool all_fields, 
         }
     }
     return w;
+}
+
+// Adds all other messages of the schema, since an Any can hold each of them.
+static void add_payloads(struct walk *w)
+{
+    const struct pb_schema *pb = pb_schema_of(w->subject->schema);
+
+    w->n = 1;
+    for (size_t i = 0; i < pb->n_messages; i++)
+        if (pb->messages[i] != pb->message && pb->messages[i]->well_known == PB_PLAIN &&
+            strcmp(pb->messages[i]->file->package, "google.protobuf") != 0)
+            w->messages[w->n++] = pb->messages[i];
 }
 
 static void put_enum(const struct pb_enum *en, struct arena *a, struct buf *out)
@@ -125,8 +142,11 @@ void plan_protobuf_names_json(const struct plan *p, int node, struct buf *out)
 
         bool is_key = k == 1, kept = !is_key && keeps_records(p, node, &a);
         struct walk w = walk_messages(s, is_key || kept, &a);
+        bool unpacks = !is_key && w.has_any && plan_follows(p, RULE_UNPACKED_ANY);
+        if (unpacks) // no type check would notice a renamed field of a payload
+            add_payloads(&w);
         put_enums(&w, is_key ? "key_enum_names" : "enum_names", out);
-        if (kept)
+        if (kept || unpacks)
             put_fields(&w, out);
     }
     arena_deinit(&a);

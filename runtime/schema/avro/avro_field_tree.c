@@ -16,7 +16,7 @@ enum { BYTES_PER_STEP = 16 };
 // The annotations (unit, currency, logical type and so on) in an Avro type's properties.
 struct declared {
     struct bytes traits[FIELD_TRAITS];
-    struct bytes logical;
+    struct bytes logical, connect_name;
 };
 
 struct walk {
@@ -110,6 +110,8 @@ static const struct declared *declared_by(struct walk *w, const struct avro *t)
     struct declared *d = arena_zalloc(w->arena, sizeof *d);
     read_traits(w, &t->props, is_decimal, d->traits);
     d->logical = json_object_text(&t->props, "logicalType");
+    if (t->kind == AVRO_INT || t->kind == AVRO_LONG)
+        d->connect_name = json_object_text(&t->props, "connect.name");
     if (is_decimal)
         d->logical = bytes_str(arena_printf(w->arena, "decimal(%d,%d)", t->precision, t->scale));
     if (d->logical.n > LOGICAL_BYTES_MAX)
@@ -129,6 +131,8 @@ static void add_annotations(struct walk *w, const struct avro *t, struct field_t
     if (d->logical.n > 0 && strlen(before) < LOGICAL_BYTES_MAX)
         o->logical = arena_printf(w->arena, "%s%s%.*s", before, before[0] != 0 ? "|" : "",
                                   BYTES_FMT(d->logical));
+    if (o->connect_name.n == 0)
+        o->connect_name = d->connect_name;
     if (t->kind == AVRO_ENUM && o->symbols == NULL) {
         o->symbols = t->names;
         o->n_symbols = t->n;

@@ -22,18 +22,21 @@
 #include "runtime/record/field_name_index.h"
 #include "runtime/record/passthrough_token.h"
 #include "runtime/schema/narrow_float.h"
+#include "runtime/schema/protobuf/pb_any.h"
 #include "runtime/schema/protobuf/pb_well_known.h"
 
 #define ALWAYS_INLINE inline __attribute__((always_inline))
 
 enum { ELEMENTS_MIN = 4, KEYS_FEW = 8, PATH_BYTES_MAX = 100, DEFAULT_BYTES_PER_VALUE = 256 };
-enum { MSGPACK_UINT64 = 0xcf };
+enum { MSGPACK_UINT64 = 0xcf, ANY_SLOTS = 16 };
 
 struct scan {
+    const struct pb_program *program;
     struct arena *arena;
     bool for_display, is_key;
     int depth;
-    int64_t values_left;
+    int64_t values_left, slots_left;
+    int64_t slots_hashed; // the slots in the payloads of each Any, summed over all levels
     // Once a function has returned false: the error's class and text, and the path of the field.
     int class;
     const char *problem, *path;
@@ -66,6 +69,7 @@ struct reading {
 
 static bool read_message(struct scan *x, const struct pb_plan *p, struct bytes content,
                          struct value *out);
+static bool unpack(struct scan *x, const struct pb_message *any, struct value *v);
 
 // --- errors and memory ---
 
@@ -100,6 +104,15 @@ static inline bool spend(struct scan *x, size_t values)
     x->values_left -= (int64_t)values;
     return x->values_left >= 0 ||
            fail(x, LEAT_EDECODE, "it has more than %d fields and elements", AVRO_VALUES_MAX);
+}
+
+static inline bool spend_slots(struct scan *x, size_t slots)
+{
+    x->slots_left -= (int64_t)slots;
+    return x->slots_left >= 0 ||
+           fail(x, LEAT_EDECODE,
+                "its messages need memory for more than %d fields, set or not: split the record",
+                PB_SLOTS_MAX);
 }
 
 static inline bool has_depth(struct scan *x, int more)
@@ -429,7 +442,7 @@ static bool merge(struct scan *x, struct reading *r, uint32_t index, struct byte
     size_t n = r->plan->reader->n_fields;
 
     if (r->caps == NULL) {
-        if ((r->caps = try_alloc(x, n * sizeof *r->caps)) == NULL)
+        if (!spend_slots(x, n / 2) || (r->caps = try_alloc(x, n * sizeof *r->caps)) == NULL)
             return false;
         memset(r->caps, 0, n * sizeof *r->caps);
     }
@@ -543,7 +556,8 @@ static bool read_default(struct scan *x, struct reading *r, const struct pb_step
     uint8_t *number = try_alloc(x, VARINT32_MAX);
 
     // A long default costs time in each message, though the record has no bytes for it.
-    return number != NULL && spend(x, f->fallback.text.n / DEFAULT_BYTES_PER_VALUE) &&
+    return number != NULL && spend_slots(x, 2) &&
+           spend(x, f->fallback.text.n / DEFAULT_BYTES_PER_VALUE) &&
            pieces_add(x, &r->unset, bytes_of(number, varint_put_u32(number, f->number))) &&
            read_scalar(x, s, f->type, pb_datum_default(f), &r->values[s->index]);
 }
@@ -618,7 +632,7 @@ static bool keep_leftovers(struct scan *x, const struct reading *r, struct value
     struct pb_leftovers l = {bytes_str(r->plan->reader->full_name), r->unset.all, r->unknown.all};
     struct bytes *names = try_alloc(x, (o->n + 1) * sizeof *names);
 
-    if (names == NULL || !spend(x, l.message.n / sizeof *o->values))
+    if (names == NULL || !spend_slots(x, o->n) || !spend(x, l.message.n / sizeof *o->values))
         return false;
     if (o->n > 0)
         memcpy(names, o->names, o->n * sizeof *names);
@@ -670,7 +684,7 @@ static bool read_object(struct scan *x, const struct pb_plan *p, struct bytes co
     int levels = !pb_is_json_value(m);
     struct value_object *o;
 
-    if (!spend(x, n + 1) || !has_depth(x, levels) ||
+    if (!spend(x, 1) || !spend_slots(x, n) || !has_depth(x, levels) ||
         (o = try_alloc(x, sizeof *o + (n + 1) * sizeof *o->values +
                               m->n_oneofs * sizeof(uint32_t))) == NULL)
         return false;
@@ -685,7 +699,40 @@ static bool read_object(struct scan *x, const struct pb_plan *p, struct bytes co
     if (m->n_oneofs > 0 && ok && m->well_known == PB_PLAIN)
         clear_other_members(&r);
     *out = (struct value){.type = VALUE_OBJECT, .object = o};
-    return ok && (r.unknown.all.n + r.unset.all.n == 0 || keep_leftovers(x, &r, o));
+
+    bool is_named = x->depth == 0 && levels > 0 && x->program->keeps_name;
+    if (ok && (is_named || r.unknown.all.n + r.unset.all.n > 0))
+        ok = keep_leftovers(x, &r, o);
+    return ok && (m->well_known != PB_ANY || x->program->payloads == NULL || unpack(x, m, out));
+}
+
+// Decodes the payload of the Any `*v`, if the schema declares its message.
+static bool unpack(struct scan *x, const struct pb_message *any, struct value *v)
+{
+    const struct value *url = &v->object->values[any->by_number[0]->index];
+    const struct value *packed = &v->object->values[any->by_number[1]->index];
+    const struct pb_message *m =
+        url->type == VALUE_TEXT ? pb_any_message(x->program->payload_schema, url->s) : NULL;
+    int64_t slots_before = x->slots_left;
+    struct value payload;
+
+    if (m == NULL || packed->type != VALUE_BYTES)
+        return true;
+    x->depth++;
+    bool ok = (x->for_display && !pb_any_wraps(m) ? read_object : read_message)(
+        x, x->program->payloads[m->id], packed->s, &payload);
+    x->depth--;
+    // Each Any hashes or copies all that it contains, so nested ones must not be free.
+    if (!ok || !spend_slots(x, ANY_SLOTS + 2 * m->n_fields + packed->s.n / 4))
+        return false;
+    x->slots_hashed += slots_before - x->slots_left;
+    if (x->slots_hashed > 2 * (int64_t)PB_SLOTS_MAX)
+        return fail(x, LEAT_EDECODE, "it has a large payload in too many levels of Any");
+    if (x->for_display)
+        pb_any_display(v, url->s, m, &payload, x->arena);
+    else
+        pb_any_add_payload(v, any, &payload, x->arena);
+    return true;
 }
 
 static bool read_message(struct scan *x, const struct pb_plan *p, struct bytes content,
@@ -729,10 +776,12 @@ int pb_scan(const void *program, struct bytes payload, struct arena *a, struct v
 {
     const struct pb_program *p = program;
     const struct pb_plan *plan = p->root;
-    struct scan x = {.arena = a,
+    struct scan x = {.program = p,
+                     .arena = a,
                      .for_display = p->for_display,
                      .is_key = p->is_key,
-                     .values_left = AVRO_VALUES_MAX};
+                     .values_left = AVRO_VALUES_MAX,
+                     .slots_left = PB_SLOTS_MAX};
     struct value root;
     int rc = p->unframed ? 0 : plan_of_record(p, &payload, &plan, e);
 

@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <map>
 #include <set>
 
 #include "runtime/schema/protobuf/pb_parser_module.h"
@@ -395,6 +396,73 @@ template <typename Messages> size_t longest_full_name(const Messages &messages)
     return longest;
 }
 
+// Returns the JSON name of a field without the option json_name.
+string default_json_name(const string &name)
+{
+    string json;
+
+    for (size_t i = 0; i < name.size(); i++)
+        if (name[i] != '_')
+            json += i > 0 && name[i - 1] == '_' ? char(toupper(uint8_t(name[i]))) : name[i];
+    return json;
+}
+
+string lower_case(string s)
+{
+    for (char &c : s)
+        c = char(tolower(uint8_t(c)));
+    return s;
+}
+
+// Before version 22, the linker refuses proto3 fields whose JSON names differ only in case, such as
+// user_name and username. So it sees the later field, and the entry of such a map, with a suffix.
+void separate_json_names(DescriptorProto &m)
+{
+    const string ENTRY = "Entry";
+    std::set<string> folded, reserved(m.reserved_name().begin(), m.reserved_name().end());
+    std::map<string, DescriptorProto *> entries;
+    std::map<string, int> uses;
+
+    for (auto &n : *m.mutable_nested_type()) {
+        if (n.options().map_entry() && n.name().size() > ENTRY.size())
+            entries[n.name()] = &n;
+        separate_json_names(n);
+    }
+    for (const auto &f : m.field())
+        uses[default_json_name(f.name())]++;
+    for (auto &f : *m.mutable_field()) {
+        string json = default_json_name(f.name()), suffix = "0leat" + std::to_string(f.number());
+
+        if (folded.insert(lower_case(json)).second || uses[json] > 1 || reserved.count(f.name()))
+            continue;
+        if (!f.has_json_name())
+            f.set_json_name(json);
+        f.set_name(f.name() + suffix);
+
+        auto entry = entries.find(f.type_name().substr(f.type_name().rfind('.') + 1));
+        if (entry != entries.end())
+            for (string *name : {f.mutable_type_name(), entry->second->mutable_name()})
+                name->insert(name->size() - ENTRY.size(), suffix);
+    }
+}
+
+// Undoes separate_json_names in a linked message.
+void restore_names(DescriptorProto &m, const DescriptorProto &original)
+{
+    m.set_name(original.name());
+    for (int i = 0; i < m.field_size(); i++) {
+        FieldDescriptorProto &f = *m.mutable_field(i);
+        const string &type = original.field(i).type_name();
+
+        f.set_name(original.field(i).name());
+        if (f.has_type_name())
+            f.mutable_type_name()->replace(f.type_name().rfind('.') + 1, string::npos,
+                                           type.substr(type.rfind('.') + 1));
+    }
+    for (int i = 0; i < m.nested_type_size(); i++)
+        restore_names(*m.mutable_nested_type(i), original.nested_type(i));
+}
+
 struct Compiler {
     pb_module_call &call;
     DescriptorPool pool;
@@ -502,6 +570,11 @@ struct Compiler {
             if (!import(path, errors))
                 return false;
 
+        const FileDescriptorProto original = file;
+        if (GOOGLE_PROTOBUF_VERSION < 4022000 && file.syntax() == "proto3")
+            for (auto &m : *file.mutable_message_type())
+                separate_json_names(m);
+
         const FileDescriptor *built = pool.BuildFileCollectingErrors(file, &errors);
         if (built == nullptr)
             return errors.fail("invalid file");
@@ -509,6 +582,9 @@ struct Compiler {
         built->CopyJsonNameTo(&linked);
         if (!check_map_entries(linked, errors))
             return false;
+        for (int i = 0; i < linked.message_type_size(); i++)
+            restore_names(*linked.mutable_message_type(i), original.message_type(i));
+        file = original;
         emit(PB_OUTPUT_LINKED, linked);
         return true;
     }

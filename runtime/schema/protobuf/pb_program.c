@@ -7,6 +7,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/record/field_name_index.h"
 #include "runtime/record/passthrough_token.h"
+#include "runtime/schema/protobuf/pb_any.h"
 
 enum { DENSE_MIN = 16, DENSE_PER_FIELD = 4, SHORTCUT_NUMBERS_MAX = 256 };
 
@@ -218,7 +219,8 @@ static const struct pb_message *counterpart(const struct pb_schema *writer,
 static const int *slots_of(const struct fieldplan *fields, const struct pb_message *m,
                            struct arena *a)
 {
-    if (fields == NULL || fieldplan_slots(fields) == 0 || m->well_known == PB_STRUCT)
+    if (fields == NULL || fieldplan_slots(fields) == 0 || m->well_known == PB_STRUCT ||
+        m->well_known == PB_ANY)
         return NULL;
 
     int *slots = arena_alloc(a, (m->n_fields + 1) * sizeof *slots);
@@ -226,6 +228,19 @@ static const int *slots_of(const struct fieldplan *fields, const struct pb_messa
         slots[i] = fieldplan_member_slot(fields, m->fields[i].name);
     slots[m->n_fields] = -1; // the hidden field
     return slots;
+}
+
+// Plans every message of `reader`, since an Any can hold each of them.
+static void plan_payloads(struct compiler *c, struct pb_program *p, const struct pb_schema *reader)
+{
+    p->payload_schema = reader;
+    p->payloads = arena_alloc(c->arena, reader->n_messages * sizeof(const struct pb_plan *));
+    for (size_t i = 0; i < reader->n_messages; i++) {
+        const struct pb_message *m = reader->messages[i];
+        const struct pb_message *from = pb_message_full_named(p->writer, bytes_str(m->full_name));
+
+        p->payloads[i] = plan_for(c, from != NULL ? from : m, m);
+    }
 }
 
 int pb_compile(const struct schema *writer, const struct decoding *how, struct arena *a,
@@ -244,6 +259,7 @@ int pb_compile(const struct schema *writer, const struct decoding *how, struct a
                              .fields = how->fields,
                              .unframed = how->unframed,
                              .is_key = how->is_key,
+                             .keeps_name = how->keeps_name,
                              .for_display = how->for_display};
     if (how->reader != NULL || how->unframed) {
         const struct pb_message *m =
@@ -265,6 +281,8 @@ int pb_compile(const struct schema *writer, const struct decoding *how, struct a
 
         c.pending = plan->next;
         fill(&c, plan);
+        if (how->unpacks_any && plan->reader->well_known == PB_ANY && p->payloads == NULL)
+            plan_payloads(&c, p, to);
         if (c.steps > SCHEMA_STEPS_MAX)
             return err_set(e, LEAT_ESCHEMA, "matching its messages takes more than %d steps",
                            SCHEMA_STEPS_MAX);

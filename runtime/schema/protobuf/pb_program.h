@@ -74,9 +74,12 @@ struct pb_program {
     const struct pb_message *reader; // NULL: each record is read as the message that it names
     const struct pb_plan *root;      // with a reader, or for unframed records; otherwise NULL
     const struct pb_plan **by_id;    // without `root`: the plan of each of the writer's messages
+    // The schema that declares the payloads of an Any, and their plans by id; NULL: not decoded.
+    const struct pb_schema *payload_schema;
+    const struct pb_plan **payloads;
     const struct fieldplan *fields;
     const int *slots; // for view_place_members of a message of `root`; may be NULL
-    bool unframed, is_key, for_display;
+    bool unframed, is_key, for_display, keeps_name;
 };
 
 // Stores the entries from `p` on in `values` while they have a shortcut. Returns where it stopped.

@@ -6,6 +6,7 @@
 
 #include "runtime/base/limits.h"
 #include "runtime/record/map_type.h"
+#include "runtime/schema/protobuf/pb_any.h"
 
 struct walk {
     struct arena *arena;
@@ -13,6 +14,7 @@ struct walk {
     const struct type *open_object;
     struct walk *in_maps; // the walk of maps' values, which must not affect this one; or NULL
     int depth;
+    bool unpacks_any;
 };
 
 static const struct type *element_type(struct walk *w, const struct pb_field *f);
@@ -46,7 +48,12 @@ static const struct type *object_type(struct walk *w, const struct pb_message *m
         fields[i] = (struct type_field){f->name, f->required ? t : type_as_optional(t, w->arena)};
     }
     w->depth--;
-    return w->types[m->id] = type_object(w->arena, fields, m->n_fields, false);
+
+    size_t n = m->n_fields;
+    if (m->well_known == PB_ANY && w->unpacks_any)
+        fields[n++] =
+            (struct type_field){BYTES_LIT(ANY_UNPACKED), type_as_optional(&type_any, w->arena)};
+    return w->types[m->id] = type_object(w->arena, fields, n, false);
 }
 
 static const struct type *message_type(struct walk *w, const struct pb_message *m)
@@ -96,10 +103,11 @@ static const struct type *element_type(struct walk *w, const struct pb_field *f)
     }
 }
 
-const struct type *pb_message_type(const struct pb_schema *s, const struct pb_message *m,
-                                   struct arena *a)
+static const struct type *record_type(const struct pb_schema *s, const struct pb_message *m,
+                                      bool unpacks_any, struct arena *a)
 {
     struct walk w = {.arena = a,
+                     .unpacks_any = unpacks_any,
                      .types = arena_zalloc(a, (s->n_messages + 1) * sizeof(const struct type *)),
                      .open_object = type_object(a, NULL, 0, true)};
     struct walk in_maps = w;
@@ -107,4 +115,15 @@ const struct type *pb_message_type(const struct pb_schema *s, const struct pb_me
     in_maps.types = arena_zalloc(a, (s->n_messages + 1) * sizeof(const struct type *));
     w.in_maps = &in_maps;
     return m != NULL ? object_type(&w, m) : w.open_object;
+}
+
+const struct type *pb_message_type(const struct pb_schema *s, const struct pb_message *m,
+                                   struct arena *a)
+{
+    return record_type(s, m, false, a);
+}
+
+const struct type *pb_unpacked_type(const struct pb_schema *s, struct arena *a)
+{
+    return record_type(s, s->message, true, a);
 }

@@ -13,19 +13,19 @@
 #include <math.h>
 
 #include "runtime/base/base64.h"
+#include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
 #include "runtime/base/suggest.h"
 #include "runtime/record/binary_fields.h"
 #include "runtime/record/cleared_fields.h"
 #include "runtime/record/passthrough_token.h"
+#include "runtime/schema/protobuf/pb_any.h"
 #include "runtime/schema/protobuf/pb_well_known.h"
 #include "runtime/schema/protobuf/pb_wire.h"
 
 enum { FEW_FIELDS = 16 }; // messages with this many fields or fewer need no allocation
 enum { NAMES_AHEAD = 4, SYMBOLS_SHOWN = 10 };
-
-#define ANY_TAG "@type" // names the message of an Any in its JSON form
 
 struct path {
     const struct path *up;
@@ -38,18 +38,20 @@ struct writer {
     const struct schema_writing *how;
     struct buf *out;
     int depth;
-    int64_t values_left;
+    int64_t values_left, slots_left;
     struct err *e;
 };
 
 // A message that is being written.
 struct message {
     const struct pb_message *type;
-    struct value *fields; // by index
-    struct bytes unknown; // pb_leftovers.unknown
-    bool *was_unset;      // by index: the field is in pb_leftovers.unset; NULL: none is
-    bool is_converted;    // a well-known type, whose fields the job does not see
-    bool is_in_any;       // the object also has ANY_TAG
+    struct value *fields;  // by index
+    struct bytes unknown;  // pb_leftovers.unknown
+    bool *was_unset;       // by index: the field is in pb_leftovers.unset; NULL: none is
+    bool is_converted;     // a well-known type, whose fields the job does not see
+    bool is_in_any;        // the object also has ANY_TAG
+    struct value unpacked; // the decoded payload of an Any (pb_any.h)
+    struct bytes hashes;   // the pb_leftovers.unset of an Any
 };
 
 static int put_message(struct writer *w, struct message m, const struct value *v,
@@ -232,6 +234,11 @@ static bool newer_symbol(const struct pb_enum *en, const struct value *v, __int1
     return true;
 }
 
+static bool is_null_enum(const struct pb_enum *en)
+{
+    return en != NULL && strcmp(en->full_name, "google.protobuf.NullValue") == 0;
+}
+
 static bool enum_bits(const struct pb_enum *en, const struct value *v, struct arena *a,
                       uint64_t *bits)
 {
@@ -240,7 +247,8 @@ static bool enum_bits(const struct pb_enum *en, const struct value *v, struct ar
         value_force(&x, a, NULL) == 0 && x.type == VALUE_TEXT ? pb_enum_named(en, x.s) : NULL;
     __int128 n = named != NULL ? named->number : 0;
 
-    return (named != NULL || newer_symbol(en, v, &n) || whole_number(v, a, &n)) &&
+    return (named != NULL || (v->type == VALUE_NULL && is_null_enum(en)) ||
+            newer_symbol(en, v, &n) || whole_number(v, a, &n)) &&
            integer_bits(PB_ENUM, n, bits);
 }
 
@@ -429,12 +437,21 @@ static int put_collection(struct writer *w, const struct message *m, const struc
     return rc;
 }
 
-// Null is a value only for google.protobuf.Value. It leaves any other field unset.
+// Null is a value only for google.protobuf.Value. See also set_null_enum.
 static bool is_set(const struct pb_field *f, const struct value *v)
 {
     if (v->type == VALUE_NULL)
         return !f->repeated && f->message != NULL && f->message->well_known == PB_VALUE;
     return v->type != VALUE_MISSING;
+}
+
+// Makes null set a singular NullValue, unless another member of its oneof has a value.
+static void set_null_enum(struct message *m, const struct pb_field *f)
+{
+    for (size_t i = 0; f->oneof != NULL && i < m->type->n_fields; i++)
+        if (m->type->fields[i].oneof == f->oneof && is_set(&m->type->fields[i], &m->fields[i]))
+            return;
+    m->fields[f->index] = value_int(0);
 }
 
 // --- messages ---
@@ -466,6 +483,7 @@ static void take_leftovers(struct writer *w, struct message *m, const struct pb_
     uint64_t number;
 
     m->unknown = l->unknown;
+    m->hashes = l->unset;
     m->was_unset = l->unset.n > 0 ? arena_zalloc(w->how->arena, m->type->n_fields + 1) : NULL;
     while (m->was_unset != NULL && in.p != in.end && pb_take_varint(&in, &number)) {
         const struct pb_field *f = pb_field_numbered(m->type, (uint32_t)number);
@@ -484,6 +502,7 @@ static int sort_fields(struct writer *w, struct message *m, const struct value *
     struct value member;
     struct bytes name;
     size_t next = 0; // most objects have the order of the message
+    bool has_null = false;
     int rc;
 
     if (!has_shape(v, true))
@@ -495,6 +514,9 @@ static int sort_fields(struct writer *w, struct message *m, const struct value *
         if (f != NULL) {
             m->fields[f->index] = member;
             next = f->index + 1;
+            has_null |= member.type == VALUE_NULL;
+        } else if (m->type->well_known == PB_ANY && bytes_eq_str(name, ANY_UNPACKED)) {
+            m->unpacked = member;
         } else if (value_is_hidden(&member)) {
             if (pb_leftovers_unpack(&member, &hidden) &&
                 bytes_eq_str(hidden.message, m->type->full_name))
@@ -503,6 +525,12 @@ static int sort_fields(struct writer *w, struct message *m, const struct value *
                    !(m->is_in_any && bytes_eq_str(name, ANY_TAG))) {
             return no_such_field(w, m->type, name, at);
         }
+    }
+    for (size_t i = 0; has_null && i < m->type->n_fields; i++) {
+        const struct pb_field *f = &m->type->fields[i];
+
+        if (m->fields[i].type == VALUE_NULL && !f->repeated && is_null_enum(f->enumeration))
+            set_null_enum(m, f);
     }
     return rc;
 }
@@ -589,7 +617,7 @@ static int put_tagged_any(struct writer *w, const struct value *v, struct bytes 
                       "holds a %.100s, which the schema neither declares nor imports: give its "
                       "type_url and its value as bytes",
                       name);
-    if (m.type->well_known != PB_PLAIN && m.type->well_known < PB_EMPTY &&
+    if (pb_any_wraps(m.type) &&
         value_member_token(v, BYTES_LIT("value"), w->how->arena, &own, NULL) == 0)
         content = own;
     put_tag(w->out, 1, WIRE_LEN);
@@ -603,20 +631,54 @@ static int put_tagged_any(struct writer *w, const struct value *v, struct bytes 
     return rc;
 }
 
+// Serializes the changed payload of an Any into its `value`. pb_any.h has the rules.
+static int repack(struct writer *w, struct message *m, const struct path *up)
+{
+    const struct pb_field *url = m->type->by_number[0], *value = m->type->by_number[1];
+    const struct path at = {.up = up, .name = BYTES_LIT(ANY_UNPACKED)};
+    struct value *packed = &m->fields[value->index];
+    struct arena *a = w->how->arena;
+    struct message payload = {0};
+    struct pb_datum raw = {0};
+    size_t start = w->out->n;
+
+    if (pb_any_is_unchanged(m->hashes, ANY_PART_UNPACKED, &m->unpacked, a))
+        return 0;
+    if (!raw_of(w, m->type, url, &m->fields[url->index], &raw) ||
+        (payload.type = pb_any_message(w->schema, raw.run)) == NULL)
+        return refuse(w, LEAT_ESCHEMA, &at,
+                      "cannot be written, because type_url names no message of the schema: import "
+                      "that message, or remove this field");
+
+    int rc = put_message(w, payload, &m->unpacked, &at);
+    struct bytes written = arena_copy(a, bytes_of(w->out->p + start, w->out->n - start));
+    w->out->n = start;
+    if (rc == 0 && !value_is_nil(packed) &&
+        !pb_any_is_unchanged(m->hashes, ANY_PART_VALUE, packed, a) &&
+        !(raw_of(w, m->type, value, packed, &raw) && bytes_eq(raw.run, written)))
+        return refuse(w, LEAT_ESCHEMA, &at,
+                      "differs from the bytes in `value`: remove one of them");
+    *packed = (struct value){.type = VALUE_BYTES, .s = written};
+    return rc;
+}
+
 static int put_message(struct writer *w, struct message m, const struct value *v,
                        const struct path *at)
 {
     const struct pb_message *t = m.type;
     struct value few[FEW_FIELDS], tag;
-    int levels = !pb_is_json_value(t), rc = spend(w, t->n_fields + 1, levels, at);
+    int levels = !pb_is_json_value(t), rc = spend(w, 1, levels, at);
     const char *wanted;
 
     if (rc != 0)
         return rc;
+    w->slots_left -= (int64_t)t->n_fields;
+    if (w->slots_left < 0)
+        return refuse(w, LEAT_ESCHEMA, at, "makes the record larger than %d fields, set or not",
+                      PB_SLOTS_MAX);
     if (value_is_fault(v) || (value_is_nil(v) && t->well_known != PB_VALUE))
         return mismatch(w, "", v, at);
-    m.fields =
-        t->n_fields > FEW_FIELDS ? arena_alloc(w->how->arena, t->n_fields * sizeof *few) : few;
+    m.fields = t->n_fields > FEW_FIELDS ? heap_alloc(t->n_fields * sizeof *few) : few;
     memset(m.fields, 0, t->n_fields * sizeof *m.fields);
     m.is_converted = (at->up != NULL || t->well_known == PB_STRUCT) && pb_well_known_applies(t, v);
     w->depth += levels;
@@ -627,17 +689,24 @@ static int put_message(struct writer *w, struct message m, const struct value *v
     else if (m.is_converted &&
              (wanted = pb_well_known_write(t, v, m.fields, w->how->arena)) != NULL)
         rc = mismatch(w, wanted, v, at);
-    else if (m.is_converted || (rc = sort_fields(w, &m, v, at)) == 0)
+    else if (m.is_converted || ((rc = sort_fields(w, &m, v, at)) == 0 &&
+                                (value_is_nil(&m.unpacked) || (rc = repack(w, &m, at)) == 0)))
         rc = put_fields(w, &m, at);
     w->depth -= levels;
+    if (m.fields != few)
+        heap_free(m.fields);
     return rc;
 }
 
 int pb_write(const struct schema *s, const struct value *v, const struct schema_writing *how,
              struct buf *out, struct err *e)
 {
-    struct writer w = {
-        .schema = pb_schema_of(s), .how = how, .out = out, .values_left = AVRO_VALUES_MAX, .e = e};
+    struct writer w = {.schema = pb_schema_of(s),
+                       .how = how,
+                       .out = out,
+                       .values_left = AVRO_VALUES_MAX,
+                       .slots_left = PB_SLOTS_MAX,
+                       .e = e};
 
     if (w.schema->message == NULL)
         return err_set(e, LEAT_ESCHEMA, "the schema declares no message");

@@ -4,12 +4,16 @@
 //
 //   pb_type.c     the job type of a message      pb_program.c     a writer and a reader, compiled
 //   pb_decode.c   bytes to values                pb_well_known.c  times, decimals and JSON values
-//   pb_write.c    values to bytes
+//   pb_write.c    values to bytes                pb_any.c         the payload of an Any
 #ifndef LEAT_SCHEMA_PROTOBUF_PROTOBUF_CODEC_H
 #define LEAT_SCHEMA_PROTOBUF_PROTOBUF_CODEC_H
 
 #include "runtime/schema/protobuf/protobuf.h"
 #include "runtime/schema/record_decoder.h"
+
+// A decoded message has a slot for each declared field, whether it is set or not. This limit on the
+// slots of one record bounds memory and time. Messages and elements count towards AVRO_VALUES_MAX.
+enum { PB_SLOTS_MAX = 8000000 };
 
 // Returns the type that a job's expressions see for a record that is the message `m`.
 const struct type *pb_message_type(const struct pb_schema *s, const struct pb_message *m,

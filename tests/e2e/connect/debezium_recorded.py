@@ -35,6 +35,7 @@ class Recorded(unittest.TestCase):
             for topic in fixture["topics"]:
                 with self.subTest(topic):
                     self.assertEqual(differences(topic.split(".")[0], topic), [])
+            self.assertNotIn("the key is not unique", server.trace())
             # The negative control is a job that expects another placeholder.
             self.assertIn("__debezium_unavailable_value",
                           str(differences("control", "json.public.toasted")))

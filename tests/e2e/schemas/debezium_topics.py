@@ -106,6 +106,18 @@ class Avro(unittest.TestCase):
         for (message,), reason in zip(parked, failing.values(), strict=True):
             self.assertIn(reason, message)
 
+    def test_a_changed_unit_is_reported_but_not_refused(self) -> None:
+        server = self.start("people", FORMAT)
+        registry = Registry(server.registry)
+        registry.register("people-value", envelope(ROW))
+        for unit in "MicroTimestamp", "NanoTimestamp", "Timestamp":
+            text = json.dumps(envelope(ROW) | {"doc": "new"}).replace("MicroTimestamp", unit)
+            done = leat("schema", "check", server.file("people-value.avsc", text),
+                        "--data", server.data)
+            self.assertEqual(f"from MicroTimestamp to {unit}" in " ".join(done.out.split()),
+                             unit != "MicroTimestamp", done)
+        registry.register("people-value", json.loads(text))
+
     def test_units_without_the_format(self) -> None:
         server = self.start("rows", PLAIN, CONVERTING)
         value = framed(Registry(server.registry).register("rows-value", ROW), encode(ROW, ADA))
@@ -191,6 +203,31 @@ class Model(unittest.TestCase):
                 until(lambda: f"parked: {rows(server, 'model', parked)}",
                       lambda: not rows(server, "model", parked))
                 self.assertEqual(rows(server, "model", f"select * from t{seed}"), expected, seed)
+
+
+class UniqueKeys(unittest.TestCase):
+    def test_only_a_second_row_of_a_key_is_reported(self) -> None:
+        # An event is its op, its row and its position, whose first digit is the transaction.
+        wrong = {"inserts": "ca10 cb20", "transaction": "ca10 cb11", "statement": "ca10 cb10",
+                 "snapshot": "ra10 rb10", "after_snapshot": "ra10 cb20"}
+        right = {"restart": "ca10 ca10 ub20 ca10 ub20", "reuse": "ca10 da20 cb30 ca10 da20 cb30",
+                 "snapshots": "ra10 ra10 ub20 rc30 rd40", "overlap": "rb30 ca10 ub20",
+                 "deferred": "ca10 cb20 da21", "late_truncate": "ca10 cb30 t-20"}
+        server = Server(*(x for name in wrong | right for x in ("--topic", f"{name}=1")),
+                        command="run")
+        server.args.insert(0, server.file("keys.lua", 'job "keys" { version = 1 }' + "".join(
+            f'\nfrom "{name}" {{ format = "debezium" }} :to "{name}.out"'
+            for name in wrong | right)))
+        self.enterContext(server)
+        for name, events in (right | wrong).items():
+            produce(server, name, *((None if x[0] == "t" else b'{"k":1}', json.dumps({
+                "op": x[0], "before" if x[0] == "d" else "after": {"k": 1, "name": x[1]},
+                "source": {"table": "t", "lsn": int(x[2:]), "ts_ms": int(x[2])}}).encode())
+                for x in events.split()))
+        server.settled("keys")
+        until(server.trace, lambda: all(f" {x}/0@1 adds a row" in server.trace() for x in wrong))
+        self.assertEqual(server.trace().count("adds a row"), len(wrong), server.trace())
+        server.wait_job("keys", lambda job: "not unique" in str(job))
 
 
 class Checks(unittest.TestCase):
