@@ -473,7 +473,8 @@ static const struct system_table tables[] = {
            "fields that the job uses although they have left their schemas: it is a JSON object "
            "that maps `TOPIC:FIELD` to the last version of the job that had the field. "
            "`schema:SUBJECT:VERSION` is the id of a schema whose row in `_leat_schemas` names "
-           "another subject or version.")},
+           "another subject or version. `backfill:SINK` has the progress of the sink's last "
+           "backfill.")},
     {TABLE("_leat_parts", parts,
            "The statements that the job's tables were declared with. A changed job is compared "
            "with them."),

@@ -684,7 +684,8 @@ static int list_group(void *arg, const struct state_key *k, struct bytes blob)
 static int aggregate_list(struct operator *o, int64_t time, struct err *e)
 {
     struct aggregate *g = (struct aggregate *)o;
-    struct listing l = {g, groups_window_add(&g->groups, 0, false), e};
+    struct group_window *w = groups_window_find(&g->groups, 0); // a backfill lists page by page
+    struct listing l = {g, w != NULL ? w : groups_window_add(&g->groups, 0, false), e};
 
     (void)time;
     ASSERT(g->window->kind == WINDOW_NONE);

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "projections/sinks/backfill_pages.h"
 #include "projections/sinks/job_feed.h"
 #include "projections/jobfile_internal.h"
 #include "projections/sinks/sink_actions.h"
@@ -381,4 +382,5 @@ const struct delivery_store_ops jobfile_delivery_ops = {
     .requeue = requeue,
     .open_feed = job_feed_open,
     .act = sink_actions_apply,
+    .backfills = &jobfile_backfills,
 };

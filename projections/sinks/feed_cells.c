@@ -61,6 +61,11 @@ void feed_cell_set(const struct feed_source *s, int i, const struct value *store
     struct value v = *stored;
 
     cells[i] = (struct feed_cell){0};
+    if (value_is_nil(&v) && to->key && s->target.kind == FEED_TABLE)
+        invalidate(row, to,
+                   "the key is NULL, which PostgreSQL does not allow: use coalesce() in the view, "
+                   "or filter such rows out",
+                   a);
     if (value_is_nil(&v))
         return;
     cell_decimal(&v, from);

@@ -138,12 +138,6 @@ static int describe_table(struct builder *b, const struct jobtable *t, struct er
     if (t->n_pk == 0)
         return err_set(e, LEAT_EINVAL,
                        "view %s has no key: mirror a plain view that adds a constant one", t->name);
-    for (int i = 0; i < t->n_pk && t->view != NULL; i++)
-        if (!t->columns[t->pk[i]].not_null)
-            return err_set(e, LEAT_EINVAL,
-                           "the key %s of view %s may be NULL, which PostgreSQL does not allow: "
-                           "declare its source column as not null",
-                           t->pk_names[i], t->name);
     s->revision = had_wrong_keys(t);
     make_room(b, t->n_columns);
     for (int i = 0; i < t->n_columns && rc == 0; i++) {
@@ -156,7 +150,7 @@ static int describe_table(struct builder *b, const struct jobtable *t, struct er
     buf_printf(&sql, " FROM %s", db_quoted(t->name, b->arena));
     s->select_all = arena_strdup(b->arena, buf_cstr(&sql));
     for (int i = 0; i < t->n_pk && rc == 0; i++) {
-        buf_printf(&sql, " %s %s = ?%d", i > 0 ? "AND" : "WHERE",
+        buf_printf(&sql, " %s %s IS ?%d", i > 0 ? "AND" : "WHERE",
                    db_quoted(t->pk_names[i], b->arena), i + 1);
         rc = add_key(b, t->pk_names[i], e);
     }

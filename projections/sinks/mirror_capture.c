@@ -117,6 +117,8 @@ static void note_key(struct jobfile *jf, struct preupdate_row *w, int table, enu
             return;
         }
         struct value part = preupdate_row_value(cell, &c->parts);
+        if (part.type == VALUE_FLOAT && !isfinite(part.f)) // a key cannot tell it from NULL
+            captured->overflowed = true;
         mirror_key_put(&c->key, &part);
     }
     json_put_close(&c->key, ']');

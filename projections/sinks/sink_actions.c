@@ -6,6 +6,7 @@
 #include "runtime/base/plural.h"
 #include "runtime/db/db_query.h"
 #include "runtime/engine/sink_feed.h"
+#include "runtime/engine/sinks/backfill_store.h"
 
 struct action {
     struct jobfile *jf;
@@ -38,6 +39,14 @@ static int drop(struct action *a, struct err *e)
     if (rc != 0)
         return rc;
     a->result = arena_printf(&a->arena, "%lld record%s dropped", COUNTED(db_changes(db)));
+    rc = db_query_run(db,
+                      "UPDATE _leat_meta SET value = json_set(value, '$.state', 'canceled') WHERE"
+                      " name = '" BACKFILL_ENTRY "' || ?1 AND value ->> 'state' = 'running'",
+                      args, e);
+    if (rc != 0)
+        return rc;
+    if (db_changes(db) > 0)
+        a->result = arena_printf(&a->arena, "%s, and the backfill canceled", a->result);
     return db_query_run(db, "UPDATE _leat_sinks SET queued = 0, bytes = 0 WHERE name = ?1", args,
                         e);
 }

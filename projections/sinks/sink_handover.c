@@ -4,6 +4,7 @@
 #include "projections/jobfile_internal.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/db/db_query.h"
+#include "runtime/engine/sinks/backfill_store.h"
 
 #define IS_LETTER "entry GLOB '" SINK_PREFIX "*'"
 #define MIRROR_ROWS "FROM _leat_deliveries WHERE parked_id NOT NULL AND mirror"
@@ -24,9 +25,8 @@ struct copied_table {
 };
 
 static const struct copied_table copied[] = {
-    {"_leat_sinks", "true", ""},
-    {"_leat_deliveries", "true", "parked_id"},
-    {"_leat_sink_progress", "true", ""},
+    {"_leat_sinks", "true", ""},         {"_leat_deliveries", "true", "parked_id"},
+    {"_leat_sink_progress", "true", ""}, {"_leat_meta", "name GLOB '" BACKFILL_ENTRY "*'", ""},
     {"_leat_parked", IS_LETTER, "id"},
 };
 

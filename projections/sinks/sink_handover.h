@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // State transfer between job versions at a switchover or rollback: the new version's database gets
-// the sinks' queues, progress and dead letters from the old one's.
+// the sinks' queues, progress, backfills and dead letters from the old one's.
 //
 // The copy replaces what the new version had, so it may be repeated. It has no effect until the
 // file `versions` names the new version, since a version in shadow mode sends nothing. Mirrors are

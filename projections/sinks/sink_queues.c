@@ -6,6 +6,7 @@
 #include "projections/jobfile_internal.h"
 #include "runtime/base/plural.h"
 #include "runtime/db/db_query.h"
+#include "runtime/engine/sinks/backfill_store.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
@@ -53,6 +54,7 @@ static int add_sink(void *arg, struct db_stmt *row)
 {
     struct sink_list *list = arg;
     struct sink_status *s = &list->items[list->n++];
+    struct arena a = {0};
 
     copy_text(s->name, sizeof s->name, db_column_text(row, 0));
     s->kind = bytes_eq_str(db_column_text(row, 1), "postgres") ? SINK_POSTGRES : SINK_HTTP;
@@ -64,6 +66,8 @@ static int add_sink(void *arg, struct db_stmt *row)
     s->last_error_at = db_column_int(row, 6);
     s->oldest_at = db_column_int(row, 7);
     s->parked = db_column_int(row, 8);
+    s->backfill = backfill_record_decode(db_column_text(row, 9), &a).status;
+    arena_deinit(&a);
     return 0;
 }
 
@@ -73,7 +77,8 @@ static int read_sinks(struct db *db, struct arena *a, struct sink_list *out, str
         "SELECT name, kind, queued, bytes, paused, last_error, last_error_at, iif(queued > 0,"
         " (SELECT queued_at FROM _leat_deliveries WHERE sink = name ORDER BY seq LIMIT 1), 0),"
         " (SELECT count(*) FROM _leat_deliveries WHERE parked_id NOT NULL AND sink = name"
-        " AND parked) FROM _leat_sinks ORDER BY name";
+        " AND parked), (SELECT value FROM _leat_meta m"
+        " WHERE m.name = '" BACKFILL_ENTRY "' || _leat_sinks.name) FROM _leat_sinks ORDER BY name";
     int64_t n = 0;
     int rc = sink_queues_count(db, &n, e);
 
@@ -152,6 +157,11 @@ int sink_queues_check_plan(const char *path, const struct plan *p, struct err *e
                          "keep the sink until its queue is empty, or discard them with `leat "
                          "outbox drop %s %s --reason TEXT`",
                          s->name, COUNTED(s->queued), p->job, s->name);
+        else if (s->backfill.state == BACKFILL_RUNNING && !plan_has_sink(p, s))
+            rc = err_set(e, LEAT_EINVAL,
+                         "sink %s was removed from the job, but its backfill has not ended: wait "
+                         "for it, or run `leat outbox drop %s %s --reason TEXT`",
+                         s->name, p->job, s->name);
         has_requests = has_requests || (s->queued > 0 && s->kind == SINK_HTTP);
     }
     if (rc == 0 && has_requests)

@@ -10,6 +10,7 @@
 #include "runtime/engine/delivery.h"
 #include "runtime/plan/sinks/sink_settings.h"
 
+struct backfill_store;
 struct ruling;
 struct sink_feed;
 
@@ -75,6 +76,7 @@ struct delivery_store_ops {
                      struct err *e);
     // Carries out an operator action on a whole sink.
     int (*act)(struct delivery_store *s, const struct ruling *r, struct err *e);
+    const struct backfill_store *backfills;
 };
 
 struct delivery_store {

@@ -23,12 +23,30 @@ enum sink_claim {
     SINK_CLAIM_LOST, // the row is another database's, and this database has never written
 };
 
+enum backfill_state {
+    BACKFILL_NONE,
+    BACKFILL_RUNNING,
+    BACKFILL_DONE,
+    BACKFILL_CANCELED,
+    BACKFILL_FAILED,
+};
+
+// The progress of a sink's last backfill (sinks/backfill.h).
+struct backfill_status {
+    enum backfill_state state;
+    int64_t total;        // the number of rows at its start
+    int64_t rows, failed; // the rows that it has read, and those of them that have failed
+    int64_t deliveries;   // the number that it has queued
+    char error[ERR_TEXT_MAX];
+};
+
 struct sink_status {
     char name[SINK_NAME_BYTES_MAX + 1];
     enum sink_kind kind;
     enum sink_state state;
     char why[ERR_TEXT_MAX]; // the reason of a state other than SINK_RUNNING
     enum sink_claim claim;
+    struct backfill_status backfill;
     int64_t queued, bytes; // the rows of the queue, the parked ones included
     int64_t pending;       // the mirrored rows that wait to be written
     int64_t in_flight;     // requests

@@ -61,6 +61,13 @@ int preview_compare(struct preview *o, const char *data_dir, struct err *e)
         (void)unfilled_columns_mark(o->plan, path, &o->c, &o->arena);
     if (rc == 0 && o->versions.there)
         output_handover_mark(o->plan, path, &o->c, &o->arena);
+    if (rc == 0) {
+        struct buf advice = BUF_EMPTY;
+
+        output_handover_advise(&(struct output_handover){.plan = o->plan, .old_path = path},
+                               o->versions.there, &advice);
+        o->backfill = advice.n > 0 ? arena_move_str(&o->arena, &advice) : NULL;
+    }
     heap_free(path);
     if (rc != LEAT_ENOTFOUND)
         return rc;
@@ -172,6 +179,8 @@ void preview_json(const struct preview *o, struct buf *out)
                   o->start == VERSION_REFUSED ? o->refused.text : o->sink_removed.text);
     if (plan_has_sinks(o->plan))
         json_put_bool(out, "delivers_history", preview_delivers_history(o));
+    if (o->backfill != NULL)
+        json_put_text(out, "backfill", o->backfill);
     json_put_text(out, "class", upgrade_class_name(o->c.differences.class));
     json_put_bool(out, "rebuild", preview_is_rebuild(o));
     if (preview_is_rebuild(o))

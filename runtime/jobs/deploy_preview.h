@@ -16,6 +16,7 @@
 struct preview {
     const char *file;
     struct plan *plan;
+    const char *backfill; // advice for new outputs that lack the existing rows, or NULL
     struct arena arena;
     struct job_versions versions;
     enum version_start start;

@@ -43,6 +43,7 @@ leat_outside_test(e2e_live_tables@long api/live_tables.py ENV LEAT_LONG=1 LEAT_S
 leat_outside_test(e2e_keyed_outputs@long jobs/keyed_outputs.py Memory ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_pending_handover@long jobs/pending_handover.py Memory ENV LEAT_LONG=1
                   TIER faults)
+leat_outside_test(e2e_backfill@long sinks/backfill.py Appends ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_paging@long api/paging.py Orders ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_tls@long security/tls.py -k HalfOpen ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_dead_letter_scenario@long jobs/dead_letter_scenario.py ENV LEAT_BAD=12

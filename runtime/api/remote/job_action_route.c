@@ -6,6 +6,7 @@
 #include "runtime/api/dlq_actions.h"
 #include "runtime/api/shard_fanout.h"
 #include "runtime/base/limits.h"
+#include "runtime/engine/sinks/backfill.h"
 #include "runtime/jobs/dlq/admin_override_action.h"
 
 struct action {
@@ -109,6 +110,46 @@ static void put_result(const struct action *x, const struct override_result *res
     buf_append_str(out, "}\n");
 }
 
+static int backfill_on_worker(struct job *j, void *request, struct err *e)
+{
+    return backfill_act(j, request, e);
+}
+
+static void run_backfill(const struct action *x, bool cancels)
+{
+    struct http_call *c = x->call;
+    struct buf json = BUF_EMPTY;
+    struct err e = {0};
+    size_t n = 0;
+    const char *const *names = api_text_list(c, "names", &n);
+    struct backfill_request r = {.sink = names != NULL && n == 1 ? names[0] : NULL,
+                                 .table = http_text(c, "table"),
+                                 .who = x->request.who,
+                                 .reason = x->request.reason,
+                                 .cancels = cancels,
+                                 .dry_run = x->request.dry_run,
+                                 .now = clock_wall_ms(clock_system()),
+                                 .json = &json};
+    int rc;
+
+    json_put_open(&json, NULL, '{');
+    json_put_text(&json, "job", x->request.job);
+    if (c->n_shards > 1)
+        json_put_int(&json, "shard", x->job->shard);
+    json_put_text(&json, "sink", r.sink);
+    if (r.sink == NULL || strcmp(http_text(c, "on"), "sinks") != 0)
+        rc = err_set(&e, LEAT_EUSAGE, "a backfill is on sinks, and requires exactly one name");
+    else if (!r.dry_run && bytes_str(r.reason).n == 0)
+        rc = err_set(&e, LEAT_EUSAGE, "the operator action requires a reason, which is stored");
+    else
+        rc = hosted_job_ask(x->job, backfill_on_worker, &r, &e);
+    if (rc == 0)
+        buf_printf(&c->answer.body, "%s}\n", buf_cstr(&json));
+    else
+        api_answer_command_error(c, &e);
+    buf_deinit(&json);
+}
+
 static void on_action(struct http_call *c)
 {
     struct action x = {.call = c, .job = api_job_with_db(c)};
@@ -131,8 +172,11 @@ static void on_action(struct http_call *c)
     if (c->caller->kind == CALLER_ADMIN && http_text(c, "who") != NULL) {
         x.request.who = http_text(c, "who");
     }
-    if (read_request(c, &x.request, &e) == 0 &&
-        override_run(&x.request, &c->arena, &result, &e) == 0) {
+    bool cancels = strcmp(http_text(c, "do"), "cancel-backfill") == 0;
+    if (cancels || strcmp(http_text(c, "do"), "backfill") == 0) {
+        run_backfill(&x, cancels);
+    } else if (read_request(c, &x.request, &e) == 0 &&
+               override_run(&x.request, &c->arena, &result, &e) == 0) {
         put_result(&x, &result);
     } else {
         api_answer_command_error(c, &e);
@@ -148,11 +192,14 @@ const struct http_route route_job_action = {
     .permission = PERMIT_READ_JOB,
     .summary = "Stores an action of `leat inputs resume` or `leat outbox`, by the rules of those "
                "commands. An `outcome` is null until the job has carried the action out.",
-    .members = {{"do", HTTP_TEXT, "resume, send, drop, match, accept or pause", HTTP_REQUIRED},
+    .members = {{"do", HTTP_TEXT,
+                 "resume, send, drop, match, accept, pause, backfill or cancel-backfill",
+                 HTTP_REQUIRED},
                 {"on", HTTP_TEXT, "inputs, topics or sinks", HTTP_REQUIRED},
                 {"names", HTTP_ARRAY, "the inputs, topics or sinks", HTTP_OPTIONAL},
                 {"from", HTTP_ANY, "the offset at which inputs resume, or \"latest\"",
                  HTTP_OPTIONAL},
+                {"table", HTTP_TEXT, "backfill only the rows of this table", HTTP_OPTIONAL},
                 {"only_stopped", HTTP_BOOL,
                  "store nothing unless a version has stopped at an input", HTTP_OPTIONAL},
                 {"reason", HTTP_TEXT, "the reason, which is stored; not needed for a dry run",

@@ -13,6 +13,7 @@
 #include "runtime/datadir/job_path.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/cli/job/dlq.h"
+#include "runtime/cli/job/outbox_backfill.h"
 #include "runtime/cli/job/outbox_sinks.h"
 #include "runtime/cli/job/override_command.h"
 #include "runtime/engine/delivery.h"
@@ -304,6 +305,10 @@ static int outbox_run(struct args *a)
             a, "--topic is given twice; for send and drop, list several topics after the job");
     if (args_has(a, "--shard") && (a->n_positional == 0 || args_has(a, "--in")))
         return usage_error(a, "--shard needs a job, and cannot be combined with --in");
+    if (a->n_positional > 1 && strcmp(a->positional[0], "backfill") == 0)
+        return outbox_backfill_run(a, &e) == 0 ? EXIT_OK : command_failed(a, &e);
+    if (args_has(a, "--table") || args_has(a, "--cancel") || args_has(a, "--wait"))
+        return usage_error(a, "--table, --cancel and --wait are for `leat outbox backfill`");
     if (!is_action && !args_has(a, "--in"))
         return list(a);
     int rc =
@@ -314,7 +319,7 @@ static int outbox_run(struct args *a)
 const struct command command_outbox = {
     .name = "outbox",
     .arguments = "[JOB...] | send|drop JOB [TOPIC...] | match|accept JOB | "
-                 "pause|resume|drop|accept JOB [SINK...]",
+                 "pause|resume|drop|accept JOB [SINK...] | backfill JOB SINK",
     .summary = "show the records that jobs have not published or delivered yet",
     .details =
         "Records are published right after the commit that produced them, so the list is usually "
@@ -334,11 +339,13 @@ const struct command command_outbox = {
         "  drop   discards the queued and parked deliveries; later ones are sent\n"
         "  accept lets a PostgreSQL sink take over tables that do not match the job\n"
         "Without a name, pause and resume apply to all sinks of the job.\n"
+        "backfill sends the current rows of the tables whose changes feed a sink, with new ids.\n"
         "A job with shards cannot match. The list and the other actions cover all its shards.",
     .examples = "  leat outbox\n"
                 "  leat outbox shop --data /var/lib/leat --json\n"
                 "  leat outbox send shop --reason \"mails was deleted by mistake\"\n"
                 "  leat outbox drop shop mails --reason \"nobody reads them\"\n"
+                "  leat outbox backfill shop crm --table customers --wait\n"
                 "  leat outbox pause shop crm --reason \"the receiver is being upgraded\"",
     .max_positional = -1,
     .options = {DATA_OPTION,
@@ -347,7 +354,10 @@ const struct command command_outbox = {
                 SHARD_OPTION,
                 {"--topic", 't', "TOPIC", "only the records for this topic"},
                 {"--in", 0, NULL, "list the application outboxes that running jobs read"},
-                {"--dry-run", 0, NULL, "send, drop: only count the records"},
+                {"--dry-run", 0, NULL, "send, drop, backfill: only count the records"},
+                {"--table", 0, "NAME", "backfill: only this table, view or aggregate"},
+                {"--wait", 0, NULL, "backfill: show the progress until all rows are queued"},
+                {"--cancel", 0, NULL, "backfill: queue no further rows"},
                 {"--reason", 'r', "TEXT", "the reason for the action, which is stored"},
                 YES_OPTION,
                 FORMAT_OPTIONS},

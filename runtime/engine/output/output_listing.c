@@ -142,11 +142,28 @@ static int by_key_in_order(const void *a, const void *b)
     return c != 0 ? c : (x > y) - (x < y);
 }
 
+// Passes the deliveries of the current row to `each_row`.
+static int end_row(struct output_listing *l)
+{
+    struct run *r = &l->run;
+
+    delivery_buffer_number(r->deliveries);
+    int rc = l->config.each_row(l->config.arg, r->deliveries,
+                                l->failures > 0 ? &l->first_failure : NULL);
+    delivery_buffer_clear(r->deliveries);
+    l->failures = 0;
+    r->n_undo = r->undo_bytes.n = 0;
+    arena_reset(&l->arena);
+    return rc;
+}
+
 int run_listed(struct run *r, struct err *e)
 {
     struct output_listing *l = listing_of(r);
     int rc = 0;
 
+    if (l->config.each_row != NULL)
+        return end_row(l);
     capture(l, BYTES_NULL, l->config.deletions);
 
     const struct listed_output **sorted =
@@ -193,7 +210,7 @@ static int run_row(struct output_listing *l, int node, struct event *ev, struct 
     struct err why = {0};
     size_t first = l->n;
 
-    if (value_is_nil(&ev->key))
+    if (value_is_nil(&ev->key) && l->config.each_row == NULL)
         return 0;
     if (bytes_is_null(row_key) && value_key_bytes(&ev->key, &l->scratch, NULL) == 0)
         row_key = take_scratch(l);
@@ -202,7 +219,8 @@ static int run_row(struct output_listing *l, int node, struct event *ev, struct 
     ev->offset = ev->partition = -1;
     ev->time = ev->timestamp = l->config.time;
     int rc = run_enter(&l->run, node, OUT_MAIN, ev, &why);
-    capture(l, row_key, l->config.deletions);
+    if (l->config.each_row == NULL)
+        capture(l, row_key, l->config.deletions);
     if (rc == 0 && l->runs_deletions && l->n > first)
         rc = run_deletion(l, node, ev, row_key, first, &why);
     if (rc == 0 || class_of(rc) == 0)
@@ -251,7 +269,8 @@ int output_listing_add_state(struct output_listing *l, struct err *e)
     int rc = 0;
 
     for (int i = 0; i < l->config.plan->n_nodes && rc == 0; i++)
-        if (l->run.ops[i]->type->list != NULL)
+        if (l->run.ops[i]->type->list != NULL &&
+            (l->config.each_row == NULL || l->config.plan->nodes[i].kind == NODE_AGGREGATE))
             rc = l->run.ops[i]->type->list(l->run.ops[i], l->config.time, e);
     return rc;
 }
@@ -322,6 +341,23 @@ static void restrict_routes(struct run_routes *port)
             port->routes[n++] = port->routes[i];
     }
     port->n = n;
+}
+
+static int note_position(void *arg, const struct store_offset *o)
+{
+    int64_t *time = arg;
+
+    *time = o->last_time > *time ? o->last_time : *time;
+    return 0;
+}
+
+int output_listing_time(struct store *s, int64_t now, int64_t *out, struct err *e)
+{
+    *out = INT64_MIN;
+    int rc = s->ops->offsets(s, note_position, out, e);
+    if (*out == INT64_MIN)
+        *out = now;
+    return rc;
 }
 
 int output_listing_open(struct output_listing **out, const struct output_listing_config *c,

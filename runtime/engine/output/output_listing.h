@@ -8,6 +8,7 @@
 #include "runtime/engine/store.h"
 
 struct catalog;
+struct delivery_buffer;
 struct output_listing;
 
 // A record or a delivery. Its memory is valid during the callback.
@@ -27,9 +28,15 @@ struct output_listing_config {
     int64_t now, time;       // the clock, and the event time of the rows
     uint64_t occurrence;     // makes the ids of the deliveries unique
     int (*each)(void *arg, const struct listed_output *o, struct err *e);
+    // If set, it replaces `each`, and gets all deliveries of each row and the row's error or NULL.
+    // A result other than 0 ends the listing, and is passed on.
+    int (*each_row)(void *arg, struct delivery_buffer *b, const struct err *failure);
     void *arg;
 };
 
+// Gives an event time for listed rows: that of the newest input, or `now` if there was none. The
+// clock could be far ahead of a reader's watermark.
+int output_listing_time(struct store *s, int64_t now, int64_t *out, struct err *e) LEAT_CHECKED;
 // *out must be closed, also after a failure.
 int output_listing_open(struct output_listing **out, const struct output_listing_config *c,
                         struct err *e) LEAT_CHECKED;

@@ -11,6 +11,7 @@
 #include "runtime/engine/class.h"
 #include "runtime/engine/errors/dead_letter.h"
 #include "runtime/engine/job_transact.h"
+#include "runtime/engine/sinks/backfill.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/sinks/delivery_id.h"
 #include "runtime/engine/sinks/delivery_reply.h"
@@ -86,6 +87,7 @@ void job_sinks_close(struct job *j)
     if (all == NULL)
         return;
     for (struct sink_queue *q = all->queues; q < all->queues + all->n; q++) {
+        backfill_free(q->backfill);
         q->sink->ops->close(q->sink);
         scheduler_deinit(&q->scheduler);
     }
@@ -124,7 +126,11 @@ int job_sinks_load(struct job *j, struct err *e)
     }
     all->actions = j->store->deliveries->actions;
     all->barrier = commit_gate_ticket(j->config.commit_gate);
-    return read_rows(j, e);
+
+    int rc = read_rows(j, e);
+    for (size_t i = 0; i < all->n && rc == 0; i++)
+        rc = backfill_load(j, &all->queues[i], e);
+    return rc;
 }
 
 static int add_deliveries(struct job *j, struct err *e)
@@ -503,6 +509,8 @@ int job_sinks_turn(struct job *j, bool *worked, struct err *e)
         all->unread = true;
         return 0;
     }
+    if (rc == 0 && confirmed)
+        rc = backfill_turn(j, e);
     return rc == 0 && all->store_at <= j->ran ? commit_results(j, e) : rc;
 }
 

@@ -17,6 +17,7 @@ struct sink_queue {
     struct bytes name;            // followed by a NUL
     const struct plan_node *node; // the first one that uses the sink
     struct sink *sink;
+    struct backfill *backfill; // NULL until the job is ready
     bool pulls;
     struct scheduler scheduler; // unused if the sink pulls
     struct sink_row row;        // as of the last commit

@@ -6,6 +6,7 @@
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/engine/sinks/backfill.h"
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/sinks/sink_queue.h"
 #include "runtime/plan/sinks/plan_sinks.h"
@@ -101,6 +102,7 @@ static bool describe(const struct job *j, struct sink_queue *q, struct sink_stat
     bool has_newer = q->error_at > q->row.last_error_at;
 
     *out = (struct sink_status){.kind = plan_node_sink_kind(q->node),
+                                .backfill = backfill_status_of(q->backfill),
                                 .queued = q->row.queued,
                                 .bytes = q->row.bytes,
                                 .parked = q->row.parked,
@@ -114,6 +116,7 @@ static bool describe(const struct job *j, struct sink_queue *q, struct sink_stat
              has_newer ? q->error : q->row.last_error);
 
     bool done = q->pulls ? describe_pull(q, out) : describe_push(j, q, out);
+    done = done && (out->backfill.state != BACKFILL_RUNNING || q->row.queued > 0);
     if (q->row.paused[0] != 0) {
         out->state = SINK_PAUSED;
         snprintf(out->why, sizeof out->why, "%s", q->row.paused);

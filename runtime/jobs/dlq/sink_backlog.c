@@ -2,6 +2,7 @@
 #include "runtime/jobs/dlq/sink_backlog.h"
 
 #include "runtime/base/heap.h"
+#include "runtime/engine/sinks/backfill_store.h"
 #include "runtime/jobs/hosted_job.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/record/json_put.h"
@@ -34,6 +35,23 @@ static void explain_state(const struct sink_status *s, const char *job, struct b
         buf_append_str(out, ", and `leat restore --finish` all that waits");
 }
 
+static void explain_backfill(const struct sink_status *s, const char *job, struct buf *out)
+{
+    const struct backfill_status *b = &s->backfill;
+
+    if (b->state != BACKFILL_RUNNING && b->state != BACKFILL_FAILED)
+        return;
+    buf_printf(out, "%sbackfill%s: %lld of %lld rows read", out->n > 0 ? "; " : "",
+               b->state == BACKFILL_FAILED ? " incomplete" : "", (long long)b->rows,
+               (long long)b->total);
+    if (b->failed > 0)
+        buf_printf(out, ", %lld failed", (long long)b->failed);
+    if (b->state == BACKFILL_FAILED)
+        buf_printf(out,
+                   " (%s); run `leat outbox backfill %s %s` again, or dismiss it with --cancel",
+                   b->error, job, s->name);
+}
+
 // Appends what is wrong with a sink, if anything is, and what to do.
 static void explain(const struct sink_status *s, const char *job, struct buf *out)
 {
@@ -61,6 +79,7 @@ static void put_fields(const struct sink_status *s, const char *job, struct buf 
     struct buf why = BUF_EMPTY;
 
     explain(s, job, &why);
+    explain_backfill(s, job, &why);
     json_put_text(out, "sink", s->name);
     json_put_text(out, "kind", sink_kind_word(s->kind));
     json_put_text(out, "state", states[s->state]);
@@ -72,6 +91,11 @@ static void put_fields(const struct sink_status *s, const char *job, struct buf 
     json_put_int(out, "parked", s->parked);
     json_put_time(out, "since", s->oldest_at != 0 ? s->oldest_at : INT64_MIN);
     json_put_bool(out, "full", s->full);
+    if (s->backfill.state != BACKFILL_NONE) {
+        json_put_open(out, "backfill", '{');
+        backfill_status_put(&s->backfill, out);
+        json_put_close(out, '}');
+    }
     json_put_text(out, "last_error", s->last_error[0] != 0 ? s->last_error : NULL);
     json_put_time(out, "last_error_at", s->last_error[0] != 0 ? s->last_error_at : INT64_MIN);
     json_put_int(out, "delivered", s->delivered);

@@ -168,6 +168,8 @@ static void put_sinks(struct buf *out, const struct preview *o)
         buf_printf(out, " Refused for now: %s.\n", o->sink_removed.text);
     if (o->start == VERSION_BESIDE && plan_has_sinks(o->plan))
         buf_printf(out, " Its sinks take over the queues, and get no history.\n");
+    if (o->backfill != NULL)
+        buf_printf(out, " Note that %s.\n", o->backfill);
     if (!preview_delivers_history(o))
         return;
     for (const struct plan_node *n = NULL; (n = plan_next_sink(o->plan, n)) != NULL; before = ", ")

@@ -17,7 +17,6 @@
 #include "runtime/base/clock.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
-#include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
@@ -26,6 +25,7 @@
 #include "runtime/engine/output/output_listing.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/plan/sinks/backfill_plan.h"
 #include "runtime/plan/sinks/plan_http_settings.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/record/json_put.h"
@@ -209,24 +209,13 @@ static int list_side(struct differ *d, const struct plan *p, struct store *s, st
     return rc;
 }
 
-static int note_position(void *arg, const struct store_offset *o)
-{
-    struct differ *d = arg;
-
-    d->time = max_i64(d->time, o->last_time);
-    return 0;
-}
-
 static int list_old(struct differ *d, const struct plan *p, struct store *s, struct err *e)
 {
     int64_t facts[] = {d->config.now, s->owner_epoch, p->version};
 
     d->sorter = current_rows_new_sorter(s, &d->arena);
     d->occurrence = bytes_hash(bytes_of(facts, sizeof facts), 0) | 1;
-    d->time = INT64_MIN; // the clock could be far ahead of a reader's watermark
-    int rc = s->ops->offsets(s, note_position, d, e);
-    if (d->time == INT64_MIN)
-        d->time = d->config.now;
+    int rc = output_listing_time(s, d->config.now, &d->time, e);
     if (rc == 0)
         rc = list_side(d, p, s, e);
     if (rc == 0 && !d->only_checks && (rc = failpoint("outputs_listed")) != 0)
@@ -491,6 +480,17 @@ static int list_stored(struct differ *d, struct err *e)
     return 0;
 }
 
+void output_handover_advise(const struct output_handover *h, bool in_place, struct buf *out)
+{
+    struct plan *loaded = NULL;
+    const struct plan *old =
+        plan_has_sinks(h->plan) ? old_plan_of(h, true, &loaded, &(struct err){0}) : NULL;
+
+    if (old != NULL)
+        backfill_plan_advise(old, h->plan, in_place, out);
+    plan_free(loaded);
+}
+
 // --- from one version to another ---
 
 // Lists both sides without changing anything.
@@ -553,6 +553,7 @@ static void give_summary(struct differ *d, bool is_valid)
     corrections_summary_deinit(d->config.summary);
     if (!is_valid)
         return;
+    output_handover_advise(&d->config, false, &d->summary.text);
     *d->config.summary = d->summary;
     d->summary = (struct corrections_summary){0};
 }

@@ -164,6 +164,31 @@ static void list_node(const struct side *s, int node)
             list_node(s, n->inputs[i].node);
 }
 
+const char *plan_path_of_rows(const struct plan *p, int output, bool *nodes, uint64_t *hash)
+{
+    struct side s = side_of(p, p->nodes);
+    const struct plan_node *n = &p->nodes[output];
+    const struct flow *f = &s.flows[output];
+    const char *why = NULL;
+
+    s.listed = nodes;
+    for (int i = 0; i < n->n_inputs && why == NULL; i++)
+        why = s.flows[n->inputs[i].node].keyed ? s.flows[n->inputs[i].node].unlisted : NULL;
+    if (!f->keyed)
+        why = "it sends events or reads $old, which no table stores";
+    else if (plan_node_names_db(p, output))
+        why = "it uses ctx.db";
+    else if (plan_node_stores_records(n))
+        why = "it gives the rows of a changelog other keys";
+    for (int i = 0; i < n->n_inputs && why == NULL; i++)
+        if (s.flows[n->inputs[i].node].keyed)
+            list_node(&s, n->inputs[i].node);
+    nodes[output] = why == NULL;
+    *hash = mix(mix(f->path, f->layout), f->logic);
+    heap_free(s.flows);
+    return why;
+}
+
 // --- two plans ---
 
 static const char *name_of(const struct plan_node *output)

@@ -31,6 +31,10 @@ bool plan_corrects_destination(const struct plan *p, bool is_topic, const char *
 // Tests whether the node is a `to` whose retraction state has each record that it has published.
 bool plan_node_stores_records(const struct plan_node *n);
 
+// Flags an output and the nodes that lead stored rows to it, and hashes that path and the rows'
+// layout. Returns NULL, or else flags nothing and returns why the rows cannot be listed.
+const char *plan_path_of_rows(const struct plan *p, int output, bool *nodes, uint64_t *hash);
+
 // With `in_place`, both plans use one database, so only an output whose path has changed is listed.
 // Edits that plan_fingerprint_align finds harmless are no change.
 void keyed_change_find(struct keyed_change *c, const struct plan *before, const struct plan *after,

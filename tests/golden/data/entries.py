@@ -278,6 +278,38 @@ class OutboxIds(Entry):
         assert self.deliver(resumes=True) == (self.data / "sent").read_text(), "the id has changed"
 
 
+class Backfill(Entry):
+    """A backfill continues after the last row that it has queued."""
+    archive = "backfill"
+    job = """local t = table "t" "id integer primary key"
+from "a" :into(t) t:changes() :http "web" """
+    removal = "delete from _leat_meta where name = 'backfill:web'"
+
+    def sending_to(self, receiver: Receiver, fail: str = "") -> Server:
+        s = self.server(LEAT_FAIL=fail)
+        s.file("leat.lua", FOREVER[:-1] + ", sinks = { web = { http = '%s' } } }" % receiver.url)
+        return s
+
+    def await_end(self) -> None:
+        until("all is sent", lambda: not self.sql(
+            "select 1 from _leat_deliveries union all select 1 from _leat_meta"
+            " where name = 'backfill:web' and value ->> 'state' = 'running'"))
+
+    def leave(self) -> None:
+        with Receiver() as receiver, self.sending_to(receiver, "small_backfill_pages") as s:
+            send(s, "a", *({"id": n} for n in range(60)))
+            self.await_end()
+            leat("outbox", "pause", "j", "--data", self.data)
+            leat("outbox", "backfill", "j", "web", "--yes", "--data", self.data)
+            until("a page is queued", lambda: self.sql("select 1 from _leat_deliveries"))
+
+    def check(self) -> None:
+        with Receiver() as receiver, self.sending_to(receiver):
+            leat("outbox", "resume", "j", "--data", self.data)
+            self.await_end()
+            assert sorted(r.json["id"] for r in receiver.requests) == list(range(60))
+
+
 class Corrections(Entry):
     """The corrections that a change in place has queued are published before later outputs."""
     archive = "2"
@@ -882,7 +914,7 @@ WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema,
                     MutedWindow, MigratedGaps, SkippedRecord, DivergedPosition, EarlierDivergence,
                     LateByClock, FirstFiring, NewestRepeat, OwnRepeats, GoneRecords,
                     MigratedGoneRecords, UnreadOffsets, Senders, UnknownSenders, Refused,
-                    RetriedRequest, BirthTime, UncheckedOutbox)
+                    RetriedRequest, BirthTime, UncheckedOutbox, Backfill)
 
 
 def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:
