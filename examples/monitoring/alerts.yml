@@ -136,6 +136,13 @@ groups:
         annotations:
           summary: "A sink requires intervention ({{ $labels.subject }})"
           runbook: leat docs sink-blocked
+      - alert: LeatMirrorDrift
+        expr: leat_problem_start_timestamp_seconds{code="mirror-drift"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A mirror differs from its table ({{ $labels.subject }})"
+          runbook: leat docs mirror-drift
       - alert: LeatSinkFailing
         expr: leat_problem_start_timestamp_seconds{code="sink-failing"}
         for: 1m

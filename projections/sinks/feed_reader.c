@@ -10,6 +10,7 @@
 #include "projections/sql/sql_types.h"
 #include "projections/tables/cell.h"
 #include "runtime/base/array.h"
+#include "runtime/db/db_query.h"
 #include "runtime/record/json_put.h"
 
 enum { CANCEL_CHECK_OPERATIONS = 10000 };
@@ -116,7 +117,7 @@ static int reader_begin(struct sink_feed *base, struct feed_history *out, struct
 {
     struct job_feed *f = feed_of(base);
     struct db_stmt *s = NULL;
-    int rc = is_borrowed(f) ? 0 : db_begin(f->reader.db, e);
+    int rc = f->depth++ > 0 || is_borrowed(f) ? 0 : db_begin(f->reader.db, e);
 
     arena_reset(&f->snapshot);
     if (rc == 0)
@@ -135,7 +136,7 @@ static int reader_begin(struct sink_feed *base, struct feed_history *out, struct
 
 static void reader_end(struct sink_feed *base)
 {
-    if (!is_borrowed(feed_of(base)))
+    if (--feed_of(base)->depth == 0 && !is_borrowed(feed_of(base)))
         db_rollback(feed_of(base)->reader.db);
 }
 
@@ -318,6 +319,139 @@ static int reader_retried(struct sink_feed *base, int target, struct feed_positi
     return rc;
 }
 
+// --- keyset pagination, for comparisons ---
+
+// Parts of a query that follows the index of a table's primary key, whose collations need not be
+// those of its columns. The lists begin with a comma.
+struct keyset {
+    const char *select; // ends in a WHERE clause
+    const char *columns, *parameters, *ascending, *descending;
+};
+
+static int read_keyset(struct job_feed *f, const struct feed_source *source, struct keyset *o,
+                       struct err *e)
+{
+    struct arena *a = &f->snapshot;
+
+    *o = (struct keyset){arena_printf(a, "%s WHERE 1", source->select_all), "", "", "", ""};
+    for (int i = 0; i < source->n_key; i++) {
+        const char *name = source->columns[source->key[i]].name, *collate = NULL;
+        int rc = db_query_text(f->reader.db,
+                               "SELECT printf(' COLLATE \"%w\"', x.coll)"
+                               " FROM pragma_index_list(?1) l, pragma_index_xinfo(l.name) x"
+                               " WHERE l.origin = 'pk' AND x.key AND x.name = ?2",
+                               DB_ARGS(db_str(source->stored_in), db_str(name)), a, &collate, e);
+
+        if (rc < 0)
+            return rc;
+        name = db_quoted(name, a);
+        collate = collate != NULL ? collate : "";
+        o->select = arena_printf(a, "%s AND +%s NOT NULL", o->select, name);
+        o->columns = arena_printf(a, "%s,%s", o->columns, name);
+        o->parameters = arena_printf(a, "%s,?%s", o->parameters, collate);
+        o->ascending = arena_printf(a, "%s,%s%s", o->ascending, name, collate);
+        o->descending = arena_printf(a, "%s,%s%s DESC", o->descending, name, collate);
+    }
+    return 0;
+}
+
+static int reader_last_key(struct sink_feed *base, int target, struct buf *out, struct err *e)
+{
+    struct job_feed *f = feed_of(base);
+    struct db_stmt *s = NULL;
+    struct keyset o;
+    int rc = read_keyset(f, source_at(f, target), &o, e);
+
+    buf_clear(out);
+    if (rc == 0)
+        rc = db_query_first(
+            f->reader.db,
+            arena_printf(&f->snapshot, "%s ORDER BY %s LIMIT 1", o.select, o.descending + 1), NULL,
+            &s, e);
+    if (rc == 1)
+        (void)current_key(source_at(f, target), s, out);
+    db_stmt_free(s);
+    return rc < 0 ? rc : 0;
+}
+
+// Binds the `n` parts of a key to the parameters after the first `skipped`.
+static int bind_key(struct job_feed *f, struct db_stmt *s, int skipped, struct bytes key, int n,
+                    struct err *e)
+{
+    struct value *parts = arena_alloc(&f->snapshot, (size_t)n * sizeof *parts);
+    int rc = mirror_key_read(key, parts, n, &f->snapshot, e);
+
+    for (int i = 0; i < n && rc == 0; i++) {
+        if ((parts[i].type == VALUE_TEXT || parts[i].type == VALUE_BYTES) && parts[i].s.n == 0)
+            parts[i].s = BYTES_LIT("");
+        cell_bind_stored(s, skipped + i + 1, &parts[i]);
+    }
+    return rc;
+}
+
+static int reader_range(struct sink_feed *base, int target, struct feed_range range,
+                        feed_row_cb *each, void *arg, struct err *e)
+{
+    struct job_feed *f = feed_of(base);
+    const struct feed_source *source = source_at(f, target);
+    struct buf sql = BUF_EMPTY, key = BUF_EMPTY;
+    struct db_stmt *s = NULL;
+    struct keyset o;
+    int rc = read_keyset(f, source, &o, e);
+
+    if (rc != 0)
+        return rc;
+    buf_printf(&sql, "%s AND (%s) <= (%s)", o.select, o.columns + 1, o.parameters + 1);
+    if (range.after.n > 0)
+        buf_printf(&sql, " AND (%s) > (%s)", o.columns + 1, o.parameters + 1);
+    buf_printf(&sql, " ORDER BY %s", o.ascending + 1);
+    rc = db_prepare(f->reader.db, buf_cstr(&sql), &s, e);
+    if (rc == 0)
+        rc = bind_key(f, s, 0, range.through, source->n_key, e);
+    if (rc == 0 && range.after.n > 0)
+        rc = bind_key(f, s, source->n_key, range.after, source->n_key, e);
+    while (rc == 0 && (rc = db_next(s, e)) == 1) {
+        arena_reset(&f->row);
+        rc = deliver_current(f, source, s, current_key(source, s, &key),
+                             (struct delivery_to){each, arg}, e);
+    }
+    db_stmt_free(s);
+    buf_deinit(&sql);
+    buf_deinit(&key);
+    return rc;
+}
+
+static int reader_parked(struct sink_feed *base, int target, int64_t after, feed_row_cb *each,
+                         void *arg, struct err *e)
+{
+    struct job_feed *f = feed_of(base);
+    const struct feed_source *source = source_at(f, target);
+    struct value *parts = arena_alloc(&f->snapshot, (size_t)source->n_key * sizeof *parts);
+    struct db_stmt *s;
+    int rc =
+        feed_statement(&f->reader, FEED_SQL_PARKED, (const int64_t[]){source->id, after}, 2, &s, e);
+
+    if (rc != 0)
+        return rc;
+    while (rc >= 0 && (rc = db_next(s, e)) == 1) {
+        arena_reset(&f->row);
+        struct feed_cell *cells = new_cells(f, source);
+        struct feed_row row = {.target = target,
+                               .deleted = true,
+                               .seq = db_column_int(s, 0),
+                               .key = db_column_blob(s, 1),
+                               .cells = cells};
+
+        rc = mirror_key_read(row.key, parts, source->n_key, &f->row, e);
+        for (int i = 0; i < source->n_key && rc == 0; i++)
+            feed_cell_set(source, source->key[i], &parts[i], cells, &row, &f->row);
+        if (rc == 0)
+            rc = each(arg, &row, e);
+    }
+    db_reset(s);
+    return rc;
+}
+
 // --- opening and closing ---
 
 static int is_canceled(void *arg)
@@ -354,6 +488,9 @@ static const struct sink_feed_ops feed_ops = {.begin = reader_begin,
                                               .appends = reader_appends,
                                               .rows = reader_rows,
                                               .retried = reader_retried,
+                                              .last_key = reader_last_key,
+                                              .range = reader_range,
+                                              .parked = reader_parked,
                                               .start = feed_start,
                                               .apply = feed_apply,
                                               .status = feed_status,

@@ -139,6 +139,7 @@ static int describe_table(struct builder *b, const struct jobtable *t, struct er
         return err_set(e, LEAT_EINVAL,
                        "view %s has no key: mirror a plain view that adds a constant one", t->name);
     s->revision = had_wrong_keys(t);
+    s->stored_in = t->name;
     make_room(b, t->n_columns);
     for (int i = 0; i < t->n_columns && rc == 0; i++) {
         if (strcmp(t->columns[i].name, HIDDEN_COLUMN) == 0)

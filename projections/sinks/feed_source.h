@@ -14,6 +14,7 @@ struct feed_source {
     const struct column *columns; // the leat type of each of the target's columns
     // --- for a mirror ---
     const char *select_all, *select_one; // the second takes the key, and is NULL for a view
+    const char *stored_in;               // the table that they read, or NULL for a plain view
     int *results;                        // the result column of each of the target's columns
     int *key, n_key;                     // the target's columns that form the key, in its order
     int64_t id;                          // the mirror's id in _leat_mirrors

@@ -16,6 +16,7 @@ enum feed_statement {
     FEED_SQL_APPENDS,
     FEED_SQL_KEYS,
     FEED_SQL_RETRIED,
+    FEED_SQL_PARKED,
     FEED_SQL_STATUS,
     FEED_SQL_LETTERS,
     FEED_SQL_REJECT_KEY,
@@ -45,6 +46,7 @@ struct job_feed {
     // --- the reader's ---
     struct arena arena; // the targets
     size_t cap_targets;
+    int depth; // the calls of `begin` that have not ended
     struct arena snapshot, row;
 };
 

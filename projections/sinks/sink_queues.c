@@ -68,6 +68,7 @@ static int add_sink(void *arg, struct db_stmt *row)
     s->parked = db_column_int(row, 8);
     s->backfill = backfill_record_decode(db_column_text(row, 9), &a).status;
     arena_deinit(&a);
+    s->mirrors.count = s->mirrors.not_compared = (int)db_column_int(row, 10);
     return 0;
 }
 
@@ -78,7 +79,8 @@ static int read_sinks(struct db *db, struct arena *a, struct sink_list *out, str
         " (SELECT queued_at FROM _leat_deliveries WHERE sink = name ORDER BY seq LIMIT 1), 0),"
         " (SELECT count(*) FROM _leat_deliveries WHERE parked_id NOT NULL AND sink = name"
         " AND parked), (SELECT value FROM _leat_meta m"
-        " WHERE m.name = '" BACKFILL_ENTRY "' || _leat_sinks.name) FROM _leat_sinks ORDER BY name";
+        " WHERE m.name = '" BACKFILL_ENTRY "' || _leat_sinks.name),"
+        " (SELECT count(*) FROM _leat_mirrors WHERE sink = name) FROM _leat_sinks ORDER BY name";
     int64_t n = 0;
     int rc = sink_queues_count(db, &n, e);
 

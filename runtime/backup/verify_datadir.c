@@ -173,6 +173,7 @@ static void check_job_database(struct walker *s, const char *path, bool is_spool
     if (is_lost(rc))
         rc = check_integrity(s, path, is_spool ? NULL : &verdict, &e);
     s->check->views += verdict.views;
+    s->check->has_mirrors = s->check->has_mirrors || verdict.has_mirrors;
     s->check->undecided_views += verdict.undecided_views;
     s->check->databases++;
     if (rc != 0 && lstat(path, &(struct stat){0}) != 0 && errno == ENOENT)

@@ -20,7 +20,9 @@ enum verify_datadir_subject {
     VERIFY_DATADIR_UNCOMPARED, // such a copy, for which there are no checksums
     VERIFY_DATADIR_VIEW,       // a materialized view that differs from its select
     VERIFY_DATADIR_OUTDATED,   // results of another SQLite, which the next start recomputes
-    VERIFY_DATADIR_UNCHECKED,  // something that could not be checked; the finding says why
+    VERIFY_DATADIR_MIRROR,     // a mirror in PostgreSQL that differs from its table
+    VERIFY_DATADIR_UNCOMPARED_MIRROR,
+    VERIFY_DATADIR_UNCHECKED, // something that could not be checked; the finding says why
 };
 
 struct verify_datadir_finding {
@@ -37,6 +39,7 @@ struct db;
 struct job_verdict {
     enum verify_datadir_subject subject; // the kind of damage, if there is any
     int64_t views, undecided_views;
+    bool has_mirrors;
 };
 
 struct verify_datadir {
@@ -49,6 +52,7 @@ struct verify_datadir {
 
     int64_t partitions, databases; // how many were checked
     int64_t views, undecided_views;
+    bool has_mirrors; // whether a job has a mirror in PostgreSQL
     struct verify_counts sound;
 };
 

@@ -67,6 +67,7 @@ struct sink_pull_status {
     char why[ERR_TEXT_MAX]; // the reason why it cannot write at present, or ""
     // The message of the last failed attempt, which stays after `why` is cleared.
     char last_failure[ERR_TEXT_MAX];
+    struct mirror_status mirrors;
 };
 
 struct sink;
@@ -90,6 +91,9 @@ struct sink_ops {
     int (*store)(struct sink *s, struct store *store, struct sink_results *r, struct err *e);
     void (*stored)(struct sink *s, bool committed);
     void (*status)(struct sink *s, struct sink_pull_status *out);
+    // Implements job_sink_request, on any thread. It may be NULL.
+    int (*request)(struct sink *s, enum mirror_request request, struct mirror_status *out,
+                   struct err *e);
 
     // Abandons what is in flight, and frees the sink. It may wait for the sink's thread.
     void (*close)(struct sink *s);

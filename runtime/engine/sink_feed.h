@@ -91,6 +91,11 @@ struct feed_row {
 // Receives a row, which is valid during the call. An error ends the read.
 typedef int feed_row_cb(void *arg, const struct feed_row *row, struct err *e);
 
+// Two values of feed_row.key. An empty `after` stands for the start of the table.
+struct feed_range {
+    struct bytes after, through;
+};
+
 struct feed_report;
 struct sink_feed;
 struct sink_results;
@@ -98,7 +103,7 @@ struct store;
 
 struct sink_feed_ops {
     // Opens a snapshot, which `end` must close soon, also after an error. *out lasts until the
-    // next one.
+    // next call. A nested call keeps the open snapshot.
     int (*begin)(struct sink_feed *f, struct feed_history *out, struct err *e);
     void (*end)(struct sink_feed *f);
     // Reads the deliveries after `after` in order, except parked ones and those that they block.
@@ -111,6 +116,14 @@ struct sink_feed_ops {
                 feed_row_cb *each, void *arg, struct err *e);
     // Returns 1 if a dead letter of the target was retried after `after`, otherwise 0.
     int (*retried)(struct sink_feed *f, int target, struct feed_position after, struct err *e);
+    // Gives the feed_row.key of a mirrored table's last row. It is empty if the table is.
+    int (*last_key)(struct sink_feed *f, int target, struct buf *out, struct err *e);
+    // Reads a mirrored table in the order of its key. Returns 1 as soon as `each` does.
+    int (*range)(struct sink_feed *f, int target, struct feed_range range, feed_row_cb *each,
+                 void *arg, struct err *e);
+    // Reads the keys of a mirror's dead letters after delivery `after`, as deleted rows.
+    int (*parked)(struct sink_feed *f, int target, int64_t after, feed_row_cb *each, void *arg,
+                  struct err *e);
 
     // --- for the job's thread ---
     // Begins to capture the changes of the mirrors. Inside a step, before the first `begin`.

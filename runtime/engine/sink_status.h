@@ -40,6 +40,21 @@ struct backfill_status {
     char error[ERR_TEXT_MAX];
 };
 
+// What the last comparisons of a sink's mirrors with their tables have found.
+struct mirror_status {
+    int count, not_compared;         // mirrors
+    int64_t missing, extra, changed; // rows
+    int64_t compared_at;             // the oldest of the comparisons; 0: a mirror has had none
+    char drift[ERR_TEXT_MAX];        // the tables that differ, with some keys, or ""
+    char obstacle[ERR_TEXT_MAX];     // why a mirror was not compared, or ""
+};
+
+enum mirror_request {
+    MIRRORS_POLL,
+    MIRRORS_COMPARE,
+    MIRRORS_REPAIR, // resyncs the mirrors that are known to differ, and then compares
+};
+
 struct sink_status {
     char name[SINK_NAME_BYTES_MAX + 1];
     enum sink_kind kind;
@@ -56,10 +71,15 @@ struct sink_status {
     char last_error[ERR_TEXT_MAX];
     int64_t last_error_at;
     int64_t delivered, failures, dead_letters; // totals since the job was opened
+    struct mirror_status mirrors;
 };
 
 // Returns the status of each sink as of the job's last turn, or NULL if there is none. The caller
 // frees the array. Any thread may call this.
 struct sink_status *job_sink_status(struct job *j, size_t *n);
+// Passes a request to a sink, from any thread. Returns 1 with the findings once all requests are
+// carried out, 0 until then, or an error if the sink cannot do that at present.
+int job_sink_request(struct job *j, const char *sink, enum mirror_request request,
+                     struct mirror_status *out, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -61,6 +61,8 @@ int verify_job_database(struct db *db, struct job_verdict *out, struct err *e)
     bool is_initialized = rc == 0 && provenance_read(db, &was, &(struct err){0}) == 0;
 
     *out = (struct job_verdict){.subject = VERIFY_DATADIR_JOB};
+    out->has_mirrors = // an older format lacks the table
+        db_query_exists(db, "SELECT 1 FROM _leat_mirrors", NULL, &(struct err){0}) == 1;
     if (rc == 0)
         rc = db_inspect_integrity(db, e);
     if (rc == 0 && is_initialized)

@@ -11,6 +11,7 @@
 #include "scripts/config/settings_reader.h"
 
 enum { TIMEOUT_MS_MAX = 600 * 1000, RETRY_MS_MAX = 7 * 86400 * 1000 };
+enum { VERIFY_MS_DEFAULT = 3600 * 1000 };
 
 static int refuse(struct loading *x, const char *text)
 {
@@ -69,6 +70,14 @@ static int read_timeout(struct loading *x, void *into, const struct value *v)
     return parse_duration(v, TIMEOUT_MS_MAX, into)
                ? 0
                : refuse(x, "must be a duration from \"1ms\" to \"10m\"");
+}
+
+static int read_verify(struct loading *x, void *into, const struct value *v)
+{
+    *(int64_t *)into = 0;
+    if ((v->type == VALUE_BOOL && !v->b) || parse_duration(v, INT64_C(365) * 86400 * 1000, into))
+        return 0;
+    return refuse(x, "must be a duration of up to \"365d\", or false");
 }
 
 static int read_concurrency(struct loading *x, void *into, const struct value *v)
@@ -144,9 +153,13 @@ static int check_entry(struct loading *x, struct sink_settings *sink, const stru
                          "\"https://crm.example/hooks\" }");
     sink->kind = is_http ? SINK_HTTP : SINK_POSTGRES;
     for (size_t i = 0; i < given->object->n && !is_http; i++)
-        if (!bytes_eq_str(given->object->names[i], "postgres"))
+        if (!bytes_eq_str(given->object->names[i], "postgres") &&
+            !bytes_eq_str(given->object->names[i], "verify"))
             return err_set(x->e, LEAT_ELOAD, "%.*s: applies only to HTTP sinks",
                            BYTES_FMT(given->object->names[i]));
+    for (size_t i = 0; i < given->object->n && is_http; i++)
+        if (bytes_eq_str(given->object->names[i], "verify"))
+            return refuse(x, "verify: applies only to PostgreSQL sinks");
     if ((sink->cert != NULL) != (sink->key != NULL))
         return refuse(x, "a client certificate needs both `cert` and `key`");
     if (sink->url.value != NULL && http_url_parse(sink->url.value, sink, &url, x->e) != 0)
@@ -162,6 +175,7 @@ static int read_entry(struct loading *x, struct sink_settings *sink, const struc
                        SINK_NAME_BYTES_MAX);
     sink->concurrency = SINK_CONCURRENCY_DEFAULT;
     sink->timeout_ms = SINK_TIMEOUT_MS_DEFAULT;
+    sink->verify_ms = VERIFY_MS_DEFAULT;
 
     int rc = settings_read_table(x, v, "sinks.NAME.", sink);
     return rc != 0 ? rc : check_entry(x, sink, v);
@@ -253,6 +267,11 @@ static const struct server_setting rows[] = {
               .about = "The address of a PostgreSQL sink, without a password; or `env:NAME` or "
                        "`file:PATH`, from which the address is read.",
               .example = "sinks = { bi = { postgres = \"file:bi.url\" } }"}},
+    {read_verify, IN_SINK(verify_ms),
+     .term = {"sinks.NAME.verify", "string|boolean",
+              .about = "The time between two comparisons of a mirror with its table, or `false` "
+                       "for none in the background. The default is 1 h.",
+              .example = "sinks = { bi = { postgres = \"file:bi.url\", verify = \"1d\" } }"}},
 };
 
 const struct server_setting *sink_setting(size_t index)

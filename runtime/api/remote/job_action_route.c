@@ -4,6 +4,7 @@
 // that is on another machine. Unlike POST /v1/outbox/decisions, it follows the commands' rules.
 #include "projections/upgrade/view_outputs.h"
 #include "runtime/api/dlq_actions.h"
+#include "runtime/api/remote/mirror_actions.h"
 #include "runtime/api/shard_fanout.h"
 #include "runtime/base/limits.h"
 #include "runtime/engine/sinks/backfill.h"
@@ -159,6 +160,11 @@ static void on_action(struct http_call *c)
     if (x.job == NULL) {
         return;
     }
+    if (strcmp(http_text(c, "on"), "mirrors") == 0) {
+        mirror_actions_respond(c, x.job);
+        hosted_job_release(x.job);
+        return;
+    }
     x.request = (struct override_request){.data_dir = server_settings(api_server(c))->data_dir,
                                           .job = hosted_job_name(x.job),
                                           .db = x.job->db,
@@ -191,11 +197,12 @@ const struct http_route route_job_action = {
     .scope = SCOPE_ADMIN,
     .permission = PERMIT_READ_JOB,
     .summary = "Stores an action of `leat inputs resume` or `leat outbox`, by the rules of those "
-               "commands. An `outcome` is null until the job has carried the action out.",
+               "commands. An `outcome` is null until the job has carried the action out. "
+               "The mirrors of one sink can `compare` or `repair`; then `poll` until `done`.",
     .members = {{"do", HTTP_TEXT,
                  "resume, send, drop, match, accept, pause, backfill or cancel-backfill",
                  HTTP_REQUIRED},
-                {"on", HTTP_TEXT, "inputs, topics or sinks", HTTP_REQUIRED},
+                {"on", HTTP_TEXT, "inputs, topics, sinks or mirrors", HTTP_REQUIRED},
                 {"names", HTTP_ARRAY, "the inputs, topics or sinks", HTTP_OPTIONAL},
                 {"from", HTTP_ANY, "the offset at which inputs resume, or \"latest\"",
                  HTTP_OPTIONAL},

@@ -13,6 +13,7 @@
 #include "runtime/datadir/job_path.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/cli/job/dlq.h"
+#include "runtime/cli/job/mirror_commands.h"
 #include "runtime/cli/job/outbox_backfill.h"
 #include "runtime/cli/job/outbox_sinks.h"
 #include "runtime/cli/job/override_command.h"
@@ -309,6 +310,8 @@ static int outbox_run(struct args *a)
         return outbox_backfill_run(a, &e) == 0 ? EXIT_OK : command_failed(a, &e);
     if (args_has(a, "--table") || args_has(a, "--cancel") || args_has(a, "--wait"))
         return usage_error(a, "--table, --cancel and --wait are for `leat outbox backfill`");
+    if (a->n_positional > 1 && strcmp(a->positional[0], "repair") == 0)
+        return mirror_commands_repair(a, &e) == 0 ? EXIT_OK : command_failed(a, &e);
     if (!is_action && !args_has(a, "--in"))
         return list(a);
     int rc =
@@ -319,7 +322,7 @@ static int outbox_run(struct args *a)
 const struct command command_outbox = {
     .name = "outbox",
     .arguments = "[JOB...] | send|drop JOB [TOPIC...] | match|accept JOB | "
-                 "pause|resume|drop|accept JOB [SINK...] | backfill JOB SINK",
+                 "pause|resume|drop|accept JOB [SINK...] | backfill|repair JOB SINK",
     .summary = "show the records that jobs have not published or delivered yet",
     .details =
         "Records are published right after the commit that produced them, so the list is usually "
@@ -338,6 +341,7 @@ const struct command command_outbox = {
         "  resume ends a pause, also one after the status 410 or after a restore\n"
         "  drop   discards the queued and parked deliveries; later ones are sent\n"
         "  accept lets a PostgreSQL sink take over tables that do not match the job\n"
+        "  repair compares its mirrors with their tables, and resyncs those that differ\n"
         "Without a name, pause and resume apply to all sinks of the job.\n"
         "backfill sends the current rows of the tables whose changes feed a sink, with new ids.\n"
         "A job with shards cannot match. The list and the other actions cover all its shards.",
@@ -354,7 +358,7 @@ const struct command command_outbox = {
                 SHARD_OPTION,
                 {"--topic", 't', "TOPIC", "only the records for this topic"},
                 {"--in", 0, NULL, "list the application outboxes that running jobs read"},
-                {"--dry-run", 0, NULL, "send, drop, backfill: only count the records"},
+                {"--dry-run", 0, NULL, "send, drop, backfill, repair: only count the records"},
                 {"--table", 0, "NAME", "backfill: only this table, view or aggregate"},
                 {"--wait", 0, NULL, "backfill: show the progress until all rows are queued"},
                 {"--cancel", 0, NULL, "backfill: queue no further rows"},

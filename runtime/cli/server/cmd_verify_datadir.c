@@ -5,8 +5,10 @@
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/command.h"
 #include "runtime/backup/verify_datadir.h"
+#include "runtime/base/plural.h"
 #include "runtime/broker/metadata/metadata.h"
 #include "runtime/cli/access/access_client.h"
+#include "runtime/cli/job/mirror_commands.h"
 #include "runtime/cli/server/copy_check.h"
 #include "runtime/cli/server/partition_damage.h"
 #include "runtime/cli/term/terminal.h"
@@ -28,7 +30,9 @@ struct report {
     struct buf reported; // the last partition that the server was told about, as TOPIC/N
     struct buf findings; // with --json: the findings so far, as comma-separated objects
     int64_t n_damaged, n_unchecked;
-    int64_t n_uncompared; // the copies of replicated jobs for which there were no checksums
+    int64_t n_uncompared;         // the copies of replicated jobs for which there were no checksums
+    int64_t n_mirrors, n_drifted; // the mirrors that were compared, and the sinks that differ
+    bool has_uncompared_mirrors;
 };
 
 static const char restore_records[] =
@@ -83,6 +87,11 @@ static struct verdict general_verdict_of(const struct verify_datadir_finding *f)
                                      "Another version of SQLite may have computed it. Start "
                                      "the job, which repairs that, and run leat verify again. A "
                                      "version that is only kept is repaired by a rollback."},
+        [VERIFY_DATADIR_MIRROR] = {"wrong mirror", "Find out what else writes the table, and run "
+                                                   "leat outbox repair JOB SINK."},
+        [VERIFY_DATADIR_UNCOMPARED_MIRROR] = {"mirror not compared",
+                                              "Only a running sink can compare its mirrors: see "
+                                              "leat docs mirror-checks."},
         [VERIFY_DATADIR_UNCHECKED] = {"unchecked", "Remove the cause and run leat verify again."},
     };
 
@@ -166,11 +175,14 @@ static void on_finding(struct verify_datadir *s, const struct verify_datadir_fin
     struct report *r = container_of(s, struct report, verify);
     bool is_open = f->subject == VERIFY_DATADIR_UNCHECKED || f->subject == VERIFY_DATADIR_OUTDATED;
     bool is_uncompared = f->subject == VERIFY_DATADIR_UNCOMPARED;
-    bool is_damage = !is_open && !is_uncompared && finding_is_damage(f->finding);
+    bool is_gap = f->subject == VERIFY_DATADIR_UNCOMPARED_MIRROR;
+    bool is_damage = !is_open && !is_uncompared && !is_gap && finding_is_damage(f->finding);
 
     r->n_damaged += is_damage;
     r->n_unchecked += is_open;
     r->n_uncompared += is_uncompared;
+    r->n_drifted += f->subject == VERIFY_DATADIR_MIRROR;
+    r->has_uncompared_mirrors = r->has_uncompared_mirrors || is_gap;
     if (r->json)
         add_finding(r, f, is_damage);
     else
@@ -209,6 +221,67 @@ static void check_copies(struct report *r)
     arena_deinit(&arena);
 }
 
+static void report_mirror(struct report *r, enum verify_datadir_subject subject, const char *path,
+                          const char *text)
+{
+    struct verify_finding what = {
+        .kind = FINDING_CORRUPT, .pos = -1, .offset = -1, .end_offset = -1};
+
+    snprintf(what.what, sizeof what.what, "%s", text);
+    on_finding(&r->verify, &(struct verify_datadir_finding){subject, path, NULL, -1, &what});
+}
+
+static void check_sink(struct report *r, struct api_client *q, const char *job, const char *sink)
+{
+    struct arena *a = &q->arena;
+    const char *path = arena_printf(a, PATH_JOB, r->verify.dir, job);
+    struct value found;
+    struct err e = {0};
+    int rc = mirror_commands_compare(q, job, sink, &found, &e);
+    const char *gap = rc != 0 ? e.text : json_get_text(&found, "why_not_compared", NULL, a);
+    const char *drift = json_get_text(&found, "drift", NULL, a);
+
+    if (rc == 0)
+        r->n_mirrors +=
+            json_get_int(&found, "count", 0, a) - json_get_int(&found, "not_compared", 0, a);
+    if (drift != NULL)
+        report_mirror(r, VERIFY_DATADIR_MIRROR, path, arena_printf(a, "sink %s: %s", sink, drift));
+    if (gap != NULL)
+        report_mirror(r, VERIFY_DATADIR_UNCOMPARED_MIRROR, path,
+                      arena_printf(a, "sink %s: %s", sink, gap));
+}
+
+static void check_job_mirrors(struct report *r, struct api_client *q, const char *job)
+{
+    struct err e = {0};
+    int rc = api_client_request(q, api_client_path(q, "/v1/outbox?job=", bytes_str(job), ""),
+                                BYTES_NULL, &e);
+    struct value_array sinks = api_client_array(q, &q->root, "sinks");
+
+    if (rc != 0 && rc != LEAT_ENOTFOUND)
+        report_mirror(r, VERIFY_DATADIR_UNCOMPARED_MIRROR,
+                      arena_printf(&q->arena, PATH_JOB, r->verify.dir, job), e.text);
+    for (size_t i = 0; i < sinks.n; i++)
+        if (json_get(&sinks.items[i], "mirrors", &q->arena).type != VALUE_MISSING)
+            check_sink(r, q, job, api_client_text(q, &sinks.items[i], "sink"));
+}
+
+static void check_mirrors(struct report *r, bool skips)
+{
+    struct api_client q = {0};
+    const char *dir = r->verify.dir;
+    const char *why = skips ? "--no-mirrors was given" : "no server runs on this directory";
+
+    if (!skips && copy_check_find_server(&q, dir)) {
+        why = "the server lists no mirrors";
+        for (const char **job = job_names(dir, &q.arena); *job != NULL; job++)
+            check_job_mirrors(r, &q, *job);
+    }
+    if (r->n_mirrors == 0 && !r->has_uncompared_mirrors)
+        report_mirror(r, VERIFY_DATADIR_UNCOMPARED_MIRROR, dir, why);
+    api_client_close(&q);
+}
+
 static void print_summary(struct report *r)
 {
     const struct verify_datadir *s = &r->verify;
@@ -231,6 +304,8 @@ static void print_summary(struct report *r)
         json_put_int(&out, "views", s->views);
         json_put_int(&out, "views_not_compared", s->undecided_views);
         json_put_int(&out, "copies_not_compared", r->n_uncompared);
+        if (s->has_mirrors)
+            json_put_int(&out, "mirrors", r->n_mirrors);
         json_put_open(&out, "findings", '[');
         json_put_raw(&out, NULL, buf_bytes(&r->findings));
         json_put_close(&out, ']');
@@ -238,12 +313,16 @@ static void print_summary(struct report *r)
     } else {
         bool has_gap = r->n_damaged + r->n_unchecked == 0 && r->n_uncompared > 0;
 
+        if (r->n_drifted > 0 && r->n_drifted == r->n_damaged + r->n_unchecked + r->n_uncompared)
+            state = "intact, but a mirror differs from it";
         buf_printf(&out, "%s is %s%s%s. Read", s->dir,
                    r->n_damaged == 0 && r->n_unchecked > 0 ? "partly " : "", state,
                    has_gap ? " only as far as it could be compared" : "");
         for (size_t i = 0; i < ARRAY_LEN(counts); i++)
             buf_printf(&out, " %lld %s%s%s", (long long)counts[i].n, counts[i].noun,
                        counts[i].n == 1 ? "" : "s", i + 1 < ARRAY_LEN(counts) ? "," : ".\n");
+        if (r->n_mirrors > 0)
+            buf_printf(&out, "Compared %lld mirror%s.\n", COUNTED(r->n_mirrors));
         if (s->undecided_views > 0)
             buf_printf(&out,
                        "%lld of %lld views could not be compared with their SQL: see `leat docs "
@@ -284,6 +363,8 @@ static int verify_run(struct args *a)
     if (verify_datadir_run(&r.verify, &e) != 0)
         return command_failed(a, &e);
     check_copies(&r);
+    if (r.verify.has_mirrors)
+        check_mirrors(&r, args_has(a, "--no-mirrors"));
     print_summary(&r);
     buf_deinit(&r.findings);
     buf_deinit(&r.reported);
@@ -303,7 +384,8 @@ const struct command command_verify = {
                "Copies of replicated jobs, also a "
                "standby's, are compared with their checksums. A running server does that, and "
                "rebuilds a damaged copy. A running server is also told about damaged partitions, "
-               "which a node of a cluster then copies from another node.",
+               "which a node of a cluster then copies from another node. It also compares the "
+               "jobs' mirrors in PostgreSQL with their tables.",
     .examples = "  leat verify\n"
                 "  leat verify /var/lib/leat --json\n"
                 "  leat verify /mnt/snapshot/leat --records",
@@ -311,6 +393,7 @@ const struct command command_verify = {
     .max_positional = 1,
     .options = {{"--data", 'd', "DIR", "the data directory, if DIR is not given (data)"},
                 {"--records", 0, NULL, "also decompress every batch and decode its records"},
+                {"--no-mirrors", 0, NULL, "do not compare the mirrors in PostgreSQL"},
                 {"--accept-metadata", 0, NULL,
                  "first accept a stopped single server's meta.db that fails its checksum"}},
     .run = verify_run,

@@ -20,20 +20,26 @@ static bool has_field(struct copy_check *c, const struct value *object, const ch
     return strcmp(api_client_text(&c->client, object, name), text) == 0;
 }
 
-// Leaves `scrubbed` empty if no server responds. A copy of a data directory names the server of the
-// original, whose results say nothing about it.
-static void ask_server(struct copy_check *c)
+bool copy_check_find_server(struct api_client *q, const char *data_dir)
 {
-    struct api_client *q = &c->client;
     char resolved[PATH_MAX];
     struct err e = {0};
 
-    c->has_asked = true;
-    if (api_client_open_data(q, c->data_dir, &e) != 0 || realpath(c->data_dir, resolved) == NULL)
-        return;
+    if (api_client_open_data(q, data_dir, &e) != 0 || realpath(data_dir, resolved) == NULL)
+        return false;
     q->timeout_ms = SILENCE_MS;
-    if (api_client_request(q, "/v1/scrub", BYTES_LIT(""), &e) != 0 ||
-        !has_field(c, &q->root, "data", resolved))
+    return api_client_request(q, "/v1/scrub", BYTES_LIT(""), &e) == 0 &&
+           strcmp(api_client_text(q, &q->root, "data"), resolved) == 0;
+}
+
+// Leaves `scrubbed` empty if no server responds.
+static void ask_server(struct copy_check *c)
+{
+    struct api_client *q = &c->client;
+    struct err e = {0};
+
+    c->has_asked = true;
+    if (!copy_check_find_server(q, c->data_dir))
         return;
     for (int rc = api_client_request(q, "/v1/scrub", BYTES_LIT("{}"), &e); rc == 0;
          rc = api_client_request(q, "/v1/scrub", BYTES_LIT(""), &e)) {

@@ -19,5 +19,8 @@ struct copy_check {
 // LEAT_EAGAIN if there are no checksums to compare it with, or the error of a read.
 int copy_check_run(struct copy_check *c, const char *instance, struct err *e) LEAT_CHECKED;
 void copy_check_deinit(struct copy_check *c);
+// Opens a client, which must be closed, and tests whether a server runs on this very directory. A
+// copy of a data directory names the server of the original, whose results say nothing about it.
+bool copy_check_find_server(struct api_client *q, const char *data_dir);
 
 #endif

@@ -18,7 +18,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/thread_start.h"
-#include "runtime/connect/postgres/sink/row_batch.h"
+#include "runtime/connect/postgres/sink/mirror_checks.h"
 #include "runtime/db/commit_gate.h"
 
 enum { GATE_POLL_MS = 50 };
@@ -45,11 +45,15 @@ struct pg_sink {
     struct feed_report progress;       // the newest written position, if `written` is set
     const struct feed_report *awaited; // the report that the thread waits for, or NULL
     struct sink_pull_status status;
+    enum mirror_request request; // the strongest one that the thread has not taken
+    bool has_been_asked;         // whether the thread has taken one
+    bool is_comparing;           // whether it still works on that
 
     // --- the sink's thread ---
     struct pg_sink_machine machine;
     struct sink_session session;
     struct row_batch batch;
+    struct mirror_checks checks;
     int64_t commits_read; // `commits` when the last read began
     struct err error;
     struct buf warned; // as in sink_session_options
@@ -130,6 +134,41 @@ static int park(void *arg, const struct feed_rejection *rows, size_t n, struct e
 
 // --- the sink's thread: actions ---
 
+static void post_findings(struct pg_sink *s)
+{
+    struct pg_sink_input schedule = {0};
+
+    mirror_checks_schedule(&s->checks, &schedule);
+    pthread_mutex_lock(&s->lock);
+    mirror_checks_status(&s->checks, &s->status.mirrors);
+    s->is_comparing = schedule.is_awaited;
+    pthread_mutex_unlock(&s->lock);
+    s->host.wake(s->host.wake_arg);
+}
+
+static void take_request(struct pg_sink *s)
+{
+    pthread_mutex_lock(&s->lock);
+    enum mirror_request request = s->request;
+    s->request = MIRRORS_POLL;
+    if (request != MIRRORS_POLL)
+        s->has_been_asked = s->is_comparing = true;
+    pthread_mutex_unlock(&s->lock);
+    if (request == MIRRORS_POLL)
+        return;
+    mirror_checks_request(&s->checks, request == MIRRORS_REPAIR);
+    post_findings(s);
+}
+
+static int compare_slice(struct pg_sink *s, struct err *e)
+{
+    int rc = mirror_checks_compare(&s->checks, e);
+
+    if (s->checks.comparison == NULL)
+        post_findings(s);
+    return rc;
+}
+
 static int open_session(struct pg_sink *s, struct err *e)
 {
     struct sink_session_options options = {.address = s->host.settings->postgres,
@@ -149,6 +188,10 @@ static int open_session(struct pg_sink *s, struct err *e)
         rc = await_gate(s, e);
     if (rc == 0)
         rc = sink_session_open(&s->session, &options, s->feed, &h, e);
+    if (rc == 0) {
+        mirror_checks_opened(&s->checks);
+        post_findings(s);
+    }
     bool is_lost = rc == LEAT_EFORK && e->tag == ERR_TAG_DATABASE_OLDER && h.written.seq == 0 &&
                    h.written.changes == 0;
     pthread_mutex_lock(&s->lock);
@@ -162,13 +205,27 @@ static int open_session(struct pg_sink *s, struct err *e)
         s, &(struct feed_report){.at = s->session.at, .written = true, .accepts = h.accepts}, e);
 }
 
+// Reads the batch and the slice from one snapshot. Returns like row_batch_read.
+static int read_snapshot(struct pg_sink *s, struct err *e)
+{
+    bool has_slice = s->machine.has_slice;
+    int rc = has_slice ? s->feed->ops->begin(s->feed, &(struct feed_history){0}, e) : 0;
+    int has_rows = rc == 0 ? row_batch_read(&s->batch, s->feed, &s->session, now_ms(), e) : rc;
+
+    if (has_rows >= 0)
+        rc = mirror_checks_read(&s->checks, has_slice, e);
+    if (has_slice)
+        s->feed->ops->end(s->feed);
+    return rc != 0 ? rc : has_rows;
+}
+
 // Returns 1 if there is something to write.
 static int read_batch(struct pg_sink *s, struct err *e)
 {
     pthread_mutex_lock(&s->lock);
     s->commits_read = s->commits;
     pthread_mutex_unlock(&s->lock);
-    int rc = row_batch_read(&s->batch, s->feed, &s->session, now_ms(), e);
+    int rc = read_snapshot(s, e);
     if (rc != 1)
         return rc;
     rc = await_gate(s, e);
@@ -184,6 +241,7 @@ static int write_batch(struct pg_sink *s, struct err *e)
 
     b->rejected_mirrored = 0;
     int rc = row_batch_write(b, &s->session, s->machine.mode, &handler, e);
+    mirror_checks_wrote(&s->checks, rc == 0 && s->machine.mode == PG_WRITE_BULK);
     if (rc != 0)
         return rc;
     row_batch_committed(b, &s->session, now_ms());
@@ -201,6 +259,10 @@ static int write_batch(struct pg_sink *s, struct err *e)
     else
         post_progress(s, report.mirrored);
     heap_free(copied);
+    if (rc == 0 && report.n_copied > 0) {
+        rc = mirror_checks_copied(&s->checks, e);
+        post_findings(s);
+    }
     return rc;
 }
 
@@ -240,6 +302,7 @@ static void sleep_on(struct pg_sink *s, const struct pg_sink_input *told)
         s->host.wake(s->host.wake_arg);
     pthread_mutex_lock(&s->lock);
     while (!s->stopping && told->paused == (s->paused || s->halted) &&
+           !(healthy && s->request != MIRRORS_POLL) &&
            told->committed == (s->commits != s->commits_read) && now_ms() < s->machine.wake_at)
         (void)cond_wait_until(&s->changed, &s->lock, cond_deadline(s->machine.wake_at - now_ms()));
     pthread_mutex_unlock(&s->lock);
@@ -267,6 +330,8 @@ static enum pg_sink_event carry_out(struct pg_sink *s, enum pg_sink_action actio
         return event_of(s, write_batch(s, &s->error));
     case PG_PROBE:
         return event_of(s, sink_session_probe(&s->session, &s->error));
+    case PG_COMPARE:
+        return event_of(s, compare_slice(s, &s->error));
     case PG_CLOSE:
         close_session(s);
         break;
@@ -285,8 +350,12 @@ static void *run(void *arg)
 
     if (slash != NULL)
         *slash = 0;
-    row_batch_init(&s->batch, s->feed, slash != NULL ? directory : ".");
-    heap_free(directory);
+    s->checks = (struct mirror_checks){.feed = s->feed,
+                                       .session = &s->session,
+                                       .batch = &s->batch,
+                                       .directory = slash != NULL ? directory : ".",
+                                       .period_ms = s->host.settings->verify_ms};
+    row_batch_init(&s->batch, s->feed, s->checks.directory);
     s->batch.hurries = s->host.until_end;
     for (;;) {
         pthread_mutex_lock(&s->lock);
@@ -296,12 +365,17 @@ static void *run(void *arg)
         pthread_mutex_unlock(&s->lock);
         if (stopping)
             break;
+        if (s->machine.state == PG_IDLE)
+            take_request(s);
+        mirror_checks_schedule(&s->checks, &in);
         in.now = now_ms();
         in.due = s->batch.due;
         in.event = carry_out(s, pg_sink_step(&s->machine, &in), &in);
     }
     sink_session_close(&s->session);
     row_batch_deinit(&s->batch);
+    mirror_checks_deinit(&s->checks);
+    heap_free(directory);
     buf_deinit(&s->warned);
     return NULL;
 }
@@ -406,6 +480,31 @@ static void sink_status(struct sink *base, struct sink_pull_status *out)
     pthread_mutex_unlock(&s->lock);
 }
 
+static int sink_request(struct sink *base, enum mirror_request request, struct mirror_status *out,
+                        struct err *e)
+{
+    struct pg_sink *s = sink_of(base);
+    int rc = 0;
+
+    pthread_mutex_lock(&s->lock);
+    *out = s->status.mirrors;
+    if (s->paused || s->halted)
+        rc = err_set(e, LEAT_EBUSY, "the sink is paused");
+    else if (s->status.why[0] != 0)
+        rc = err_set(e, LEAT_EBUSY, "the sink cannot write: %s", s->status.why);
+    else if (!s->running)
+        rc = err_set(e, LEAT_EBUSY, "the sink has not started");
+    else if (request > s->request)
+        s->request = request;
+    else if (s->request == MIRRORS_POLL && !s->has_been_asked)
+        rc = err_set(e, LEAT_EBUSY, "the job has restarted");
+    else
+        rc = s->request == MIRRORS_POLL && !s->is_comparing;
+    pthread_cond_signal(&s->changed);
+    pthread_mutex_unlock(&s->lock);
+    return rc;
+}
+
 static void sink_close(struct sink *base)
 {
     struct pg_sink *s = sink_of(base);
@@ -433,6 +532,7 @@ static const struct sink_ops pg_sink_ops = {.notify = sink_notify,
                                             .store = sink_store,
                                             .stored = sink_stored,
                                             .status = sink_status,
+                                            .request = sink_request,
                                             .close = sink_close};
 
 int pg_sink_open(struct sink **out, const struct sink_host *host, struct err *e)
@@ -446,6 +546,10 @@ int pg_sink_open(struct sink **out, const struct sink_host *host, struct err *e)
                           .host = *host,
                           .stop_fd = stop_fd,
                           .commits_done = -1};
+    for (int i = 0; i < host->plan->n_mirrors; i++)
+        s->status.mirrors.count +=
+            strcmp(plan_postgres_target(host->plan, i)->sink.name, host->settings->name) == 0;
+    s->status.mirrors.not_compared = s->status.mirrors.count;
     pthread_mutex_init(&s->lock, NULL);
     cond_init(&s->changed);
     commit_gate_announce(host->gate);

@@ -89,6 +89,7 @@ static bool describe_pull(struct sink_queue *q, struct sink_status *out)
     q->sink->ops->status(q->sink, &s);
     out->pending = s.pending;
     out->claim = s.claim;
+    out->mirrors = s.mirrors;
     out->failures = s.failures;
     if (s.needs_operator || s.why[0] != 0)
         out->state = s.needs_operator ? SINK_NEEDS_OPERATOR : SINK_WAITING;
@@ -142,6 +143,18 @@ void job_sinks_report(struct job *j, struct job_status *s)
         s->parked_retry += q->row.retrying;
         s->done = s->done && done;
     }
+}
+
+int job_sink_request(struct job *j, const char *sink, enum mirror_request request,
+                     struct mirror_status *out, struct err *e)
+{
+    for (size_t i = 0; j->sinks != NULL && i < j->sinks->n; i++) {
+        struct sink *s = j->sinks->queues[i].sink;
+
+        if (bytes_eq_str(j->sinks->queues[i].name, sink) && s->ops->request != NULL)
+            return s->ops->request(s, request, out, e);
+    }
+    return err_set(e, LEAT_ENOTFOUND, "job %s has no PostgreSQL sink %s", j->plan->job, sink);
 }
 
 struct sink_status *job_sink_status(struct job *j, size_t *n)

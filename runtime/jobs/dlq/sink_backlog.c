@@ -59,12 +59,31 @@ static void explain(const struct sink_status *s, const char *job, struct buf *ou
 
     if (s->state != SINK_RUNNING)
         explain_state(s, job, out);
+    if (s->mirrors.drift[0] != 0)
+        buf_printf(out, "%s%s; `leat outbox repair %s %s` repairs it", out->n > start ? "; " : "",
+                   s->mirrors.drift, job, s->name);
     if (s->parked > 0)
         buf_printf(out, "%s%lld parked (see `leat dlq list %s`)", out->n > start ? "; " : "",
                    (long long)s->parked, job);
     if (s->queued + s->pending > 0 && s->last_error[0] != 0 && s->last_error_at >= s->oldest_at &&
         strstr(s->why, s->last_error) == NULL)
         buf_printf(out, "%slast error: %s", out->n > start ? "; " : "", s->last_error);
+}
+
+void sink_backlog_put_mirrors(const struct mirror_status *m, struct buf *out)
+{
+    if (m->count == 0)
+        return;
+    json_put_open(out, "mirrors", '{');
+    json_put_int(out, "count", m->count);
+    json_put_int(out, "not_compared", m->not_compared);
+    json_put_text(out, "why_not_compared", m->obstacle[0] != 0 ? m->obstacle : NULL);
+    json_put_time(out, "compared_at", m->compared_at != 0 ? m->compared_at : INT64_MIN);
+    json_put_int(out, "missing", m->missing);
+    json_put_int(out, "extra", m->extra);
+    json_put_int(out, "changed", m->changed);
+    json_put_text(out, "drift", m->drift[0] != 0 ? m->drift : NULL);
+    json_put_close(out, '}');
 }
 
 static void put_fields(const struct sink_status *s, const char *job, struct buf *out)
@@ -100,6 +119,7 @@ static void put_fields(const struct sink_status *s, const char *job, struct buf 
     json_put_time(out, "last_error_at", s->last_error[0] != 0 ? s->last_error_at : INT64_MIN);
     json_put_int(out, "delivered", s->delivered);
     json_put_int(out, "failures", s->failures);
+    sink_backlog_put_mirrors(&s->mirrors, out);
     buf_deinit(&why);
 }
 

@@ -13,6 +13,8 @@ struct hosted_job;
 struct sink_list sink_backlog_of_job(const struct hosted_job *j, struct arena *a);
 // Writes a sink as a JSON object. `shard` is negative for a job without shards.
 void sink_backlog_json(const struct sink_status *s, const char *job, int shard, struct buf *out);
+// Writes the field "mirrors", unless the sink has none.
+void sink_backlog_put_mirrors(const struct mirror_status *m, struct buf *out);
 // Writes the field "sinks" of a job's status, unless the job has no sinks.
 void sink_backlog_put_status(const struct hosted_job *j, struct buf *out);
 

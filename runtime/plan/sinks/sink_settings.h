@@ -56,6 +56,7 @@ struct sink_settings {
 
     // --- SINK_POSTGRES ---
     const char *postgres; // a connection string without a password, "env:NAME" or "file:PATH"
+    int64_t verify_ms;    // the time between two comparisons of a mirror; 0: only on request
 };
 
 struct sink_catalog {

@@ -43,6 +43,7 @@ const char *const problem_codes[PROBLEM_KINDS] = {
     [PROBLEM_KEYS_BLOCKED] = "keys-blocked",
     [PROBLEM_SINK_BLOCKED] = "sink-blocked",
     [PROBLEM_SINK_FAILING] = "sink-failing",
+    [PROBLEM_MIRROR_DRIFT] = "mirror-drift",
     [PROBLEM_PARKED] = "parked",
     [PROBLEM_VIEW_ERRORS] = "view-errors",
     [PROBLEM_OUTBOX_OLD] = "outbox-old",
@@ -547,6 +548,21 @@ static void find_in_sinks(struct search *s, const struct job_snapshot *j, enum p
     show_at(s, p, "outbox", "", "");
 }
 
+static void find_in_mirrors(struct search *s, const struct job_snapshot *j)
+{
+    for (size_t i = 0; i < j->sinks.n; i++) {
+        const struct sink_status *sink = &j->sinks.items[i];
+
+        if (sink->mirrors.drift[0] == 0)
+            continue;
+        struct problem *p = add(s, PROBLEM_MIRROR_DRIFT, "Sink %s differs from job %s: %s",
+                                sink->name, job_snapshot_instance(j), sink->mirrors.drift);
+        p->next = command(s, "outbox", j->name);
+        show_at(s, p, "outbox", "", "");
+        return;
+    }
+}
+
 static void find_in_views(struct search *s, const struct job_snapshot *j)
 {
     const struct view_sample *first = NULL;
@@ -691,6 +707,7 @@ void problems_find(struct problems *ps, const struct server_snapshot *f)
         find_in_time(&s, &f->jobs[i]);
         find_in_sinks(&s, &f->jobs[i], PROBLEM_SINK_BLOCKED);
         find_in_sinks(&s, &f->jobs[i], PROBLEM_SINK_FAILING);
+        find_in_mirrors(&s, &f->jobs[i]);
         find_in_views(&s, &f->jobs[i]);
         find_in_file(&s, &f->jobs[i]);
     }

@@ -16,4 +16,11 @@ void sink_metrics_put(struct prometheus *s, const char *job, const struct sink_s
         prometheus_ms(s, "leat_sink_oldest_timestamp_seconds", sink->oldest_at);
     if (sink->last_error_at != 0)
         prometheus_ms(s, "leat_sink_last_error_timestamp_seconds", sink->last_error_at);
+    const struct mirror_status *m = &sink->mirrors;
+    if (m->count > 0)
+        prometheus_put(s, "leat_sink_mirrors_not_compared", m->not_compared);
+    if (m->compared_at != 0 || m->drift[0] != 0)
+        prometheus_put(s, "leat_sink_drifted_rows", m->missing + m->extra + m->changed);
+    if (m->compared_at != 0)
+        prometheus_ms(s, "leat_sink_compared_timestamp_seconds", m->compared_at);
 }

@@ -195,6 +195,27 @@ static void test_a_paused_sink_does_nothing(void **state)
     }
 }
 
+static void test_slices_get_a_twentieth_of_the_time_under_constant_writes(void **state)
+{
+    struct rig r = connected();
+    int64_t compared_ms = 0;
+
+    (void)state;
+    r.in.committed = true;
+    r.in.compare_at = r.in.now;
+    r.in.slice_ms = 50;
+    for (int64_t end = r.in.now + 100000; r.in.now < end; r.in.now += 10) {
+        assert_int_equal(step(&r, PG_WOKEN), PG_READ);
+        assert_int_equal(step(&r, PG_SUCCEEDED), PG_WRITE);
+        if (step(&r, PG_SUCCEEDED) != PG_COMPARE)
+            continue;
+        r.in.now += r.in.slice_ms;
+        compared_ms += r.in.slice_ms;
+        assert_int_equal(step(&r, PG_SUCCEEDED), PG_SLEEP);
+    }
+    assert_in_range(compared_ms, 4500, 5000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -208,6 +229,7 @@ int main(void)
         cmocka_unit_test(test_a_long_write_that_keeps_failing_is_repeated_rarely),
         cmocka_unit_test(test_an_old_session_is_closed_even_if_busy_or_paused),
         cmocka_unit_test(test_an_idle_sink_wakes_for_a_view_and_probes),
+        cmocka_unit_test(test_slices_get_a_twentieth_of_the_time_under_constant_writes),
         cmocka_unit_test(test_a_paused_sink_does_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

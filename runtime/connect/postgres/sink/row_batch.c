@@ -31,28 +31,35 @@ static struct batch_part *part_of(struct row_batch *b, int target)
     return &b->parts[target];
 }
 
-static int add_row(void *arg, const struct feed_row *row, struct err *e)
+int row_batch_fit(struct row_batch *b, struct feed_row *row, struct err *e)
+{
+    const char *misspelling =
+        row->seq == 0 ? target_table_misspelling(&b->session->tables[row->target], row) : NULL;
+
+    (void)e;
+    if (misspelling != NULL) {
+        row->invalid = misspelling;
+        row->invalid_key = true;
+    }
+    return 0;
+}
+
+static int add_row(void *arg, const struct feed_row *given, struct err *e)
 {
     struct row_batch *b = arg;
-    struct batch_part *part = part_of(b, row->target);
-    const char *misspelling = row->seq == 0 && !row->invalid_key
-                                  ? target_table_misspelling(&b->mirrors[row->target], row)
-                                  : NULL;
-    struct feed_row rejected;
+    struct feed_row fitted = *given, *row = &fitted;
+    int rc = row->invalid_key ? 0 : row_batch_fit(b, row, e);
 
-    if (misspelling != NULL) {
-        rejected = *row;
-        rejected.invalid = misspelling;
-        rejected.invalid_key = true;
-        row = &rejected;
-    }
+    if (rc != 0)
+        return rc;
+    struct batch_part *part = part_of(b, row->target);
     if (part->puts + part->removes == 0)
         part->begin = row_spool_end(b->spool);
     part->puts += !row->deleted;
     part->removes += row->deleted;
     b->rows++;
     b->has_invalid = b->has_invalid || row->invalid != NULL;
-    int rc = row_spool_add(b->spool, row, e);
+    rc = row_spool_add(b->spool, row, e);
     part->end = row_spool_end(b->spool);
     return rc;
 }
@@ -79,7 +86,7 @@ static int read_snapshot(struct row_batch *b, struct sink_feed *feed, const stru
 {
     bool copies = false;
 
-    b->mirrors = s->tables;
+    b->session = s;
     for (int i = 0; i < feed->n_mirrors; i++) {
         int rc = needs_copy(b, feed, s, i, now, e);
         bool whole = part_of(b, i)->whole = rc == 1;

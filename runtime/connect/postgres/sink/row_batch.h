@@ -18,7 +18,7 @@ struct batch_part {
 
 struct row_batch {
     struct row_spool *spool;
-    const struct target_table *mirrors; // the session's tables, while mirrors are read
+    const struct sink_session *session; // that of the last read
     struct feed_position at;
     struct batch_part *parts; // by target
     size_t n_parts, cap_parts;
@@ -41,6 +41,9 @@ void row_batch_deinit(struct row_batch *b);
 // an operator has run `leat outbox accept`, which takes effect with a new claim.
 int row_batch_read(struct row_batch *b, struct sink_feed *feed, struct sink_session *s, int64_t now,
                    struct err *e) LEAT_CHECKED;
+// Converts a row with a valid key as it would be written, or marks it as invalid. Call it in the
+// feed's callback, after a row_batch_read.
+int row_batch_fit(struct row_batch *b, struct feed_row *row, struct err *e) LEAT_CHECKED;
 // Notes that the batch has been committed.
 void row_batch_committed(struct row_batch *b, struct sink_session *s, int64_t now);
 

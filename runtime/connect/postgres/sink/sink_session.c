@@ -3,6 +3,9 @@
 // The column `mirrors` of the progress row maps each table that the job has ever mirrored to the
 // version of its last whole copy. An entry thus also marks the table as the job's own, whose rows a
 // resync may delete, and which no other row of leat_progress has.
+//
+// The column also has notes, whose names cannot be a table's, and which earlier releases ignore:
+// "files of TABLE" lists its relfilenodes, and "comparison of TABLE" is that of mirror_checks.c.
 #include "runtime/connect/postgres/sink/sink_session.h"
 
 #include <inttypes.h>
@@ -44,7 +47,6 @@ enum { EPOCH, TIMELINE, SEQ, CHANGES, MIRRORS, PROGRESS_CELLS };
 struct claim {
     const struct feed_history *history;
     const char *accept_command;
-    struct value mirrors;       // the column of that name
     enum claim_verdict verdict; // the verdict without an accept
     // What only an accept overrides:
     struct err conflict;  // the first such thing; its code is 0 if there is none
@@ -72,7 +74,7 @@ static int ensure_progress_table(struct sink_session *s, struct err *e)
     return rc < 0 ? rc : pg_conn_run(s->conn, "commit", e);
 }
 
-static int take_row(struct sink_session *s, struct claim *c, struct err *e)
+static int take_row(struct sink_session *s, struct err *e)
 {
     struct arena *a = &s->arena;
     const char *job = pg_conn_literal(a, plan_instance(s->options.plan));
@@ -101,7 +103,7 @@ static int take_row(struct sink_session *s, struct claim *c, struct err *e)
     s->at = (struct feed_position){.timeline = strtoll(cells[TIMELINE], NULL, 10),
                                    .seq = strtoll(cells[SEQ], NULL, 10),
                                    .changes = strtoll(cells[CHANGES], NULL, 10)};
-    return value_decode(FORMAT_JSON, bytes_str(cells[MIRRORS]), a, &c->mirrors, e);
+    return value_decode(FORMAT_JSON, bytes_str(cells[MIRRORS]), a, &s->mirrors, e);
 }
 
 static const char *as_expected(const struct sink_session *s, struct arena *a)
@@ -177,6 +179,20 @@ int sink_session_probe(struct sink_session *s, struct err *e)
     struct arena a = {0};
     int rc = require_row(
         s, arena_printf(&a, "select 1 from leat_progress where %s", as_expected(s, &a)), &a, e);
+
+    arena_deinit(&a);
+    return rc;
+}
+
+int sink_session_put_note(struct sink_session *s, const char *name, const char *json, struct err *e)
+{
+    struct arena a = {0};
+    const char *sql =
+        arena_printf(&a,
+                     "update leat_progress set mirrors = mirrors ||"
+                     " jsonb_build_object(%s, %s::jsonb) where %s returning 1",
+                     pg_conn_literal(&a, name), pg_conn_literal(&a, json), as_expected(s, &a));
+    int rc = require_row(s, sql, &a, e);
 
     arena_deinit(&a);
     return rc;
@@ -305,7 +321,7 @@ static int exclude_others(struct sink_session *s, struct claim *c, int i, struct
 static int adopt_mirror(struct sink_session *s, struct claim *c, int i, struct err *e)
 {
     const char *name = s->tables[i].full_name;
-    const char *version = json_get_text(&c->mirrors, name, NULL, &s->arena);
+    const char *version = json_get_text(&s->mirrors, name, NULL, &s->arena);
 
     s->versions[i] = version != NULL ? strtoull(version, NULL, 16) : 0;
     int rc = exclude_others(s, c, i, e);
@@ -321,6 +337,50 @@ static int adopt_mirror(struct sink_session *s, struct claim *c, int i, struct e
                      "has rows that this job has not written, and a mirror would replace "
                      "them. Empty the table, or to replace them");
     return rc < 0 ? rc : 0;
+}
+
+// Demands a resync if the catalog shows that the mirror may have lost rows. TRUNCATE replaces a
+// table's file, and a partition that leaves takes its file along. A crash empties an unlogged table
+// without a trace, but it also ends the session.
+static int check_files(struct sink_session *s, int i, struct err *e)
+{
+    enum { FILES, HAS_LOST_FILE, IS_UNLOGGED, CELLS };
+    struct arena *a = &s->arena;
+    struct target_table *t = &s->tables[i];
+    const char *note = arena_printf(a, "files of %s", t->full_name), *cells[CELLS];
+    const char *leaves =
+        arena_printf(a,
+                     "pg_class where relkind = 'r' and oid = any (array("
+                     "with recursive r(id) as (select %s::oid union select"
+                     " inhrelid from r join pg_inherits on inhparent = id) table r))",
+                     t->relation);
+    const char *files = arena_printf(
+        a, "select coalesce(jsonb_agg(relfilenode::bigint order by oid), '[]') from %s", leaves);
+    int rc = target_table_watch(t, files, s->conn, a, e);
+
+    if (rc == 0)
+        rc = pg_conn_row(s->conn,
+                         arena_printf(a,
+                                      "select f, not f @> (select mirrors -> %s from leat_progress"
+                                      " where %s), exists (select from %s and relpersistence = 'u')"
+                                      " from (%s) x(f)",
+                                      pg_conn_literal(a, note), s->this_row, leaves, files),
+                         a, cells, CELLS, e);
+    if (rc != 1)
+        return rc;
+    if (cells[IS_UNLOGGED][0] == 't')
+        sink_session_warn(s, arena_printf(a,
+                                          "table %s is unlogged, so each connection resyncs it; "
+                                          "to avoid that, use ALTER TABLE ... SET LOGGED",
+                                          t->target->table));
+    if (cells[HAS_LOST_FILE][0] == 't')
+        sink_session_warn(s, arena_printf(a,
+                                          "table %s was truncated or rewritten, or has lost a "
+                                          "partition, and is resynced",
+                                          t->target->table));
+    if (cells[IS_UNLOGGED][0] == 't' || cells[HAS_LOST_FILE][0] == 't')
+        s->versions[i] = 0;
+    return sink_session_put_note(s, note, cells[FILES], e);
 }
 
 // --- the claim ---
@@ -365,6 +425,8 @@ static int settle_row(struct sink_session *s, struct claim *c, struct err *e)
                        !((uint32_t)h->accepts == SINK_ACCEPT_RESTORE && c->verdict == CLAIM_GAP);
     if (rc == 0 && c->conflict.code != 0 && !is_accepted)
         rc = require_accept(s, c, e);
+    for (int i = 0; i < s->feed->n_mirrors && rc == 0; i++)
+        rc = fail_switch("postgres_ignores_storage") ? 0 : check_files(s, i, e);
     if (rc != 0)
         return rc;
     if (claim_decide(h, s->at) == CLAIM_RESET) {
@@ -381,7 +443,7 @@ static int settle_row(struct sink_session *s, struct claim *c, struct err *e)
 
 static int claim(struct sink_session *s, struct claim *c, struct err *e)
 {
-    int rc = take_row(s, c, e);
+    int rc = take_row(s, e);
 
     if (rc != 0)
         return rc;

@@ -10,6 +10,7 @@
 #define LEAT_CONNECT_POSTGRES_SINK_SINK_SESSION_H
 
 #include "runtime/connect/postgres/sink/target_table.h"
+#include "runtime/record/value.h"
 
 struct commit_gate;
 
@@ -29,6 +30,7 @@ struct sink_session {
     struct arena arena;
     const char *this_row; // an SQL condition that selects the progress row
     int64_t epoch;
+    struct value mirrors;        // the column of that name, as the claim found it
     struct feed_position at;     // the position in the progress row
     int64_t scanned_seq;         // the end of a part of the queue that has nothing for the sink
     struct target_table *tables; // one for each target of the feed that has been opened
@@ -59,6 +61,9 @@ int sink_session_advance(struct sink_session *s, bool begins, struct feed_positi
                          const uint64_t *versions, struct err *e) LEAT_CHECKED;
 // Checks that the progress row and the tables' columns are as this session left them.
 int sink_session_probe(struct sink_session *s, struct err *e) LEAT_CHECKED;
+// Sets an entry of the progress row's `mirrors` to a JSON value. Fails like sink_session_advance.
+int sink_session_put_note(struct sink_session *s, const char *name, const char *json,
+                          struct err *e) LEAT_CHECKED;
 // Checks only the tables.
 int sink_session_check_tables(struct sink_session *s, struct err *e) LEAT_CHECKED;
 // Logs a warning, unless the sink has already done so.

@@ -1,0 +1,343 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/connect/postgres/sink/mirror_checks.h"
+
+#include <stdio.h>
+
+#include "runtime/base/clock.h"
+#include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
+#include "runtime/base/trace.h"
+#include "runtime/record/json_get.h"
+#include "runtime/record/json_put.h"
+
+enum { SOON_MS = 60 * 1000, FAILURES_MAX = 3 };
+
+struct mirror_check {
+    // --- stored ---
+    struct drift drift;
+    int64_t compared_at; // on the wall clock; 0: never
+    uint64_t digest;     // of the last copy of a plain view
+
+    uint64_t batch_digest; // of the copy that is being written
+    uint64_t identity;     // the table's, when the comparison began
+    int64_t due;           // monotonic; INT64_MAX: never
+    bool is_awaited, needs_repair;
+    struct err obstacle; // why the last comparison had no result
+};
+
+static const char *const kind_names[DRIFT_KINDS] = {"missing", "extra", "changed"};
+
+static int64_t now_ms(void)
+{
+    return clock_mono_ms(clock_system());
+}
+
+static int64_t due_in(const struct mirror_checks *c, int64_t ms)
+{
+    return c->period_ms == 0 ? INT64_MAX : now_ms() + min_i64(ms, c->period_ms);
+}
+
+static void end_comparison(struct mirror_checks *c)
+{
+    mirror_comparison_free(c->comparison);
+    c->comparison = NULL;
+    c->failures = 0;
+}
+
+void mirror_checks_deinit(struct mirror_checks *c)
+{
+    end_comparison(c);
+    heap_free(c->mirrors);
+}
+
+// --- findings ---
+
+static const char *note_name(const struct mirror_checks *c, int i, struct arena *a)
+{
+    return arena_printf(a, "comparison of %s", c->session->tables[i].full_name);
+}
+
+static void load(struct mirror_checks *c, int i)
+{
+    struct mirror_check *m = &c->mirrors[i];
+    struct arena *a = &c->session->arena;
+    struct value note = json_get(&c->session->mirrors, note_name(c, i, a), a);
+
+    m->compared_at = json_get_int(&note, "at", 0, a);
+    if (c->feed->targets[i]->kind == FEED_VIEW)
+        m->digest = (uint64_t)json_get_int(&note, "digest", 0, a);
+    for (int k = 0; k < DRIFT_KINDS; k++) {
+        struct value kind = json_get(&note, kind_names[k], a);
+
+        m->drift.rows[k] = json_get_int(&kind, "rows", 0, a);
+        snprintf(m->drift.keys[k], sizeof m->drift.keys[k], "%s",
+                 json_get_text(&kind, "keys", "", a));
+    }
+    int64_t left = add_saturated(m->compared_at, c->period_ms - clock_wall_ms(clock_system()));
+    m->due = due_in(c, drift_exists(&m->drift) ? SOON_MS : max_i64(left, SOON_MS));
+}
+
+static int store(const struct mirror_checks *c, int i, struct err *e)
+{
+    const struct mirror_check *m = &c->mirrors[i];
+    struct buf json = BUF_EMPTY;
+    struct arena a = {0};
+
+    json_put_open(&json, NULL, '{');
+    json_put_int(&json, "at", m->compared_at);
+    json_put_int(&json, "digest", (int64_t)m->digest);
+    for (int k = 0; k < DRIFT_KINDS; k++) {
+        if (m->drift.rows[k] == 0)
+            continue;
+        json_put_open(&json, kind_names[k], '{');
+        json_put_int(&json, "rows", m->drift.rows[k]);
+        json_put_text(&json, "keys", m->drift.keys[k]);
+        json_put_close(&json, '}');
+    }
+    json_put_close(&json, '}');
+    int rc = sink_session_put_note(c->session, note_name(c, i, &a), buf_cstr(&json), e);
+    buf_deinit(&json);
+    arena_deinit(&a);
+    return rc;
+}
+
+static void describe(const struct mirror_checks *c, int i, struct buf *out)
+{
+    const struct drift *d = &c->mirrors[i].drift;
+
+    buf_printf(out, "%smirror %s has", out->n > 0 ? "; " : "", c->feed->targets[i]->table);
+    for (int k = 0, n = 0; k < DRIFT_KINDS; k++)
+        if (d->rows[k] > 0)
+            buf_printf(out, "%s %lld %s %s %s", n++ > 0 ? "," : "", (long long)d->rows[k],
+                       kind_names[k], d->rows[k] == 1 ? "row" : "rows such as", d->keys[k]);
+}
+
+void mirror_checks_status(const struct mirror_checks *c, struct mirror_status *out)
+{
+    struct buf drift = BUF_EMPTY, cut = BUF_EMPTY;
+
+    *out = (struct mirror_status){.count = c->feed->n_mirrors};
+    for (int i = 0; i < out->count; i++) {
+        const struct mirror_check *m = &c->mirrors[i];
+
+        out->missing += m->drift.rows[DRIFT_MISSING];
+        out->extra += m->drift.rows[DRIFT_EXTRA];
+        out->changed += m->drift.rows[DRIFT_CHANGED];
+        out->compared_at = i == 0 ? m->compared_at : min_i64(out->compared_at, m->compared_at);
+        out->not_compared += m->compared_at == 0 || m->obstacle.code != 0;
+        if (m->obstacle.code != 0)
+            snprintf(out->obstacle, sizeof out->obstacle, "%s", m->obstacle.text);
+        if (drift_exists(&m->drift))
+            describe(c, i, &drift);
+    }
+    if (drift.n == 0)
+        return;
+    buf_append_cut(&cut, buf_bytes(&drift), sizeof out->drift - sizeof "...");
+    snprintf(out->drift, sizeof out->drift, "%s", buf_cstr(&cut));
+    buf_deinit(&drift);
+    buf_deinit(&cut);
+}
+
+// --- scheduling ---
+
+// Has the next batch copy the mirrors that need it, without waiting for a view's `every`.
+static void demand_copies(struct mirror_checks *c)
+{
+    for (int i = 0; i < c->feed->n_mirrors; i++) {
+        if (c->mirrors[i].needs_repair)
+            c->session->versions[i] = 0;
+        if (c->session->versions[i] == 0)
+            c->batch->next_copy_at[i] = 0;
+    }
+}
+
+void mirror_checks_opened(struct mirror_checks *c)
+{
+    int i = c->current;
+
+    if (c->mirrors == NULL) {
+        c->mirrors = heap_zalloc(((size_t)c->feed->n_mirrors + 1) * sizeof *c->mirrors);
+        for (int k = 0; k < c->feed->n_mirrors; k++)
+            load(c, k);
+    }
+    if (c->comparison != NULL &&
+        (c->session->versions[i] == 0 || c->session->tables[i].identity != c->mirrors[i].identity))
+        end_comparison(c);
+    demand_copies(c);
+}
+
+void mirror_checks_request(struct mirror_checks *c, bool repairs)
+{
+    end_comparison(c);
+    for (struct mirror_check *m = c->mirrors; m < c->mirrors + c->feed->n_mirrors; m++) {
+        if (repairs && !drift_exists(&m->drift))
+            continue;
+        m->needs_repair = m->needs_repair || repairs;
+        m->is_awaited = true;
+        m->due = now_ms();
+    }
+    demand_copies(c);
+}
+
+static int next_mirror(const struct mirror_checks *c)
+{
+    int next = 0;
+
+    for (int i = 1; i < c->feed->n_mirrors; i++)
+        if (c->mirrors[i].due < c->mirrors[next].due)
+            next = i;
+    return next;
+}
+
+void mirror_checks_schedule(const struct mirror_checks *c, struct pg_sink_input *in)
+{
+    if (c->mirrors == NULL || c->feed->n_mirrors == 0)
+        return;
+    in->compare_at = c->mirrors[next_mirror(c)].due;
+    in->slice_ms = c->slice_ms;
+    in->is_awaited = false;
+    for (int i = 0; i < c->feed->n_mirrors; i++)
+        in->is_awaited = in->is_awaited || c->mirrors[i].is_awaited;
+}
+
+// --- batches ---
+
+static int digest_copy(struct mirror_checks *c, int i, struct err *e)
+{
+    const struct batch_part *part = &c->batch->parts[i];
+    struct feed_row row;
+
+    c->mirrors[i].batch_digest = 0;
+    for (int64_t at = part->begin; at < part->end;) {
+        int rc = row_spool_read(c->batch->spool, &at, &row, e);
+
+        if (rc != 0)
+            return rc;
+        c->mirrors[i].batch_digest += mirror_row_hash(c->feed->targets[i], &row);
+    }
+    return 0;
+}
+
+int mirror_checks_read(struct mirror_checks *c, bool has_slice, struct err *e)
+{
+    int rc = 0;
+
+    for (int i = 0; i < c->feed->n_mirrors && rc == 0; i++)
+        if (c->batch->parts[i].whole && c->feed->targets[i]->kind == FEED_VIEW)
+            rc = digest_copy(c, i, e);
+    if (c->comparison != NULL && c->batch->parts[c->current].whole &&
+        drift_exists(mirror_comparison_drift(c->comparison)))
+        c->is_outdated = true;
+    if (rc != 0 || !has_slice)
+        return rc;
+    if (c->comparison == NULL) {
+        c->current = next_mirror(c);
+        c->is_outdated = false;
+        c->mirrors[c->current].identity = c->session->tables[c->current].identity;
+        c->comparison =
+            mirror_comparison_new(c->feed, c->session, c->batch, c->current, c->directory);
+    }
+    int64_t began = now_ms();
+    c->read_error.code = mirror_comparison_read(c->comparison, &c->read_error);
+    c->slice_ms = now_ms() - began;
+    return 0;
+}
+
+static int note_copy(struct mirror_checks *c, int i, struct err *e)
+{
+    struct mirror_check *m = &c->mirrors[i];
+    bool had_drift = drift_exists(&m->drift), is_same = m->digest == m->batch_digest;
+
+    m->needs_repair = false;
+    m->digest = m->batch_digest;
+    if (had_drift) {
+        m->drift = (struct drift){0};
+        m->compared_at = 0;
+        m->due = min_i64(m->due, due_in(c, SOON_MS));
+    }
+    return had_drift || !is_same ? store(c, i, e) : 0;
+}
+
+void mirror_checks_wrote(struct mirror_checks *c, bool is_flat)
+{
+    if (c->comparison != NULL)
+        mirror_comparison_note_write(c->comparison, is_flat);
+}
+
+int mirror_checks_copied(struct mirror_checks *c, struct err *e)
+{
+    int rc = 0;
+
+    for (int i = 0; i < c->feed->n_mirrors && rc == 0; i++)
+        if (c->batch->parts[i].whole)
+            rc = note_copy(c, i, e);
+    return rc;
+}
+
+// --- slices ---
+
+static void finish(struct mirror_checks *c, int64_t again_ms)
+{
+    c->mirrors[c->current].due = due_in(c, again_ms);
+    c->mirrors[c->current].is_awaited = false;
+    end_comparison(c);
+}
+
+static void give_up(struct mirror_checks *c, const char *why, int64_t again_ms)
+{
+    (void)err_set(&c->mirrors[c->current].obstacle, LEAT_EAGAIN, "mirror %s was not compared: %s",
+                  c->feed->targets[c->current]->table, why);
+    finish(c, again_ms);
+}
+
+static int conclude(struct mirror_checks *c, struct err *e)
+{
+    struct mirror_check *m = &c->mirrors[c->current];
+    const struct drift *found = mirror_comparison_drift(c->comparison);
+    const struct sink_session_options *o = &c->session->options;
+    struct mirror_check before = *m;
+
+    if (drift_exists(found) && mirror_comparison_digest(c->comparison) != m->digest) {
+        give_up(c, "the view has changed since its last copy", c->period_ms);
+        return 0;
+    }
+    m->drift = *found;
+    m->compared_at = clock_wall_ms(clock_system());
+    m->obstacle.code = 0;
+    int rc = store(c, c->current, e);
+    if (rc != 0) { // another writer or DDL may be the cause of what was found
+        *m = before;
+        end_comparison(c);
+        return rc;
+    }
+    if (drift_exists(found) && !drift_exists(&before.drift))
+        trace_job(TRACE_WARN, o->plan->job,
+                  "sink %s: mirror %s differs from its table: see `leat outbox %s`", o->sink,
+                  c->feed->targets[c->current]->table, o->plan->job);
+    finish(c, c->period_ms);
+    return 0;
+}
+
+int mirror_checks_compare(struct mirror_checks *c, struct err *e)
+{
+    const struct sink_session_options *o = &c->session->options;
+    int64_t began = now_ms();
+    int rc = sink_session_probe(c->session, e);
+
+    if (rc == 0 && c->is_outdated)
+        give_up(c, "it was copied again during the comparison", SOON_MS);
+    if (rc != 0 || c->is_outdated)
+        return rc;
+    *e = c->read_error;
+    rc = e->code != 0 ? e->code : mirror_comparison_step(c->comparison, e);
+    c->slice_ms += now_ms() - began;
+    c->failures = rc < 0 ? c->failures + 1 : 0;
+    if (rc >= 0)
+        return rc == 1 ? conclude(c, e) : 0;
+    if (c->failures == FAILURES_MAX) {
+        give_up(c, e->text, c->period_ms);
+        trace_job(TRACE_WARN, o->plan->job, "sink %s: %s", o->sink,
+                  c->mirrors[c->current].obstacle.text);
+    }
+    return rc == LEAT_ESQL || c->read_error.code != 0 ? 0 : rc;
+}

@@ -1,0 +1,247 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""A mirror that differs from its table is reported and can be repaired; an equal one never is."""
+import json
+import random
+import shutil
+import sys
+import threading
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.postgres_sink_fixture import SinkCase, SinkServer
+from tests.support.postgres_test_server import Postgres
+from tests.support.server import leat, main, until
+
+TAMPER = """delete from t where id in (2, 300); update t set v = 'x' where id = 3;
+    insert into t values (-1, 'x'), (1000, 'x'), (1001, null)"""
+END_SESSION = """select pg_terminate_backend(pid) from pg_stat_activity
+    where application_name = 'leat j sink bi' and datname = current_database()"""
+
+
+class Drift(SinkCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.pg = cls.enterClassContext(Postgres())
+
+    def start(self, schema="select", columns="id integer primary key, v text", verify="false",
+              more='from "gone" :match "op" { d = t:delete "id" }', fail=""):
+        self.db = self.pg.database()
+        self.db.sql(schema)
+        server = SinkServer(self.db.url, f"""job "j" {{ version = 1 }}
+            local t = table "t" [[ {columns} ]]
+            from "in" :into(t)
+            t:postgres "bi"
+            {more}""", fail=fail)
+        server.file("leat.lua", f"""return {{
+            sinks = {{ bi = {{ postgres = "file:bi.url", verify = {verify} }} }} }}""")
+        self.server = self.enterContext(server)
+
+    def fill(self, n=300):
+        self.server.send("in", *({"id": i, "v": str(i)} for i in range(1, n + 1)))
+        self.expect("select count(*) from t", n)
+
+    def mirrors(self):
+        return self.server.sink("j").get("mirrors", {})
+
+    def act(self, action):
+        return self.server.request("POST", "/v1/jobs/j/actions",
+                                   {"do": action, "on": "mirrors", "names": ["bi"]}).json
+
+    def compare(self, meanwhile=lambda: None):
+        """Returns the numbers of missing, extra and changed rows."""
+        until(self.server.trace, lambda: self.act("compare")["blocked"] is None)
+        meanwhile()
+        until(self.server.trace, lambda: self.act("poll")["done"])
+        found = self.act("poll")["mirrors"]
+        self.assertEqual(found["not_compared"], 0, found)
+        return found["missing"], found["extra"], found["changed"]
+
+    def findings(self, *args, code=0):
+        report = json.loads(leat("verify", "--json", *args, code=code).out)
+        return [(f["kind"], f["why"]) for f in report["findings"] if "mirror" in f["kind"]]
+
+    def repair(self, *args, code=0):
+        return self.server.run("outbox", "repair", "j", "bi", *args, code=code)
+
+    def test_drift_is_found_in_the_background_and_repaired_on_request(self):
+        self.start(verify='"100ms"')
+        self.fill()
+        self.db.sql(TAMPER)
+        text = ("mirror t has 2 missing rows such as (2) (300), "
+                "3 extra rows such as (-1) (1000) (1001), 1 changed row (3)")
+        until(lambda: str(self.mirrors()), lambda: self.mirrors()["drift"] == text)
+        self.assertIn(text, self.server.run("outbox").out)
+        self.assertIn(text, " ".join(self.server.run("status", code=None).out.split()))
+        for line in 'leat_sink_drifted_rows{job="j",sink="bi"} 6', 'code="mirror-drift"':
+            until(line, lambda line=line: line in self.server.request("GET", "/metrics").body)
+        self.assertIn("deletes 3 rows, overwrites 1 and inserts 2", self.repair("--dry-run").out)
+        self.assertIn("--yes", self.repair(code=2).err)
+        self.expect("select count(*) from t", 301)
+        self.assertIn("bi: repaired", self.repair("--yes").out)
+        self.expect("select count(*), bool_and(v = id::text) from t", (300, "t"))
+        self.assertIn("nothing to repair", self.repair().out)
+
+    def test_verify_and_restarts(self):
+        self.start()
+        self.fill()
+        data, epoch = self.server.data, self.db.one("select epoch from leat_progress")
+        self.assertIsNone(self.mirrors()["compared_at"])
+        self.assertEqual(self.findings(data), [])
+        self.db.sql(TAMPER)
+        self.assertEqual(self.findings(data, code=1)[0][0], "wrong mirror")
+        self.expect("select epoch from leat_progress", epoch)
+        self.assertIn("--no-mirrors", self.findings(data, "--no-mirrors")[0][1])
+        self.server.terminate()
+        copy = shutil.copytree(data, f"{data}.copy")
+        self.server.start()
+        until(self.server.trace, lambda: self.mirrors().get("extra") == 3)
+        shutil.copy(Path(data, "admin.json"), copy)
+        self.assertEqual(self.findings(copy),
+                         [("mirror not compared", "no server runs on this directory")])
+
+    def test_a_locked_table_is_not_compared(self):
+        self.start()
+        self.fill(3)
+        self.db.sql("begin; lock table t")
+        self.assertIn("lock timeout", self.findings(self.server.data)[0][1])
+        self.db.sql("commit")
+        self.assertEqual(self.compare(), (0, 0, 0))
+
+    def test_repair_accepts_no_conflict(self):
+        self.start()
+        self.fill(3)
+        self.db.sql("update leat_progress set timeline = 7, changes = 99; delete from t")
+        self.assertIn("conflict", self.repair("--yes", code=1).err)
+        self.server.waits("j", "conflict")
+        self.expect("select count(*) from t", 0)
+
+    def churn(self):
+        """Inserts, updates and deletes rows until the test ends."""
+        stop, r = threading.Event(), random.Random(1)
+
+        def run():
+            while not stop.wait(0.002):
+                for topic in "in", "gone":
+                    self.server.send(topic, *(
+                        {"op": "d", "id": r.randrange(2500), "v": r.choice("ab")}
+                        for _ in range(20)))
+
+        self.fill(2000)
+        thread = threading.Thread(target=run)
+        thread.start()
+        self.addCleanup(thread.join)
+        self.addCleanup(stop.set)
+
+    def test_writes_and_reconnects_raise_no_alarm(self):
+        self.start()
+        self.churn()
+        for _ in range(3):
+            self.assertEqual(self.compare(), (0, 0, 0))
+        self.db.sql("insert into t values (-1, 'x')")
+        self.assertEqual(self.compare(lambda: self.db.sql(END_SESSION)), (0, 1, 0))
+
+    def test_control_unmarked_writes_look_extra(self):
+        self.start(fail="postgres_check_ignores_writes")
+        self.churn()
+        until("a false alarm", lambda: self.compare()[1] > 0)
+
+    def test_parked_rows_are_no_drift_until_they_are_skipped(self):
+        self.start("""create table t (id smallint primary key, v varchar(3));
+            create table child (id smallint references t)""")
+        self.fill(5)
+        self.db.sql("insert into child values (1)")
+        self.server.send("gone", {"op": "d", "id": 1})
+        self.server.send("in", {"id": 2, "v": "too long"}, {"id": 99999}, {"id": 7, "v": "\0"})
+        letters = self.server.letters("j", 4)
+        self.assertEqual(self.compare(), (0, 0, 0))
+        self.server.run("dlq", "skip", "j", *(str(n) for n, _ in letters), "--reason", "a test")
+        self.assertEqual(self.compare(), (2, 1, 1))
+
+    def test_other_types_and_collations(self):
+        self.start("""create table t (k varchar(20) collate "und-x-icu", at timestamp,
+                n numeric(9,2), j jsonb, s json, t char(9), r numeric, b bytea, own serial,
+                primary key (n, j, at, k)) partition by hash (k);
+            create table t0 partition of t for values with (modulus 2, remainder 0);
+            create table t1 partition of t for values with (modulus 2, remainder 1)""",
+                   """k text collate nocase, at time, n integer, j json, s any, t text, r real,
+                      b blob, primary key (k, at, n, j)""", more="")
+        texts = ["", "a", "B", "é", '"', "\\", "(,)", "NULL", " '\n", "{}"]
+        self.server.send("in", *({"k": k, "at": 10**12 + i // 3, "n": i, "j": {"bb": k, "a": 1.5},
+                                  "s": [k, i, None][i % 3], "t": k, "r": i / 7, "b": k}
+                                 for k in texts for i in range(30)))
+        self.expect("select count(*) from t", 300)
+        self.db.sql("update t set own = 0")
+        self.assertEqual(self.compare(), (0, 0, 0))
+        self.db.sql("update t set b = null where k = '' and n = 0; update t set n = 99 where n = 1")
+        self.assertEqual(self.compare(), (10, 10, 1))
+
+    def test_plain_views(self):
+        self.start(more="""view "w" "select 0 as id union all select id from t"
+            :postgres("bi", { key = "id", every = "1h" })""")
+        self.fill(1)
+        for _ in "copies the view", "remembers that copy":
+            self.server.terminate()
+            self.server.start()
+            self.assertEqual(self.compare(), (0, 0, 0))
+        self.db.sql("update w set id = 9 where id = 0")
+        self.assertEqual(self.compare(), (1, 1, 0))
+        self.repair("--yes")
+        self.expect("table w order by 1", 0, 1)
+        self.fill(3)
+        self.assertIn("changed since its last copy", self.findings(self.server.data)[0][1])
+
+    def test_truncated_and_detached_partitions(self):
+        self.start("""create table t (id int primary key, v text) partition by range (id);
+            create table low partition of t for values from (0) to (3);
+            create table high partition of t default""")
+        self.fill(5)
+        self.db.sql("truncate high")
+        self.server.send("in", {"id": 6})
+        self.expect("select count(*) from t", 6)
+        self.server.terminate()
+        self.db.sql("alter table t detach partition low")
+        self.server.start()
+        self.expect("select count(*) from high", 6)
+
+    def test_control_an_unnoticed_truncate_loses_rows(self):
+        self.start(fail="postgres_ignores_storage")
+        self.fill(5)
+        self.db.sql("truncate t")
+        self.assertEqual(self.compare(), (5, 0, 0))
+
+    def test_an_unlogged_table_is_copied_after_a_crash(self):
+        self.start("create unlogged table t (id int primary key, v text)")
+        self.fill(5)
+        name = self.db.one("select current_database()")
+        self.pg.kill()
+        self.pg.start()
+        self.db = self.pg.session(name)
+        self.server.send("in", {"id": 6})
+        self.expect("select count(*) from t", 6)
+
+    def test_stored_notes(self):
+        """A progress row of 0.2.0 has no notes, and needs neither an accept nor a resync."""
+        self.start()
+        self.fill(5)
+        self.db.sql("delete from t where id = 1")
+        golden = Path(__file__).resolve().parents[2] / "golden/data/mirror_notes.json"
+        notes = json.loads(golden.read_text())
+
+        def restart(*names):
+            self.server.terminate()
+            self.db.sql(f"""update leat_progress set mirrors = jsonb_build_object('public.t',
+                mirrors -> 'public.t') || '{json.dumps({n: notes[n] for n in names})}'""")
+            self.server.start()
+
+        restart()
+        self.assertEqual(self.compare(), (1, 0, 0))
+        restart("comparison of public.t")
+        until(self.server.trace, lambda: "1 changed row (3)" in str(self.mirrors()))
+        restart("files of public.t")
+        self.expect("select count(*) from t", 5)
+
+
+if __name__ == "__main__":
+    main()
