@@ -9,6 +9,7 @@
 #include "operators/operators.h"
 #include "operators/support/equal_ids.h"
 #include "operators/support/cells.h"
+#include "operators/support/sink_changes.h"
 
 #include <ctype.h>
 
@@ -18,6 +19,7 @@
 #include "runtime/expr/expr.h"
 #include "runtime/plan/sinks/http_request_rules.h"
 #include "runtime/plan/sinks/plan_http_settings.h"
+#include "runtime/plan/sinks/plan_sink_changes.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/record/passthrough_token.h"
 
@@ -27,10 +29,14 @@ enum { ACCEPT_MAX = 64 };
 static const char *const methods[] = {"POST", "PUT", "PATCH", "DELETE", "GET", NULL};
 
 struct http {
-    struct operator op;
+    union {
+        struct operator op;
+        struct sink_changes changes; // begins with the operator
+    };
     struct buf path, options, body; // those of the current record
     struct buf text;                // the text of one value
     size_t first_line;              // the length of the part of `options` that all records share
+    bool rekeys;                    // whether `key` identifies a row
 };
 
 static const struct plan_http *settings_of(const struct plan_node *n)
@@ -211,7 +217,19 @@ static int find_business_id(struct http *h, struct event *ev, struct bytes *out,
     return rc != 0 ? err_wrap(e, rc, "id") : 0;
 }
 
-static int http_process(struct operator *o, struct event *ev, int input, struct err *e)
+// Tests whether the change takes its id from the option `id`. A derived change does not, since the
+// receiver would discard it as a repeat. Nor does a row's deletion for which `id` has no value.
+static bool has_business_id(struct http *h, struct event *ev)
+{
+    struct bytes id;
+
+    if (!settings_of(h->op.node)->has_id || h->changes.is_derived)
+        return false;
+    return !h->op.node->on_changelog || !value_is_nil(&ev->view.root) ||
+           find_business_id(h, ev, &id, &(struct err){0}) == 0;
+}
+
+static int http_send(struct operator *o, struct event *ev, struct err *e)
 {
     struct http *h = (struct http *)o;
     struct event before, *row = event_or_old(o, ev, &before);
@@ -219,7 +237,6 @@ static int http_process(struct operator *o, struct event *ev, int input, struct 
     struct delivery_new d = {.key = &key};
     int rc = find_key(h, row, &key, e);
 
-    (void)input;
     if (rc == 0 && !value_is_nil(&key)) // a parked record blocks the later ones of this key
         operator_touch(o, &key, TOUCH_ORDER | TOUCH_STRICT);
     if (rc == 0)
@@ -228,7 +245,7 @@ static int http_process(struct operator *o, struct event *ev, int input, struct 
         rc = build_options(h, ev, e);
     if (rc == 0)
         rc = build_body(h, ev, &d.body, e);
-    if (rc == 0 && settings_of(o->node)->has_id)
+    if (rc == 0 && has_business_id(h, ev))
         rc = find_business_id(h, ev, &d.business_id, e);
     if (rc != 0)
         return rc;
@@ -237,12 +254,31 @@ static int http_process(struct operator *o, struct event *ev, int input, struct 
     return run_deliver(o->run, o->node, ev, &d, e);
 }
 
+static int http_address(struct operator *o, struct event *ev, struct bytes *target,
+                        struct value *key, struct err *e)
+{
+    struct http *h = (struct http *)o;
+    struct event before, *row = event_or_old(o, ev, &before);
+    int rc = find_key(h, row, key, e);
+
+    if (rc == 0 && !value_is_nil(key))
+        operator_touch(o, key, TOUCH_ORDER | TOUCH_STRICT);
+    if (rc == 0)
+        rc = build_path(h, row, e);
+    if (!h->rekeys)
+        *key = ev->key;
+    *target = h->path.n > 0 ? buf_bytes(&h->path) : BYTES_LIT("");
+    return rc;
+}
+
+static const struct sink_renderer renderer = {.address = http_address, .send = http_send};
+
 static int http_open(struct operator *o, struct err *e)
 {
     struct http *h = (struct http *)o;
     const struct plan_http *s = settings_of(o->node);
 
-    (void)e;
+    h->rekeys = plan_sink_rekeys(run_plan(o->run), o->node);
     buf_append_str(&h->options, methods[s->method]);
     for (size_t i = 0; i < count_accepted(s); i++)
         buf_printf(&h->options, " %d", (int)s->accept.array->items[i].i);
@@ -250,13 +286,14 @@ static int http_open(struct operator *o, struct err *e)
         buf_append_str(&h->options, HTTP_OWN_PATH);
     buf_append_byte(&h->options, '\n');
     h->first_line = h->options.n;
-    return 0;
+    return sink_changes_open(o, &renderer, e);
 }
 
 static void http_close(struct operator *o)
 {
     struct http *h = (struct http *)o;
 
+    sink_changes_close(o);
     buf_deinit(&h->path);
     buf_deinit(&h->options);
     buf_deinit(&h->body);
@@ -266,7 +303,10 @@ static void http_close(struct operator *o)
 static const struct operator_type operator_http = {
     .size = sizeof(struct http),
     .open = http_open,
-    .process = http_process,
+    .process = sink_changes_process,
+    .row = sink_changes_row,
+    .list = sink_changes_list,
+    .warning = sink_changes_warning,
     .close = http_close,
 };
 
@@ -411,37 +451,17 @@ static bool gets_session_changes(const struct plan *p, const struct plan_node *n
            gets_session_changes(p, from);
 }
 
-// Warns if the item of a batch does not say which session it deletes.
+// Warns if a request does not say which session it deletes.
 static void lint_session_deletions(struct plan *p, const struct plan_node *n)
 {
     const struct plan_http *s = settings_of(n);
 
-    if (s->sink.batch > 1 && !s->has_key && gets_session_changes(p, n))
+    if (s->n_parameters == 0 && !s->has_key && gets_session_changes(p, n))
         plan_warn(p, n->line,
                   "in http: when sessions merge, sink %s gets a deletion whose key lacks "
                   "window_start. Give it a key with both, as in key = \"text(id) .. '/' .. "
                   "iso(window_start)\" (law 4)",
                   s->sink.name);
-}
-
-// Warns if rows of a changelog can leave the stream or change their key, which sends no request.
-static void lint_lost_rows(struct plan *p, const struct plan_node *n)
-{
-    if (!n->on_changelog || n->row_effects == 0)
-        return;
-    for (const struct plan_node *m = n; m->n_inputs > 0;) {
-        struct plan_node *upstream = &p->nodes[m->inputs[0].node];
-
-        if (plan_node_reads_old(upstream)) // the job treats the changes as events on purpose
-            return;
-        m = upstream;
-    }
-    if (n->row_effects & (ROWS_FILTERED | ROWS_REKEYED))
-        plan_warn(p, n->line,
-                  "in http: sink %s is not told when a row of the changelog stops passing a filter "
-                  "or gets another key. Send the changes() of a materialized view that has these "
-                  "rows and keys, or filter events by a condition that reads $old (law 4)",
-                  settings_of(n)->sink.name);
 }
 
 static void http_fields(struct declaring *d)
@@ -450,12 +470,14 @@ static void http_fields(struct declaring *d)
 
     declare_cells(d, (struct field_use){.role = ROLE_ADDRESS, .table = -1}, &type_any,
                   s->parameters, s->n_parameters);
+    if (s->n_parameters == 0 && plan_sink_has_row_key(d->node))
+        declare_use(d, (struct field_use){.role = ROLE_ADDRESS, .expr = &s->key, .table = -1});
 }
 
 static void http_lint(struct plan *p, const struct plan_node *n)
 {
     lint_session_deletions(p, n);
-    lint_lost_rows(p, n);
+    plan_lint_sink_changes(p, n);
     if (!settings_of(n)->has_id)
         lint_equal_ids(p, n);
 }

@@ -5,6 +5,9 @@
 // Only an append runs as an operator. It queues the fields that have a column as a JSON object,
 // which is what `leat dlq edit` shows. The sink converts them to the columns' types
 // (projections/sinks/feed_cells.c), so an edited row is checked like any other.
+//
+// With `operation_column`, a deletion is appended too, with the columns of the old row. Without it,
+// a deletion is left out: it must neither look like a row, nor be parked and block a table.
 #include "operators/operators.h"
 
 #include <strings.h>
@@ -12,11 +15,13 @@
 #include "operators/cache/groupkey.h"
 #include "operators/support/base64_columns.h"
 #include "operators/support/equal_ids.h"
+#include "operators/support/sink_changes.h"
 #include "operators/support/unfilled_columns.h"
 #include "runtime/base/datetime.h"
 #include "runtime/engine/delivery.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
+#include "runtime/plan/sinks/plan_sink_changes.h"
 #include "runtime/record/binary_fields.h"
 #include "runtime/record/cleared_fields.h"
 #include "runtime/record/json_null.h"
@@ -34,13 +39,18 @@ struct append_column {
 };
 
 struct append {
-    struct operator op;
+    union {
+        struct operator op;
+        struct sink_changes changes; // begins with the operator
+    };
     struct arena arena;
     struct append_column *columns;
     int n;
     struct buf body;
     struct unfilled_columns unfilled;
     struct base64_columns base64;
+    bool follows_rows; // whether a tombstone is the deletion of a row
+    struct err warning;
 };
 
 static enum encoding encoding_of(const char *type)
@@ -53,12 +63,30 @@ static enum encoding encoding_of(const char *type)
                                                                          : ENCODE_SCALAR;
 }
 
-static int append_open(struct operator *o, struct err *e)
+static bool is_named(const char *setting, const char *column)
+{
+    return setting != NULL && strcmp(setting, column) == 0;
+}
+
+// Lists the columns that get a field of the record, and returns their number.
+static int parse_fields(const struct postgres_target *t, struct arena *a,
+                        struct postgres_column **out, struct err *e)
+{
+    int n = postgres_parse_fields(t->columns, a, out, e), kept = 0;
+
+    for (int i = 0; i < n; i++)
+        if (!is_named(t->operation_column, (*out)[i].name) &&
+            !is_named(t->key_column, (*out)[i].name))
+            (*out)[kept++] = (*out)[i];
+    return n < 0 ? n : kept;
+}
+
+static int open_columns(struct operator *o, struct err *e)
 {
     struct append *x = (struct append *)o;
     struct postgres_column *listed;
 
-    x->n = postgres_parse_fields(plan_postgres_append(o->node)->columns, &x->arena, &listed, e);
+    x->n = parse_fields(o->node->settings, &x->arena, &listed, e);
     if (x->n < 0)
         return x->n;
     unfilled_columns_open(&x->unfilled, o, plan_postgres_append(o->node)->table, false);
@@ -119,8 +147,9 @@ static int put_column(struct append *x, const struct append_column *c, struct ev
                       struct err *e)
 {
     const struct value *parts;
-    struct value v;
-    int rc = view_member_token(&ev->view, bytes_str(c->name), &v, e);
+    struct value v = VALUE_OF_MISSING;
+    int rc =
+        value_is_nil(&ev->view.root) ? 0 : view_member_token(&ev->view, bytes_str(c->name), &v, e);
 
     if (rc == 0 && v.type == VALUE_MISSING && !value_is_cleared(&v) && c->key_part >= 0 &&
         c->key_part < group_key_parts(&ev->key, &parts))
@@ -136,24 +165,63 @@ static int put_column(struct append *x, const struct append_column *c, struct ev
     return rc == 0 ? 0 : err_wrap(e, rc, "column %s", c->name);
 }
 
-static int append_process(struct operator *o, struct event *ev, int input, struct err *e)
+static int put_key(struct append *x, const char *column, const struct event *ev, struct err *e)
+{
+    struct buf text = BUF_EMPTY;
+    int rc = value_is_object(&ev->key) ? value_write_json(&ev->key, &text, e)
+                                       : value_key_bytes(&ev->key, &text, e);
+
+    json_put_name(&x->body, column);
+    json_write_text(buf_bytes(&text), &x->body);
+    buf_deinit(&text);
+    return rc;
+}
+
+// Warns of a deletion that is left out or names no row, where `leat check` may not have.
+static void note_deletion(struct append *x, const struct event *row)
+{
+    const struct postgres_target *t = x->op.node->settings;
+
+    if (t->operation_column == NULL && !x->op.node->on_changelog)
+        (void)err_set(
+            &x->warning, LEAT_ETYPE,
+            "the deletion of a row was not appended to %s: set operation_column to record "
+            "deletions, or filter them out with :where",
+            t->table);
+    if (t->operation_column != NULL && t->key_column == NULL && value_is_nil(&row->view.root))
+        (void)err_set(&x->warning, LEAT_EKEY,
+                      "a deletion was appended to %s without its old row, which is not known: set "
+                      "key_column to record its key",
+                      t->table);
+}
+
+static int append_send(struct operator *o, struct event *ev, struct err *e)
 {
     struct append *x = (struct append *)o;
     const struct postgres_target *t = o->node->settings;
+    struct event before, *row = event_or_old(o, ev, &before);
+    bool deletes = value_is_nil(&ev->view.root) && (x->follows_rows || t->operation_column != NULL);
     int rc = 0;
 
-    (void)input;
-    if (!value_is_object(&ev->view.root))
+    if (deletes)
+        note_deletion(x, row);
+    if (deletes && t->operation_column == NULL)
+        return 0;
+    if (!deletes && !value_is_object(&ev->view.root))
         return err_set(e, LEAT_ETYPE, "a row of %s needs an object, not %s", t->table,
                        value_type_name(&ev->view.root));
-    if (x->unfilled.n > 0)
+    if (!deletes && x->unfilled.n > 0)
         unfilled_columns_note(&x->unfilled, o, ev);
-    if (x->base64.watched != NULL)
+    if (!deletes && x->base64.watched != NULL)
         base64_columns_note(&x->base64, o, ev);
     buf_clear(&x->body);
     json_put_open(&x->body, NULL, '{');
+    if (t->operation_column != NULL)
+        json_put_text(&x->body, t->operation_column, deletes ? POSTGRES_DELETE : POSTGRES_UPSERT);
+    if (t->key_column != NULL && !value_is_nil(&ev->key))
+        rc = put_key(x, t->key_column, ev, e);
     for (int i = 0; i < x->n && rc == 0; i++)
-        rc = put_column(x, &x->columns[i], ev, e);
+        rc = put_column(x, &x->columns[i], row, e);
     if (rc != 0)
         return rc;
     json_put_close(&x->body, '}');
@@ -165,17 +233,40 @@ static int append_process(struct operator *o, struct event *ev, int input, struc
                        e);
 }
 
+static int append_address(struct operator *o, struct event *ev, struct bytes *target,
+                          struct value *key, struct err *e)
+{
+    (void)e;
+    *target = bytes_str(plan_postgres_append(o->node)->table);
+    *key = ev->key;
+    return 0;
+}
+
+static int append_open(struct operator *o, struct err *e)
+{
+    static const struct sink_renderer renderer = {.address = append_address, .send = append_send};
+    int rc = open_columns(o, e);
+
+    ((struct append *)o)->follows_rows = plan_sink_follows_rows(run_plan(o->run), o->node);
+    return rc == 0 ? sink_changes_open(o, &renderer, e) : rc;
+}
+
 static const char *append_warning(const struct operator *o)
 {
     const struct append *x = (const struct append *)o;
+    const struct err *all[] = {&x->base64.warning, &x->unfilled.warning, &x->warning};
 
-    return x->base64.warning.code != 0 ? x->base64.warning.text : x->unfilled.warning.text;
+    for (size_t i = 0; i < ARRAY_LEN(all); i++)
+        if (all[i]->text[0] != 0)
+            return all[i]->text;
+    return sink_changes_warning(o);
 }
 
 static void append_close(struct operator *o)
 {
     struct append *x = (struct append *)o;
 
+    sink_changes_close(o);
     unfilled_columns_close(&x->unfilled);
     base64_columns_close(&x->base64);
     arena_deinit(&x->arena);
@@ -185,7 +276,9 @@ static void append_close(struct operator *o)
 static const struct operator_type operator_append = {
     .size = sizeof(struct append),
     .open = append_open,
-    .process = append_process,
+    .process = sink_changes_process,
+    .row = sink_changes_row,
+    .list = sink_changes_list,
     .warning = append_warning,
     .close = append_close,
 };
@@ -214,6 +307,36 @@ static bool is_key_part(const struct plan_node *n, const char *name)
     return false;
 }
 
+static int check_text_column(struct plan *p, const struct plan_node *n, const char *name,
+                             struct err *e)
+{
+    const struct postgres_target *t = n->settings;
+    struct postgres_column *columns;
+
+    if (name == NULL || t->columns == NULL)
+        return 0;
+    for (int i = postgres_parse_columns(t->columns, &p->arena, &columns, NULL); i-- > 0;)
+        if (is_named(name, columns[i].name) && columns[i].type != NULL &&
+            strcasecmp(columns[i].type, "text") == 0)
+            return 0;
+    return plan_reject(p, n->line, e,
+                       "in postgres: there is no text column %s: add \"%s text\" to `columns`",
+                       name, name);
+}
+
+static int postgres_check(struct plan *p, struct plan_node *n, struct err *e)
+{
+    const struct postgres_target *t = n->settings;
+    int rc = check_text_column(p, n, t->operation_column, e);
+
+    if (rc == 0 && t->key_column != NULL && is_named(t->operation_column, t->key_column))
+        return plan_reject(
+            p, n->line, e,
+            "in postgres: operation_column and key_column both name %s: list a column for each",
+            t->key_column);
+    return rc == 0 ? check_text_column(p, n, t->key_column, e) : rc;
+}
+
 // Rejects a column that no record can fill, since a misspelt name would only ever write NULL.
 static int postgres_check_types(struct plan *p, const struct plan_node *n, struct err *e)
 {
@@ -224,7 +347,7 @@ static int postgres_check_types(struct plan *p, const struct plan_node *n, struc
     if (record == NULL || record->kind != TYPE_OBJECT || record->open || t->columns == NULL)
         return 0;
     // plan_check_postgres_targets reports a list that cannot be parsed.
-    int n_columns = postgres_parse_fields(t->columns, &p->arena, &columns, &(struct err){0});
+    int n_columns = parse_fields(t, &p->arena, &columns, &(struct err){0});
     for (int i = 0; i < n_columns; i++) {
         struct bytes name = bytes_str(columns[i].name);
 
@@ -243,11 +366,12 @@ static void postgres_lint(struct plan *p, const struct plan_node *n)
 {
     const struct postgres_target *t = n->settings;
 
-    if (n->on_changelog)
+    if (n->on_changelog && t->operation_column == NULL)
         plan_warn(
             p, n->line,
             "in postgres: each version of a changelog's row is appended to %s, and a deletion "
-            "is parked. To keep the current rows there, store them with :into(t) and write "
+            "is left out. Set operation_column to record it. To keep the current rows there, store "
+            "them with :into(t) and write "
             "t:postgres(\"%s\") (law 4)",
             t->table, t->sink.name);
     if (plan_appends_ids(n))
@@ -263,8 +387,10 @@ static void postgres_fields(struct declaring *d)
     const struct postgres_target *t = d->node->settings;
     struct arena *a = &d->plan->arena;
     struct postgres_column *columns;
-    int n = postgres_parse_fields(t->columns, a, &columns, &(struct err){0});
+    int n = parse_fields(t, a, &columns, &(struct err){0});
 
+    if (t->operation_column != NULL)
+        d->effects->of.deletions = DELETIONS_SENT;
     for (int i = 0; i < n; i++) {
         struct field_use use = {
             .role = ROLE_COLUMN, .name = bytes_str(columns[i].name), .table = -1};
@@ -299,6 +425,15 @@ static const struct setting settings[] = {
     {SETTING("create", FLAG, struct postgres_target, create), .flags = SETTING_WHEN, .fallback = 1,
      .about = "With `false`, leat neither creates the table nor adds columns, but waits for them.",
      .example = "orders:into(totals)\ntotals:postgres(\"bi\", { create = false })"},
+    {SETTING("operation_column", TEXT, struct postgres_target, operation_column),
+     .about = "For a stream: the text column that gets `upsert` or `delete`. Without it, deletions "
+              "are not appended.",
+     .example = ":postgres(\"bi\", { table = \"log\", columns = \"op text, amount real\", "
+                "operation_column = \"op\" })"},
+    {SETTING("key_column", TEXT, struct postgres_target, key_column),
+     .about = "For a stream: the text column that gets the record's key.",
+     .example = ":postgres(\"bi\", { table = \"log\", columns = \"k text, amount real\", "
+                "key_column = \"k\" })"},
     {SETTING("source", TEXT, struct postgres_target, source), .flags = SETTING_DERIVED},
     {SETTING("of_view", FLAG, struct postgres_target, of_view), .flags = SETTING_DERIVED},
     SETTING_LINE(struct postgres_target),
@@ -316,8 +451,9 @@ const struct word word_postgres = {
     .size = sizeof(struct postgres_target),
     .sink = "postgres",
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_SINK},
-    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_PARKED},
+    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_OMITTED},
     .fields = postgres_fields,
+    .check = postgres_check,
     .check_types = postgres_check_types,
     .id = postgres_id,
     .lint = postgres_lint,

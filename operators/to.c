@@ -16,14 +16,14 @@
 // the key, or for a record without a key by the partition that it came from.
 //
 // When rows of a changelog may be filtered out or get another key, the operator remembers their
-// keys (retraction_state.h). It publishes a deletion for exactly those keys that no row has any
+// keys (output_changes.h). It publishes a deletion for exactly those keys that no row has any
 // more. With `route`, what it remembers as a key is the topic, a NUL and the key.
 #include "operators/operators.h"
 #include "operators/cache/pack.h"
 #include "operators/support/captured_key.h"
 #include "operators/support/cells.h"
 #include "operators/support/schema_output.h"
-#include "operators/support/retraction_state.h"
+#include "operators/support/output_changes.h"
 
 #include "runtime/engine/routing.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
@@ -37,8 +37,7 @@
 struct to {
     struct operator op;
     struct buf value; // the encoded value of the current record
-    struct retraction standing;
-    bool shared; // another `to` publishes rows of a changelog to the same topic
+    struct output_changes changes;
 };
 
 // What is published.
@@ -243,11 +242,11 @@ static int to_headers(struct operator *o, struct event *ev, const struct header 
 // --- rows in motion ---
 
 // Returns the tombstone for the topic and key of an item.
-static struct record tombstone_of(const struct to *to, const struct retraction_item *x)
+static struct record tombstone_of(const struct operator *o, const struct retraction_item *x)
 {
     struct record r = {.key = {.type = VALUE_BYTES, .s = x->key}};
 
-    if (to->op.node->to.has_route) {
+    if (o->node->to.has_route) {
         size_t n = strnlen((const char *)x->key.p, x->key.n) + 1;
 
         ASSERT(n <= x->key.n);
@@ -257,11 +256,12 @@ static struct record tombstone_of(const struct to *to, const struct retraction_i
     return r;
 }
 
-static uint64_t key_hash(const struct to *to, const struct record *r)
+static uint64_t key_hash(const struct output_changes *c, const struct retraction_item *x)
 {
-    const char *topic = r->topic != NULL ? r->topic : to->op.node->to.topic;
+    struct record r = tombstone_of(c->state.op, x);
+    const char *topic = r.topic != NULL ? r.topic : c->state.op->node->to.topic;
 
-    return bytes_hash(r->key.s, bytes_hash(bytes_str(topic), 1));
+    return bytes_hash(r.key.s, bytes_hash(bytes_str(topic), 1));
 }
 
 // Publishes a tombstone to the topic that a row from changes() has left, if its route has changed.
@@ -305,7 +305,7 @@ static int note(struct to *to, struct event *ev, const struct record *r, struct 
             pack_part(&content, r->headers[i].name);
             pack_part(&content, r->headers[i].value);
         }
-        retraction_add(&to->standing, ev, buf_bytes(&key), buf_bytes(&content));
+        retraction_add(&to->changes.state, ev, buf_bytes(&key), buf_bytes(&content));
     }
     buf_deinit(&key);
     buf_deinit(&content);
@@ -321,13 +321,14 @@ static int unpack_part(struct bytes *in, struct bytes *s)
     return rc;
 }
 
-static int publish(struct to *to, const struct event *row, const struct retraction_item *x,
-                   struct err *e)
+static int publish(struct output_changes *c, const struct event *row,
+                   const struct retraction_item *x, struct err *e)
 {
-    struct record r = tombstone_of(to, x);
+    struct operator *o = c->state.op;
+    struct record r = tombstone_of(o, x);
     struct event ev = *row;
     struct header *headers =
-        arena_alloc(run_arena(to->op.run), x->content.n * sizeof(*headers) + 1);
+        arena_alloc(run_arena(o->run), x->content.n * sizeof(*headers) + 1);
     struct bytes in = x->content;
     size_t n = 0;
     int rc = unpack_part(&in, &r.value);
@@ -338,87 +339,45 @@ static int publish(struct to *to, const struct event *row, const struct retracti
             rc = unpack_part(&in, &headers[n].value);
     }
     if (rc < 0)
-        return err_set(e, rc, "what was published to %s cannot be read", to->op.node->to.topic);
+        return err_set(e, rc, "what was published to %s cannot be read", o->node->to.topic);
     ev.time = x->time;
     r.headers = headers;
     r.n_headers = n;
-    if (to->shared)
-        run_taken(to->op.run, key_hash(to, &r));
-    return output(&to->op, &ev, &r, e);
+    return output(o, &ev, &r, e);
 }
 
-// The row has left the key: publishes a deletion, or the record that another row has under it.
-static int withdraw(struct to *to, const struct event *row, const struct retraction_item *x,
-                    struct err *e)
+static int withdraw(struct output_changes *c, const struct event *row,
+                    const struct retraction_item *x, struct err *e)
 {
-    struct record r = tombstone_of(to, x);
+    struct record r = tombstone_of(c->state.op, x);
     struct event ev = *row;
-    struct retraction_item other;
-    int rc = 0;
 
-    if (to->standing.index != NULL)
-        rc = retraction_visible(&to->standing, x->key, &other, e);
-    if (rc < 0 || (rc > 0 && retraction_after(&other, x))) // it was seen already
-        return rc < 0 ? rc : 0;
-    if (rc > 0)
-        return publish(to, row, &other, e);
-    if (to->shared && run_is_taken(to->op.run, key_hash(to, &r)))
-        return 0;
-    return output(&to->op, &ev, &r, e);
-}
-
-static int arrive(struct to *to, const struct event *row, const struct retraction_item *x,
-                  struct err *e)
-{
-    struct retraction_item seen;
-    int rc = 0;
-
-    if (to->standing.index != NULL)
-        rc = retraction_visible(&to->standing, x->key, &seen, e);
-    if (rc < 0)
-        return rc;
-    if (rc == 0 || retraction_after(x, &seen))
-        return publish(to, row, x, e);
-
-    // A version that is older than the one it replaces may uncover another row.
-    const struct retraction_item *was =
-        retraction_find(to->standing.was, to->standing.n_was, x->key);
-    seen.key = x->key;
-    return was != NULL && retraction_after(was, &seen) ? publish(to, row, &seen, e) : 0;
+    return output(c->state.op, &ev, &r, e);
 }
 
 // A row from before anything was remembered may have been published under its own key.
-static int withdraw_unknown(struct to *to, const struct event *row, struct err *e)
+static int withdraw_unknown(struct output_changes *c, const struct event *row, struct err *e)
 {
+    struct operator *o = c->state.op;
     struct event ev = *row;
     struct value key;
 
-    if (to->standing.index != NULL || value_is_nil(&row->key) || to->op.node->to.has_route)
+    if (c->state.n_now > 0 || c->state.index != NULL || value_is_nil(&row->key) ||
+        o->node->to.has_route)
         return 0;
-    if (run_row_changelog(to->op.run) != NULL) // key_raw is the row's name in state
+    if (run_row_changelog(o->run) != NULL) // key_raw is the row's name in state
         ev.key_raw = BYTES_NULL;
 
-    int rc = own_key(&to->op, &ev, &key, e);
-    return rc != 0 ? rc : run_output(to->op.run, to->op.node, &ev, key, BYTES_NULL, NULL, 0, e);
+    int rc = own_key(o, &ev, &key, e);
+    return rc != 0 ? rc : run_output(o->run, o->node, &ev, key, BYTES_NULL, NULL, 0, e);
 }
+
+static const struct output_changes_ops changes_ops = {
+    .upsert = publish, .remove = withdraw, .untracked = withdraw_unknown, .hash = key_hash};
 
 static int to_row(struct operator *o, const struct event *row, struct err *e)
 {
-    struct to *to = (struct to *)o;
-    struct retraction *s = &to->standing;
-    int rc = retraction_begin(s, row, e);
-
-    if (rc == 0 && s->n_now == 0 && retraction_is_unknown(s))
-        rc = withdraw_unknown(to, row, e);
-
-    for (size_t i = 0; i < s->n_was && rc == 0; i++)
-        if (retraction_find(s->now, s->n_now, s->was[i].key) == NULL)
-            rc = withdraw(to, row, &s->was[i], e);
-    for (size_t i = 0; i < s->n_now && rc == 0; i++)
-        if (retraction_find(s->now, s->n_now, s->now[i].key) == &s->now[i])
-            rc = arrive(to, row, &s->now[i], e);
-    retraction_done(s);
-    return rc;
+    return output_changes_settle(&((struct to *)o)->changes, row, e);
 }
 
 // --- the operator ---
@@ -436,8 +395,8 @@ static int to_open(struct operator *o, struct err *e)
         n += p->nodes[i].kind == NODE_TO && p->nodes[i].retracts &&
              (p->nodes[i].to.has_route || o->node->to.has_route ||
               strcmp(p->nodes[i].to.topic, o->node->to.topic) == 0);
-    to->shared = n > 1;
-    return retraction_open(&to->standing, o, &(struct retraction_spec){.indexed = indexed}, e);
+    to->changes = (struct output_changes){.ops = &changes_ops, .shared = n > 1};
+    return retraction_open(&to->changes.state, o, &(struct retraction_spec){.indexed = indexed}, e);
 }
 
 static int to_process(struct operator *o, struct event *ev, int input, struct err *e)
@@ -466,29 +425,11 @@ static int to_process(struct operator *o, struct event *ev, int input, struct er
     return output(o, ev, &r, e);
 }
 
-struct listing {
-    struct to *to;
-    int64_t time;
-};
-
-static int list_record(void *arg, const struct retraction_item *x, struct err *e)
-{
-    const struct listing *l = arg;
-    struct retraction_item now = *x;
-
-    now.time = l->time;
-    l->to->shared = false;
-    int rc = publish(l->to, &(struct event){.partition = -1, .offset = -1}, &now, e);
-    return rc == 0 ? run_listed(l->to->op.run, e) : rc;
-}
-
 static int to_list(struct operator *o, int64_t time, struct err *e)
 {
-    struct listing l = {(struct to *)o, time};
-
     if (!plan_node_stores_records(o->node))
         return 0;
-    return retraction_each_visible(&l.to->standing, list_record, &l, e);
+    return output_changes_list(&((struct to *)o)->changes, time, e);
 }
 
 static void to_close(struct operator *o)
@@ -496,7 +437,7 @@ static void to_close(struct operator *o)
     struct to *to = (struct to *)o;
 
     buf_deinit(&to->value);
-    retraction_close(&to->standing);
+    retraction_close(&to->changes.state);
 }
 
 static const struct operator_type operator_to = {

@@ -400,13 +400,31 @@ static int visit_all(void *arg, const struct state_key *k, struct bytes blob)
     return rc;
 }
 
+static int visit_row(void *arg, const struct state_key *k, struct bytes blob)
+{
+    struct all_visible *v = arg;
+    struct retraction_item x;
+    int64_t n;
+    int rc = unpack_int(&blob, &n);
+
+    (void)k;
+    for (; rc == 0 && n > 0; n--) {
+        if (unpack_run(&blob, &x.key) < 0 || unpack_item(&blob, &x) < 0)
+            return err_set(v->err, LEAT_ECORRUPT, "a row of a retraction state cannot be read");
+        rc = v->each(v->arg, &x, v->err);
+    }
+    return rc;
+}
+
 int retraction_each_visible(struct retraction *s,
                             int (*each)(void *arg, const struct retraction_item *item,
                                         struct err *e),
                             void *arg, struct err *e)
 {
     struct all_visible v = {.each = each, .arg = arg, .err = e};
-    int rc = run_states(s->op->run)->ops->scan(s->index, INT64_MIN, INT64_MAX, visit_all, &v, e);
+    const struct states_ops *ops = run_states(s->op->run)->ops;
+    int rc = s->index != NULL ? ops->scan(s->index, INT64_MIN, INT64_MAX, visit_all, &v, e)
+                              : ops->scan(s->rows, INT64_MIN, INT64_MAX, visit_row, &v, e);
 
     if (rc == 0 && v.any)
         rc = each(arg, &v.best, e);

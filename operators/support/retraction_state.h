@@ -87,7 +87,7 @@ int retraction_visible(struct retraction *s, struct bytes key, struct retraction
 int retraction_each(struct retraction *s, struct bytes key,
                     int (*each)(void *arg, const struct retraction_item *item), void *arg,
                     struct err *e) LEAT_CHECKED;
-// Calls `each` for the latest item of every key. Requires the index.
+// Calls `each` for the latest item of every key. Without the index, it calls it for every item.
 int retraction_each_visible(struct retraction *s,
                             int (*each)(void *arg, const struct retraction_item *item,
                                         struct err *e),

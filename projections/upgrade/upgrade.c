@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "projections/sql/inferred_types.h"
+#include "projections/state/state_rows.h"
 #include "projections/tables/history.h"
 #include "projections/jobfile_internal.h"
 #include "projections/upgrade/new_results.h"
@@ -28,6 +29,9 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/db/db_query.h"
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
+#include "runtime/plan/sinks/plan_sinks.h"
+#include "runtime/record/json_get.h"
 
 // --- what the file was made for ---
 
@@ -301,6 +305,28 @@ static int begins_to_remember(struct jobfile *jf, const char *id, struct err *e)
                         args, e);
 }
 
+// Drops a sink's retraction state from an earlier period, such as that before a downgrade.
+static int forget_rows(struct jobfile *jf, const char *id, struct err *e)
+{
+    struct arena *a = &jf->arena;
+    struct state_spec rows = {.id = arena_printf(a, "%s/rows", id)};
+    struct state_spec keys = {.id = arena_printf(a, "%s/keys", id)};
+
+    return db_exec(jf->db, arena_printf(a, "DROP TABLE IF EXISTS %s; DROP TABLE IF EXISTS %s",
+                                        state_table_name(a, &rows), state_table_name(a, &keys)), e);
+}
+
+// Tests whether the receiver of a new sink operator may get the existing rows in another way: from
+// the operator that it replaces, or from their table.
+static bool may_have_rows(struct jobfile *jf, const struct sketch *was, const struct plan_node *n)
+{
+    for (int i = 0; i < was->n_nodes; i++)
+        if (strcmp(json_get_text(&was->nodes[i].config, "sink", "", &jf->arena),
+                   plan_node_sink(n)->name) == 0)
+            return true;
+    return plan_table_changelog_of(jf->plan, n) != NULL;
+}
+
 static int apply_rows(struct jobfile *jf, const struct sketch *was, const struct sketch *is,
                       struct err *e)
 {
@@ -308,8 +334,15 @@ static int apply_rows(struct jobfile *jf, const struct sketch *was, const struct
 
     for (int i = 0; i < is->n_nodes && rc == 0; i++) {
         int old = sketch_find_node(was, is->nodes[i].id);
-        if (old >= 0 && sketch_retracts(&is->nodes[i]) && !sketch_retracts(&was->nodes[old]))
-            rc = begins_to_remember(jf, is->nodes[i].id, e);
+        const struct plan_node *n = &jf->plan->nodes[i];
+        bool is_sink = plan_node_sink(n) != NULL;
+
+        if (!sketch_retracts(&is->nodes[i]) || (old >= 0 && sketch_retracts(&was->nodes[old])))
+            continue;
+        if (is_sink)
+            rc = forget_rows(jf, n->id, e);
+        if (rc == 0 && (old >= 0 || (is_sink && may_have_rows(jf, was, n))))
+            rc = begins_to_remember(jf, n->id, e);
     }
     return rc;
 }

@@ -230,6 +230,8 @@ bool lineage_has_state(const struct lineage *l, int part)
     const struct plan_node *n = &l->plan->nodes[part];
     if (n->kind == NODE_TO) // a table that is only copied would tell it none of its rows
         return n->tracks_rows && plan_table_changelog_of(l->plan, n) != NULL;
+    if (sketch_is_output(&l->is.nodes[part], l->arena)) // a switch deletes the rows that it lacks
+        return n->tracks_rows;
     return n->shape != 0 && (n->kind != NODE_AGGREGATE || n->aggregate.table < 0);
 }
 

@@ -9,6 +9,8 @@
 //   tables     a table that partitioned records use needs the job's promise, shards = "by key"
 #include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/plan_passes.h"
+#include "runtime/plan/sinks/plan_http_settings.h"
+#include "runtime/plan/sinks/plan_sink_changes.h"
 
 #include "runtime/base/failpoint.h"
 #include "runtime/plan/fn_facts.h"
@@ -363,6 +365,20 @@ static int reject_other_key(const struct analysis *a, const struct plan_node *us
                        plan_node_word(lost), plan_node_word(user), user->line, why);
 }
 
+// Earlier releases have run such a job, so it is not refused as it is with `to`.
+static void warn_of_moved_rows(const struct key_flow_step *s)
+{
+    const struct plan_node *n = s->node;
+
+    if (plan_node_sink(n) == NULL || !n->retracts || plan_is_broadcast_node(s->plan, n) ||
+        (plan_sink_has_row_key(n) ? key_flow_is_key(s, &plan_node_http(n)->key) : s->in.part >= 0))
+        return;
+    plan_warn(s->plan, n->line,
+              "in %s: with shards, one shard may delete a key of sink %s for which another still "
+              "has a row. Keep the topic's key, or send the rows from a job without shards (law 4)",
+              plan_node_word(n), plan_node_sink(n)->name);
+}
+
 static int check_operator(const struct analysis *a, int node, struct err *e)
 {
     const struct key_flow_step *s = &a->steps[node];
@@ -370,6 +386,7 @@ static int check_operator(const struct analysis *a, int node, struct err *e)
     // Such a `to` publishes a tombstone when the last row with an output key is gone.
     bool counts_rows = n->kind == NODE_TO && n->tracks_rows;
 
+    warn_of_moved_rows(s);
     if (counts_rows && n->to.has_key && !key_flow_is_key(s, &n->to.key))
         return plan_reject(a->plan, n->line, e,
                            "in to: with shards, a changelog must keep its key, since one shard "

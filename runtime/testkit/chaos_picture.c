@@ -273,7 +273,8 @@ static bool only_latest(const struct plan *p, const char *topic)
     for (int i = 0; i < p->n_nodes; i++) {
         const struct plan_node *n = &p->nodes[i];
         bool latest =
-            (n->kind == NODE_CHANGES && n->changes.latest) || (n->kind == NODE_TO && n->retracts);
+            (n->kind == NODE_CHANGES && n->changes.latest) ||
+            ((n->kind == NODE_TO || plan_node_sink(n) != NULL) && n->retracts);
         if (latest && reaches(p, i, topic))
             return true;
     }

@@ -192,6 +192,8 @@ static struct outcome respond(struct simulated_sink *s, const struct open_reques
         struct received *x = entry_for(r, q->request->items[i]);
 
         x->status = o.status;
+        if (o.kind == OUTCOME_DONE && !x->accepted)
+            x->applied = ++r->n_applied;
         x->accepted |= o.kind == OUTCOME_DONE;
     }
     // A dead letter that is retried gets only one attempt, so its response is never lost.

@@ -46,6 +46,7 @@ struct received {
     bool is_checked; // whether the test has looked at it since its last attempt
     bool is_drawn;   // whether a picture of --chaos has shown it
     int shard, rows_version;
+    int64_t applied; // its place in the order in which deliveries were first accepted, from 1
 };
 
 struct simulated_sink;
@@ -60,6 +61,7 @@ struct simulated_receiver {
     struct simulated_sink *sinks;  // a list of those that are open
     int64_t decisions;             // the test's calls of t:retry and t:skip so far
     const struct received *shared; // the first entry whose id two deliveries have had, or NULL
+    int64_t n_applied;             // the deliveries that have been accepted
     int64_t successes;             // the responses that have completed a request
 };
 

@@ -23,7 +23,8 @@ function wrappers.postgres(w, d, line, ...)
       or upstream and upstream.word == "into" and upstream.settings.name
   s.line = line
   if source then
-    refuse_options(line, s, "the mirror of a table", "columns", "key", "every")
+    refuse_options(line, s, "the mirror of a table", "operation_column", "key_column", "columns",
+                   "key", "every")
     return add_mirror(s, source)
   end
   refuse_options(line, s, "a stream, which is appended,", "key", "every")
@@ -37,7 +38,7 @@ local view_kind = handle_kind("a view", {
   postgres = function(h, ...)
     local d, line = this(h, "postgres", { view = true })
     local s = settings_of(line, language.words.postgres, ...)
-    refuse_options(line, s, "the mirror of a view", "columns")
+    refuse_options(line, s, "the mirror of a view", "operation_column", "key_column", "columns")
     if not s.key then
       fail(line, "in postgres: a view needs the columns that identify a row, as in key = \"id\"")
     end

@@ -3,11 +3,13 @@
 // t:raw_records(topic), which only test builds have. It gives the generated jobs of tests/laws a
 // topic's records byte for byte, as {partition, offset, key, value, headers}.
 // t:raw_records(sink, table) gives the rows that were appended in PostgreSQL, with JSON as values.
+// t:raw_records("sink:NAME") gives the accepted requests as {key, path, value, applied}.
 #include "scripts/testkit/trial_raw_records.h"
 
 #include "runtime/base/limits.h"
 #include "runtime/testkit/driver_log.h"
 #include "runtime/testkit/simulated_postgres.h"
+#include "runtime/testkit/simulated_receiver.h"
 
 static void set_bytes(lua_State *L, const char *name, struct bytes s)
 {
@@ -50,6 +52,27 @@ static int push_rows(lua_State *L, const struct simulated_table *table)
     return 1;
 }
 
+static int push_requests(lua_State *L, const struct simulated_receiver *r, const char *sink)
+{
+    lua_Integer n = 0;
+
+    lua_newtable(L);
+    for (size_t i = 0; i < r->n_log; i++) {
+        const struct delivery *d = &r->log[i]->delivery;
+
+        if (!r->log[i]->accepted || !bytes_eq_str(d->sink, sink))
+            continue;
+        lua_newtable(L);
+        set_bytes(L, "key", d->key);
+        set_bytes(L, "path", d->target);
+        set_bytes(L, "value", d->body);
+        lua_pushinteger(L, r->log[i]->applied);
+        lua_setfield(L, -2, "applied");
+        lua_rawseti(L, -2, ++n);
+    }
+    return 1;
+}
+
 int test_raw_records(lua_State *L)
 {
     struct testing *t = test_of(L);
@@ -58,6 +81,8 @@ int test_raw_records(lua_State *L)
     lua_Integer n = 0;
 
     test_runs(L, t);
+    if (bytes_starts(bytes_str(name), BYTES_LIT(SINK_PREFIX)))
+        return push_requests(L, driver_receiver(t->driver), name + strlen(SINK_PREFIX));
     if (table != NULL)
         return push_rows(L, simulated_postgres_table(driver_postgres(t->driver), name, table));
 

@@ -84,6 +84,8 @@ static void changes_as_rows(void **state)
     JOB T "local r = table 'r' [[id text primary key, g text]] "                                   \
           "from 'a' :into(t) from 'b' :into(r) "                                                   \
           "t:changes():join(r, { on = 'id', as = 'r', kind = 'left' })"
+#define HISTORY                                                                                    \
+    ":postgres('pg', { table = 'log', columns = 'op text, id text', operation_column = 'op' })"
 #define APPEND ":postgres('pg', { table = 'log', columns = 'id text' })"
 
 static void changes_under_other_keys(void **state)
@@ -124,7 +126,17 @@ static void deletions_that_do_not_arrive(void **state)
         {ROWS "t:changes():http('h', { path = '/:s' })", "another path"},
         {ROWS "t:changes():http('h', { path = '/:id', key = 's' })", NULL},
         {ROWS "t:changes():where 'n > $old.n' :http 'h'", NULL},
-        {ROWS "t:changes()" APPEND, "the deletion of a row is parked"},
+        {ROWS "t:changes()" APPEND, "the deletion of a row is left out"},
+        {ROWS "t:changes()" HISTORY, NULL},
+        {ROWS "t:changes():where 'n > 0'" HISTORY, "sink pg keeps its last value"},
+        {ROWS "t:changes():select { id = 's' }" HISTORY, "it reads the old row"},
+        {ROWS "t:changes():http('h', { key = 's' })", "another path or key"},
+        {ROWS "t:changelog():where 'n > 0' :http('h', { path = '/:id' })", NULL},
+        {ROWS "t:changelog():http('h', { path = '/:s', key = 's' })", NULL},
+        {ROWS "t:changelog():http('h', { path = '/:s' })", "can have different keys"},
+        {ROWS "t:changelog():http('h', { path = '/:id', key = 's' })", "can have different keys"},
+        {ROWS "t:changelog():where 'n ~= $old.n' :http 'h'", NULL},
+        {ROWS "t:changelog():where 'n > 0' :set { m = '$old.n' } :http 'h'", "sent as events"},
         {ROWS "t:changes():select { id = '$old.id' }" APPEND, NULL},
         {ROWS "t:changes():where 'id ~= nil'" APPEND, NULL},
         {JOB T "from 'a' :into(t) t:changes()" APPEND, NULL},

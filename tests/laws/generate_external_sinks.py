@@ -33,8 +33,7 @@ def _request_options(job, s, r, is_batched):
 def _observe(job, s, r, output):
     """Completes an output that gets the stream as JSON, and adds it to the job."""
     records, known = last_of_each_key(s.records) if s.changelog else (s.records, True)
-    # Unlike `:to`, a sink does not retract: rows that share a key, or have left, remain.
-    if s.modelled and known and (not s.changelog or s.versions):
+    if s.modelled and known:
         output.expected = [x._replace(header=None,
                                       value=unmarked(x.value) if job.codec else x.value)
                            for x in records]
@@ -82,7 +81,8 @@ def http(job, s, r):
 def postgres(job, s, r):
     twin, by_key = job.name("out"), s.changelog or s.coalesced
     columns = s.named(*SQL_TYPES)
-    # A changed changelog is retracted in a topic, but not in an append.
+    # An append gets every version of a row, which the twin does not if rows share a key.
+    # receiver_runs.py compares those appends.
     need(columns and (s.keys or not by_key) and (not s.changelog or s.versions))
     output = Output(twin, "json", None, ordered=s.order != "none" and not by_key,
                     text_key=s.text_key and not s.window_key)

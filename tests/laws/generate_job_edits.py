@@ -119,7 +119,7 @@ def _branch(job, kind):
     source, r = deadline_runs.find_source(job), _random(job, "branch")
     if not source or job.has_stragglers or kind in ("version", "view", "sort"):
         return None
-    var, by_key, retracts = source[0], kind not in MOVES_TIME, False
+    var, by_key = source[0], kind not in MOVES_TIME
     if kind in ("timer", "deadline"):
         line = next(x for x in job.lines if var in _declared(x))
         ordered = "true" if kind == "timer" and "disorder" in line else "nil"
@@ -131,7 +131,7 @@ def _branch(job, kind):
         lines.append('local shown = rows:set({ c = "(n + 5) % 7" })')
     else:
         lines, stream = [KEYED % var, *WINDOWS], "closed"
-    line, form = _sink(stream, not retracts and r.random() < 0.4)  # a receiver gets no retractions
+    line, form = _sink(stream, r.random() < 0.4)
     output = Output(BRANCH_OUTPUT, form, None, {"k": "key"}, by_key=by_key)
     return [*lines, line], output
 

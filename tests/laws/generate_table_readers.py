@@ -125,7 +125,7 @@ def follow(job, s, r):
     steps = [_set, _select, *[_map, _map, _filter, _filter, _by] * is_free]
     for step in r.sample(steps, r.randint(0, 2)):
         s = step(job, s, r)
-    if not retracts and job.language.has("http") and r.random() < 0.2:
+    if job.language.has("http") and r.random() < 0.2:
         return _http(job, s)
     key = r.choice(("id", "id", "k")) if is_free and r.random() < 0.4 else None
     job.mixes_keys |= key is not None

@@ -14,6 +14,7 @@ from pathlib import Path
 import edited_runs
 import generate_random_jobs
 import property_test_oracles
+import receiver_runs
 import run_check_random_jobs
 import shrink_failing_job
 from list_job_language_features import Language
@@ -104,7 +105,8 @@ def arguments():
     p.add_argument("--out", type=Path, default=Path("build/laws"), help="where failures go")
     p.add_argument("--shrink", type=int, default=3, help="failures to shrink, of each kind")
     p.add_argument("--complete", action="store_true", help="require full coverage, few exemptions")
-    p.add_argument("--only", choices=["edits"], help="edit the jobs while they run (law 6) instead")
+    p.add_argument("--only", choices=["edits", "receivers"],
+                   help="edit the jobs while they run (law 6), or compare receivers (law 4)")
     p.add_argument("--print", action="store_true", help="print the jobs instead of running them")
     return p.parse_args()
 
@@ -144,6 +146,8 @@ def _check(args, language, pairs, batches):
 def main():
     args = arguments()
     seeds = range(args.seed, args.seed + args.jobs)
+    if args.only == "receivers":
+        return receiver_runs.main(args, seeds)
     with tempfile.TemporaryDirectory(prefix="leat-laws-") as directory:
         language = Language(os.path.abspath(args.leat), directory)
     pairs = {form: language.pairs(form) for form in generate_random_jobs.FORMATS}

@@ -307,6 +307,21 @@ class Engine:
         )
         return done.returncode, *(x.decode(errors="replace") for x in (done.stdout, done.stderr))
 
+    def run_files(self, jobs, flags):
+        """Runs the one test of each job, which is its files by name. Returns the message of each
+        failure, or None."""
+        for i, files in enumerate(jobs):
+            for name, text in files.items():
+                (self._file(i) / name).write_text(text)
+        engine = copy.copy(self)
+        engine.flags = list(flags)
+        code, out, errors = engine._call("test", len(jobs))
+        lines = [json.loads(x) for x in out.splitlines()] if code in (0, 1) else []
+        found = {int(x["file"].split("/")[0]): x.get("message") for x in lines}
+        if len(found) < len(jobs) > 1:
+            return [self.run_files([job], flags)[0] for job in jobs]
+        return [found.get(i, f"exit code {code}: {errors[:600]}") for i in range(len(jobs))]
+
     def _messages(self, runs, page=0):
         """Returns each run's test messages. A crash is attributed to the run that caused it."""
         for i, run in enumerate(runs):

@@ -12,6 +12,7 @@ from unittest import mock
 import edit_oracles
 import edited_runs
 import generate_random_jobs
+import receiver_runs
 import respelled_runs
 import run_check_random_jobs
 import shrink_failing_job
@@ -282,6 +283,16 @@ class Shards(unittest.TestCase):
         self.assertEqual((checked.notes["shards"], checked.failures), ("refused", []))
         unchecked, = run_check_random_jobs.judge(engine.with_switch("shard_any_key"), some)
         self.assertEqual({f.pace for f in unchecked.failures}, {"shards"})
+
+
+class Receivers(unittest.TestCase):
+    def test_a_receiver_without_retractions_differs(self):
+        engine = Engine(LEAT, DIRECTORY)
+        if not engine.is_test_build:
+            self.skipTest("a release build cannot turn them off")
+        cases = [receiver_runs.draw(seed) for seed in range(1, 16)]
+        self.assertEqual(receiver_runs.check(engine, cases)[1], [])
+        self.assertTrue(receiver_runs.check(engine.with_switch("sink_no_retractions"), cases)[1])
 
 
 class WrongEdit(Sabotaged):

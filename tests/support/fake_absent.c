@@ -12,6 +12,18 @@ int run_deliver(struct run *r, const struct plan_node *n, struct event *ev,
     UNREACHABLE("the fake run has no sinks");
 }
 
+bool run_begin_listed_deletion(struct run *r)
+{
+    (void)r;
+    UNREACHABLE("the fake run has no sinks");
+}
+
+void run_end_listed_deletion(struct run *r)
+{
+    (void)r;
+    UNREACHABLE("the fake run has no sinks");
+}
+
 uint64_t run_set_occurrence(struct run *r, uint64_t occurrence)
 {
     (void)r, (void)occurrence;

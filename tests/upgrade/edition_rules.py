@@ -59,6 +59,10 @@ CASES = [
           :to "out" """,
      't:command("make", { id = "a", price = 9.5 })',
      't:expect("out", { { is_text = true } })', 't:expect("out", { { is_text = false } })'),
+    ("sink-changes", 'from "in" { changelog = true } :http("web", { key = "mail" })',
+     't:send("in", { mail = "a" }, { key = "1" }) t:send("in", { mail = "b" }, { key = "1" })',
+     't:requests("web", { { key = "a" }, { key = "b" } })',
+     't:requests("web", { { key = "a" }, { key = "a", body = null }, { key = "b" } })'),
     *(("unique-conflicts",
        f"""local user = entity "user" {{ evolve = function() end }}
           user:command "add" {{ create = true, decide = function(c, s, ctx) ctx:event "Added" end }}

@@ -20,6 +20,8 @@
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/plan/sinks/http_request_rules.h"
+#include "runtime/plan/sinks/plan_postgres_targets.h"
+#include "runtime/record/json_put.h"
 
 struct output_listing {
     struct run run;
@@ -28,7 +30,8 @@ struct output_listing {
     struct arena arena;            // memory for one row
     struct listed_output *outputs; // those of the current row
     size_t n, cap;
-    bool runs_deletions; // whether a deletion can be more than a key without a value
+    bool runs_deletions;  // whether a deletion can be more than a key without a value
+    struct bytes row_key; // the key of the row that is running, or BYTES_NULL
     struct buf scratch;
     int64_t failures;
     struct err first_failure;
@@ -90,6 +93,29 @@ static bool has_own_path(const struct delivery *d)
            memmem(d->options.p, (size_t)(end - d->options.p) + 1, mark, sizeof mark - 1) != NULL;
 }
 
+// Returns the body that deletes what a delivery has sent. An append begins with its operation.
+static struct bytes deletion_body(struct output_listing *l, const struct delivery *d)
+{
+    const struct postgres_target *t;
+
+    for (int i = 0; (t = plan_postgres_target(l->config.plan, i)) != NULL; i++) {
+        if (t->operation_column == NULL || !bytes_eq_str(d->sink, t->sink.name) ||
+            !bytes_eq_str(d->target, t->table))
+            continue;
+        json_put_open(&l->scratch, NULL, '{');
+        json_put_text(&l->scratch, t->operation_column, POSTGRES_UPSERT);
+
+        struct bytes upsert = take_scratch(l);
+        if (!bytes_starts(d->body, upsert))
+            return d->body;
+        json_put_open(&l->scratch, NULL, '{');
+        json_put_text(&l->scratch, t->operation_column, POSTGRES_DELETE);
+        buf_append(&l->scratch, d->body.p + upsert.n, d->body.n - upsert.n);
+        return take_scratch(l);
+    }
+    return BYTES_LIT("null");
+}
+
 static void capture_delivery(struct output_listing *l, struct buffered_delivery x,
                              struct bytes row_key, bool deletes)
 {
@@ -104,7 +130,7 @@ static void capture_delivery(struct output_listing *l, struct buffered_delivery 
     o.key = take_scratch(l);
     hash_content(&o, (struct bytes[]){x.d.body, x.d.options}, 2);
     if (deletes)
-        x.d.body = BYTES_LIT("null");
+        x.d.body = deletion_body(l, &x.d);
     if (deletes && (x.node == NULL || !plan_node_has_business_id(x.node)))
         delivery_id_derive(x.d.id, x.d.body);
     struct outbox_row row = delivery_to_row(l->run.deliveries, &x);
@@ -123,6 +149,27 @@ static void capture(struct output_listing *l, struct bytes row_key, bool deletes
         capture_delivery(l, r->deliveries->items[i], row_key, deletes);
     outputs_undo(&r->out, (struct outputs_mark){0});
     delivery_buffer_clear(r->deliveries);
+}
+
+bool run_begin_listed_deletion(struct run *r)
+{
+    struct output_listing *l = listing_of(r);
+
+    if (!l->config.deletions || r->deliveries->n == 0)
+        return false;
+    capture(l, l->row_key, true);
+    return true;
+}
+
+void run_end_listed_deletion(struct run *r)
+{
+    struct output_listing *l = listing_of(r);
+    size_t n = l->n;
+
+    capture(l, l->row_key, false);
+    if (l->n > n)
+        l->outputs[n - 1].correction = l->outputs[n].correction;
+    l->n = n;
 }
 
 static int compare_keys(const struct listed_output *a, const struct listed_output *b)
@@ -218,7 +265,9 @@ static int run_row(struct output_listing *l, int node, struct event *ev, struct 
     ev->topic = BYTES_LIT(CORRECTIONS);
     ev->offset = ev->partition = -1;
     ev->time = ev->timestamp = l->config.time;
+    l->row_key = row_key;
     int rc = run_enter(&l->run, node, OUT_MAIN, ev, &why);
+    l->row_key = BYTES_NULL;
     if (l->config.each_row == NULL)
         capture(l, row_key, l->config.deletions);
     if (rc == 0 && l->runs_deletions && l->n > first)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "runtime/base/heap.h"
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/plan_fingerprint.h"
 #include "runtime/plan/plan_passes.h"
@@ -89,7 +90,7 @@ static struct flow flow_of(const struct side *s, int node)
         f.logic += in->logic;
     }
     f.path = mix(f.path, s->hashed[node].own);
-    if (plan_node_stores_records(n))
+    if (plan_node_lists_state(p, n))
         f.unlisted = NULL;
     else if (is_output(n) ? plan_node_names_db(p, node)
                           : !plan_node_only_forwards(p, node) || plan_node_has(n, TRAIT_AS_OF))
@@ -144,7 +145,15 @@ bool plan_node_has_business_id(const struct plan_node *n)
 
 bool plan_node_stores_records(const struct plan_node *n)
 {
+    if (plan_node_sink(n) != NULL)
+        return n->retracts && (n->row_effects & ROWS_REKEYED);
     return n->kind == NODE_TO && n->retracts && ((n->row_effects & ROWS_REKEYED) || n->to.has_key);
+}
+
+bool plan_node_lists_state(const struct plan *p, const struct plan_node *n)
+{
+    return plan_node_stores_records(n) ||
+           (plan_node_sink(n) != NULL && n->retracts && plan_table_changelog_of(p, n) == NULL);
 }
 
 // Flags the node, and those that lead the rows to it.
@@ -157,7 +166,7 @@ static void list_node(const struct side *s, int node)
     s->listed[node] = true;
     if (n->kind == NODE_CHANGES && n->changes.table < 0)
         s->listed[n->inputs[0].node] = true;
-    if (n->kind == NODE_CHANGES || plan_node_stores_records(n))
+    if (n->kind == NODE_CHANGES || plan_node_lists_state(s->plan, n))
         return;
     for (int i = 0; i < n->n_inputs; i++)
         if (s->flows[n->inputs[i].node].keyed)
@@ -178,7 +187,7 @@ const char *plan_path_of_rows(const struct plan *p, int output, bool *nodes, uin
         why = "it sends events or reads $old, which no table stores";
     else if (plan_node_names_db(p, output))
         why = "it uses ctx.db";
-    else if (plan_node_stores_records(n))
+    else if (plan_node_lists_state(p, n))
         why = "it gives the rows of a changelog other keys";
     for (int i = 0; i < n->n_inputs && why == NULL; i++)
         if (s.flows[n->inputs[i].node].keyed)
@@ -210,10 +219,11 @@ bool plan_corrects_destination(const struct plan *p, bool is_topic, const char *
     bool all = true;
 
     for (int i = 0; i < p->n_nodes; i++)
-        if (is_output(&p->nodes[i]) && writes(&p->nodes[i], is_topic, name))
-            all = all && s.flows[i].keyed && s.flows[i].unlisted == NULL;
+        if ((is_output(&p->nodes[i]) || plan_node_sink(&p->nodes[i]) != NULL) &&
+            writes(&p->nodes[i], is_topic, name))
+            all = all && is_keyed_output(&s, i) && s.flows[i].unlisted == NULL;
     heap_free(s.flows);
-    return all && plan_keys_destination(p, is_topic, name); // an append has no such node
+    return all && plan_keys_destination(p, is_topic, name); // a mirror has no such node
 }
 
 bool plan_keys_destination(const struct plan *p, bool is_topic, const char *name)
@@ -257,7 +267,7 @@ static struct writers writers_of(const struct side *s, const struct plan_node *o
         w.flow.layout += f->layout;
         w.flow.logic += mix(f->logic, s->hashed[i].fingerprint);
         w.retract = w.retract || n->retracts;
-        w.store_records = w.store_records || plan_node_stores_records(n);
+        w.store_records = w.store_records || plan_node_lists_state(s->plan, n);
     }
     return w;
 }
@@ -283,6 +293,8 @@ static void note_stale(struct keyed_change *c, const struct side *after, int nod
                "change again, because %s",
                c->stale.n > 0 ? "; " : "", n->kind == NODE_TO ? "topic" : "sink", name_of(n),
                n->line, why);
+    if (n->retracts && plan_node_sink(n) != NULL)
+        buf_append_str(&c->stale, " (a row that the new code does not send may never be deleted)");
 }
 
 static void decide(struct keyed_change *c, const struct side sides[2], int node, bool in_place)

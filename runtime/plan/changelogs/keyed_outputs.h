@@ -2,7 +2,7 @@
 //
 // Finds the keyed outputs of two plans of a job, and decides which of them a change must correct.
 //
-// A keyed output is a `to` or an `http` that gets rows: from changes(), changelog() or a changelog
+// A keyed output sends deletions and gets rows: from changes(), changelog() or a changelog
 // source, and not through an operator that makes events of them or reads $old. It can be "listed"
 // if what it has now can be computed from the job database (engine/output/output_listing.h).
 #ifndef LEAT_PLAN_CHANGELOGS_KEYED_OUTPUTS_H
@@ -28,8 +28,10 @@ bool plan_keys_destination(const struct plan *p, bool is_topic, const char *name
 bool *plan_event_outputs(const struct plan *p);
 // Tests whether all outputs that write the topic or the sink of this name can be listed.
 bool plan_corrects_destination(const struct plan *p, bool is_topic, const char *name);
-// Tests whether the node is a `to` whose retraction state has each record that it has published.
+// Tests whether the node is an output whose retraction state has an index of its records by key.
 bool plan_node_stores_records(const struct plan_node *n);
+// Tests whether the output is listed from its retraction state, and not from the rows upstream.
+bool plan_node_lists_state(const struct plan *p, const struct plan_node *n);
 
 // Flags an output and the nodes that lead stored rows to it, and hashes that path and the rows'
 // layout. Returns NULL, or else flags nothing and returns why the rows cannot be listed.

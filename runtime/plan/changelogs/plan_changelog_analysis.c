@@ -13,6 +13,7 @@
 #include "runtime/expr/expr.h"
 #include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/plan_passes.h"
+#include "runtime/plan/sinks/plan_sink_changes.h"
 
 static bool passes_rows(const struct plan_node *n, enum plan_port port)
 {
@@ -88,13 +89,15 @@ static int reject_changelog(const struct plan *p, const struct plan_node *n, str
 
 // Returns whether the node must retract the previous effect of a row. An `into` that receives
 // unchanged rows needs no retraction, because the record's key identifies the table row.
-static bool needs_retraction(const struct plan_node *n)
+static bool needs_retraction(const struct plan *p, const struct plan_node *n)
 {
     if (!n->on_changelog)
         return false;
     if (n->kind == NODE_INTO || n->kind == NODE_AGGREGATE)
         return n->kind == NODE_AGGREGATE || n->row_effects != 0;
-    return n->kind == NODE_TO && (n->row_effects != 0 || n->to.has_key || n->to.has_route);
+    if (n->kind == NODE_TO)
+        return n->row_effects != 0 || n->to.has_key || n->to.has_route;
+    return plan_sink_retracts(p, n);
 }
 
 static int reads_old(void *arg, struct plan_expr *x)
@@ -127,7 +130,9 @@ int plan_pass_changelog(struct plan *p, struct err *e)
         if (n->traits.for_events != NULL && reads_changelog(p, n))
             return reject_changelog(p, n, e);
         find_old(p, i);
-        n->retracts = needs_retraction(n);
+        n->retracts = needs_retraction(p, n);
+        if (n->retracts && plan_sink_rekeys(p, n))
+            n->row_effects |= ROWS_REKEYED;
         n->tracks_rows = n->retracts && (n->kind != NODE_INTO || n->row_effects != ROWS_FILTERED);
     }
     return 0;

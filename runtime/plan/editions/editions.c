@@ -17,6 +17,7 @@
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/plan/schemas/plan_protobuf.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
+#include "runtime/plan/sinks/plan_sink_changes.h"
 
 // --- the jobs that a rule affects ---
 
@@ -85,6 +86,8 @@ static unsigned rules_of_node(const struct plan_node *n)
             rules |= RULE_BIT(RULE_NULLS);
     if (n->kind == NODE_TO && writes_text_as_protobuf_bytes(n))
         rules |= RULE_BIT(RULE_TEXT_AS_BYTES);
+    if (n->retracts && plan_sink_has_row_key(n))
+        rules |= RULE_BIT(RULE_SINK_CHANGES);
     if (n->shape != 0)
         rules |= RULE_BIT(RULE_ROW_HOLDS);
     return rules;
@@ -372,8 +375,10 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
          "it is refused with status 409", false, line_of_table_beside_entities},
     [RULE_HTTP_BODIES] = {"http-bodies", 4, ":http sends every record as JSON",
                           "an unchanged record keeps its bytes, as with :to", true, line_of_node},
-    [RULE_SINK_CHANGES] = {"sink-changes", 4, "a sink gets a changelog's records",
-                           "it gets the changes that :to publishes", true, line_of_node},
+    [RULE_SINK_CHANGES] = {"sink-changes", 4,
+                           "the `key` of :http only orders a changelog's rows, so a key that a row "
+                           "leaves is not deleted",
+                           "it identifies them, as that of :to does", true, line_of_node},
     [RULE_UNPACKED_ANY] = {"unpacked-any", 4, "Protobuf's Any has only type_url and value",
                            "it also has its decoded message, as `unpacked`", false, line_of_node},
 };
@@ -413,6 +418,10 @@ static bool declares_bytes(const struct type *t)
 
 static bool has_new_setting(const struct plan_node *n)
 {
+    const struct postgres_target *append = plan_postgres_append(n);
+
+    if (append != NULL && (append->operation_column != NULL || append->key_column != NULL))
+        return true;
     if (plan_node_entity(n) != NULL)
         return plan_node_entity(n)->evolve == NULL; // level 1 requires it
     return n->kind == NODE_SOURCE ? n->source.outbox.after == OUTBOX_BACKUP : plan_appends_ids(n);

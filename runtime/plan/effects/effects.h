@@ -36,7 +36,7 @@ enum deletion_effect {
     DELETIONS_ENDED,       // the output is no longer about the rows of the input
     DELETIONS_APPLIED,     // the node keeps a copy of the rows, and deletes the row there
     DELETIONS_SENT,        // it is sent under its key, to a receiver that may keep such a copy
-    DELETIONS_PARKED,      // the node fails
+    DELETIONS_OMITTED,     // the node writes all other records, and leaves it out
 };
 
 // What a retried record must respect, where the records of its key have an effect in order.

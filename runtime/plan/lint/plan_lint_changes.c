@@ -137,7 +137,7 @@ int changes_key_position(struct plan *p, const struct plan_node *changes, struct
     return t->select == NULL ? plan_column_key_position(t, field, &p->arena) : -1;
 }
 
-static int count_key_parts(struct plan *p, const struct plan_node *changes)
+int changes_key_parts(struct plan *p, const struct plan_node *changes)
 {
     const struct plan_node *aggregate = aggregate_of(p, changes);
     int n = 0;
@@ -193,6 +193,10 @@ static bool is_as_emitted(struct plan *p, const struct plan_node *n, struct byte
 static bool reads_new_field(struct plan *p, const struct plan_node *n, const struct field_use *use)
 {
     const struct plan_expr *x = use->expr;
+
+    if (x == NULL)
+        return !is_as_emitted(p, n, use->name);
+
     const struct name_set *read = x->fn != NULL ? &fn_facts(x->fn)->fields_read : NULL;
 
     for (int i = 0; x->compiled != NULL && i < expr_paths(x->compiled); i++)
@@ -350,8 +354,6 @@ static void pass_node(struct plan *p, struct plan_node *n, struct change_flow *f
         flow->drops_updates = flow->drops_deletions = n;
     else if (effects.deletions == DELETIONS_FILTERED && !filter_passes_deletions(p, n))
         flow->drops_deletions = n;
-    if (effects.deletions == DELETIONS_PARKED && has_deletions(flow))
-        flow->parks_deletions = n;
     if (effects.key == KEY_BY_FUNCTION)
         plan_node_fns(n, pass_function, &(struct passing){n, flow});
     if (flow->drops_updates == n && (!flow->reads_old || plan_node_reads_old(n)))
@@ -361,7 +363,8 @@ static void pass_node(struct plan *p, struct plan_node *n, struct change_flow *f
         flow->rekeys = flow->moves_key != NULL || !has_whole_key(p, n, flow->changes) ? n : NULL;
         flow->misses_key = any_use(p, n, ROLE_KEY, reads_new_field) ? n : NULL;
     }
-    if (any_use(p, n, ROLE_ADDRESS, reads_new_field))
+    if (any_use(p, n, ROLE_ADDRESS, reads_new_field) ||
+        (effects.deletions == DELETIONS_SENT && any_use(p, n, ROLE_COLUMN, reads_new_field)))
         flow->misses_key = n;
     if (!plan_node_has(n, TRAIT_SAME_CHANGE) && effects.deletions != DELETIONS_APPLIED)
         flow->hides_deletions = n;
@@ -436,10 +439,7 @@ static void lint_sent(struct plan *p, const struct plan_node *n, const struct ch
     const struct plan_node *filter = f->rekeys == NULL || !f->reads_old ? f->filters_rows : NULL;
     const char *target = sink != NULL ? arena_printf(&p->arena, "sink %s", sink->name)
                                       : arena_printf(&p->arena, "\"%s\"", n->to.topic);
-    // A sink does not retract the rows of a changelog.
-    const char *remedy = sink == NULL ? advice(p, f)
-                                      : "Send the changes() of a materialized view that has these "
-                                        "rows and keys";
+    const char *remedy = advice(p, f);
 
     if (filter != NULL) {
         plan_warn(p, filter->line,
@@ -462,7 +462,7 @@ static void lint_sent(struct plan *p, const struct plan_node *n, const struct ch
         plan_warn(p, n->line,
                   "in %s: an update can give a row another %s of %s, and the old one then gets no "
                   "tombstone. %s (law 4)",
-                  plan_node_word(n), sink != NULL ? "path" : "topic", target, remedy);
+                  plan_node_word(n), sink != NULL ? "path or key" : "topic", target, remedy);
     else if (f->misses_key != NULL && has_deletions(f) && changes_may_delete(p, f->changes))
         plan_warn(p, f->misses_key->line,
                   "in %s: for a deletion it reads the old row, which lacks the fields computed "
@@ -472,10 +472,10 @@ static void lint_sent(struct plan *p, const struct plan_node *n, const struct ch
 
 static void lint_append(struct plan *p, const struct plan_node *n, const struct change_flow *f)
 {
-    if (f->parks_deletions == n && changes_may_delete(p, f->changes))
+    if (has_deletions(f) && changes_may_delete(p, f->changes))
         plan_warn(p, n->line,
-                  "in %s: each change is appended, and the deletion of a row is parked. Mirror a "
-                  "table instead, or record deletions with a :select that reads $old (law 4)",
+                  "in %s: each change is appended, and the deletion of a row is left out. Set "
+                  "operation_column to record it, or mirror a table instead (law 4)",
                   plan_node_word(n));
 }
 
@@ -527,7 +527,7 @@ static bool gets_key_part(struct plan *p, const struct plan_node *into,
     if (from == NULL && part < into->n_key_names && bytes_eq_str(column, into->key_names[part]))
         return true;
     if (from == NULL)
-        return count_key_parts(p, changes) == 1 &&
+        return changes_key_parts(p, changes) == 1 &&
                lineage_has_key(p, into, &(struct field_use){.name = column}, &p->arena);
     for (; from != NULL; from = from->next)
         if (from->derivation != DERIVED_COPY ||
@@ -550,7 +550,7 @@ static bool has_same_key(struct plan *p, const struct plan_node *into,
             return false;
         n += part >= 0;
     }
-    return n == count_key_parts(p, changes);
+    return n == changes_key_parts(p, changes);
 }
 
 // Warns if the deletions that reach a copy do not find their rows.
@@ -613,7 +613,7 @@ void plan_lint_changes(struct plan *p)
         pass_node(p, n, &out[i]);
         if (n->effects->of.deletions == DELETIONS_SENT)
             lint_sent(p, n, &out[i]);
-        if (n->effects->of.deletions == DELETIONS_PARKED)
+        if (n->effects->of.deletions == DELETIONS_OMITTED)
             lint_append(p, n, &out[i]);
         if (n->effects->of.deletions == DELETIONS_APPLIED && n->into.n == 0)
             lint_copy(p, n, &out[i]);

@@ -10,6 +10,7 @@
 bool changes_may_delete(const struct plan *p, const struct plan_node *changes);
 // Returns the index of the field among the parts of the key that the node gives, or -1.
 int changes_key_position(struct plan *p, const struct plan_node *changes, struct bytes field);
+int changes_key_parts(struct plan *p, const struct plan_node *changes);
 
 // Returns the expression of a node that only filters, or NULL.
 const struct expr *filter_condition(struct plan_node *n);

@@ -20,7 +20,9 @@ struct postgres_target {
     struct plan_sink sink;
     const char *table;   // the PostgreSQL table as the job names it, such as "shop.totals"
     const char *columns; // an append's columns, such as "id integer, at time"; NULL for a mirror
-    const char *source;  // the mirrored table or view; NULL for an append
+    // An append's columns for "upsert" or "delete", and for the record's key; each may be NULL.
+    const char *operation_column, *key_column;
+    const char *source; // the mirrored table or view; NULL for an append
     bool of_view;
     const char *key;  // the columns that identify a view's rows, such as "region, day"
     int64_t every_ms; // the least time between two copies of a view; 0: the default
@@ -30,6 +32,9 @@ struct postgres_target {
 
 // The type of an append's column that gets the delivery's id instead of a field.
 #define POSTGRES_ID_TYPE "delivery_id"
+// The values of `operation_column`.
+#define POSTGRES_UPSERT "upsert"
+#define POSTGRES_DELETE "delete"
 
 struct postgres_table_name {
     const char *schema; // NULL: the connection's search_path decides

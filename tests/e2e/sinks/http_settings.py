@@ -99,13 +99,6 @@ class Settings(unittest.TestCase):
         errors = leat("check", "leat.lua", cwd=self.dir, code=1).err
         self.assert_lines(errors, [f"{file}:2" for file in files], INVALID_CALLS.values())
 
-    def test_a_filtered_changelog_gets_a_warning(self):
-        job = 'job "j"\nfrom "rows" { changelog = true } :where "%s" :http "crm"'
-        filtered = leat("check", self.write("a.lua", job % "n > 1"), cwd=self.dir)
-        chosen = leat("check", self.write("b.lua", job % "n ~= $old.n"), cwd=self.dir)
-        self.assertIn("is not told when a row", filtered.out + filtered.err)
-        self.assertNotIn("is not told", chosen.out + chosen.err)
-
     def test_a_server_refuses_an_undefined_sink_and_loads_libcurl_only_for_sinks(self):
         server = Server(settings=f"return {{ sinks = {{ {CRM} }} }}")
         server.args += [server.file("a.lua", 'job "a"\nfrom "in" :http "erp"'),

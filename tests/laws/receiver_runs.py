@@ -1,0 +1,232 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Test of law 4 for sinks: a receiver that applies the changes by key equals the job's table.
+
+Each operator of a generated job is also written as SQL over that table, which gives the expected
+rows without any retraction. Every version of a row has a higher `n` than all before it, so the
+visible row of a shared key is the one with max(n). No warning exempts a job.
+"""
+
+import os
+import random
+import re
+import tempfile
+from collections import Counter
+from concurrent.futures import ProcessPoolExecutor
+from functools import partial
+from typing import NamedTuple
+
+from property_test_leat_runner import Engine
+from random_job_builder import START, grouped
+from random_record_value_forms import to_lua
+
+BATCH = 50
+CHAOS_EVERY = 40  # --chaos repeats a test many times
+TABLE = """local users = table "users" [[ id text primary key, g text, n integer, at time ]] %s
+local input = from "in" { changelog = true, key = "id" }
+input:into(users)
+"""
+USERS = TABLE % ""
+VIEW = USERS + 'local v = view "v" [[ %s ]] { materialized = true, key = "id" }\n'
+JOINED = "select a.id, b.g, a.n from users a join users b on b.id = a.g"
+GROUPED = "select g as id, g, sum(n) as n from users group by g"
+WINDOWS = """local w = from "in" { key = "id", disorder = "1m" } :by "id" :window { %s }
+  :aggregate { n = sum "n" }
+w:into "w"
+"""
+# For each origin of rows: its declarations, its stream, and its rows as SQL.
+ORIGINS = {
+    "topic": (USERS, "input", "users"),
+    "table": (USERS, "users:changelog()", "users"),
+    "expiry": (TABLE % '{ ttl = "6s after at" }', "users:changelog()", "users"),
+    "joined view": (VIEW % JOINED, "v:changelog()", f"({JOINED})"),
+    "grouped view": (VIEW % GROUPED, "v:changelog()", f"({GROUPED})"),
+    "changes": (USERS, "users:changes()", "users"),
+    "windows": (WINDOWS % 'size = "5s"', "w:changes()", "w"),
+    "sessions": (WINDOWS % 'gap = "3s"', "w:changes()", "w"),
+}
+WEIGHTS = (6, 6, 2, 2, 2, 1, 1, 1)
+# Each operator in Lua, and as SQL over the rows `@`. `#` is a number, which an edit changes.
+OPERATORS = {
+    "where": ('s:where "n % 3 ~= #"', "select * from @ where n % 3 <> #"),
+    "tenant": ("""s:where "g ~= 'k#'" """, "select * from @ where g <> 'k#'"),
+    "set": ('s:set { n = "n + #" }', "select id, g, n + # as n from @"),
+    "split": ('select(2, s:split "n % 4 == #")', "select * from @ where n % 4 <> #"),
+    "map": ("s:map(function(v) if v and v.n % 5 ~= # then return v end end)",
+            "select * from @ where n % 5 <> #"),
+    "merge": ('s:where "n % 4 == #" :merge(s:where "n % 4 == 3")',
+              "select * from @ where n % 4 in (#, 3)"),
+}
+APPEND = (':postgres("pg", { table = "log", columns = "op text, k text, n integer", '
+          'operation_column = "op", key_column = "k" })')
+# For each sink: its call, what the receiver knows a row by, and that as SQL.
+SINKS = {
+    "key": (':http "web"', "key", "id"),
+    "batch": (':http("web", { batch = 3 })', "key", "id"),
+    "path": (':http("web", { path = "/:id" })', "path", "'/' || id"),
+    "append": (APPEND, "append", "id"),
+    "moving path": (':http("web", { path = "/:g/:$key" })', "path", "'/' || g || '/' || id"),
+    "moving key": (':http("web", { key = "g .. id" })', "key", "g || id"),
+    "shared key": (':http("web", { key = "g" })', "key", "g"),
+    "shared path": (':http("web", { path = "/:g", key = "g" })', "path", "'/' || g"),
+    "shared by": (':by "g" :http "web"', "key", "g"),
+    "shared append": (':by "g"' + APPEND, "append", "g"),
+    "window": (""":http("web", { key = "id .. '/' .. text(window_start + 0)" })""", "key",
+               "id || '/' || window_start"),
+}
+RECEIVER = """
+local function compare(t, by, sql, updates, is_strict)
+  local changes = by == "append" and t:raw_records("pg", "log") or t:raw_records "sink:web"
+  local rows, list, deletions, retractions = {}, {}, 0, 0
+  if by ~= "append" then table.sort(changes, function(a, b) return a.applied < b.applied end) end
+  for _, x in ipairs(changes) do
+    local key = x[by] or x.value:match '"k":"(.-)"'
+    if x.value == "null" or x.value:find '"op":"delete"' then
+      assert(rows[key] or not is_strict, "a deletion of a row that was not sent: " .. key)
+      retractions = retractions + (rows[key] and updates[rows[key] // 100] or 0)
+      rows[key], deletions = nil, deletions + 1
+    else
+      rows[key] = tonumber(x.value:match '"n":(%d+)')
+    end
+  end
+  for key, n in pairs(rows) do list[#list + 1] = { address = key, n = n } end
+  table.sort(list, function(a, b) return a.address < b.address end)
+  t:parked {}
+  t:rows(sql, list)
+  return ("compared %d %d %d %d"):format(#changes, #list, deletions, retractions)
+end
+"""
+COUNTS = ("changes", "rows", "deletions", "retractions")
+
+
+class Case(NamedTuple):
+    seed: int
+    files: dict
+    flags: tuple
+    features: list
+
+
+def _version(number, edition, origin, operators, sink):
+    """Returns a job's source, and the SQL for what its receiver must have."""
+    declarations, stream, rows = ORIGINS[origin]
+    call, _, address = SINKS[sink]
+    text = f'job "j" {{ version = {number}, edition = {edition} }}\n{declarations}'
+    text += f"local s = {stream}\n"
+    for name, constant in operators:
+        lua, sql = (x.replace("#", str(constant)) for x in OPERATORS[name])
+        text, rows = f"{text}s = {lua}\n", f"({sql.replace('@', rows)})"
+    n, groups = ("max(n) as n", "group by 1") if "shared" in sink else ("n", "")
+    return f"{text}s{call}\n", f"select {address} as address, {n} from {rows} {groups} order by 1"
+
+
+def _filters(operators):
+    return any(name != "set" for name, _ in operators)
+
+
+def _sinks_of(origin):
+    if origin in ("windows", "sessions"):
+        return ["window"]
+    # changes() does not retract, and the rows of a view have no order in time.
+    return list(SINKS)[: 4 if origin == "changes" else 6 if "view" in origin else 10]
+
+
+def _input(r, count, has_windows):
+    """Returns the sends, and the numbers of those whose row is updated by the next of its key."""
+    sends, updates, last = [], [], {}
+    seconds = r.sample(range(count), count) if has_windows else range(count)
+    for i, second in enumerate(seconds):
+        key, time = f"k{r.randrange(2 if has_windows else 5)}", START + 1000 * second
+        row = {"id": key, "g": f"k{r.randrange(3)}", "n": 100 * i + r.randrange(60), "at": time}
+        deletes = not has_windows and r.random() < 0.2
+        sends.append(f't:send("in", {"nil" if deletes else to_lua(row)}, '
+                     f'{{ key = "{key}", time = {time} }})')
+        updates += [last[key]] if key in last and not deletes else []
+        last[key] = i
+    return sends, updates
+
+
+def draw(seed):
+    r, has_chaos = random.Random(f"receiver {seed}"), seed % CHAOS_EVERY == 0
+    (origin,) = r.choices(list(ORIGINS), WEIGHTS)
+    sink = r.choice(_sinks_of(origin))
+    count = 0 if "changes()" in ORIGINS[origin][1] else r.choice((0, 1, 1, 2, 3))
+    operators = [(name, r.randrange(3)) for name in r.choices(list(OPERATORS), k=count)]
+    has_shards = origin == "topic" and sink in list(SINKS)[:5] and r.random() < 0.5
+    edit = None if has_chaos or has_shards else r.choice((None, "switch", "rollback"))
+    new_operators, new_sink = operators, sink
+    # A sink that gets a topic's rows as they are stores none, so it cannot be corrected.
+    if origin != "topic" or _filters(operators):
+        new_operators = [(name, r.randrange(3)) for name, _ in operators
+                         if origin == "topic" or r.random() < 0.85]
+        if r.random() < 0.3:
+            new_sink = r.choice([x for x in _sinks_of(origin) if SINKS[x][1] == SINKS[sink][1]])
+    edition = 4 if "key =" in SINKS[sink][0] + SINKS[new_sink][0] else r.choice((3, 4))
+    old = _version(1, edition, origin, operators, sink)
+    new = _version(2, edition, origin, new_operators, new_sink)
+
+    steps, updates = _input(r, 6 if has_chaos else r.randint(12, 30), sink == "window")
+    events = r.choices(("t:restart()", 't:advance "2s"'), k=r.randrange(3))
+    events += ['t:switch("new.lua", { accept = true })'] * bool(edit)
+    events += ["t:rollback { accept = true }"] * (edit == "rollback")
+    for place, event in zip(sorted(r.choices(range(1, len(steps) + 1), k=len(events)))[::-1],
+                            events[::-1]):
+        steps.insert(place, event)
+    fails = "append" not in sink and r.random() < 0.6
+    if fails:  # few enough that no delivery is parked, or waits for more than an hour
+        responses = [200] * 12 + r.choices((503, 429, "timeout", "refused"), k=5)
+        steps.insert(0, f't:respond("web", {to_lua(r.sample(responses, len(responses)))})')
+    is_strict = not edit and _filters(operators)
+    counts_updates = origin in ("topic", "table") and not edit  # nothing else removes their rows
+    updated = ", ".join(f"[{i}] = 1" for i in updates if counts_updates)
+    call = (f'compare(t, "{SINKS[sink][1]}", [[{(new if edit == "switch" else old)[1]}]], '
+            f"{{ {updated} }}, {to_lua(is_strict)})")
+    # A test can report its counts only by failing, and --chaos needs one that passes.
+    steps += ['t:advance "1h"'] * fails + [call if has_chaos else f"error({call})"]
+    test = 'test("receiver", function(t)\n  ' + "\n  ".join(steps) + "\nend)\n"
+    features = [origin, f"sink: {sink}", *{name for name, _ in operators}, edit or "no edit"]
+    features += ["failing responses"] * fails + ["shards"] * has_shards + ["chaos"] * has_chaos
+    return Case(seed, {"job.lua": old[0] + RECEIVER + test, "new.lua": new[0]},
+                ("--chaos",) * has_chaos + ("--shards", "3") * has_shards, features)
+
+
+def check(engine, cases):
+    """Returns the totals, and each failed case with its message."""
+    totals, failures = Counter(), []
+    for flags, some in grouped(cases, lambda case: case.flags).items():
+        for case, message in zip(some, engine.run_files([case.files for case in some], flags)):
+            counts = re.search(r"compared (\d+) (\d+) (\d+) (\d+)", message or "")
+            if message and not counts:
+                failures.append((case, message))
+                continue
+            totals.update(["receivers", *(("with", x) for x in case.features)])
+            totals.update(dict(zip(COUNTS, map(int, counts.groups()))) if counts else {})
+    return totals, failures
+
+
+def _check_seeds(leat, seeds):
+    with tempfile.TemporaryDirectory(prefix="leat-laws-") as directory:
+        engine = Engine(leat, directory)
+        if not engine.has_raw_records:
+            raise SystemExit("--only receivers needs a test build")
+        return check(engine, [draw(seed) for seed in seeds])
+
+
+def main(args, seeds):
+    print(f"seeds {seeds[0]} to {seeds[-1]}", flush=True)
+    if args.print:
+        print(*(draw(seed).files["job.lua"] for seed in seeds), sep="\n")
+        return 0
+    totals, batches = Counter(), [seeds[i : i + BATCH] for i in range(0, len(seeds), BATCH)]
+    with ProcessPoolExecutor(args.processes) as pool:
+        for some, failures in pool.map(partial(_check_seeds, os.path.abspath(args.leat)), batches):
+            totals.update(some, failed=len(failures))
+            for case, message in failures:
+                directory = args.out / f"receiver-{case.seed}"
+                directory.mkdir(parents=True, exist_ok=True)
+                for name, text in case.files.items():
+                    (directory / name).write_text(text)
+                print(f"{directory} ({', '.join(case.features)}): {message}", flush=True)
+    print(f"{totals['receivers']} receivers equal their tables, {totals['failed']} failed")
+    print("compared:", ", ".join(f"{totals[name]} {name}" for name in COUNTS),
+          "(deletions known to be caused by an update)")
+    print("jobs:", ", ".join(f"{n} {x[1]}" for x, n in totals.most_common() if x[0] == "with"))
+    return 1 if totals["failed"] else 0
