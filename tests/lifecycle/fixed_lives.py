@@ -31,6 +31,7 @@ FIXED = {
         "seed 2462, shop on single: Switch('filter')",
         "seed 443, shop on single: Reload('filter')",
         "seed 6, grid on single: LostDatabase('fleet', queued=True)",
+        "seed 2, depot on single: SourceDdl('retype') + TargetDdl('truncate'); FailingKeys('422')",
     ],
     "upgrade": ["seed 78, shop on single: Upgrade()"],
 }

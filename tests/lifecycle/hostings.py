@@ -245,6 +245,9 @@ CAPABILITIES = dict.fromkeys(
     "serving-probe clock-skew token-rotation peer-secrets read-repair table-changelog".split(),
     (0, 3, 0),
 )
+CAPABILITIES |= dict.fromkeys(
+    "key-isolation connection-timeouts filtered-changelog drift backfill".split(), (0, 3, 0)
+)
 CAPABILITIES["deploy"] = (0, 3, 0)  # with revisions
 CAPABILITIES["previous-release"] = (0, 3, 0)  # it also needs that binary, in LEAT_BEFORE
 

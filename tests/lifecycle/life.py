@@ -110,8 +110,9 @@ class Life:
         app, bi = (s.url.replace("127.0.0.1", SERVICES) for s in (self.app, self.bi))
         partner = {"http": self.partner.url, "ca": f"{self.site.tls}/ca.pem"}
         partner |= {"secret_file": "partner.whsec", "retry": ["300ms"] * 3 + ["2s"] * 12}
+        bi = {"postgres": bi} | ({"verify": "3s"} if "drift" in self.capabilities else {})
         self.service.prepare()
-        self.hosting.install(self.service, {"partner": partner, "bi": {"postgres": bi}})
+        self.hosting.install(self.service, {"partner": partner, "bi": bi})
         for m in self.hosting.nodes:
             m.env["APP"] = app
             m.write("partner.whsec", self.partner.secret + "\n")

@@ -7,7 +7,7 @@ import sys
 import time
 from collections import defaultdict
 from contextlib import ExitStack
-from itertools import count
+from itertools import count, islice
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
@@ -17,6 +17,8 @@ from tests.lifecycle.fixed_lives import FIXED
 from tests.lifecycle.hostings import HOSTINGS
 from tests.lifecycle.machines import Site
 from tests.lifecycle.models import SERVICES
+
+SKIPPED_MAX = 10_000
 
 
 class Coverage:
@@ -46,13 +48,22 @@ class Coverage:
         print(f"held: {sum(self.holds)} of {len(self.holds)} switches and rollbacks")
 
 
-def seeds(options):
-    if options.seeds:
-        yield from options.seeds
-        return
-    deadline = time.monotonic() + 60 * options.minutes
-    for seed in count(options.seed):
-        yield seed
+def generated(options):
+    """Yields the plans of the seeds, except those that lack the events of --containing."""
+    skipped = 0
+    for seed in options.seeds or count(options.seed):
+        plan = plans.generate(seed, options.events, options.capabilities)
+        if not options.containing or plan.contains(options.containing):
+            skipped = 0
+            yield plan
+        elif (skipped := skipped + 1) == SKIPPED_MAX:
+            sys.exit(f"no life contains {options.containing}; the binary may lack an interface")
+
+
+def for_minutes(minutes: float, items):
+    deadline = time.monotonic() + 60 * minutes
+    for item in items:
+        yield item
         if time.monotonic() > deadline:
             return
 
@@ -60,7 +71,7 @@ def seeds(options):
 def chosen_plans(options):
     if texts := options.plans or FIXED.get(options.fixed):
         return (plans.parse(text).runnable_with(options.capabilities) for text in texts)
-    return (plans.generate(seed, options.events, options.capabilities) for seed in seeds(options))
+    return generated(options) if options.seeds else for_minutes(options.minutes, generated(options))
 
 
 def report(site: Site, plan: plans.Plan, failure: plans.Failure, options):
@@ -79,13 +90,14 @@ def main() -> int:
     add("--fixed", choices=FIXED, help="run a group of the plans in fixed_lives.py")
     add("--minutes", type=float, default=0, help="begin lives with further seeds for this long")
     add("--events", type=int, default=6, help="the number of events in a life")
+    names = [event.__name__ for event in plans.EVENTS]
+    add("--containing", nargs="+", choices=names, metavar="EVENT", help="skip lives without any")
     add("--only", type=int, nargs="*", help="keep the events with these numbers")
     add("--no-shrink", action="store_true")
     add("--list", type=int, metavar="N", help="only print the plans of N seeds")
     options = plans.parse_options(parser)
     if options.list:
-        for seed in range(options.seed, options.seed + options.list):
-            print(plans.generate(seed, options.events, options.capabilities))
+        print(*islice(generated(options), options.list), sep="\n")
         return 0
     coverage, failed = Coverage(), []
     with ExitStack() as stack:

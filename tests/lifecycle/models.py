@@ -21,7 +21,7 @@ from tests.lifecycle import formats
 from tests.lifecycle.edits import Edit, Version
 from tests.lifecycle.hostings import CAPABILITIES
 from tests.lifecycle.machines import DAY_S, Unavailable
-from tests.lifecycle.oracle import Log, Rows
+from tests.lifecycle.oracle import Log, Rows, Violation
 from tests.support.postgres_test_server import SqlError
 
 
@@ -56,6 +56,8 @@ class Service:
     partitioner = staticmethod(formats.murmur2)
     strict_input: tuple[str, str]  # a job, and a topic of which it parks undecodable records
     webhook: tuple[str, str]  # a job, and the path that it calls in every round
+    keyed_requests: tuple[str, str, str]  # a job, a path, and the field that has a request's key
+    mirrored: tuple[str, str, str]  # a job, a table that it mirrors into, and a column of numbers
     edits: dict[str, Edit]
     logs: dict[str, str]  # for each job, the topics and PostgreSQL tables that it appends to
     live_query = ""  # the path of a keyed query that stays subscribed on each node
@@ -210,8 +212,12 @@ class Service:
         """Declares a receiver that applies requests by their path, and so has the rows of `of`."""
 
         def read():
-            self.life.partner.bodies(path)  # checks the ids
-            last = {r.path.removeprefix(path): r.json for r in self.life.partner.accepted(path)}
+            partner = self.life.partner
+            partner.bodies(path)  # checks the ids
+            kept = (r for r in partner.accepted(path) if r.id not in partner.lost)
+            last = {r.path.removeprefix(path): r.json for r in kept}
+            if of.ordered and (foreign := last.keys() - of.versions.keys()):
+                raise Violation("correct", f"webhook {path} has learnt of the keys {foreign}")
             return [(k, *map(v.get, columns())) for k, v in last.items() if v]
 
         rows = Rows(f"webhook {path}", "receiver", read, of.ordered)
@@ -226,9 +232,11 @@ class Shop(Service):
         job("reviews", "json changelog lookup-join aggregate webhook validation shards"),
         job("auctions", "entity typed-events table-changelog aggregate"),
         job("billing", "saga deadline"),
+        job("listings", "filtered-changelog webhook"),
     ]
-    topics = {"products": 1, "reviews": 2, "reviews.published": 2, "ratings": 1}
+    topics = {"products": 1, "reviews": 2, "reviews.published": 2, "ratings": 1, "offers": 1}
     strict_input, webhook = ("reviews", "reviews"), ("reviews", "/reviews")
+    keyed_requests, mirrored = ("orders", "/orders", "id"), ("orders", "orders", "price")
     ACCOUNTS, PRODUCTS = ("ann", "bob", "cy"), ("fern", "ivy", "moss", "oak")
     # These products get no later reviews, which would overwrite a stale row in the changelog.
     EARLY_REVIEWS = (("elm", 1), ("yew", 2), ("yew", 5))
@@ -267,6 +275,9 @@ class Shop(Service):
         self.review_hooks = self.hook("/reviews", "product")
         self.published = self.topic("reviews.published")
         self.events = self.topic("orders.events", self.decode_event)
+        self.offers = Rows("the offers of ann", "model", list)
+        if any(j.name == "listings" for j in self.deployed_jobs()):
+            self.keyed_hook("/offers/", self.offers, lambda: ["price"])
         self.has_auctions = any(j.name == "auctions" for j in self.deployed_jobs())
         if self.has_auctions:
             self.lots = self.table("auctions/lots", params="?limit=2&confirmed=0")
@@ -309,6 +320,15 @@ class Shop(Service):
         if self.has_auctions:
             self.bid(self.rng.choice(self.PRODUCTS), self.rng.choice(self.ACCOUNTS))
             self.join()
+        self.offer()
+
+    def offer(self):
+        """Moves offers between sellers, and withdraws them. One never belongs to ann."""
+        shared = ("ann", "ann", "bob", "ann", None, "bob", None)[self.round % 7]
+        foreign = ("bob", None)[self.round % 2]
+        for key, seller in (f"offer{self.round % 2}", shared), ("foreign", foreign):
+            self.offers.put(key, (self.round,) if seller == "ann" else None)
+            self.produce("offers", key, seller and {"seller": seller, "price": self.round})
 
     def derive(self):
         for (order, item), set_at in list(self.deadlines.items()):
@@ -414,6 +434,7 @@ class Grid(Service):
     topics |= {f"faults.{name}": 1 for name in FAULT_FORMATS}
     partitioner = staticmethod(formats.crc32)
     strict_input, webhook = ("usage", "readings"), ("usage", "/bills")
+    keyed_requests, mirrored = ("usage", "/bills", "meter"), ("fleet", "faults_by_site", "n")
     METERS = ("m1", "m4")  # one in each partition
     START_MS, ROUND_MS, WINDOW_MS = 1_700_000_040_000, 20_000, 60_000
     READING = [("meter", "string"), ("seq", "long"), ("wh", "long"), ("at", "long")]
@@ -540,6 +561,7 @@ class Depot(Service):
     ]
     topics = {"erp.suppliers": 1, "depot.outbound": 2, "depot.inbound": 1, "scans": 1}
     strict_input, webhook = ("stock", "erp.suppliers"), ("carriers", "/parcels")
+    keyed_requests, mirrored = ("carriers", "/parcels", "parcel"), ("stock", "items", "units")
     OUTBOX = "id text, aggregatetype text, aggregateid text, type text"
     INSERT = "insert into outbox (id, aggregatetype, aggregateid, type, payload) values "
     logs = {"relay": "depot.inbound depot.outbound dispatch_log", "scanners": "scans"}
@@ -593,13 +615,7 @@ class Depot(Service):
         self.derive()
         if self.round % 2:
             self.rename_supplier(self.rng.randint(1, 3))
-        self.labels.replace(
-            {
-                number: (item, self.suppliers[supplier])
-                for number, (item, supplier, _) in self.stock.items()
-                if supplier in self.suppliers
-            }
-        )
+        self.derive_labels()
         if self.scanners:
             gate, n = self.rng.choice(("east", "west")), self.round
             self.gates.add(gate, 1)
@@ -625,6 +641,26 @@ class Depot(Service):
         self.lost_rounds |= {v["n"] for v in lost}
         self.parcel_hooks.drop_missing(lambda _, v: v["n"] in self.lost_rounds)
         self.derive()
+
+    def derive_labels(self):
+        self.labels.replace(
+            {
+                number: (item, self.suppliers[supplier])
+                for number, (item, supplier, _) in self.stock.items()
+                if supplier in self.suppliers
+            }
+        )
+
+    def expect_snapshot(self, is_empty: bool):
+        """Follows DDL, whose changes of `bins` need not arrive in the order of the writes."""
+        for output in self.outputs:
+            if output.name in ("query stock/items", "mirror items"):
+                output.is_redefined = True
+        if is_empty:
+            self.stock.clear()
+            self.bins.replace({})
+            self.derive()
+            self.derive_labels()
 
     def change_bin(self) -> str:
         number = self.rng.randint(1, 8)

@@ -121,6 +121,7 @@ class Log:
         self.floor: dict[object, int] = {}
         self.is_changing = False
         self.repeats: dict[object, Counter] = defaultdict(Counter)  # that leat has announced
+        self.stalled: set = set()  # the keys for which the receiver fails
 
     def append(self, key, value):
         self.values[key].append(value)
@@ -169,7 +170,7 @@ class Log:
                         detail = f"{self.name}[{key}] repeats {value} at {i}"
                     is_gap = value in expected[i:] and i < self.floor.get(key, 0)
                     raise Violation("durable" if is_gap else owed or "correct", detail)
-            if len(got) < len(expected):
+            if len(got) < len(expected) and key not in self.stalled:
                 detail = f"{self.name}[{key}] has {len(got)} of {len(expected)} entries"
                 if len(got) < self.floor.get(key, 0):
                     raise Behind(f"{detail}, and had more before", "durable")

@@ -4,9 +4,13 @@
 import base64
 import hmac
 import ssl
+import subprocess
+from contextlib import contextmanager
+from pathlib import Path
 
 from tests.lifecycle.machines import SERVICES, Site
 from tests.lifecycle.oracle import Violation
+from tests.support.server import free_port
 from tests.support.webhook_receiver import Receiver, Request, Response, new_secret
 
 
@@ -18,6 +22,26 @@ class Partner(Receiver):
         self.secret = new_secret()
         # Each returns a response, or None to accept the request.
         self.failure = self.rejection = lambda request: None
+        self.site, self.public_port = site, self.port
+        self.lost: set[str] = set()  # the ids of requests whose rows it no longer has
+
+    def lose_rows(self, path: str):
+        self.lost |= {request.id for request in self.accepted(path)}
+
+    def move_to(self, port: int):
+        self.stop()
+        self.port = port
+        self.start()
+
+    @contextmanager
+    def behind_http2(self):
+        self.move_to(free_port())
+        script, pipe = Path(__file__).with_name("http2_proxy.js"), subprocess.PIPE
+        command = ["node", script, self.site.tls, SERVICES, str(self.public_port), str(self.port)]
+        with subprocess.Popen(command, stdin=pipe, stdout=pipe) as proxy:
+            assert proxy.stdout.readline(), "the HTTP/2 proxy does not start"
+            yield
+        self.move_to(self.public_port)
 
     def decide(self, request: Request) -> int | Response:
         key = base64.b64decode(self.secret.removeprefix("whsec_"))

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from itertools import count
 from pathlib import Path
 
-from tests.lifecycle import changes, events
+from tests.lifecycle import changes, events, sink_events
 from tests.lifecycle.damage import Damage, DamageWhileRunning
 from tests.lifecycle.expected_failures import EXPECTED
 from tests.lifecycle.hostings import CAPABILITIES, HOSTINGS, capabilities
@@ -36,6 +36,12 @@ EVENTS = [
     events.InvalidReview,
     events.FailingReceiver,
     events.RejectedDelivery,
+    sink_events.FailingKeys,
+    sink_events.ReceiverLosesRows,
+    sink_events.SilentConnections,
+    sink_events.SourceDdl,
+    sink_events.TargetDdl,
+    sink_events.ForeignWrite,
     events.RotateWebhookSecret,
     events.RotateToken,
     events.RevokeToken,
@@ -64,6 +70,9 @@ class Plan:
 
     def numbers(self) -> list[int]:
         return [number for episode in self.episodes for number in episode]
+
+    def contains(self, names: list[str]) -> bool:
+        return any(type(e).__name__ in names for ep in self.episodes for e in ep.values())
 
     def only(self, numbers) -> "Plan":
         kept = [{n: e for n, e in episode.items() if n in numbers} for episode in self.episodes]
