@@ -503,7 +503,9 @@ static const struct system_table tables[] = {
     {TABLE("_leat_deliveries", deliveries,
            "The queues of the job's sinks. A row is deleted after its sink has accepted it."),
      .indexes = "CREATE INDEX IF NOT EXISTS _leat_deliveries_parked ON _leat_deliveries"
-                " (parked_id, sink, parked) WHERE parked_id NOT NULL;",
+                " (parked_id, sink, parked) WHERE parked_id NOT NULL;"
+                "CREATE INDEX IF NOT EXISTS _leat_deliveries_letters ON _leat_deliveries"
+                " (sink, parked, key) WHERE parked_id NOT NULL;",
      .created = CREATED_IF_MISSING},
     {TABLE("_leat_sinks", sinks, "The depth and the state of each sink's queue."),
      .created = CREATED_IF_MISSING},

@@ -10,6 +10,7 @@
 #include "projections/sql/sql_types.h"
 #include "projections/tables/cell.h"
 #include "runtime/base/array.h"
+#include "runtime/base/number.h"
 #include "runtime/db/db_query.h"
 #include "runtime/record/json_put.h"
 
@@ -19,6 +20,7 @@ enum { CANCEL_CHECK_OPERATIONS = 10000 };
 struct delivery_to {
     feed_row_cb *each;
     void *arg;
+    bool retried; // as in feed_row
 };
 
 static struct job_feed *feed_of(struct sink_feed *f)
@@ -148,6 +150,7 @@ static int deliver_append(struct job_feed *f, struct db_stmt *s, struct delivery
     struct bytes table = db_column_text(s, 2), columns = db_column_text(s, 3);
     struct feed_row row = {.seq = db_column_int(s, 0),
                            .key = db_column_blob(s, 1),
+                           .retried = to.retried,
                            .target = find_append(f, table, columns)};
 
     arena_reset(&f->row);
@@ -170,18 +173,13 @@ static int reader_appends(struct sink_feed *base, struct feed_position after, fe
                           void *arg, struct err *e)
 {
     struct job_feed *f = feed_of(base);
-    struct feed_blockers blockers;
     struct db_stmt *s = NULL;
-    int rc = feed_blockers_load(&blockers, &f->reader, e);
+    int rc = feed_statement(&f->reader, FEED_SQL_APPENDS, &after.seq, 1, &s, e);
 
-    if (rc == 0)
-        rc = feed_statement(&f->reader, FEED_SQL_APPENDS, &after.seq, 1, &s, e);
     while (rc >= 0 && (rc = db_next(s, e)) == 1)
-        if (!feed_is_blocked(&blockers, db_column_blob(s, 1), db_column_int(s, 0)))
-            rc = deliver_append(f, s, (struct delivery_to){each, arg}, e);
+        rc = deliver_append(f, s, (struct delivery_to){each, arg, db_column_int(s, 6) != 0}, e);
     if (s != NULL)
         db_reset(s);
-    feed_blockers_deinit(&blockers);
     return rc;
 }
 
@@ -196,7 +194,8 @@ static int deliver_current(struct job_feed *f, const struct feed_source *source,
                            struct bytes key, struct delivery_to to, struct err *e)
 {
     struct feed_cell *cells = new_cells(f, source);
-    struct feed_row row = {.target = source->target.index, .key = key, .cells = cells};
+    struct feed_row row = {
+        .target = source->target.index, .key = key, .cells = cells, .retried = to.retried};
 
     for (int i = 0; i < source->target.n_columns; i++) {
         struct value v = cell_stored(s, source->results[i]);
@@ -270,8 +269,11 @@ static int read_one(struct job_feed *f, const struct feed_source *source, struct
         rc = deliver_current(f, source, source->one, key, to, e);
     } else if (rc >= 0) {
         struct feed_cell *cells = new_cells(f, source);
-        struct feed_row row = {
-            .target = source->target.index, .deleted = true, .key = key, .cells = cells};
+        struct feed_row row = {.target = source->target.index,
+                               .deleted = true,
+                               .key = key,
+                               .cells = cells,
+                               .retried = to.retried};
 
         for (int i = 0; i < source->n_key; i++)
             feed_cell_set(source, source->key[i], &parts[i], cells, &row, &f->row);
@@ -286,7 +288,7 @@ static int reader_rows(struct sink_feed *base, int target, const struct feed_pos
 {
     struct job_feed *f = feed_of(base);
     struct feed_source *source = source_at(f, target);
-    struct delivery_to to = {each, arg};
+    struct delivery_to to = {each, arg, false};
     struct db_stmt *keys = NULL;
 
     if (after == NULL)
@@ -298,8 +300,10 @@ static int reader_rows(struct sink_feed *base, int target, const struct feed_pos
                             (const int64_t[]){source->id, after->seq, after->changes}, 3, &keys, e);
     if (rc != 0)
         return rc;
-    while (rc >= 0 && (rc = db_next(keys, e)) == 1)
+    while (rc >= 0 && (rc = db_next(keys, e)) == 1) {
+        to.retried = db_column_int(keys, 1) != 0;
         rc = read_one(f, source, db_column_blob(keys, 0), to, e);
+    }
     db_reset(keys);
     return rc;
 }
@@ -316,6 +320,60 @@ static int reader_retried(struct sink_feed *base, int target, struct feed_positi
         return rc;
     rc = db_next(s, e);
     db_reset(s);
+    return rc;
+}
+
+// Turns a number into its text, or the text of a number into that number. Returns false for others.
+static bool retype(struct value *v, struct arena *a)
+{
+    struct value n = *v;
+    char *text = arena_alloc(a, NUMBER_TEXT_SIZE);
+
+    if (v->type == VALUE_TEXT && number_parse_int(v->s, &n.i) == 0)
+        n.type = VALUE_INT;
+    else if (v->type == VALUE_TEXT && number_parse_float(v->s, &n.f) == 0)
+        n.type = VALUE_FLOAT;
+    if (n.type != VALUE_INT && n.type != VALUE_FLOAT)
+        return false;
+    struct bytes s = bytes_of(text, n.type == VALUE_INT ? number_format_int(n.i, text)
+                                                        : number_format_float(n.f, text));
+    if (v->type == VALUE_TEXT && !bytes_eq(v->s, s))
+        return false;
+    *v = v->type == VALUE_TEXT ? n : (struct value){.type = VALUE_TEXT, .s = s};
+    return true;
+}
+
+static int reader_has_namesake(struct sink_feed *base, const struct feed_row *row,
+                               const bool *keeps_type, struct err *e)
+{
+    struct job_feed *f = feed_of(base);
+    struct feed_source *source = source_at(f, row->target);
+    struct value *parts = arena_alloc(&f->row, (size_t)source->n_key * sizeof *parts);
+    int rc = mirror_key_read(row->key, parts, source->n_key, &f->row, e);
+    uint64_t ambiguous = 0; // a bit for each part; an index in PostgreSQL has at most 32
+
+    for (int i = 0; i < source->n_key && rc == 0; i++) {
+        struct value v = parts[i];
+
+        if (source->target.columns[source->key[i]].type == LOGICAL_ANY &&
+            !keeps_type[source->key[i]] && retype(&v, &f->row))
+            ambiguous |= UINT64_C(1) << (unsigned)i;
+    }
+    if (rc == 0 && source->namesake == NULL)
+        rc = db_prepare(f->reader.db, source->select_one, &source->namesake, e);
+    for (uint64_t subset = ambiguous; subset != 0 && rc == 0; subset = (subset - 1) & ambiguous) {
+        for (int i = 0; i < source->n_key; i++) {
+            struct value v = parts[i];
+
+            if ((subset >> (unsigned)i & 1U) != 0)
+                (void)retype(&v, &f->row);
+            if ((v.type == VALUE_TEXT || v.type == VALUE_BYTES) && v.s.n == 0)
+                v.s = BYTES_LIT("");
+            cell_bind_stored(source->namesake, i + 1, &v);
+        }
+        rc = db_next(source->namesake, e);
+        db_reset(source->namesake);
+    }
     return rc;
 }
 
@@ -471,6 +529,7 @@ static void feed_close(struct sink_feed *base)
     for (int i = 0; i < base->n_targets; i++) {
         db_stmt_free(source_at(f, i)->all);
         db_stmt_free(source_at(f, i)->one);
+        db_stmt_free(source_at(f, i)->namesake);
     }
     feed_statements_free(&f->reader);
     feed_statements_free(&f->writer);
@@ -491,6 +550,7 @@ static const struct sink_feed_ops feed_ops = {.begin = reader_begin,
                                               .last_key = reader_last_key,
                                               .range = reader_range,
                                               .parked = reader_parked,
+                                              .has_namesake = reader_has_namesake,
                                               .start = feed_start,
                                               .apply = feed_apply,
                                               .status = feed_status,

@@ -6,7 +6,6 @@
 
 #include "projections/sinks/mirror_capture.h"
 #include "runtime/base/array.h"
-#include "runtime/base/random.h"
 #include "runtime/engine/sink.h"
 
 struct applying {
@@ -62,25 +61,21 @@ static int count_deleted_keys(struct applying *a, int64_t mirror, struct err *e)
 
 // --- rejected rows ---
 
-static struct bytes letter_name(struct bytes table, struct bytes key, struct arena *a)
-{
-    return bytes_str(arena_printf(a, "%.*s\n%.*s", BYTES_FMT(table), BYTES_FMT(key)));
-}
-
-// Maps the table and key of each dead letter of a mirror to its `seq`.
-static int load_letters(struct applying *a, struct hashmap *letters, struct err *e)
+// Gives the `seq` of the dead letter that a mirror's row already has, or 0.
+static int find_letter(struct applying *a, const struct feed_rejection *r, int64_t *seq,
+                       struct err *e)
 {
     struct db_stmt *s;
-    int rc = feed_statement(&a->feed->writer, FEED_SQL_LETTERS, NULL, 0, &s, e);
+    int rc = feed_statement(&a->feed->writer, FEED_SQL_LETTER, (const int64_t[]){id_of(r->target)},
+                            1, &s, e);
 
-    while (rc >= 0 && (rc = db_next(s, e)) == 1) {
-        int64_t *seq = arena_alloc(&a->arena, sizeof *seq);
-
-        *seq = db_column_int(s, 0);
-        (void)hashmap_put(letters,
-                          letter_name(db_column_text(s, 1), db_column_blob(s, 2), &a->arena), seq);
-    }
-    return rc;
+    if (rc != 0)
+        return rc;
+    db_bind_blob(s, 3, r->key);
+    rc = db_next(s, e);
+    *seq = rc == 1 ? db_column_int(s, 0) : 0;
+    db_reset(s);
+    return rc < 0 ? rc : 0;
 }
 
 // Removes the row's dead letter, unless the row is the same, as after a retry or a copy of a view.
@@ -103,12 +98,11 @@ static int renew_letter(struct applying *a, int64_t seq, const struct feed_rejec
     return rc < 0 ? rc : 1;
 }
 
-static int park_mirrored(struct applying *a, const struct feed_rejection *r,
-                         const struct hashmap *letters, struct err *e)
+static int park_mirrored(struct applying *a, const struct feed_rejection *r, struct err *e)
 {
     struct delivery d = {
         .key = r->key, .target = bytes_str(r->target->table), .body = r->row, .mirror = true};
-    const int64_t *old = hashmap_get(letters, letter_name(d.target, d.key, &a->arena));
+    int64_t old = 0;
     struct db_stmt *s;
     int rc = feed_statement(&a->feed->writer, FEED_SQL_REJECT_KEY,
                             (const int64_t[]){id_of(r->target), a->report->at.changes}, 2, &s, e);
@@ -119,8 +113,10 @@ static int park_mirrored(struct applying *a, const struct feed_rejection *r,
     rc = db_run(s, e);
     if (rc == 0)
         rc = count_deleted_keys(a, id_of(r->target), e);
-    if (rc == 0 && old != NULL)
-        rc = renew_letter(a, *old, r, e);
+    if (rc == 0)
+        rc = find_letter(a, r, &old, e);
+    if (rc == 0 && old != 0)
+        rc = renew_letter(a, old, r, e);
     if (rc != 0)
         return rc < 0 ? rc : 0;
     return a->results->park(a->results, &d, r->message, e);
@@ -128,19 +124,16 @@ static int park_mirrored(struct applying *a, const struct feed_rejection *r,
 
 static int park_rejected(struct applying *a, struct err *e)
 {
-    struct hashmap letters;
+    int rc = 0;
 
-    hashmap_init(&letters, random_entropy_u64());
-    int rc = load_letters(a, &letters, e);
     for (size_t i = 0; i < a->report->n_rejections && rc == 0; i++) {
         const struct feed_rejection *r = &a->report->rejections[i];
 
         if (r->seq != 0)
             rc = a->results->park(a->results, &(struct delivery){.seq = r->seq}, r->message, e);
         else
-            rc = park_mirrored(a, r, &letters, e);
+            rc = park_mirrored(a, r, e);
     }
-    hashmap_deinit(&letters);
     return rc;
 }
 
@@ -149,26 +142,23 @@ static int park_rejected(struct applying *a, struct err *e)
 // Deletes the appends that the sink has not skipped, and gives the `seq` of the last.
 static int delete_appends(struct applying *a, int64_t *last, struct err *e)
 {
-    struct feed_blockers blockers;
     struct seq_range *ranges = NULL;
     size_t n = 0, cap = 0;
     bool adjacent = false;
     struct db_stmt *s = NULL;
-    int rc = feed_blockers_load(&blockers, &a->feed->writer, e);
+    int rc = feed_statement(&a->feed->writer, FEED_SQL_WRITTEN_ROWS, &a->report->at.seq, 1, &s, e);
 
-    if (rc == 0)
-        rc = feed_statement(&a->feed->writer, FEED_SQL_WRITTEN_ROWS, &a->report->at.seq, 1, &s, e);
     while (rc >= 0 && (rc = db_next(s, e)) == 1) {
         int64_t seq = db_column_int(s, 0);
-        bool skipped = db_column_int(s, 2) || feed_is_blocked(&blockers, db_column_blob(s, 1), seq);
-        bool plain = !skipped && !db_column_int(s, 3);
+        bool skipped = db_column_int(s, 1);
+        bool plain = !skipped && !db_column_int(s, 2);
 
         if (plain && !adjacent)
             ARRAY_PUSH(ranges, n, cap, ((struct seq_range){.after = seq - 1}));
         if (plain) {
             ranges[n - 1].through = seq;
             a->results->removed++;
-            a->results->removed_bytes += db_column_int(s, 4);
+            a->results->removed_bytes += db_column_int(s, 3);
         } else if (!skipped) {
             ARRAY_PUSH(a->letters, a->n_letters, a->cap_letters, seq);
         }
@@ -180,7 +170,6 @@ static int delete_appends(struct applying *a, int64_t *last, struct err *e)
         rc = run(a, FEED_SQL_DELETE_ROWS, (const int64_t[]){ranges[i].after, ranges[i].through}, 2,
                  e);
     heap_free(ranges);
-    feed_blockers_deinit(&blockers);
     return rc;
 }
 

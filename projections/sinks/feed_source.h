@@ -20,7 +20,7 @@ struct feed_source {
     int64_t id;                          // the mirror's id in _leat_mirrors
     // A number that is added to the stored generation. Raising it resyncs the mirror once.
     uint64_t revision;
-    struct db_stmt *all, *one; // those statements, once they are prepared
+    struct db_stmt *all, *one, *namesake; // those statements, once they are prepared
 };
 
 // Describes a target. `db` must have the tables of `ddl`. All memory is in the arena.

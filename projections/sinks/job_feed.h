@@ -12,13 +12,13 @@
 enum feed_statement {
     FEED_SQL_HISTORY,
     FEED_SQL_GENERATION,
-    FEED_SQL_BLOCKERS,
     FEED_SQL_APPENDS,
     FEED_SQL_KEYS,
     FEED_SQL_RETRIED,
     FEED_SQL_PARKED,
     FEED_SQL_STATUS,
     FEED_SQL_LETTERS,
+    FEED_SQL_LETTER,
     FEED_SQL_REJECT_KEY,
     FEED_SQL_WRITTEN_ROWS,
     FEED_SQL_DELETE_ROWS,
@@ -60,19 +60,6 @@ int job_feed_open(struct delivery_store *s, const char *sink, struct sink_feed *
 int feed_statement(struct feed_connection *c, enum feed_statement which, const int64_t *args, int n,
                    struct db_stmt **out, struct err *e) LEAT_CHECKED;
 void feed_statements_free(struct feed_connection *c);
-
-// The keys of the parked appends, each with the `seq` of its first parked row.
-struct feed_blockers {
-    struct hashmap keys;
-    struct arena arena;
-};
-
-// Loads the keys. feed_blockers_deinit must follow, also after an error.
-int feed_blockers_load(struct feed_blockers *b, struct feed_connection *c,
-                       struct err *e) LEAT_CHECKED;
-// Tests whether an append waits for an earlier one of its key.
-bool feed_is_blocked(const struct feed_blockers *b, struct bytes key, int64_t seq);
-void feed_blockers_deinit(struct feed_blockers *b);
 
 // --- feed_reports.c: the functions of sink_feed_ops for the job's thread ---
 

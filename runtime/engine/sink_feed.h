@@ -86,6 +86,7 @@ struct feed_row {
     const struct feed_cell *cells;
     const char *invalid; // why the row cannot be written, or NULL
     bool invalid_key;    // whether a cell of the key is invalid
+    bool retried;        // whether the row is read because its dead letter was retried
 };
 
 // Receives a row, which is valid during the call. An error ends the read.
@@ -124,6 +125,10 @@ struct sink_feed_ops {
     // Reads the keys of a mirror's dead letters after delivery `after`, as deleted rows.
     int (*parked)(struct sink_feed *f, int target, int64_t after, feed_row_cb *each, void *arg,
                   struct err *e);
+    // Returns 1 if the mirrored table has a key that differs from the row's only as 1 does from
+    // "1", in columns without `keeps_type`. For the callback of `rows`.
+    int (*has_namesake)(struct sink_feed *f, const struct feed_row *row, const bool *keeps_type,
+                        struct err *e);
 
     // --- for the job's thread ---
     // Begins to capture the changes of the mirrors. Inside a step, before the first `begin`.

@@ -2,12 +2,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures the PostgreSQL sink beside bare libpq, in alternating runs on one server with fsync.
 
-    tests/bench/postgres_sink.py [--pairs N] [--scale F] [--program BENCH_POSTGRES_WRITES]
+    tests/bench/postgres_sink.py [--pairs N] [--scale F] [--failing] [--program PATH]
 
 leat reads a backlog, commits it to the job database in steps of the given size, and writes it. A
 transaction of leat covers all the steps that were committed while the previous one ran. libpq only
 writes, with one transaction for each step. Every key is new, so no change is merged with another.
 leat's time runs from the start of its process until PostgreSQL has the last row.
+
+With --failing, a constraint rejects every second key. The rate of the other rows is compared with
+the rate without that constraint, and so is the rate of small transactions afterwards.
 """
 import argparse
 import os
@@ -17,11 +20,12 @@ import sys
 import time
 from pathlib import Path
 
-from servers import ROOT, Leat, backlog, build_programs, cpu_seconds, program
+from servers import LEAT, ROOT, Leat, backlog, build_programs, cpu_seconds, program
 from table import Table
 
 sys.path.insert(0, ROOT)
 
+from tests.support.postgres_sink_fixture import SinkServer
 from tests.support.postgres_test_server import Postgres
 
 CUSTOMERS = 1000
@@ -87,21 +91,61 @@ class Bench:
         self.note = f"{cpu * 1e6 / count:.1f} us of CPU a row, {transactions} transactions"
         return count / seconds
 
+    def rates(self, how: str, count: int, failing: bool) -> tuple[float, float]:
+        """Returns the good rows of a backlog a second, and then single rows a second."""
+        def send(ids: range) -> None:
+            server.send("orders", *(record(i).encode() for i in ids))
+
+        def arrival(i: int) -> float:
+            deadline = time.monotonic() + 300
+            while not self.db.sql(f"select from orders where id = {i}"):
+                assert time.monotonic() < deadline, "the rows do not arrive"
+                time.sleep(0.002)
+            return time.monotonic()
+
+        self.reset("keyed")
+        if failing:
+            self.db.sql("alter table orders add check (id % 2 = 1)")
+        job = MIRROR if how == "mirror" else APPEND.replace(":postgres", ':by "id" :postgres')
+        head = f'job "j" {{ errors = {{ limit = {count} }} }}\n'
+        with SinkServer(self.db.url, head + job) as server:
+            start = time.monotonic()
+            for i in range(0, count, 1000):
+                send(range(i, i + 1000))
+            backlog_end = end = arrival(count - 1)
+            for i in range(count + 1, count + 400, 2):
+                send(range(i, i + 1))
+                end = arrival(i)
+        return count / (2 if failing else 1) / (backlog_end - start), 200 / (end - backlog_end)
+
+    def failing_keys(self, count: int, pairs: int) -> None:
+        for how in "mirror", "append":
+            runs = [(self.rates(how, count, True), self.rates(how, count, False))
+                    for _ in range(pairs)]
+            for i, when in enumerate(("while half of the keys fail", "single rows afterwards")):
+                self.table.row(f"{how}, {when}", "rows/s", [r[0][i] for r in runs],
+                               [r[1][i] for r in runs], gate=1 / 3)
+
 
 def main() -> int:
     p = argparse.ArgumentParser(description="the PostgreSQL sink beside bare libpq")
     p.add_argument("--pairs", type=int, default=3)
     p.add_argument("--scale", type=float, default=1, help="a factor for the numbers of rows")
     p.add_argument("--program", help="bench_postgres_writes; without it, the release build's")
+    p.add_argument("--failing", action="store_true", help="with half of the keys rejected")
     args = p.parse_args()
     if args.program is None:
         build_programs()
     directory = os.path.join(ROOT, "build/bench-postgres-sink")
     shutil.rmtree(directory, ignore_errors=True)
-    table = Table(directory, "beside bare libpq, on loopback")
+    other = "the undisturbed sink" if args.failing else "bare libpq"
+    table = Table(directory, f"beside {other}, on loopback")
     with Postgres(fsync="on", wal_level="replica", shared_buffers="256MB") as pg:
         bench = Bench(table, pg, args.program or program("postgres_writes"))
-        for name, how, rows, each, gate in CASES:
+        if args.failing:
+            os.environ["LEAT"] = LEAT
+            bench.failing_keys(max(1, int(100 * args.scale)) * 1000, args.pairs)
+        for name, how, rows, each, gate in [] if args.failing else CASES:
             count = max(1, int(rows * args.scale) // each) * each
             ours, bare = zip(*((bench.leat(how, count, each), bench.bare(how, count, each))
                                for _ in range(args.pairs)), strict=True)

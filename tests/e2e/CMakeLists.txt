@@ -10,7 +10,7 @@ endforeach()
 # Scripts that measure memory, or are too slow under the sanitizers.
 foreach(name state_migration dead_letter_scenario docs_command example_readmes secured_commands
              view_operations keyed_outputs live_views postgres_memory pending_handover
-             finish_restore keyed_output_formats live_tables)
+             finish_restore keyed_output_formats live_tables postgres_tables)
     set(options_${name} TIER optimised release)
 endforeach()
 set(options_docs TIER optimised ENV ${on_release} LEAT_BUILD=${CMAKE_SOURCE_DIR}/build/release)
@@ -44,6 +44,8 @@ leat_outside_test(e2e_keyed_outputs@long jobs/keyed_outputs.py Memory ENV LEAT_L
 leat_outside_test(e2e_pending_handover@long jobs/pending_handover.py Memory ENV LEAT_LONG=1
                   TIER faults)
 leat_outside_test(e2e_backfill@long sinks/backfill.py Appends ENV LEAT_LONG=1 TIER faults)
+leat_outside_test(e2e_postgres_tables@long sinks/postgres_tables.py FailingKeys ENV LEAT_LONG=1
+                  TIER faults)
 leat_outside_test(e2e_paging@long api/paging.py Orders ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_tls@long security/tls.py -k HalfOpen ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_dead_letter_scenario@long jobs/dead_letter_scenario.py ENV LEAT_BAD=12
@@ -59,5 +61,6 @@ leat_outside_test(e2e_time_travel_model@soak jobs/time_travel_model.py --seed {s
 leat_outside_tests(e2e jobs/decimal_differential.py jobs/decode_ahead_thread.py
                    jobs/sql_differential.py VARIANT soak WITH ENV LEAT_SEED={seed} TIER soak)
 leat_outside_tests(e2e connect/cdc.py connect/cdc_options.py connect/postgres_troubleshooting.py
-                   sinks/postgres_ownership.py VARIANT newest_postgres WITH TIER platforms
+                   sinks/postgres_ownership.py sinks/postgres_tables.py
+                   VARIANT newest_postgres WITH TIER platforms
                    LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-newest-postgres)

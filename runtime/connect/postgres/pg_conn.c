@@ -38,6 +38,7 @@ struct pg_connection {
     int stop_fd;
     int money_scale;
     char sqlstate[SQLSTATE_SIZE]; // the code of the last error that the server sent
+    char routine[32];             // the function that raised it
     int queued;                   // the statements in the open pipeline
     size_t unsent;                // the bytes of parameters since the output was last drained
     char *received;               // the last replication message
@@ -97,7 +98,9 @@ static int result_error(struct pg_connection *l, const PGresult *r, struct err *
     const char *text = l->PQresultErrorField(r, PG_DIAG_MESSAGE_PRIMARY);
     const char *severity = l->PQresultErrorField(r, PG_DIAG_SEVERITY_NONLOCALIZED);
     const char *state = l->PQresultErrorField(r, PG_DIAG_SQLSTATE);
+    const char *routine = l->PQresultErrorField(r, PG_DIAG_SOURCE_FUNCTION);
 
+    snprintf(l->routine, sizeof l->routine, "%s", routine != NULL ? routine : "");
     snprintf(l->sqlstate, sizeof l->sqlstate, "%s", state != NULL ? state : "");
     if (text == NULL || severity == NULL)
         return lost(l, e);
@@ -331,6 +334,11 @@ const char *pg_conn_sqlstate(const struct pg_connection *l)
     return l->sqlstate;
 }
 
+const char *pg_conn_error_routine(const struct pg_connection *l)
+{
+    return l->routine;
+}
+
 // --- queries ---
 
 static int next_result(struct pg_connection *l, PGresult **out, struct err *e)
@@ -470,22 +478,35 @@ int pg_conn_queue(struct pg_connection *l, const char *statement, const char *co
     return l->unsent < UNSENT_BYTES_MAX ? 0 : drain(l, e);
 }
 
+int pg_conn_end_segment(struct pg_connection *l, struct err *e)
+{
+    int queued = l->queued;
+
+    l->queued = 0;
+    return l->PQpipelineSync(l->conn) ? queued : lost(l, e);
+}
+
+int pg_conn_await_segment(struct pg_connection *l, int statements, int *succeeded, struct err *e)
+{
+    int outcome = 0, rc = 0;
+
+    *succeeded = 0;
+    for (int i = 0; i <= statements && rc == 0; i++) { // the last result is that of the sync
+        rc = read_results(l, &outcome, e);
+        *succeeded += i < statements && outcome == 0;
+    }
+    return rc != 0 ? rc : outcome;
+}
+
 int pg_conn_sync(struct pg_connection *l, int *succeeded, struct err *e)
 {
-    int outcome = 0, rc = 0, queued = l->queued;
+    int rc = l->queued > 0 ? pg_conn_end_segment(l, e) : 0;
 
-    *succeeded = l->queued = 0;
-    if (queued == 0)
-        return 0;
-    if (!l->PQpipelineSync(l->conn))
-        return lost(l, e);
-    for (int i = 0; i <= queued && rc == 0; i++) { // the last result is that of the sync
-        rc = read_results(l, &outcome, e);
-        *succeeded += i < queued && outcome == 0;
-    }
-    if (rc == 0 && !l->PQexitPipelineMode(l->conn))
-        rc = lost(l, e);
-    return rc != 0 ? rc : outcome;
+    *succeeded = 0;
+    if (rc <= 0)
+        return rc;
+    rc = pg_conn_await_segment(l, rc, succeeded, e);
+    return (rc == 0 || rc == LEAT_ESQL) && !l->PQexitPipelineMode(l->conn) ? lost(l, e) : rc;
 }
 
 int pg_conn_copy_begin(struct pg_connection *l, const char *sql, struct err *e)

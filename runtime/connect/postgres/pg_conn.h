@@ -41,6 +41,8 @@ int pg_conn_version(const struct pg_connection *l);
 int pg_conn_money_scale(const struct pg_connection *l);
 // Returns the SQLSTATE that came with the last LEAT_ESQL, such as "23505".
 const char *pg_conn_sqlstate(const struct pg_connection *l);
+// Returns the server's C function that raised that error, which tells causes of one SQLSTATE apart.
+const char *pg_conn_error_routine(const struct pg_connection *l);
 
 // Runs statements and streams their rows to `row`, so a result may be larger than memory.
 int pg_conn_rows(struct pg_connection *l, const char *sql, pg_row_cb *row, void *arg,
@@ -58,6 +60,12 @@ int pg_conn_queue(struct pg_connection *l, const char *statement, const char *co
 int pg_conn_queue_sql(struct pg_connection *l, const char *sql, struct err *e) LEAT_CHECKED;
 // Waits for the pipeline, if there is one, and counts the statements before the first that failed.
 int pg_conn_sync(struct pg_connection *l, int *succeeded, struct err *e) LEAT_CHECKED;
+// Ends a segment of the pipeline, after which the server continues even if a statement has failed.
+// Returns its number of statements. Each segment must be awaited, in order, before the pg_conn_sync
+// of at least one further statement.
+int pg_conn_end_segment(struct pg_connection *l, struct err *e) LEAT_CHECKED;
+int pg_conn_await_segment(struct pg_connection *l, int statements, int *succeeded,
+                          struct err *e) LEAT_CHECKED;
 
 // Run COPY FROM STDIN. An error in the data is returned at the end.
 int pg_conn_copy_begin(struct pg_connection *l, const char *sql, struct err *e) LEAT_CHECKED;

@@ -229,8 +229,6 @@ static int read_batch(struct pg_sink *s, struct err *e)
     if (rc != 1)
         return rc;
     rc = await_gate(s, e);
-    if (rc == 0)
-        rc = sink_session_add_tables(&s->session, e);
     return rc == 0 ? 1 : rc;
 }
 

@@ -19,6 +19,8 @@ void row_batch_init(struct row_batch *b, const struct sink_feed *feed, const cha
 void row_batch_deinit(struct row_batch *b)
 {
     row_spool_free(b->spool);
+    arena_deinit(&b->cells);
+    heap_free(b->blame.streaks);
     heap_free(b->parts);
     heap_free(b->versions);
     heap_free(b->next_copy_at);
@@ -31,25 +33,58 @@ static struct batch_part *part_of(struct row_batch *b, int target)
     return &b->parts[target];
 }
 
+static int convert_cells(struct row_batch *b, const struct target_table *t, struct feed_row *row,
+                         struct err *e)
+{
+    size_t size = (size_t)t->target->n_columns * sizeof *row->cells;
+
+    arena_reset(&b->cells);
+    struct feed_cell *cells = memcpy(arena_alloc(&b->cells, size), row->cells, size);
+    row->cells = cells;
+    for (int i = 0; i < t->target->n_columns; i++) {
+        const struct feed_column *c = &t->target->columns[i];
+
+        if (bytes_is_null(cells[i].text) || (t->types[i].lossy == NULL && !t->types[i].is_array) ||
+            (row->invalid != NULL && !c->key))
+            continue;
+        int rc = cell_conversion_apply(&t->types[i], c, &cells[i], b->session->conn, &b->cells, e);
+        if (rc == LEAT_ETYPE) {
+            row->invalid = arena_printf(&b->cells, "column %s: %s", c->name, e->text);
+            row->invalid_key = row->invalid_key || c->key;
+        } else if (rc != 0) {
+            return rc;
+        }
+    }
+    return 0;
+}
+
 int row_batch_fit(struct row_batch *b, struct feed_row *row, struct err *e)
 {
-    const char *misspelling =
-        row->seq == 0 ? target_table_misspelling(&b->session->tables[row->target], row) : NULL;
+    const struct target_table *t = &b->session->tables[row->target];
+    const char *misspelling = row->seq == 0 ? target_table_misspelling(t, row) : NULL;
 
-    (void)e;
     if (misspelling != NULL) {
         row->invalid = misspelling;
         row->invalid_key = true;
+        return 0;
     }
-    return 0;
+    int rc = t->has_untyped_key ? b->feed->ops->has_namesake(b->feed, row, t->is_json, e) : 0;
+    if (rc < 0)
+        return rc;
+    if (rc == 1)
+        row->invalid = "the job has this key both as a number and as a string, which would share a "
+                       "row: convert the key to one type in the job, or make its column jsonb";
+    return t->converts ? convert_cells(b, t, row, e) : 0;
 }
 
 static int add_row(void *arg, const struct feed_row *given, struct err *e)
 {
     struct row_batch *b = arg;
     struct feed_row fitted = *given, *row = &fitted;
-    int rc = row->invalid_key ? 0 : row_batch_fit(b, row, e);
 
+    if (row->target >= b->session->n_tables) // the next session opens the table
+        return 0;
+    int rc = row->invalid_key ? 0 : row_batch_fit(b, row, e);
     if (rc != 0)
         return rc;
     struct batch_part *part = part_of(b, row->target);
@@ -86,6 +121,7 @@ static int read_snapshot(struct row_batch *b, struct sink_feed *feed, const stru
 {
     bool copies = false;
 
+    b->feed = feed;
     b->session = s;
     for (int i = 0; i < feed->n_mirrors; i++) {
         int rc = needs_copy(b, feed, s, i, now, e);
@@ -101,6 +137,8 @@ static int read_snapshot(struct row_batch *b, struct sink_feed *feed, const stru
     b->appends_begin = row_spool_end(b->spool);
     struct feed_position after = {.seq = max_i64(s->at.seq, s->scanned_seq)};
     int rc = feed->ops->appends(feed, after, add_row, b, e);
+    if (rc >= 0 && feed->n_targets > s->n_tables)
+        return err_set(e, LEAT_EAGAIN, "the queue has rows for a further table");
     return rc < 0 ? rc : copies || b->rows > 0;
 }
 

@@ -5,6 +5,7 @@
 #ifndef LEAT_CONNECT_POSTGRES_SINK_ROW_BATCH_H
 #define LEAT_CONNECT_POSTGRES_SINK_ROW_BATCH_H
 
+#include "runtime/connect/postgres/sink/error_blame.h"
 #include "runtime/connect/postgres/sink/row_spool.h"
 #include "runtime/connect/postgres/sink/sink_machine.h"
 #include "runtime/connect/postgres/sink/sink_session.h"
@@ -18,7 +19,9 @@ struct batch_part {
 
 struct row_batch {
     struct row_spool *spool;
-    const struct sink_session *session; // that of the last read
+    struct sink_feed *feed;             // that of the last read
+    const struct sink_session *session; // likewise
+    struct arena cells;                 // the converted cells of one row
     struct feed_position at;
     struct batch_part *parts; // by target
     size_t n_parts, cap_parts;
@@ -33,12 +36,14 @@ struct row_batch {
     bool hurries;
     int64_t quiet_at;
     bool repairs; // the next commit is a repair (referential_actions.h)
+    struct blame_history blame;
 };
 
 void row_batch_init(struct row_batch *b, const struct sink_feed *feed, const char *directory);
 void row_batch_deinit(struct row_batch *b);
 // Spools the next transaction's rows. Returns 1, or 0 if there is nothing to write. LEAT_EAGAIN:
-// an operator has run `leat outbox accept`, which takes effect with a new claim.
+// an operator has run `leat outbox accept`, or the feed has gained a target. Both take effect with
+// a new claim.
 int row_batch_read(struct row_batch *b, struct sink_feed *feed, struct sink_session *s, int64_t now,
                    struct err *e) LEAT_CHECKED;
 // Converts a row with a valid key as it would be written, or marks it as invalid. Call it in the

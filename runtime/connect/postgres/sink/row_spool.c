@@ -20,7 +20,8 @@ struct row_header {
     int64_t size; // the bytes of the whole row
     int64_t seq;
     int32_t target;
-    uint16_t deleted, invalid_key;
+    uint16_t deleted;
+    uint8_t invalid_key, retried;
 };
 
 struct field {
@@ -112,6 +113,7 @@ int row_spool_add(struct row_spool *s, const struct feed_row *row, struct err *e
     struct row_header h = {.seq = row->seq,
                            .target = row->target,
                            .deleted = row->deleted,
+                           .retried = row->retried,
                            .invalid_key = row->invalid_key};
     size_t at = s->newest.n;
 
@@ -178,6 +180,7 @@ int row_spool_read(struct row_spool *s, int64_t *offset, struct feed_row *out, s
     *offset += h.size;
     *out = (struct feed_row){.target = h.target,
                              .deleted = h.deleted != 0,
+                             .retried = h.retried != 0,
                              .invalid_key = h.invalid_key != 0,
                              .seq = h.seq,
                              .cells = s->cells};

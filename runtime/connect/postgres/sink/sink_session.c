@@ -25,8 +25,9 @@
 
 // A commit must be durable before the job forgets its rows, and it waits for the synchronous
 // standbys if the server is set up so. A writer that hangs in a transaction must lose its lock.
+// Defaults and triggers see the time zone that they see for other clients.
 static const char session_settings[] =
-    "reset synchronous_commit; set idle_in_transaction_session_timeout = '30s';"
+    "reset timezone; reset synchronous_commit; set idle_in_transaction_session_timeout = '30s';"
     "select set_config('synchronous_commit', 'on', false)"
     " where current_setting('synchronous_commit') = 'off'";
 
@@ -230,6 +231,8 @@ static int open_tables(struct sink_session *s, struct err *e)
             rc = source_overlap_check(s, t, e);
         if (rc == 0 && t->refusal == NULL)
             rc = target_table_migrate(t, s->conn, &s->arena, e);
+        if (rc == 0 && t->warning != NULL)
+            sink_session_warn(s, t->warning);
     }
     return rc;
 }
@@ -250,16 +253,6 @@ static int commit_and_prepare(struct sink_session *s, struct err *e)
             s->check_tables = arena_printf(&s->arena, "%s; %s", s->check_tables, t->sql.altered);
     }
     return rc;
-}
-
-int sink_session_add_tables(struct sink_session *s, struct err *e)
-{
-    if (s->n_tables == s->feed->n_targets)
-        return 0;
-    int rc = pg_conn_run(s->conn, begin_schema_change, e);
-    if (rc == 0)
-        rc = open_tables(s, e);
-    return rc == 0 ? commit_and_prepare(s, e) : rc;
 }
 
 uint64_t sink_session_version(const struct sink_session *s, int mirror)

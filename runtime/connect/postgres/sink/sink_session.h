@@ -49,8 +49,6 @@ int sink_session_open(struct sink_session *s, const struct sink_session_options 
                       const struct sink_feed *feed, const struct feed_history *h,
                       struct err *e) LEAT_CHECKED;
 void sink_session_close(struct sink_session *s);
-// Opens the targets that the feed has gained.
-int sink_session_add_tables(struct sink_session *s, struct err *e) LEAT_CHECKED;
 // Returns the version that a whole copy of the mirror has if it is made from the open snapshot.
 uint64_t sink_session_version(const struct sink_session *s, int mirror);
 

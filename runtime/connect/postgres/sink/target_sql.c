@@ -4,6 +4,9 @@
 // PostgreSQL parses each value as the type of its column.
 #include "runtime/connect/postgres/sink/target_table.h"
 
+// Encloses the message of a failed check within the text of PostgreSQL's error.
+#define CHECK_MESSAGE_MARK "<leat>"
+
 bool target_table_has_key(const struct target_table *t)
 {
     for (int i = 0; i < t->target->n_columns; i++)
@@ -69,36 +72,159 @@ static const char *parameters(const struct target_table *t, bool only_key, struc
     return arena_move_str(a, &list);
 }
 
-// Returns an INSERT of `rows`, which for a mirror updates the row with the same key. With
-// `if_different` an equal row is left alone. Rows are compared as text, since json has no equality.
-static const char *insert(const struct target_table *t, const char *rows, bool if_different,
-                          struct arena *a)
+// Selects the parameters with their columns' names and base types. A cast could cut a value, and
+// would need a privilege on the type's schema.
+static const char *parameter_row(const struct target_table *t, struct arena *a)
 {
     struct buf sql = BUF_EMPTY;
-    int n = 0;
 
-    buf_printf(&sql, "insert into %s as t (%s) overriding system value %s", t->name,
-               target_table_columns(t, false, "", a), rows);
-    if (target_table_has_key(t))
-        buf_printf(&sql, " on conflict (%s) do%s", target_table_columns(t, true, "", a),
-                   t->target->kind == FEED_APPEND ? " nothing" : "");
-    if (t->target->kind == FEED_APPEND)
-        return arena_move_str(a, &sql);
     for (int i = 0; i < t->target->n_columns; i++) {
         const char *name = pg_conn_identifier(a, t->target->columns[i].name);
 
-        if (!t->target->columns[i].key)
-            buf_printf(&sql, "%s %s = excluded.%s", n++ > 0 ? "," : " update set", name, name);
+        buf_printf(&sql, "%s coalesce($%d, (null::%s).%s) as %s", i > 0 ? "," : "select", i + 1,
+                   t->full_name, name, name);
     }
-    if (n == 0)
-        buf_append_str(&sql, " nothing");
-    else if (if_different)
-        buf_printf(&sql, " where row(%s)::text <> row(%s)::text",
-                   target_table_columns(t, false, "t.", a),
-                   target_table_columns(t, false, "excluded.", a));
-    // The join reads the statement's snapshot, which has the rows as they were.
-    return guarded(arena_move_str(a, &sql), t->guards.on_update,
-                   arena_printf(a, " join %s t on %s", t->name, same_key(t, a)), a);
+    return arena_move_str(a, &sql);
+}
+
+// Tests whether the stored row `t` has the values of `s`. They are compared as text, since json has
+// no equality. A trigger may fill a column for which an appended record has no value.
+static const char *same_values(const struct target_table *t, struct arena *a)
+{
+    struct buf meant = BUF_EMPTY;
+
+    for (int i = 0; i < t->target->n_columns; i++) {
+        const char *name = pg_conn_identifier(a, t->target->columns[i].name);
+        const struct column_type *type = &t->types[i];
+        const char *padding = ""; // as from 1.5 to 1.50
+
+        if (type->modifier >= 0 && !type->is_range)
+            padding = arena_printf(a, "::%s%s", type->scalar_shown, type->is_array ? "[]" : "");
+        buf_append_str(&meant, i > 0 ? ", " : "");
+        if (t->target->kind == FEED_APPEND)
+            buf_printf(&meant, "coalesce(s.%s%s, t.%s)", name, padding, name);
+        else
+            buf_printf(&meant, "s.%s%s", name, padding);
+    }
+    return arena_printf(a, "row(%s)::text = row(%s)::text", target_table_columns(t, false, "t.", a),
+                        arena_move_str(a, &meant));
+}
+
+// Lists assignments from the row `from` to the columns outside the key.
+static const char *assignments(const struct target_table *t, const char *from, struct arena *a)
+{
+    struct buf list = BUF_EMPTY;
+
+    for (int i = 0; i < t->target->n_columns && t->target->kind != FEED_APPEND; i++) {
+        const char *name = pg_conn_identifier(a, t->target->columns[i].name);
+
+        if (!t->target->columns[i].key)
+            buf_printf(&list, "%s%s = %s.%s", list.n > 0 ? ", " : "", name, from, name);
+    }
+    return arena_move_str(a, &list);
+}
+
+static const char *plain_insert(const struct target_table *t, const char *rows, struct arena *a)
+{
+    return arena_printf(a, "insert into %s as t (%s) overriding system value %s", t->name,
+                        target_table_columns(t, false, "", a), rows);
+}
+
+// Joins the statement's snapshot, which has the rows as they were.
+static const char *join_old_rows(const struct target_table *t, struct arena *a)
+{
+    return arena_printf(a, " join %s t on %s", t->name, same_key(t, a));
+}
+
+// Avoids ON CONFLICT, which evaluates defaults and insert triggers also for a row that it updates.
+// The counts order the steps: the updates, which may free unique values, the inserts, the guards.
+static const char *update_then_insert(const struct target_table *t, const char *rows,
+                                      bool if_different, struct arena *a)
+{
+    const char *set = assignments(t, "s", a);
+    const char *missing =
+        arena_printf(a, "select * from leat_given s where not exists (select from %s t where %s)",
+                     t->name, same_key(t, a));
+
+    if (*set == 0)
+        return arena_printf(a, "with leat_given as (%s) %s", rows, plain_insert(t, missing, a));
+    const char *steps =
+        arena_printf(a,
+                     "with leat_given as not materialized (%s), leat_written as (update %s t set "
+                     "%s from leat_given s where %s and not %s returning %s)",
+                     rows, t->name, set, same_key(t, a), if_different ? same_values(t, a) : "false",
+                     *t->guards.on_update != 0 ? "t.*" : "1");
+    const char *add = arena_printf(a, "%s and (select count(*) from leat_written) >= 0",
+                                   plain_insert(t, missing, a));
+    if (*t->guards.on_update == 0)
+        return arena_printf(a, "%s %s", steps, add);
+    return arena_printf(a,
+                        "%s, leat_added as (%s returning 1) select 1%s from leat_written s%s where "
+                        "(select count(*) from leat_added) >= 0",
+                        steps, add, t->guards.on_update, join_old_rows(t, a));
+}
+
+// Returns an INSERT of `rows`, or with NULL of the parameters, which for a mirror updates the row
+// with the same key. With `if_different` an equal row is left alone.
+static const char *insert(const struct target_table *t, const char *rows, bool if_different,
+                          struct arena *a)
+{
+    if (t->behavior.updates_first && t->target->kind != FEED_APPEND)
+        return update_then_insert(t, rows != NULL ? rows : parameter_row(t, a), if_different, a);
+    const char *set = assignments(t, "excluded", a);
+    const char *sql = plain_insert(
+        t, rows != NULL ? rows : arena_printf(a, "values (%s)", parameters(t, false, a)), a);
+    if (target_table_has_key(t))
+        sql = arena_printf(a, "%s on conflict (%s) do %s%s", sql,
+                           target_table_columns(t, true, "", a),
+                           *set != 0 ? "update set " : "nothing", set);
+    if (*set != 0 && if_different)
+        sql = arena_printf(a, "%s where row(%s)::text <> row(%s)::text", sql,
+                           target_table_columns(t, false, "t.", a),
+                           target_table_columns(t, false, "excluded.", a));
+    return guarded(sql, t->guards.on_update, join_old_rows(t, a), a);
+}
+
+// Returns a query that fails if `from` has a row. SQL has no RAISE, and a function would need
+// further privileges, so it asks for a setting whose name is the message.
+static const char *fail_if_any(const struct target_table *t, bool deletes, const char *from,
+                               struct arena *a)
+{
+    const char *message = arena_printf(
+        a,
+        CHECK_MESSAGE_MARK
+        "a trigger has %s; change or drop it (the table has: %s)" CHECK_MESSAGE_MARK,
+        deletes ? "kept a deleted row" : "skipped the row, or changed a column that the job writes",
+        t->behavior.triggers);
+
+    return arena_printf(a, "select current_setting(%s) from %s", pg_conn_literal(a, message), from);
+}
+
+bool target_table_explain_check(struct err *e)
+{
+    char *begin = strstr(e->text, CHECK_MESSAGE_MARK);
+    char *end = begin != NULL ? strstr(begin + 1, CHECK_MESSAGE_MARK) : NULL;
+
+    if (end == NULL)
+        return false;
+    *end = 0;
+    begin += strlen(CHECK_MESSAGE_MARK);
+    memmove(e->text, begin, strlen(begin) + 1);
+    return true;
+}
+
+static const char *checked_append(const struct target_table *t, struct arena *a)
+{
+    const char *lost =
+        arena_printf(a, "leat_given s where not exists (select from leat_written t where %s)",
+                     same_values(t, a));
+
+    if (target_table_has_key(t))
+        lost = arena_printf(a, "%s and not exists (select from %s t where %s)", lost, t->name,
+                            same_key(t, a));
+    return arena_printf(a, "with leat_given as (%s), leat_written as (%s returning %s) %s",
+                        parameter_row(t, a), insert(t, "select * from leat_given", false, a),
+                        target_table_columns(t, false, "", a), fail_if_any(t, false, lost, a));
 }
 
 static const char *is_in(const struct target_table *t, const char *from, struct arena *a)
@@ -134,8 +260,55 @@ static const char *repeated_key(const struct target_table *t, const char *from, 
                         from, key);
 }
 
-static int prepare_mirror(struct target_table *t, const char *values, struct pg_connection *conn,
-                          struct arena *a, struct err *e)
+static const char *check_removed(const struct target_table *t, const char *condition,
+                                 struct arena *a)
+{
+    return fail_if_any(t, true, arena_printf(a, "%s t where %s", t->name, condition), a);
+}
+
+// Sets a mirror's checks, and returns the SQL that prepares them. They are statements of their own,
+// so they also see what AFTER triggers have done.
+static const char *define_checks(struct target_table *t, const char *rows, const char *keys,
+                                 struct arena *a)
+{
+    struct target_sql *s = &t->sql;
+
+    if (t->behavior.triggers == NULL)
+        return "";
+    s->check_put = arena_printf(a, "leat_check_put_%d", t->target->index);
+    s->check_remove = arena_printf(a, "leat_check_remove_%d", t->target->index);
+    s->check_merge =
+        fail_if_any(t, false, arena_printf(a, "(%s) x", differing_rows(t, rows, a)), a);
+    s->check_unstaged = check_removed(t, arena_printf(a, "not %s", is_in(t, rows, a)), a);
+    s->check_listed = check_removed(t, is_in(t, keys, a), a);
+    s->check_unlisted = check_removed(t, arena_printf(a, "not %s", is_in(t, keys, a)), a);
+    const char *lost =
+        arena_printf(a, "(%s) s where not exists (select from %s t where %s and %s)",
+                     parameter_row(t, a), t->name, same_key(t, a), same_values(t, a));
+    const char *has_key = arena_printf(a, "(%s) = (%s)", target_table_columns(t, true, "", a),
+                                       parameters(t, true, a));
+    return arena_printf(a, "; prepare %s as %s; prepare %s as %s", s->check_put,
+                        fail_if_any(t, false, lost, a), s->check_remove,
+                        check_removed(t, has_key, a));
+}
+
+// Sets `vacate`, and returns the SQL that prepares it.
+static const char *define_vacate(struct target_table *t, struct arena *a)
+{
+    const struct table_behavior *b = &t->behavior;
+
+    if (!b->is_bare && *b->placeholders == 0)
+        return "";
+    t->sql.vacate = arena_printf(a, "leat_vacate_%d", t->target->index);
+    return arena_printf(a, "; prepare %s as %s (%s) s where %s", t->sql.vacate,
+                        b->is_bare
+                            ? arena_printf(a, "delete from %s t using", t->name)
+                            : arena_printf(a, "update %s t set %s from", t->name, b->placeholders),
+                        parameter_row(t, a), same_key(t, a));
+}
+
+static int prepare_mirror(struct target_table *t, struct pg_connection *conn, struct arena *a,
+                          struct err *e)
 {
     int id = t->target->index;
     const char *all = target_table_columns(t, false, "", a);
@@ -164,11 +337,11 @@ static int prepare_mirror(struct target_table *t, const char *values, struct pg_
                      "create temp table %s on commit delete rows as select %s from %s limit 0;"
                      "create temp table %s on commit delete rows as select %s from %s limit 0;"
                      "prepare %s as %s; prepare %s as %s;"
-                     "prepare %s as insert into %s values (%s)",
-                     rows, all, t->name, keys, key, t->name, s->differing,
-                     insert(t, values, true, a), s->remove,
-                     delete_where(t, arena_printf(a, "(%s) = (%s)", key, key_values), a), s->list,
-                     keys, key_values),
+                     "prepare %s as insert into %s values (%s)%s%s",
+                     rows, all, t->name, keys, key, t->name, s->differing, insert(t, NULL, true, a),
+                     s->remove, delete_where(t, arena_printf(a, "(%s) = (%s)", key, key_values), a),
+                     s->list, keys, key_values, define_checks(t, rows, keys, a),
+                     define_vacate(t, a)),
         e);
 }
 
@@ -203,18 +376,19 @@ static int prepare_altered(struct target_table *t, struct pg_connection *conn, s
 int target_table_prepare(struct target_table *t, struct pg_connection *conn, struct arena *a,
                          struct err *e)
 {
-    const char *values = arena_printf(a, "values (%s)", parameters(t, false, a));
+    bool is_checked = t->target->kind == FEED_APPEND && t->behavior.triggers != NULL;
 
     t->sql.put = arena_printf(a, "leat_put_%d", t->target->index);
     t->sql.copy =
         arena_printf(a, "copy %s (%s) from stdin", t->name, target_table_columns(t, false, "", a));
-    int rc = pg_conn_run(conn,
-                         arena_printf(a, "%sprepare %s as %s", t->guards.create, t->sql.put,
-                                      insert(t, values, false, a)),
-                         e);
+    int rc =
+        pg_conn_run(conn,
+                    arena_printf(a, "%sprepare %s as %s", t->guards.create, t->sql.put,
+                                 is_checked ? checked_append(t, a) : insert(t, NULL, false, a)),
+                    e);
     if (rc == 0)
         rc = prepare_altered(t, conn, a, e);
     if (rc == 0 && t->target->kind != FEED_APPEND)
-        rc = prepare_mirror(t, values, conn, a, e);
+        rc = prepare_mirror(t, conn, a, e);
     return rc == 0 ? 0 : err_wrap(e, rc, "table %s", t->target->table);
 }

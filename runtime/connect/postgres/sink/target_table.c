@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/connect/postgres/sink/target_table.h"
 
+#include <math.h>
 #include <stdlib.h>
+
+#include "runtime/base/number.h"
 
 // The catalog's description of a column. A domain is described by its base type.
 struct found_column {
-    bool exists, is_computed;
+    bool exists, is_computed, is_always_identity;
     bool has_loose_collation; // whether its collation is nondeterministic
     const char *type;         // the name in pg_type
+    const char *scalar;       // as in column_type
     const char *shown;        // the type as a user writes it
     char category;            // pg_type.typcategory
     int modifier;             // atttypmod; -1: none
@@ -53,9 +57,7 @@ static bool keeps_scale(const struct found_column *f, int scale)
 {
     if (!is_type(f, "numeric"))
         return scale == 0 && (is_type(f, "int2") || is_type(f, "int4") || is_type(f, "int8"));
-    // The modifier has a header of 4, and the scale in 11 bits with a sign.
-    int kept = (int)((((unsigned)f->modifier - 4U) & 0x7ffU) ^ 1024U) - 1024;
-    return f->modifier < 0 || (scale >= 0 && kept >= scale);
+    return f->modifier < 0 || (scale >= 0 && cell_conversion_scale(f->modifier) >= scale);
 }
 
 // Tests whether PostgreSQL stores the column's values without rounding or reinterpreting them. It
@@ -64,7 +66,8 @@ static bool is_compatible(const struct feed_column *c, const struct found_column
 {
     bool is_text = f->category == 'S';
 
-    if (is_type(f, "name") || is_type(f, "char")) // these cut long strings without an error
+    // These cut long strings without an error.
+    if (strcmp(f->scalar, "name") == 0 || strcmp(f->scalar, "char") == 0)
         return false;
     switch (c->type) {
     case LOGICAL_ANY:
@@ -86,7 +89,7 @@ static bool is_compatible(const struct feed_column *c, const struct found_column
     case LOGICAL_BOOL:
         return is_text || is_json(f) || f->category == 'B';
     case LOGICAL_JSON:
-        return is_text || is_json(f);
+        return is_text || is_json(f) || f->category == 'A';
     }
     UNREACHABLE("no such type");
 }
@@ -100,6 +103,8 @@ static enum key_spelling spelling_of(const struct feed_column *c, const struct f
 {
     if (!has_string_keys(c))
         return SPELLING_ANY;
+    if (f->category == 'N')
+        return SPELLING_NUMBER;
     return is_type(f, "uuid") ? SPELLING_UUID : is_type(f, "date") ? SPELLING_DATE : SPELLING_ANY;
 }
 
@@ -113,7 +118,7 @@ static bool merges_keys(const struct feed_column *c, const struct found_column *
     if (f->has_loose_collation || is_type(f, "citext") || is_type(f, "bpchar"))
         return true;
     return c->type == LOGICAL_TEXT && f->category != 'S' && f->category != 'E' &&
-           spelling_of(c, f) == SPELLING_ANY;
+           !is_type(f, "uuid") && !is_type(f, "date");
 }
 
 // In the pattern, 9 stands for a decimal digit and f for a lowercase hexadecimal one.
@@ -131,6 +136,19 @@ static bool matches(struct bytes text, const char *pattern)
     return same;
 }
 
+// Tests whether the text is the only spelling that leat gives to its number.
+static bool is_plain_number(struct bytes text)
+{
+    char plain[NUMBER_TEXT_SIZE];
+    int64_t i;
+    double f;
+
+    if (number_parse_int(text, &i) == 0)
+        return bytes_eq(text, bytes_of(plain, number_format_int(i, plain)));
+    return number_parse_float(text, &f) == 0 && f != floor(f) &&
+           bytes_eq(text, bytes_of(plain, number_format_float(f, plain)));
+}
+
 const char *target_table_misspelling(const struct target_table *t, const struct feed_row *row)
 {
     for (int i = 0; i < t->target->n_columns; i++) {
@@ -140,6 +158,9 @@ const char *target_table_misspelling(const struct target_table *t, const struct 
             !matches(text, "ffffffff-ffff-ffff-ffff-ffffffffffff"))
             return "a key for a uuid column must be a UUID in lowercase with hyphens, or two "
                    "spellings would share a row: normalize it in the job, as with lower()";
+        if (t->spellings[i] == SPELLING_NUMBER && row->cells[i].is_string && !is_plain_number(text))
+            return "a key for a numeric column must have no extra zeros, signs or spaces, or two "
+                   "spellings would share a row: convert it to a number in the job";
         if (t->spellings[i] == SPELLING_DATE && !matches(text, "9999-99-99"))
             return "a key for a date column must have the form 2026-01-31, or two spellings would "
                    "share a row: normalize it in the job";
@@ -149,10 +170,16 @@ const char *target_table_misspelling(const struct target_table *t, const struct 
 
 // --- changing the schema ---
 
+int target_table_needs(const struct target_table *t, const char *problem, const char *fix,
+                       struct err *e)
+{
+    return err_set(e, LEAT_ESCHEMA, "table %s %s; in PostgreSQL, run: %s", t->target->table,
+                   problem, fix);
+}
+
 static int needs(const struct inspection *x, const char *problem, const char *fix, struct err *e)
 {
-    return err_set(e, LEAT_ESCHEMA, "table %s %s; in PostgreSQL, run: %s", x->table->target->table,
-                   problem, fix);
+    return target_table_needs(x->table, problem, fix, e);
 }
 
 // While ALTER TABLE waits for its lock, all queries of the table wait behind it. So it waits only
@@ -220,7 +247,9 @@ static int ensure_table(const struct inspection *x, struct err *e)
         return create_table(x, schema != NULL && cells[1][0] == 'f', e);
     if (cells[0][0] == 'r' || cells[0][0] == 'p')
         return 0;
-    return err_set(e, LEAT_ESCHEMA, "%s is not a table in PostgreSQL: choose another name",
+    return err_set(e, LEAT_ESCHEMA,
+                   "%s is not a table in PostgreSQL: choose another name. For a view or a foreign "
+                   "table, name the table that stores its rows",
                    x->table->target->table);
 }
 
@@ -241,8 +270,8 @@ static int read_names(const struct inspection *x, struct err *e)
 
     t->full_name = cells[1];
     t->ancestors = arena_printf(x->arena, RELATIVES_SQL, cells[0], "inhparent", "inhrelid");
-    t->family = arena_printf(x->arena, "%s || " RELATIVES_SQL, t->ancestors, cells[0], "inhrelid",
-                             "inhparent");
+    t->descendants = arena_printf(x->arena, RELATIVES_SQL, cells[0], "inhrelid", "inhparent");
+    t->family = arena_printf(x->arena, "%s || %s", t->ancestors, t->descendants);
     return rc < 0 ? rc : 0;
 }
 
@@ -259,6 +288,12 @@ enum {
     COMPUTED,
     REQUIRED,
     LOOSE,
+    ALWAYS_IDENTITY,
+    SCALAR,
+    SCALAR_SHOWN,
+    SCALAR_MODIFIER,
+    IN_RANGE,
+    COMPOSITE,
     CATALOG_CELLS
 };
 
@@ -271,13 +306,52 @@ enum {
     " select attname, a.xmin, concat_ws(':', attrelid, attnum, a.xmin),"                           \
     " t.typname, format_type(atttypid, atttypmod),"                                                \
     " t.typcategory, modifier, attgenerated <> '',"                                                \
-    " attnotnull and not atthasdef and attidentity = ''"                                           \
+    " (attnotnull or (select typnotnull from pg_type where oid = atttypid))"                       \
+    " and not atthasdef and attidentity = ''"                                                      \
     " and (select typdefault is null from pg_type where oid = atttypid)"                           \
     " and not exists (select from pg_trigger where tgrelid = attrelid and tgtype & 7 = 7),"        \
-    " exists (select from pg_collation where oid = attcollation and not collisdeterministic)"      \
-    " from pg_attribute a join base using (attnum) join pg_type t on t.oid = base.type"            \
+    " exists (select from pg_collation where oid = attcollation and not collisdeterministic),"     \
+    " attidentity = 'a', s.*"                                                                      \
+    " from pg_attribute a join base using (attnum) join pg_type t on t.oid = base.type,"           \
+    " lateral (with recursive r(id, m, ranged, depth) as (select type, modifier, false, 0"         \
+    "  union all select case when typtype = 'd' then typbasetype when typcategory = 'A'"           \
+    "   then typelem else (select rngsubtype from pg_range g where rngtypid = id"                  \
+    "   or to_jsonb(g) ->> 'rngmultitypid' = id::text) end, greatest(m, typtypmod),"               \
+    "   ranged or typcategory = 'R', depth + 1 from r join pg_type on oid = id"                    \
+    "   where typtype = 'd' or typcategory in ('A', 'R'))"                                         \
+    "  select typname, format_type(id, m), m, ranged, typtype = 'c'"                               \
+    "  from r join pg_type on oid = id order by depth desc limit 1) s"                             \
     " where attrelid = %s and attnum > 0 and not attisdropped and t.typtype <> 'd'"                \
     " order by attnum"
+
+static void note_type(const struct inspection *x, int i, const struct bytes *cells)
+{
+    struct target_table *t = x->table;
+    const struct feed_column *c = &t->target->columns[i];
+    const struct found_column *f = &x->columns[i];
+    const char *risk = NULL;
+
+    t->types[i] = (struct column_type){
+        .shown = f->shown,
+        .scalar = f->scalar,
+        .scalar_shown = (const char *)arena_copy(x->arena, cells[SCALAR_SHOWN]).p,
+        .modifier = (int)strtol((const char *)cells[SCALAR_MODIFIER].p, NULL, 10),
+        .is_array = f->category == 'A',
+        .is_range = bytes_eq_str(cells[IN_RANGE], "t")};
+    t->converts = cell_conversion_plan(&t->types[i], c) || t->converts;
+    t->has_untyped_key = t->has_untyped_key || (t->target->kind == FEED_TABLE && c->key &&
+                                                c->type == LOGICAL_ANY && !is_json(f));
+    if (bytes_eq_str(cells[COMPOSITE], "t"))
+        risk = "whose fields PostgreSQL may round, or read in the database's time zone";
+    else if (has_string_keys(c) && !is_json(f) && strchr("SE", f->category) == NULL &&
+             t->spellings[i] == SPELLING_ANY)
+        risk = "in which two spellings of a key share a row";
+    if (risk != NULL)
+        t->warning = arena_printf(x->arena,
+                                  "table %s has column %s of type %s, %s. leat does not notice "
+                                  "that; text or jsonb keeps each value",
+                                  t->target->table, c->name, f->shown, risk);
+}
 
 static int note_column(void *arg, const struct bytes *cells, int n, struct err *e)
 {
@@ -293,6 +367,8 @@ static int note_column(void *arg, const struct bytes *cells, int n, struct err *
         x->columns[i] = (struct found_column){
             .exists = true,
             .is_computed = bytes_eq_str(cells[COMPUTED], "t"),
+            .is_always_identity = bytes_eq_str(cells[ALWAYS_IDENTITY], "t"),
+            .scalar = (const char *)arena_copy(x->arena, cells[SCALAR]).p,
             .has_loose_collation = bytes_eq_str(cells[LOOSE], "t"),
             .type = (const char *)arena_copy(x->arena, cells[TYPE]).p,
             .shown = (const char *)arena_copy(x->arena, cells[SHOWN]).p,
@@ -300,6 +376,7 @@ static int note_column(void *arg, const struct bytes *cells, int n, struct err *
             .modifier = (int)strtol((const char *)cells[MODIFIER].p, NULL, 10)};
         x->table->spellings[i] = spelling_of(&t->columns[i], &x->columns[i]);
         x->table->is_json[i] = is_json(&x->columns[i]);
+        note_type(x, i, cells);
         x->table->identity = bytes_hash(cells[IDENTITY], x->table->identity);
         return 0;
     }
@@ -332,6 +409,11 @@ static int ensure_column(const struct inspection *x, int i, struct err *e)
         return needs(x, arena_printf(a, "computes column %s, which the job writes", c->name),
                      arena_printf(a, "alter table %s alter column %s drop expression", table, name),
                      e);
+    if (x->table->target->kind != FEED_APPEND && f->is_always_identity && !c->key)
+        return needs(
+            x, arena_printf(a, "always generates column %s, which the job updates", c->name),
+            arena_printf(a, "alter table %s alter column %s set generated by default", table, name),
+            e);
     if (x->table->target->kind != FEED_APPEND && merges_keys(c, f))
         return needs(
             x,
@@ -344,7 +426,8 @@ static int ensure_column(const struct inspection *x, int i, struct err *e)
                          name),
             e);
     // The connection's locale would read an amount in cents, whatever the currency.
-    if (is_compatible(c, f) && (!is_type(f, "money") || pg_conn_money_scale(x->conn) == 2))
+    if (is_compatible(c, f) &&
+        (strcmp(f->scalar, "money") != 0 || pg_conn_money_scale(x->conn) == 2))
         return 0;
     return needs(x,
                  arena_printf(a, "has column %s of type %s, which cannot hold every value exactly",
@@ -437,6 +520,7 @@ int target_table_open(struct target_table *t, const struct feed_target *target,
                                .guards = {.create = "", .on_delete = "", .on_update = ""},
                                .name = pg_conn_identifier(a, target->name.name),
                                .spellings = arena_zalloc(a, n * sizeof *t->spellings),
+                               .types = arena_zalloc(a, n * sizeof *t->types),
                                .is_json = arena_zalloc(a, n * sizeof *t->is_json)};
     if (target->name.schema != NULL)
         t->name = arena_printf(a, "%s.%s", pg_conn_identifier(a, target->name.schema), t->name);
@@ -455,5 +539,7 @@ int target_table_migrate(struct target_table *t, struct pg_connection *conn, str
 
     if (rc == 0 && t->target->kind != FEED_APPEND)
         rc = check_childless(&x, e);
+    if (rc == 0)
+        rc = table_behavior_read(t, conn, a, e);
     return rc == 0 && target_table_has_key(t) ? check_key(&x, e) : rc;
 }

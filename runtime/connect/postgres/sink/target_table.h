@@ -7,8 +7,7 @@
 #ifndef LEAT_CONNECT_POSTGRES_SINK_TARGET_TABLE_H
 #define LEAT_CONNECT_POSTGRES_SINK_TARGET_TABLE_H
 
-#include "runtime/connect/postgres/pg_conn.h"
-#include "runtime/engine/sink_feed.h"
+#include "runtime/connect/postgres/sink/cell_conversion.h"
 
 // The statements of one table. Those that use the session's temporary tables `leat_rows_N` and
 // `leat_keys_N` are only for mirrors.
@@ -26,6 +25,19 @@ struct target_sql {
     const char *remove_unlisted;          // deletes all other rows
     const char *repeated_row;             // selects a key that leat_rows_N has twice
     const char *repeated_key;             // selects a key that leat_keys_N has twice
+    const char *vacate; // a prepared statement that frees a row's unique values; or NULL
+    // For a mirror with triggers, the statements that fail unless the named one had its effect.
+    const char *check_put, *check_remove, *check_merge;
+    const char *check_unstaged, *check_listed, *check_unlisted;
+};
+
+// What acts on the table besides the sink's statements (table_behavior.c).
+struct table_behavior {
+    const char *triggers; // the names of the triggers, if stored rows are to be checked; or NULL
+    bool has_rules;
+    bool updates_first;       // whether an attempt to insert has effects, as on a sequence
+    bool is_bare;             // whether deleting and inserting a row is the same as updating it
+    const char *placeholders; // assignments of unused values to a mirror's unique columns, or ""
 };
 
 // What the foreign keys of a mirror add to its statements (referential_actions.h).
@@ -38,7 +50,7 @@ struct target_guards {
 };
 
 // The type of a mirror's key column, if it accepts several spellings of a value.
-enum key_spelling { SPELLING_ANY, SPELLING_UUID, SPELLING_DATE };
+enum key_spelling { SPELLING_ANY, SPELLING_UUID, SPELLING_DATE, SPELLING_NUMBER };
 
 struct target_table {
     const struct feed_target *target;
@@ -46,6 +58,11 @@ struct target_table {
     const char *full_name;        // the name with the schema in which it was found
     bool *is_json;                // for each of the target's columns, whether it is json or jsonb
     enum key_spelling *spellings; // for each of the target's columns
+    struct column_type *types;    // for each of the target's columns
+    bool converts;                // whether any of them needs cell_conversion_apply
+    bool has_untyped_key;         // whether the keys 1 and "1" would share a row
+    const char *descendants;      // an SQL array of the table, its partitions and its children
+    const char *warning;          // what leat cannot check about the table, or NULL
     uint64_t identity;     // a hash that changes when one of those columns is recreated or altered
     int64_t xmin_sum;      // the sum of xmin over all columns in pg_attribute, which DDL changes
     const char *relation;  // an SQL expression for the table's oid
@@ -53,6 +70,7 @@ struct target_table {
     const char *family;    // one for that array with the table's partitions and children
     const char *watched;   // the conditions of target_table_watch, each after OR
     const char *refusal;   // why all rows of a former append are parked, or NULL
+    struct table_behavior behavior;
     struct target_guards guards;
     struct target_sql sql;
 };
@@ -63,6 +81,12 @@ int target_table_open(struct target_table *t, const struct feed_target *target,
 // Checks the open table's columns and key, and adds the missing columns.
 int target_table_migrate(struct target_table *t, struct pg_connection *conn, struct arena *a,
                          struct err *e) LEAT_CHECKED;
+// Sets `behavior`, or refuses the table. This is a part of target_table_migrate.
+int table_behavior_read(struct target_table *t, struct pg_connection *conn, struct arena *a,
+                        struct err *e) LEAT_CHECKED;
+// Returns LEAT_ESCHEMA for a problem that the statement `fix` solves.
+int target_table_needs(const struct target_table *t, const char *problem, const char *fix,
+                       struct err *e) LEAT_CHECKED;
 // Runs a query of one value. The table counts as altered once that value changes.
 int target_table_watch(struct target_table *t, const char *sql, struct pg_connection *conn,
                        struct arena *a, struct err *e) LEAT_CHECKED;
@@ -72,6 +96,8 @@ int target_table_prepare(struct target_table *t, struct pg_connection *conn, str
 // Returns why a mirrored row's key is not spelled as PostgreSQL prints it, or NULL. Such a key
 // could overwrite the row of another spelling.
 const char *target_table_misspelling(const struct target_table *t, const struct feed_row *row);
+// Reduces the error of a failed check to leat's own message. Returns false for any other error.
+bool target_table_explain_check(struct err *e);
 // Tests whether the table is a mirror, or an append with a column for the delivery's id.
 bool target_table_has_key(const struct target_table *t);
 // Lists all columns, or only those of the key, as in `prefix"a", prefix"b"`.

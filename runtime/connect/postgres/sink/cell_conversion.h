@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Lossless conversion of a cell to its column's type.
+//
+// PostgreSQL's input functions round, cut or reinterpret some values without an error. Lengths,
+// digits and ISO times are checked here. The server converts any other time to the widest type of
+// its kind and to the column's, and the value must survive that round trip. A converted time has
+// an offset, so it does not depend on the session's time zone.
+#ifndef LEAT_CONNECT_POSTGRES_SINK_CELL_CONVERSION_H
+#define LEAT_CONNECT_POSTGRES_SINK_CELL_CONVERSION_H
+
+#include "runtime/connect/postgres/pg_conn.h"
+#include "runtime/engine/sink_feed.h"
+
+struct lossy_type;
+
+// A column's type. Its scalar is what remains of it without domains, arrays and ranges.
+struct column_type {
+    const char *shown;        // the type as a user writes it
+    const char *scalar;       // the scalar's name in pg_type
+    const char *scalar_shown; // the scalar as a user writes it
+    int modifier;             // the scalar's typmod; -1: none
+    bool is_array, is_range;
+    const struct lossy_type *lossy; // NULL: the scalar stores a cell exactly or rejects it
+};
+
+// Sets `lossy`, and returns whether the column's cells need cell_conversion_apply.
+bool cell_conversion_plan(struct column_type *type, const struct feed_column *c);
+// Converts a cell, which is not NULL. LEAT_ETYPE: the column would store another value. `conn` must
+// have no open transaction.
+int cell_conversion_apply(const struct column_type *type, const struct feed_column *c,
+                          struct feed_cell *cell, struct pg_connection *conn, struct arena *a,
+                          struct err *e) LEAT_CHECKED;
+// Returns the digits after the point that a numeric with this typmod keeps.
+int cell_conversion_scale(int modifier);
+
+#endif
