@@ -24,13 +24,13 @@
 #include "operators/support/cells.h"
 #include "operators/support/schema_output.h"
 #include "operators/support/output_changes.h"
+#include "operators/support/value_output.h"
 
 #include "runtime/engine/routing.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/plan/sinks/topic_pattern.h"
 #include "runtime/record/binary_fields.h"
-#include "runtime/record/conform.h"
 #include "runtime/record/passthrough_token.h"
 #include "runtime/schema/confluent_wire_framing.h"
 
@@ -106,66 +106,6 @@ static int output(struct operator *o, struct event *ev, const struct record *r, 
     if (rc != 0)
         return rc;
     return run_output(o->run, o->node, ev, r->key, r->value, r->headers, r->n_headers, e);
-}
-
-// Finds the bytes for the formats "text" and "bytes": the value itself, or the only member of {text
-// = ...} or {bytes = ...}, as sources of these formats give it.
-static int plain_value(enum format f, const struct value *v, struct arena *a, struct bytes *out,
-                       struct err *e)
-{
-    const char *name = f == FORMAT_TEXT ? "text" : "bytes";
-    struct value plain = *v;
-    int rc = 0;
-
-    if (value_is_object(v) && value_count_present(v) == 1)
-        rc = value_member_token(v, bytes_str(name), a, &plain, e);
-    if (rc == 0 && !numeric_unwrap(&plain) && !(f == FORMAT_BYTES && binary_unwrap(&plain, a)))
-        rc = value_force(&plain, a, e);
-    if (rc != 0)
-        return rc;
-    if (plain.type != VALUE_TEXT && (f != FORMAT_BYTES || plain.type != VALUE_BYTES))
-        return err_set(e, LEAT_ETYPE, "format = \"%s\" expects a string or only {%s = ...}, not %s",
-                       name, name, value_type_name(v));
-    *out = plain.s.p != NULL ? plain.s : BYTES_LIT("");
-    return 0;
-}
-
-static int encode(struct to *to, enum format f, const struct value *v, struct bytes *value,
-                  struct err *e)
-{
-    int rc;
-
-    if (f == FORMAT_TEXT || f == FORMAT_BYTES)
-        return plain_value(f, v, run_arena(to->op.run), value, e);
-    buf_clear(&to->value);
-    rc = f == FORMAT_MSGPACK ? value_write_msgpack(v, &to->value, e)
-                             : value_write_json(v, &to->value, e);
-    *value = buf_bytes(&to->value);
-    return rc;
-}
-
-// A record that the source has checked against the same schema is not checked again.
-static int to_value(struct to *to, struct event *ev, struct bytes *value, struct err *e)
-{
-    const struct plan_node *n = to->op.node;
-    enum format f = n->to.has_format ? n->to.format : FORMAT_JSON;
-    bool same = !n->to.has_format || ev->view.format == f;
-    struct value root = ev->view.root;
-    bool checked = n->to.schema.type == NULL;
-    int rc = 0;
-
-    *value = ev->view.raw;
-    if (bytes_is_null(ev->view.raw) && value_is_nil(&root))
-        return 0;
-    if (n->to.schema.subject != NULL)
-        return schema_output_value(&to->op, ev, &to->value, value, e);
-    if (!bytes_is_null(ev->view.raw) && n->in.value != NULL && n->to.schema.type != NULL)
-        checked = type_eq(n->in.value, n->to.schema.type);
-    if (!checked)
-        rc = conform_output(n->to.schema.type, &root, run_arena(to->op.run), e);
-    if (rc != 0 || (!bytes_is_null(ev->view.raw) && same))
-        return rc;
-    return encode(to, f, &root, value, e);
 }
 
 // Text and bytes as they are, the rest as JSON.
@@ -417,7 +357,8 @@ static int to_process(struct operator *o, struct event *ev, int input, struct er
     if (rc == 0)
         rc = to_headers(o, ev, &r.headers, &r.n_headers, e);
     if (rc == 0)
-        rc = to_value((struct to *)o, ev, &r.value, e);
+        rc = value_output(o, ev, o->node->to.has_format ? &o->node->to.format : NULL,
+                          &((struct to *)o)->value, &r.value, e);
     if (rc < 0)
         return rc;
     if (o->node->retracts && !value_is_nil(&r.key) && !run_lists(o->run))
@@ -456,49 +397,6 @@ static int to_check(struct plan *p, struct plan_node *n, struct err *e)
     int rc = topic_pattern_check(p, n, e);
 
     return rc != 0 ? rc : schema_output_check(p, n, e);
-}
-
-// Whether a field that the schema lacks may be in the value.
-static bool may_be_spare(const struct plan *p, const struct plan_node *n, struct bytes name)
-{
-    const struct plan_schema *s = &n->to.schema;
-
-    if (s->subject == NULL)
-        return plan_type_or_any(n->in.value)->name != NULL;
-    return s->type->open || schema_names_have(plan_source_fields(p), name);
-}
-
-// The value must have every field that the schema wants, in a type that can fit, and no other.
-static int to_check_types(struct plan *p, const struct plan_node *n, struct err *e)
-{
-    const struct type *have = plan_type_or_any(n->in.value), *want = n->to.schema.type;
-    const struct type_field *bad;
-
-    if (want == NULL)
-        return 0;
-    if (want->kind != TYPE_OBJECT)
-        return type_fits(have, want, NULL)
-                   ? 0
-                   : plan_reject(p, n->line, e, "in to: %s expects %s, not %s", want->name,
-                                 type_kind_name(want->kind), type_kind_name(have->kind));
-    if (have->kind != TYPE_OBJECT)
-        return type_is_known(have)
-                   ? plan_reject(p, n->line, e, "in to: %s expects an object, not %s", want->name,
-                                 type_kind_name(have->kind))
-                   : 0;
-    for (size_t i = 0; i < have->n_fields && !type_eq(have, want); i++)
-        if (type_member(want, have->fields[i].name) == NULL &&
-            have->fields[i].type->kind != TYPE_NIL && // :set has removed it
-            !may_be_spare(p, n, have->fields[i].name))
-            return plan_reject(p, n->line, e, "in to: %s has no field '%.*s'%s", want->name,
-                               BYTES_FMT(have->fields[i].name),
-                               type_suggest(want, have->fields[i].name, &p->arena));
-    if (type_fits(have, want, &bad))
-        return 0;
-    if (type_member(have, bad->name) == NULL)
-        return plan_reject(p, n->line, e, "in to: %s requires the field '%.*s', which is missing",
-                           want->name, BYTES_FMT(bad->name));
-    return plan_reject_cell(p, n, n->line, bad, type_member(have, bad->name), e);
 }
 
 static const char *to_id(struct plan *p, const struct plan_node *n)
@@ -599,7 +497,7 @@ const struct word word_to = {
     .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_SENT},
     .fields = to_fields,
     .check = to_check,
-    .check_types = to_check_types,
+    .check_types = value_output_check_types,
     .lint = schema_output_lint,
     .id = to_id,
     .details = to_details,

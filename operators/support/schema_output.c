@@ -53,14 +53,17 @@ static bool is_of_subject(struct operator *o, const struct event *ev, int32_t ow
 // Tests whether the record is unchanged and already encoded as the output requires.
 static bool keeps_bytes(struct operator *o, const struct event *ev, struct buf *room)
 {
-    const struct plan_schema *to = &o->node->to.schema, *from;
-    int32_t own = run_schema_id(o->run, o->node, false);
+    const struct plan_schema *to = plan_node_schema(o->node, 0), *from;
 
     if (bytes_is_null(ev->view.raw))
         return false;
     if (to->proto != NULL)
         return ev->view.format == FORMAT_PROTOBUF_UNFRAMED &&
                (from = source_schema(o, ev)) != NULL && plan_protobuf_same(from, to);
+    if (o->node->kind != NODE_TO)
+        return false;
+
+    int32_t own = run_schema_id(o->run, o->node, false);
     if (to->subject->schema->source.kind != SCHEMA_PROTOBUF)
         return ev->view.format != FORMAT_PROTOBUF && is_of_subject(o, ev, own);
     return ev->view.format == FORMAT_PROTOBUF && is_of_subject(o, ev, own) &&
@@ -83,7 +86,7 @@ static int put(struct operator *o, bool is_key, const struct value *v, struct bu
                                  .droppable = plan_source_fields(run_plan(o->run)),
                                  .from_json = decodes};
 
-    if (s->proto == NULL)
+    if (s->proto == NULL && o->node->kind == NODE_TO) // the body of a request has no framing
         schema_put_prefix(s->subject->schema, run_schema_id(o->run, o->node, is_key), out);
     int rc = schema_write(s->subject->schema, v, &how, out, e);
     return rc != 0 ? err_wrap(e, rc, "%s", plan_schema_label(s, how.arena)) : 0;
@@ -92,7 +95,7 @@ static int put(struct operator *o, bool is_key, const struct value *v, struct bu
 int schema_output_value(struct operator *o, const struct event *ev, struct buf *room,
                         struct bytes *out, struct err *e)
 {
-    const struct plan_schema *s = &o->node->to.schema;
+    const struct plan_schema *s = plan_node_schema(o->node, 0);
     struct value root = ev->view.root;
     int rc = 0;
 
@@ -199,16 +202,17 @@ static bool warn_of_cut_time(struct plan *p, const struct plan_node *n, struct b
         return false;
     plan_warn(
         p, n->line,
-        "in to: the time '%.*s' has %s, but %s holds only %s, so digits are lost: use a finer "
+        "in %s: the time '%.*s' has %s, but %s holds only %s, so digits are lost: use a finer "
         "unit in that schema, or round the time on purpose, as in \"floor(%.*s)\" (law 1)",
-        BYTES_FMT(name), unit_name(digits), plan_schema_label(&n->to.schema, &p->arena),
-        unit_name(want->encoded_digits), BYTES_FMT(name));
+        plan_node_word(n), BYTES_FMT(name), unit_name(digits),
+        plan_schema_label(plan_node_schema(n, 0), &p->arena), unit_name(want->encoded_digits),
+        BYTES_FMT(name));
     return true;
 }
 
 void schema_output_lint(struct plan *p, const struct plan_node *n)
 {
-    if (n->to.schema.subject != NULL)
+    if (plan_node_schema(n, 0)->subject != NULL)
         (void)warn_of_cut_time(p, n, BYTES_LIT("$value"), n->in.value,
-                               n->to.schema.subject->schema->type);
+                               plan_node_schema(n, 0)->subject->schema->type);
 }

@@ -6,11 +6,13 @@
 #include "projections/jobfile_internal.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/engine/http_delivery.h"
 #include "runtime/plan/entities/plan_entities.h"
+#include "runtime/record/json_put.h"
 
 struct parked_file {
     struct db *db;
-    struct db_stmt *get, *late; // prepared on first use
+    struct db_stmt *get, *late, *request; // prepared on first use
 };
 
 int parked_file_open(struct parked_file **out, const char *path, struct err *e)
@@ -34,6 +36,7 @@ void parked_file_close(struct parked_file *f)
         return;
     db_stmt_free(f->get);
     db_stmt_free(f->late);
+    db_stmt_free(f->request);
     db_close(f->db);
     heap_free(f);
 }
@@ -113,6 +116,32 @@ int parked_file_count_queued(struct parked_file *f, void (*each)(void *arg, int6
         each(arg, db_column_int(s, 0), db_column_int(s, 1));
     db_stmt_free(s);
     return rc;
+}
+
+int parked_file_request(struct parked_file *f, int64_t id, struct arena *a, struct bytes *json,
+                        struct err *e)
+{
+    struct buf out = BUF_EMPTY;
+    int rc = ready(f, &f->request,
+                   "SELECT id, target, options, body FROM _leat_deliveries JOIN _leat_sinks"
+                   " ON name = sink WHERE parked_id = ?1 AND kind = 'http'",
+                   e);
+
+    *json = BYTES_NULL;
+    if (rc < 0)
+        return rc;
+    db_bind_int(f->request, 1, id);
+    rc = db_next(f->request, e);
+    if (rc != 1)
+        return rc;
+    json_put_open(&out, NULL, '{');
+    json_put_bytes(&out, "id", db_column_text(f->request, 0));
+    http_put_request(&out, &(struct delivery){.target = db_column_text(f->request, 1),
+                                              .options = db_column_text(f->request, 2),
+                                              .body = db_column_blob(f->request, 3)});
+    json_put_close(&out, '}');
+    *json = arena_move(a, &out);
+    return 0;
 }
 
 static int scan(const char *path, const char *sql,

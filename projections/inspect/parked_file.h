@@ -30,6 +30,10 @@ int parked_file_last_id(struct parked_file *f, int64_t *id, struct err *e) LEAT_
 int parked_file_count_queued(struct parked_file *f, void (*each)(void *arg, int64_t id, int64_t n),
                              void *arg, struct err *e) LEAT_CHECKED;
 
+// Gives the request of a dead letter as a JSON object, or BYTES_NULL if it is no HTTP delivery.
+int parked_file_request(struct parked_file *f, int64_t id, struct arena *a, struct bytes *json,
+                        struct err *e) LEAT_CHECKED;
+
 // Like jobfile_parked, but omits the original values and headers, which may be large.
 int parked_file_outline(const char *path, int (*each)(void *arg, const struct parked_row *r),
                         void *arg, struct err *e) LEAT_CHECKED;

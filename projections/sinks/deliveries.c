@@ -36,6 +36,7 @@ enum statement {
     LOAD,
     OLDEST,
     LETTERS,
+    MARKED,
     N_STATEMENTS
 };
 
@@ -46,7 +47,8 @@ static const char *const texts[N_STATEMENTS] = {
     [ADD_GROUP] = ("INSERT OR FAIL INTO _leat_deliveries (" COLUMNS
                    ") VALUES " TWICE(TWICE(TWICE(TWICE(TWICE(NEW_ROW)))))),
     [UPDATE] = ("UPDATE OR ABORT _leat_deliveries SET id = ?2, body = ?3, attempts = ?4,"
-                " next_at = ?5, parked_id = nullif(?6, 0), parked = ?7 WHERE seq = ?1"),
+                " next_at = ?5, parked_id = nullif(?6, 0), parked = ?7, target = ?8,"
+                " options = ?9, reply = ?10, batch = ?11 WHERE seq = ?1"),
     [REMOVE] = "DELETE FROM _leat_deliveries WHERE seq = ?1 AND id = ?2",
     [GET] = (SELECT_ROWS "seq = ?1"),
     [GET_PARKED] = (SELECT_ROWS "parked_id = ?1"),
@@ -65,6 +67,8 @@ static const char *const texts[N_STATEMENTS] = {
                 " ORDER BY seq LIMIT 1"),
     [LETTERS] = ("SELECT coalesce(sum(parked), 0), count(*) FROM _leat_deliveries"
                  " INDEXED BY _leat_deliveries_parked WHERE parked_id NOT NULL AND sink = ?1"),
+    [MARKED] = ("SELECT min(seq), max(seq) FROM _leat_deliveries INDEXED BY _leat_deliveries_parked"
+                " WHERE parked_id NOT NULL AND sink = ?1 AND NOT parked AND next_at < 0"),
 };
 
 struct delivery_sql {
@@ -123,10 +127,21 @@ static int change(struct delivery_store *s, enum statement which, const struct d
 
 // --- sinks ---
 
+static struct db_arg kind_name(enum sink_kind kind)
+{
+    return db_str(kind == SINK_POSTGRES ? "postgres" : "http");
+}
+
+static int has_kind(struct delivery_store *s, struct bytes sink, enum sink_kind kind, struct err *e)
+{
+    return db_query_exists(file_of(s)->db,
+                           "SELECT 1 FROM _leat_sinks WHERE name = ?1 AND kind = ?2",
+                           DB_ARGS(db_text(sink), kind_name(kind)), e);
+}
+
 static int declare(struct delivery_store *s, struct bytes sink, enum sink_kind kind, struct err *e)
 {
-    return change(s, DECLARE,
-                  DB_ARGS(db_text(sink), db_str(kind == SINK_POSTGRES ? "postgres" : "http")), e);
+    return change(s, DECLARE, DB_ARGS(db_text(sink), kind_name(kind)), e);
 }
 
 static int count(struct delivery_store *s, struct bytes sink, int64_t n, int64_t bytes,
@@ -254,7 +269,9 @@ static int update(struct delivery_store *s, const struct delivery *d, struct err
 {
     return change(s, UPDATE,
                   DB_ARGS(db_int(d->seq), db_str(d->id), db_blob(d->body), db_int(d->attempts),
-                          db_int(d->next_at), db_int(d->parked_id), db_int(d->parked)),
+                          db_int(d->next_at), db_int(d->parked_id), db_int(d->parked),
+                          db_text(d->target), db_text(d->options), db_text(d->reply),
+                          db_int(d->batch)),
                   e);
 }
 
@@ -344,13 +361,24 @@ static int scan(struct delivery_store *s, struct delivery_range range,
     return rc;
 }
 
+static int find_marked(struct delivery_store *s, struct delivery_range *range, struct err *e)
+{
+    struct db_stmt *row;
+    int rc = first_row(s, MARKED, DB_ARGS(db_text(range->sink)), &row, e);
+
+    if (rc != 1)
+        return rc;
+    range->after = db_column_int(row, 0) - 1;
+    range->through = db_column_int(row, 1);
+    db_reset(row);
+    return range->through > 0;
+}
+
 static int requeue(struct delivery_store *s, const struct delivery *d, struct err *e)
 {
     struct jobfile *jf = file_of(s);
     int64_t last = 0;
-    int rc =
-        db_query_exists(jf->db, "SELECT 1 FROM _leat_sinks WHERE name = ?1 AND kind = 'postgres'",
-                        DB_ARGS(db_text(d->sink)), e);
+    int rc = has_kind(s, d->sink, SINK_POSTGRES, e);
 
     if (rc != 1 || (rc = last_seq(s, &last, e)) != 0)
         return jf_error(jf, rc, e);
@@ -379,6 +407,8 @@ const struct delivery_store_ops jobfile_delivery_ops = {
     .get = get,
     .get_parked = get_parked,
     .scan = scan,
+    .has_kind = has_kind,
+    .find_marked = find_marked,
     .requeue = requeue,
     .open_feed = job_feed_open,
     .act = sink_actions_apply,

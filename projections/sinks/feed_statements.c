@@ -20,11 +20,13 @@
 #define OF_MIRROR " AND mirror AND target = (SELECT target FROM _leat_mirrors WHERE id = ?2)"
 #define RETRIED LETTERS OF_MIRROR " AND parked = 0 AND seq > ?3"
 #define QUEUED " FROM _leat_deliveries AS q WHERE seq > ?2 AND sink = ?1"
+// The options of an append without its record (engine/sinks/delivery_record.h).
+#define COLUMN_LIST "substr(options, 1, instr(options || char(10, 58), char(10, 58)) - 1)"
 
 static const char *const statements[FEED_STATEMENTS] = {
     [FEED_SQL_HISTORY] = SINK_TIMELINES_SQL,
     [FEED_SQL_GENERATION] = "SELECT generation FROM _leat_mirrors WHERE id = ?2",
-    [FEED_SQL_APPENDS] = "SELECT seq, key, target, options, body, id, parked_id NOT NULL" QUEUED
+    [FEED_SQL_APPENDS] = "SELECT seq, key, target, " COLUMN_LIST ", body, id, parked_id NOT NULL" QUEUED
                          " AND NOT parked AND NOT mirror AND NOT" BLOCKED " ORDER BY seq",
     [FEED_SQL_KEYS] =
         "SELECT key, 0 FROM _leat_mirror_keys WHERE mirror = ?2 AND change > ?4"

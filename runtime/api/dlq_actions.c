@@ -30,6 +30,13 @@ static bool has(struct http_call *c, const char *name)
     return !value_is_nil(&v);
 }
 
+static enum render_scope render_of(struct http_call *c)
+{
+    struct bytes scope = bytes_str(http_text(c, "render"));
+
+    return render_scope_of(bytes_eq_str(scope, "parked"), bytes_eq_str(scope, "behind"));
+}
+
 static bool does(struct http_call *c, const char *what)
 {
     return strcmp(http_text(c, "do"), what) == 0;
@@ -69,6 +76,9 @@ static const char *validate_request(struct http_call *c)
         return "the field retry applies only to edit and undo";
     if (http_bool(c, "overwrite") && !retries(c))
         return "overwrite requires an action that retries the records";
+    if (has(c, "render") &&
+        (render_of(c) == RENDER_NONE || !retries(c) || http_bool(c, "overwrite")))
+        return "render must be parked or behind, and requires a retry without overwrite";
     if (does(c, "skip") && !http_bool(c, "dry_run") && bytes_str(http_text(c, "reason")).n == 0)
         return "skip requires a reason, which is stored with the record";
     return NULL;
@@ -186,6 +196,7 @@ static int prepare(struct http_call *c, struct bulk_job *s, struct ids *ids, str
     s->bulk.edit = does(c, "edit") || does(c, "undo");
     s->bulk.retry = retries(c);
     s->bulk.overwrite = http_bool(c, "overwrite");
+    s->bulk.render = render_of(c);
     if (does(c, "skip"))
         s->bulk.reason = (const char *)text_in(&c->body, "reason", &l->arena).p;
     if (rc == 0 && ids->n > 0)
@@ -340,6 +351,10 @@ const struct http_route route_decide = {
                 {"replace", HTTP_TEXT, "edit: the replacement for that string", HTTP_OPTIONAL},
                 {"force", HTTP_BOOL, "edit: allow another type, key or format", HTTP_OPTIONAL},
                 {"overwrite", HTTP_BOOL, "apply records even if they are overtaken", HTTP_OPTIONAL},
+                {"render", HTTP_TEXT,
+                 "build HTTP requests with the current code: parked, or behind for those that they "
+                 "block too",
+                 HTTP_OPTIONAL},
                 {"retry", HTTP_BOOL, "also retry the records; edit does so unless this is false",
                  HTTP_OPTIONAL}},
     .other_status = 202,

@@ -234,8 +234,8 @@ struct decision_call {
 static struct bytes body_for_shard(struct http_call *c, const struct decision_call *d, int shard,
                                    bool dry_run)
 {
-    static const char *const copied[] = {"do",   "job",     "where", "reason",    "value",
-                                         "find", "replace", "force", "overwrite", "retry"};
+    static const char *const copied[] = {"do",      "job",   "where",     "reason", "value", "find",
+                                         "replace", "force", "overwrite", "retry",  "render"};
     int64_t rate = http_int(c, "rate", 0);
     struct buf out = BUF_EMPTY;
 

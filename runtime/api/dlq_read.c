@@ -293,6 +293,11 @@ static int put_record(struct http_call *c, struct parked_set *l, struct parked_f
     put_summary(l, r, &row, out);
     decoded_part_put_schema(&decoded, "", out);
     put_contents(&row, &c->arena, out);
+    struct bytes request = BYTES_NULL;
+    if (row.class == LEAT_ESINK)
+        rc = parked_file_request(f, number, &c->arena, &request, e);
+    if (request.n > 0)
+        json_put_raw(out, "request", request);
     json_put_open(out, "followers", '[');
     for (int n = 0; n < BLOCKED_MAX && r->next != NULL && rc >= 0; n++) {
         r = r->next;

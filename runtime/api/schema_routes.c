@@ -106,7 +106,9 @@ static const char *topic_with(const struct plan_node *n, const char *subject)
 {
     for (int k = 0; k < PLAN_SCHEMAS && plan_node_schema(n, k) != NULL; k++)
         if (bytes_eq_str(bytes_str(plan_node_schema(n, k)->name), subject))
-            return n->kind == NODE_TO ? n->to.topic : n->source.topic;
+            return n->kind == NODE_TO       ? n->to.topic
+                   : n->kind == NODE_SOURCE ? n->source.topic
+                                            : n->id;
     return NULL;
 }
 

@@ -41,7 +41,8 @@ struct delivery {
     int64_t queued_at; // the wall clock of its step
 
     int32_t attempts;  // the failed attempts that have been counted
-    int64_t next_at;   // the wall clock before which it is not tried again, or 0
+    int64_t next_at;   // the wall clock before which it is not tried again, or 0; if it is
+                       // negative, see sinks/delivery_render.h
     int64_t parked_id; // its row in _leat_parked, which stays during a retry; 0: it has none
     bool parked;       // whether it waits for an operator action
 };
@@ -50,6 +51,14 @@ struct delivery {
 static inline int64_t delivery_size(const struct delivery *d)
 {
     return (int64_t)(d->key.n + d->target.n + d->options.n + d->body.n);
+}
+
+// Returns the options without the line of the record (sinks/delivery_record.h).
+static inline struct bytes delivery_request_options(const struct delivery *d)
+{
+    const uint8_t *at = d->options.n > 0 ? memmem(d->options.p, d->options.n, "\n:", 2) : NULL;
+
+    return at != NULL ? bytes_of(d->options.p, (size_t)(at + 1 - d->options.p)) : d->options;
 }
 
 // What an operator supplies for a delivery. run_deliver copies it.

@@ -55,7 +55,7 @@ struct delivery_store_ops {
     // Inserts DELIVERY_GROUP deliveries of one step, which is faster. None may be a mirror's row or
     // have been attempted.
     int (*add_group)(struct delivery_store *s, const struct delivery *const *d, struct err *e);
-    // Writes id, body, attempts, next_at, parked_id and parked.
+    // Writes id, target, options, body, reply, batch, attempts, next_at, parked_id and parked.
     int (*update)(struct delivery_store *s, const struct delivery *d, struct err *e);
     // Deletes the row with d's seq and id. Returns 1, or 0 if there is none.
     int (*remove)(struct delivery_store *s, const struct delivery *d, struct err *e);
@@ -68,6 +68,12 @@ struct delivery_store_ops {
     // memory is valid during its call.
     int (*scan)(struct delivery_store *s, struct delivery_range range,
                 int (*each)(void *arg, const struct delivery *d), void *arg, struct err *e);
+    // Returns 1 if the sink is declared with this kind, or 0.
+    int (*has_kind)(struct delivery_store *s, struct bytes sink, enum sink_kind kind,
+                    struct err *e);
+    // Sets the bounds of `range` to those of its sink's dead letters with a negative next_at.
+    // Returns 1, or 0 if there is none.
+    int (*find_marked)(struct delivery_store *s, struct delivery_range *range, struct err *e);
     // Gives new sequence numbers to d's row, if it exists, and to the later rows of its key, if its
     // sink tracks its progress by sequence number. Does nothing for other sinks.
     int (*requeue)(struct delivery_store *s, const struct delivery *d, struct err *e);

@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "runtime/base/base64.h"
 #include "runtime/base/bytes_split.h"
 #include "runtime/plan/sinks/http_request_rules.h"
 #include "runtime/record/json_put.h"
@@ -22,7 +23,8 @@ static struct bytes trimmed(struct bytes b)
 
 struct http_options http_options_of(const struct delivery *d)
 {
-    struct bytes rest = d->options, first = bytes_take_until(&rest, '\n'), words = first;
+    struct bytes rest = delivery_request_options(d), first = bytes_take_until(&rest, '\n'),
+                 words = first;
     struct bytes method = bytes_take_until(&words, ' ');
 
     return (struct http_options){
@@ -78,6 +80,77 @@ void http_request_body(const struct sink_request *r, struct buf *out)
         buf_append_byte(out, '}');
     }
     buf_append_byte(out, ']');
+}
+
+bool http_has_content_type(struct bytes lines)
+{
+    struct bytes name, value;
+
+    while (http_next_header(&lines, &name, &value))
+        if (bytes_eq_str(name, "Content-Type"))
+            return true;
+    return false;
+}
+
+static bool has_word(const struct delivery *d, const char *word);
+
+bool http_has_own_path(const struct delivery *d)
+{
+    return has_word(d, HTTP_OWN_PATH);
+}
+
+struct bytes http_job_headers(const struct delivery *d)
+{
+    struct bytes all = http_options_of(d).headers, rest = all, name, value;
+
+    while (http_next_header(&rest, &name, &value))
+        if (bytes_eq_str(name, HTTP_OPERATION))
+            return bytes_of(all.p, (size_t)(name.p - all.p));
+    return all;
+}
+
+void http_put_request(struct buf *out, const struct delivery *d)
+{
+    struct http_options o = http_options_of(d);
+    bool is_json = d->body.n > 0 && !http_has_content_type(o.headers);
+    struct bytes name, value;
+    struct arena a = {0};
+
+    json_put_string(out, "method", o.method);
+    json_put_string(out, "path", d->target);
+    json_put_open(out, "headers", '{');
+    while (http_next_header(&o.headers, &name, &value))
+        json_put_string(out, (const char *)arena_copy(&a, name).p, value);
+    json_put_close(out, '}');
+    if (is_json) {
+        json_put_raw(out, "body", d->body);
+    } else if (bytes_is_utf8(d->body)) {
+        json_put_string(out, "body", d->body);
+    } else {
+        json_put_name(out, "body_base64");
+        buf_append_byte(out, '"');
+        base64_append(out, d->body);
+        buf_append_byte(out, '"');
+    }
+    arena_deinit(&a);
+}
+
+void http_make_deletion(struct delivery *d, struct arena *a)
+{
+    struct http_options o = http_options_of(d);
+    bool is_delete = has_word(d, HTTP_SENDS_DELETE);
+    struct bytes name, value, method = is_delete ? BYTES_LIT("DELETE") : o.method;
+    struct buf out = BUF_EMPTY;
+
+    d->body = is_delete || http_has_content_type(o.headers) ? BYTES_LIT("") : BYTES_LIT("null");
+    buf_printf(&out, "%.*s%.*s\n", BYTES_FMT(method), BYTES_FMT(o.words));
+    while (http_next_header(&o.headers, &name, &value)) {
+        if (bytes_eq_str(name, HTTP_OPERATION))
+            value = BYTES_LIT("delete");
+        if (!is_delete || !bytes_eq_str(name, "Content-Type"))
+            buf_printf(&out, "%.*s: %.*s\n", BYTES_FMT(name), BYTES_FMT(value));
+    }
+    d->options = arena_move(a, &out);
 }
 
 // --- responses ---

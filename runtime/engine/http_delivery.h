@@ -3,9 +3,9 @@
 // The protocol of HTTP deliveries, without I/O: how a request is stored in the queue, and what a
 // response means. The real sink and the one of `leat test` share it.
 //
-// A delivery's `target` is its path. Its `options` are text, which job databases store: a line with
+// A delivery's `target` is its path and query. Its `options` are stored text: a line with
 // the method, the statuses of `accept` and HTTP_OWN_PATH if it applies, and then a line for each
-// header.
+// header. The last line may be the record (sinks/delivery_record.h).
 //
 //   POST 402 404 own-path
 //   X-Tenant: acme
@@ -35,6 +35,17 @@ bool http_next_header(struct bytes *lines, struct bytes *name, struct bytes *val
 void http_put_key(struct buf *out, struct bytes key);
 // Appends the request's body: the delivery's, or an array of {id, key, data} if it is batched.
 void http_request_body(const struct sink_request *r, struct buf *out);
+// Writes the fields `method`, `path`, `headers` and `body`. A body that is not JSON is a string, or
+// `body_base64`.
+void http_put_request(struct buf *out, const struct delivery *d);
+// Tests whether the header lines replace the default Content-Type, which is JSON.
+bool http_has_content_type(struct bytes lines);
+// Tests whether the delivery's path or query has parameters.
+bool http_has_own_path(const struct delivery *d);
+// Returns the lines of the job's `headers`, which precede those that leat adds.
+struct bytes http_job_headers(const struct delivery *d);
+// Turns the delivery of a row into that of its deletion. The id stays.
+void http_make_deletion(struct delivery *d, struct arena *a);
 
 struct http_response {
     int status;        // 0: there was no response, and `body` has the reason

@@ -34,6 +34,7 @@
 #include "runtime/engine/input/source_stage.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"
+#include "runtime/engine/sinks/delivery_render.h"
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/progress/progress_tracker.h"
 #include "runtime/engine/modes/lost_database.h"
@@ -593,6 +594,7 @@ static void follow_rulings(struct job *j, int64_t now)
 }
 
 struct decisions {
+    struct job *job;
     const struct decision *list;
     size_t n;
     bool begun; // the transaction has been open
@@ -606,12 +608,12 @@ static int apply_decisions(void *arg, struct store *s, struct store_commit *c, s
     all->begun = true;
     for (size_t i = 0; i < all->n && rc == 0; i++)
         rc = decision_apply(s, &all->list[i], c->now, e);
-    return rc;
+    return rc != 0 ? rc : delivery_render_marked(all->job, c->now, e);
 }
 
 int job_decide(struct job *j, const struct decision *d, size_t n, int64_t now, struct err *e)
 {
-    struct decisions all = {.list = d, .n = n};
+    struct decisions all = {.job = j, .list = d, .n = n};
     struct err second;
     bool rulings = are_rulings(d, n);
 

@@ -21,6 +21,7 @@ struct operator;
 struct early_exprs;
 
 struct deadline_shift;
+struct delivery_new;
 
 struct operator_type {
     size_t size; // the size of the operator's own struct, which starts with struct operator
@@ -92,6 +93,9 @@ struct operator_type {
     // In a run that lists outputs (output/output_listing.h): emits or publishes each row that the
     // operator stores, at this event time, and calls run_listed after each. Optional.
     int (*list)(struct operator *o, int64_t time, struct err *e);
+    // Gives the key, target, options and body of the event's delivery, and changes no state. They
+    // are valid until the operator's next call (sinks/delivery_render.h). Only of HTTP sinks.
+    int (*render)(struct operator *o, struct event *ev, struct delivery_new *out, struct err *e);
     // Returns a warning for the job's status, or "". Optional.
     const char *(*warning)(const struct operator *o);
     void (*close)(struct operator *o); // after a failed open too. Optional.

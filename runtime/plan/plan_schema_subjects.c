@@ -5,6 +5,7 @@
 
 #include "runtime/base/number.h"
 #include "runtime/plan/editions/editions.h"
+#include "runtime/plan/sinks/plan_http_settings.h"
 #include "runtime/schema/message_choice.h"
 #include "runtime/schema/protobuf/pb_any.h"
 
@@ -87,7 +88,9 @@ struct plan_schema *plan_node_schema(const struct plan_node *n, int which)
         return which == 0 ? &node->source.schema : &node->source.key_schema;
     if (n->kind == NODE_TO)
         return which == 0 ? &node->to.schema : &node->to.key_schema;
-    return NULL;
+
+    struct plan_http *http = (struct plan_http *)plan_node_http(n);
+    return http == NULL ? NULL : which == 0 ? &http->schema : &http->key_schema;
 }
 
 bool plan_has_ids(const struct plan *p)

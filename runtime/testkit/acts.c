@@ -80,6 +80,7 @@ static int add_decisions(void *arg, const struct parked_row *row)
 
     if (!act_decision_matches(x->about, row))
         return 0;
+    then.render = x->about->render;
     if (!bytes_is_null(edit.value))
         ARRAY_PUSH(x->list, x->n, x->cap, edit);
     if (then.kind == DECISION_SKIP || bytes_is_null(edit.value) || row->state != PARKED_SEQUENCE)

@@ -27,6 +27,7 @@ enum act_kind {
 // A retry or skip of the parked records that meet all the conditions below. Without an id or an
 // offset, it selects only failed records, not blocked ones.
 struct act_decision {
+    enum render_scope render;
     enum decision_kind kind;
     struct bytes value;      // the edited value to apply first; BYTES_NULL: no edit
     int64_t id, offset;      // the parked record's id and offset; id 0 and offset -1 match any

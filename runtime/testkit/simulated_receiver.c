@@ -136,7 +136,7 @@ static struct received *entry_for(struct simulated_receiver *r, const struct del
                                     .sink = copy_bytes(&r->arena, d->sink),
                                     .key = copy_bytes(&r->arena, d->key),
                                     .target = copy_bytes(&r->arena, d->target),
-                                    .options = copy_bytes(&r->arena, d->options),
+                                    .options = copy_bytes(&r->arena, delivery_request_options(d)),
                                     .body = copy_bytes(&r->arena, d->body)};
     memcpy(x->delivery.id, d->id, sizeof d->id);
     (void)hashmap_put(&r->by_id, bytes_str(d->id), x);

@@ -293,10 +293,11 @@ static const struct reference_entry test_terms[] = {
                 "end)"},
     {"t:retry",
      "fun(which?: { id?: integer, key?: any, class?: string, topic?: string, offset?: integer, "
-     "value?: any, overwrite?: boolean })",
+     "value?: any, overwrite?: boolean, render?: boolean, behind?: boolean })",
      .about =
          "Retries the failed records that meet the conditions, as `leat dlq retry` does. `value` "
-         "replaces their value first, and `overwrite` applies them even over later writes.",
+         "replaces their value first, and `overwrite` applies them even over later writes. "
+         "`render` and `behind` are the options of that command for HTTP deliveries.",
      .example = "from \"orders\" :into(totals)\n"
                 "test(\"an edited record runs\", function(t)\n"
                 "  t:send(\"orders\", { customer = \"ann\", amount = \"many\" })\n"

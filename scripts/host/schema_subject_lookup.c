@@ -162,7 +162,7 @@ int subjects_find(struct script *s, const struct script_options *o, struct plan 
                                    schema->proto, why.text);
             if (schema->written != NULL &&
                 (bind(&x, schema, k == 1, &why) != 0 ||
-                 catalog_check_rules(&schema->subject->entry, n->kind == NODE_TO, &why) != 0) &&
+                 catalog_check_rules(&schema->subject->entry, n->kind != NODE_SOURCE, &why) != 0) &&
                 !(o->outline && why.code == LEAT_ENOTFOUND))
                 return plan_reject(p, n->line, e, "in %s: subject %s: %s", plan_node_word(n),
                                    schema->written, why.text);

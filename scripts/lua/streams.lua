@@ -90,10 +90,13 @@ function wrappers.into(w, d, line, target, ...)
   return node("into", line, s, input(d))
 end
 
--- Each segment ":name" of the path becomes an expression.
+-- Each ":name" that is a segment of the path or a value of its query becomes an expression.
 function wrappers.http(w, d, line, ...)
   local s = settings_of(line, w, ...)
-  for name in (s.path or ""):gmatch "/:([^/?#]*)" do
+  local names, path, query = {}, (s.path or ""):match "^([^?#]*)%??([^#]*)"
+  for name in path:gmatch "/:([^/]*)" do names[#names + 1] = name end
+  for pair in query:gmatch "[^&]+" do names[#names + 1] = pair:match "^[^=]*=:(.*)" end
+  for _, name in ipairs(names) do
     if not name:match "^%$?[%a_][%w_%.]*$" then
       fail(line, 'in http: ":%s" is not a path parameter: a whole segment must name a field, as '
           .. 'in "/orders/:id", "/:customer.id" or "/:$key"', name)

@@ -140,20 +140,11 @@ int test_respond(lua_State *L)
 
 // --- t:requests ---
 
-static void put_received(struct buf *out, const struct received *x, struct arena *a)
+static void put_received(struct buf *out, const struct received *x)
 {
-    struct http_options options = http_options_of(&x->delivery);
-    struct bytes name, value;
-
     json_put_open(out, NULL, '{');
-    json_put_string(out, "method", options.method);
-    json_put_string(out, "path", x->delivery.target);
+    http_put_request(out, &x->delivery);
     http_put_key(out, x->delivery.key);
-    json_put_raw(out, "body", x->delivery.body);
-    json_put_open(out, "headers", '{');
-    while (http_next_header(&options.headers, &name, &value))
-        json_put_string(out, (const char *)arena_copy(a, name).p, value);
-    json_put_close(out, '}');
     json_put_int(out, "attempts", x->attempts);
     json_put_count(out, "status", x->status != 0 ? x->status : -1);
     json_put_int(out, "batch", (int64_t)x->batch);
@@ -176,7 +167,7 @@ static struct value take_received(lua_State *L, struct testing *t, const char *s
         if (r->log[i]->is_checked || !bytes_eq_str(r->log[i]->delivery.sink, sink))
             continue;
         r->log[i]->is_checked = true;
-        put_received(&json, r->log[i], &t->arena);
+        put_received(&json, r->log[i]);
         (*shards)[list->n] = r->log[i]->shard;
         if (value_decode(FORMAT_JSON, arena_move(&t->arena, &json), &t->arena,
                          &list->items[list->n++], &e) != 0)

@@ -450,6 +450,7 @@ struct choice {
     struct testing *t;
     const struct act_decision *decision;
     const char *topic; // the topic of the first record that is chosen; NULL: there is none
+    bool is_delivery;
 };
 
 static int note_chosen(void *arg, const struct parked_row *row)
@@ -459,6 +460,7 @@ static int note_chosen(void *arg, const struct parked_row *row)
     if (!act_decision_matches(c->decision, row))
         return 0;
     c->topic = arena_printf(&c->t->arena, "%.*s", BYTES_FMT(row->topic));
+    c->is_delivery = row->class == LEAT_ESINK;
     return 1;
 }
 
@@ -479,11 +481,12 @@ static void take_conditions(lua_State *L, struct testing *t, struct act_decision
 static int decide(lua_State *L, const char *word, enum decision_kind kind)
 {
     static const char *const known[] = {"id",     "key",   "class",    "topic",
-                                        "offset", "value", "overwrite"};
+                                        "offset", "value", "overwrite", "render",
+                                        "behind"};
     struct testing *t = test_of(L);
     struct act_decision *d = arena_zalloc(&t->arena, sizeof *d);
     struct store *s = test_store(L, t);
-    struct choice c = {t, d, NULL};
+    struct choice c = {t, d, NULL, false};
     struct err e = {0};
     struct value v;
 
@@ -491,7 +494,7 @@ static int decide(lua_State *L, const char *word, enum decision_kind kind)
     test_not_in_batch(L, t, word);
     test_runs(L, t);
     if (!lua_isnil(L, 2))
-        test_options(L, 2, word, known, ARRAY_LEN(known) - (kind == DECISION_SKIP ? 2 : 0));
+        test_options(L, 2, word, known, ARRAY_LEN(known) - (kind == DECISION_SKIP ? 4 : 0));
     take_conditions(L, t, d);
     if (d->id != 0 && plan_is_sharded(t->plan))
         test_fails(L, t, word, "each shard numbers its parked records: select by key or offset");
@@ -501,10 +504,14 @@ static int decide(lua_State *L, const char *word, enum decision_kind kind)
         test_fails(L, t, word, "no such record is parked");
     (void)option(L, 2, "overwrite");
     d->kind = lua_toboolean(L, -1) ? DECISION_OVERWRITE : kind;
+    (void)option(L, 2, "render");
+    (void)option(L, 2, "behind");
+    d->render = render_scope_of(lua_toboolean(L, -2), lua_toboolean(L, -1));
     (void)option(L, 2, "value");
     value_take(L, lua_gettop(L), &t->arena, &v);
-    d->value = encode_value(L, t, source_of(t, c.topic), &v);
-    d->value = test_as_edit(t, source_of(t, c.topic), d->value);
+    const struct plan_node *source =
+        c.is_delivery && value_is_object(&v) ? NULL : source_of(t, c.topic);
+    d->value = test_as_edit(t, source, encode_value(L, t, source, &v));
     test_perform(L, t, &(struct act){.kind = ACT_DECIDE, .decision = d});
     return 0;
 }

@@ -56,6 +56,9 @@ def http(job, s, r):
         job.prelude.append(f't:respond("{name}", {to_lua([410] * REQUESTS_MAX)})')
     else:
         options["reply"] = name
+        if job.language.has("http.deletions"):  # a reply has the record, whatever the body is
+            options["deletions"] = r.choice((None, "tombstone", "DELETE"))
+            options["format"] = r.choice((None, "json")) if options["method"] != "GET" else None
     if form == "reply" and r.random() < 0.2:
         options["accept"] = [402]
         job.prelude.append(f't:respond("{name}", {{ 402, 503, "timeout", 402 }})')

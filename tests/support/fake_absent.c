@@ -4,6 +4,7 @@
 // entities are tested as jobs, on the real engine.
 #include "runtime/engine/delivery.h"
 #include "runtime/engine/entities/decider.h"
+#include "runtime/engine/sinks/delivery_record.h"
 
 int run_deliver(struct run *r, const struct plan_node *n, struct event *ev,
                 const struct delivery_new *d, struct err *e)
@@ -21,6 +22,18 @@ bool run_begin_listed_deletion(struct run *r)
 void run_end_listed_deletion(struct run *r)
 {
     (void)r;
+    UNREACHABLE("the fake run has no sinks");
+}
+
+void record_writer_init(struct record_writer *w, const struct plan *p, const struct plan_node *n)
+{
+    (void)w, (void)p, (void)n;
+}
+
+void record_writer_append(struct record_writer *w, const struct event *ev, struct bytes body,
+                          struct arena *a, struct buf *options)
+{
+    (void)w, (void)ev, (void)body, (void)a, (void)options;
     UNREACHABLE("the fake run has no sinks");
 }
 

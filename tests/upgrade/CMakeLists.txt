@@ -11,3 +11,6 @@ leat_outside_test(upgrade_sink_rows@previous sink_rows.py PreviousRelease TIER p
                   LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-previous-release)
 leat_outside_test(upgrade_rotated_secrets rotated_secrets.py TIER platforms
                   LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-previous-release)
+leat_outside_test(upgrade_queued_deliveries queued_deliveries.py Golden)
+leat_outside_test(upgrade_queued_deliveries@previous queued_deliveries.py PreviousRelease
+                  TIER platforms LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-previous-release)

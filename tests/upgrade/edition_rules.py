@@ -38,6 +38,9 @@ CASES = [
           (':aggregate { t = top(3, "id", { "x" }) } :changes()', "v.t[1]"),
           (""":process { on = function(v, ctx)
                 local was = ctx.state.v ctx.state.v = v return was or v end }""", "v"))),
+    ("http-bodies", 'from "in" { format = "text" } :http "web"', 't:send("in", "<a/>")',
+     't:requests("web", { { body = { text = "<a/>" } } })',
+     't:requests("web", { { body = "<a/>" } })'),
     ("expiry-deletions",
      """from "in" :by "id" :aggregate({ n = count() }, { ttl = "1m" }) :changes()
           :select { "n", was = "$old.n" } :to "out" """,

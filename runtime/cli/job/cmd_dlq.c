@@ -220,6 +220,8 @@ const struct command command_dlq = {
          {"--replace", 0, "TEXT", "edit: the replacement for that string"},
          {"--retry", 0, NULL, "edit, undo: also retry the record"},
          {"--overwrite", 0, NULL, "retry: apply a record even if it is overtaken"},
+         {"--render", 0, NULL, "retry: build an HTTP request again with the job's current code"},
+         {"--behind", 0, NULL, "retry: like --render, and also for the deliveries that it blocks"},
          {"--force", 0, NULL, "edit: allow a type or key that differs from the original"},
          {"--undo", 0, NULL, "edit: restore the original value"},
          {"--bytes", 0, NULL, "edit: allow a value that is not JSON"},

@@ -271,19 +271,23 @@ int dlq_apply(struct dlq *d, enum dlq_action action, struct err *e)
     struct buf out = BUF_EMPTY;
     int rc = check_none_skipped(&d->all, e);
 
-    x.bulk = (struct bulk){.parked = &d->all,
-                           .edit = edit,
-                           .retry = edit ? args_has(d->args, "--retry") : action == DLQ_RETRY,
-                           .overwrite = args_has(d->args, "--overwrite"),
-                           .reason = action == DLQ_SKIP ? args_get(d->args, "--reason", "") : NULL,
-                           .pace = {.timeout_ms = MIN_POSITION_WAIT_MS},
-                           .submit = decide,
-                           .should_continue = should_continue};
+    x.bulk = (struct bulk){
+        .parked = &d->all,
+        .edit = edit,
+        .retry = edit ? args_has(d->args, "--retry") : action == DLQ_RETRY,
+        .overwrite = args_has(d->args, "--overwrite"),
+        .render = render_scope_of(args_has(d->args, "--render"), args_has(d->args, "--behind")),
+        .reason = action == DLQ_SKIP ? args_get(d->args, "--reason", "") : NULL,
+        .pace = {.timeout_ms = MIN_POSITION_WAIT_MS},
+        .submit = decide,
+        .should_continue = should_continue};
     if (x.bulk.retry && !dlq_by_id(d))
         parked_set_leave_out_requests(&d->all);
     x.count = parked_set_count(&d->all);
     if (rc == 0 && x.bulk.overwrite && !x.bulk.retry)
         rc = err_set(e, LEAT_EUSAGE, "--overwrite needs retry or --retry");
+    if (rc == 0 && x.bulk.render != RENDER_NONE && (!x.bulk.retry || x.bulk.overwrite))
+        rc = err_set(e, LEAT_EUSAGE, "--render and --behind need a retry without --overwrite");
     if (rc == 0 && args_has(d->args, "--dry-run"))
         append_count(&x, &out);
     else if (rc == 0)

@@ -8,6 +8,7 @@
 #include "runtime/cli/term/escape_untrusted_text.h"
 #include "runtime/browse/record_json.h"
 #include "runtime/base/datetime.h"
+#include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 #include "runtime/record/value.h"
 
@@ -303,6 +304,35 @@ static void append_head(struct dlq *d, const struct parked_record *r, struct buf
     buf_append_byte(out, '\n');
 }
 
+// Appends the request of a delivery, with its body if that is not the value shown above it.
+static void append_request(const struct parked_record *r, struct arena *a, struct buf *out)
+{
+    struct value request, v;
+    struct buf json = BUF_EMPTY;
+    struct value_iter it;
+    struct bytes name;
+
+    if (r->request.n == 0 || value_decode(FORMAT_JSON, r->request, a, &request, NULL) != 0)
+        return;
+    struct value headers = json_get(&request, "headers", a), body = json_get(&request, "body", a);
+
+    append_text(out, " request: ", json_get_bytes(&request, "method", a));
+    append_text(out, " ", r->row.entry);
+    append_text(out, "", json_get_bytes(&request, "path", a));
+    append_text(out, "\n   webhook-id: ", json_get_bytes(&request, "id", a));
+    value_iter_init(&it, &headers, a);
+    while (value_iter_next(&it, &name, &v, NULL) == 1 && v.type == VALUE_TEXT) {
+        append_text(out, "\n   ", name);
+        append_text(out, ": ", v.s);
+    }
+    buf_append_byte(out, '\n');
+    if (body.type == VALUE_MISSING)
+        buf_append_str(out, "   body: (not UTF-8; see --json)\n");
+    else if (value_write_json(&body, &json, NULL) == 0 && !bytes_eq(buf_bytes(&json), r->row.value))
+        append_value(out, "  body: ", buf_bytes(&json));
+    buf_deinit(&json);
+}
+
 void dlq_print_one(struct dlq *d, const struct parked_record *r)
 {
     const struct parked_row *row = &r->row;
@@ -324,6 +354,7 @@ void dlq_print_one(struct dlq *d, const struct parked_record *r)
     append_value(&out, "", row->value);
     if (!bytes_is_null(row->edited))
         append_value(&out, "edited: ", row->edited);
+    append_request(r, &d->arena, &out);
     append_blocked(d, r, &out);
     fwrite(out.p, 1, out.n, stdout);
     buf_deinit(&out);
@@ -413,5 +444,7 @@ void dlq_row_json(struct dlq *d, const struct parked_record *r, struct buf *out)
         record_put_base64("value_text_base64", r->stored, out);
     if (!bytes_is_null(row->edited))
         put_value(out, "amended", row->edited, &d->arena);
+    if (r->request.n > 0)
+        json_put_raw(out, "request", r->request);
     json_put_close(out, '}');
 }

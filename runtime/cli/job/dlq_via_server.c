@@ -181,6 +181,9 @@ static int post_slice(struct remote *r, size_t first, struct err *e)
         json_put_text(&body, "reason", args_get(a, "--reason", ""));
     }
     json_put_bool(&body, "overwrite", args_has(a, "--overwrite"));
+    if (args_has(a, "--render") || args_has(a, "--behind")) {
+        json_put_text(&body, "render", args_has(a, "--behind") ? "behind" : "parked");
+    }
     json_put_close(&body, '}');
     int rc = api_client_request(&r->client, path, buf_bytes(&body), e);
     buf_deinit(&body);

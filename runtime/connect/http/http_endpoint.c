@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "runtime/base/base64.h"
+#include "runtime/base/bytes_split.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/secret_file.h"
 #include "runtime/io/crypto.h"
@@ -212,8 +213,9 @@ int http_endpoint_refresh(struct http_endpoint *p, struct err *e)
 
 void http_endpoint_url(const struct http_endpoint *p, struct bytes path, struct buf *out)
 {
-    struct bytes base = p->url.path;
+    struct bytes base = p->url.path, query = path;
 
+    path = bytes_take_until(&query, '?');
     ASSERT(p->valid);
     ASSERT(path.n == 0 || path.p[0] == '/');
     if (path.n > 0 && base.n > 0 && base.p[base.n - 1] == '/')
@@ -222,6 +224,9 @@ void http_endpoint_url(const struct http_endpoint *p, struct bytes path, struct 
     buf_append_bytes(out, base);
     buf_append_bytes(out, path);
     buf_append_bytes(out, p->url.query);
+    if (query.n > 0 && p->url.query.n != 1)
+        buf_append_byte(out, p->url.query.n > 0 ? '&' : '?');
+    buf_append_bytes(out, query);
 }
 
 void http_endpoint_sign(struct http_endpoint *p, struct bytes id, int64_t seconds,

@@ -191,7 +191,8 @@ static void set_headers(struct http_transfer *t, struct http_endpoint *p, bool h
 
     buf_clear(&t->lines);
     add_line(t, "Expect:", BYTES_NULL); // or a large body would wait for 100 Continue
-    if (has_body && !http_header_is_configured(&p->settings, BYTES_LIT("Content-Type")))
+    if (has_body && !http_has_content_type(buf_bytes(&x->headers)) &&
+        !http_header_is_configured(&p->settings, BYTES_LIT("Content-Type")))
         add_line(t, "Content-Type: application/json", BYTES_NULL);
     for (size_t i = 0; i < p->settings.n_headers; i++)
         add_line(t, p->header_lines[i], BYTES_NULL);
@@ -204,7 +205,8 @@ static void set_headers(struct http_transfer *t, struct http_endpoint *p, bool h
 
 void http_transfer_begin(struct http_transfer *t, struct http_endpoint *p, struct http_exchange *x)
 {
-    bool has_body = strcmp(x->method, "GET") != 0;
+    bool has_body =
+        strcmp(x->method, "GET") != 0 && (x->body.n > 0 || strcmp(x->method, "DELETE") != 0);
     CURL *h = t->handle;
 
     ASSERT(t->exchange == NULL);

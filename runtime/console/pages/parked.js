@@ -36,6 +36,7 @@ function record(page, r, act) {
         text && source(text, { line: r.line, around: 1 }),
         r.edited && valueView("Edited value", r.amended, r.amended_base64),
         valueView(r.edited ? "Original value" : "Value", r.value, r.value_base64),
+        r.request && valueView("Request", JSON.stringify(r.request)),
         facts([["Key", visible(r.key ?? "none")],
             ["From", r.topic && r.offset >= 0 ? `${r.topic}:${r.partition}@${r.offset}` : r.entry],
             r.class === "sink" && ["To", r.entry],

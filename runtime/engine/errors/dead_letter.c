@@ -75,6 +75,13 @@ static size_t why(const struct run *r, const struct parked_row *row, struct aren
     return n;
 }
 
+// Tests whether the header describes an earlier failure of the record.
+static bool is_error_header(struct bytes name)
+{
+    return bytes_starts(name, BYTES_LIT("__connect.errors.")) ||
+           bytes_eq_str(name, "leat.parked.id");
+}
+
 static int own_headers(const struct parked_row *row, struct arena *a, struct header **out)
 {
     struct batch_record r = {.headers = row->headers, .n_headers = row->n_headers};
@@ -127,7 +134,9 @@ int dead_letter_add(struct run *r, const struct parked_row *row, struct err *e)
         n_own = 0;
     headers = arena_alloc(&a, (n_own + LETTER_HEADERS) * sizeof *headers);
     for (size_t i = 0; i < n_own; i++)
-        headers[i] = own[i];
+        if (!is_error_header(own[i].name))
+            headers[out.n_headers++] = own[i];
+    n_own = out.n_headers;
     out.headers = headers;
     out.n_headers = n_own + why(r, row, &a, headers + n_own);
     rc = add_what_fits(&r->out, &out, n_own, e);

@@ -18,12 +18,25 @@ enum decision_kind {
 // The names of the first kinds, in their order.
 #define DECISION_WORDS "retry", "skip", "edit", "overwrite"
 
+// What a retry of an HTTP delivery renders again with the job's current code.
+enum render_scope {
+    RENDER_NONE,   // nothing, unless the record has been edited
+    RENDER_PARKED, // the parked delivery
+    RENDER_BEHIND, // also the deliveries that wait behind it
+};
+
+static inline enum render_scope render_scope_of(bool render, bool behind)
+{
+    return behind ? RENDER_BEHIND : render ? RENDER_PARKED : RENDER_NONE;
+}
+
 struct decision {
     enum decision_kind kind;
     int64_t id;          // the record's row in _leat_parked
     struct bytes reason; // why the record is skipped
     struct bytes value;  // the edited value; BYTES_NULL: the original again
     struct ruling ruling;
+    enum render_scope render;
 };
 
 // Inside a step. LEAT_ENOTFOUND: no such parked record. LEAT_EINVAL: that cannot be decided; the

@@ -12,6 +12,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/engine/class.h"
+#include "runtime/engine/http_delivery.h"
 #include "runtime/engine/input/input.h"
 #include "runtime/engine/output/corrections.h"
 #include "runtime/engine/run/run.h"
@@ -19,7 +20,6 @@
 #include "runtime/engine/sinks/delivery_id.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/operator_definition.h"
-#include "runtime/plan/sinks/http_request_rules.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 #include "runtime/record/json_put.h"
 
@@ -84,17 +84,8 @@ static void capture_record(struct output_listing *l, struct outbox_row row, bool
     push(l, &o, &row);
 }
 
-static bool has_own_path(const struct delivery *d)
-{
-    static const char mark[] = HTTP_OWN_PATH "\n";
-    const uint8_t *end = memchr(d->options.p, '\n', d->options.n);
-
-    return end != NULL &&
-           memmem(d->options.p, (size_t)(end - d->options.p) + 1, mark, sizeof mark - 1) != NULL;
-}
-
-// Returns the body that deletes what a delivery has sent. An append begins with its operation.
-static struct bytes deletion_body(struct output_listing *l, const struct delivery *d)
+// Turns a delivery into the deletion of its row. An append begins with its operation.
+static void make_deletion(struct output_listing *l, struct delivery *d)
 {
     const struct postgres_target *t;
 
@@ -107,13 +98,14 @@ static struct bytes deletion_body(struct output_listing *l, const struct deliver
 
         struct bytes upsert = take_scratch(l);
         if (!bytes_starts(d->body, upsert))
-            return d->body;
+            return;
         json_put_open(&l->scratch, NULL, '{');
         json_put_text(&l->scratch, t->operation_column, POSTGRES_DELETE);
         buf_append(&l->scratch, d->body.p + upsert.n, d->body.n - upsert.n);
-        return take_scratch(l);
+        d->body = take_scratch(l);
+        return;
     }
-    return BYTES_LIT("null");
+    http_make_deletion(d, &l->arena);
 }
 
 static void capture_delivery(struct output_listing *l, struct buffered_delivery x,
@@ -122,15 +114,15 @@ static void capture_delivery(struct output_listing *l, struct buffered_delivery 
     struct listed_output o = {0};
 
     delivery_id_field(&l->scratch, x.d.target);
-    if (!has_own_path(&x.d)) {
+    if (!http_has_own_path(&x.d)) {
         delivery_id_field(&l->scratch, x.d.key);
         if (!bytes_eq(x.d.key, row_key))
             buf_append_bytes(&l->scratch, row_key);
     }
     o.key = take_scratch(l);
-    hash_content(&o, (struct bytes[]){x.d.body, x.d.options}, 2);
+    hash_content(&o, (struct bytes[]){x.d.body, delivery_request_options(&x.d)}, 2);
     if (deletes)
-        x.d.body = deletion_body(l, &x.d);
+        make_deletion(l, &x.d);
     if (deletes && (x.node == NULL || !plan_node_has_business_id(x.node)))
         delivery_id_derive(x.d.id, x.d.body);
     struct outbox_row row = delivery_to_row(l->run.deliveries, &x);

@@ -2,12 +2,15 @@
 #include "runtime/engine/sinks/delivery_actions.h"
 
 #include "runtime/engine/delivery_store.h"
+#include "runtime/engine/http_delivery.h"
 #include "runtime/engine/sinks/delivery_id.h"
+#include "runtime/engine/sinks/delivery_record.h"
 
-// A batch embeds the body in a JSON array, so it must be JSON even if the edit is forced.
+// A batch embeds the body in a JSON array, so the format is checked even if the edit is forced.
 static int check_edit(const struct parked_row *letter, const struct delivery *x, struct bytes value,
                       struct arena *a, struct err *e)
 {
+    struct delivery_record record;
     struct value decoded;
 
     if (x->mirror)
@@ -21,20 +24,53 @@ static int check_edit(const struct parked_row *letter, const struct delivery *x,
         return err_set(e, LEAT_EINVAL,
                        "the new value of record %lld is too large: a delivery has at most %d bytes",
                        (long long)letter->id, DELIVERY_BYTES_MAX);
-    if (value_decode(FORMAT_JSON, value, a, &decoded, e) != 0)
-        return err_wrap(e, LEAT_EINVAL, "record %lld is a delivery, so its new value must be JSON",
-                        (long long)letter->id);
+    (void)delivery_record_read(x, a, &record);
+    if (value_decode(record.format, value, a, &decoded, e) != 0)
+        return err_wrap(e, LEAT_EINVAL, "record %lld is a delivery, so its new value must be %s",
+                        (long long)letter->id, record.format == FORMAT_JSON ? "JSON" : "UTF-8");
     return 0;
 }
 
+// Returns what the job must render for the retry of an HTTP delivery with this value.
+static enum render_scope scope_of(const struct delivery *x, struct bytes value,
+                                  enum render_scope asked, struct arena *a)
+{
+    struct delivery_record record;
+    bool has_record = delivery_record_read(x, a, &record);
+
+    if (x->next_at < -(int64_t)asked) // an earlier mark
+        return (enum render_scope)(-x->next_at);
+    if (asked != RENDER_NONE || bytes_eq(value, record.parts[RECORD_VALUE]))
+        return asked;
+    return has_record || http_has_own_path(x) || http_options_of(x).headers.n > 0 ? RENDER_PARKED
+                                                                                  : RENDER_NONE;
+}
+
 static int retry(struct delivery_store *q, const struct parked_row *letter, struct delivery *x,
-                 struct err *e)
+                 enum render_scope asked, struct arena *a, struct err *e)
 {
     struct bytes body = bytes_is_null(letter->edited) ? letter->value : letter->edited;
     bool was_parked = x->parked;
-    int rc = 0;
+    int rc = q->ops->has_kind(q, x->sink, SINK_HTTP, e);
 
-    if (!x->mirror && !bytes_eq(body, x->body)) { // receivers remember a rejection by its id
+    if (rc < 0)
+        return rc;
+    if (asked != RENDER_NONE && rc == 0 && !x->mirror)
+        return err_set(
+            e, LEAT_EINVAL,
+            "record %lld is a row for PostgreSQL, and only HTTP requests can be rendered "
+            "again: edit it, or retry it as it is",
+            (long long)letter->id);
+    if (asked != RENDER_NONE && rc == 1 && !was_parked && x->next_at >= 0)
+        return err_set(e, LEAT_EINVAL,
+                       "record %lld is being retried, and its request may have arrived: wait for "
+                       "the outcome",
+                       (long long)letter->id);
+    enum render_scope scope = rc == 1 ? scope_of(x, body, asked, a) : RENDER_NONE;
+    bool is_only_body = rc == 0 ? !x->mirror : delivery_request_options(x).n == x->options.n;
+
+    // Receivers remember a rejection by its id.
+    if (scope == RENDER_NONE && is_only_body && !bytes_eq(body, x->body)) {
         rc = delivery_id_load(e);
         if (rc == 0)
             rc = q->ops->count(q, x->sink, 0, (int64_t)body.n - (int64_t)x->body.n, e);
@@ -44,7 +80,7 @@ static int retry(struct delivery_store *q, const struct parked_row *letter, stru
         x->body = body;
     }
     x->parked = false;
-    x->next_at = 0;
+    x->next_at = -(int64_t)scope;
     rc = q->ops->update(q, x, e);
     return rc == 0 && was_parked ? q->ops->requeue(q, x, e) : rc;
 }
@@ -73,7 +109,7 @@ int delivery_decide(struct store *s, const struct parked_row *letter, const stru
     if (d->kind == DECISION_EDIT)
         return check_edit(letter, &x, d->value, a, e);
     q->actions++;
-    return d->kind == DECISION_SKIP ? skip(q, &x, e) : retry(q, letter, &x, e);
+    return d->kind == DECISION_SKIP ? skip(q, &x, e) : retry(q, letter, &x, d->render, a, e);
 }
 
 int delivery_rule(struct store *s, const struct ruling *r, struct err *e)

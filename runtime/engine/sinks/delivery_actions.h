@@ -6,6 +6,7 @@
 //
 //   edit    the new value is stored beside the original, in the dead letter
 //   retry   the delivery is due again; an edited value replaces its body, and gives it a new id.
+//           An HTTP request is marked instead, for the job to render (delivery_render.h).
 //           The dead letter stays, in the state `retry`, until the outcome is stored
 //   skip    the delivery is deleted, and the dead letter stays with the reason
 #ifndef LEAT_ENGINE_SINKS_DELIVERY_ACTIONS_H

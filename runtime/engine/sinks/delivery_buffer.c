@@ -12,6 +12,7 @@
 #include "runtime/engine/run/pending_log.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/sinks/delivery_id.h"
+#include "runtime/engine/sinks/delivery_record.h"
 #include "runtime/plan/outbox_settings.h"
 #include "runtime/plan/plan_key_flow.h"
 #include "runtime/plan/sinks/plan_sinks.h"
@@ -273,6 +274,11 @@ int run_deliver(struct run *r, const struct plan_node *n, struct event *ev,
         x.nth = b->items[b->n - 1].nth + 1;
 
     int rc = key_bytes(b, d->key, &x.d.key, e);
+    struct bytes plain = delivery_request_options(&x.d);
+    if (ev->n_headers > 0 && plan_node_sink_kind(n) == SINK_POSTGRES)
+        delivery_record_add_headers(&x.d, ev, r->arena);
+    if (delivery_size(&x.d) > DELIVERY_BYTES_MAX) // it may fit without its record
+        x.d.options = plain;
     if (rc == 0)
         rc = check_limits(&x, e);
     // An earlier version of the job has delivered the events of a spent record.

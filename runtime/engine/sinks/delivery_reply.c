@@ -3,6 +3,7 @@
 
 #include "runtime/base/base64.h"
 #include "runtime/base/hex.h"
+#include "runtime/engine/sinks/delivery_record.h"
 #include "runtime/record/json_put.h"
 #include "runtime/record/value.h"
 
@@ -54,6 +55,29 @@ static void put_body(const struct outcome *o, struct buf *out)
     }
 }
 
+// Writes the record that was sent. One of text or bytes has the form in which a job sees it.
+static void put_request(const struct delivery *d, struct buf *out)
+{
+    struct delivery_record r;
+    struct arena a = {0};
+    struct value v;
+
+    (void)delivery_record_read(d, &a, &r);
+    struct bytes value = r.parts[RECORD_VALUE];
+    enum format format = bytes_is_utf8(value) ? r.format : FORMAT_BYTES;
+
+    if (format != FORMAT_JSON && value_decode(format, value, &a, &v, NULL) == 0) {
+        json_put_name(out, "request");
+        int rc = value_write_json(&v, out, NULL);
+        ASSERT(rc == 0);
+    } else if (value.n > 0 && is_embeddable(value)) {
+        json_put_raw(out, "request", value);
+    } else {
+        json_put_bytes(out, "request", value.n > 0 ? value : BYTES_NULL);
+    }
+    arena_deinit(&a);
+}
+
 static void put_reply(const struct outcome *o, enum omission omitted, struct buf *out)
 {
     const struct delivery *d = o->request->items[0];
@@ -70,12 +94,10 @@ static void put_reply(const struct outcome *o, enum omission omitted, struct buf
         json_put_null(out, "body");
     else
         put_body(o, out);
-    if (omitted >= OMIT_REQUEST || d->body.n == 0)
+    if (omitted >= OMIT_REQUEST)
         json_put_null(out, "request");
-    else if (is_embeddable(d->body))
-        json_put_raw(out, "request", d->body);
     else
-        json_put_bytes(out, "request", d->body);
+        put_request(d, out);
     if (o->truncated || omitted != OMIT_NOTHING)
         json_put_bool(out, "truncated", true);
     json_put_close(out, '}');

@@ -14,6 +14,7 @@
 #include "runtime/engine/sinks/backfill.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/sinks/delivery_id.h"
+#include "runtime/engine/sinks/delivery_render.h"
 #include "runtime/engine/sinks/delivery_reply.h"
 #include "runtime/engine/sinks/sink_queue.h"
 #include "runtime/plan/plan_shard.h"
@@ -125,6 +126,7 @@ int job_sinks_load(struct job *j, struct err *e)
         q->letters_changed = q->notify_due = true;
     }
     all->actions = j->store->deliveries->actions;
+    all->rendered = false;
     all->barrier = commit_gate_ticket(j->config.commit_gate);
 
     int rc = read_rows(j, e);
@@ -499,6 +501,8 @@ int job_sinks_turn(struct job *j, bool *worked, struct err *e)
         return 0;
 
     int rc = all->unread ? read_rows(j, e) : 0;
+    if (rc == 0)
+        rc = delivery_render_stored(j, e);
     bool confirmed = is_confirmed(j);
     for (struct sink_queue *q = all->queues; q < all->queues + all->n && rc == 0; q++) {
         rc = q->pulls ? serve_pull(j, q, e) : pump(j, q, confirmed, e);

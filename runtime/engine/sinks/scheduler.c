@@ -150,7 +150,8 @@ static bool fits(const struct batch *b, const struct queued *q)
         return true;
     return n < b->limit && n < (size_t)q->limit && !q->d.parked && q->due <= b->now &&
            b->bytes + delivery_size(&q->d) + BATCH_ITEM_BYTES <= DELIVERY_BYTES_MAX &&
-           bytes_eq(first->target, q->d.target) && bytes_eq(first->options, q->d.options);
+           bytes_eq(first->target, q->d.target) &&
+           bytes_eq(delivery_request_options(first), delivery_request_options(&q->d));
 }
 
 // Adds as many of the lane's first items as fit.

@@ -46,6 +46,7 @@ struct job_sinks {
     size_t n;
     bool declared;   // whether a commit has created the sinks' rows
     bool writing;    // whether job_sinks_write has run in the open transaction
+    bool rendered;   // whether delivery_render_stored has run since the last load
     bool unread;     // whether reading the sinks' rows has failed, and must be retried
     int64_t actions; // delivery_store.actions when they were read
 

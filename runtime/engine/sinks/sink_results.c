@@ -8,6 +8,8 @@
 #include "runtime/base/trace.h"
 #include "runtime/engine/errors/dead_letter.h"
 #include "runtime/engine/sinks/delivery_id.h"
+#include "runtime/engine/sinks/delivery_record.h"
+#include "runtime/engine/sinks/delivery_render.h"
 #include "runtime/engine/sinks/sink_queue.h"
 #include "runtime/plan/plan_shard.h"
 
@@ -64,6 +66,9 @@ static int remove_delivery(struct writer *w, const struct delivery *d, struct er
 static int add_letter(struct writer *w, struct delivery *d, struct bytes message, struct err *e)
 {
     struct job *j = w->j;
+    struct delivery_record record;
+
+    (void)delivery_record_read(d, &w->arena, &record);
     struct parked_row row = {
         .entry = bytes_str(arena_printf(&w->arena, SINK_PREFIX "%.*s", BYTES_FMT(w->q->name))),
         .key = d->key,
@@ -80,7 +85,9 @@ static int add_letter(struct writer *w, struct delivery *d, struct bytes message
         .timestamp = d->time,
         .time = d->time,
         .record_key = d->key,
-        .value = d->body};
+        .value = record.parts[RECORD_VALUE],
+        .headers = record.parts[RECORD_HEADERS],
+        .n_headers = record.n_headers};
     int rc = j->store->ops->park_add(j->store, &row, e);
 
     if (rc != 0)
@@ -95,6 +102,13 @@ static int add_letter(struct writer *w, struct delivery *d, struct bytes message
 static int park_row(struct writer *w, struct delivery *d, struct bytes why, struct err *e)
 {
     char text[PARKED_MESSAGE_MAX + ERR_TEXT_MAX];
+
+    if (!w->q->pulls && delivery_is_outdated(w->j, d))
+        why =
+            bytes_str(arena_printf(&w->arena,
+                                   "%.*s (the job's current code gives another request: send that "
+                                   "with `leat dlq retry --render`)",
+                                   BYTES_FMT(why)));
     struct bytes message =
         bytes_of(text, dead_letter_text((const char *)why.p, why.n, text, sizeof text));
     struct store *s = w->j->store;
@@ -125,6 +139,12 @@ static int write_result(struct writer *w, const struct delivery_result *r, struc
     int rc;
 
     if (r->kind == RESULT_DONE) {
+        if (sent->parked_id != 0 && delivery_is_outdated(w->j, sent))
+            trace_job(
+                TRACE_WARN, plan_instance(w->j->plan),
+                "sink %.*s: the retry of record %lld was delivered as it had been queued; the "
+                "job's current code gives another request (`leat dlq retry --render`)",
+                BYTES_FMT(sent->sink), (long long)sent->parked_id);
         rc = remove_delivery(w, sent, e);
         w->q->step.delivered++;
         if (rc == 1 && !bytes_is_null(sent->reply))

@@ -138,6 +138,7 @@ static int submit(struct bulk *s, size_t n_records, struct err *e)
                 (struct decision){.kind = DECISION_EDIT, .id = r->row.id, .value = r->new_value};
         if (s->retry && r->row.state != PARKED_SEQUENCE)
             d[n++] = (struct decision){.kind = s->overwrite ? DECISION_OVERWRITE : DECISION_RETRY,
+                                       .render = s->render,
                                        .id = r->row.id};
     }
     int rc = s->submit(s, d, n, e);

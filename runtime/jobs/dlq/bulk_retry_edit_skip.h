@@ -19,8 +19,9 @@ struct bulk_counters {
 
 struct bulk {
     struct parked_set *parked;
-    bool edit, retry;      // whether to replace each record's value, and to retry it
-    bool overwrite;        // retry a record even if it overwrites newer data
+    bool edit, retry; // whether to replace each record's value, and to retry it
+    bool overwrite;   // retry a record even if it overwrites newer data
+    enum render_scope render;
     const char *reason;    // the reason for skipping the records; NULL: do not skip
     struct bulk_pace pace; // the caller sets rate, timeout_ms and strict
     // Stores retries, edits or skips atomically. Returns 1 if the job is not running at the moment.

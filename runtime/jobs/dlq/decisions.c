@@ -8,6 +8,9 @@
 
 static const char *const kinds[] = {DECISION_WORDS};
 
+// A retry that renders has a name of its own, so that an older server rejects it.
+static const char *const renders[] = {NULL, "render", "render_behind"};
+
 static const char *const rulings[] = {RULING_WORDS};
 
 static void write_member(const char *name, struct bytes text, struct buf *json)
@@ -46,7 +49,8 @@ void decisions_write(const struct decision *d, size_t n, struct buf *json)
             continue;
         }
         json_put_open(json, NULL, '{');
-        json_put_int(json, kinds[d[i].kind], d[i].id);
+        json_put_int(json, d[i].render != RENDER_NONE ? renders[d[i].render] : kinds[d[i].kind],
+                     d[i].id);
         if (d[i].kind == DECISION_SKIP) {
             json_put_string(json, "reason", d[i].reason);
         } else if (d[i].kind == DECISION_EDIT &&
@@ -66,6 +70,9 @@ static int read_kind(const struct value *v, struct arena *a, struct decision *d,
 {
     struct value id;
 
+    for (d->render = RENDER_BEHIND; d->render != RENDER_NONE; d->render--)
+        if ((d->id = json_get_int(v, renders[d->render], 0, a)) != 0)
+            return 0;
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
         int rc = value_member(v, bytes_str(kinds[i]), a, &id, e);
         if (rc != 0)

@@ -50,7 +50,8 @@ struct decoded_part parked_set_decode(const struct parked_set *l, struct parked_
     struct deserializer_part part = parked_row_part(row, row->value, false);
     struct decoded_part value;
 
-    part.header = framing_header(headers, n, FRAMING_VALUE_HEADER);
+    if (row->class != LEAT_ESINK) // the value of a delivery is decoded already
+        part.header = framing_header(headers, n, FRAMING_VALUE_HEADER);
     (void)deserializer_read(l->deserializer, part, a, &value, NULL);
     row->value = decoded_part_or(&value, row->value);
     row->edited = deserializer_text(l->deserializer, parked_row_part(row, row->edited, false), a);
@@ -270,6 +271,9 @@ int parked_set_count_queued(struct parked_set *l, struct err *e)
     int rc = parked_file_open(&f, l->path, e);
     if (rc == 0)
         rc = parked_file_count_queued(f, set_queued, l, e);
+    for (struct parked_record *r = l->rows; l->whole && r < l->rows + l->n && rc == 0; r++)
+        if (r->row.class == LEAT_ESINK && parked_id_shard(r->row.id) == parked_set_shard(l))
+            rc = parked_file_request(f, parked_id_number(r->row.id), &l->arena, &r->request, e);
     parked_file_close(f);
     return rc;
 }

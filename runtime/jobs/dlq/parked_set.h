@@ -34,6 +34,7 @@ struct parked_record {
     struct parked_record *next; // the next record that the same failed record blocks, or NULL
     size_t n_blocked;           // how many records this one blocks
     size_t n_queued;            // how many deliveries it blocks; set by parked_set_count_queued
+    struct bytes request;       // the JSON of an HTTP delivery, or BYTES_NULL; set with n_queued
     bool chosen;
     struct bytes new_value; // the edited value to store; BYTES_NULL: restore the original
     enum dlq_outcome outcome;

@@ -26,6 +26,7 @@ static const struct field byte_fields[] = {
     {"amended", AT(row.edited)},
     {"reason", AT(row.reason)},
     {"type", AT(type)},
+    {"request", AT(request)},
     {"decoded_value", AT(decoded.text)},
     {"decoded_key", AT(decoded_key)},
     {"decoded_record_key", AT(decoded_record_key)},

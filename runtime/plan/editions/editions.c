@@ -16,6 +16,7 @@
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/plan/schemas/plan_protobuf.h"
+#include "runtime/plan/sinks/plan_http_settings.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 #include "runtime/plan/sinks/plan_sink_changes.h"
 
@@ -62,9 +63,9 @@ static bool may_put_text_into_bytes(const struct type *have, const struct type *
 
 static bool writes_text_as_protobuf_bytes(const struct plan_node *n)
 {
-    const struct plan_schema *s = &n->to.schema;
+    const struct plan_schema *s = plan_node_schema(n, 0);
 
-    return s->subject != NULL && s->type != NULL &&
+    return s != NULL && s->subject != NULL && s->type != NULL &&
            s->subject->schema->source.kind == SCHEMA_PROTOBUF &&
            may_put_text_into_bytes(plan_type_or_any(n->in.value), s->type);
 }
@@ -84,7 +85,7 @@ static unsigned rules_of_node(const struct plan_node *n)
     for (int i = 0; n->kind == NODE_AGGREGATE && i < n->aggregate.n; i++)
         if (n->aggregate.aggs[i].n_fields > 0)
             rules |= RULE_BIT(RULE_NULLS);
-    if (n->kind == NODE_TO && writes_text_as_protobuf_bytes(n))
+    if (n->kind != NODE_SOURCE && writes_text_as_protobuf_bytes(n))
         rules |= RULE_BIT(RULE_TEXT_AS_BYTES);
     if (n->retracts && plan_sink_has_row_key(n))
         rules |= RULE_BIT(RULE_SINK_CHANGES);
@@ -98,6 +99,35 @@ static int line_of_node(const struct plan *p, enum language_rule rule)
     for (int i = 0; i < p->n_nodes; i++)
         if (rules_of_node(&p->nodes[i]) & RULE_BIT(rule))
             return p->nodes[i].line;
+    return 0;
+}
+
+// Tests whether unchanged records of text or bytes may reach the node.
+static bool gets_plain_records(const struct plan *p, const struct plan_node *n)
+{
+    for (int i = 0; i < n->n_inputs; i++) {
+        const struct plan_node *m = &p->nodes[n->inputs[i].node];
+
+        if (m->kind == NODE_SOURCE
+                ? m->source.format == FORMAT_TEXT || m->source.format == FORMAT_BYTES
+                : (plan_node_has(m, TRAIT_SAME_VALUE) || m->n_inputs > 1 ||
+                   plan_node_has_fn((struct plan_node *)m) || n->inputs[i].port == OUT_LATE) &&
+                      gets_plain_records(p, m))
+            return true;
+    }
+    return false;
+}
+
+static int line_of_plain_body(const struct plan *p, enum language_rule rule)
+{
+    (void)rule;
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        const struct plan_http *s = plan_node_http(n);
+
+        if (s != NULL && !plan_http_has_encoding(s) && s->sink.batch <= 1 &&
+            gets_plain_records(p, n))
+            return n->line;
+    }
     return 0;
 }
 
@@ -373,8 +403,9 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
         {"unique-conflicts", 4,
          "a command that violates `unique` or a primary key fails with status 500, and is parked",
          "it is refused with status 409", false, line_of_table_beside_entities},
-    [RULE_HTTP_BODIES] = {"http-bodies", 4, ":http sends every record as JSON",
-                          "an unchanged record keeps its bytes, as with :to", true, line_of_node},
+    [RULE_HTTP_BODIES] = {"http-bodies", 4,
+                          ":http wraps an unchanged record of text or bytes in JSON",
+                          "the record is the body", true, line_of_plain_body},
     [RULE_SINK_CHANGES] = {"sink-changes", 4,
                            "the `key` of :http only orders a changelog's rows, so a key that a row "
                            "leaves is not deleted",
@@ -418,10 +449,14 @@ static bool declares_bytes(const struct type *t)
 
 static bool has_new_setting(const struct plan_node *n)
 {
+    const struct plan_http *http = plan_node_http(n);
     const struct postgres_target *append = plan_postgres_append(n);
 
     if (append != NULL && (append->operation_column != NULL || append->key_column != NULL))
         return true;
+    if (http != NULL)
+        return plan_http_has_encoding(http) || http->sends_delete ||
+               (http->path != NULL && strchr(http->path, '?') != NULL);
     if (plan_node_entity(n) != NULL)
         return plan_node_entity(n)->evolve == NULL; // level 1 requires it
     return n->kind == NODE_SOURCE ? n->source.outbox.after == OUTBOX_BACKUP : plan_appends_ids(n);

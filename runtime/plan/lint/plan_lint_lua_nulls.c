@@ -52,16 +52,18 @@ static void lint_node(struct plan *p, int node)
         const struct plan_node *to = &p->nodes[i];
         const struct field_tree *field;
 
-        if (to->kind != NODE_TO || to->to.schema.subject == NULL || !plan_reaches(p, node, i))
+        if (to->kind == NODE_SOURCE || plan_node_schema(to, 0) == NULL ||
+            plan_node_schema(to, 0)->subject == NULL || !plan_reaches(p, node, i))
             continue;
-        field = defaulted_field(&p->nodes[node], &to->to.schema.subject->schema->tree);
+        field = defaulted_field(&p->nodes[node], &plan_node_schema(to, 0)->subject->schema->tree);
         if (field != NULL)
             plan_warn(p, p->nodes[node].line,
                       "in %s: a null that the function moves into %.*s is nil in Lua and is "
                       "dropped, so \"%s\" gets the default %.*s. Start from copy(v) or with(v, "
                       "{...}), which keep nulls, or write %.*s = ... or null (law 1)",
-                      plan_node_word(&p->nodes[node]), BYTES_FMT(field->name), to->to.topic,
-                      BYTES_FMT(field->fallback), BYTES_FMT(field->name));
+                      plan_node_word(&p->nodes[node]), BYTES_FMT(field->name),
+                      to->kind == NODE_TO ? to->to.topic : to->id, BYTES_FMT(field->fallback),
+                      BYTES_FMT(field->name));
     }
 }
 

@@ -98,8 +98,8 @@ static void add_destinations(struct reach *r)
         add_typed(r, plan_row_type(p, t), BYTES_NULL);
     }
     for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes && r->kind != TYPE_BYTES; n++) {
-        if (n->kind == NODE_TO)
-            add_typed(r, n->to.schema.type, BYTES_NULL);
+        if (n->kind != NODE_SOURCE && plan_node_schema(n, 0) != NULL)
+            add_typed(r, plan_node_schema(n, 0)->type, BYTES_NULL);
         if (n->kind == NODE_SOURCE && n->source.schema.subject == NULL)
             add_typed(r, n->source.schema.type, BYTES_NULL);
         (void)plan_node_exprs(n, add_calls, r);

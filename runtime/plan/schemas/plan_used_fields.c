@@ -163,8 +163,8 @@ static void search_node(struct search *x)
 
     (void)plan_node_exprs(n, search_expr, x);
     plan_node_fns(n, search_fn, x);
-    if (n->kind == NODE_TO)
-        mark_fields(x, n->to.schema.type, true);
+    if (n->kind != NODE_SOURCE && plan_node_schema(n, 0) != NULL)
+        mark_fields(x, plan_node_schema(n, 0)->type, true);
     if (n->kind == NODE_INTO && n->into.n == 0 && n->into.table >= 0)
         mark_fields(x, x->plan->tables[n->into.table].row, false);
     if (plan_postgres_append(n) != NULL)

@@ -81,6 +81,20 @@ int http_url_parse(const char *url, const struct sink_settings *sink, struct htt
     return is_https ? 0 : check_plain_http(sink, out, host, e);
 }
 
+static bool has_valid_escapes(struct bytes text)
+{
+    for (size_t i = 0; i < text.n; i++)
+        if (text.p[i] == '%' &&
+            (i + 2 >= text.n || !isxdigit(text.p[i + 1]) || !isxdigit(text.p[i + 2])))
+            return false;
+    return true;
+}
+
+bool http_query_is_valid(struct bytes part)
+{
+    return has_valid_escapes(part) && consists_of(part, LETTERS_AND_DIGITS "-._~%!$'()*+,;=:@/?[]");
+}
+
 bool http_segment_is_valid(struct bytes segment)
 {
     static const char *const dots[] = {".", "..", "%2e", ".%2e", "%2e.", "%2e%2e"};
@@ -88,11 +102,8 @@ bool http_segment_is_valid(struct bytes segment)
     for (size_t i = 0; i < ARRAY_LEN(dots); i++)
         if (bytes_eq_nocase(segment, dots[i]))
             return false;
-    for (size_t i = 0; i < segment.n; i++)
-        if (segment.p[i] == '%' &&
-            (i + 2 >= segment.n || !isxdigit(segment.p[i + 1]) || !isxdigit(segment.p[i + 2])))
-            return false;
-    return consists_of(segment, LETTERS_AND_DIGITS "-._~%!$&'()*+,;=:@");
+    return has_valid_escapes(segment) &&
+           consists_of(segment, LETTERS_AND_DIGITS "-._~%!$&'()*+,;=:@");
 }
 
 // --- header fields ---

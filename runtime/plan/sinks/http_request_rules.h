@@ -10,6 +10,13 @@
 
 // A word in a delivery's options: its path has parameters, and so names the record's own resource.
 #define HTTP_OWN_PATH " own-path"
+// Another, which precedes it: the operator sends a deletion as DELETE.
+#define HTTP_SENDS_DELETE " sends-delete"
+
+// The headers that describe a request's change.
+#define HTTP_OPERATION "Leat-Operation"
+#define HTTP_KEY "Leat-Key"
+#define HTTP_RECORD_KEY "Leat-Record-Key"
 
 enum { HTTP_PATH_BYTES_MAX = 8192, HTTP_HEADER_BYTES_MAX = 8192, HTTP_HEADERS_MAX = 32 };
 
@@ -28,6 +35,9 @@ int http_url_parse(const char *url, const struct sink_settings *sink, struct htt
 // Returns whether the bytes may be sent as a path segment as they are. That excludes "." and "..",
 // also with percent-encoded dots.
 bool http_segment_is_valid(struct bytes segment);
+
+// Returns whether the bytes may be sent as a part of a query string as they are.
+bool http_query_is_valid(struct bytes part);
 
 bool http_header_name_is_valid(struct bytes name);
 // Returns whether the value has no control characters, which could begin another header line.

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Renders queued HTTP requests again from their records, with the job's current code. A retry may
+// be stored while no code is loaded, so it only marks the delivery. The job handles marks before
+// it sends anything: in the transaction of the action, or else in its first turn.
+//
+//   state    event                                         next state
+//   parked   a retry of the same value                     due, with the same id and bytes
+//   parked   a retry of another value, or with `render`    marked: next_at is -render_scope
+//   marked   all requests of its scope can be rendered     due; each changed request has a new id
+//   marked   one of them cannot                            parked with the reason; none is changed
+//   marked   a restart, a switch or a plain retry          marked
+//
+// The deliveries behind a parked one have not been sent, so their new ids cause no duplicates.
+#ifndef LEAT_ENGINE_SINKS_DELIVERY_RENDER_H
+#define LEAT_ENGINE_SINKS_DELIVERY_RENDER_H
+
+#include "runtime/engine/delivery.h"
+
+struct job;
+
+// Handles the marks of all sinks, in the open transaction.
+int delivery_render_marked(struct job *j, int64_t now, struct err *e) LEAT_CHECKED;
+// Does so in a transaction of its own, if there are any.
+int delivery_render_stored(struct job *j, struct err *e) LEAT_CHECKED;
+// Tests whether the current code renders another request. The open transaction runs no record.
+bool delivery_is_outdated(struct job *j, const struct delivery *d);
+
+#endif
