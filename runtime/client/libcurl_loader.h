@@ -17,7 +17,9 @@
     X(curl_multi_add_handle, multi_add) X(curl_multi_cleanup, multi_cleanup) \
     X(curl_multi_info_read, multi_read) X(curl_multi_init, multi_init) \
     X(curl_multi_perform, multi_perform) X(curl_multi_remove_handle, multi_remove) \
-    X(curl_multi_setopt, multi_set) X(curl_multi_wait, multi_wait)
+    X(curl_multi_setopt, multi_set) X(curl_multi_wait, multi_wait) \
+    X(curl_share_cleanup, share_cleanup) X(curl_share_init, share_init) \
+    X(curl_share_setopt, share_set)
 // clang-format on
 
 struct libcurl {

@@ -193,8 +193,15 @@ enum outcome_kind http_outcome_kind(const struct delivery *d, int status)
     }
 }
 
-static const char *advice_for(int status)
+static const char *advice_for(const struct delivery *d, int status)
 {
+    if (is_accepted(d, status))
+        return " (`accept` applies to single records, so the batch is halved)";
+    if (status == 303)
+        return " (leat does not follow redirects: if this one means success, add 303 to `accept`)";
+    if (status == 404 && bytes_eq_str(http_options_of(d).method, "DELETE"))
+        return " (if this means already deleted, add 404 to `accept`; otherwise check the sink's "
+               "URL and the job's `path`)";
     if (status / 100 == 3)
         return " (leat does not follow redirects: put the new URL into leat.lua)";
     if (status == 401 || status == 403)
@@ -260,12 +267,14 @@ struct outcome http_outcome(const struct sink_request *r, const struct http_resp
         o.message = arena_printf(a, "%.*s", BYTES_FMT(response->body));
         return o;
     }
+    if (o.kind == OUTCOME_DONE && status / 100 != 2 && r->n > 1)
+        o.kind = OUTCOME_REJECTED; // the status may be about any one of the records
     o.retry_after_ms = response->retry_after_ms;
     o.body = response->body.n > 0 ? response->body : BYTES_LIT("");
     o.truncated = response->truncated || o.body.n > HTTP_RESPONSE_BYTES_MAX;
     o.body.n = o.body.n < HTTP_RESPONSE_BYTES_MAX ? o.body.n : HTTP_RESPONSE_BYTES_MAX;
     if (o.kind != OUTCOME_DONE)
-        o.message = arena_printf(a, "status %d%s", status, advice_for(status));
+        o.message = arena_printf(a, "status %d%s", status, advice_for(d, status));
     else if (!bytes_is_null(d->reply))
         o.headers = headers_as_json(response->head, a);
     return o;

@@ -43,8 +43,9 @@ static const struct setting errors_settings[] = {
      .about = "The dead-letter topic for records that have failed permanently.",
      .example = "job \"shop\" { errors = { dead = \"shop.dead\" } }"},
     {SETTING("limit", INTEGER, struct plan_errors, limit), .flags = SETTING_POSITIVE,
-     .fallback = PARKED_MAX_DEFAULT,
-     .about = "The number of parked records at which the job stops.",
+     .fallback = PARKED_MAX_DEFAULT, .given = SETTING_PLACE(struct plan_errors, chooses_limit),
+     .about = "The number of parked records at which the job stops. Parked HTTP deliveries count "
+              "only if the job sets it.",
      .example = "job \"shop\" { errors = { limit = 100 } }"},
     SETTING_LINE(struct plan_errors),
     {0},

@@ -432,6 +432,7 @@ struct plan_errors {
     const char *dead; // the dead-letter topic; may be NULL
     bool hold_constant_keys;
     bool chooses_constant_keys; // the job has set hold_constant_keys, to either value
+    bool chooses_limit;         // the job has set `limit`
     int64_t limit;
     int line;
 };

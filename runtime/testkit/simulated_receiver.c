@@ -68,8 +68,7 @@ static void take_from_script(struct simulated_receiver *r, struct open_request *
 static void record(struct simulated_receiver *r, const struct open_request *q)
 {
     struct response_script *s = r->config.script;
-    bool is_bisected = q->request->n > 1 &&
-                       http_outcome_kind(q->request->items[0], q->response.status) != OUTCOME_DONE;
+    bool is_bisected = q->request->n > 1 && q->response.status / 100 != 2;
 
     for (size_t i = 0; s != NULL && !s->replaying && !is_bisected && i < q->request->n; i++) {
         struct recorded_response x = {

@@ -131,9 +131,9 @@ def build_programs():
                     "bench_programs"], check=True, stdout=subprocess.DEVNULL)
 
 
-def backlog(bench, count, record):
+def backlog(bench, count, record, name="backlog"):
     """Returns a new data directory whose topic `orders` has the records, keyed by `customer`."""
-    filled = os.path.join(bench.dir, f"backlog-{count}")
+    filled = os.path.join(bench.dir, f"{name}-{count}")
     if not os.path.exists(filled):
         with Leat(bench, filled, "--topic", "orders=1") as server:
             subprocess.run([LEAT, "produce", "-b", server.kafka, "-k", "customer", "orders"],

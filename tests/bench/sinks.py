@@ -2,14 +2,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures HTTP sinks beside bare libcurl, in alternating runs against the same receiver.
 
-    tests/bench/sinks.py [--pairs N] [--scale F] [--program BENCH_WEBHOOKS]
+    tests/bench/sinks.py [--failing] [--pairs N] [--scale F] [--program BENCH_WEBHOOKS]
 
 leat reads a backlog of 200-byte records with 1,000 keys, queues each durably, signs and sends it.
 libcurl only signs and sends. The receiver measures the rate, from the first request to the last.
+
+With --failing, each of 100,000 records has its own key, and half of the keys fail for good. The
+rate of the others is compared with that of a run in which none fails.
 """
 import argparse
 import base64
 import os
+import random
 import shutil
 import subprocess
 import sys
@@ -24,8 +28,9 @@ from table import Table
 KEYS, BODY_BYTES = 1000, 200
 
 
-def record(i: int) -> str:
-    start = f'{{"id":{i},"customer":"customer-{i % KEYS}","note":"'
+def record(i: int, keys: int = KEYS, status: int = 0) -> str:
+    fail = f'"fail":{status},' if status else ""
+    start = f'{{"id":{i},{fail}"customer":"customer-{i % keys}","note":"'
     return start.ljust(BODY_BYTES - 2, "x") + '"}'
 
 
@@ -52,7 +57,15 @@ class Bench:
             return float(out.readline())
 
     def leat(self, count: int, in_flight: int, delay_ms: int, batched: int = 1) -> float:
-        data, files = backlog(self.table, count, record), Path(self.table.fresh("files"))
+        return self.deliver(backlog(self.table, count, record), count, in_flight, delay_ms, batched)
+
+    def healthy(self, count: int, name: str, failing: dict[int, int]) -> float:
+        """Returns the rate of the records that have no status in `failing`."""
+        data = backlog(self.table, count, lambda i: record(i, count, failing.get(i, 0)), name)
+        return self.deliver(data, count - len(failing), 16, 0, 1)
+
+    def deliver(self, data: str, count: int, in_flight: int, delay_ms: int, batched: int) -> float:
+        files = Path(self.table.fresh("files"))
         os.sync()
         (files / "secret").write_bytes(b"whsec_" + base64.b64encode(os.urandom(32)))
         (files / "job.lua").write_text(
@@ -87,8 +100,23 @@ def measure(bench: Bench, pairs: int, scale: float) -> None:
                         gate=0.9)
 
 
+def measure_failing(bench: Bench, pairs: int, scale: float) -> None:
+    count = int(100_000 * scale)
+    orders = {"random": random.Random(1).sample(range(count), count // 2),
+              "alternating": list(range(0, count, 2)), "first": list(range(count // 2))}
+    for status in 500, 422:
+        for order, keys in orders.items():
+            failing = dict.fromkeys(keys, status)
+            ours, calm = zip(*((bench.healthy(count, f"{order}-{status}", failing),
+                                bench.healthy(count, "calm", {}))
+                               for _ in range(pairs)), strict=True)
+            bench.table.row(f"half of the keys get {status}: {order}", "records/s", ours, calm,
+                            gate=1 / 3)
+
+
 def main() -> int:
     p = argparse.ArgumentParser(description="HTTP sinks beside bare libcurl")
+    p.add_argument("--failing", action="store_true", help="measure healthy beside failing keys")
     p.add_argument("--pairs", type=int, default=3)
     p.add_argument("--scale", type=float, default=1, help="a factor for the numbers of records")
     p.add_argument("--program", help="bench_webhooks; without it, the release build's")
@@ -97,10 +125,12 @@ def main() -> int:
         build_programs()
     directory = os.path.join(ROOT, "build/bench-sinks")
     shutil.rmtree(directory, ignore_errors=True)
-    table = Table(directory, "beside bare libcurl, on loopback")
-    measure(Bench(table, args.program or program("webhooks")), args.pairs, args.scale)
+    other = "leat without failures" if args.failing else "bare libcurl"
+    table = Table(directory, f"beside {other}, on loopback")
+    run = measure_failing if args.failing else measure
+    run(Bench(table, args.program or program("webhooks")), args.pairs, args.scale)
     shutil.rmtree(directory)
-    return int(table.finish("bench-sinks.json"))
+    return int(table.finish("bench-sinks-failing.json" if args.failing else "bench-sinks.json"))
 
 
 if __name__ == "__main__":

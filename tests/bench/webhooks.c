@@ -5,6 +5,8 @@
 //   bench_webhooks receive COUNT DELAY_MS    prints its port, answers COUNT records after the
 //                                            delay, and prints their rate
 //   bench_webhooks send URL COUNT IN_FLIGHT  posts signed bodies of 200 bytes with bare libcurl
+//
+// A request with the field "fail" gets that status, and its records are not counted.
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -38,6 +40,7 @@ struct connection {
     struct buf in;
     int64_t records; // those of the request that waits for its response; 0: there is none
     int64_t due_ns;
+    int status;
 };
 
 struct receiver {
@@ -48,7 +51,7 @@ struct receiver {
 };
 
 // Removes a complete request from the buffer and returns its number of records, or returns 0.
-static int64_t take_request(struct buf *in)
+static int64_t take_request(struct buf *in, int *status)
 {
     const char *text = buf_cstr(in), *body = strstr(text, "\r\n\r\n");
     const char *length = strstr(text, "Content-Length: ");
@@ -59,6 +62,9 @@ static int64_t take_request(struct buf *in)
         return 0;
     for (const char *at = body; (at = strstr(at + 1, "\"data\":")) != NULL;)
         items++;
+
+    const char *fail = strstr(body, "\"fail\":");
+    *status = fail != NULL ? (int)strtol(strchr(fail, ':') + 1, NULL, 10) : 200;
     buf_clear(in);
     return items > 0 ? items : 1;
 }
@@ -72,7 +78,7 @@ static void read_from(struct receiver *r, nfds_t i)
 
     require(n > 0, "the sender has closed a connection");
     c->in.n += (size_t)n;
-    c->records = take_request(&c->in);
+    c->records = take_request(&c->in, &c->status);
     c->due_ns = now_ns() + r->delay_ns;
     if (r->first_ns == 0)
         r->first_ns = now_ns();
@@ -81,15 +87,18 @@ static void read_from(struct receiver *r, nfds_t i)
 // Sends the responses that are due. Returns the nanoseconds until the next one, at most a second.
 static int64_t respond(struct receiver *r)
 {
-    static const char ok[] = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
     int64_t now = now_ns(), wait = 999999999;
 
     for (nfds_t i = 1; i < r->n; i++) {
         struct connection *c = &r->connections[i];
 
         if (c->records > 0 && c->due_ns <= now) {
-            require(write(r->fds[i].fd, ok, strlen(ok)) == (ssize_t)strlen(ok), "write");
-            r->answered += c->records;
+            char head[64];
+            int n = snprintf(head, sizeof head, "HTTP/1.1 %d Status\r\nContent-Length: 0\r\n\r\n",
+                             c->status);
+
+            require(write(r->fds[i].fd, head, (size_t)n) == n, "write");
+            r->answered += c->status == 200 ? c->records : 0;
             c->records = 0;
         } else if (c->records > 0 && c->due_ns - now < wait) {
             wait = c->due_ns - now;

@@ -17,6 +17,14 @@
 
 enum { STOP_WAIT_MS = 2000, IDLE_WAIT_MS = 60000 };
 
+// libcurl keeps an HTTP/2 connection after a stream has timed out, and cannot be told to drain one.
+// A timeout therefore retires the whole pool: later requests get a new one, and the old connections
+// close when their last request has ended.
+struct connection_pool {
+    CURLSH *share;
+    int references; // its transfers, and the thread until it is retired
+};
+
 struct http_thread {
     struct thread thread;
     int event_fd; // readable when there are new requests, or the thread must stop
@@ -32,6 +40,7 @@ struct http_thread {
     struct http_endpoint endpoint;
     bool files_failed; // whether the last attempt to read the endpoint's files has failed
     CURLM *multi;
+    struct connection_pool *pool;    // the one for new requests, or NULL
     struct link waiting;             // requests for which no transfer is idle
     struct link results;             // results that have not been handed over
     struct http_transfer *transfers; // one for each request that may be in flight
@@ -45,16 +54,50 @@ static void move_all(struct link *from, struct link *to)
         list_push(to, l);
 }
 
+static void release_pool(struct connection_pool **pool)
+{
+    if (*pool != NULL && --(*pool)->references == 0) {
+        (void)libcurl.share_cleanup((*pool)->share);
+        heap_free(*pool);
+    }
+    *pool = NULL;
+}
+
+static bool add_transfer(struct http_thread *t, struct http_transfer *x)
+{
+    if (t->pool == NULL) {
+        t->pool = heap_alloc(sizeof *t->pool);
+        *t->pool = (struct connection_pool){.share = libcurl.share_init(), .references = 1};
+        if (t->pool->share == NULL || libcurl.share_set(t->pool->share, CURLSHOPT_SHARE,
+                                                        CURL_LOCK_DATA_CONNECT) != CURLSHE_OK) {
+            release_pool(&t->pool);
+            return false;
+        }
+    }
+    x->pool = t->pool;
+    x->pool->references++;
+    libcurl.set(x->handle, CURLOPT_SHARE, x->pool->share);
+    return libcurl.multi_add(t->multi, x->handle) == CURLM_OK;
+}
+
+static void remove_transfer(struct http_thread *t, struct http_transfer *x)
+{
+    (void)libcurl.multi_remove(t->multi, x->handle);
+    libcurl.set(x->handle, CURLOPT_SHARE, NULL);
+    release_pool(&x->pool);
+}
+
 // Closes the connections, and frees what belongs to the thread.
 static void close_transfers(struct http_thread *t)
 {
     for (struct http_transfer *x = t->transfers; x < t->transfers + t->n_transfers; x++) {
         if (x->exchange != NULL) {
-            (void)libcurl.multi_remove(t->multi, x->handle);
+            remove_transfer(t, x);
             list_push(&t->results, &x->exchange->link);
         }
         http_transfer_deinit(x);
     }
+    release_pool(&t->pool);
     if (t->multi != NULL)
         (void)libcurl.multi_cleanup(t->multi);
     http_exchanges_free(&t->waiting);
@@ -120,9 +163,10 @@ static void start_waiting_requests(struct http_thread *t)
             continue;
         }
         http_transfer_begin(transfer, &t->endpoint, x);
-        if (libcurl.multi_add(t->multi, transfer->handle) == CURLM_OK) {
+        if (add_transfer(t, transfer)) {
             t->n_idle--;
         } else {
+            remove_transfer(t, transfer);
             transfer->exchange = NULL;
             refuse(t, x, "libcurl cannot start a request");
         }
@@ -143,7 +187,10 @@ static void collect_results(struct http_thread *t)
         CURLcode code = m->data.result;
 
         ASSERT(transfer != NULL);
-        (void)libcurl.multi_remove(t->multi, transfer->handle);
+        if (code == CURLE_OPERATION_TIMEDOUT && transfer->pool == t->pool &&
+            !fail_switch("http_keeps_connections"))
+            release_pool(&t->pool);
+        remove_transfer(t, transfer);
         list_push(&t->results, &http_transfer_end(transfer, &t->endpoint.settings, code)->link);
         t->idle[t->n_idle++] = transfer;
     }

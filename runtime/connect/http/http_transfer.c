@@ -17,11 +17,18 @@ enum {
 // --- the response ---
 
 // Parses Retry-After, which is a number of seconds or a date. Returns 0 for anything else.
+// RFC 9110 has no fractions, but some receivers send them. They are rounded up.
 static int64_t parse_retry_after(const char *value)
 {
     char *end;
     int64_t seconds = strtoll(value, &end, 10);
 
+    if (*end == '.') {
+        size_t digits = strspn(++end, "0123456789");
+
+        seconds = min_i64(seconds, RETRY_AFTER_SECONDS_MAX) + (strspn(end, "0") < digits);
+        end += digits;
+    }
     if (!isdigit((unsigned char)value[0]) || *end != 0) {
         time_t date = libcurl.getdate(value, NULL);
 

@@ -12,6 +12,7 @@
 struct http_transfer {
     CURL *handle;
     struct http_exchange *exchange; // NULL while the transfer is idle
+    struct connection_pool *pool;   // that of its request; see http_thread.c
     struct buf lines;               // the request's header lines, each with a NUL after it
     struct curl_slist *line_list;   // libcurl's list of those lines
     size_t line_list_cap;

@@ -28,6 +28,7 @@ enum {
     REST_WAIT_MS = 2000,
     UNCONFIRMED_MS_MAX = 1000,
     SCAN_ROWS_MAX = 20000, // the longest range of the queue that is read at once
+    FETCHES_MAX = 1024,    // the most single rows that are read at once
     ROUNDS_MAX = 16,       // the most rounds of a turn, for a sink that responds at once
     POLL_MAX = 64,
 };
@@ -280,7 +281,8 @@ static bool may_send(const struct job *j, const struct sink_queue *q)
 
     return j->sinks->rest_at == INT64_MAX && !j->sinks->unread && !q->stale &&
            q->row.paused[0] == 0 && q->scheduler.result_bytes < RESULT_BYTES_MAX &&
-           (q->scheduler.n_parks == 0 || parked < j->plan->errors.limit);
+           (q->scheduler.n_parks == 0 || !sink_counts_parked(j, q) ||
+            parked < j->plan->errors.limit);
 }
 
 static void note_error(struct job *j, struct sink_queue *q, struct bytes text)
@@ -298,7 +300,7 @@ static void finish(struct job *j, struct sink_queue *q, const struct outcome *o)
     const struct delivery *d = o->request->items[0];
     struct buf *text = &j->sinks->text;
     int dest = o->kind == OUTCOME_DONE ? sink_reply_dest(j, d) : -1;
-    bool was_open = q->scheduler.open;
+    bool was_open = q->scheduler.breaker.open;
 
     buf_clear(text);
     if (dest >= 0)
@@ -316,11 +318,11 @@ static void finish(struct job *j, struct sink_queue *q, const struct outcome *o)
                   q->error);
     }
     scheduler_finish(&q->scheduler, o, text, j->ran);
-    if (q->scheduler.open && !was_open)
+    if (q->scheduler.breaker.open && !was_open)
         trace_job(TRACE_WARN, plan_instance(j->plan),
                   "sink %.*s is failing, and gets only probes until one succeeds: %s",
                   BYTES_FMT(q->name), q->error);
-    else if (was_open && !q->scheduler.open)
+    else if (was_open && !q->scheduler.breaker.open)
         trace_job(TRACE_INFO, plan_instance(j->plan), "sink %.*s responds again",
                   BYTES_FMT(q->name));
 }
@@ -376,7 +378,23 @@ static int offer(void *arg, const struct delivery *d)
     return !window_offer(&f->scheduler->window, d, due, now);
 }
 
-// Reads the next range that the window wants.
+// Has the window read again without a temporary file, after that has failed.
+static int recover_spill(struct job *j, struct sink_queue *q, struct err *e)
+{
+    struct lane_spill *spill = &q->scheduler.window.spill;
+
+    q->stale = q->scanning = true;
+    if (spill->in_memory)
+        return err_set(e, spill->rc, "sink %.*s: %s", BYTES_FMT(q->name), spill->error.text);
+    spill->in_memory = true;
+    trace_job(TRACE_WARN, plan_instance(j->plan),
+              "sink %.*s keeps its failing keys in memory, since a temporary file has failed: %s. "
+              "Set SQLITE_TMPDIR to a writable directory with free space",
+              BYTES_FMT(q->name), spill->error.text);
+    return 0;
+}
+
+// Reads the single rows and the next range that the window wants.
 static int fill(struct job *j, struct sink_queue *q, struct err *e)
 {
     struct window *w = &q->scheduler.window;
@@ -385,18 +403,21 @@ static int fill(struct job *j, struct sink_queue *q, struct err *e)
     int64_t through = j->sinks->confirmed_seq;
 
     window_wake(w, j->ran);
-    if (w->lanes.n == 0) // rows before the oldest one are other sinks', or deleted
-        w->cursor = max_i64(w->cursor, min_i64(q->row.oldest_seq - 1, through));
+    // Rows before the oldest one are other sinks', or deleted.
+    w->cursor = max_i64(w->cursor, min_i64(q->row.oldest_seq - 1, through));
     q->scanning = window_wants(w, through, &range);
-    if (!q->scanning)
-        return 0;
-    range.through = min_i64(range.through, range.after + SCAN_ROWS_MAX);
+    for (int n = 0; q->scanning && n < FETCHES_MAX;) {
+        n += w->fetching != NULL ? 1 : FETCHES_MAX;
+        range.through = min_i64(range.through, range.after + SCAN_ROWS_MAX);
 
-    int rc = s->ops->scan(s, range, offer, &(struct filling){j, &q->scheduler}, e);
-    if (rc == 0)
-        window_scanned(w, range.through);
-    q->scanning = rc >= 0 && window_wants(w, through, &range);
-    return rc < 0 ? rc : 0;
+        int rc = s->ops->scan(s, range, offer, &(struct filling){j, &q->scheduler}, e);
+        if (rc == 0)
+            window_scanned(w, range.through);
+        q->scanning = rc >= 0 && window_wants(w, through, &range);
+        if (rc < 0)
+            return rc;
+    }
+    return w->spill.rc != 0 ? recover_spill(j, q, e) : 0;
 }
 
 static int pump(struct job *j, struct sink_queue *q, bool confirmed, struct err *e)
@@ -406,11 +427,11 @@ static int pump(struct job *j, struct sink_queue *q, bool confirmed, struct err 
 
     q->scanning = false;
     for (int round = 0; round < ROUNDS_MAX && rc == 0; round++) {
-        collect(j, q);
-        if (q->stale && s->in_flight == 0 && !sink_has_results(q)) {
+        if (q->stale && !sink_has_results(q)) {
             scheduler_reset(s);
             q->stale = false;
         }
+        collect(j, q);
         if (!confirmed || !may_send(j, q))
             return 0;
         rc = fill(j, q, e);
@@ -481,7 +502,8 @@ static void plan_commit(struct job *j, struct sink_queue *q)
 {
     struct job_sinks *all = j->sinks;
     const struct scheduler *s = &q->scheduler;
-    bool expects_more = (s->in_flight > 0 || q->scanning) && s->result_bytes < RESULT_BYTES_MAX / 2;
+    bool expects_more =
+        !q->stale && (s->in_flight > 0 || q->scanning) && s->result_bytes < RESULT_BYTES_MAX / 2;
 
     if (q->pulls) {
         struct sink_pull_status status = {0};
@@ -507,7 +529,8 @@ int job_sinks_turn(struct job *j, bool *worked, struct err *e)
     for (struct sink_queue *q = all->queues; q < all->queues + all->n && rc == 0; q++) {
         rc = q->pulls ? serve_pull(j, q, e) : pump(j, q, confirmed, e);
         plan_commit(j, q);
-        *worked = *worked || q->scanning;
+        bool reads_after_commit = q->stale || !list_empty(&q->scheduler.window.outdated);
+        *worked = *worked || q->scanning || (reads_after_commit && all->store_at <= j->ran);
     }
     if (rc != 0 && class_is_passing(rc)) {
         all->unread = true;

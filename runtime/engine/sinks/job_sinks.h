@@ -8,7 +8,7 @@
 //   is not ready, muted or stopped  no               no
 //   runs                            confirmed rows   with the next step, or in their own commit
 //                                                    when idle or after RESULTS_WAIT_MS
-//   has applied an operator action  no               yes; it reloads when nothing is in flight
+//   has applied an operator action  no               at once; it then reloads, and sends again
 //   is asked to rest                no               yes; it rests when nothing is in flight, or
 //                                                    after REST_WAIT_MS
 //   is at rest                      no               no
@@ -44,7 +44,7 @@ int64_t job_sinks_wake(const struct job *j);
 
 // Tests whether a queue has reached its limit. If so, `why` gets the reason, unless it is NULL.
 bool job_sinks_are_full(const struct job *j, struct err *why);
-// Returns the number of dead letters that wait for an operator action.
+// Returns the number of dead letters that count towards errors.limit.
 int64_t job_sinks_parked(const struct job *j);
 bool job_sinks_may_rest(const struct job *j);
 // Publishes the status of the sinks, and adds their share to that of the job.

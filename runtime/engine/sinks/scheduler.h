@@ -1,19 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Decides which deliveries a push sink sends, and when: order by key, retries with exponential
-// backoff, a circuit breaker, a rate limit, and batches with bisection. It does no I/O and reads no
+// backoff, a circuit breaker, a rate limit, and batches with bisection. It reads no
 // clock. Outcomes go in; requests, and results for the store, come out.
 //
 //   outcome       one delivery                       a batch             the sink
 //   done          result: delete                     the same for each   the breaker closes
 //   rejected      result: park                       bisected            the breaker closes
-//   retry         result: count an attempt, and      bisected after      a fifth different failure
-//                 wait; after the last one, park     the first delay     in a row opens the breaker
+//   retry         result: count an attempt, and      bisected after      the breaker may open
+//                 wait; after the last one, park     the first delay     (breaker.h)
 //   ... if open   nothing is counted                 the same            probes wait longer
 //   unavailable   nothing is counted                 the same            it waits
 //   gone          nothing is counted                 the same            it pauses
 //
-// While the breaker is open, one delivery at a time is sent as a probe, and the keys take turns.
+//   mode     when                            untried deliveries         retries
+//   normal                                   the oldest first           their share
+//   bypass   the oldest untried deliveries   the oldest and samples     their share
+//            have all failed for BYPASS_MS   (window.h) in turn
+//   open     the breaker is open             samples, as probes         probes, if none is untried
+//
+// While untried deliveries are ready, failing retries get one request in eight and a quarter of the
+// slots. Together with the oldest deliveries of a bypass, they never get more than half the slots.
+//
+// Probes back off to a minute. An untried one waits at most a second if the receiver responds, or
+// if it has arrived since the last probe. A new one may also join one probe in flight.
+//
+// Five successful samples during a run of failures show that the keys are at fault. All that is
+// queued then is *overtaken*, and gets its first attempt without that wait. So are failed
+// batches that a verdict has followed.
 // A dead letter that an operator retries gets one counted attempt.
 //
 // Invariants: a key has at most one request in flight, and no delivery is sent before the earlier
@@ -22,11 +36,12 @@
 #ifndef LEAT_ENGINE_SINKS_SCHEDULER_H
 #define LEAT_ENGINE_SINKS_SCHEDULER_H
 
+#include "runtime/base/random.h"
 #include "runtime/engine/sink.h"
-#include "runtime/engine/sinks/window.h"
+#include "runtime/engine/sinks/breaker.h"
 
 enum {
-    BREAKER_FAILURES = 5,
+    BYPASS_MS = 500,
     SINK_BACKOFF_MS_MIN = 1000,
     SINK_BACKOFF_MS_MAX = 60000,
     RETRY_AFTER_MS_MAX = 3600 * 1000,
@@ -41,6 +56,20 @@ struct delivery_result {
     struct buf text;     // the reason for parking, or the reply; may be empty
 };
 
+enum request_kind { REQUEST_OLDEST, REQUEST_SAMPLE, REQUEST_RETRY, REQUEST_KINDS };
+
+// A wait that is twice as long each time.
+struct sink_backoff {
+    int64_t until, ms;
+};
+
+// The failures in a row of the oldest untried deliveries.
+struct failure_run {
+    int64_t n, since;
+    int64_t samples_done;   // the samples that have succeeded meanwhile
+    int64_t samples_failed; // those that have failed since the last of them
+};
+
 struct scheduler {
     struct window window;
     int32_t concurrency;
@@ -49,14 +78,22 @@ struct scheduler {
     size_t n_retry;
 
     struct link requests;
-    int32_t in_flight;
+    int32_t in_flight, in_flight_of[REQUEST_KINDS], probes;
     int64_t send_ms, send_ns; // the earliest time of the next request; send_ns is the fraction
 
-    int64_t failed[BREAKER_FAILURES]; // the different deliveries that have failed in a row
-    int n_failed;
-    bool open, probing;
-    int64_t hold_until; // the end of the wait for the next probe, or for an unavailable sink
-    int64_t backoff_ms; // the length of the last such wait
+    int32_t retry_debt; // the untried requests that go before the next retry
+    int64_t retry_at;   // the time until which all of them do
+    bool sample_is_next;
+    struct failure_run run;
+    int64_t overtaken_to;                // the last overtaken delivery
+    int64_t bisected_to, bisected_until; // the last row and the last wait of failed batches
+    struct random random;
+
+    struct breaker breaker;
+    struct sink_backoff hold; // of an unavailable sink
+    struct sink_backoff probe, untried_probe;
+    int64_t overtaken_probe_at;
+    int64_t probed_seq; // the end of what had been read at the last untried probe
     bool gone;
 
     struct delivery_result *results;
@@ -69,7 +106,7 @@ void scheduler_init(struct scheduler *s, const struct sink_settings *settings, s
 // Frees everything, the requests in flight too. The sink must be closed first.
 void scheduler_deinit(struct scheduler *s);
 // Forgets the window, after an operator action. The breaker and the sink's wait stay, since they
-// describe the receiver. No request may be in flight.
+// describe the receiver. Requests may be in flight, but all results must be stored.
 void scheduler_reset(struct scheduler *s);
 
 // Returns the next request to submit, or NULL. It must be finished or canceled.

@@ -65,6 +65,8 @@ struct job_sinks {
     struct sink_status *status; // one for each queue; guarded by the job's lock
 };
 
+// Tests whether the sink's dead letters count towards errors.limit.
+bool sink_counts_parked(const struct job *j, const struct sink_queue *q);
 // Tests whether the sink has anything for sink_results_write.
 bool sink_has_results(struct sink_queue *q);
 // Writes the sink's results into the open transaction.

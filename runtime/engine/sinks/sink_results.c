@@ -115,6 +115,8 @@ static int park_row(struct writer *w, struct delivery *d, struct bytes why, stru
     struct parked_row letter;
     int rc = d->parked_id != 0 ? s->ops->park_get(s, d->parked_id, &w->arena, &letter, e) : 0;
 
+    // Counting reads all dead letters, so sink_results_end adds the new ones instead.
+    w->q->letters_changed = w->q->letters_changed || d->parked_id != 0 || w->q->pulls;
     if (rc == 1) {
         letter.state = PARKED_FINAL;
         letter.message = message;
@@ -126,7 +128,6 @@ static int park_row(struct writer *w, struct delivery *d, struct bytes why, stru
     }
     d->parked = true;
     d->next_at = 0;
-    w->q->letters_changed = true;
     return rc != 0 ? rc : w->store->ops->update(w->store, d, e);
 }
 
@@ -269,6 +270,7 @@ void sink_results_end(struct sink_queue *q, bool committed)
         scheduler_stored(&q->scheduler);
         q->totals.delivered += q->step.delivered;
         q->totals.dead_letters += q->step.dead_letters;
+        q->row.parked += q->step.dead_letters;
         q->error_unstored = false;
         q->pause[0] = 0;
     }

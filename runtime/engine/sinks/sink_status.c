@@ -45,12 +45,20 @@ bool job_sinks_are_full(const struct job *j, struct err *why)
     return false;
 }
 
+// The parked keys of a push sink take no memory, and the queue's limits bound them. They therefore
+// stop the other keys only if the job asks for that.
+bool sink_counts_parked(const struct job *j, const struct sink_queue *q)
+{
+    return q->pulls || j->plan->errors.chooses_limit;
+}
+
 int64_t job_sinks_parked(const struct job *j)
 {
     int64_t n = 0;
 
     for (size_t i = 0; limits_apply(j) && i < j->sinks->n; i++)
-        n += j->sinks->queues[i].row.parked;
+        if (sink_counts_parked(j, &j->sinks->queues[i]))
+            n += j->sinks->queues[i].row.parked;
     return n;
 }
 
@@ -61,25 +69,12 @@ static bool describe_push(const struct job *j, const struct sink_queue *q, struc
 
     out->in_flight = s->in_flight;
     out->failures = q->failures;
-    if (s->open || s->hold_until > j->ran) {
-        out->state = s->open ? SINK_BREAKER_OPEN : SINK_WAITING;
+    if (s->breaker.open || s->hold.until > j->ran) {
+        out->state = s->breaker.open ? SINK_BREAKER_OPEN : SINK_WAITING;
         snprintf(out->why, sizeof out->why, "%s", q->error);
-    } else if (!q->stale && window_is_clogged(&s->window) &&
-               s->window.cursor < j->sinks->last_seq) {
-        bool all_parked = s->window.n_waiting == 0 && s->in_flight == 0 && !q->scanning &&
-                          list_empty(&s->window.ready);
-
-        out->state = all_parked ? SINK_NEEDS_OPERATOR : SINK_WAITING;
-        snprintf(
-            out->why, sizeof out->why,
-            "%zu keys are parked or wait for a retry, which is the most that a sink tracks, so "
-            "later deliveries of all keys wait: fix the receiver, or see `leat dlq list %s`",
-            s->window.lanes.n, j->plan->job);
-        return all_parked;
     }
     return q->row.queued == 0 ||
-           (!q->stale && !q->scanning && s->in_flight == 0 && list_empty(&s->window.ready) &&
-            s->window.n_waiting == 0 && s->window.cursor >= j->sinks->last_seq);
+           (!q->stale && window_is_idle(&s->window) && s->window.cursor >= j->sinks->last_seq);
 }
 
 static bool describe_pull(struct sink_queue *q, struct sink_status *out)

@@ -7,13 +7,20 @@
 #include "runtime/base/minmax.h"
 #include "runtime/base/random.h"
 
-enum { LANE_OVERHEAD = sizeof(struct lane) + 2 * sizeof(struct hashmap_slot) };
+enum {
+    LANE_OVERHEAD = sizeof(struct lane) + 2 * sizeof(struct hashmap_slot),
+    SAMPLES_MAX = 1024,
+    CATCH_UP_ALLOWANCE = 16, // the rows that catch-up scans may read in vain for each one sent
+};
 
 void window_init(struct window *w, size_t bytes_max)
 {
-    *w = (struct window){.bytes_max = bytes_max};
+    *w = (struct window){.bytes_max = bytes_max, .sample_end = &w->ready};
     hashmap_init(&w->lanes, random_entropy_u64());
     list_init(&w->ready);
+    list_init(&w->samples);
+    list_init(&w->retries);
+    list_init(&w->outdated);
     list_init(&w->hungry);
     list_init(&w->catching);
 }
@@ -35,6 +42,34 @@ void window_deinit(struct window *w)
     hashmap_deinit_borrowed(&w->lanes);
     heap_free((void *)w->waiting);
     buf_deinit(&w->name);
+    lane_spill_clear(&w->spill);
+}
+
+static size_t used_bytes(const struct window *w)
+{
+    return w->item_bytes + w->lane_bytes;
+}
+
+// Tests whether untried lanes take less than `1 / part` of the window.
+static bool untried_below(const struct window *w, size_t part)
+{
+    return used_bytes(w) < w->failed_bytes + w->bytes_max / part;
+}
+
+// Returns the size up to which a scan starts. It leaves room, so that a scan reads many rows.
+static size_t low_water(const struct window *w)
+{
+    return w->bytes_max / 4 * 3;
+}
+
+bool window_has_untried(const struct window *w)
+{
+    return !list_empty(&w->ready) || w->n_samples > 0 || w->spill.n[SPILL_DEFERRED] > 0;
+}
+
+bool window_is_idle(const struct window *w)
+{
+    return w->lanes.n == 0 && w->spill.total == w->spill.n[SPILL_PARKED] && w->spill.rc == 0;
 }
 
 // --- items ---
@@ -49,8 +84,10 @@ struct queued *queued_new(const struct delivery *d)
     uint8_t *at = (uint8_t *)(q + 1);
 
     // A delivery that has failed alone stays alone, so that its attempts are counted.
-    *q = (struct queued){
-        .d = *d, .size = size, .limit = d->batch > 1 && d->attempts == 0 ? d->batch : 1};
+    *q = (struct queued){.d = *d,
+                         .size = size,
+                         .limit = d->batch > 1 && d->attempts == 0 ? d->batch : 1,
+                         .failed_at = d->attempts > 0 ? 0 : -1};
     for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
         if (bytes_is_null(*fields[i]))
             continue;
@@ -103,14 +140,27 @@ static struct lane *pop_waiting(struct window *w)
     return first;
 }
 
+// Returns the time at which a spilled lane returns for its retry, or INT64_MAX.
+static int64_t next_spilled_due(const struct window *w, enum spill_kind kind)
+{
+    bool fits = kind == SPILL_WAITING ? w->failed_bytes < w->bytes_max / 4
+                                      : !w->searching || untried_below(w, 2);
+
+    return fits && used_bytes(w) < w->bytes_max && w->spill.n[kind] > 0 ? w->spill.next_due[kind]
+                                                                        : INT64_MAX;
+}
+
 int64_t window_next_due(const struct window *w)
 {
-    return w->n_waiting > 0 ? w->waiting[0]->due : INT64_MAX;
+    int64_t due = min_i64(next_spilled_due(w, SPILL_WAITING), next_spilled_due(w, SPILL_BISECTED));
+
+    return w->n_waiting > 0 ? min_i64(w->waiting[0]->due, due) : due;
 }
 
 void window_wake(struct window *w, int64_t now)
 {
-    while (window_next_due(w) <= now)
+    w->now = now;
+    while (w->n_waiting > 0 && w->waiting[0]->due <= now)
         window_settle(w, pop_waiting(w), now, false);
 }
 
@@ -119,7 +169,8 @@ void window_wake(struct window *w, int64_t now)
 // Tests whether the lane would take `1 / part` of its share of the window.
 static bool has_room(const struct window *w, const struct lane *l, size_t part)
 {
-    if (l->state == LANE_PARKED || (l->state == LANE_WAITING && l->evicted))
+    if (l->state == LANE_OUTDATED || l->failed_bytes > 0 ||
+        (l->n > 0 && w->searching && !untried_below(w, 2 * part)))
         return false;
     return l->n == 0 || (l->n < LANE_ITEMS_MAX / part && l->bytes < w->bytes_max / 4 / part);
 }
@@ -146,56 +197,147 @@ static void remember_limit(struct lane *l)
     }
 }
 
-static void evict(struct window *w, struct lane *l)
+static void set_failed_bytes(struct window *w, struct lane *l, size_t bytes)
 {
-    remember_limit(l);
-    if (l->left_from == 0)
-        l->left_to = container_of(l->items.prev, struct queued, link)->d.seq;
-    l->left_from = lane_head(l)->d.seq;
-    l->evicted = true;
-    free_items(w, l);
-    stop_catching(w, l);
+    w->failed_bytes = w->failed_bytes - l->failed_bytes + bytes;
+    l->failed_bytes = bytes;
 }
 
 static void free_lane(struct window *w, struct lane *l)
 {
+    free_items(w, l);
+    set_failed_bytes(w, l, 0);
     list_remove(&l->behind);
     (void)hashmap_remove_borrowed(&w->lanes, l->name);
     w->lane_bytes -= LANE_OVERHEAD + l->name.n;
     heap_free(l);
 }
 
-void window_take(struct lane *l)
+static void spill(struct window *w, struct lane *l, enum spill_kind kind)
+{
+    const struct queued *q = lane_head(l), *last = container_of(l->items.prev, struct queued, link);
+
+    remember_limit(l);
+
+    struct spilled_lane spilled = {.name = l->name,
+                                   .kind = kind,
+                                   .rank = kind == SPILL_DEFERRED ? q->d.seq : q->due,
+                                   .left_from = q->d.seq,
+                                   .left_to = l->left_from != 0 ? l->left_to : last->d.seq,
+                                   .bisected_to = l->bisected_to,
+                                   .failed_at = q->failed_at,
+                                   .limit = l->limit,
+                                   .attempts = q->d.attempts};
+    lane_spill_put(&w->spill, &spilled);
+    free_lane(w, l);
+}
+
+static void unlist(struct window *w, struct lane *l)
+{
+    if (w->sample_end == &l->ready)
+        w->sample_end = l->ready.next;
+    w->n_samples -= l->state == LANE_READY && l->sampled;
+    list_remove(&l->ready);
+}
+
+void window_take(struct window *w, struct lane *l)
 {
     ASSERT(l->state == LANE_READY && l->n > 0);
-    list_remove(&l->ready);
+    unlist(w, l);
     l->state = LANE_BUSY;
+    w->catch_debt -= CATCH_UP_ALLOWANCE;
+}
+
+static void make_ready(struct window *w, struct lane *l, bool first)
+{
+    bool failed = queued_has_failed(lane_head(l));
+
+    l->state = LANE_READY;
+    l->sampled = l->sampled && w->searching && !failed;
+    w->n_samples += l->sampled;
+
+    struct link *list = failed ? &w->retries : l->sampled ? &w->samples : &w->ready;
+    list_push(first ? list->next : list, &l->ready);
+}
+
+// Charges a lane that waits or has failed to the share of such lanes. Returns false if it has
+// spilled the lane instead. Half of the share is kept for lanes that return from the spill.
+static bool keep_in_memory(struct window *w, struct lane *l, int64_t now)
+{
+    const struct queued *q = lane_head(l);
+    bool has_waited = l->state == LANE_WAITING || l == w->fetching;
+
+    if (!q->d.parked && q->due <= now && !queued_has_failed(q))
+        return true;
+    set_failed_bytes(w, l, LANE_OVERHEAD + l->name.n + l->bytes);
+    if (!q->d.parked && q->due - now < LANE_EVICTION_MS &&
+        (has_waited || w->failed_bytes <= w->bytes_max / 8))
+        return true;
+    spill(w, l, q->d.parked ? SPILL_PARKED : queued_has_failed(q) ? SPILL_WAITING : SPILL_BISECTED);
+    return false;
 }
 
 void window_settle(struct window *w, struct lane *l, int64_t now, bool first)
 {
     ASSERT(list_empty(&l->ready));
+    set_failed_bytes(w, l, 0);
+    if (l->state == LANE_OUTDATED) {
+        free_items(w, l);
+        list_push(&w->outdated, &l->ready);
+        return;
+    }
     if (l->n == 0 && l->left_from == 0) {
         free_lane(w, l);
         return;
     }
+    if (l->n > 0 && !keep_in_memory(w, l, now))
+        return;
     if (l->n == 0) {
         l->state = LANE_EMPTY;
-    } else if (lane_head(l)->d.parked) {
-        l->state = LANE_PARKED;
-        evict(w, l);
     } else if (lane_head(l)->due > now) {
         l->state = LANE_WAITING;
         l->due = lane_head(l)->due;
         push_waiting(w, l);
-        if (l->due - now >= LANE_EVICTION_MS)
-            evict(w, l);
     } else {
-        l->state = LANE_READY;
-        list_push(first ? w->ready.next : &w->ready, &l->ready);
+        make_ready(w, l, first);
     }
-    if (list_empty(&l->behind))
+    if (list_empty(&l->behind) || l->failed_bytes > 0)
         stop_catching(w, l);
+}
+
+void window_reset(struct window *w)
+{
+    struct link unused;
+
+    list_init(&unused);
+    for (size_t i = 0; i < w->lanes.cap; i++) {
+        struct lane *l = w->lanes.slots[i].value;
+
+        if (w->lanes.slots[i].key.p == NULL)
+            continue;
+        unlist(w, l);
+        if (l->n == 0 || (l->state != LANE_BUSY && l->state != LANE_OUTDATED))
+            list_push(&unused, &l->ready);
+        l->state = LANE_OUTDATED;
+        l->left_from = 0;
+        stop_catching(w, l);
+    }
+    for (struct link *k; (k = list_pop(&unused)) != NULL;)
+        free_lane(w, container_of(k, struct lane, ready));
+    lane_spill_clear(&w->spill);
+    w->fetching = NULL;
+    w->n_waiting = 0;
+    w->cursor = w->catch_end = 0;
+}
+
+void window_stored(struct window *w)
+{
+    for (struct link *k; (k = list_pop(&w->outdated)) != NULL;) {
+        struct lane *l = container_of(k, struct lane, ready);
+
+        l->state = LANE_EMPTY;
+        window_settle(w, l, w->now, false);
+    }
 }
 
 static struct bytes lane_name(struct window *w, const struct delivery *d)
@@ -230,8 +372,12 @@ static void append(struct window *w, struct lane *l, const struct delivery *d, i
     struct queued *q = queued_new(d);
 
     q->lane = l;
-    q->due = l->evicted ? 0 : due; // an evicted lane has waited, whatever the wall clock says
-    l->evicted = false;
+    q->due = due;
+    if (l == w->fetching) { // it has waited, and its last attempt may not be stored yet
+        q->due = 0;
+        q->failed_at = w->fetched.failed_at;
+        q->d.attempts = w->fetched.attempts;
+    }
     if (d->seq <= l->bisected_to && l->limit < q->limit)
         q->limit = l->limit;
     list_push(&l->items, &q->link);
@@ -242,7 +388,109 @@ static void append(struct window *w, struct lane *l, const struct delivery *d, i
         window_settle(w, l, now, false);
 }
 
+// --- searches ---
+
+static void defer(struct window *w, struct link *ready)
+{
+    struct lane *l = container_of(ready, struct lane, ready);
+
+    unlist(w, l);
+    spill(w, l, SPILL_DEFERRED);
+}
+
+static void move_search(struct window *w, int64_t seq, size_t wanted)
+{
+    while (wanted <= 1 && w->n_samples > 0)
+        defer(w, w->samples.next);
+    w->samples_wanted = wanted;
+    w->sample_seq = seq;
+    w->sample_end = &w->ready;
+}
+
+void window_search(struct window *w, bool searching)
+{
+    if (w->searching == searching)
+        return;
+    w->searching = searching;
+    move_search(w, INT64_MAX, 1);
+    while (searching && !untried_below(w, 2) && w->ready.prev != w->ready.next)
+        defer(w, w->ready.prev);
+}
+
+struct lane *window_sample(const struct window *w)
+{
+    struct link *k = w->sample_end->prev != &w->ready ? w->sample_end->prev : w->ready.prev;
+
+    if (w->n_samples > 0 || (w->samples_wanted > 0 && w->spill.n[SPILL_DEFERRED] > 0))
+        return lane_first(&w->samples);
+    return k != &w->ready ? container_of(k, struct lane, ready) : NULL;
+}
+
+void window_widen_search(struct window *w)
+{
+    if (w->samples_wanted < SAMPLES_MAX)
+        w->samples_wanted *= 2;
+}
+
+void window_jump(struct window *w, uint64_t dice)
+{
+    uint64_t n_deferred = (uint64_t)w->spill.n[SPILL_DEFERRED];
+    uint64_t place = dice / 4 % (w->lanes.n + n_deferred + 1);
+    const struct lane *oldest = lane_first(&w->ready);
+
+    if (dice % 4 == 0 || oldest == NULL) {
+        move_search(w, INT64_MAX, 1);
+    } else if (place < n_deferred) {
+        uint64_t span = (uint64_t)(w->cursor - lane_head(oldest)->d.seq) + 1;
+
+        move_search(w, w->cursor - (int64_t)(dice / 4 % span), 1);
+    } else {
+        move_search(w, INT64_MAX, 0);
+        for (; place > n_deferred; place--)
+            w->sample_end = w->sample_end->prev;
+    }
+}
+
+// Makes the search continue at the untried lane that the main scan has just added.
+static void search_newest(struct window *w)
+{
+    if (w->spill.n[SPILL_DEFERRED] > 0 || !untried_below(w, 2))
+        defer(w, w->ready.prev);
+    move_search(w, INT64_MAX, w->samples_wanted > 0 ? w->samples_wanted : 1);
+}
+
 // --- scans ---
+
+static void fetch(struct window *w, enum spill_kind kind, bool sampled)
+{
+    if (!lane_spill_take(&w->spill, kind, sampled ? w->sample_seq : 0, &w->fetched))
+        return;
+
+    struct lane *l = w->fetching = new_lane(w, w->fetched.name);
+    l->left_to = w->fetched.left_to;
+    l->left_from = w->fetched.left_from < l->left_to ? w->fetched.left_from + 1 : 0;
+    l->bisected_to = w->fetched.bisected_to;
+    l->limit = w->fetched.limit;
+    l->sampled = sampled;
+}
+
+// Takes a lane out of the spill, if one is needed and fits.
+static void begin_fetch(struct window *w)
+{
+    bool has_deferred = w->spill.n[SPILL_DEFERRED] > 0 && w->item_bytes < w->bytes_max;
+    bool is_low = used_bytes(w) <= low_water(w);
+
+    if (has_deferred && w->searching && w->n_samples < w->samples_wanted &&
+        (w->n_samples == 0 || is_low))
+        fetch(w, SPILL_DEFERRED, true);
+    else if (next_spilled_due(w, SPILL_WAITING) <= w->now)
+        fetch(w, SPILL_WAITING, false);
+    else if (next_spilled_due(w, SPILL_BISECTED) <= w->now)
+        fetch(w, SPILL_BISECTED, false);
+    else if (has_deferred && is_low &&
+             (!w->searching || untried_below(w, 4) || list_empty(&w->ready)))
+        fetch(w, SPILL_DEFERRED, false);
+}
 
 static void begin_catch_up(struct window *w)
 {
@@ -255,40 +503,39 @@ static void begin_catch_up(struct window *w)
         w->catch_at = min_i64(w->catch_at, l->left_from - 1);
     }
     w->catch_end = w->cursor;
-}
-
-// Returns the size up to which a scan starts. It leaves room, so that a scan reads many rows.
-static size_t low_water(const struct window *w)
-{
-    return w->bytes_max / 4 * 3;
-}
-
-bool window_is_clogged(const struct window *w)
-{
-    return w->lane_bytes > low_water(w);
+    w->catch_debt = 0;
 }
 
 bool window_wants(struct window *w, int64_t through, struct delivery_range *range)
 {
-    size_t low = low_water(w);
-
+    if (w->fetching == NULL)
+        begin_fetch(w);
+    if (w->fetching != NULL) {
+        range->after = w->fetched.left_from - 1;
+        range->through = w->fetched.left_from;
+        return true;
+    }
     if (list_empty(&w->catching))
         w->catch_end = 0;
-    if (w->item_bytes > low)
+    if (w->item_bytes > low_water(w) || w->spill.rc != 0)
         return false;
-    if (w->catch_end == 0 && !list_empty(&w->hungry))
+    if (w->catch_end == 0 && !list_empty(&w->hungry) &&
+        (w->catch_debt <= 0 || list_empty(w->searching ? &w->samples : &w->ready)))
         begin_catch_up(w);
     range->after = w->catch_end != 0 ? w->catch_at : w->cursor;
     range->through = w->catch_end != 0 ? w->catch_end : through;
-    return w->catch_end != 0 || (w->cursor < through && w->item_bytes + w->lane_bytes <= low);
+    return w->catch_end != 0 ||
+           (w->cursor < through && (w->searching || used_bytes(w) <= low_water(w)));
 }
 
 static bool offer_again(struct window *w, struct lane *l, const struct delivery *d, int64_t due,
                         int64_t now)
 {
     w->catch_at = d->seq;
-    if (l == NULL || !l->catching || d->seq < l->left_from)
+    if (l == NULL || !l->catching || d->seq < l->left_from) {
+        w->catch_debt++;
         return true;
+    }
     if (!has_room(w, l, 1)) {
         l->left_from = d->seq;
         stop_catching(w, l);
@@ -301,34 +548,57 @@ static bool offer_again(struct window *w, struct lane *l, const struct delivery 
     return !list_empty(&w->catching) && w->item_bytes < w->bytes_max;
 }
 
+// Takes a row of the main scan whose lane is not in memory.
+static void offer_new(struct window *w, struct bytes name, const struct delivery *d, int64_t due,
+                      int64_t now)
+{
+    const struct link *newest = w->ready.prev;
+
+    if (lane_spill_extend(&w->spill, name, d->seq) || w->spill.rc != 0)
+        return;
+    append(w, new_lane(w, name), d, due, now);
+    if (w->searching && w->ready.prev != newest)
+        search_newest(w);
+}
+
 bool window_offer(struct window *w, const struct delivery *d, int64_t due, int64_t now)
 {
+    if (w->fetching != NULL) {
+        append(w, w->fetching, d, due, now);
+        w->fetching = NULL;
+        return false;
+    }
+
     struct bytes name = lane_name(w, d);
     struct lane *l = hashmap_get(&w->lanes, name);
-
     if (w->catch_end != 0)
         return offer_again(w, l, d, due, now);
     ASSERT(d->seq > w->cursor);
     w->cursor = d->seq;
-    if (l == NULL)
-        l = new_lane(w, name);
-    if (l->left_from == 0 && has_room(w, l, 1)) {
+    if (l == NULL) {
+        offer_new(w, name, d, due, now);
+    } else if (l->left_from == 0 && has_room(w, l, 1)) {
         append(w, l, d, due, now);
     } else {
         l->left_from = l->left_from != 0 ? l->left_from : d->seq;
         l->left_to = d->seq;
     }
-    return w->item_bytes + w->lane_bytes < w->bytes_max;
+    return w->searching || used_bytes(w) < w->bytes_max;
 }
 
 void window_scanned(struct window *w, int64_t through)
 {
+    if (w->fetching != NULL) { // its first row has been deleted
+        window_settle(w, w->fetching, w->now, false);
+        w->fetching = NULL;
+        return;
+    }
     if (w->catch_end == 0) {
         w->cursor = through;
         return;
     }
     w->catch_at = through;
-    // A lane is left only if an operator action has deleted its last row.
+    // A lane is left only if its last row has been deleted since the main scan saw it.
     while (through == w->catch_end && !list_empty(&w->catching)) {
         struct lane *l = container_of(w->catching.next, struct lane, behind);
 

@@ -93,20 +93,15 @@ class Queue(Case):
         self.receiver.wait_accepted(5)
         self.assertEqual([r.json["n"] for r in self.receiver.requests[sent:]], [6])
 
-    def test_status_says_when_parked_keys_hold_back_the_others(self):
+    def test_parked_keys_hold_back_only_themselves_even_without_a_temporary_file(self):
         self.responses = {1: 400}
-        self.start(fail="small_sink_window")
-        self.send(*((f"k{i}", 1) for i in range(30)), ("ann", 2))
-        until("a blocked sink",
-              lambda: "needs-operator" in self.leat("outbox", "j", "--json", code=None))
-        self.assertRegex(self.leat("status", code=None), r"\d+ keys are parked or wait")
-        self.server.terminate()
-        ran = self.run_to_the_end(code=1, env={"LEAT_FAIL": "small_sink_window"})
-        self.assertIn("requires intervention", ran.err)
-        self.responses = {}
+        self.start(fail="small_sink_window,sink_spill_fails")
+        self.send(*((f"k{i}", 1) for i in range(30)), ("k0", 3), ("ann", 2))
+        self.server.wait_job("j", lambda j: j["parked"] == 30)
+        self.assertEqual([r.json["n"] for r in self.receiver.wait_accepted(1)], [2])
         self.leat("dlq", "skip", "j", "--all", "--reason", "a test")
-        self.run_to_the_end()
-        self.assertIn(2, [r.json["n"] for r in self.receiver.accepted()])
+        self.receiver.wait_accepted(2)
+        self.assertEqual(len(self.receiver.requests), 32)
 
     def test_a_kill_during_a_request_repeats_its_id_and_gives_one_reply(self):
         killed = threading.Event()

@@ -33,6 +33,9 @@ struct sim {
     enum outcome_kind (*respond)(struct sim *m, const struct sink_request *r);
     int64_t retry_after_ms, until, poison;
     struct random random;
+    int status;
+    bool fails[KEYS_MAX];
+    enum outcome_kind failure; // the outcome for those keys
 
     const struct sink_request *flying[SINK_CONCURRENCY_MAX];
     size_t n_flying;
@@ -145,7 +148,8 @@ static void start_requests(struct sim *m)
 static void respond(struct sim *m)
 {
     size_t i = random_below(&m->random, m->n_flying);
-    struct outcome o = {.request = m->flying[i], .retry_after_ms = m->retry_after_ms};
+    struct outcome o = {
+        .request = m->flying[i], .status = m->status, .retry_after_ms = m->retry_after_ms};
     struct buf text = BUF_EMPTY;
 
     m->flying[i] = m->flying[--m->n_flying];
@@ -172,6 +176,9 @@ static void run(struct sim *m, int64_t ms)
         for (start_requests(m); m->n_flying > 0; start_requests(m))
             respond(m);
         store(m);
+        start_requests(m); // outdated lanes are read after that
+        if (m->n_flying > 0)
+            continue;
 
         int64_t wake = scheduler_wake(&m->s);
         assert_true(wake > m->now);
@@ -188,6 +195,12 @@ static void crash(struct sim *m)
     scheduler_deinit(&m->s);
     scheduler_init(&m->s, &m->settings, window_bytes);
     m->n_flying = 0;
+}
+
+static void act_as_operator(struct sim *m)
+{
+    store(m);
+    scheduler_reset(&m->s);
 }
 
 static bool has_poison(const struct sim *m, const struct sink_request *r)
@@ -343,7 +356,7 @@ static void test_poison_records_that_open_the_breaker_delay_others_once(void **s
     for (int i = 0; i < m->poison; i++)
         add(m, i);
     run(m, HOUR);
-    assert_true(m->s.open);
+    assert_true(m->s.breaker.open);
     add(m, 100);
     run(m, SINK_BACKOFF_MS_MAX);
     assert_int_equal(m->accepted, 1);
@@ -497,13 +510,16 @@ static void count_faults(uint64_t seed, struct faults *f)
             respond(m);
         else if (dice < 93)
             m->now += (int64_t)random_below(&m->random, 5000);
-        else if (dice < 99)
+        else if (dice < 97)
             store(m);
+        else if (dice < 99)
+            act_as_operator(m);
         else
             crash(m);
     }
     run(m, (int64_t)100 * HOUR);
-    assert_int_equal(m->s.window.lanes.n, 0);
+    assert_true(window_is_idle(&m->s.window));
+    assert_int_equal(m->s.window.failed_bytes + m->s.window.n_samples, 0);
     assert_in_range(m->most_flying, 1, m->settings.concurrency);
     assert_in_range(m->most_bytes, 1, m->s.window.bytes_max + 512);
     f->lost += m->n - m->accepted;
@@ -552,34 +568,170 @@ static void test_an_operator_action_keeps_the_breaker_and_the_wait(void **state)
         scheduler_reset(&m->s);
         run(m, wake - m->now - 1);
         assert_int_equal(m->requests, requests);
-        assert_int_equal(m->s.open, !throttled);
+        assert_int_equal(m->s.breaker.open, !throttled);
         run(m, HOUR);
         assert_int_equal(m->accepted, m->n);
         sim_free(m);
     }
 }
 
-// Measures the limit that the manual gives, with the window of a real sink and keys like UUIDs.
-static void test_a_window_of_parked_keys_is_clogged(void **state)
+static enum outcome_kind fail_keys(struct sim *m, const struct sink_request *r)
 {
-    struct delivery_range range;
-    struct window w;
-    char key[40];
+    for (size_t i = 0; i < r->n; i++)
+        if (m->fails[m->rows[r->items[i]->seq].key])
+            return m->failure;
+    return OUTCOME_DONE;
+}
 
-    (void)state;
-    window_init(&w, (size_t)16 << 20);
-    while (window_wants(&w, INT64_MAX, &range)) {
-        struct delivery d = {.seq = w.cursor + 1, .parked = true};
+// Runs for one round trip of 10 ms. With `hang`, the requests that would fail stay in flight.
+static void tick(struct sim *m, bool hang)
+{
+    const struct sink_request *hanging[SINK_CONCURRENCY_MAX];
+    size_t n = 0;
 
-        assert_false(window_is_clogged(&w));
-        snprintf(key, sizeof key, "%036lld", (long long)d.seq);
-        d.key = bytes_str(key);
-        assert_true(window_offer(&w, &d, 0, START));
+    for (size_t before = SIZE_MAX; before != m->n_flying; start_requests(m))
+        before = m->n_flying;
+    m->now += 10;
+    for (size_t i = m->n_flying; hang && i-- > 0;)
+        if (fail_keys(m, m->flying[i]) != OUTCOME_DONE) {
+            hanging[n++] = m->flying[i];
+            m->flying[i] = m->flying[--m->n_flying];
+        }
+    while (m->n_flying > 0)
+        respond(m);
+    while (n > 0)
+        m->flying[m->n_flying++] = hanging[--n];
+    store(m);
+}
+
+// Fails half of the keys: at random, in turn, the first ones, or those at both ends. Returns
+// whether the others were delivered in time.
+static bool is_fair(uint64_t seed, const char *control)
+{
+    enum { KEYS = 400 };
+    static const int64_t retry_ms[] = {1000, 20000};
+    struct sim *m =
+        sim_new((size_t)16384 << seed % 7, seed % 11 < 3 ? 2 : 16, seed % 13 < 3 ? 200 : 0);
+    int64_t healthy = 0;
+
+    failpoint_arm(control);
+    random_seed(&m->random, seed);
+    m->settings.retry_ms = retry_ms;
+    m->settings.n_retry = ARRAY_LEN(retry_ms);
+    crash(m);
+    m->respond = fail_keys;
+    m->status = seed % 5 == 0 ? 422 : 500;
+    m->failure = seed % 5 == 0 ? OUTCOME_REJECTED : OUTCOME_RETRY;
+    m->batch = seed % 3 == 0 ? 8 : 1;
+    for (int key = 0; key < KEYS; key++) {
+        bool patterns[] = {random_below(&m->random, 2) == 0, key % 2 == 0, key < KEYS / 2,
+                           (key + KEYS / 4) % KEYS < KEYS / 2};
+
+        m->fails[key] = patterns[seed % 4];
+        healthy += !m->fails[key];
     }
-    assert_true(window_is_clogged(&w));
-    print_message("%zu keys\n", w.lanes.n);
-    assert_in_range(w.lanes.n, 45000, 65000);
-    window_deinit(&w);
+    for (int i = 0; i < 2 * KEYS; i++)
+        add(m, i % KEYS);
+    for (int i = 0; i < 6000 && m->accepted < 2 * healthy; i++) {
+        tick(m, false);
+        if (i == 20)
+            (seed % 8 < 4 ? crash : act_as_operator)(m);
+    }
+
+    bool fair = m->accepted == 2 * healthy;
+    for (int i = 0; i < 10 && fair; i++) { // rare successes are enough to park the others
+        add(m, KEYS);
+        run(m, SINK_BACKOFF_MS_MIN);
+        assert_true(m->rows[m->n].accepted);
+        run(m, 60000);
+    }
+    assert_int_equal(m->reordered + m->overlaps, 0);
+    if (fair) {
+        assert_int_equal(m->parked, KEYS - healthy);
+        assert_int_equal(m->s.window.item_bytes + m->s.window.lane_bytes, 0);
+    }
+    sim_free(m);
+    return fair;
+}
+
+static void test_failing_keys_do_not_starve_the_others(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 28; seed++)
+        if (!is_fair(seed, NULL))
+            fail_msg("seed %d", (int)seed);
+    assert_false(is_fair(2, "sink_no_search"));
+}
+
+// Returns a sink in which every second one of 600 keys has failed once.
+static struct sim *with_known_failures(double rate)
+{
+    struct sim *m = sim_new(1 << 20, 16, rate);
+
+    m->respond = fail_keys;
+    m->failure = OUTCOME_RETRY;
+    m->status = 500;
+    for (int key = 0; key < 600; key++) {
+        m->fails[key] = key % 2 == 0;
+        add(m, key);
+    }
+    while (m->accepted < 300)
+        tick(m, false);
+    return m;
+}
+
+// Returns the percentage of the slots, or of the rate, that healthy keys get beside due retries.
+static int64_t healthy_share(bool hang, const char *control)
+{
+    struct sim *m = with_known_failures(hang ? 0 : 1000);
+
+    failpoint_arm(control);
+    m->now += HOUR;
+    tick(m, hang);
+    if (hang)
+        act_as_operator(m);
+    for (int key = 600; key < KEYS_MAX; key++)
+        add(m, key);
+    for (int i = 0; i < 20; i++)
+        tick(m, hang);
+
+    int64_t share = (m->accepted - 300) * 100 / (hang ? 20 * 16 : 200);
+    sim_free(m);
+    return share;
+}
+
+static void test_retries_get_a_bounded_share(void **state)
+{
+    (void)state;
+    assert_in_range(healthy_share(true, NULL), 50, 75);
+    assert_in_range(healthy_share(false, NULL), 80, 90);
+    assert_int_equal(healthy_share(true, "sink_retries_first"), 0);
+    assert_int_equal(healthy_share(false, "sink_retries_first"), 0);
+}
+
+// The breaker is at its most tolerant when the outage begins, and restarts make it forget.
+static void test_an_outage_after_failing_keys_parks_nothing(void **state)
+{
+    (void)state;
+    for (int kind = 0; kind < 4; kind++) {
+        struct sim *m = with_known_failures(0);
+
+        m->respond = be_down;
+        m->status = kind % 2 == 0 ? 500 : 0;
+        m->until = m->now + (int64_t)30 * HOUR;
+        m->requests = 0;
+        for (int key = 600; key < (kind < 2 ? 620 : KEYS_MAX); key++)
+            add(m, key);
+        run(m, 60000);
+        assert_in_range(m->requests, 1, 400);
+        for (int i = 0; i < 4; i++) {
+            assert_true(m->s.breaker.open);
+            crash(m);
+            run(m, (int64_t)8 * HOUR);
+        }
+        assert_int_equal(m->accepted, m->n);
+        sim_free(m);
+    }
 }
 
 int main(void)
@@ -597,7 +749,9 @@ int main(void)
         cmocka_unit_test(test_batches_do_not_mix_targets),
         cmocka_unit_test(test_one_key_does_not_crowd_out_the_others),
         cmocka_unit_test(test_an_operator_action_keeps_the_breaker_and_the_wait),
-        cmocka_unit_test(test_a_window_of_parked_keys_is_clogged),
+        cmocka_unit_test(test_failing_keys_do_not_starve_the_others),
+        cmocka_unit_test(test_retries_get_a_bounded_share),
+        cmocka_unit_test(test_an_outage_after_failing_keys_parks_nothing),
         cmocka_unit_test(test_random_schedules_with_crashes),
     };
 
