@@ -471,7 +471,7 @@ static int reader_range(struct sink_feed *base, int target, struct feed_range ra
     while (rc == 0 && (rc = db_next(s, e)) == 1) {
         arena_reset(&f->row);
         rc = deliver_current(f, source, s, current_key(source, s, &key),
-                             (struct delivery_to){each, arg}, e);
+                             (struct delivery_to){.each = each, .arg = arg}, e);
     }
     db_stmt_free(s);
     buf_deinit(&sql);

@@ -26,8 +26,9 @@
 static const char *const statements[FEED_STATEMENTS] = {
     [FEED_SQL_HISTORY] = SINK_TIMELINES_SQL,
     [FEED_SQL_GENERATION] = "SELECT generation FROM _leat_mirrors WHERE id = ?2",
-    [FEED_SQL_APPENDS] = "SELECT seq, key, target, " COLUMN_LIST ", body, id, parked_id NOT NULL" QUEUED
-                         " AND NOT parked AND NOT mirror AND NOT" BLOCKED " ORDER BY seq",
+    [FEED_SQL_APPENDS] =
+        "SELECT seq, key, target, " COLUMN_LIST ", body, id, parked_id NOT NULL" QUEUED
+        " AND NOT parked AND NOT mirror AND NOT" BLOCKED " ORDER BY seq",
     [FEED_SQL_KEYS] =
         "SELECT key, 0 FROM _leat_mirror_keys WHERE mirror = ?2 AND change > ?4"
         " UNION ALL SELECT key, 1" RETRIED " AND NOT EXISTS (SELECT 1 FROM"
