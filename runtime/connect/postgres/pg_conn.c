@@ -46,17 +46,17 @@ struct pg_connection {
 };
 
 // The settings of every connection. With row_security off, a policy that would hide rows raises an
-// error. Keepalives let the server free the slot and locks of a dead client. Timeouts are off,
-// since during a snapshot one connection is idle and the other is in a long transaction. Commits
-// never wait for a standby, since they would hold their locks and stall the replication stream
-// meanwhile.
+// error. Keepalives let the server free the slot and locks of a dead client, and tcp_user_timeout
+// does so while a response is unacknowledged. Other timeouts are off, since during a snapshot one
+// connection is idle and the other is in a long transaction. Commits never wait for a standby,
+// since they would hold their locks and stall the replication stream meanwhile.
 static const char session_settings[] =
     "set datestyle = 'ISO'; set timezone = 'UTC'; set intervalstyle = 'iso_8601';"
     "set bytea_output = 'hex'; set extra_float_digits = 3; set lc_monetary = 'C';"
     "set row_security = off; set statement_timeout = 0; set lock_timeout = 0; set jit = off;"
     "set idle_in_transaction_session_timeout = 0; set tcp_keepalives_idle = 30;"
     "set tcp_keepalives_interval = 5; set default_transaction_isolation = 'read committed';"
-    "set synchronous_commit = local;"
+    "set tcp_user_timeout = 60000; set synchronous_commit = local;"
     "select set_config(name, '0', false) from pg_settings"
     " where name in ('idle_session_timeout', 'transaction_timeout')";
 
