@@ -73,7 +73,17 @@ class ReceiverLosesRows(Event):
     def backfill(self, life):
         life.partner.lose_rows("/sites/")
         words = ("outbox", "backfill", "fleet", "partner", "--yes", "--reason", "lost rows")
-        life.wait("advice", lambda: life.operator.terminal().admin(*words))
+
+        def start():
+            terminal = life.operator.terminal()
+            try:
+                terminal.admin(*words)
+            except Unavailable as refusal:
+                if "`leat nodes raise`" in str(refusal):
+                    terminal.admin("nodes", "raise")
+                raise
+
+        life.wait("advice", start)
 
     def begin(self, life):
         self.backfill(life)

@@ -362,7 +362,8 @@ static int prepare_start(struct backfill *b, const struct backfill_request *r, s
 
     if (feature_level() < LEVEL_OF_BACKFILL)
         return err_set(e, LEAT_EINVAL,
-                       "a backfill needs feature level %d: finish the upgrade of all servers first",
+                       "a backfill needs feature level %d: upgrade all processes, and run "
+                       "`leat nodes raise`",
                        LEVEL_OF_BACKFILL);
     if (b->status.state == BACKFILL_RUNNING)
         return err_set(e, LEAT_EINVAL,
