@@ -286,6 +286,17 @@ static void break_ties(struct retraction *s, const struct plan_node *changelog, 
     }
 }
 
+// A backfill changes no row, so its items keep their place. One without state precedes all others.
+static void keep_order(struct retraction *s)
+{
+    for (struct retraction_item *x = s->now; x < s->now + s->n_now; x++) {
+        const struct retraction_item *was = retraction_find(s->was, s->n_was, x->key);
+
+        x->time = was != NULL ? was->time : INT64_MIN;
+        x->offset = was != NULL ? was->offset : x->offset;
+    }
+}
+
 int retraction_begin(struct retraction *s, const struct event *row, struct err *e)
 {
     const struct states_ops *ops = run_states(s->op->run)->ops;
@@ -309,6 +320,8 @@ int retraction_begin(struct retraction *s, const struct event *row, struct err *
         rc = read_was(s, blob, e);
     else if (rc == 0 && keyed && s->has_legacy)
         rc = take_all_legacy(s, row, e);
+    if (rc == 0 && s->n_now > 0 && run_lists(s->op->run))
+        keep_order(s);
     if (rc == 0 && keyed)
         rc = write_now(s, &k, e);
     return rc == 0 && s->index != NULL ? write_index(s, id, e) : rc;

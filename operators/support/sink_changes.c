@@ -17,6 +17,12 @@ static struct sink_changes *sink_of(struct output_changes *c)
     return container_of(c, struct sink_changes, changes);
 }
 
+// Tests whether the run's outputs are only compared. Those of a backfill are sent, and so tracked.
+static bool only_lists(struct run *r)
+{
+    return run_lists(r) && (!run_backfills(r) || fail_switch("backfill_untracked"));
+}
+
 // --- items ---
 
 static void pack_optional(struct buf *out, struct bytes s)
@@ -166,7 +172,7 @@ static int send_upsert(struct output_changes *c, const struct event *row,
     int rc = unpack_record(s, row, x->content, &ev, e);
     if (rc != 0)
         return rc;
-    return run_lists(s->op.run) ? send_listed(s, &ev, e) : send_derived(s, &ev, e);
+    return only_lists(s->op.run) ? send_listed(s, &ev, e) : send_derived(s, &ev, e);
 }
 
 static int send_deletion(struct output_changes *c, const struct event *row,
@@ -248,7 +254,7 @@ int sink_changes_process(struct operator *o, struct event *ev, int input, struct
     (void)input;
     if (!o->node->retracts)
         return s->renderer->send(o, ev, e);
-    if (run_lists(o->run))
+    if (only_lists(o->run))
         return deletes || s->lists_state ? 0 : send_listed(s, ev, e);
     if (deletes) {
         run_undo_bytes(o->run, (void *)&s->tombstone, sizeof(void *));

@@ -81,6 +81,8 @@ uint64_t run_set_occurrence(struct run *r, uint64_t occurrence);
 // effects can take their occurrence. Returns 0 if the job has no sinks.
 uint64_t run_origin(struct run *r, const struct event *ev);
 
+// Tests whether the run lists the rows of a backfill. Sinks then write their retraction state.
+bool run_backfills(struct run *r);
 // For a sink that has just listed a delivery (output/output_listing.h). If this returns true, the
 // sink queues the delivery that deletes the same row, and calls run_end_listed_deletion.
 bool run_begin_listed_deletion(struct run *r);

@@ -119,7 +119,7 @@ static void check_time_unit(struct check *c, const struct pairing *field,
         to = bytes_str(field->now->logical != NULL ? field->now->logical : field->now->form);
     findings_add(c->findings, FINDING_REPORTED, "unit", field->path,
                  "its unit of time changes from %.*s to %.*s: a consumer that uses the bare number "
-                 "would mix both. Jobs with format = \"debezium\" convert each record",
+                 "would mix both. Jobs with format = \"debezium\" convert each Avro record",
                  BYTES_FMT(from), BYTES_FMT(to));
 }
 

@@ -35,7 +35,7 @@ struct field_tree {
     size_t n_fields;
     bool abridged;             // child fields are omitted, because of recursion or a size limit
     struct bytes record;       // Avro: unqualified name of the enclosing record
-    struct bytes connect_name; // Avro: Kafka Connect's name of an integer's type; may be empty
+    struct bytes connect_name; // Kafka Connect's name of an integer's type; may be empty
     uint32_t number;           // Protobuf: the field number; otherwise 0
 };
 

@@ -136,6 +136,8 @@ static int report(const struct backfill_command *c, int shard, bool prints, stru
     else if (runs && prints)
         terminal_printf(stdout, "%s: %s\n", job, why);
     fflush(stdout);
+    if (is_done && json_get_int(&status, "deliveries", 0, a) == 0)
+        terminal_printf(stderr, "warning: %s has sent nothing: no row passes its filters\n", job);
     if (runs || is_done)
         return runs;
     return strcmp(state, "failed") == 0

@@ -470,9 +470,14 @@ static bool overwrites_row(const struct applying *x)
     struct debezium_position was = x->stored.position;
 
     if (!x->has_stored || !(c->is_create || c->position.is_snapshot) || c->changes_key ||
-        c->position.log == 0 || (x->stored.flags & ROW_UNREADABLE) ||
-        is_stale(&x->stored, x->snapshots))
+        (x->stored.flags & ROW_UNREADABLE) || is_stale(&x->stored, x->snapshots))
         return false;
+    // Without log positions, only the database's clock tells a new row from a redelivered one.
+    if (c->position.log == 0)
+        return was.commit_us != 0 && was.table == c->position.table &&
+               (c->position.is_snapshot ? was.is_snapshot && was.commit_us == c->position.commit_us
+                                        : was.commit_us < c->position.commit_us) &&
+               !describes(c->row, &x->stored, x->arena);
 
     // The rows of one snapshot or statement share a position. In SQL Server, so do their updates.
     bool is_sibling = was.is_snapshot == c->position.is_snapshot &&

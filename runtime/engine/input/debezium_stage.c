@@ -15,13 +15,15 @@
 //   doubtful-nulls:ID   updates with a null that may stand for an unchanged value
 //   shared-keys:ID      changes that may have lost or revived a row under a deferrable key
 //
-// It also warns of a key that is not unique. One such key is tracked, in memory:
+// It also warns of a key that is not unique. One such key is tracked, in duplicate-*:ID:
 //
 //   state       event                                       next state
 //   none        an insert overwrites another row            suspected
 //   suspected   the job has caught up in all partitions     reported
 //   either      the same transaction deletes from that key  none: the key is deferrable
 //   either      a truncate                                  none: it may have been in between
+//   either      a later snapshot ends without such a key    none: it has brought the lost rows
+//   reported    a restart                                   suspected
 #include "runtime/engine/input/debezium_stage.h"
 
 #include <stdio.h>
@@ -36,11 +38,20 @@
 
 enum { NAME_BYTES = 300 };
 
+// The numbers that describe the tracked key. DUPLICATE_KEY is from hash_key, or 0 if there is none.
+enum { DUPLICATE_KEY, DUPLICATE_TABLE, DUPLICATE_TIME, DUPLICATE_PARTITION, DUPLICATE_OFFSET };
+
+static const char *const duplicate_numbers[] = {"duplicate-key", "duplicate-table",
+                                                "duplicate-time", "duplicate-partition",
+                                                "duplicate-offset"};
+
 struct duplicate_key {
-    struct err warning; // the code is 0 if there is no such key
-    uint64_t hash;
-    int64_t commit_us;
-    bool is_reported;
+    int64_t of[ARRAY_LEN(duplicate_numbers)];
+};
+
+struct last_insert {
+    int64_t key, offset;
+    uint64_t row; // a hash
 };
 
 struct debezium_stage {
@@ -51,6 +62,8 @@ struct debezium_stage {
     bool knows_stale, has_logged_stale;
     struct err null_warning, key_warning; // the code is 0 until the first occurrence
     struct duplicate_key duplicate;
+    bool knows_duplicate, has_logged_duplicate;
+    struct last_insert last_insert;
 };
 
 // A truncate that is being turned into records.
@@ -102,12 +115,52 @@ static int set_stale(struct run *r, const struct input_source *s, int64_t n, str
     return run_number_put(r, number_name(r, s, "stale-rows", name), n, e);
 }
 
+static int load_duplicate(struct run *r, const struct input_source *s, struct duplicate_key *k,
+                          struct err *e)
+{
+    char name[NAME_BYTES];
+    int rc = 0;
+
+    *k = (struct duplicate_key){0};
+    for (size_t i = 0; i < ARRAY_LEN(k->of) && rc >= 0 && (i == 0 || k->of[0] != 0); i++)
+        rc = run_number_get(r, number_name(r, s, duplicate_numbers[i], name), &k->of[i], e);
+    return rc < 0 ? rc : 0;
+}
+
+static int save_duplicate(struct run *r, const struct input_source *s, struct duplicate_key k,
+                          struct err *e)
+{
+    char name[NAME_BYTES];
+    int rc = 0;
+
+    stage_of(r, s)->knows_duplicate = false;
+    for (size_t i = 0; i < ARRAY_LEN(k.of) && rc == 0; i++)
+        rc = run_number_put(r, number_name(r, s, duplicate_numbers[i], name), k.of[i], e);
+    return rc;
+}
+
+// Forgets the tracked key if it is of the table of `at`, and older than `before_us`.
+static int forget_duplicate(struct run *r, const struct input_source *s,
+                            const struct debezium_position *at, int64_t before_us, struct err *e)
+{
+    struct duplicate_key k;
+    int rc = load_duplicate(r, s, &k, e);
+    struct debezium_position of = {.table = (uint64_t)k.of[DUPLICATE_TABLE]};
+
+    if (rc != 0 || k.of[DUPLICATE_KEY] == 0 || k.of[DUPLICATE_TIME] >= before_us ||
+        !debezium_same_table(&of, at))
+        return rc;
+    return save_duplicate(r, s, (struct duplicate_key){0}, e);
+}
+
 static int end_snapshot(struct run *r, const struct input_source *s,
                         const struct debezium_position *at, struct err *e)
 {
     int64_t n;
     int rc = debezium_rows_end_snapshot(rows_of(r, s), at, r->arena, &n, e);
 
+    if (rc == 0)
+        rc = forget_duplicate(r, s, at, at->commit_us, e);
     return rc != 0 ? rc : set_stale(r, s, n, e);
 }
 
@@ -125,23 +178,42 @@ static void log_warning(const struct run *r, const char *text)
     trace_job(TRACE_WARN, r->plan->job, "%s", text);
 }
 
-static void track_duplicate(struct duplicate_key *k, const struct input_source *s,
-                            const struct event *ev, const struct debezium_outcome *o)
+// Hashes the change's key and the time of its transaction.
+static int64_t hash_key(const struct debezium_change *c)
+{
+    return (int64_t)(bytes_hash(c->key, (uint64_t)c->position.commit_us) | 1);
+}
+
+// Tests for adjacent inserts of different rows with one key and one time, which nothing else orders
+// if the connector has no log positions.
+static bool follows_insert(struct last_insert *last, const struct debezium_change *c)
+{
+    struct last_insert was = *last;
+
+    if (c->position.log != 0 || !c->is_create || c->op != DEBEZIUM_UPSERT || c->key.n == 0)
+        return false;
+    *last = (struct last_insert){hash_key(c), c->position.offset, bytes_hash(c->row, 0)};
+    return was.key == last->key && was.offset + 1 == last->offset && was.row != last->row;
+}
+
+static int track_duplicate(struct run *r, const struct input_source *s, const struct event *ev,
+                           const struct debezium_outcome *o, struct err *e)
 {
     const struct debezium_change *c = ev->change;
+    bool overwrites = follows_insert(&stage_of(r, s)->last_insert, c) || o->overwrites_row;
+    struct duplicate_key k;
 
-    if (k->warning.code != 0 && c->op == DEBEZIUM_DELETE && c->position.commit_us == k->commit_us &&
-        bytes_hash(c->key, 0) == k->hash)
-        *k = (struct duplicate_key){0};
-    if (k->warning.code != 0 || !o->overwrites_row)
-        return;
-    k->hash = bytes_hash(c->key, 0);
-    k->commit_us = c->position.commit_us;
-    (void)err_set(&k->warning, LEAT_EKEY,
-                  "%.90s/%d@%lld adds a row under the key of another, and replaces it: the key is "
-                  "not unique, or a delete or truncate is missing. Check the connector's "
-                  "message.key.columns and skipped.operations, and take a new snapshot",
-                  s->plan->topic, ev->partition, (long long)ev->offset);
+    if (!overwrites && (c->op != DEBEZIUM_DELETE || c->position.log == 0))
+        return 0;
+
+    int rc = load_duplicate(r, s, &k, e);
+    if (rc == 0 && !overwrites && k.of[DUPLICATE_KEY] == hash_key(c))
+        return save_duplicate(r, s, (struct duplicate_key){0}, e);
+    if (rc != 0 || !overwrites || (k.of[DUPLICATE_KEY] != 0 && !c->position.is_snapshot))
+        return rc;
+    k = (struct duplicate_key){{hash_key(c), (int64_t)c->position.table, c->position.commit_us,
+                                ev->partition, ev->offset}};
+    return save_duplicate(r, s, k, e);
 }
 
 // Counts what an applied change has left in doubt, and logs the first doubt of each kind.
@@ -149,9 +221,10 @@ static int note_outcome(struct run *r, const struct input_source *s, const struc
                         const struct debezium_outcome *o, struct err *e)
 {
     struct debezium_stage *d = stage_of(r, s);
-    int rc = 0;
+    int rc = track_duplicate(r, s, ev, o, e);
 
-    track_duplicate(&d->duplicate, s, ev, o);
+    if (rc != 0)
+        return rc;
     if (ev->change->op == DEBEZIUM_UPSERT && ev->change->shape != 0 && !o->is_ignored &&
         debezium_columns_check(&d->columns, r->plan, &r->plan->nodes[s->node], ev, o->before,
                                r->arena))
@@ -218,20 +291,38 @@ static bool report_stale(struct run *r, const struct input_source *s, int64_t la
     return true;
 }
 
+// The same for a key that is not unique.
+static bool report_duplicate(struct run *r, const struct input_source *s, int64_t lag,
+                             bool may_read, struct err *out)
+{
+    struct debezium_stage *d = stage_of(r, s);
+    const int64_t *k = d->duplicate.of;
+
+    if (!d->knows_duplicate && may_read)
+        d->knows_duplicate = load_duplicate(r, s, &d->duplicate, out) == 0;
+    d->has_logged_duplicate = d->has_logged_duplicate && k[DUPLICATE_KEY] != 0;
+    if (k[DUPLICATE_KEY] == 0 || (!d->has_logged_duplicate && (lag > 0 || !d->knows_duplicate)))
+        return false;
+    (void)err_set(out, LEAT_EKEY,
+                  "%.90s/%d@%lld adds a row under the key of another, and replaces it: the key is "
+                  "not unique, or a delete or truncate is missing. Check the connector's "
+                  "message.key.columns and skipped.operations, and take a new snapshot",
+                  s->plan->topic, (int)k[DUPLICATE_PARTITION], (long long)k[DUPLICATE_OFFSET]);
+    if (!d->has_logged_duplicate)
+        log_warning(r, out->text);
+    d->has_logged_duplicate = true;
+    return true;
+}
+
 static void stage_warning(struct run *r, const struct input_source *s, int64_t lag, bool may_read,
                           struct err *out)
 {
     struct debezium_stage *d = stage_of(r, s);
+    bool has_duplicate = report_duplicate(r, s, lag, may_read, out);
 
-    if (d->duplicate.warning.code != 0 && !d->duplicate.is_reported && lag <= 0) {
-        d->duplicate.is_reported = true;
-        log_warning(r, d->duplicate.warning.text);
-    }
-    if (report_stale(r, s, lag, may_read, out))
+    if (report_stale(r, s, lag, may_read, out) || has_duplicate)
         return;
     *out = d->key_warning.code != 0 ? d->key_warning : d->null_warning;
-    if (d->duplicate.is_reported)
-        *out = d->duplicate.warning;
     if (out->code == 0)
         *out = d->columns.warning;
 }
@@ -266,9 +357,12 @@ static int truncate_rows(struct truncation *t,
                          int (*each)(void *arg, struct bytes key, struct bytes value))
 {
     const struct debezium_change *c = t->event->change;
+    int rc = c->scope == DEBEZIUM_ALL_ROWS
+                 ? forget_duplicate(t->run, t->source, &c->position, INT64_MAX, t->err)
+                 : 0;
 
-    if (c->scope == DEBEZIUM_ALL_ROWS)
-        stage_of(t->run, t->source)->duplicate = (struct duplicate_key){0};
+    if (rc != 0)
+        return rc;
     if (c->scope == DEBEZIUM_NO_ROWS)
         return keep_stale(t->run, t->source, &c->position, t->err);
     return debezium_rows_truncate(rows_of(t->run, t->source), c, each, t, t->err);

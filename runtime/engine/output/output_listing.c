@@ -19,6 +19,7 @@
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/sinks/delivery_id.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 #include "runtime/record/json_put.h"
@@ -40,6 +41,11 @@ struct output_listing {
 static struct output_listing *listing_of(struct run *r)
 {
     return container_of(r, struct output_listing, run);
+}
+
+bool run_backfills(struct run *r)
+{
+    return r->lists && listing_of(r)->config.each_row != NULL;
 }
 
 // --- capturing ---
@@ -258,7 +264,7 @@ static int run_row(struct output_listing *l, int node, struct event *ev, struct 
     ev->offset = ev->partition = -1;
     ev->time = ev->timestamp = l->config.time;
     l->row_key = row_key;
-    int rc = run_enter(&l->run, node, OUT_MAIN, ev, &why);
+    int rc = run_enter(&l->run, node, l->config.each_row != NULL ? OUT_SELF : OUT_MAIN, ev, &why);
     l->row_key = BYTES_NULL;
     if (l->config.each_row == NULL)
         capture(l, row_key, l->config.deletions);
@@ -333,13 +339,23 @@ int64_t output_listing_failures(const struct output_listing *l, const char **fir
 
 // --- the run ---
 
+// Emits a row of a backfill, so that the sinks can retract it later.
+static int emit_row(struct operator *o, struct event *ev, struct err *e)
+{
+    struct event row = *ev;
+    int rc = operator_emit(o, OUT_MAIN, ev, e);
+
+    return rc == 0 && plan_is_table_changelog(o->node) ? operator_row_emitted(o, &row, e) : rc;
+}
+
 // Stands in for changes(), and for each operator that is not on a path.
 static int stand_in_process(struct operator *o, struct event *ev, int input, struct err *e)
 {
     struct output_listing *l = listing_of(o->run);
     int node = (int)(o->node - l->config.plan->nodes);
 
-    (void)input;
+    if (input == INPUT_SELF)
+        return emit_row(o, ev, e);
     return starts_at(l, node, -1) ? run_row(l, node, ev, e) : 0;
 }
 
@@ -367,11 +383,13 @@ static int open_run(struct output_listing *l, struct err *e)
     }
     int rc = run_open_operators(&l->run, p, types, l->config.store, e);
     heap_free((void *)types);
+    if (rc == 0 && l->config.each_row != NULL)
+        rc = run_rows_open(&l->run, e);
     l->run.schemas = has_subject ? schemas_new(p, l->config.catalog) : NULL;
     return rc == 0 && has_subject ? schemas_register(l->run.schemas, e) : rc;
 }
 
-// A listing writes nothing, and an aggregate only lists its stored groups, so it gets no rows.
+// A listing writes no table, and an aggregate only lists its stored groups, so it gets no rows.
 static void restrict_routes(struct run_routes *port)
 {
     int n = 0;
@@ -399,6 +417,12 @@ int output_listing_time(struct store *s, int64_t now, int64_t *out, struct err *
     if (*out == INT64_MIN)
         *out = now;
     return rc;
+}
+
+int output_listing_advance(struct output_listing *l, int64_t now, struct err *e)
+{
+    l->run.now = now;
+    return output_listing_time(l->config.store, now, &l->config.time, e);
 }
 
 int output_listing_open(struct output_listing **out, const struct output_listing_config *c,

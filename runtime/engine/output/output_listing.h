@@ -29,7 +29,8 @@ struct output_listing_config {
     uint64_t occurrence;     // makes the ids of the deliveries unique
     int (*each)(void *arg, const struct listed_output *o, struct err *e);
     // If set, it replaces `each`, and gets all deliveries of each row and the row's error or NULL.
-    // A result other than 0 ends the listing, and is passed on.
+    // A result other than 0 ends the listing, and is passed on. The deliveries must be queued in
+    // the same transaction, because the sinks note them in their retraction state.
     int (*each_row)(void *arg, struct delivery_buffer *b, const struct err *failure);
     void *arg;
 };
@@ -37,6 +38,8 @@ struct output_listing_config {
 // Gives an event time for listed rows: that of the newest input, or `now` if there was none. The
 // clock could be far ahead of a reader's watermark.
 int output_listing_time(struct store *s, int64_t now, int64_t *out, struct err *e) LEAT_CHECKED;
+// Sets the clock and the event time anew, after the job has run further steps.
+int output_listing_advance(struct output_listing *l, int64_t now, struct err *e) LEAT_CHECKED;
 // *out must be closed, also after a failure.
 int output_listing_open(struct output_listing **out, const struct output_listing_config *c,
                         struct err *e) LEAT_CHECKED;

@@ -19,6 +19,7 @@
 #include "runtime/engine/sinks/delivery_id.h"
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/sinks/sink_queue.h"
+#include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/backfill_plan.h"
@@ -28,9 +29,11 @@ enum {
     PAGE_ROWS = 1000,
     SMALL_PAGE_ROWS = 10,
     PAGE_MS = 100,
-    // A page is added only to a queue below both of these sizes.
+    // A page is added to a queue below both of these sizes, or when the keys that are not failing
+    // have less than this much of the window for each row of a page.
     QUEUE_PAGES = 4,
     QUEUE_BYTES = 16 * 1024 * 1024,
+    HEALTHY_BYTES_PER_ROW = 64,
     RETRY_MS = 1000,
 };
 
@@ -40,6 +43,7 @@ struct backfill {
     bool appends;
     struct backfill_status status; // as of the last commit
     int64_t retry_at;
+    int64_t page_seq; // the end of the queue after the last page
 
     // Kept from page to page, while one source is read.
     struct backfill_plan plan;
@@ -107,6 +111,7 @@ int backfill_load(struct job *j, struct sink_queue *q, struct err *e)
     int64_t nonce = b->record.nonce, source = b->record.source;
     int rc = read_record(b, e);
 
+    b->page_seq = j->sinks->last_seq;
     if (b->record.nonce != nonce || b->record.source != source)
         close_source(b);
     if (rc == 0)
@@ -183,6 +188,8 @@ static int queue_row(void *arg, struct delivery_buffer *from, const struct err *
     for (size_t i = 0; i < from->n && failure == NULL; i++) {
         if (!fail_switch("backfill_old_ids")) // negative control
             delivery_id_derive(from->items[i].d.id, bytes_of(salt, sizeof salt));
+        if (fail_switch("backfill_unordered")) // negative control
+            from->items[i].d.key = BYTES_NULL;
         struct outbox_row row = delivery_to_row(from, &from->items[i]);
 
         delivery_buffer_add_row(to, &row);
@@ -218,9 +225,7 @@ static int open_source(struct backfill *b, struct err *e)
                                       .now = j->now,
                                       .each_row = queue_row,
                                       .arg = b};
-    rc = output_listing_time(j->store, j->now, &c.time, e);
-    if (rc == 0)
-        rc = output_listing_open(&b->listing, &c, e);
+    rc = output_listing_open(&b->listing, &c, e);
     if (rc == 0)
         b->rows = rows_of(b, &b->plan.sources[r->source]);
     return rc;
@@ -253,6 +258,8 @@ static int write_page(void *arg, struct store *s, struct store_commit *c, struct
         return rc;
     if (b->listing == NULL)
         rc = open_source(b, e);
+    if (rc == 0)
+        rc = output_listing_advance(b->listing, b->job->now, e);
     if (rc == 0)
         rc = read_page(b, e);
     if (rc < 0)
@@ -298,9 +305,14 @@ static int commit_page(struct backfill *b, struct err *e)
         return class_is_passing(rc) ? 0 : rc;
     }
     b->status = b->record.status;
+    b->page_seq = j->sinks->last_seq;
     if (s->state == BACKFILL_FAILED)
         trace_job(TRACE_WARN, plan_instance(j->plan), "the backfill of sink %s is incomplete: %s",
                   b->sink, s->error);
+    else if (s->state == BACKFILL_DONE && s->rows > 0 && s->deliveries == 0)
+        trace_job(TRACE_WARN, plan_instance(j->plan),
+                  "the backfill of sink %s has sent nothing: the job filters out every row",
+                  b->sink);
     else if (s->state == BACKFILL_DONE)
         trace_job(TRACE_INFO, plan_instance(j->plan),
                   "the backfill of sink %s has read its %lld row%s", b->sink, COUNTED(s->rows));
@@ -308,10 +320,33 @@ static int commit_page(struct backfill *b, struct err *e)
     return rc != 0 ? err_set(e, rc, "failpoint backfill_page_committed") : 0;
 }
 
+// Tests whether hardly anything is queued besides the deliveries of failing and parked keys.
+static bool has_only_failures(const struct sink_queue *q)
+{
+    const struct window *w = &q->scheduler.window;
+    struct sink_pull_status pull = {0};
+
+    if (q->pulls) {
+        q->sink->ops->status(q->sink, &pull);
+        return (pull.idle && !q->notify_due) ||
+               (q->row.parked > page_rows() && q->row.queued - q->row.parked < page_rows());
+    }
+    if (q->stale || w->cursor < q->backfill->page_seq)
+        return false;
+    if (q->scheduler.breaker.open && q->scheduler.probed_seq >= q->backfill->page_seq)
+        return true;
+    return w->spill.n[SPILL_DEFERRED] == 0 && list_empty(&w->hungry) && list_empty(&w->catching) &&
+           w->item_bytes + w->lane_bytes <
+               w->failed_bytes + (size_t)page_rows() * HEALTHY_BYTES_PER_ROW;
+}
+
 static bool has_room(const struct sink_queue *q)
 {
-    return (q->row.queued < QUEUE_PAGES * page_rows() && q->row.bytes < QUEUE_BYTES) ||
-           fail_switch("backfill_unbounded"); // negative control
+    if ((q->row.queued < QUEUE_PAGES * page_rows() && q->row.bytes < QUEUE_BYTES) ||
+        fail_switch("backfill_unbounded")) // negative control
+        return true;
+    return q->row.paused[0] == 0 && q->row.queued < BACKFILL_QUEUE_ROWS_MAX &&
+           q->row.bytes < BACKFILL_QUEUE_BYTES_MAX && has_only_failures(q);
 }
 
 // Tests whether the queues have all changes that have led to the current rows.
@@ -337,6 +372,23 @@ int backfill_turn(struct job *j, struct err *e)
 
 // --- operator actions ---
 
+// Tests whether rows may share an address, and no retraction state knows which is the latest.
+static bool lacks_order(struct backfill *b)
+{
+    const struct plan *p = b->job->plan;
+
+    for (int i = 0; i < p->n_nodes; i++) {
+        const char *name = arena_printf(&b->arena, ROWS_NUMBER "%s", p->nodes[i].id);
+        int64_t late = 0;
+
+        if (b->plan.shares_address[i] &&
+            (!plan_node_stores_records(&p->nodes[i]) ||
+             run_number_get(&b->job->run, name, &late, &(struct err){0}) < 0 || late > 0))
+            return true;
+    }
+    return false;
+}
+
 static const char *warning_of(struct backfill *b)
 {
     struct buf text = BUF_EMPTY;
@@ -346,10 +398,10 @@ static const char *warning_of(struct backfill *b)
     if (b->plan.has_business_id)
         buf_append_str(&text, "the requests get new ids although the job sets `id`, so the "
                               "receiver acts on them again");
-    if (b->plan.rekeys && !b->appends)
+    if (lacks_order(b))
         buf_printf(&text,
-                   "%srows that the job gives the same key arrive in the order of their "
-                   "primary keys, not in that of their changes",
+                   "%sif rows share a key or a path, the receiver may keep another than the latest "
+                   "of them: to avoid that, send changelog():by(KEY) in a new version of the job",
                    text.n > 0 ? "; " : "");
     if (b->plan.left_out != NULL)
         buf_printf(&text, "%s%s", text.n > 0 ? "; " : "", b->plan.left_out);

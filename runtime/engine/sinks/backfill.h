@@ -11,6 +11,10 @@
 //   ended    start                               store a new nonce, and the action     running
 //   running  start                               refuse                                running
 //   running  a turn; the queue is short          commit a page                         running
+//   running  the queue is long, but only with    commit a page, up to a quarter of     running
+//            failing and parked keys             the queue's limits
+//   running  the breaker is open, and a probe    the same: the next keys may be        running
+//            has followed the last page          healthy
 //   running  the queue is long, changes have     wait                                  running
 //            yet to be emitted, or the job
 //            rests, recovers or is a shadow
@@ -29,6 +33,9 @@
 
 #include "runtime/base/buf.h"
 #include "runtime/engine/sink_status.h"
+
+// A backfill adds nothing to a queue of this size, so that the job's own changes have room.
+enum { BACKFILL_QUEUE_ROWS_MAX = 250000, BACKFILL_QUEUE_BYTES_MAX = 256 << 20 };
 
 struct backfill;
 struct sink_queue;

@@ -46,6 +46,9 @@ static void explain_backfill(const struct sink_status *s, const char *job, struc
                (long long)b->total);
     if (b->failed > 0)
         buf_printf(out, ", %lld failed", (long long)b->failed);
+    if (b->state == BACKFILL_RUNNING &&
+        (s->queued >= BACKFILL_QUEUE_ROWS_MAX || s->bytes >= BACKFILL_QUEUE_BYTES_MAX))
+        buf_append_str(out, "; it continues when queued deliveries are sent or skipped");
     if (b->state == BACKFILL_FAILED)
         buf_printf(out,
                    " (%s); run `leat outbox backfill %s %s` again, or dismiss it with --cancel",

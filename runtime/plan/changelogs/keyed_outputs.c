@@ -187,8 +187,6 @@ const char *plan_path_of_rows(const struct plan *p, int output, bool *nodes, uin
         why = "it sends events or reads $old, which no table stores";
     else if (plan_node_names_db(p, output))
         why = "it uses ctx.db";
-    else if (plan_node_lists_state(p, n))
-        why = "it gives the rows of a changelog other keys";
     for (int i = 0; i < n->n_inputs && why == NULL; i++)
         if (s.flows[n->inputs[i].node].keyed)
             list_node(&s, n->inputs[i].node);

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/plan/schemas/plan_protobuf.h"
 
-#include "runtime/base/hashmap.h"
-#include "runtime/base/random.h"
 #include "runtime/expr/operand_fields.h"
 #include "runtime/plan/plan_errors.h"
 #include "runtime/schema/protobuf/pb_any.h"
+#include "runtime/schema/protobuf/pb_evolution.h"
 
 int plan_protobuf_check(struct plan *p, const struct plan_node *n, int which, struct err *e)
 {
@@ -84,39 +83,14 @@ bool plan_protobuf_reads_name(const struct plan *p)
     return false;
 }
 
-static bool has_similar_names(const struct pb_message *m)
-{
-    struct buf folded = BUF_EMPTY;
-    struct hashmap seen;
-
-    hashmap_init(&seen, random_entropy_u64());
-    for (size_t i = 0; i < m->n_fields; i++) {
-        buf_clear(&folded);
-        for (size_t k = 0; k <= m->field_names[i].n; k++) // with the NUL, so it is never empty
-            if (m->field_names[i].p[k] != '_')
-                buf_append_byte(&folded, m->field_names[i].p[k] | 0x20);
-        hashmap_put(&seen, buf_bytes(&folded), (void *)m);
-    }
-
-    bool found = seen.n < m->n_fields;
-    hashmap_deinit(&seen);
-    buf_deinit(&folded);
-    return found;
-}
-
 bool plan_protobuf_has_similar_names(const struct plan *p)
 {
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
         for (int k = 0; k < PLAN_SCHEMAS && plan_node_schema(n, k) != NULL; k++) {
             const struct plan_subject *s = plan_node_schema(n, k)->subject;
 
-            if (s == NULL || s->schema->source.kind != SCHEMA_PROTOBUF)
-                continue;
-
-            const struct pb_schema *pb = pb_schema_of(s->schema);
-            for (size_t i = 0; i < pb->n_messages; i++)
-                if (pb->messages[i]->file->proto3 && has_similar_names(pb->messages[i]))
-                    return true;
+            if (s != NULL && pb_has_similar_names(s->schema))
+                return true;
         }
     }
     return false;

@@ -21,8 +21,7 @@ bool plan_protobuf_same(const struct plan_schema *a, const struct plan_schema *b
 bool plan_protobuf_reads_any(const struct plan_node *source);
 // Returns whether an expression of the job uses $message.
 bool plan_protobuf_reads_name(const struct plan *p);
-// Returns whether a proto3 message has fields whose names differ only in case and underscores.
-// Feature level 1 cannot parse such a schema with libprotobuf 3.21.
+// Returns whether pb_has_similar_names holds for a schema of the job.
 bool plan_protobuf_has_similar_names(const struct plan *p);
 
 #endif

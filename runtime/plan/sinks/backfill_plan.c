@@ -4,6 +4,9 @@
 #include <string.h>
 
 #include "runtime/plan/changelogs/keyed_outputs.h"
+#include "runtime/plan/effects/effects.h"
+#include "runtime/plan/effects/lineage.h"
+#include "runtime/plan/lint/plan_lint_changes.h"
 #include "runtime/plan/sinks/plan_http_settings.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 #include "runtime/plan/sinks/plan_sinks.h"
@@ -43,11 +46,8 @@ static void add_path(struct backfill_plan *b, const struct plan *p, int changes,
     for (int i = changes; i < p->n_nodes; i++) {
         const struct plan_node *n = &p->nodes[i];
 
-        if (!path[i] || n->kind == NODE_CHANGES || n->kind == NODE_AGGREGATE)
-            continue;
-        s->nodes[i] = true;
-        if (n->kind == NODE_BY || (plan_node_http(n) != NULL && plan_node_http(n)->has_key))
-            b->rekeys = true;
+        if (path[i] && n->kind != NODE_CHANGES && n->kind != NODE_AGGREGATE)
+            s->nodes[i] = true;
     }
     if (s->aggregate >= 0)
         s->nodes[s->aggregate] = true;
@@ -55,6 +55,42 @@ static void add_path(struct backfill_plan *b, const struct plan *p, int changes,
     if (s->table >= 0 && p->tables[s->table].select != NULL)
         b->shape += (uint64_t)p->version;
     b->shape = bytes_hash(bytes_str(s->name), b->shape);
+}
+
+static bool copies_key_part(struct plan *p, const struct plan_node *n, const struct plan_expr *x,
+                            const struct plan_node *changes, int part)
+{
+    if (plan_expr_is_key(x))
+        return true;
+
+    struct field_use use = {.expr = x};
+    const struct lineage_origin *from = lineage_of_use(p, n, &use, &p->arena);
+    return from != NULL && from->next == NULL && from->derivation == DERIVED_COPY &&
+           !bytes_is_null(from->field) && changes_key_position(p, changes, from->field) == part;
+}
+
+// Tests whether the requests of two rows may have the same path or, without one, the same key.
+static bool may_share_address(const struct plan *p, const struct plan_node *n,
+                              const struct plan_node *changes, const bool *path)
+{
+    const struct plan_http *h = plan_node_http(n);
+    struct plan own = *p; // the analysis allocates in the plan, which other threads read
+    bool has_key = true;
+
+    arena_init(&own.arena);
+    own.tables = arena_alloc(&own.arena, ((size_t)p->n_tables + 1) * sizeof *p->tables);
+    for (int i = 0; i < p->n_tables; i++)
+        own.tables[i] = p->tables[i];
+    for (int i = 0; i < p->n_nodes; i++)
+        has_key = has_key && !(path[i] && p->nodes[i].kind == NODE_BY);
+    for (int part = 0; has_key && part < changes_key_parts(&own, changes); part++) {
+        has_key = h->n_parameters == 0 &&
+                  (!h->has_key || copies_key_part(&own, n, &h->key, changes, part));
+        for (int i = 0; i < h->n_parameters && !has_key; i++)
+            has_key = copies_key_part(&own, n, &h->parameters[i].expr, changes, part);
+    }
+    arena_deinit(&own.arena);
+    return !has_key;
 }
 
 static int refuse(const struct backfill_plan *b, const struct plan *p, const char *sink,
@@ -76,7 +112,8 @@ int backfill_plan_find(struct backfill_plan *out, const struct plan *p, const ch
     const char *other = NULL;
 
     *out = (struct backfill_plan){
-        .sources = arena_alloc(a, ((size_t)p->n_nodes + 1) * sizeof *out->sources)};
+        .sources = arena_alloc(a, ((size_t)p->n_nodes + 1) * sizeof *out->sources),
+        .shares_address = new_flags(p, a)};
     for (int i = 0; i < p->n_nodes; i++) {
         if (!writes(&p->nodes[i], sink))
             continue;
@@ -96,6 +133,9 @@ int backfill_plan_find(struct backfill_plan *out, const struct plan *p, const ch
             out->shape += shape;
             out->has_business_id = out->has_business_id || plan_node_has_business_id(&p->nodes[i]);
             add_path(out, p, k, path, a);
+            if (plan_node_http(&p->nodes[i]) != NULL &&
+                may_share_address(p, &p->nodes[i], &p->nodes[k], path))
+                out->shares_address[i] = true;
         }
     }
     if (out->n == 0 && other != NULL)

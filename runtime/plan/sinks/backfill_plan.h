@@ -21,7 +21,7 @@ struct backfill_plan {
     uint64_t shape;       // a hash of the sources' layouts and of the paths
     const char *left_out; // a sentence about an output to the sink that gets no rows, or NULL
     bool has_business_id;
-    bool rekeys; // whether the deliveries of several rows may have one key
+    bool *shares_address; // by output: whether several rows may have one key or one path
 };
 
 // Selects the source named `table`, or all for NULL. Fails with advice if there is none.

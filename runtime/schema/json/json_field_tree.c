@@ -36,6 +36,7 @@ static size_t count_fields(const struct json_shape *s)
 static void add_annotations(const struct json_notes *notes, struct field_tree *o)
 {
     o->logical = o->logical != NULL ? o->logical : notes->logical;
+    o->connect_name = o->connect_name.n > 0 ? o->connect_name : notes->connect_name;
     for (int k = 0; k < FIELD_TRAITS; k++)
         o->traits[k] = bytes_is_null(o->traits[k]) ? notes->traits[k] : o->traits[k];
     if (o->symbols == NULL) {

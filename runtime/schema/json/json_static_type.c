@@ -144,6 +144,7 @@ static const struct json_notes *merge_notes(struct builder *b, struct merging m)
         only = notes != &no_notes ? notes : only;
         all.logical = all.logical != NULL ? all.logical : notes->logical;
         keep_first(&all.doc, notes->doc);
+        keep_first(&all.connect_name, notes->connect_name);
         keep_first(&all.fallback, notes->fallback);
         for (int k = 0; k < FIELD_TRAITS; k++)
             keep_first(&all.traits[k], notes->traits[k]);
@@ -340,6 +341,10 @@ static const struct json_notes *notes_of(struct builder *b, const struct json_no
         .fallback = json_canonical(json_object_find(&n->members, "default"), b->arena)};
     bool any = format.n + notes.doc.n + notes.fallback.n > 0 || choices != NULL;
 
+    // Kafka Connect's converter writes the name of a type as its title.
+    if (bytes_starts(json_object_text(&n->members, "connect.type"), BYTES_LIT("int")))
+        notes.connect_name = json_object_text(&n->members, "title");
+    any = any || notes.connect_name.n > 0;
     for (int k = 0; k < FIELD_TRAITS; k++) {
         const struct value *v = json_object_find(&n->members, traits[k]);
         char name[16] = "x-";

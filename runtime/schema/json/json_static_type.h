@@ -14,7 +14,7 @@ enum json_time_format { JSON_NO_TIME, JSON_DATE, JSON_DATE_TIME };
 // A subschema's annotations. struct field_tree describes the fields of the same names.
 struct json_notes {
     const char *logical;
-    struct bytes doc, fallback, traits[FIELD_TRAITS];
+    struct bytes doc, fallback, connect_name, traits[FIELD_TRAITS];
     const struct bytes *symbols;
     size_t n_symbols;
 };

@@ -173,3 +173,33 @@ bool pb_interchangeable(const struct schema *a, const struct schema *b)
     buf_deinit(&y);
     return same;
 }
+
+static bool has_similar_names(const struct pb_message *m)
+{
+    struct buf folded = BUF_EMPTY;
+    struct hashmap seen;
+
+    hashmap_init(&seen, random_entropy_u64());
+    for (size_t i = 0; i < m->n_fields; i++) {
+        buf_clear(&folded);
+        for (size_t k = 0; k <= m->field_names[i].n; k++) // with the NUL, so it is never empty
+            if (m->field_names[i].p[k] != '_')
+                buf_append_byte(&folded, m->field_names[i].p[k] | 0x20);
+        hashmap_put(&seen, buf_bytes(&folded), (void *)m);
+    }
+
+    bool found = seen.n < m->n_fields;
+    hashmap_deinit(&seen);
+    buf_deinit(&folded);
+    return found;
+}
+
+bool pb_has_similar_names(const struct schema *s)
+{
+    const struct pb_schema *pb = s->source.kind == SCHEMA_PROTOBUF ? pb_schema_of(s) : NULL;
+
+    for (size_t i = 0; pb != NULL && i < pb->n_messages; i++)
+        if (pb->messages[i]->file->proto3 && has_similar_names(pb->messages[i]))
+            return true;
+    return false;
+}

@@ -24,4 +24,8 @@ void pb_check_numbers(const struct schema *const *newest_first, size_t n, const 
 // Returns whether two files declare the same, and give each message the same message indexes.
 bool pb_interchangeable(const struct schema *a, const struct schema *b);
 
+// Returns whether a proto3 message has fields whose names differ only in case and underscores.
+// Feature level 1 cannot parse such a schema with libprotobuf 3.21.
+bool pb_has_similar_names(const struct schema *s);
+
 #endif

@@ -118,6 +118,15 @@ class Avro(unittest.TestCase):
                              unit != "MicroTimestamp", done)
         registry.register("people-value", json.loads(text))
 
+    def test_a_changed_unit_in_a_json_schema(self) -> None:
+        server = self.start("people", FORMAT)
+        at = {"type": "integer", "connect.type": "int64", "title": "io.debezium.time.MicroTime"}
+        schema = {"type": "object", "properties": {"at": {"oneOf": [{"type": "null"}, at]}}}
+        Registry(server.registry).register("rows-value", schema, "JSON")
+        file = server.file("rows-value.json", json.dumps(schema).replace("Micro", "Nano"))
+        done = leat("schema", "check", file, "--data", server.data)
+        self.assertIn("from MicroTime to NanoTime", " ".join(done.out.split()))
+
     def test_units_without_the_format(self) -> None:
         server = self.start("rows", PLAIN, CONVERTING)
         value = framed(Registry(server.registry).register("rows-value", ROW), encode(ROW, ADA))
@@ -207,12 +216,18 @@ class Model(unittest.TestCase):
 
 class UniqueKeys(unittest.TestCase):
     def test_only_a_second_row_of_a_key_is_reported(self) -> None:
+        self.check("lsn", {"deferred": "ca10 cb20 da21", "late_truncate": "ca10 cb30 t-20"})
+
+    def test_a_connector_without_log_positions(self) -> None:
+        self.check("scn", {})
+
+    def check(self, position: str, more: dict[str, str]) -> None:
         # An event is its op, its row and its position, whose first digit is the transaction.
         wrong = {"inserts": "ca10 cb20", "transaction": "ca10 cb11", "statement": "ca10 cb10",
                  "snapshot": "ra10 rb10", "after_snapshot": "ra10 cb20"}
         right = {"restart": "ca10 ca10 ub20 ca10 ub20", "reuse": "ca10 da20 cb30 ca10 da20 cb30",
                  "snapshots": "ra10 ra10 ub20 rc30 rd40", "overlap": "rb30 ca10 ub20",
-                 "deferred": "ca10 cb20 da21", "late_truncate": "ca10 cb30 t-20"}
+                 "repaired": "ca10 cb20 rb39"} | more
         server = Server(*(x for name in wrong | right for x in ("--topic", f"{name}=1")),
                         command="run")
         server.args.insert(0, server.file("keys.lua", 'job "keys" { version = 1 }' + "".join(
@@ -222,12 +237,15 @@ class UniqueKeys(unittest.TestCase):
         for name, events in (right | wrong).items():
             produce(server, name, *((None if x[0] == "t" else b'{"k":1}', json.dumps({
                 "op": x[0], "before" if x[0] == "d" else "after": {"k": 1, "name": x[1]},
-                "source": {"table": "t", "lsn": int(x[2:]), "ts_ms": int(x[2])}}).encode())
+                "source": {"table": "t", position: int(x[2:]), "ts_ms": int(x[2]),
+                           "snapshot": "last" if x[3] == "9" else None}}).encode())
                 for x in events.split()))
         server.settled("keys")
         until(server.trace, lambda: all(f" {x}/0@1 adds a row" in server.trace() for x in wrong))
         self.assertEqual(server.trace().count("adds a row"), len(wrong), server.trace())
         server.wait_job("keys", lambda job: "not unique" in str(job))
+        server.kill()
+        server.start().wait_job("keys", lambda job: "not unique" in str(job))
 
 
 class Checks(unittest.TestCase):

@@ -8,8 +8,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
+from tests.support.cluster import Cluster
 from tests.support.raw_kafka import batch
-from tests.support.server import ROOT, Server, leat, main
+from tests.support.server import ROOT, Server, leat, main, until
 
 PROTO = """syntax = "proto3";
 import "google/protobuf/any.proto"; import "google/protobuf/struct.proto";
@@ -128,6 +129,22 @@ class Messages(unittest.TestCase):
         send(s, element * 50_000, element * 81_000)
         self.assertTrue(read(s, "out") == [b"\x08\x02" + element * 50_000])
         self.assertIn("split the record", parked(s))
+
+    def test_what_the_previous_release_lacks_waits_for_the_feature_level(self) -> None:
+        job = 'job "j" { version = 1 } from "in" %s :to("out", { format = "json" })'
+        plain = '{ format = "protobuf" }'
+        cluster = Cluster("--hold-level", "--topic", "in=1", jobs={"j.lua": job % plain})
+        s = self.enterContext(cluster).leader()
+        s.settled("j")
+        register = "schema", "register", s.file("m.proto", PROTO), "-s", "m", "--data", s.data
+        self.assertIn("feature level 2", " ".join(leat(*register, code=1).err.split()))
+        for source in FILE, plain + ':where "#$message > 0"':
+            s.file("j.lua", job.replace("1", "2") % source)
+            done = leat("reload", "j", "--data", s.data, code=1)
+            self.assertIn("operators need feature level 2", " ".join(done.err.split()))
+        until("the level is raised",
+              lambda: leat("nodes", "raise", "--data", s.data, code=None).code == 0)
+        until("it is registered", lambda: leat(*register, code=None).code == 0)
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@
 import json
 import random
 import re
+import shutil
 import sys
 import time
 import unittest
@@ -16,7 +17,8 @@ from tests.support.cluster import Cluster
 from tests.support.postgres_sink_fixture import SinkCase, SinkServer
 from tests.support.postgres_test_server import Postgres
 from tests.support.runner import size
-from tests.support.server import Server, leat, main, until
+from tests.support.secured_server import SecuredServer
+from tests.support.server import Server, free_port, leat, main, until
 from tests.support.webhook_receiver import Receiver, Request
 
 SMALL = "small_backfill_pages"  # 10 rows, and a queue of less than 50
@@ -154,6 +156,74 @@ class Requests(unittest.TestCase):
         self.drain()
         self.assertEqual(self.copy(), {k: n for k, n in rows.items() if n >= 0})
 
+    def after_a_late_start(self, fail: str) -> dict[str, int]:
+        """Backfills a sink that is younger than the rows, and then changes and deletes some."""
+        old = TABLE + """t:changes():http "other"
+            local v = view "v" [[ select upper(k) as k, sum(n) as n from t
+              where n >= 0 group by 1 ]] { materialized = true, key = "k" }\n"""
+        self.start(old, fail=fail)
+        self.server.kill()
+        self.server.file("j.lua", job(old + "".join(
+            f'{x}:changelog():where "n >= 0 and n < 3"{HTTP}' for x in "tv")))
+        self.server.start()
+        self.assertNotIn("warning", self.backfill("--yes", "--wait"))
+        self.send({"k0": 50, "k1": -1})
+        self.drain()
+        return {k: n for k, n in self.copy().items() if k}  # the other sink has no path
+
+    def test_a_row_is_retracted_later(self) -> None:
+        self.assertEqual(self.after_a_late_start(""), {"k2": 2, "K2": 2})
+
+    def test_without_state_a_row_is_not_retracted(self) -> None:
+        self.assertIn("k0", self.after_a_late_start(",backfill_untracked"))
+
+    def test_the_latest_row_of_a_shared_key_stays(self) -> None:
+        shared = """:where "n < 0" :set { k = "'all'" }"""
+        self.start(f'{TABLE} t:changelog(){shared} :by "k" {HTTP}'
+                   f't:changes(){shared} :where "n > 0" {HTTP.replace("crm", "other")}')
+        for n in 3, 5, 1, 4, 2:
+            self.send({f"k{n}": -n})
+        self.drain()
+        self.before = len(self.receiver.accepted())
+        self.assertNotIn("warning", self.backfill("--yes", "--wait"))
+        for n in 2, 4, 1:
+            self.drain()
+            self.assertEqual(self.copy(), {"all": -n})
+            self.send({f"k{n}": n})
+        self.assertRegex(self.leat("outbox", "backfill", "j", "other", "--yes", "--wait"),
+                         "another than the latest.*has sent nothing")
+
+    def with_a_retried_row(self, fail: str) -> int:
+        self.start(fail=fail)
+        self.receiver.respond = lambda r: 500 if r.json["n"] == 0 and r.attempt == 1 else 200
+        self.begin_paused()
+        self.send({"k0": 7})
+        if fail:
+            self.receiver.respond = lambda r: 200 if r.json["n"] or "k0" in self.copy() else 500
+        self.finish()
+        return self.copy()["k0"]
+
+    def test_a_change_waits_for_its_retried_row(self) -> None:
+        self.assertEqual(self.with_a_retried_row(""), 7)
+
+    def test_without_its_key_a_row_replaces_a_newer_change(self) -> None:
+        self.assertEqual(self.with_a_retried_row(",backfill_unordered"), 0)
+
+    def pass_by(self, failing: list[str], status: int) -> None:
+        self.start()
+        self.receiver.respond = lambda r: status if r.json["k"] in failing else 200
+        self.backfill("--yes")
+        until(lambda: str(self.sinks()), lambda: set(self.copy()) == set(ROWS) - set(failing))
+
+    def test_parked_keys_do_not_stall_it(self) -> None:
+        self.pass_by(sorted(ROWS)[:70], 400)
+
+    def test_failing_keys_do_not_stall_it(self) -> None:
+        self.pass_by(sorted(ROWS)[::2], 500)
+
+    def test_an_open_breaker_does_not_stall_it(self) -> None:
+        self.pass_by(sorted(ROWS)[:60], 500)
+
     def with_business_ids(self, fail: str) -> dict[str, int]:
         self.start(HOOK.replace("path", 'id = "$key", path'), fail=fail)
         self.assertIn("although the job sets `id`", self.backfill("--yes", "--wait"))
@@ -212,6 +282,53 @@ class Requests(unittest.TestCase):
             self.assertEqual(self.copy(), {k: n + more for k, n in ROWS.items()})
             self.assertEqual(len(self.new()) > 120, bool(more))
 
+    def test_it_continues_after_a_rollback_and_a_restore(self) -> None:
+        self.start()
+        self.server.file("j.lua", job(HOOK, 2))
+        self.leat("switch", "j", "--accept")
+        self.begin_paused()
+        self.leat("rollback", "j")
+        self.server.file("j.lua", job(HOOK))
+        self.leat("backup", backup := f"{self.server.folder}/backup")
+        self.finish()
+        self.assertEqual((self.copy(), len(self.new())), (ROWS, 120))
+        self.server.terminate()
+        shutil.rmtree(self.server.data)
+        self.leat("restore", backup)
+        self.server.start()
+        self.finish()
+        self.assertEqual([self.receiver.attempts[r.id] > 1 for r in self.new()], [True] * 120)
+
+    def test_its_sink_cannot_be_removed(self) -> None:
+        self.start(fail=",backfill_page_read=kill@1")
+        leat("outbox", "backfill", "j", "crm", "--yes", "--data", self.server.data, code=None)
+        until("the server is killed", lambda: self.server.process.poll() is not None)
+        done = leat("plan", self.server.file("j.lua", job(TABLE)), "--data", self.server.data,
+                    code=None)
+        self.assertIn("its backfill has not ended", " ".join((done.out + done.err).split()))
+
+    def test_a_replicated_job_needs_the_level_and_continues_without_its_files(self) -> None:
+        kafka = self.enterContext(Server("--topic", "in=2"))
+        self.server = Server("--kafka", kafka.address, "--replicate", "--hold-level",
+                             "--peer-listen", f"127.0.0.1:{free_port()}", settings=self.settings,
+                             env={"LEAT_FAIL": SMALL})
+        self.server.args.append(self.server.file("j.lua", job(HOOK)))
+        self.enterContext(self.server)
+        kafka.produce("in", *({"k": k, "n": n} for k, n in ROWS.items()), key="k")
+        self.before = len(self.receiver.wait(120))
+        self.drain()
+        self.assertIn("feature level 2", self.backfill("--yes", code=1))
+        until("the level is raised",
+              lambda: leat("nodes", "raise", "--data", self.server.data, code=None).code == 0)
+        self.begin_paused()
+        self.server.terminate()
+        shutil.rmtree(Path(self.server.data, "jobs"))
+        self.server.start()
+        until("the job runs", self.sinks)
+        self.server.settled("j")
+        self.finish()
+        self.assertEqual((self.copy(), len({r.id for r in self.new()})), (ROWS, 120))
+
     def test_it_continues_after_a_reload(self) -> None:
         self.start()
         self.begin_paused()
@@ -259,6 +376,17 @@ class Requests(unittest.TestCase):
         self.assertEqual((self.copy(), len({r.id for r in self.new()})), (ROWS, 120))
 
 
+class Audit(unittest.TestCase):
+    def test_the_action_is_audited(self) -> None:
+        url = self.enterContext(Receiver()).url
+        server = SecuredServer("--topic", "in=1", tls=False,
+                               settings=f'sinks = {{ crm = {{ http = "{url}" }} }}')
+        server.args.append(server.file("j.lua", job(HOOK)))
+        self.enterContext(server).leat("outbox", "backfill", "j", "crm", "--yes", "-r", "lost")
+        until(lambda: server.leat("audit").out,
+              lambda: re.search('do="backfill".*reason: lost', server.leat("audit").out))
+
+
 class Appends(SinkCase):
     APPEND = 't:changes():postgres("bi", { table = "log", columns = "k text, n integer" })'
 
@@ -284,6 +412,14 @@ class Appends(SinkCase):
         self.switch(TABLE + self.APPEND.replace("()", '():set { n = "-n" }'), 3)
         self.server.run("outbox", "resume", "j")
         self.server.waits("j", "would append rows twice", state="running")
+
+    def test_parked_rows_do_not_stall_it(self) -> None:
+        self.start(TABLE + self.APPEND)
+        self.server.send("in", *({"k": k, "n": n} for k, n in ROWS.items()))
+        self.expect("select count(*) from log", 120)
+        self.db.sql("alter table log add check (n % 2 = 0) not valid")
+        self.server.run("outbox", "backfill", "j", "bi", "--yes")
+        self.expect("select count(*) from log", 180)
 
     def test_many_rows_need_little_memory(self) -> None:
         rows = size(10000, 1000000)

@@ -310,6 +310,23 @@ from "a" :into(t) t:changes() :http "web" """
             assert sorted(r.json["id"] for r in receiver.requests) == list(range(60))
 
 
+class DuplicateKey(Entry):
+    """The warning about a Debezium key that is not unique outlasts a restart."""
+    archive = "duplicate-key"
+    job = 'from "a" { format = "debezium" } :to "out"'
+    removal = "delete from _leat_numbers where name glob 'duplicate-*'"
+
+    def leave(self) -> None:
+        rows = b'{"op":"c","after":{"k":1,"n":%d},"source":{"table":"t","lsn":%d,"ts_ms":1}}'
+        with self.server() as s, s.connect() as kafka:
+            kafka.produce("a", 0, batch([(b'{"k":1}', rows % (n, n)) for n in (1, 2)]))
+            s.settled("j")
+
+    def check(self) -> None:
+        with self.server() as s:
+            assert "a/0@1 adds a row" in str(s.settled("j"))
+
+
 class Corrections(Entry):
     """The corrections that a change in place has queued are published before later outputs."""
     archive = "2"
@@ -914,7 +931,7 @@ WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema,
                     MutedWindow, MigratedGaps, SkippedRecord, DivergedPosition, EarlierDivergence,
                     LateByClock, FirstFiring, NewestRepeat, OwnRepeats, GoneRecords,
                     MigratedGoneRecords, UnreadOffsets, Senders, UnknownSenders, Refused,
-                    RetriedRequest, BirthTime, UncheckedOutbox, Backfill)
+                    RetriedRequest, BirthTime, UncheckedOutbox, Backfill, DuplicateKey)
 
 
 def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:
