@@ -473,10 +473,11 @@ static bool overwrites_row(const struct applying *x)
         (x->stored.flags & ROW_UNREADABLE) || is_stale(&x->stored, x->snapshots))
         return false;
     // Without log positions, only the database's clock tells a new row from a redelivered one.
+    // Equal times count as a new row, since a needless warning is the lesser harm.
     if (c->position.log == 0)
         return was.commit_us != 0 && was.table == c->position.table &&
                (c->position.is_snapshot ? was.is_snapshot && was.commit_us == c->position.commit_us
-                                        : was.commit_us < c->position.commit_us) &&
+                                        : was.commit_us <= c->position.commit_us) &&
                !describes(c->row, &x->stored, x->arena);
 
     // The rows of one snapshot or statement share a position. In SQL Server, so do their updates.

@@ -49,11 +49,6 @@ struct duplicate_key {
     int64_t of[ARRAY_LEN(duplicate_numbers)];
 };
 
-struct last_insert {
-    int64_t key, offset;
-    uint64_t row; // a hash
-};
-
 struct debezium_stage {
     struct source_stage stage;
     struct debezium_rows rows;
@@ -63,7 +58,6 @@ struct debezium_stage {
     struct err null_warning, key_warning; // the code is 0 until the first occurrence
     struct duplicate_key duplicate;
     bool knows_duplicate, has_logged_duplicate;
-    struct last_insert last_insert;
 };
 
 // A truncate that is being turned into records.
@@ -184,23 +178,11 @@ static int64_t hash_key(const struct debezium_change *c)
     return (int64_t)(bytes_hash(c->key, (uint64_t)c->position.commit_us) | 1);
 }
 
-// Tests for adjacent inserts of different rows with one key and one time, which nothing else orders
-// if the connector has no log positions.
-static bool follows_insert(struct last_insert *last, const struct debezium_change *c)
-{
-    struct last_insert was = *last;
-
-    if (c->position.log != 0 || !c->is_create || c->op != DEBEZIUM_UPSERT || c->key.n == 0)
-        return false;
-    *last = (struct last_insert){hash_key(c), c->position.offset, bytes_hash(c->row, 0)};
-    return was.key == last->key && was.offset + 1 == last->offset && was.row != last->row;
-}
-
 static int track_duplicate(struct run *r, const struct input_source *s, const struct event *ev,
                            const struct debezium_outcome *o, struct err *e)
 {
     const struct debezium_change *c = ev->change;
-    bool overwrites = follows_insert(&stage_of(r, s)->last_insert, c) || o->overwrites_row;
+    bool overwrites = o->overwrites_row;
     struct duplicate_key k;
 
     if (!overwrites && (c->op != DEBEZIUM_DELETE || c->position.log == 0))
