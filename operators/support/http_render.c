@@ -9,8 +9,10 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/hex.h"
 #include "runtime/base/http_escape.h"
+#include "runtime/expr/expr.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/plan/sinks/http_request_rules.h"
+#include "runtime/plan/sinks/plan_sink_changes.h"
 #include "runtime/record/passthrough_token.h"
 #include "runtime/schema/protobuf/pb_json.h"
 
@@ -120,12 +122,24 @@ static int build_path(struct http_renderer *h, struct event *ev, struct err *e)
 
 // --- the headers ---
 
+// Tests whether the expression reads fields, and nothing by which it could recognize a deletion.
+static bool reads_only_fields(const struct plan_expr *x)
+{
+    return x->compiled != NULL && !expr_reads_old(x->compiled) && !expr_reads_meta(x->compiled);
+}
+
+// A deletion takes a header from its old row, `row`, only if it cannot compute the header itself.
 static int add_header(struct http_renderer *h, const struct plan_field *f, struct event *ev,
-                      struct err *e)
+                      struct event *row, struct err *e)
 {
     struct bytes text;
     int rc = eval_text(h, &f->expr, ev, &text, e);
 
+    if (row != ev && (rc == LEAT_ETYPE || rc == LEAT_ELUA ||
+                      (rc == 0 && bytes_is_null(text) && reads_only_fields(&f->expr)))) {
+        err_clear(e);
+        rc = eval_text(h, &f->expr, row, &text, e);
+    }
     if (rc != 0 || bytes_is_null(text))
         return rc;
     if (text.n > HTTP_HEADER_BYTES_MAX)
@@ -137,7 +151,8 @@ static int add_header(struct http_renderer *h, const struct plan_field *f, struc
     return 0;
 }
 
-static int build_options(struct http_renderer *h, int method, struct event *ev, struct err *e)
+static int build_options(struct http_renderer *h, int method, struct event *ev, struct event *row,
+                         struct err *e)
 {
     const struct plan_http *s = h->settings;
 
@@ -145,7 +160,7 @@ static int build_options(struct http_renderer *h, int method, struct event *ev, 
     buf_append_str(&h->options, http_methods[method]);
     buf_append_bytes(&h->options, buf_bytes(&h->words));
     for (int i = 0; i < s->n_headers; i++) {
-        int rc = add_header(h, &s->headers[i], ev, e);
+        int rc = add_header(h, &s->headers[i], ev, row, e);
 
         if (rc != 0)
             return err_wrap(e, rc, "header %.*s", BYTES_FMT(s->headers[i].name));
@@ -292,8 +307,8 @@ static int build_request(struct http_renderer *h, struct event *ev, struct event
 
     *out = (struct delivery_new){.key = &h->key, .body = BYTES_LIT("")};
     if (rc == 0)
-        rc = build_options(h, is_delete ? METHOD_DELETE : h->settings->method, ev, e);
-    if (rc == 0 && h->describes_change)
+        rc = build_options(h, is_delete ? METHOD_DELETE : h->settings->method, ev, row, e);
+    if (rc == 0 && (value_is_nil(&ev->view.root) ? h->describes_deletions : h->describes_upserts))
         describe_change(h, ev);
     if (rc == 0 && !is_delete)
         rc = build_body(h, ev, &out->body, e);
@@ -357,16 +372,21 @@ int http_deliver(struct http_renderer *h, struct event *ev, bool is_derived, str
 void http_renderer_init(struct http_renderer *h, struct operator *o)
 {
     const struct plan_http *s = o->node->settings;
+    bool has_rule = plan_follows(run_plan(o->run), RULE_HTTP_BODIES);
+    bool path_names_row = s->n_parameters > 0 && plan_sink_has_row_key(o->node);
 
-    *h = (struct http_renderer){.op = o,
-                                .settings = s,
-                                .describes_change = s->sink.batch <= 1,
-                                .keeps_plain = s->sink.batch <= 1 && !plan_http_has_encoding(s) &&
-                                               plan_follows(run_plan(o->run), RULE_HTTP_BODIES)};
+    // Without the rule, keys are disclosed only where a receiver needs them to apply a deletion.
+    *h = (struct http_renderer){
+        .op = o,
+        .settings = s,
+        .describes_deletions = s->sink.batch <= 1 && (has_rule || !path_names_row),
+        .keeps_plain = s->sink.batch <= 1 && !plan_http_has_encoding(s) && has_rule};
     for (const struct plan_field *f = s->headers; f != NULL && f < s->headers + s->n_headers; f++)
         if (bytes_eq_nocase(f->name, HTTP_OPERATION) || bytes_eq_nocase(f->name, HTTP_KEY) ||
             bytes_eq_nocase(f->name, HTTP_RECORD_KEY))
-            h->describes_change = false;
+            h->describes_deletions = false;
+    h->describes_upserts =
+        h->describes_deletions && (has_rule || plan_sink_follows_rows(run_plan(o->run), o->node));
     for (size_t i = 0; i < http_count_accepted(s); i++)
         buf_printf(&h->words, " %d", (int)s->accept.array->items[i].i);
     buf_printf(&h->words, "%s%s\n", s->sends_delete ? HTTP_SENDS_DELETE : "",

@@ -20,10 +20,11 @@ extern const char *const http_methods[];
 struct http_renderer {
     struct operator *op;
     const struct plan_http *settings;
-    bool describes_change; // whether requests get the headers for the key and the operation
-    bool keeps_plain;      // whether an unchanged record of text or bytes is the body
-    struct buf words;      // the rest of the first line of `options`
-    struct value key;      // the key of the current record, like the next buffers
+    bool describes_deletions; // whether deletions get the headers for the key and the operation
+    bool describes_upserts;   // whether the other requests do
+    bool keeps_plain;         // whether an unchanged record of text or bytes is the body
+    struct buf words;         // the rest of the first line of `options`
+    struct value key;         // the key of the current record, like the next buffers
     struct buf path, options, body;
     struct buf text; // the text of one value
     struct record_writer record;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "operators/support/output_changes.h"
 
+#include "runtime/engine/delivery.h"
+
 static int upsert(struct output_changes *c, const struct event *row,
                   const struct retraction_item *x, struct err *e)
 {
@@ -88,7 +90,8 @@ static int list_item(void *arg, const struct retraction_item *x, struct err *e)
 
 int output_changes_list(struct output_changes *c, int64_t time, struct err *e)
 {
-    struct listing l = {c, {.topic = BYTES_LIT(""), .partition = -1, .offset = -1, .time = time}};
+    struct listing l = {
+        c, {.topic = BYTES_LIT(CORRECTIONS), .partition = -1, .offset = -1, .time = time}};
 
     return retraction_each_visible(&c->state, list_item, &l, e);
 }

@@ -65,10 +65,10 @@ static const char *const texts[N_STATEMENTS] = {
               " WHERE name = ?1"),
     [OLDEST] = ("SELECT seq, queued_at FROM _leat_deliveries WHERE seq >= ?2 AND sink = ?1"
                 " ORDER BY seq LIMIT 1"),
-    [LETTERS] = ("SELECT coalesce(sum(parked), 0), count(*) FROM _leat_deliveries"
+    [LETTERS] = ("SELECT coalesce(sum(parked AND next_at >= 0), 0), count(*) FROM _leat_deliveries"
                  " INDEXED BY _leat_deliveries_parked WHERE parked_id NOT NULL AND sink = ?1"),
     [MARKED] = ("SELECT min(seq), max(seq) FROM _leat_deliveries INDEXED BY _leat_deliveries_parked"
-                " WHERE parked_id NOT NULL AND sink = ?1 AND NOT parked AND next_at < 0"),
+                " WHERE parked_id NOT NULL AND sink = ?1 AND next_at < 0"),
 };
 
 struct delivery_sql {

@@ -16,6 +16,8 @@ struct value;
 
 // The prefix of a sink's name where it appears among topics or operators, as in _leat_parked.entry.
 #define SINK_PREFIX "sink:"
+// The name of the queue of output/corrections.h, and the `topic` of the deliveries in it.
+#define CORRECTIONS "corrections"
 
 enum {
     DELIVERY_ID_SIZE = 33,                // 128 bits in hexadecimal digits, and a NUL

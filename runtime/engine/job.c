@@ -594,7 +594,7 @@ static void follow_rulings(struct job *j, int64_t now)
 }
 
 struct decisions {
-    struct job *job;
+    struct job *job; // NULL: the actions are not about dead letters
     const struct decision *list;
     size_t n;
     bool begun; // the transaction has been open
@@ -608,14 +608,14 @@ static int apply_decisions(void *arg, struct store *s, struct store_commit *c, s
     all->begun = true;
     for (size_t i = 0; i < all->n && rc == 0; i++)
         rc = decision_apply(s, &all->list[i], c->now, e);
-    return rc != 0 ? rc : delivery_render_marked(all->job, c->now, e);
+    return rc != 0 || all->job == NULL ? rc : delivery_render_marked(all->job, c->now, e);
 }
 
 int job_decide(struct job *j, const struct decision *d, size_t n, int64_t now, struct err *e)
 {
-    struct decisions all = {.job = j, .list = d, .n = n};
-    struct err second;
     bool rulings = are_rulings(d, n);
+    struct decisions all = {.job = rulings ? NULL : j, .list = d, .n = n};
+    struct err second;
 
     if (job_is_at_rest(j) && j->store->ops->outbox_waiting(j->store) == 0)
         return err_set(e, LEAT_EBUSY, "job %s is switching over to another version: try again",
@@ -623,6 +623,7 @@ int job_decide(struct job *j, const struct decision *d, size_t n, int64_t now, s
     int rc = j->ready || rulings ? 0 : get_ready(j, e);
     for (size_t i = 0; i < n && rc == 0; i++)
         rc = check_input(j, &d[i], e);
+    rc = rc != 0 || rulings ? rc : job_sinks_prepare_action(j, e);
     if (rc == 0)
         rc = job_transact(
             j, &(struct job_transaction){.now = now, .write = apply_decisions, .arg = &all}, e);

@@ -88,7 +88,8 @@ static int add_decisions(void *arg, const struct parked_row *row)
     return 0;
 }
 
-static int decide_in_shard(struct driver *d, const struct act *a, int64_t now, struct err *e)
+static int decide_in_shard(struct driver *d, const struct act *a, int64_t now, bool is_first,
+                           struct err *e)
 {
     struct store *s = driver_store(d);
     struct deciding x = {.about = a->decision};
@@ -99,7 +100,8 @@ static int decide_in_shard(struct driver *d, const struct act *a, int64_t now, s
         rc = job_decide(driver_job(d), x.list, x.n, now, e);
     crash_points_store(driver_points(d), s);
     heap_free(x.list);
-    return rc;
+    // job_decide first stores the results of deliveries, which can remove a selected dead letter.
+    return rc == LEAT_ENOTFOUND && is_first ? decide_in_shard(d, a, now, false, e) : rc;
 }
 
 static int decide(struct driver *d, const struct act *a, struct err *e)
@@ -108,7 +110,7 @@ static int decide(struct driver *d, const struct act *a, struct err *e)
 
     driver_receiver(d)->decisions++;
     for (struct driver *s = d; s != NULL && rc == 0; s = driver_next_shard(s))
-        rc = decide_in_shard(s, a, driver_now(d), e);
+        rc = decide_in_shard(s, a, driver_now(d), true, e);
     return rc == 0 ? driver_run(d, e) : rc;
 }
 

@@ -11,6 +11,7 @@ import tarfile
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
@@ -73,8 +74,26 @@ class PreviousRelease(unittest.TestCase):
         web.respond = lambda _: 200
         process.start()
         r = web.wait_accepted(1)[0]
-        self.assertEqual((r.id, r.path, r.body, r.headers["leat-key"]),
-                         (first.id, "/a", first.body, "a"))
+        self.assertEqual((r.id, r.path, r.body), (first.id, "/a", first.body))
+
+    def test_its_deliveries_can_be_edited_unless_the_path_would_be_wrong(self):
+        web = self.enterContext(Receiver(lambda r: 422 if r.json["n"] == 1 else 200))
+        s = Server("--topic", "in=1",
+                   settings="return { sinks = { web = { http = '%s' } } }" % web.url)
+        s.args.append(s.file("j.lua", """job "j" { version = 1 }
+            from "in" :http("web", { path = "/:to", headers = { T = "$header.t" } })"""))
+        with mock.patch.dict(os.environ, LEAT=os.environ["LEAT_BEFORE"]):
+            self.enterContext(s)
+            s.leat("produce", "in", "--with-header", "t=t1", stdin='{"to":"a","n":1}\n')
+            s.wait_job("j", lambda j: j["sinks"][0]["parked"] == 1)
+            s.terminate()
+        s.start()
+        s.settled("j")
+        edit = "dlq", "edit", "j", "1", "--retry", "--data", s.data
+        self.assertIn("without its record", leat(*edit, stdin='{"to":"b","n":2}', code=1).err)
+        leat(*edit, stdin='{"to":"a","n":2}')
+        r = web.wait_accepted(1)[0]
+        self.assertEqual((r.path, r.headers["t"], r.attempt), ("/a", "t1", 1))
 
 
 if __name__ == "__main__":

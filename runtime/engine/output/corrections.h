@@ -21,9 +21,9 @@
 #define LEAT_ENGINE_OUTPUT_CORRECTIONS_H
 
 #include "runtime/base/buf.h"
+#include "runtime/engine/delivery.h"
 #include "runtime/engine/store.h"
 
-#define CORRECTIONS "corrections"
 // The id of the last commit that knew of the queue. projections/step.c advances it.
 #define CORRECTIONS_COMMIT "corrections-commit"
 // How many corrections this version has dropped.

@@ -42,8 +42,10 @@ static enum render_scope scope_of(const struct delivery *x, struct bytes value,
         return (enum render_scope)(-x->next_at);
     if (asked != RENDER_NONE || bytes_eq(value, record.parts[RECORD_VALUE]))
         return asked;
-    return has_record || http_has_own_path(x) || http_options_of(x).headers.n > 0 ? RENDER_PARKED
-                                                                                  : RENDER_NONE;
+    bool is_only_body =
+        !has_record && x->batch <= 1 && !http_has_own_path(x) && http_options_of(x).headers.n == 0;
+
+    return is_only_body ? RENDER_NONE : RENDER_PARKED;
 }
 
 static int retry(struct delivery_store *q, const struct parked_row *letter, struct delivery *x,
@@ -61,7 +63,7 @@ static int retry(struct delivery_store *q, const struct parked_row *letter, stru
             "record %lld is a row for PostgreSQL, and only HTTP requests can be rendered "
             "again: edit it, or retry it as it is",
             (long long)letter->id);
-    if (asked != RENDER_NONE && rc == 1 && !was_parked && x->next_at >= 0)
+    if (asked != RENDER_NONE && rc == 1 && !was_parked)
         return err_set(e, LEAT_EINVAL,
                        "record %lld is being retried, and its request may have arrived: wait for "
                        "the outcome",
@@ -79,7 +81,7 @@ static int retry(struct delivery_store *q, const struct parked_row *letter, stru
         delivery_id_derive(x->id, body);
         x->body = body;
     }
-    x->parked = false;
+    x->parked = scope != RENDER_NONE;
     x->next_at = -(int64_t)scope;
     rc = q->ops->update(q, x, e);
     return rc == 0 && was_parked ? q->ops->requeue(q, x, e) : rc;

@@ -201,7 +201,7 @@ static bool parse(struct bytes in, struct bytes body, struct delivery_record *r)
     }
     if (head[3] & VALUE_IS_BODY)
         r->parts[RECORD_VALUE] = body.n > 0 ? body : BYTES_LIT("");
-    return true;
+    return (size_t)r->n_headers <= r->parts[RECORD_HEADERS].n;
 }
 
 bool delivery_record_read(const struct delivery *d, struct arena *a, struct delivery_record *out)

@@ -4,6 +4,7 @@
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/random.h"
+#include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/http_delivery.h"
 #include "runtime/engine/job_transact.h"
@@ -11,8 +12,11 @@
 #include "runtime/engine/sinks/delivery_record.h"
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/sinks/sink_queue.h"
+#include "runtime/expr/expr.h"
 #include "runtime/plan/plan_schema_subjects.h"
+#include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_http_settings.h"
+#include "runtime/plan/sinks/plan_sink_changes.h"
 
 // One delivery on its way to its new form.
 struct rendering {
@@ -22,6 +26,8 @@ struct rendering {
     struct delivery_record record;
     bool has_record;
     struct bytes original; // the record's value before any edit
+    struct bytes key;      // the key that the code gives; the delivery stays queued under its own
+    const char *warning;   // what the new form may get wrong, or NULL
 };
 
 // --- one request ---
@@ -55,17 +61,13 @@ static const struct plan_node *find_renderer(const struct rendering *x)
     return best;
 }
 
-static bool is_same_key(const struct value *key, struct bytes stored)
+static struct bytes key_bytes(const struct value *key, struct arena *a)
 {
     struct buf b = BUF_EMPTY;
 
-    if (value_is_nil(key) || bytes_is_null(stored))
-        return value_is_nil(key) && bytes_is_null(stored);
-    bool same = value_key_bytes(key, &b, NULL) == 0 && b.n == stored.n &&
-                (b.n == 0 || bytes_eq(buf_bytes(&b), stored));
-
-    buf_deinit(&b);
-    return same;
+    if (!value_is_nil(key) && value_key_bytes(key, &b, NULL) != 0)
+        buf_clear(&b);
+    return arena_move(a, &b);
 }
 
 // Sets x->now to the node's request for the record, without the record's line.
@@ -90,11 +92,7 @@ static int run_renderer(struct rendering *x, const struct plan_node *n, struct e
     r->arena = outer;
     if (rc != 0)
         return rc;
-    if (!is_same_key(d.key, x->was.key))
-        return err_set(
-            e, LEAT_EINVAL,
-            "it would get another key, and lose its place in the order: keep the key, or "
-            "skip the delivery and produce the record again");
+    x->key = key_bytes(d.key, &x->arena);
     x->now = x->was;
     x->now.target = arena_copy(&x->arena, d.target);
     x->now.options = arena_copy(&x->arena, d.options);
@@ -132,7 +130,8 @@ static const struct plan_node *find_by_request(struct rendering *x)
 
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
         if (!sends_to(n, x->was.sink) || run_renderer(x, n, &(struct err){0}) != 0 ||
-            !is_same_head(x, http_job_headers) || !bytes_eq(x->was.body, x->now.body))
+            !bytes_eq(x->key, x->was.key) || !is_same_head(x, http_job_headers) ||
+            !bytes_eq(x->was.body, x->now.body))
             continue;
         if (found != NULL && found->own != n->own)
             return NULL;
@@ -179,22 +178,126 @@ static int load(struct rendering *x, struct parked_row *letter, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
+static bool is_deletion(struct bytes value)
+{
+    return value.n == 0 || bytes_eq_str(value, "null");
+}
+
+// Tests whether the delivery removes a row that only an earlier version of the job had there.
+static bool is_correcting_deletion(const struct rendering *x)
+{
+    return x->was.offset < 0 && bytes_eq_str(x->was.topic, CORRECTIONS) && is_deletion(x->original);
+}
+
+// Returns the JSON of a field of a body, which is empty if there is no such field.
+static struct bytes field_json(struct bytes body, struct bytes name, struct arena *a)
+{
+    struct buf json = BUF_EMPTY;
+    struct value root, v;
+
+    if (value_decode(FORMAT_JSON, body, a, &root, NULL) != 0 || !value_is_object(&root) ||
+        value_member(&root, name, a, &v, NULL) != 0 || value_is_nil(&v) ||
+        value_write_json(&v, &json, NULL) != 0)
+        buf_clear(&json);
+    return arena_move(a, &json);
+}
+
+static bool reads_edited_field(struct rendering *x, const struct plan_expr *expr)
+{
+    for (int i = 0; expr->compiled != NULL && i < expr_paths(expr->compiled); i++) {
+        struct bytes name = expr_field(expr->compiled, i);
+
+        if (!bytes_eq(field_json(x->was.body, name, &x->arena),
+                      field_json(x->now.body, name, &x->arena)))
+            return true;
+    }
+    return false;
+}
+
+// Replaces only the body of a delivery without a record, unless the rest is known to depend on it.
+static int replace_body(struct rendering *x, struct bytes value, struct err *e)
+{
+    const struct plan *p = x->j->plan;
+    bool describes_change = all_headers(&x->was).n > http_job_headers(&x->was).n;
+    bool needs_record = bytes_eq(value, x->was.body) ||
+                        http_has_content_type(all_headers(&x->was)) ||
+                        (describes_change && is_deletion(value) != is_deletion(x->was.body));
+
+    x->now.body = value;
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        const struct plan_http *s = plan_node_http(n);
+
+        if (!sends_to(n, x->was.sink))
+            continue;
+        for (int i = 0; i < s->n_parameters; i++)
+            needs_record |=
+                http_has_own_path(&x->was) && reads_edited_field(x, &s->parameters[i].expr);
+        for (int i = 0; i < s->n_headers; i++)
+            needs_record |= reads_edited_field(x, &s->headers[i].expr);
+        needs_record |= (describes_change || x->was.batch > 1) && reads_edited_field(x, &s->key);
+    }
+    if (needs_record)
+        return err_set(e, LEAT_EINVAL,
+                       "it was queued without its record, as by leat 0.2.0: retry it as it was, or "
+                       "skip it and produce the record again");
+    x->warning = "has no record, so the edit changes only its body, and not its path or headers";
+    return 0;
+}
+
+// Renders the value, and checks what a new path or key would do to the receiver's rows.
+static int render_value(struct rendering *x, const struct plan_node *n, struct bytes value,
+                        struct err *e)
+{
+    struct bytes row_target = x->was.target, row_key = x->was.key; // as the job knows the row
+    bool is_edited_row = n->retracts && !bytes_eq(value, x->original);
+
+    x->record.parts[RECORD_VALUE] = x->original;
+    if (is_edited_row && run_renderer(x, n, &(struct err){0}) == 0) {
+        row_target = x->now.target;
+        row_key = x->key;
+    }
+    x->record.parts[RECORD_VALUE] = value;
+    int rc = run_renderer(x, n, e);
+    if (rc != 0)
+        return rc;
+    bool has_new_key = !bytes_eq(x->key, x->was.key);
+    bool has_moved = has_new_key || !bytes_eq(x->now.target, x->was.target);
+
+    if (is_edited_row && (!bytes_eq(x->now.target, row_target) ||
+                          (plan_sink_rekeys(x->j->plan, n) && !bytes_eq(x->key, row_key))))
+        return err_set(e, LEAT_EINVAL,
+                       "the edit moves a changelog's row, whose later changes would go to the old "
+                       "path or key: correct the row at its source, and skip the delivery");
+    if (has_moved && is_correcting_deletion(x))
+        return err_set(e, LEAT_EINVAL,
+                       "it deletes a row at the address of an earlier version, and would delete "
+                       "the current row: retry it as it is, or skip it");
+    if (has_new_key && x->now.batch > 1)
+        return err_set(e, LEAT_EINVAL,
+                       "its item in a batch would have the old key: keep the key, or skip the "
+                       "delivery and produce the record again");
+    if (has_moved && plan_sink_follows_rows(x->j->plan, n))
+        x->warning = "now has another path or key, which other changes of its row may not have: "
+                     "check both addresses at the receiver";
+    else if (has_new_key)
+        x->warning = "now has another key, but is ordered and replied to under its old key";
+    // Leat-Record-Key cannot be computed without the record.
+    if (!x->has_record && !has_moved && is_same_head(x, http_job_headers) &&
+        is_deletion(value) == is_deletion(x->was.body))
+        x->now.options = x->was.options;
+    return 0;
+}
+
 static int render(struct rendering *x, struct bytes value, struct err *e)
 {
     const struct plan_node *n = x->has_record ? find_renderer(x) : find_by_request(x);
 
-    if (n == NULL)
-        return err_set(
-            e, LEAT_EINVAL, "%s, or skip it and produce the record again",
-            x->has_record
-                ? "several :http of its sink have changed, so its own is unknown: change "
-                  "one at a time"
-                : "it was queued without its record, as by leat 0.2.0: retry it as it was");
+    if (n == NULL && x->has_record)
+        return err_set(e, LEAT_EINVAL,
+                       "several :http of its sink have changed, so its own is unknown: change one "
+                       "at a time, or skip it and produce the record again");
     x->now = x->was;
-    if (!x->has_record && bytes_eq(value, x->was.body))
-        return 0;
-    x->record.parts[RECORD_VALUE] = value;
-    int rc = run_renderer(x, n, e);
+    int rc = n != NULL ? render_value(x, n, value, e) : replace_body(x, value, e);
     if (rc != 0)
         return rc;
     set_id(x);
@@ -212,7 +315,7 @@ bool delivery_is_outdated(struct job *j, const struct delivery *d)
     struct err e = {0};
     bool is_outdated = false;
 
-    if (load(&x, &letter, &e) == 0 && x.has_record) {
+    if (load(&x, &letter, &e) == 0 && x.has_record && !is_correcting_deletion(&x)) {
         const struct plan_node *n = find_renderer(&x);
 
         // A schema can change without the fingerprint.
@@ -231,13 +334,15 @@ struct pass {
     struct job *j;
     struct delivery_store *store;
     bool writes;
+    bool fails;         // whether a refusal fails the transaction
+    const char *warned; // the last warning
     int64_t last_marked;
     struct hashmap heads; // by key: the seq of the delivery that is marked with RENDER_BEHIND
     struct arena arena;
     struct err *e;
 };
 
-// Parks the marked delivery `seq` again, because the request of x->was cannot be rendered.
+// Refuses the marked delivery `seq`, because the request of x->was cannot be rendered.
 static int refuse(struct pass *p, struct rendering *x, int64_t seq, const char *why)
 {
     struct store *s = p->j->store;
@@ -253,6 +358,9 @@ static int refuse(struct pass *p, struct rendering *x, int64_t seq, const char *
                             ? "the request"
                             : arena_printf(&x->arena, "delivery %s behind it", x->was.id);
 
+    if (p->fails)
+        return err_set(p->e, LEAT_EINVAL, "record %lld: %s cannot be rendered: %s",
+                       (long long)letter.id, which, why);
     letter.message =
         bytes_str(arena_printf(&x->arena, "not sent: %s cannot be rendered: %s", which, why));
     letter.state = PARKED_FINAL;
@@ -275,6 +383,8 @@ static int handle(struct pass *p, struct rendering *x, int64_t *head)
     rc = render(x, bytes_is_null(letter.edited) ? letter.value : letter.edited, &why);
     if (rc != 0 && rc != LEAT_EINVAL && class_of(rc) == 0)
         return err_forward(p->e, rc, &why);
+    if (rc != 0 && x->was.seq != *head && is_correcting_deletion(x))
+        return 0;
     if (rc != 0) {
         rc = refuse(p, x, *head, why.text);
         *head = 0;
@@ -282,6 +392,13 @@ static int handle(struct pass *p, struct rendering *x, int64_t *head)
     }
     if (!p->writes)
         return 0;
+    if (x->warning != NULL && x->warning != p->warned) {
+        p->warned = x->warning;
+        trace_job(TRACE_WARN, plan_instance(p->j->plan),
+                  "sink %.*s: delivery %s %s. Further such deliveries of this retry are not logged",
+                  BYTES_FMT(x->was.sink), x->now.id, x->warning);
+    }
+    x->now.parked = x->was.parked && x->was.next_at >= 0;
     x->now.next_at = 0;
     rc = p->store->ops->update(p->store, &x->now, p->e);
     return rc != 0 ? rc
@@ -317,9 +434,10 @@ static int visit(void *arg, const struct delivery *d)
     return rc;
 }
 
-static int run_pass(struct job *j, struct bytes sink, bool writes, struct err *e)
+static int run_pass(struct job *j, struct bytes sink, bool writes, bool fails, struct err *e)
 {
-    struct pass p = {.j = j, .store = j->store->deliveries, .writes = writes, .e = e};
+    struct pass p = {
+        .j = j, .store = j->store->deliveries, .writes = writes, .fails = fails, .e = e};
     struct delivery_range range = {.sink = sink};
     int rc = p.store->ops->find_marked(p.store, &range, e);
 
@@ -335,23 +453,28 @@ static int run_pass(struct job *j, struct bytes sink, bool writes, struct err *e
     return rc < 0 ? rc : 1;
 }
 
-int delivery_render_marked(struct job *j, int64_t now, struct err *e)
+static int render_marked(struct job *j, int64_t now, bool fails, struct err *e)
 {
     int rc = 0;
 
     for (size_t i = 0; j->sinks != NULL && j->ready && i < j->sinks->n && rc >= 0; i++) {
         j->run.now = now;
-        rc = run_pass(j, j->sinks->queues[i].name, false, e);
+        rc = run_pass(j, j->sinks->queues[i].name, false, fails, e);
         if (rc == 1)
-            rc = run_pass(j, j->sinks->queues[i].name, true, e);
+            rc = run_pass(j, j->sinks->queues[i].name, true, fails, e);
     }
     return rc < 0 ? rc : 0;
+}
+
+int delivery_render_marked(struct job *j, int64_t now, struct err *e)
+{
+    return render_marked(j, now, true, e);
 }
 
 static int write_marked(void *j, struct store *s, struct store_commit *c, struct err *e)
 {
     (void)s;
-    return delivery_render_marked(j, c->now, e);
+    return render_marked(j, c->now, false, e);
 }
 
 int delivery_render_stored(struct job *j, struct err *e)

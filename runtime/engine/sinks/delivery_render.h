@@ -8,9 +8,10 @@
 //   parked   a retry of the same value                     due, with the same id and bytes
 //   parked   a retry of another value, or with `render`    marked: next_at is -render_scope
 //   marked   all requests of its scope can be rendered     due; each changed request has a new id
-//   marked   one of them cannot                            parked with the reason; none is changed
+//   marked   one of them cannot                            parked; none is changed
 //   marked   a restart, a switch or a plain retry          marked
 //
+// A marked delivery keeps its flag `parked`, so neither the window nor leat 0.2.0 sends it.
 // The deliveries behind a parked one have not been sent, so their new ids cause no duplicates.
 #ifndef LEAT_ENGINE_SINKS_DELIVERY_RENDER_H
 #define LEAT_ENGINE_SINKS_DELIVERY_RENDER_H
@@ -19,9 +20,9 @@
 
 struct job;
 
-// Handles the marks of all sinks, in the open transaction.
+// Handles the marks of all sinks, in the open transaction of an action, which a refusal fails.
 int delivery_render_marked(struct job *j, int64_t now, struct err *e) LEAT_CHECKED;
-// Does so in a transaction of its own, if there are any.
+// Does so in a transaction of its own, if there are any. A refusal goes to the dead letter.
 int delivery_render_stored(struct job *j, struct err *e) LEAT_CHECKED;
 // Tests whether the current code renders another request. The open transaction runs no record.
 bool delivery_is_outdated(struct job *j, const struct delivery *d);

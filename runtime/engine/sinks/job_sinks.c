@@ -247,6 +247,20 @@ static int commit_results(struct job *j, struct err *e)
     return class_is_passing(rc) ? 0 : rc;
 }
 
+int job_sinks_prepare_action(struct job *j, struct err *e)
+{
+    bool has_results = false;
+
+    if (j->sinks == NULL || j->mode.muted)
+        return 0;
+    for (size_t i = 0; i < j->sinks->n; i++)
+        has_results |= j->sinks->queues[i].scheduler.n_results > 0;
+
+    int rc = has_results ? commit_results(j, e) : 0;
+    // A job that this error has stopped must still accept the action that may help.
+    return rc != 0 && j->state != JOB_STOPPED ? rc : delivery_render_stored(j, e);
+}
+
 // --- sending ---
 
 // Follows the commit gate, and returns whether it lets the job send rows up to confirmed_seq.

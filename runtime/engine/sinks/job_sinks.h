@@ -33,6 +33,9 @@ void job_sinks_committed(struct job *j);
 void job_sinks_aborted(struct job *j);
 // Reads the sinks' rows, when the job gets ready and after operator actions.
 int job_sinks_load(struct job *j, struct err *e) LEAT_CHECKED;
+// Stores results and handles earlier marks, before an action on dead letters. Otherwise an edit
+// could send a completed delivery again, after the later ones of its key.
+int job_sinks_prepare_action(struct job *j, struct err *e) LEAT_CHECKED;
 
 // Collects outcomes and submits requests, between the records of a long step.
 void job_sinks_pump(struct job *j);

@@ -118,14 +118,14 @@ static bool gets_plain_records(const struct plan *p, const struct plan_node *n)
     return false;
 }
 
-static int line_of_plain_body(const struct plan *p, enum language_rule rule)
+// The lack of the headers does no harm, so they count only for a job that has the rule.
+static int line_of_http_form(const struct plan *p, enum language_rule rule)
 {
-    (void)rule;
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
         const struct plan_http *s = plan_node_http(n);
 
-        if (s != NULL && !plan_http_has_encoding(s) && s->sink.batch <= 1 &&
-            gets_plain_records(p, n))
+        if (s != NULL && s->sink.batch <= 1 &&
+            (plan_follows(p, rule) || (!plan_http_has_encoding(s) && gets_plain_records(p, n))))
             return n->line;
     }
     return 0;
@@ -405,7 +405,8 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
          "it is refused with status 409", false, line_of_table_beside_entities},
     [RULE_HTTP_BODIES] = {"http-bodies", 4,
                           ":http wraps an unchanged record of text or bytes in JSON",
-                          "the record is the body", true, line_of_plain_body},
+                          "the record is the body, and every request has its key in Leat-Key", true,
+                          line_of_http_form},
     [RULE_SINK_CHANGES] = {"sink-changes", 4,
                            "the `key` of :http only orders a changelog's rows, so a key that a row "
                            "leaves is not deleted",

@@ -5,12 +5,12 @@
 #include <math.h>
 
 #include "runtime/base/base64.h"
-#include "runtime/base/bytes_split.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/base/random.h"
 #include "runtime/record/json_put.h"
 #include "runtime/record/timestamp.h"
 #include "runtime/schema/narrow_float.h"
+#include "runtime/schema/protobuf/pb_any.h"
 #include "runtime/schema/protobuf/pb_wire.h"
 
 enum { DEPTH_MAX = 100, NANOS_MAX = 999999999 };
@@ -310,24 +310,21 @@ static void put_field_mask(struct writer *w, const struct occurrence *first)
 
 static void put_any(struct writer *w, const struct pb_message *m, const struct occurrences *all)
 {
-    struct bytes url = single(w, m->by_number[0], all).run, name = BYTES_LIT("");
+    struct bytes url = single(w, m->by_number[0], all).run;
     struct bytes content = single(w, m->by_number[1], all).run;
-
-    for (struct bytes rest = url; rest.n > 0;)
-        name = bytes_take_until(&rest, '/');
-    const struct pb_message *packed = pb_message_full_named(w->schema, name);
+    const struct pb_message *packed = pb_any_message(w->schema, url);
 
     buf_append_byte(w->out, '{');
     if (packed != NULL) {
-        json_put_bytes(w->out, "@type", url);
-        if (packed->well_known != PB_PLAIN && packed->well_known <= PB_FIELD_MASK) {
+        json_put_bytes(w->out, ANY_TAG, url);
+        if (pb_any_wraps(packed)) {
             json_put_name(w->out, "value");
             put_message(w, packed, content);
         } else {
             put_fields(w, packed, split(w, packed, content));
         }
     } else if (url.n + content.n > 0) {
-        fail(w, name, "an Any holds it, so import the file that declares it");
+        fail(w, url, "an Any holds it, so import the file that declares it");
     }
     buf_append_byte(w->out, '}');
 }

@@ -3,7 +3,9 @@
 """Queued requests keep their bytes, unless an edit or a retry has them rendered again."""
 import json
 import sys
+import threading
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
@@ -15,22 +17,26 @@ from tests.support.webhook_receiver import Receiver
 HEAD = 'job "j" { version = %d, edition = 4, errors = { dead = "dead" } }\n'
 WRONG = 'from "in" :http("web", { path = "/wrong" })'
 RIGHT = 'from "in" :http("web", { path = "/right?n=:n" })'
+ROWS = 'from "in" { changelog = true } :http("web", { path = "/%s/:to", key = "to" })'
 
 
 class Rendering(unittest.TestCase):
-    def start(self, code, fail="", **files):
+    def start(self, code, fail="", args=("--topic", "in=1"), head=HEAD, **files):
         self.web = self.enterContext(Receiver(lambda r: 422 if "wrong" in r.path else 200))
-        self.s = Server("--topic", "in=1", env={"LEAT_FAIL": fail}, settings=f"""return {{
+        self.s = Server(*args, env={"LEAT_FAIL": fail}, settings=f"""return {{
             sinks = {{ web = {{ http = "{self.web.url}/canary?code=canary",
                                headers = {{ Token = "canary" }} }} }} }}""")
         Path(self.s.folder, "schemas").mkdir()
         for name, text in files.items():
             self.s.file(f"schemas/{name.replace('_', '.')}", text)
-        self.s.args.append(self.s.file("j.lua", HEAD % 1 + code))
+        self.s.args.append(self.s.file("j.lua", head % 1 + code))
         self.enterContext(self.s)
 
     def dlq(self, verb, *args):
-        return leat("dlq", verb, "j", *args, "--data", self.s.data, code=None).out
+        return leat("dlq", verb, "j", *args, "--data", self.s.data).out
+
+    def refused(self, verb, *args):
+        return " ".join(leat("dlq", verb, "j", *args, "--data", self.s.data, code=1).err.split())
 
     def park(self, *records):
         self.s.produce("in", *records, key="k")
@@ -48,13 +54,15 @@ class Rendering(unittest.TestCase):
         self.switch(RIGHT.replace(":http", ':where "n ~= nil" :http'))
         self.assertIn("--render", self.dlq("retry", "--key", "a"))
         self.assertEqual({(r.id, r.path, r.body) for r in self.web.wait(4)}, queued)
-        self.assertIn("behind it cannot be rendered", self.dlq("retry", "--key", "b", "--behind"))
+        self.assertIn("behind it cannot be", self.refused("retry", "--key", "b", "--behind"))
         leat("dlq", "retry", "j", "--key", "a", "--behind", "--http", self.s.http,
              "--token-file", self.s.file("token", self.s.token))
         self.web.wait_accepted(2)
         self.s.terminate()
         self.dlq("retry", "--key", "c", "--render")
+        self.dlq("retry", "--key", "b", "--behind")
         self.s.start()
+        until("a stored retry is refused", lambda: "not sent" in self.dlq("show", "--key", "b"))
         until("the next one fails as it was queued",
               lambda: '"n": 6' in self.dlq("show", "--key", "c").replace('"n":6', '"n": 6'))
         self.s.request("POST", "/v1/parked/decisions",
@@ -76,11 +84,88 @@ class Rendering(unittest.TestCase):
         self.start(code % ("wrong", "audit"))
         self.park({"k": "a"})
         self.switch(code % ("log", "right"))
-        self.assertIn("one at a time", self.dlq("retry", "--all", "--render"))
+        self.assertIn("one at a time", self.refused("retry", "--all", "--render"))
         self.switch(code % ("audit", "right"), 3)
         self.dlq("retry", "--all", "--behind")
         self.assertEqual([r.path.split("?")[0] for r in self.web.wait_accepted(2)],
                          ["/canary/right", "/canary/audit"])
+
+    def test_an_edit_in_flight_is_sent_before_the_rest_of_its_key(self):
+        self.start('from "in" :http("web", { path = "/:to" })')
+        self.park({"k": "a", "to": "wrong"}, {"k": "a", "to": "next"})
+        release = threading.Event()
+        self.addCleanup(release.set)
+        self.web.respond = lambda _: release.wait() and 200
+        with ThreadPoolExecutor() as pool:
+            pool.submit(self.dlq, "retry", "1")
+            self.web.wait(2)
+            pool.submit(self.dlq, "edit", "1", "--find", "wrong", "--replace", "right", "--retry")
+            until("the edit is rendered", lambda: "/right" in self.dlq("show", "1"))
+            release.set()
+        self.assertEqual([r.json["to"] for r in self.web.wait(4)[2:]], ["right", "next"])
+
+    def test_an_edit_cannot_move_a_row_of_a_changelog(self):
+        self.start(ROWS % "rows")
+        self.park({"k": "a", "to": "wrong"})
+        self.assertIn("at its source", self.refused(
+            "edit", "1", "--find", "wrong", "--replace", "right", "--retry", "--force"))
+
+    def test_a_derived_deletion_moves_but_that_of_a_switch_does_not(self):
+        self.start(ROWS % "wrong")
+        self.s.produce("in", {"k": "a", "to": "x"}, {"k": "a", "to": "y"}, key="k")
+        self.s.wait_job("j", lambda j: j["sinks"][0]["parked"] == 2)
+        self.switch(ROWS % "right")
+        self.s.wait_job("j", lambda j: j["sinks"][0]["queued"] == 5)
+        self.dlq("retry", "--all", "--behind")
+        until("the old address is deleted", lambda: any(
+            "/wrong/y" in r.path and r.json is None for r in self.web.requests))
+        self.s.wait_job("j", lambda j: j["sinks"][0]["parked"] == 1)
+        self.assertIn("would delete the current row", self.refused("retry", "--all", "--render"))
+        self.dlq("skip", "--all", "--reason", "it was never there")
+        self.assertEqual({r.headers["leat-key"]: r.json for r in self.web.wait_accepted(4)},
+                         {"x": None, "y": {"k": "a", "to": "y"}})
+        self.assertIn("check both addresses", self.s.trace())
+
+    def test_backfilled_rows_of_shards_are_rendered(self):
+        head = 'job "j" { version = %d, shards = "by key" }'
+        code = """local t = table "t" [[ k text primary key ]] from "in" :into(t)
+            t:changes() :http("web", { path = "/:k", headers = { V = "%d" } })"""
+        self.start(code % 1, args=("--topic", "in=2", "--shards", "j=2"), head=head)
+        self.s.produce("in", *({"k": k} for k in "abcdef"), key="k")
+        self.web.wait_accepted(6)
+        self.web.respond = lambda r: 422 if r.headers["v"] == "1" else 200
+        leat("outbox", "backfill", "j", "web", "--yes", "--data", self.s.data)
+        until("all are parked", lambda: "6 records" in self.dlq("retry", "--all", "--dry-run"))
+        self.s.terminate()
+        self.s.file("j.lua", head % 1 + code % 2)
+        self.s.start()
+        self.s.settled("j")
+        self.s.request("POST", "/v1/parked/decisions",
+                       {"do": "retry", "job": "j", "where": {"key": "a"}, "render": "parked"})
+        self.web.wait_accepted(7)
+        self.dlq("retry", "--all", "--render")
+        # The change of the code sends each row too, behind the one of the backfill.
+        self.assertCountEqual([r.json["k"] for r in self.web.wait_accepted(18)[6:]], "abcdef" * 2)
+
+    def test_edition_3_discloses_keys_only_for_rows_and_deletions(self):
+        self.start("""from "events" :http("web", { path = "/events" })
+            local s = from "in" { changelog = true }
+            s:http("web", { path = "/rows" })
+            s:http("web", { path = "/private", headers = { ["Leat-Key"] = "nil" } })
+            s:http("web", { path = "/batch", batch = 2 })
+            s:http("web", { path = "/named/:to", key = "to", headers = { To = "'t-' .. to",
+                            Op = "to and 'put' or 'delete'" } })""",
+                   args=("--topic", "in=1", "--topic", "events=1"), head='job "j" { version = %d }')
+        for topic in "in", "events":
+            self.s.produce(topic, {"k": "a", "to": "x"}, key="k")
+            self.web.wait(4)
+            self.s.leat("produce", topic, "--delete", "a")
+        for path, keys in ("events", "-a"), ("rows", "aa"), ("private", "--"), ("named", "--"):
+            pair = self.web.wait(2, f"/canary/{path}")
+            self.assertEqual("".join(r.headers.get("leat-key", "-") for r in pair), keys, path)
+        self.assertEqual((pair[1].headers["to"], pair[1].headers["op"]), ("t-x", "delete"))
+        item = self.web.wait(2, "/canary/batch")[1].json[0]
+        self.assertEqual((item["key"], item["data"]), ("a", None))
 
     def test_a_dead_letter_has_the_headers_and_the_request_but_no_secret(self):
         self.start(WRONG)

@@ -8,7 +8,7 @@ from "pairs" :by("a", "b") :http "pairs"
 from "cities" :http("geo", { method = "GET", path = "/:kind?v=2&q=:city&back=/a:x" })
 from "lines" { format = "text" } :http("lines", { reply = "replies" })
 from "packed" :http("packed", { format = "msgpack", reply = "replies" })
-from "checked" :http("checked", { schema = schema "item" { n = "integer" } })
+from "any" :http("any", { proto = "http_rendering.proto", format = "json" })
 from "orders" :select { "tenant", price = "dec(price)", raw = "unhex('41')" }
   :http("shop", { path = "/:tenant/:$key/:raw",
                   headers = { Twice = "price * 2", Trace = "$header.trace" } })
@@ -71,15 +71,29 @@ test("an edit is rendered with the record's key, headers and types", function(t)
                        { path = "/b/k/A", headers = { Twice = "5.00", Trace = "t1" } } })
 end)
 
-test("an edit that changes the key or breaks the schema is not sent", function(t)
+test("an edit that changes the key keeps its place in the order", function(t)
   t:respond("grouped", { 422 })
-  t:respond("checked", { 422 })
   t:send("grouped", { team = 1 })
-  t:send("checked", { n = 1 })
+  t:send("grouped", { team = 1, n = 2 })
   t:retry { value = { team = 2 } }
-  t:requests("grouped", { { attempts = 1 } })
-  t:requests("checked", { { attempts = 1 } })
-  t:parked { { class = "sink" }, { class = "sink" } }
+  t:requests("grouped", { {}, { headers = described("upsert", "2") }, { body = { n = 2 } } })
+end)
+
+test("an edit does not repeat a delivery whose result is not stored yet", function(t)
+  t:respond("grouped", { 422, 200, { status = 200, after = "5s" } })
+  t:send("grouped", { team = 1, n = 1 })
+  t:send("grouped", { team = 1, n = 2 })
+  t:retry()
+  t:retry { value = { team = 1, n = 3 } }
+  t:advance "1m"
+  t:requests("grouped", { { body = { n = 1 } }, { body = { n = 2 } } })
+end)
+
+test("the JSON mapping has the payload of an Any, and null for a NullValue", function(t)
+  t:send("any", { any = { type_url = "x/Stamped", unpacked = { n = 3 } }, none = "NULL_VALUE" })
+  t:send("any", { any = { type_url = "x/google.protobuf.Timestamp", unpacked = 1000 } })
+  t:requests("any", { { body = { any = { ["@type"] = "x/Stamped", n = "3" }, none = null } },
+                      { body = { any = { value = "1970-01-01T00:00:01Z" } } } })
 end)
 
 test("unchanged code renders the same request, under the same id", function(t)
