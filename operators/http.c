@@ -3,6 +3,7 @@
 // http "sink": a transactional outbox for HTTP requests. Each record becomes a delivery, which
 // commits with the step and is sent later (engine/http_delivery.h).
 #include "operators/operators.h"
+#include "operators/join.h"
 #include "operators/support/equal_ids.h"
 #include "operators/support/cells.h"
 #include "operators/support/http_render.h"
@@ -30,7 +31,8 @@ struct http {
         struct sink_changes changes; // begins with the operator
     };
     struct http_renderer renderer;
-    bool rekeys; // whether `key` identifies a row
+    bool rekeys;       // whether `key` identifies a row
+    bool trusts_paths; // as from plan_sink_trusts_paths
 };
 
 static const struct plan_http *settings_of(const struct plan_node *n)
@@ -42,6 +44,11 @@ static int send_change(struct operator *o, struct event *ev, struct err *e)
 {
     struct http *h = (struct http *)o;
 
+    if (h->trusts_paths && value_is_nil(&ev->view.root) && h->changes.changes.state.n_now > 0 &&
+        h->changes.warning.code == 0)
+        (void)err_set(&h->changes.warning, LEAT_EKEY,
+                      "a row has got another path: " UNORDERED_PATHS,
+                      settings_of(o->node)->sink.name);
     return http_deliver(&h->renderer, ev, h->changes.is_derived, e);
 }
 
@@ -67,6 +74,7 @@ static int http_open(struct operator *o, struct err *e)
     struct http *h = (struct http *)o;
 
     h->rekeys = plan_sink_rekeys(run_plan(o->run), o->node);
+    h->trusts_paths = plan_sink_trusts_paths(run_plan(o->run), o->node);
     http_renderer_init(&h->renderer, o);
     return sink_changes_open(o, &renderer, e);
 }
@@ -270,16 +278,23 @@ static bool gets_session_changes(const struct plan *p, const struct plan_node *n
            gets_session_changes(p, from);
 }
 
-// Warns if a request does not say which session it deletes.
-static void lint_session_deletions(struct plan *p, const struct plan_node *n)
+// Warns if the item of a batch does not say which window it is of.
+static void lint_batched_windows(struct plan *p, const struct plan_node *n)
 {
     const struct plan_http *s = settings_of(n);
 
-    if (s->n_parameters == 0 && !s->has_key && gets_session_changes(p, n))
+    if (s->sink.batch <= 1 || s->has_key)
+        return;
+    if (gets_session_changes(p, n))
         plan_warn(p, n->line,
                   "in http: when sessions merge, sink %s gets a deletion whose key lacks "
                   "window_start. Give it a key with both, as in key = \"text(id) .. '/' .. "
                   "iso(window_start)\" (law 4)",
+                  s->sink.name);
+    else if (plan_follows(p, RULE_SINK_CHANGES) && join_count_window_names(p, n) > 0)
+        plan_warn(p, n->line,
+                  "in http: in the batches of sink %s, all windows of a group have one key. Give "
+                  "each its own, as in key = \"text(id) .. '/' .. iso(window_start)\" (law 4)",
                   s->sink.name);
 }
 
@@ -289,7 +304,7 @@ static void http_fields(struct declaring *d)
 
     declare_cells(d, (struct field_use){.role = ROLE_ADDRESS, .table = -1}, &type_any,
                   s->parameters, s->n_parameters);
-    if (s->n_parameters == 0 && plan_sink_has_row_key(d->node))
+    if (s->n_parameters == 0 && plan_sink_rekeys(d->plan, d->node))
         declare_use(d, (struct field_use){.role = ROLE_ADDRESS, .expr = &s->key, .table = -1});
     if (s->schema.type != NULL)
         declare_by_name(d, (struct field_use){.role = ROLE_OUTPUT_FIELD, .table = -1},
@@ -298,7 +313,7 @@ static void http_fields(struct declaring *d)
 
 static void http_lint(struct plan *p, const struct plan_node *n)
 {
-    lint_session_deletions(p, n);
+    lint_batched_windows(p, n);
     plan_lint_sink_changes(p, n);
     if (!settings_of(n)->has_id)
         lint_equal_ids(p, n);

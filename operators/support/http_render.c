@@ -3,6 +3,7 @@
 
 #include <sha2.h>
 
+#include "operators/join.h"
 #include "operators/support/cells.h"
 #include "operators/support/value_output.h"
 #include "runtime/base/bytes_split.h"
@@ -207,7 +208,12 @@ static void add_key(struct http_renderer *h, const char *name, struct bytes key)
 
 static void describe_change(struct http_renderer *h, const struct event *ev)
 {
-    struct bytes own = key_text(h, &ev->key);
+    struct value window; // the group and the window's start, as :to publishes them
+    bool is_window =
+        h->gets_windows && ev->key_raw.n > 0 &&
+        value_decode(FORMAT_MSGPACK, ev->key_raw, run_arena(h->op->run), &window, NULL) == 0 &&
+        value_is_array(&window);
+    struct bytes own = key_text(h, is_window ? &window : &ev->key);
     struct bytes key = h->settings->has_key && !value_is_nil(&h->key) ? key_text(h, &h->key) : own;
 
     buf_append_str(&h->options, value_is_nil(&ev->view.root) ? HTTP_OPERATION ": delete\n"
@@ -381,6 +387,7 @@ void http_renderer_init(struct http_renderer *h, struct operator *o)
         .settings = s,
         .describes_deletions = s->sink.batch <= 1 && (has_rule || !path_names_row),
         .keeps_plain = s->sink.batch <= 1 && !plan_http_has_encoding(s) && has_rule};
+    h->gets_windows = join_count_window_names(run_plan(o->run), o->node) > 0;
     for (const struct plan_field *f = s->headers; f != NULL && f < s->headers + s->n_headers; f++)
         if (bytes_eq_nocase(f->name, HTTP_OPERATION) || bytes_eq_nocase(f->name, HTTP_KEY) ||
             bytes_eq_nocase(f->name, HTTP_RECORD_KEY))

@@ -22,6 +22,7 @@ struct http_renderer {
     const struct plan_http *settings;
     bool describes_deletions; // whether deletions get the headers for the key and the operation
     bool describes_upserts;   // whether the other requests do
+    bool gets_windows;        // whether key_raw may name the row of a window
     bool keeps_plain;         // whether an unchanged record of text or bytes is the body
     struct buf words;         // the rest of the first line of `options`
     struct value key;         // the key of the current record, like the next buffers

@@ -93,5 +93,6 @@ int output_changes_list(struct output_changes *c, int64_t time, struct err *e)
     struct listing l = {
         c, {.topic = BYTES_LIT(CORRECTIONS), .partition = -1, .offset = -1, .time = time}};
 
-    return retraction_each_visible(&c->state, list_item, &l, e);
+    return c->lists_hidden ? retraction_each_sorted(&c->state, list_item, &l, e)
+                           : retraction_each_visible(&c->state, list_item, &l, e);
 }

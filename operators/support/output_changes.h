@@ -38,6 +38,7 @@ struct output_changes {
     const struct output_changes_ops *ops;
     struct retraction state; // the operator opens it, and adds the items
     bool shared;             // whether another operator may write the same keys
+    bool lists_hidden;       // whether a listing also has the rows that are not visible
 };
 
 // Emits the changes of a row. Call it in operator_type.row.

@@ -6,6 +6,7 @@
 
 #include "operators/cache/pack.h"
 #include "runtime/base/array.h"
+#include "runtime/base/endian.h"
 #include "runtime/base/heap.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
 
@@ -51,7 +52,8 @@ int retraction_open(struct retraction *s, struct operator *o, const struct retra
     struct arena a;
     int rc;
 
-    *s = (struct retraction){.op = o, .contents = spec->contents, .several = reads_several(o)};
+    *s = (struct retraction){
+        .op = o, .contents = spec->contents, .sorted = spec->sorted, .several = reads_several(o)};
     rc = open_state(s, "rows", rows, 1 + s->several, &s->rows, e);
     if (rc == 0 && spec->indexed)
         rc = open_state(s, "keys", keys, 3 + s->several, &s->index, e);
@@ -246,6 +248,21 @@ static int write_now(struct retraction *s, const struct state_key *k, struct err
     return rc;
 }
 
+// Returns the row's name in the index. Sorted names are in the reverse order of retraction_after.
+static struct value index_name(struct retraction *s, const struct retraction_item *x,
+                               struct value name)
+{
+    int64_t rank[] = {x->partition == OF_VIEW ? INT64_MIN : x->time, x->offset, x->partition};
+    struct buf out = BUF_EMPTY;
+
+    if (!s->sorted)
+        return name;
+    for (size_t i = 0; i < ARRAY_LEN(rank); i++)
+        buf_append_be64(&out, (uint64_t)INT64_MAX - (uint64_t)rank[i]);
+    buf_append_bytes(&out, name.s);
+    return bytes_value(arena_move(run_arena(s->op->run), &out));
+}
+
 // Updates the index, whose keys are (item's key, row's key, item's number, topic).
 static int write_index(struct retraction *s, const struct value *id, struct err *e)
 {
@@ -254,11 +271,14 @@ static int write_index(struct retraction *s, const struct value *id, struct err 
     int rc = 0;
 
     for (size_t i = 0; (i < s->n_was || i < s->n_now) && rc == 0; i++) {
-        struct value parts[ID_PARTS + 2] = {[1] = id[0], [2] = value_int((int64_t)i), [3] = id[1]};
+        int64_t number = s->sorted ? -(int64_t)i : (int64_t)i;
+        struct value parts[ID_PARTS + 2] = {[2] = value_int(number), [3] = id[1]};
         struct state_key k = {.parts = parts};
 
-        if (i < s->n_was && (i >= s->n_now || !bytes_eq(s->was[i].key, s->now[i].key))) {
+        if (i < s->n_was &&
+            (s->sorted || i >= s->n_now || !bytes_eq(s->was[i].key, s->now[i].key))) {
             parts[0] = bytes_value(s->was[i].key);
+            parts[1] = index_name(s, &s->was[i], id[0]);
             rc = ops->del(s->index, &k, e);
         }
         if (i >= s->n_now || rc != 0)
@@ -266,6 +286,7 @@ static int write_index(struct retraction *s, const struct value *id, struct err 
         buf_clear(&blob);
         pack_item(&blob, &s->now[i], true);
         parts[0] = bytes_value(s->now[i].key);
+        parts[1] = index_name(s, &s->now[i], id[0]);
         rc = ops->put(s->index, &k, NULL, buf_bytes(&blob), e);
     }
     buf_deinit(&blob);
@@ -360,7 +381,7 @@ int retraction_each(struct retraction *s, struct bytes key,
 struct seen {
     struct arena *arena;
     struct retraction_item *best;
-    bool any;
+    bool any, sorted;
 };
 
 static int keep_latest(void *arg, const struct retraction_item *x)
@@ -372,13 +393,13 @@ static int keep_latest(void *arg, const struct retraction_item *x)
     *seen->best = *x;
     seen->best->content = arena_copy(seen->arena, x->content);
     seen->any = true;
-    return 0;
+    return seen->sorted; // 1 ends the scan
 }
 
 int retraction_visible(struct retraction *s, struct bytes key, struct retraction_item *out,
                        struct err *e)
 {
-    struct seen seen = {.arena = run_arena(s->op->run), .best = out};
+    struct seen seen = {.arena = run_arena(s->op->run), .best = out, .sorted = s->sorted};
     int rc = retraction_each(s, key, keep_latest, &seen, e);
 
     return rc < 0 ? rc : seen.any;
@@ -391,7 +412,7 @@ struct all_visible {
     struct err *err;
     struct arena arena; // holds `best`
     struct retraction_item best;
-    bool any;
+    bool any, sorted, with_hidden;
 };
 
 static int visit_all(void *arg, const struct state_key *k, struct bytes blob)
@@ -402,7 +423,9 @@ static int visit_all(void *arg, const struct state_key *k, struct bytes blob)
 
     if (unpack_item(&blob, &x) < 0)
         return err_set(v->err, LEAT_ECORRUPT, "a row of a retraction state cannot be read");
-    if (same && !retraction_after(&x, &v->best))
+    if (v->with_hidden)
+        return v->each(v->arg, &x, v->err);
+    if (same && (v->sorted || !retraction_after(&x, &v->best)))
         return 0;
     int rc = v->any && !same ? v->each(v->arg, &v->best, v->err) : 0;
     arena_reset(&v->arena);
@@ -434,7 +457,7 @@ int retraction_each_visible(struct retraction *s,
                                         struct err *e),
                             void *arg, struct err *e)
 {
-    struct all_visible v = {.each = each, .arg = arg, .err = e};
+    struct all_visible v = {.each = each, .arg = arg, .err = e, .sorted = s->sorted};
     const struct states_ops *ops = run_states(s->op->run)->ops;
     int rc = s->index != NULL ? ops->scan(s->index, INT64_MIN, INT64_MAX, visit_all, &v, e)
                               : ops->scan(s->rows, INT64_MIN, INT64_MAX, visit_row, &v, e);
@@ -443,4 +466,14 @@ int retraction_each_visible(struct retraction *s,
         rc = each(arg, &v.best, e);
     arena_deinit(&v.arena);
     return rc;
+}
+
+int retraction_each_sorted(struct retraction *s,
+                           int (*each)(void *arg, const struct retraction_item *item,
+                                       struct err *e),
+                           void *arg, struct err *e)
+{
+    struct all_visible v = {.each = each, .arg = arg, .err = e, .with_hidden = true};
+
+    return run_states(s->op->run)->ops->scan(s->index, INT64_MIN, INT64_MAX, visit_all, &v, e);
 }

@@ -22,6 +22,8 @@
 //   rows    <id>/rows   key of the source's record (run_row_name) -> its items
 //   index   <id>/keys   (item's key, key of the record, number) -> the item
 //
+// In a sorted index, the record's key has a prefix that puts the latest item first.
+//
 // Both tables are written while the record is processed, and rolled back if it fails; nothing is
 // cached. A record without a key is a row of its own that never changes. The rows of a table's
 // changelog() are stored under the identity of their primary key.
@@ -44,6 +46,7 @@ struct retraction {
     struct operator *op;
     struct state *rows, *index;  // the two state tables; `index` may be NULL
     bool contents;               // whether `rows` stores each item's content, not just its key
+    bool sorted;                 // as in retraction_spec
     bool several;                // the operator reads several sources, so row ids include the topic
     bool began_late;             // the job processed records before it had retraction state
     bool has_legacy;             // `rows` may have keys in an earlier release's encoding
@@ -56,6 +59,7 @@ struct retraction {
 struct retraction_spec {
     bool indexed;  // keep an index by key, because several rows may have the same key
     bool contents; // store each item's content, which the operator needs to retract it
+    bool sorted;   // find a key's latest item without reading the others
 };
 
 int retraction_open(struct retraction *s, struct operator *o, const struct retraction_spec *spec,
@@ -92,5 +96,10 @@ int retraction_each_visible(struct retraction *s,
                             int (*each)(void *arg, const struct retraction_item *item,
                                         struct err *e),
                             void *arg, struct err *e) LEAT_CHECKED;
+// Calls `each` for every item of a sorted index: by key, and the latest of a key first.
+int retraction_each_sorted(struct retraction *s,
+                           int (*each)(void *arg, const struct retraction_item *item,
+                                       struct err *e),
+                           void *arg, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -10,6 +10,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/engine/delivery.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
+#include "runtime/plan/sinks/plan_sink_changes.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
 static struct sink_changes *sink_of(struct output_changes *c)
@@ -229,11 +230,13 @@ static const struct output_changes_ops ops = {.upsert = send_upsert,
 int sink_changes_open(struct operator *o, const struct sink_renderer *renderer, struct err *e)
 {
     struct sink_changes *s = (struct sink_changes *)o;
-    struct retraction_spec spec = {.indexed = plan_node_stores_records(o->node), .contents = true};
+    struct retraction_spec spec = {
+        .indexed = plan_node_stores_records(o->node), .contents = true, .sorted = true};
 
     s->renderer = renderer;
     s->lists_state = plan_node_lists_state(run_plan(o->run), o->node);
-    s->changes = (struct output_changes){.ops = &ops, .shared = true};
+    s->changes = (struct output_changes){
+        .ops = &ops, .shared = true, .lists_hidden = plan_sink_rekeys(run_plan(o->run), o->node)};
     return o->node->retracts ? retraction_open(&s->changes.state, o, &spec, e) : 0;
 }
 

@@ -370,8 +370,12 @@ static void warn_of_moved_rows(const struct key_flow_step *s)
 {
     const struct plan_node *n = s->node;
 
-    if (plan_node_sink(n) == NULL || !n->retracts || plan_is_broadcast_node(s->plan, n) ||
-        (plan_sink_has_row_key(n) ? key_flow_is_key(s, &plan_node_http(n)->key) : s->in.part >= 0))
+    if (plan_node_sink(n) == NULL || !n->retracts || plan_is_broadcast_node(s->plan, n))
+        return;
+
+    const struct plan_http *h = plan_node_http(n);
+    bool moves = plan_sink_rekeys(s->plan, n) || (plan_sink_has_row_key(n) && h->n_parameters == 1);
+    if (moves ? key_flow_is_key(s, &h->key) : s->in.part >= 0)
         return;
     plan_warn(s->plan, n->line,
               "in %s: with shards, one shard may delete a key of sink %s for which another still "

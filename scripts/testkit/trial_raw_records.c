@@ -3,7 +3,7 @@
 // t:raw_records(topic), which only test builds have. It gives the generated jobs of tests/laws a
 // topic's records byte for byte, as {partition, offset, key, value, headers}.
 // t:raw_records(sink, table) gives the rows that were appended in PostgreSQL, with JSON as values.
-// t:raw_records("sink:NAME") gives the accepted requests as {key, path, value, applied}.
+// t:raw_records("sink:NAME") gives the accepted requests as {key, path, options, value, applied}.
 #include "scripts/testkit/trial_raw_records.h"
 
 #include "runtime/base/limits.h"
@@ -65,6 +65,7 @@ static int push_requests(lua_State *L, const struct simulated_receiver *r, const
         lua_newtable(L);
         set_bytes(L, "key", d->key);
         set_bytes(L, "path", d->target);
+        set_bytes(L, "options", d->options);
         set_bytes(L, "value", d->body);
         lua_pushinteger(L, r->log[i]->applied);
         lua_setfield(L, -2, "applied");

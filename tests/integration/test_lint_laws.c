@@ -84,6 +84,7 @@ static void changes_as_rows(void **state)
     JOB T "local r = table 'r' [[id text primary key, g text]] "                                   \
           "from 'a' :into(t) from 'b' :into(r) "                                                   \
           "t:changes():join(r, { on = 'id', as = 'r', kind = 'left' })"
+#define EDITION_4 "job 'x' { edition = 4 }\n"
 #define HISTORY                                                                                    \
     ":postgres('pg', { table = 'log', columns = 'op text, id text', operation_column = 'op' })"
 #define APPEND ":postgres('pg', { table = 'log', columns = 'id text' })"
@@ -130,7 +131,17 @@ static void deletions_that_do_not_arrive(void **state)
         {ROWS "t:changes()" HISTORY, NULL},
         {ROWS "t:changes():where 'n > 0'" HISTORY, "sink pg keeps its last value"},
         {ROWS "t:changes():select { id = 's' }" HISTORY, "it reads the old row"},
-        {ROWS "t:changes():http('h', { key = 's' })", "another path or key"},
+        {ROWS "t:changes():http('h', { key = 's' })", NULL},
+        {EDITION_4 T "from 'a' :into(t) t:changes():http('h', { key = 's' })", "path or key"},
+        {JOB "from 'a' { changelog = true } :http('h', { path = '/:id' })", NULL},
+        {EDITION_4 "from 'a' { changelog = true } :http('h', { path = '/:id' })", "different keys"},
+        {ROWS "t:changelog():http('h', { path = '/:s', key = '$key' })", NULL},
+        {ROWS "t:changelog():http('h', { path = '/:id?s=:s' })", NULL},
+        {ROWS "t:changelog():http('h', { path = '/:id?s=:s', key = 's' })", "different keys"},
+        {ROWS "t:changelog():http('h', { path = '/:id?s=:s', key = null })", "different keys"},
+        {EDITION_4 "from 'a' :by 'id' :window { size = '1m' } :aggregate { n = count() } "
+                   ":changes() :http('h', { batch = 9 })",
+         "all windows of a group"},
         {ROWS "t:changelog():where 'n > 0' :http('h', { path = '/:id' })", NULL},
         {ROWS "t:changelog():http('h', { path = '/:s', key = 's' })", NULL},
         {ROWS "t:changelog():http('h', { path = '/:s' })", "can have different keys"},
@@ -150,7 +161,7 @@ static void deletions_that_do_not_arrive(void **state)
          "may be dropped"},
         {ROWS "local u = table 'u' [[id text primary key]] t:changes():into(u) "
               "u:changes()" APPEND,
-         "is parked"},
+         "is left out"},
     };
 
     (void)state;

@@ -58,29 +58,79 @@ OPERATORS = {
 }
 APPEND = (':postgres("pg", { table = "log", columns = "op text, k text, n integer", '
           'operation_column = "op", key_column = "k" })')
-# For each sink: its call, what the receiver knows a row by, and that as SQL.
+
+
+class Sink(NamedTuple):
+    call: str  # `~` stands for further options
+    by: str  # what the receiver knows a row by: a function of KNOWN_BY
+    address: str = "id"  # the same as SQL
+    moves: bool = True  # whether it needs retractions
+    edition: int = 0  # the only edition in which it is right, if any
+
+
+def _http(options=""):
+    return ':http("web", { ~%s })' % options
+
+
+TENANT_ROW = "'/' || g || ' ' || id"
+QUERY = _http('path = "/:id?n=:n"')
 SINKS = {
-    "key": (':http "web"', "key", "id"),
-    "batch": (':http("web", { batch = 3 })', "key", "id"),
-    "path": (':http("web", { path = "/:id" })', "path", "'/' || id"),
-    "append": (APPEND, "append", "id"),
-    "moving path": (':http("web", { path = "/:g/:$key" })', "path", "'/' || g || '/' || id"),
-    "moving key": (':http("web", { key = "g .. id" })', "key", "g || id"),
-    "shared key": (':http("web", { key = "g" })', "key", "g"),
-    "shared path": (':http("web", { path = "/:g", key = "g" })', "path", "'/' || g"),
-    "shared by": (':by "g" :http "web"', "key", "g"),
-    "shared append": (':by "g"' + APPEND, "append", "g"),
-    "window": (""":http("web", { key = "id .. '/' .. text(window_start + 0)" })""", "key",
-               "id || '/' || window_start"),
+    "key": Sink(_http(), "key", moves=False),
+    "batch": Sink(':http("web", { batch = 3 })', "key", moves=False),
+    "path": Sink(_http('path = "/:id"'), "path", "'/' || id", False),
+    "query": Sink(_http('path = "?id=:id"'), "path", "'?id=' || id", False),
+    "append": Sink(APPEND, "append", moves=False),
+    "collection": Sink(_http('path = "/:g"'), "member", TENANT_ROW),
+    "collection in query": Sink(_http('path = "?g=:g"'), "member", "'?g=' || g || ' ' || id"),
+    "ordered collection": Sink(_http('path = "/:g", key = "g"'), "member", TENANT_ROW),
+    "tenant key": Sink(_http('key = "g"'), "both", "g || ' ' || id", edition=4),
+    "one order": Sink(_http('key = "text(n * 0)"'), "record"),
+    "data in query": Sink(QUERY, "resource", "'/' || id"),
+    "branches": Sink(f':where "n % 2 == 0" {QUERY} s:where "n % 2 == 1" {QUERY}', "resource",
+                     "'/' || id"),
+    "moving path": Sink(_http('path = "/:g/:$key"'), "path", "'/' || g || '/' || id"),
+    "moving key": Sink(_http('key = "g .. id"'), "key", "g || id", edition=4),
+    "shared key": Sink(_http('key = "g"'), "key", "g", edition=4),
+    "shared batch": Sink(':http("web", { key = "g", batch = 3 })', "key", "g", edition=4),
+    "shared path": Sink(_http('path = "/:g", key = "g"'), "path", "'/' || g", edition=4),
+    "shared by": Sink(':by "g"' + _http(), "key", "g"),
+    "shared append": Sink(':by "g"' + APPEND, "append", "g"),
+    "window": Sink(_http(), "key", "json_array(id, window_start)"),
+    "window key": Sink(_http('''key = "id .. '/' .. text(window_start + 0)"'''), "key",
+                       "id || '/' || window_start"),
 }
+# A switch between these is held, because the requests for one row or path would have no order.
+UNORDERED_EDITS = ({"collection", "ordered collection"}, {"shared path", "path"})
 RECEIVER = """
+local function header(x, name)
+  local value = x.options:match("\\nLeat%-" .. name .. ": ([^\\n]*)")
+  return value and value:gsub("%%(%x%x)", function(h) return string.char(tonumber(h, 16)) end)
+end
+local function record(x) return header(x, "Record%-Key") or header(x, "Key") end
+local KNOWN_BY = {
+  key = function(x) return header(x, "Key") or x.key end, -- an item of a batch has no headers
+  record = record,
+  both = function(x) return header(x, "Key") .. " " .. record(x) end,
+  path = function(x) return x.path end,
+  resource = function(x) return x.path:match "[^?]*" end,
+  member = function(x) return x.path .. " " .. record(x) end,
+  append = function(x) return x.value:match '"k":"(.-)"' end,
+}
+local function deletes(x)
+  if not x.options then return x.value:find '"op":"delete"' end
+  local found, operation = x.value == "null", header(x, "Operation")
+  if x.options:find "^DELETE" or x.options:find "^PUT" then found = x.options:sub(1, 1) == "D" end
+  assert(not operation or found == (operation == "delete"), "a wrong Leat-Operation")
+  return found
+end
+-- t:raw_records has the first request with each id.
 local function compare(t, by, sql, updates, is_strict)
   local changes = by == "append" and t:raw_records("pg", "log") or t:raw_records "sink:web"
   local rows, list, deletions, retractions = {}, {}, 0, 0
   if by ~= "append" then table.sort(changes, function(a, b) return a.applied < b.applied end) end
   for _, x in ipairs(changes) do
-    local key = x[by] or x.value:match '"k":"(.-)"'
-    if x.value == "null" or x.value:find '"op":"delete"' then
+    local key = KNOWN_BY[by](x)
+    if deletes(x) then
       assert(rows[key] or not is_strict, "a deletion of a row that was not sent: " .. key)
       retractions = retractions + (rows[key] and updates[rows[key] // 100] or 0)
       rows[key], deletions = nil, deletions + 1
@@ -105,10 +155,10 @@ class Case(NamedTuple):
     features: list
 
 
-def _version(number, edition, origin, operators, sink):
+def _version(number, edition, origin, operators, sink, options):
     """Returns a job's source, and the SQL for what its receiver must have."""
     declarations, stream, rows = ORIGINS[origin]
-    call, _, address = SINKS[sink]
+    call, address = SINKS[sink].call.replace("~", options), SINKS[sink].address
     text = f'job "j" {{ version = {number}, edition = {edition} }}\n{declarations}'
     text += f"local s = {stream}\n"
     for name, constant in operators:
@@ -124,9 +174,11 @@ def _filters(operators):
 
 def _sinks_of(origin):
     if origin in ("windows", "sessions"):
-        return ["window"]
+        return ["window", "window key"]
     # changes() does not retract, and the rows of a view have no order in time.
-    return list(SINKS)[: 4 if origin == "changes" else 6 if "view" in origin else 10]
+    return [name for name, x in SINKS.items() if "window" not in name
+            and not (x.moves and origin == "changes")
+            and not ("shared" in name and "view" in origin)]
 
 
 def _input(r, count, has_windows):
@@ -150,20 +202,25 @@ def draw(seed):
     sink = r.choice(_sinks_of(origin))
     count = 0 if "changes()" in ORIGINS[origin][1] else r.choice((0, 1, 1, 2, 3))
     operators = [(name, r.randrange(3)) for name in r.choices(list(OPERATORS), k=count)]
-    has_shards = origin == "topic" and sink in list(SINKS)[:5] and r.random() < 0.5
+    has_shards = origin == "topic" and r.random() < 0.3 and not has_chaos
     edit = None if has_chaos or has_shards else r.choice((None, "switch", "rollback"))
     new_operators, new_sink = operators, sink
     # A sink that gets a topic's rows as they are stores none, so it cannot be corrected.
-    if origin != "topic" or _filters(operators):
+    # Nor can closed windows.
+    if "window" not in sink and (origin != "topic" or _filters(operators)):
         new_operators = [(name, r.randrange(3)) for name, _ in operators
                          if origin == "topic" or r.random() < 0.85]
         if r.random() < 0.3:
-            new_sink = r.choice([x for x in _sinks_of(origin) if SINKS[x][1] == SINKS[sink][1]])
-    edition = 4 if "key =" in SINKS[sink][0] + SINKS[new_sink][0] else r.choice((3, 4))
-    old = _version(1, edition, origin, operators, sink)
-    new = _version(2, edition, origin, new_operators, new_sink)
+            new_sink = r.choice([x for x in _sinks_of(origin) if SINKS[x].by == SINKS[sink].by
+                                 and {x, sink} not in UNORDERED_EDITS])
+    edition = SINKS[sink].edition or SINKS[new_sink].edition or r.choice((3, 4))
+    options = r.choice(("", 'method = "PUT", deletions = "DELETE", '))
+    old = _version(1, edition, origin, operators, sink, options)
+    new = _version(2, edition, origin, new_operators, new_sink, options)
+    if has_shards and "shared" not in sink:  # otherwise each shard reads the whole topic
+        old = old[0].replace("{", '{ shards = "by key",', 1) + 'input:to "copy"\n', old[1]
 
-    steps, updates = _input(r, 6 if has_chaos else r.randint(12, 30), sink == "window")
+    steps, updates = _input(r, 6 if has_chaos else r.randint(12, 30), "window" in sink)
     events = r.choices(("t:restart()", 't:advance "2s"'), k=r.randrange(3))
     events += ['t:switch("new.lua", { accept = true })'] * bool(edit)
     events += ["t:rollback { accept = true }"] * (edit == "rollback")
@@ -177,13 +234,14 @@ def draw(seed):
     is_strict = not edit and _filters(operators)
     counts_updates = origin in ("topic", "table") and not edit  # nothing else removes their rows
     updated = ", ".join(f"[{i}] = 1" for i in updates if counts_updates)
-    call = (f'compare(t, "{SINKS[sink][1]}", [[{(new if edit == "switch" else old)[1]}]], '
+    call = (f'compare(t, "{SINKS[sink].by}", [[{(new if edit == "switch" else old)[1]}]], '
             f"{{ {updated} }}, {to_lua(is_strict)})")
     # A test can report its counts only by failing, and --chaos needs one that passes.
     steps += ['t:advance "1h"'] * fails + [call if has_chaos else f"error({call})"]
     test = 'test("receiver", function(t)\n  ' + "\n  ".join(steps) + "\nend)\n"
     features = [origin, f"sink: {sink}", *{name for name, _ in operators}, edit or "no edit"]
     features += ["failing responses"] * fails + ["shards"] * has_shards + ["chaos"] * has_chaos
+    features += ["DELETE"] * ("DELETE" in old[0])
     return Case(seed, {"job.lua": old[0] + RECEIVER + test, "new.lua": new[0]},
                 ("--chaos",) * has_chaos + ("--shards", "3") * has_shards, features)
 

@@ -294,6 +294,17 @@ class Receivers(unittest.TestCase):
         self.assertEqual(receiver_runs.check(engine, cases)[1], [])
         self.assertTrue(receiver_runs.check(engine.with_switch("sink_no_retractions"), cases)[1])
 
+    def test_so_does_one_that_shares_paths(self):
+        engine = Engine(LEAT, DIRECTORY)
+        if not engine.is_test_build:
+            self.skipTest("a release build has no deliberate bugs")
+        drawn = [receiver_runs.draw(seed) for seed in range(1, 1000)]
+        for switch, features in (("sink_one_row_per_path", {"sink: collection", "switch"}),
+                                 ("sink_late_deletions", {"sink: branches", "no edit"})):
+            cases = [x for x in drawn if features <= set(x.features) and not x.flags][:12]
+            self.assertEqual(receiver_runs.check(engine, cases)[1], [])
+            self.assertTrue(receiver_runs.check(engine.with_switch(switch), cases)[1], switch)
+
 
 class WrongEdit(Sabotaged):
     """Changes the sources only in the run that edits the job, and can replace its objections."""

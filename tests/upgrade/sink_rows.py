@@ -82,6 +82,15 @@ class Golden(Case):
         self.s.wait_job("j", lambda job: job["version"] == 2)
         self.assertEqual(self.deleted(c=None), [])
 
+    def test_a_path_counts_as_the_key_until_a_row_gets_another(self):
+        self.s.file("j.lua", 'job "j" from "in" { changelog = true } '
+                             ':http("web", { path = "/:open" })')
+        self.start(binary())
+        self.send(a=True)
+        self.assertNotIn("different keys", str(self.s.job("j")))
+        self.assertEqual(self.deleted(a=False), ["/true"])
+        self.s.wait_job("j", lambda job: "different keys" in str(job))
+
 
 class PreviousRelease(Case):
     def test_requests_keep_their_ids_and_bodies(self):

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A reader knows a record by its key, and a request by its path if that has parameters. Otherwise
-// it knows a request by its key, which several rows may share, so the row's own key is added.
+// it knows a request by its key, and several rows may share either.
 #include "runtime/engine/output/output_listing.h"
 
 #include <stdlib.h>
@@ -21,7 +21,9 @@
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/operator_definition.h"
+#include "runtime/plan/sinks/plan_http_settings.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
+#include "runtime/plan/sinks/plan_sink_changes.h"
 #include "runtime/record/json_put.h"
 
 struct output_listing {
@@ -34,6 +36,9 @@ struct output_listing {
     bool runs_deletions;  // whether a deletion can be more than a key without a value
     struct bytes row_key; // the key of the row that is running, or BYTES_NULL
     struct buf scratch;
+    const struct plan_node *last_node; // the sink of the last delivery
+    bool rekeys;                       // as from plan_sink_rekeys for it
+    struct buf last_key;               // the key of that delivery
     int64_t failures;
     struct err first_failure;
 };
@@ -114,24 +119,37 @@ static void make_deletion(struct output_listing *l, struct delivery *d)
     http_make_deletion(d, &l->arena);
 }
 
+// Tests whether a delivery is of the visible row of its key, which a sink lists before the others.
+static bool is_visible(struct output_listing *l, const struct plan_node *n, struct bytes key)
+{
+    bool is_first = n != l->last_node || !bytes_eq(key, buf_bytes(&l->last_key));
+
+    if (n != l->last_node)
+        l->rekeys = n != NULL && plan_sink_rekeys(l->config.plan, n);
+    l->last_node = n;
+    buf_clear(&l->last_key);
+    buf_append_bytes(&l->last_key, key);
+    return l->rekeys && is_first;
+}
+
 static void capture_delivery(struct output_listing *l, struct buffered_delivery x,
                              struct bytes row_key, bool deletes)
 {
-    struct listed_output o = {0};
+    struct listed_output o = {
+        .row = arena_copy(&l->arena, bytes_is_null(row_key) ? x.record_key : row_key)};
 
     delivery_id_field(&l->scratch, x.d.target);
-    if (!http_has_own_path(&x.d)) {
+    if (!http_has_own_path(&x.d))
         delivery_id_field(&l->scratch, x.d.key);
-        if (!bytes_eq(x.d.key, row_key))
-            buf_append_bytes(&l->scratch, row_key);
-    }
     o.key = take_scratch(l);
+    o.is_visible = is_visible(l, x.node, o.key);
     hash_content(&o, (struct bytes[]){x.d.body, delivery_request_options(&x.d)}, 2);
     if (deletes)
         make_deletion(l, &x.d);
     if (deletes && (x.node == NULL || !plan_node_has_business_id(x.node)))
         delivery_id_derive(x.d.id, x.d.body);
     struct outbox_row row = delivery_to_row(l->run.deliveries, &x);
+    row.cause = o.row;
     push(l, &o, &row);
 }
 
@@ -174,7 +192,8 @@ static int compare_keys(const struct listed_output *a, const struct listed_outpu
 {
     int c = strcmp(a->destination, b->destination);
 
-    return c != 0 ? c : bytes_cmp(a->key, b->key);
+    c = c != 0 ? c : bytes_cmp(a->key, b->key);
+    return c != 0 ? c : bytes_cmp(a->row, b->row);
 }
 
 // Orders pointers to outputs by key, and those of one key as they were emitted.
@@ -220,6 +239,8 @@ int run_listed(struct run *r, struct err *e)
     for (size_t i = 0; i < l->n && rc == 0; i++) // a reader keeps the last output of a key
         if (i + 1 == l->n || compare_keys(sorted[i], sorted[i + 1]) != 0)
             rc = l->config.each(l->config.arg, sorted[i], e);
+        else
+            l->outputs[sorted[i + 1] - l->outputs].is_visible |= sorted[i]->is_visible;
     l->n = r->n_undo = r->undo_bytes.n = 0;
     arena_reset(&l->arena);
     return rc;
@@ -322,12 +343,27 @@ int output_listing_add_state(struct output_listing *l, struct err *e)
     return rc;
 }
 
+// Returns the key of a stored output's row, or BYTES_NULL if the job may have given it another.
+static struct bytes stored_row_key(const struct output_listing *l, const struct outbox_row *r)
+{
+    const struct plan *p = l->config.plan;
+
+    if (l->config.deletions) // the old code's stored outputs are corrections
+        return r->cause;
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (l->config.nodes[n - p->nodes] &&
+            (n->kind == NODE_BY || (plan_node_http(n) != NULL && plan_node_http(n)->has_key)))
+            return BYTES_NULL;
+    return r->key;
+}
+
 int output_listing_add_stored(struct output_listing *l, const struct outbox_row *r, struct err *e)
 {
     if (topic_is_sink(r->topic))
         delivery_buffer_add_row(l->run.deliveries, r);
     else
         outputs_add_again(&l->run.out, r);
+    capture(l, stored_row_key(l, r), l->config.deletions);
     return run_listed(&l->run, e);
 }
 
@@ -457,6 +493,7 @@ void output_listing_close(struct output_listing *l)
     run_close(&l->run);
     arena_deinit(&l->arena);
     buf_deinit(&l->scratch);
+    buf_deinit(&l->last_key);
     heap_free(l->outputs);
     heap_free(l);
 }

@@ -15,8 +15,10 @@ struct output_listing;
 struct listed_output {
     const char *destination; // a topic, or SINK_PREFIX and a sink
     struct bytes key;        // what its reader knows it by
+    struct bytes row;        // of a delivery: its row's key, since rows may share `key`
+    bool is_visible;         // the job identifies rows by `key`, and this row must arrive last
     uint64_t content[2];     // a hash of all else that the reader gets
-    struct bytes correction; // it or its deletion, as from correction_encode
+    struct bytes correction; // it or its deletion, as from correction_encode; `cause` is `row`
 };
 
 struct output_listing_config {

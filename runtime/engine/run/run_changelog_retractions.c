@@ -11,8 +11,10 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/engine/legacy_keys.h"
+#include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/plan_lookup_joins.h"
+#include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/record/binary_fields.h"
 #include "runtime/record/canonical_key_identity.h"
 #include "runtime/record/json_null.h"
@@ -198,6 +200,7 @@ int run_old_row(struct run *r, int source, struct event *row, struct err *e)
 
 int run_rows(struct run *r, int source, struct event *row, struct err *e)
 {
+    size_t place = SIZE_MAX; // of the next deletion among the sinks' deliveries for this row
     int rc = 0;
 
     r->row_source = source;
@@ -209,10 +212,15 @@ int run_rows(struct run *r, int source, struct event *row, struct err *e)
         if (!r->sp)
             rc = run_savepoint(r, e);
         r->store->tables->time = row->time;
+        size_t first = plan_node_sink(o->node) != NULL ? r->deliveries->n : SIZE_MAX;
         struct sampler *s = operator_stats_work_begin(o, METER_ROW);
         if (rc == 0)
             rc = o->type->row(o, row, e);
         operator_stats_work_end(o, s);
+        // A row may move between branches whose paths name one resource, as with a query.
+        if (first != SIZE_MAX)
+            place =
+                delivery_buffer_move_deletions(r->deliveries, first, place < first ? place : first);
         if (rc != 0 && r->guilty == NULL)
             r->guilty = o->node;
     }

@@ -70,6 +70,19 @@ static void push(struct delivery_buffer *b, struct buffered_delivery *x)
     ARRAY_PUSH(b->items, b->n, b->cap, *x);
 }
 
+size_t delivery_buffer_move_deletions(struct delivery_buffer *b, size_t from, size_t to)
+{
+    for (; from < b->n; from++) {
+        struct buffered_delivery x = b->items[from];
+
+        if (!x.deletes || fail_switch("sink_late_deletions")) // negative control
+            continue;
+        memmove(b->items + to + 1, b->items + to, (from - to) * sizeof x);
+        b->items[to++] = x;
+    }
+    return to;
+}
+
 // --- ids ---
 
 // Gives the bytes of a key, which may be in b->key.
@@ -245,6 +258,16 @@ static int check_limits(const struct buffered_delivery *x, struct err *e)
     return 0;
 }
 
+static struct bytes record_key(struct delivery_buffer *b, const struct value *key)
+{
+    struct bytes s;
+
+    buf_clear(&b->key);
+    if (value_is_object(key) && value_write_json(key, &b->key, NULL) == 0)
+        return keep(b, buf_bytes(&b->key));
+    return key_bytes(b, key, &s, NULL) == 0 ? keep(b, s) : BYTES_NULL;
+}
+
 int run_deliver(struct run *r, const struct plan_node *n, struct event *ev,
                 const struct delivery_new *d, struct err *e)
 {
@@ -252,6 +275,7 @@ int run_deliver(struct run *r, const struct plan_node *n, struct event *ev,
     const struct plan_sink *sink = plan_node_sink(n);
     struct buffered_delivery x = {
         .node = n,
+        .deletes = value_is_nil(&ev->view.root),
         .d = {.sink = bytes_str(sink->name),
               .target = d->target,
               .options = d->options,
@@ -272,6 +296,8 @@ int run_deliver(struct run *r, const struct plan_node *n, struct event *ev,
     x.cause = bytes_hash(buf_bytes(&b->input), 0);
     if (b->n > 0 && b->items[b->n - 1].cause == x.cause)
         x.nth = b->items[b->n - 1].nth + 1;
+    if (r->lists)
+        x.record_key = record_key(b, &ev->key);
 
     int rc = key_bytes(b, d->key, &x.d.key, e);
     struct bytes plain = delivery_request_options(&x.d);

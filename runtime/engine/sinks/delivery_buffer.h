@@ -26,6 +26,8 @@ struct buffered_delivery {
     struct delivery d;
     const struct plan_node *node; // NULL for a delivery that a shadow version has kept
     bool numbered;                // whether its id needs no ordinal
+    bool deletes;                 // whether its record is a deletion
+    struct bytes record_key;      // only in a listing: the record's key, which d.key need not be
     uint64_t cause;               // a hash of its cause, always by position
     size_t nth;                   // its number among the adjacent deliveries of that cause
 };
@@ -51,6 +53,9 @@ static inline bool delivery_buffer_is_full(const struct delivery_buffer *b)
     return b != NULL && b->inputs != NULL &&
            b->arena.used + b->n * sizeof *b->items >= DELIVERY_STEP_BYTES;
 }
+// Moves the deletions among the items from `from` on to the earlier place `to`, in order. Returns
+// the place after them.
+size_t delivery_buffer_move_deletions(struct delivery_buffer *b, size_t from, size_t to);
 // Gives deliveries with equal ids their ordinals, at the end of the step.
 void delivery_buffer_number(struct delivery_buffer *b);
 

@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A sort-merge difference. Outputs are sorted by destination, key, kind of entry and content, so
-// equal outputs of the two sides meet in one entry, and several rows may have the same key.
+// A sort-merge difference. Outputs are sorted by destination, key, row, kind of entry and content,
+// so equal outputs of the two sides meet in one entry.
+//
+// Each row that shares a sink's path or key is corrected, since the receiver may tell them apart.
+// If the job says that it does not, the key has a visible row. That has a second entry, as row 0,
+// and is sent after any other correction of its key.
 #include "runtime/jobs/rebuild/output_handover.h"
 
 #include <string.h>
@@ -15,6 +19,7 @@
 #include "projections/views/version_sorter.h"
 #include "projections/views/view_row_types.h"
 #include "runtime/base/clock.h"
+#include "runtime/base/endian.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/plural.h"
@@ -23,10 +28,11 @@
 #include "runtime/engine/delivery.h"
 #include "runtime/engine/output/corrections.h"
 #include "runtime/engine/output/output_listing.h"
+#include "runtime/jobs/rebuild/output_groups.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/backfill_plan.h"
-#include "runtime/plan/sinks/plan_http_settings.h"
+#include "runtime/plan/sinks/plan_sink_changes.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/record/json_put.h"
 #include "runtime/schema/schema_lookup_blocking.h"
@@ -38,17 +44,11 @@ enum entry {
     ENTRY_CURRENT, // an output of a current row
     ENTRY_UNSENT,  // the old code has yet to publish a change of the key, so its value is unknown
     ENTRY_COMING,  // the new code will publish the key's value in any case
+    ENTRY_IN_USE,  // in row 0: the new code has some row for the key
 };
 
-// What a sort key has after the output's key.
+// What a sort key has after the output's key and row.
 enum { SUFFIX_BYTES = 1 + sizeof(((struct listed_output *)0)->content) };
-
-// The entries of one destination and key. Each buffer is an encoded correction, or empty.
-struct group {
-    struct buf key;
-    struct buf added, kept, deletion;
-    bool is_coming;
-};
 
 struct differ {
     struct output_handover config;
@@ -67,6 +67,7 @@ struct differ {
     bool is_new;
     enum entry entry;
     struct err *err;
+    bool had_visible; // whether the old code has a visible row
     int64_t n_listed;
     int64_t new_failures; // how many more rows fail in the new code than in the old one
     struct err failure;
@@ -76,6 +77,8 @@ struct differ {
     // While the difference is queued.
     struct corrections_writer writer;
     struct group group;
+    struct shared_key shared;
+    struct buf passing; // the first sink in which a path passes to a row with another key
     struct buf destination;
     int64_t updated, deleted; // the counts for `destination`
     int64_t replaced;         // those of its keys that this shard has given it before
@@ -96,9 +99,10 @@ void corrections_summary_deinit(struct corrections_summary *s)
 
 static void differ_deinit(struct differ *d)
 {
-    struct buf *all[] = {&d->key,         &d->destination,    &d->group.key, &d->group.kept,
-                         &d->group.added, &d->group.deletion, &d->racing,    &d->discarding};
+    struct buf *all[] = {&d->key, &d->destination, &d->racing, &d->discarding, &d->passing};
 
+    group_deinit(&d->group);
+    group_deinit(&d->shared.visible);
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         buf_deinit(all[i]);
     if (d->sorter != NULL)
@@ -110,36 +114,47 @@ static void differ_deinit(struct differ *d)
 
 // --- listing ---
 
-// Tests whether the sink has requests with ids that the job chooses.
-static bool has_business_ids(const struct plan *p, const char *sink)
+static uint64_t hash_row(struct bytes row)
 {
-    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
-        if (plan_node_has_business_id(n) && strcmp(plan_node_sink(n)->name, sink) == 0)
-            return true;
-    return false;
+    return fail_switch("sink_one_row_per_path") ? 1 : bytes_hash(row, 0) | 1; // negative control
+}
+
+static int add_entry(struct differ *d, const struct listed_output *o, uint64_t row,
+                     enum entry entry, struct err *e)
+{
+    buf_clear(&d->key);
+    buf_append(&d->key, o->destination, strlen(o->destination) + 1);
+    buf_append_be32(&d->key, (uint32_t)o->key.n);
+    buf_append_bytes(&d->key, o->key);
+    buf_append_be64(&d->key, row);
+    buf_append_byte(&d->key, (uint8_t)entry);
+    buf_append(&d->key, o->content, sizeof o->content);
+    return version_sorter_add(
+        d->sorter, &(struct row_version){0, d->is_new, buf_bytes(&d->key), o->correction}, e);
 }
 
 static int add_output(void *arg, const struct listed_output *o, struct err *e)
 {
     struct differ *d = arg;
     bool is_sink = bytes_starts(bytes_str(o->destination), BYTES_LIT(SINK_PREFIX));
+    const char *name = o->destination + (is_sink ? strlen(SINK_PREFIX) : 0);
 
     if (d->only_checks && !plan_is_sharded(d->config.plan) &&
-        !(is_sink && has_business_ids(d->config.plan, o->destination + strlen(SINK_PREFIX))))
+        !(is_sink && (plan_sink_has_business_ids(d->config.plan, name) ||
+                      plan_sink_has_path_parameters(d->config.plan, name))))
         return 0;
     if (d->is_preview && !d->only_checks && ++d->n_listed > PREVIEW_OUTPUTS_MAX)
         return err_set(e, LEAT_ECANCELED, "there are too many outputs");
-    if (!keyed_change_covers(&d->change, d->config.plan, !is_sink,
-                             o->destination + (is_sink ? strlen(SINK_PREFIX) : 0)))
+    if (!keyed_change_covers(&d->change, d->config.plan, !is_sink, name))
         return 0;
-    buf_clear(&d->key);
-    buf_append(&d->key, o->destination, strlen(o->destination) + 1);
-    buf_append_be32(&d->key, (uint32_t)o->key.n);
-    buf_append_bytes(&d->key, o->key);
-    buf_append_byte(&d->key, (uint8_t)d->entry);
-    buf_append(&d->key, o->content, sizeof o->content);
-    return version_sorter_add(
-        d->sorter, &(struct row_version){0, d->is_new, buf_bytes(&d->key), o->correction}, e);
+
+    int rc = add_entry(d, o, hash_row(o->row), d->entry, e);
+    if (rc != 0 || d->entry != ENTRY_CURRENT || !is_sink)
+        return rc;
+    d->had_visible = d->had_visible || (o->is_visible && !d->is_new);
+    if (o->is_visible)
+        return add_entry(d, o, 0, ENTRY_CURRENT, e);
+    return d->is_new && d->had_visible ? add_entry(d, o, 0, ENTRY_IN_USE, e) : 0;
 }
 
 static int add_change(void *arg, const struct table_change *c, struct err *e)
@@ -225,23 +240,6 @@ static int list_old(struct differ *d, const struct plan *p, struct store *s, str
 
 // --- the difference ---
 
-// Tests whether the sink has paths that lack the record's key, so that any shard may write them.
-static bool has_paths_of_any_shard(const struct plan *p, const char *sink)
-{
-    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
-        const struct plan_http *h = plan_node_http(n);
-        bool has_key = false;
-
-        if (h == NULL || h->n_parameters == 0 || strcmp(h->sink.name, sink) != 0)
-            continue;
-        for (const struct plan_field *x = h->parameters; x < h->parameters + h->n_parameters; x++)
-            has_key = has_key || (x->expr.text != NULL && strcmp(x->expr.text, "$key") == 0);
-        if (!has_key || h->has_key)
-            return true;
-    }
-    return false;
-}
-
 static void end_destination(struct differ *d)
 {
     struct buf *text = &d->summary.text, *json = &d->summary.json;
@@ -253,12 +251,12 @@ static void end_destination(struct differ *d)
     name += is_sink ? strlen(SINK_PREFIX) : 0;
     if (plan_is_sharded(d->config.plan) && d->racing.n == 0 &&
         ((d->deleted > 0 && d->gains_keys) || d->loses_foreign_key ||
-         (d->deleted > 0 && is_sink && has_paths_of_any_shard(d->config.plan, name)) ||
+         (d->deleted > 0 && is_sink && plan_sink_has_paths_of_any_shard(d->config.plan, name)) ||
          (d->gains_foreign_key &&
           keyed_change_continues(&d->change, d->config.plan, !is_sink, name))))
         buf_printf(&d->racing, "%s %s", is_sink ? "sink" : "topic", name);
     if (is_sink && d->replaced > 0 && d->discarding.n == 0 &&
-        has_business_ids(d->config.plan, name))
+        plan_sink_has_business_ids(d->config.plan, name))
         buf_printf(&d->discarding,
                    "sink %s sets `id`, so its receiver may discard %lld correction%s as already "
                    "seen (to have them applied, change `id` too)",
@@ -285,9 +283,8 @@ static bool is_of_other_shard(const struct plan *p, const struct buf *correction
            (bytes_is_null(r.key) || plan_shard_of_key(p, r.key) != p->shard.index);
 }
 
-static int queue_group(struct differ *d, struct err *e)
+static int queue_group(struct differ *d, const struct group *g, struct err *e)
 {
-    const struct group *g = &d->group;
     bool deletes = g->added.n == 0 && g->kept.n == 0;
 
     // The key of a row that fails is not known, so it may be any key that seems to be gone.
@@ -309,15 +306,71 @@ static int queue_group(struct differ *d, struct err *e)
         d->loses_foreign_key = true;
     if (d->is_preview)
         return 0;
-
-    const struct buf *value = g->added.n > 0 ? &g->added : &g->kept;
-    return corrections_add(&d->writer, buf_bytes(deletes ? &g->deletion : value), deletes, e);
+    return corrections_add(&d->writer, buf_bytes(deletes ? &g->deletion : value_of_group(g)),
+                           deletes, e);
 }
 
-static void set_bytes(struct buf *to, struct bytes from)
+static void note_passing(struct differ *d)
 {
-    buf_clear(to);
-    buf_append_bytes(to, from);
+    if (d->passing.n == 0)
+        buf_append_str(&d->passing, (const char *)d->group.key.p + strlen(SINK_PREFIX));
+}
+
+static int end_row(struct differ *d, struct err *e)
+{
+    struct shared_key *s = &d->shared;
+    struct group *g = &d->group, *visible = &s->visible;
+    uint64_t row = load_be64(g->key.p + g->key.n - sizeof row);
+    bool has_visible = value_of_group(visible)->n > 0;
+    bool loses_visible = !has_visible && visible->deletion.n > 0 && visible->is_in_use;
+
+    if (row == 0) {
+        *visible = *g;
+        *g = (struct group){0};
+        return 0;
+    }
+    if (g->added.n > 0 && g->deletion.n > 0 && order_of(&g->added) != order_of(&g->deletion))
+        note_passing(d); // a request that is still queued could follow the correction
+    if (loses_visible)
+        send_again(g);
+    if (g->added.n > 0 || g->deletion.n > 0)
+        send_again(visible);
+    if (has_visible && row == hash_row(decoded(value_of_group(visible)).cause)) {
+        if (visible->deletion.n == 0) // the receiver does not gain the key
+            set_bytes(&visible->deletion, buf_bytes(&g->deletion));
+        return 0;
+    }
+    if (value_of_group(g)->n > 0) {
+        s->remaining++;
+        s->remaining_order = order_of(value_of_group(g));
+    } else if (!g->is_coming) {
+        s->deleted++;
+        s->deleted_order = order_of(&g->deletion);
+        // The deletion could overtake the row that replaces it.
+        if (has_visible ? s->deleted_order != order_of(value_of_group(visible)) : loses_visible) {
+            note_passing(d);
+            return 0;
+        }
+    }
+    return queue_group(d, g, e);
+}
+
+// Queues the current group. `next` is the key of the next one, or empty.
+static int end_group(struct differ *d, struct bytes next, struct err *e)
+{
+    struct shared_key *s = &d->shared;
+    struct bytes key = buf_bytes(&d->group.key);
+    int rc = key.n > 0 ? end_row(d, e) : 0;
+
+    if (rc != 0 || key.n == 0 || bytes_starts(next, bytes_of(key.p, key.n - sizeof(uint64_t))))
+        return rc;
+    if (value_of_group(&s->visible)->n > 0)
+        rc = queue_group(d, &s->visible, e);
+    else if (s->remaining == 1 && s->deleted == 1 && s->remaining_order != s->deleted_order)
+        note_passing(d);
+    group_deinit(&s->visible);
+    *s = (struct shared_key){0};
+    return rc;
 }
 
 static int merge_entry(struct differ *d, const struct row_version *first,
@@ -328,13 +381,15 @@ static int merge_entry(struct differ *d, const struct row_version *first,
     int rc = 0;
 
     if (!bytes_eq(key, buf_bytes(&g->key))) {
-        rc = queue_group(d, e);
+        rc = end_group(d, key, e);
         set_bytes(&g->key, key);
         g->added.n = g->kept.n = g->deletion.n = 0;
-        g->is_coming = false;
+        g->is_coming = g->is_in_use = false;
     }
     if (first->key.p[key.n] == ENTRY_COMING)
         g->is_coming = true;
+    else if (first->key.p[key.n] == ENTRY_IN_USE)
+        g->is_in_use = true;
     else if (!last->is_new)
         set_bytes(&g->deletion, last->row);
     else
@@ -357,7 +412,7 @@ static int queue_difference(struct differ *d, const struct plan *p, struct store
     while (rc == 0 && (rc = version_sorter_next(d->sorter, &first, &last, e)) == 1)
         rc = merge_entry(d, &first, &last, e);
     if (rc == 0)
-        rc = queue_group(d, e);
+        rc = end_group(d, BYTES_LIT(""), e);
     end_destination(d);
     if (rc == 0 && !d->is_preview && (rc = failpoint("corrections_queued")) != 0)
         (void)err_set(e, rc, "failpoint corrections_queued");
@@ -385,6 +440,13 @@ static void add_risks(const struct differ *d, struct buf *out)
 {
     if (d->discarding.n > 0)
         buf_printf(out, "%s%.*s", out->n > 0 ? "; " : "", BYTES_FMT(buf_bytes(&d->discarding)));
+    if (d->passing.n > 0)
+        buf_printf(
+            out,
+            "%ssink %.*s may lose a row or keep an old one, because a path passes "
+            "to another row or key, and their requests have no order (use new paths, or check the "
+            "receiver afterwards)",
+            out->n > 0 ? "; " : "", BYTES_FMT(buf_bytes(&d->passing)));
     if (d->racing.n > 0) // shards correct their keys independently
         buf_printf(out,
                    "%s%.*s may lose a key that moves to another shard, if one shard deletes it "

@@ -2,6 +2,7 @@
 #include "runtime/plan/sinks/plan_sink_changes.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/effects/lineage.h"
@@ -108,6 +109,41 @@ bool plan_sink_retracts(const struct plan *p, const struct plan_node *n)
     return n->row_effects != 0 || is_of_row(&h->key) || has_path_of_row(h);
 }
 
+// --- all operators of a sink ---
+
+bool plan_sink_has_business_ids(const struct plan *p, const char *sink)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (plan_node_has_business_id(n) && strcmp(plan_node_sink(n)->name, sink) == 0)
+            return true;
+    return false;
+}
+
+bool plan_sink_has_path_parameters(const struct plan *p, const char *sink)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (plan_node_http(n) != NULL && plan_node_http(n)->n_parameters > 0 &&
+            strcmp(plan_node_sink(n)->name, sink) == 0)
+            return true;
+    return false;
+}
+
+bool plan_sink_has_paths_of_any_shard(const struct plan *p, const char *sink)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        const struct plan_http *h = plan_node_http(n);
+        bool has_key = false;
+
+        if (h == NULL || h->n_parameters == 0 || strcmp(h->sink.name, sink) != 0)
+            continue;
+        for (const struct plan_field *x = h->parameters; x < h->parameters + h->n_parameters; x++)
+            has_key = has_key || (x->expr.text != NULL && strcmp(x->expr.text, "$key") == 0);
+        if (!has_key || h->has_key)
+            return true;
+    }
+    return false;
+}
+
 // --- warnings ---
 
 static enum search_step step_to_key(const struct plan *p, struct plan_edge edge, void *arg)
@@ -136,6 +172,30 @@ static bool is_key_part(struct plan *p, const struct plan_node *n, const struct 
                                       : changes_key_position(p, keyed, from->field) == part;
 }
 
+bool plan_sink_trusts_paths(const struct plan *p, const struct plan_node *n)
+{
+    const struct plan_http *h = plan_node_http(n);
+
+    if (!n->retracts || h->has_key || !has_path_of_row(h) || plan_follows(p, RULE_SINK_CHANGES))
+        return false;
+    for (int i = 0; i < h->n_parameters; i++)
+        if (plan_expr_is_key(&h->parameters[i].expr))
+            return false;
+
+    const struct plan_node *keyed = plan_search_upstream(p, n, step_to_key, NULL);
+    return keyed->kind == NODE_SOURCE && !keyed->source.has_key;
+}
+
+// Returns how many of the parameters precede the query.
+static int count_segment_parameters(const char *path)
+{
+    int n = 0;
+
+    for (; *path != 0 && *path != '?'; path++)
+        n += path[0] == '/' && path[1] == ':';
+    return n;
+}
+
 // Tests whether all requests to one path are known to have the same key, and so an order.
 static bool orders_paths(struct plan *p, const struct plan_node *n, const struct plan_http *h)
 {
@@ -143,18 +203,23 @@ static bool orders_paths(struct plan *p, const struct plan_node *n, const struct
     int parts = keyed->kind == NODE_BY       ? keyed->by.n
                 : keyed->kind == NODE_SOURCE ? 1
                                              : changes_key_parts(p, keyed);
-    bool has_stable_key = !is_of_row(&h->key);
+    // With key = null, the deletion of a row's old path may follow the request to its new one.
+    bool is_null = h->has_key && h->key.text == NULL && h->key.fn == NULL;
+    bool has_stable_key = !is_of_row(&h->key) && (!is_null || h->n_parameters <= parts);
 
-    if (h->n_parameters == 0 || plan_sink_has_row_key(n))
+    if (h->n_parameters == 0 || plan_expr_is_key(&h->key) || plan_sink_trusts_paths(p, n))
         return true;
+    for (int i = count_segment_parameters(h->path); i-- > 0;)
+        if (is_same(&h->parameters[i].expr, &h->key))
+            return true;
     for (int part = 0; part < parts; part++) {
         bool found = false;
 
         for (int i = 0; i < h->n_parameters && !found; i++)
             found = is_key_part(p, n, &h->parameters[i].expr, keyed, part);
         if (!found)
-            return false;
-        has_stable_key = has_stable_key || is_key_part(p, n, &h->key, keyed, part);
+            return plan_sink_has_row_key(n);
+        has_stable_key = has_stable_key || (!is_null && is_key_part(p, n, &h->key, keyed, part));
     }
     return has_stable_key;
 }
@@ -166,11 +231,7 @@ void plan_lint_sink_changes(struct plan *p, const struct plan_node *n)
         find_upstream(p, n, (struct wanted){false, ROWS_FILTERED | ROWS_REKEYED});
 
     if (n->retracts && !orders_paths(p, n, h))
-        plan_warn(p, n->line,
-                  "in http: requests to one path of sink %s can have different keys, so a deletion "
-                  "or an old version can replace a current row there. Set `key` to the parameter "
-                  "that identifies a row (law 4)",
-                  h->sink.name);
+        plan_warn(p, n->line, "in http: " UNORDERED_PATHS " (law 4)", h->sink.name);
     if (n->on_changelog && !n->retracts && filter != NULL &&
         find_upstream(p, n, (struct wanted){true, ROWS_FILTERED}) == NULL)
         plan_warn(p, n->line,

@@ -7,6 +7,12 @@
 
 #include "runtime/plan/plan.h"
 
+// A warning, with the sink's name.
+#define UNORDERED_PATHS                                                                            \
+    "requests to one path of sink %s can have different keys, so a deletion or an old version "    \
+    "can replace a current row there. Set `key` to the parameter that identifies a row, or to "    \
+    "\"$key\" if the record's key does"
+
 // Tests whether the node is a sink that gets a changelog and needs retraction state for it.
 bool plan_sink_retracts(const struct plan *p, const struct plan_node *n);
 // Tests whether the node is an `http` whose computed `key` is all that a receiver can identify a
@@ -16,7 +22,16 @@ bool plan_sink_has_row_key(const struct plan_node *n);
 bool plan_sink_rekeys(const struct plan *p, const struct plan_node *n);
 // Tests whether a changelog or changes() is upstream, so that a tombstone may be a deletion.
 bool plan_sink_follows_rows(const struct plan *p, const struct plan_node *n);
+// Tests whether a parameter may be the key of a topic that does not declare its `key`. Before
+// RULE_SINK_CHANGES that is assumed, and the operator warns once a row gets another path.
+bool plan_sink_trusts_paths(const struct plan *p, const struct plan_node *n);
 // Warns if a receiver that applies the requests by address may not end with the changelog's rows.
 void plan_lint_sink_changes(struct plan *p, const struct plan_node *n);
+
+// Tests whether the sink has requests with ids that the job chooses.
+bool plan_sink_has_business_ids(const struct plan *p, const char *sink);
+bool plan_sink_has_path_parameters(const struct plan *p, const char *sink);
+// Tests whether the sink has paths that lack the record's key, so that any shard may write them.
+bool plan_sink_has_paths_of_any_shard(const struct plan *p, const char *sink);
 
 #endif

@@ -144,6 +144,15 @@ class Changes(Case):
         self.save(2, job % "d")
         self.assertIn("sink crm may lose a key that moves", self.leat("switch", "j", code=4))
 
+    def test_so_does_a_path_that_passes_to_another_row(self) -> None:
+        job = """from "views" { key = "user" } :by "user" :aggregate { n = count() } :changes()
+                   :where "user == '%s'" :set { role = "'owner'" }
+                   :http("crm", { path = "/:role" })"""
+        self.start(job % "a")
+        self.send({"user": "a"}, {"user": "d"})
+        self.save(2, job % "d")
+        self.assertIn("passes to another row", self.leat("switch", "j", code=4))
+
     def test_corrections_keep_a_business_id_and_say_so(self) -> None:
         def with_id(body: str, expression: str = "$key") -> str:
             return body.replace('path = "/:$key"', f'path = "/:$key", id = "{expression}"')

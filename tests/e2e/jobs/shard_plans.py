@@ -124,6 +124,17 @@ class Check(Files):
             done = self.leat("check", job + rest)
             self.assertEqual("options of ctx:emit" in " ".join(done.out.split()), is_warned)
 
+    def test_so_do_rows_that_get_another_key_for_a_sink(self):
+        job = """job "j" { edition = %d } local s = from "t" { changelog = true, key = "k" }
+                 s:to "copy" s%s"""
+        for edition, rest, is_warned in ((4, ':http("h", { key = "city" })', True),
+                                         (3, ':http("h", { key = "city" })', False),
+                                         (3, ':http("h", { key = "city", path = "/:city" })', True),
+                                         (4, ':http("h", { key = "k" })', False),
+                                         (3, ':by "city" :http "h"', True)):
+            out = " ".join(self.leat("check", job % (edition, rest)).out.split())
+            self.assertEqual("one shard may delete" in out, is_warned, rest)
+
     def test_a_changelog_that_only_fills_a_table_is_read_whole(self):
         job = PROMISE + ROWS + """local own = table "own" [[ k text primary key, n integer ]]
             from "rows" { changelog = true } :into(rows)

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The groups of the sort-merge difference in output_handover.c, which alone includes this file.
+#ifndef LEAT_JOBS_REBUILD_OUTPUT_GROUPS_H
+#define LEAT_JOBS_REBUILD_OUTPUT_GROUPS_H
+
+#include "runtime/engine/output/corrections.h"
+
+// The entries of one destination, key and row. Each buffer is an encoded correction, or empty.
+struct group {
+    struct buf key;
+    struct buf added, kept, deletion;
+    bool is_coming, is_in_use;
+};
+
+// What is known of the rows of one destination and key.
+struct shared_key {
+    struct group visible;                    // row 0
+    int64_t remaining, deleted;              // numbers of rows
+    uint64_t remaining_order, deleted_order; // as from order_of, for the last of each
+};
+
+static inline void group_deinit(struct group *g)
+{
+    buf_deinit(&g->key);
+    buf_deinit(&g->added);
+    buf_deinit(&g->kept);
+    buf_deinit(&g->deletion);
+}
+
+// Returns the group's new output, which is empty if it has none.
+static inline const struct buf *value_of_group(const struct group *g)
+{
+    return g->added.n > 0 ? &g->added : &g->kept;
+}
+
+static inline void set_bytes(struct buf *to, struct bytes from)
+{
+    buf_clear(to);
+    buf_append_bytes(to, from);
+}
+
+static inline struct outbox_row decoded(const struct buf *correction)
+{
+    struct outbox_row r;
+
+    return correction_decode(buf_bytes(correction), &r) ? r : (struct outbox_row){0};
+}
+
+// Returns a hash of the key within which a correction is ordered.
+static inline uint64_t order_of(const struct buf *correction)
+{
+    return bytes_hash(decoded(correction).key, 0);
+}
+
+static inline void send_again(struct group *g)
+{
+    if (g->added.n == 0)
+        set_bytes(&g->added, buf_bytes(&g->kept));
+}
+
+#endif
