@@ -136,13 +136,6 @@ groups:
         annotations:
           summary: "A sink requires intervention ({{ $labels.subject }})"
           runbook: leat docs sink-blocked
-      - alert: LeatMirrorDrift
-        expr: leat_problem_start_timestamp_seconds{code="mirror-drift"}
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: "A mirror differs from its table ({{ $labels.subject }})"
-          runbook: leat docs mirror-drift
       - alert: LeatSinkFailing
         expr: leat_problem_start_timestamp_seconds{code="sink-failing"}
         for: 1m
@@ -150,6 +143,20 @@ groups:
         annotations:
           summary: "A sink cannot deliver ({{ $labels.subject }})"
           runbook: leat docs sink-failing
+      - alert: LeatMirrorDrift
+        expr: leat_problem_start_timestamp_seconds{code="mirror-drift"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A mirror differs from its table ({{ $labels.subject }})"
+          runbook: leat docs mirror-drift
+      - alert: LeatMirrorUnchecked
+        expr: leat_problem_start_timestamp_seconds{code="mirror-unchecked"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A mirror has not been compared ({{ $labels.subject }})"
+          runbook: leat docs mirror-unchecked
       - alert: LeatParked
         expr: leat_problem_start_timestamp_seconds{code="parked"}
         for: 1m

@@ -175,6 +175,15 @@ tests:
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
   - interval: 1m
     input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="sink-failing"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatSinkFailing", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
       - series: 'leat_problem_start_timestamp_seconds{code="mirror-drift"}'
         values: 1 1 1 stale
     promql_expr_test:
@@ -184,12 +193,12 @@ tests:
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
   - interval: 1m
     input_series:
-      - series: 'leat_problem_start_timestamp_seconds{code="sink-failing"}'
+      - series: 'leat_problem_start_timestamp_seconds{code="mirror-unchecked"}'
         values: 1 1 1 stale
     promql_expr_test:
       - expr: count by (alertname, alertstate) (ALERTS)
         eval_time: 2m
-        exp_samples: [{labels: '{alertname="LeatSinkFailing", alertstate="firing"}', value: 1}]
+        exp_samples: [{labels: '{alertname="LeatMirrorUnchecked", alertstate="firing"}', value: 1}]
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
   - interval: 1m
     input_series:

@@ -122,3 +122,18 @@ int sink_actions_apply(struct delivery_store *s, const struct ruling *r, struct 
     arena_deinit(&a.arena);
     return rc;
 }
+
+int sink_actions_record_repair(void *record, struct store *s, struct store_commit *c, struct err *e)
+{
+    const struct repair_record *r = record;
+    int rc = db_query_run(
+        jobfile_of(s)->db,
+        "INSERT INTO _leat_rulings (at, what, topic, reason, who, done_at, result)"
+        " VALUES (?1, 'repair', '" SINK_PREFIX "' || ?2, ?3, ?4, ?1, 'started: ' || ?5)",
+        DB_ARGS(db_int(r->at), db_str(r->sink), db_str(r->reason), db_str(r->who),
+                db_str(r->drift)),
+        e);
+
+    (void)c;
+    return jf_error(jobfile_of(s), rc, e);
+}

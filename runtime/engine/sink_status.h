@@ -7,6 +7,7 @@
 #include "runtime/plan/sinks/sink_settings.h"
 
 struct job;
+struct job_transaction;
 
 enum sink_state {
     SINK_RUNNING,
@@ -45,6 +46,7 @@ struct mirror_status {
     int count, not_compared;         // mirrors
     int64_t missing, extra, changed; // rows
     int64_t compared_at;             // the oldest of the comparisons; 0: a mirror has had none
+    int64_t overdue_at;              // from when the lack of a result is a problem; 0: unknown
     char drift[ERR_TEXT_MAX];        // the tables that differ, with some keys, or ""
     char obstacle[ERR_TEXT_MAX];     // why a mirror was not compared, or ""
 };
@@ -81,5 +83,8 @@ struct sink_status *job_sink_status(struct job *j, size_t *n);
 // carried out, 0 until then, or an error if the sink cannot do that at present.
 int job_sink_request(struct job *j, const char *sink, enum mirror_request request,
                      struct mirror_status *out, struct err *e) LEAT_CHECKED;
+// Commits `record` and then requests MIRRORS_REPAIR. Call it between turns, on the job's thread.
+int job_sink_repair(struct job *j, const char *sink, const struct job_transaction *record,
+                    struct mirror_status *out, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -173,6 +173,32 @@ class Case(unittest.TestCase):
 
 
 class Takeovers(Case):
+    def check_repair(self):
+        """Findings outlast a failover, and a process that is not the owner forwards."""
+        def other():
+            return next(p for p in self.processes if p is not self.owner())
+
+        self.app.sql("insert into mirrored values (-1)")
+        self.until("the drift is found", lambda: "1 extra row" in leat(
+            "verify", "--require-mirrors", other().data, code=None).out)
+        old = self.owner()
+        old.kill()
+        self.until("the new owner knows", lambda: any(
+            "1 extra row" in leat("outbox", self.job, "--data", p.data, code=None).out
+            for p in self.processes if p is not old))
+        old.start()
+        self.until("it is repaired", lambda: "bi: " in leat(
+            "outbox", "repair", self.job, "bi", "--yes", "--data", other().data, code=None).out)
+        self.expect()
+
+    def test_any_node_compares_and_repairs_a_mirror(self):
+        self.three_nodes()
+        self.check_repair()
+
+    def test_a_standby_compares_and_repairs_a_mirror(self):
+        self.replicated()
+        self.check_repair()
+
     def test_behind_a_frozen_leader(self):
         self.three_nodes()
         self.check_takeover()

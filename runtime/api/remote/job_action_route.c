@@ -160,11 +160,6 @@ static void on_action(struct http_call *c)
     if (x.job == NULL) {
         return;
     }
-    if (strcmp(http_text(c, "on"), "mirrors") == 0) {
-        mirror_actions_respond(c, x.job);
-        hosted_job_release(x.job);
-        return;
-    }
     x.request = (struct override_request){.data_dir = server_settings(api_server(c))->data_dir,
                                           .job = hosted_job_name(x.job),
                                           .db = x.job->db,
@@ -179,7 +174,9 @@ static void on_action(struct http_call *c)
         x.request.who = http_text(c, "who");
     }
     bool cancels = strcmp(http_text(c, "do"), "cancel-backfill") == 0;
-    if (cancels || strcmp(http_text(c, "do"), "backfill") == 0) {
+    if (strcmp(http_text(c, "on"), "mirrors") == 0) {
+        mirror_actions_respond(c, x.job, x.request.who);
+    } else if (cancels || strcmp(http_text(c, "do"), "backfill") == 0) {
         run_backfill(&x, cancels);
     } else if (read_request(c, &x.request, &e) == 0 &&
                override_run(&x.request, &c->arena, &result, &e) == 0) {

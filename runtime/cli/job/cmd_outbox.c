@@ -294,6 +294,24 @@ static int list_in(const struct args *a, struct err *e)
     return rc;
 }
 
+// Tests for a verb that 0.2.0 took for a job's name. It still is one in a plain list of jobs.
+static bool has_new_verb(const struct args *a, const char *verb)
+{
+    struct outbox o = {.args = a};
+    int rc = 0;
+
+    if (a->n_positional < 2 || strcmp(a->positional[0], verb) != 0)
+        return false;
+    if (args_has(a, "--reason") || args_has(a, "--yes") || args_has(a, "--dry-run"))
+        return true;
+    for (size_t i = 0; i < a->n_positional && rc == 0; i++)
+        rc = read_job(&o, a->positional[i], &(struct err){0});
+    buf_deinit(&o.json);
+    buf_deinit(&o.matching);
+    arena_deinit(&o.arena);
+    return rc != 0;
+}
+
 static int outbox_run(struct args *a)
 {
     static const char *const once[] = {"--topic", NULL};
@@ -306,11 +324,11 @@ static int outbox_run(struct args *a)
             a, "--topic is given twice; for send and drop, list several topics after the job");
     if (args_has(a, "--shard") && (a->n_positional == 0 || args_has(a, "--in")))
         return usage_error(a, "--shard needs a job, and cannot be combined with --in");
-    if (a->n_positional > 1 && strcmp(a->positional[0], "backfill") == 0)
+    if (has_new_verb(a, "backfill"))
         return outbox_backfill_run(a, &e) == 0 ? EXIT_OK : command_failed(a, &e);
     if (args_has(a, "--table") || args_has(a, "--cancel") || args_has(a, "--wait"))
         return usage_error(a, "--table, --cancel and --wait are for `leat outbox backfill`");
-    if (a->n_positional > 1 && strcmp(a->positional[0], "repair") == 0)
+    if (has_new_verb(a, "repair"))
         return mirror_commands_repair(a, &e) == 0 ? EXIT_OK : command_failed(a, &e);
     if (!is_action && !args_has(a, "--in"))
         return list(a);

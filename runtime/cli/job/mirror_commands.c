@@ -4,6 +4,7 @@
 #include <poll.h>
 
 #include "runtime/base/minmax.h"
+#include "runtime/base/os_user_name.h"
 #include "runtime/base/plural.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/shard_range.h"
@@ -26,8 +27,12 @@ static int post(struct api_client *q, const struct request *r, struct err *e)
     json_put_open(&body, "names", '[');
     json_put_text(&body, NULL, r->sink);
     json_put_close(&body, ']');
-    if (r->reason != NULL)
+    if (strcmp(r->action, "repair") == 0) {
         json_put_text(&body, "reason", r->reason);
+        json_put_text(&body, "who", user_name(&q->arena));
+    } else {
+        json_put_bool(&body, "dry_run", true); // which keeps it out of the audit trail
+    }
     json_put_close(&body, '}');
     int rc = api_client_request(
         q, api_client_path(q, "/v1/jobs/", bytes_str(r->job), "/actions?shard=0"), buf_bytes(&body),
@@ -64,12 +69,26 @@ int mirror_commands_compare(struct api_client *q, const char *job, const char *s
     return run(q, (struct request){job, sink, "compare", NULL}, out, e);
 }
 
+// Compares again, since any amount of time may have passed at the prompt.
+static int require_same_drift(struct api_client *q, const struct request *r,
+                              const struct value *shown, struct err *e)
+{
+    static const char *const fields[] = {"drift", "extra", "changed", "why_not_compared"};
+    struct value now;
+    int rc = mirror_commands_compare(q, r->job, r->sink, &now, e);
+
+    for (size_t i = 0; i < ARRAY_LEN(fields) && rc == 0; i++)
+        if (strcmp(api_client_text(q, shown, fields[i]), api_client_text(q, &now, fields[i])) != 0)
+            rc = err_set(e, LEAT_EBUSY, "the drift is no longer as shown; run the command again");
+    return err_wrap(e, rc, "nothing was changed");
+}
+
 // Shows what a repair changes, and carries it out once confirmed. Returns 1 if it has done so.
 static int repair(const struct args *a, struct api_client *q, const struct value *found,
                   struct err *e)
 {
     struct request r = {a->positional[1], a->positional[2], "repair",
-                        args_get(a, "--reason", NULL)};
+                        args_get(a, "--reason", "none was given")};
     struct value after;
     const char *effect =
         arena_printf(&q->arena, "deletes %lld row%s, overwrites %s and inserts %s in PostgreSQL",
@@ -77,16 +96,24 @@ static int repair(const struct args *a, struct api_client *q, const struct value
                      api_client_text(q, found, "changed"), api_client_text(q, found, "missing"));
 
     if (!args_has(a, "--json"))
-        terminal_printf(stdout, "%s\nA repair %s.\n", api_client_text(q, found, "drift"), effect);
+        terminal_printf(
+            stdout,
+            "%s\nA repair %s.\nIt also undoes what others write to these tables while it runs.\n",
+            api_client_text(q, found, "drift"), effect);
     (void)fflush(stdout);
     if (args_has(a, "--dry-run"))
         return 0;
     int rc = output_confirm(a, e, "%s", effect);
+    if (rc == 0 && !args_has(a, "--yes"))
+        rc = require_same_drift(q, &r, found, e);
     if (rc != 0)
         return rc;
     rc = run(q, r, &after, e);
     if (rc != 0)
         return err_wrap(e, rc, "the repair has not finished, and the sink may still be trying");
+    const char *gap = api_client_text(q, &after, "why_not_compared");
+    if (gap[0] != 0)
+        terminal_printf(stderr, "warning: after the repair, %s\n", gap);
     if (api_client_text(q, &after, "drift")[0] == 0)
         return 1;
     return err_set(e, LEAT_EINVAL,

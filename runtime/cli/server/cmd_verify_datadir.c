@@ -26,9 +26,10 @@ struct verdict {
 struct report {
     struct verify_datadir verify;
     bool json;
-    bool is_of_node;     // whether the directory belongs to a node of a cluster
-    struct buf reported; // the last partition that the server was told about, as TOPIC/N
-    struct buf findings; // with --json: the findings so far, as comma-separated objects
+    bool is_of_node;            // whether the directory belongs to a node of a cluster
+    struct buf reported;        // the last partition that the server was told about, as TOPIC/N
+    struct buf findings;        // with --json: the findings so far, as comma-separated objects
+    struct buf mirror_findings; // likewise; these say nothing about the directory
     int64_t n_damaged, n_unchecked;
     int64_t n_uncompared;         // the copies of replicated jobs for which there were no checksums
     int64_t n_mirrors, n_drifted; // the mirrors that were compared, and the sinks that differ
@@ -125,10 +126,9 @@ static void add_number(struct buf *json, const char *name, int64_t number)
         json_put_int(json, name, number);
 }
 
-static void add_finding(struct report *r, const struct verify_datadir_finding *f, bool is_damage)
+static void add_finding(struct report *r, const struct verify_datadir_finding *f, bool is_damage,
+                        struct buf *json)
 {
-    struct buf *json = &r->findings;
-
     json_put_open(json, NULL, '{');
     json_put_bool(json, "damage", is_damage);
     add_text(json, "kind", verdict_of(r, f).kind);
@@ -175,16 +175,13 @@ static void on_finding(struct verify_datadir *s, const struct verify_datadir_fin
     struct report *r = container_of(s, struct report, verify);
     bool is_open = f->subject == VERIFY_DATADIR_UNCHECKED || f->subject == VERIFY_DATADIR_OUTDATED;
     bool is_uncompared = f->subject == VERIFY_DATADIR_UNCOMPARED;
-    bool is_gap = f->subject == VERIFY_DATADIR_UNCOMPARED_MIRROR;
-    bool is_damage = !is_open && !is_uncompared && !is_gap && finding_is_damage(f->finding);
+    bool is_damage = !is_open && !is_uncompared && finding_is_damage(f->finding);
 
     r->n_damaged += is_damage;
     r->n_unchecked += is_open;
     r->n_uncompared += is_uncompared;
-    r->n_drifted += f->subject == VERIFY_DATADIR_MIRROR;
-    r->has_uncompared_mirrors = r->has_uncompared_mirrors || is_gap;
     if (r->json)
-        add_finding(r, f, is_damage);
+        add_finding(r, f, is_damage, &r->findings);
     else
         print_finding(r, f);
     // A running node knows how far it has synced, so it can tell a torn tail from damage.
@@ -226,9 +223,15 @@ static void report_mirror(struct report *r, enum verify_datadir_subject subject,
 {
     struct verify_finding what = {
         .kind = FINDING_CORRUPT, .pos = -1, .offset = -1, .end_offset = -1};
+    struct verify_datadir_finding f = {subject, path, NULL, -1, &what};
 
     snprintf(what.what, sizeof what.what, "%s", text);
-    on_finding(&r->verify, &(struct verify_datadir_finding){subject, path, NULL, -1, &what});
+    r->n_drifted += subject == VERIFY_DATADIR_MIRROR;
+    r->has_uncompared_mirrors = r->has_uncompared_mirrors || subject != VERIFY_DATADIR_MIRROR;
+    if (r->json)
+        add_finding(r, &f, false, &r->mirror_findings);
+    else
+        print_finding(r, &f);
 }
 
 static void check_sink(struct report *r, struct api_client *q, const char *job, const char *sink)
@@ -304,8 +307,12 @@ static void print_summary(struct report *r)
         json_put_int(&out, "views", s->views);
         json_put_int(&out, "views_not_compared", s->undecided_views);
         json_put_int(&out, "copies_not_compared", r->n_uncompared);
-        if (s->has_mirrors)
+        if (s->has_mirrors) {
             json_put_int(&out, "mirrors", r->n_mirrors);
+            json_put_open(&out, "mirror_findings", '[');
+            json_put_raw(&out, NULL, buf_bytes(&r->mirror_findings));
+            json_put_close(&out, ']');
+        }
         json_put_open(&out, "findings", '[');
         json_put_raw(&out, NULL, buf_bytes(&r->findings));
         json_put_close(&out, ']');
@@ -313,8 +320,6 @@ static void print_summary(struct report *r)
     } else {
         bool has_gap = r->n_damaged + r->n_unchecked == 0 && r->n_uncompared > 0;
 
-        if (r->n_drifted > 0 && r->n_drifted == r->n_damaged + r->n_unchecked + r->n_uncompared)
-            state = "intact, but a mirror differs from it";
         buf_printf(&out, "%s is %s%s%s. Read", s->dir,
                    r->n_damaged == 0 && r->n_unchecked > 0 ? "partly " : "", state,
                    has_gap ? " only as far as it could be compared" : "");
@@ -322,7 +327,8 @@ static void print_summary(struct report *r)
             buf_printf(&out, " %lld %s%s%s", (long long)counts[i].n, counts[i].noun,
                        counts[i].n == 1 ? "" : "s", i + 1 < ARRAY_LEN(counts) ? "," : ".\n");
         if (r->n_mirrors > 0)
-            buf_printf(&out, "Compared %lld mirror%s.\n", COUNTED(r->n_mirrors));
+            buf_printf(&out, "Compared %lld mirror%s%s.\n", COUNTED(r->n_mirrors),
+                       r->n_drifted > 0 ? ", and found drift" : "");
         if (s->undecided_views > 0)
             buf_printf(&out,
                        "%lld of %lld views could not be compared with their SQL: see `leat docs "
@@ -363,11 +369,16 @@ static int verify_run(struct args *a)
     if (verify_datadir_run(&r.verify, &e) != 0)
         return command_failed(a, &e);
     check_copies(&r);
+    if (args_has(a, "--require-mirrors")) // a standby's copy is not opened, so only a server knows
+        r.verify.has_mirrors = true;
     if (r.verify.has_mirrors)
         check_mirrors(&r, args_has(a, "--no-mirrors"));
     print_summary(&r);
     buf_deinit(&r.findings);
     buf_deinit(&r.reported);
+    buf_deinit(&r.mirror_findings);
+    if (args_has(a, "--require-mirrors") && (r.n_drifted > 0 || r.has_uncompared_mirrors))
+        return EXIT_FAILED;
     return r.n_damaged + r.n_unchecked > 0 ? EXIT_FAILED : EXIT_OK;
 }
 
@@ -394,6 +405,7 @@ const struct command command_verify = {
     .options = {{"--data", 'd', "DIR", "the data directory, if DIR is not given (data)"},
                 {"--records", 0, NULL, "also decompress every batch and decode its records"},
                 {"--no-mirrors", 0, NULL, "do not compare the mirrors in PostgreSQL"},
+                {"--require-mirrors", 0, NULL, "also fail if a mirror differs or was not compared"},
                 {"--accept-metadata", 0, NULL,
                  "first accept a stopped single server's meta.db that fails its checksum"}},
     .run = verify_run,

@@ -189,7 +189,7 @@ static int open_session(struct pg_sink *s, struct err *e)
     if (rc == 0)
         rc = sink_session_open(&s->session, &options, s->feed, &h, e);
     if (rc == 0) {
-        mirror_checks_opened(&s->checks);
+        rc = mirror_checks_opened(&s->checks, e);
         post_findings(s);
     }
     bool is_lost = rc == LEAT_EFORK && e->tag == ERR_TAG_DATABASE_OLDER && h.written.seq == 0 &&
@@ -229,6 +229,8 @@ static int read_batch(struct pg_sink *s, struct err *e)
     if (rc != 1)
         return rc;
     rc = await_gate(s, e);
+    if (rc == 0)
+        rc = mirror_checks_will_write(&s->checks, e);
     return rc == 0 ? 1 : rc;
 }
 
@@ -239,7 +241,6 @@ static int write_batch(struct pg_sink *s, struct err *e)
 
     b->rejected_mirrored = 0;
     int rc = row_batch_write(b, &s->session, s->machine.mode, &handler, e);
-    mirror_checks_wrote(&s->checks, rc == 0 && s->machine.mode == PG_WRITE_BULK);
     if (rc != 0)
         return rc;
     row_batch_committed(b, &s->session, now_ms());
@@ -257,11 +258,11 @@ static int write_batch(struct pg_sink *s, struct err *e)
     else
         post_progress(s, report.mirrored);
     heap_free(copied);
-    if (rc == 0 && report.n_copied > 0) {
+    if (rc == 0)
         rc = mirror_checks_copied(&s->checks, e);
+    if (rc != 0)
         post_findings(s);
-    }
-    return rc;
+    return rc < 0 ? rc : 0;
 }
 
 // Publishes the failure, if there is one. LEAT_EAGAIN is none: it only asks for a new claim.

@@ -6,6 +6,7 @@
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/engine/job_transact.h"
 #include "runtime/engine/sinks/backfill.h"
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/sinks/sink_queue.h"
@@ -150,6 +151,17 @@ int job_sink_request(struct job *j, const char *sink, enum mirror_request reques
             return s->ops->request(s, request, out, e);
     }
     return err_set(e, LEAT_ENOTFOUND, "job %s has no PostgreSQL sink %s", j->plan->job, sink);
+}
+
+int job_sink_repair(struct job *j, const char *sink, const struct job_transaction *record,
+                    struct mirror_status *out, struct err *e)
+{
+    if (j->mode.muted || job_is_at_rest(j))
+        return err_set(e, LEAT_EBUSY, "the job is switching over to another version");
+    int rc = job_sink_request(j, sink, MIRRORS_COMPARE, out, e); // so that no refusal is recorded
+    if (rc >= 0)
+        rc = job_transact(j, record, e);
+    return rc == 0 ? job_sink_request(j, sink, MIRRORS_REPAIR, out, e) : rc;
 }
 
 struct sink_status *job_sink_status(struct job *j, size_t *n)

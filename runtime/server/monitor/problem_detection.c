@@ -44,6 +44,7 @@ const char *const problem_codes[PROBLEM_KINDS] = {
     [PROBLEM_SINK_BLOCKED] = "sink-blocked",
     [PROBLEM_SINK_FAILING] = "sink-failing",
     [PROBLEM_MIRROR_DRIFT] = "mirror-drift",
+    [PROBLEM_MIRROR_UNCHECKED] = "mirror-unchecked",
     [PROBLEM_PARKED] = "parked",
     [PROBLEM_VIEW_ERRORS] = "view-errors",
     [PROBLEM_OUTBOX_OLD] = "outbox-old",
@@ -563,6 +564,25 @@ static void find_in_mirrors(struct search *s, const struct job_snapshot *j)
     }
 }
 
+static void find_unchecked_mirrors(struct search *s, const struct job_snapshot *j)
+{
+    for (size_t i = 0; i < j->sinks.n; i++) {
+        const struct sink_status *sink = &j->sinks.items[i];
+        const struct mirror_status *m = &sink->mirrors;
+
+        if (sink->state != SINK_RUNNING || m->overdue_at == 0 || m->overdue_at > s->snapshot->now)
+            continue;
+        struct problem *p =
+            add(s, PROBLEM_MIRROR_UNCHECKED, "Sink %s may differ from job %s: %s", sink->name,
+                job_snapshot_instance(j),
+                m->obstacle[0] != 0 ? m->obstacle : "the comparison of a mirror is overdue");
+        p->next = arena_printf(&s->found.arena, "%s %s",
+                               command(s, "outbox repair --dry-run", j->name), sink->name);
+        show_at(s, p, "outbox", "", "");
+        return;
+    }
+}
+
 static void find_in_views(struct search *s, const struct job_snapshot *j)
 {
     const struct view_sample *first = NULL;
@@ -708,6 +728,7 @@ void problems_find(struct problems *ps, const struct server_snapshot *f)
         find_in_sinks(&s, &f->jobs[i], PROBLEM_SINK_BLOCKED);
         find_in_sinks(&s, &f->jobs[i], PROBLEM_SINK_FAILING);
         find_in_mirrors(&s, &f->jobs[i]);
+        find_unchecked_mirrors(&s, &f->jobs[i]);
         find_in_views(&s, &f->jobs[i]);
         find_in_file(&s, &f->jobs[i]);
     }

@@ -2,8 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """A mirror that differs from its table is reported and can be repaired; an equal one never is."""
 import json
+import os
+import pty
 import random
 import shutil
+import signal
+import subprocess
 import sys
 import threading
 from pathlib import Path
@@ -12,7 +16,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.postgres_sink_fixture import SinkCase, SinkServer
 from tests.support.postgres_test_server import Postgres
-from tests.support.server import leat, main, until
+from tests.support.secured_server import SecuredServer
+from tests.support.server import binary, leat, main, until
 
 TAMPER = """delete from t where id in (2, 300); update t set v = 'x' where id = 3;
     insert into t values (-1, 'x'), (1000, 'x'), (1001, null)"""
@@ -60,7 +65,11 @@ class Drift(SinkCase):
 
     def findings(self, *args, code=0):
         report = json.loads(leat("verify", "--json", *args, code=code).out)
-        return [(f["kind"], f["why"]) for f in report["findings"] if "mirror" in f["kind"]]
+        self.assertEqual(report["state"], "sound")
+        return [(f["kind"], f["why"]) for f in report["mirror_findings"]]
+
+    def problems(self):
+        return {p["code"]: p for p in self.server.request("GET", "/v1/status").json["problems"]}
 
     def repair(self, *args, code=0):
         return self.server.run("outbox", "repair", "j", "bi", *args, code=code)
@@ -79,7 +88,10 @@ class Drift(SinkCase):
         self.assertIn("deletes 3 rows, overwrites 1 and inserts 2", self.repair("--dry-run").out)
         self.assertIn("--yes", self.repair(code=2).err)
         self.expect("select count(*) from t", 301)
-        self.assertIn("bi: repaired", self.repair("--yes").out)
+        self.assertIn("bi: repaired", self.repair("--yes", "--reason", "why").out)
+        self.assertEqual(
+            self.server.rows("j", "select what, reason, who <> '', result from _leat_rulings"),
+            [("repair", "why", 1, f"started: {text}")])
         self.expect("select count(*), bool_and(v = id::text) from t", (300, "t"))
         self.assertIn("nothing to repair", self.repair().out)
 
@@ -88,9 +100,10 @@ class Drift(SinkCase):
         self.fill()
         data, epoch = self.server.data, self.db.one("select epoch from leat_progress")
         self.assertIsNone(self.mirrors()["compared_at"])
-        self.assertEqual(self.findings(data), [])
+        self.assertEqual(self.findings(data, "--require-mirrors"), [])
         self.db.sql(TAMPER)
-        self.assertEqual(self.findings(data, code=1)[0][0], "wrong mirror")
+        self.assertEqual(self.findings(data)[0][0], "wrong mirror")
+        self.findings(data, "--require-mirrors", code=1)
         self.expect("select epoch from leat_progress", epoch)
         self.assertIn("--no-mirrors", self.findings(data, "--no-mirrors")[0][1])
         self.server.terminate()
@@ -100,6 +113,7 @@ class Drift(SinkCase):
         shutil.copy(Path(data, "admin.json"), copy)
         self.assertEqual(self.findings(copy),
                          [("mirror not compared", "no server runs on this directory")])
+        self.findings(copy, "--require-mirrors", code=1)
 
     def test_a_locked_table_is_not_compared(self):
         self.start()
@@ -108,6 +122,72 @@ class Drift(SinkCase):
         self.assertIn("lock timeout", self.findings(self.server.data)[0][1])
         self.db.sql("commit")
         self.assertEqual(self.compare(), (0, 0, 0))
+
+    def test_overdue_comparisons_are_a_problem(self):
+        self.start(verify='"1h"')
+        self.fill(3)
+        self.server.terminate()
+        self.db.sql("""update leat_progress
+            set mirrors = mirrors || '{"comparison of public.t": {"since": 1}}'""")
+        self.server.start()
+        problem = until(self.server.trace, lambda: self.problems().get("mirror-unchecked"))
+        self.assertIn("nothing to repair", self.server.run(*problem["next"].split()[1:]).out)
+        until(self.server.trace, lambda: "mirror-unchecked" not in self.problems())
+
+    def test_failing_comparisons_are_a_problem(self):
+        self.start(verify='"10ms"', more="""view "w" "select id, random() as r from t"
+            :postgres("bi", { key = "id", every = "10ms" })""")
+        self.fill(1)
+        problem = until(self.server.trace, lambda: self.problems().get("mirror-unchecked"))
+        self.assertIn("mirror w was not compared", problem["sentence"])
+
+    def test_a_repair_is_refused_if_the_drift_changes_at_the_prompt(self):
+        self.start()
+        self.fill(3)
+        self.db.sql("delete from t where id = 1")
+        ours, theirs = pty.openpty()
+        self.addCleanup(os.close, ours)
+        with subprocess.Popen([binary(), "outbox", "repair", "j", "bi", "--data", self.server.data],
+                              stdin=theirs, stdout=theirs, stderr=theirs) as command:
+            os.close(theirs)
+            os.read(ours, 1)
+            self.db.sql("insert into t values (-1)")
+            os.write(ours, b"y\n")
+        self.assertEqual(command.returncode, 1)
+        rest = subprocess.run(["cat"], stdin=ours, capture_output=True, check=False).stdout
+        self.assertIn(b"no longer as shown", rest)
+        self.expect("select id from t order by 1", -1, 2, 3)
+
+    def test_jobs_that_are_named_like_verbs_are_listed(self):
+        names = "repair", "backfill", "j"
+        jobs = (f'job "{n}" {{ version = 1 }} from "{n}" :into(table "t" "id int primary key")'
+                for n in names)
+        with SinkServer(self.pg.url(), *jobs) as server:
+            for name in names:
+                server.settled(name)
+            server.run("outbox", *names)
+            server.run("outbox", *names[1:])
+            self.assertIn("sink", server.run("outbox", "repair", "j", "bi", code=1).err)
+
+    def test_a_repair_needs_permission_and_is_audited_once(self):
+        self.db = self.pg.database()
+        s = SecuredServer("--topic", "in=1", settings='sinks = { bi = { postgres = "file:url" } }')
+        s.file("url", self.db.url)
+        s.args.append(s.file("j.lua", """job "j" { version = 1 }
+            local t = table "t" "id integer primary key" from "in" :into(t) t:postgres "bi" """))
+        self.enterContext(s)
+        until(s.trace, lambda: self.select(
+            "select 1 from leat_progress where mirrors ->> 'public.t' <> '0'") == [("1",)])
+        self.db.sql("insert into t values (1)")
+        for name, grants, code in ("reader", ("--read", "j"), 1), ("operator", ("--admin",), 0):
+            s.run("outbox", "repair", "j", "bi", "--yes", "-r", "tidy", "--http", s.url,
+                  "--ca-file", s.ca, "--token-file",
+                  s.secret_file(name, s.add_token(name, *grants)), code=code)
+            self.assertEqual(len(self.db.sql("table t")), code)
+        s.leat("verify", "--require-mirrors")
+        until("it is audited", lambda: "tidy" in s.leat("audit").out)
+        self.assertEqual(s.leat("audit").out.count('on="mirrors"'), 1)
+        self.assertIn("operator", s.leat("query", "j", "select who from _leat_rulings").out)
 
     def test_repair_accepts_no_conflict(self):
         self.start()
@@ -141,6 +221,27 @@ class Drift(SinkCase):
             self.assertEqual(self.compare(), (0, 0, 0))
         self.db.sql("insert into t values (-1, 'x')")
         self.assertEqual(self.compare(lambda: self.db.sql(END_SESSION)), (0, 1, 0))
+
+    def test_savepoints_hide_no_extra_row(self):
+        """A trigger keeps moving the extra row, in the sink's own transactions."""
+        self.start("""create table t (id int primary key, v text check (v <> 'a' or id % 9 > 0));
+            create function touch() returns trigger language plpgsql as
+                'begin update t set v = v where id = -1; return null; end';
+            create trigger touch after insert on t execute function touch()""")
+        self.churn()
+        self.db.sql("insert into t values (-1, 'x')")
+        self.assertEqual(self.compare(), (0, 1, 0))
+
+    def test_a_busy_plain_view_is_compared_with_its_copy(self):
+        self.start(verify='"2s"', more="""view "w" "select v, sum(id) as n from t
+            where length(v) = 1 group by v" :postgres("bi", { key = "v", every = "200ms" })
+            from "gone" :match "op" { d = t:delete "id" }""".replace("\n", " "))
+        self.churn()
+        self.expect("select count(*) from w where v = 'a'", 1)
+        last = "select mirrors #>> '{comparison of public.w,at}' from leat_progress"
+        before = self.db.one(last)
+        until(self.server.trace, lambda: self.db.one(last) != before)
+        self.assertEqual([self.mirrors()[f] for f in ("drift", "why_not_compared")], [None, None])
 
     def test_control_unmarked_writes_look_extra(self):
         self.start(fail="postgres_check_ignores_writes")
@@ -177,6 +278,20 @@ class Drift(SinkCase):
         self.db.sql("update t set b = null where k = '' and n = 0; update t set n = 99 where n = 1")
         self.assertEqual(self.compare(), (10, 10, 1))
 
+    def test_arrays_time_zones_and_null_keys(self):
+        self.start("""create table t (id timestamptz unique, at timestamp, a int[], v text);
+            do $$ begin execute format('alter database %I set timezone = ''Asia/Tokyo''',
+                                       current_database()); end $$""",
+                   "id time primary key, at time, a json, v text",
+                   more="""view "w" "select v from t"
+                       :postgres("bi", { key = "v", every = "10ms" })""")
+        self.server.send("in", {"id": 10**12, "at": 10**12, "a": [1, None], "v": "x"},
+                         {"id": 2 * 10**12, "a": []})
+        self.server.letters("j", 1)
+        self.assertEqual(self.compare(), (0, 0, 0))
+        self.db.sql("update t set a = '{}'; insert into t values (null), (null)")
+        self.assertEqual(self.compare(), (0, 2, 1))
+
     def test_plain_views(self):
         self.start(more="""view "w" "select 0 as id union all select id from t"
             :postgres("bi", { key = "id", every = "1h" })""")
@@ -205,6 +320,23 @@ class Drift(SinkCase):
         self.server.start()
         self.expect("select count(*) from high", 6)
 
+    def test_a_refill_deletes_only_what_the_job_has_deleted(self):
+        self.start("create table t (id int primary key, v varchar(3))")
+        self.fill(3)
+        untouched = self.db.one("select xmin from t where id = 1")
+        self.db.sql("insert into t values (-1)")
+        self.db.sql("vacuum full t")
+        self.server.send("gone", {"op": "d", "id": 2})
+        self.expect("select id from t order by 1", -1, 1, 3)
+        self.expect("select xmin from t where id = 1", untouched)
+        self.server.send("in", {"id": 4, "v": "too long"})
+        self.server.letters("j", 1)
+        self.db.sql("truncate t; insert into t values (-2)")
+        self.server.send("in", {"id": 5})
+        self.expect("select id from t order by 1", -2, 1, 3, 5)
+        self.assertEqual(self.compare(), (0, 1, 0))
+        self.server.letters("j", 1)
+
     def test_control_an_unnoticed_truncate_loses_rows(self):
         self.start(fail="postgres_ignores_storage")
         self.fill(5)
@@ -215,6 +347,13 @@ class Drift(SinkCase):
         self.start("create unlogged table t (id int primary key, v text)")
         self.fill(5)
         name = self.db.one("select current_database()")
+        self.db.sql("delete from t where id = 1")
+        self.db.sql(END_SESSION)
+        self.server.send("in", {"id": 5, "v": "x"})
+        self.expect("select count(*), max(v) from t", (4, "x"))
+        os.kill(int(self.db.one("select pg_backend_pid()")), signal.SIGKILL)
+        self.server.send("in", {"id": 4, "v": "x"})
+        self.expect("select count(*) from t", 5)
         self.pg.kill()
         self.pg.start()
         self.db = self.pg.session(name)

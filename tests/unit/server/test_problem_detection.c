@@ -138,6 +138,10 @@ static void inject(struct fixture *x, enum problem_kind kind)
         x->sink = (struct sink_status){.name = "bi", .mirrors.drift = "mirror t has 1 extra row"};
         x->job.sinks = (struct sink_list){&x->sink, 1};
         break;
+    case PROBLEM_MIRROR_UNCHECKED:
+        x->sink = (struct sink_status){.name = "bi", .mirrors.overdue_at = 1};
+        x->job.sinks = (struct sink_list){&x->sink, 1};
+        break;
     case PROBLEM_SINK_FAILING:
         x->sink = (struct sink_status){.name = "crm", .state = SINK_BREAKER_OPEN};
         x->job.sinks = (struct sink_list){&x->sink, 1};

@@ -210,7 +210,8 @@ static bool copies_keys(const struct writer *w, int target)
 
 static bool copies_rows(const struct writer *w, int target)
 {
-    return w->batch->parts[target].whole || w->batch->parts[target].puts >= COPY_FROM_ROWS;
+    return batch_part_has_all_rows(&w->batch->parts[target]) ||
+           w->batch->parts[target].puts >= COPY_FROM_ROWS;
 }
 
 static int run_statement(struct writer *w, const char *sql, struct err *e)
@@ -238,7 +239,7 @@ static int stage_in_bulk(struct writer *w, int target, struct err *e)
     if (rc != 0 || !copies_rows(w, target))
         return rc;
     rc = copy_pass(w, writer_pass_over(w, target, PASS_PUT), t->sql.copy, e);
-    if (rc == 0 && w->batch->parts[target].whole)
+    if (rc == 0 && batch_part_has_all_rows(&w->batch->parts[target]))
         rc = pg_conn_run(w->conn, t->sql.analyze, e);
     return rc == 0 ? writer_check_unique(w, t, t->sql.repeated_row, e) : rc;
 }
@@ -273,9 +274,10 @@ static int put_in_bulk(struct writer *w, int target, struct err *e)
         return queue_pass(w, p, e);
     if (t->target->kind == FEED_APPEND)
         return copy_pass(w, p, t->sql.copy, e);
-    return writer_run_checked(w,
-                              w->batch->parts[target].whole ? t->sql.merge_differing : t->sql.merge,
-                              t->sql.check_merge, e);
+    return writer_run_checked(
+        w,
+        batch_part_has_all_rows(&w->batch->parts[target]) ? t->sql.merge_differing : t->sql.merge,
+        t->sql.check_merge, e);
 }
 
 static int mirror_in_bulk(struct writer *w, struct err *e)

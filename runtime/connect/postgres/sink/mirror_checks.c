@@ -10,12 +10,18 @@
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 
-enum { SOON_MS = 60 * 1000, FAILURES_MAX = 3 };
+enum {
+    SOON_MS = 60 * 1000,
+    FAILURES_MAX = 3,           // slices in a row
+    MISSES_MAX = 2,             // comparisons in a row without a result
+    GRACE_MS = 6 * 3600 * 1000, // how long a comparison may be overdue
+};
 
 struct mirror_check {
     // --- stored ---
     struct drift drift;
     int64_t compared_at; // on the wall clock; 0: never
+    int64_t since;       // while that is 0: since when a comparison is needed
     uint64_t digest;     // of the last copy of a plain view
 
     uint64_t batch_digest; // of the copy that is being written
@@ -23,6 +29,7 @@ struct mirror_check {
     int64_t due;           // monotonic; INT64_MAX: never
     bool is_awaited, needs_repair;
     struct err obstacle; // why the last comparison had no result
+    int misses;          // how many in a row had none
 };
 
 static const char *const kind_names[DRIFT_KINDS] = {"missing", "extra", "changed"};
@@ -64,6 +71,7 @@ static void load(struct mirror_checks *c, int i)
     struct value note = json_get(&c->session->mirrors, note_name(c, i, a), a);
 
     m->compared_at = json_get_int(&note, "at", 0, a);
+    m->since = json_get_int(&note, "since", 0, a);
     if (c->feed->targets[i]->kind == FEED_VIEW)
         m->digest = (uint64_t)json_get_int(&note, "digest", 0, a);
     for (int k = 0; k < DRIFT_KINDS; k++) {
@@ -85,6 +93,7 @@ static int store(const struct mirror_checks *c, int i, struct err *e)
 
     json_put_open(&json, NULL, '{');
     json_put_int(&json, "at", m->compared_at);
+    json_put_int(&json, "since", m->since);
     json_put_int(&json, "digest", (int64_t)m->digest);
     for (int k = 0; k < DRIFT_KINDS; k++) {
         if (m->drift.rows[k] == 0)
@@ -112,11 +121,22 @@ static void describe(const struct mirror_checks *c, int i, struct buf *out)
                        kind_names[k], d->rows[k] == 1 ? "row" : "rows such as", d->keys[k]);
 }
 
+static int64_t overdue_at(const struct mirror_checks *c, int i)
+{
+    const struct mirror_check *m = &c->mirrors[i];
+    int64_t last = max_i64(m->compared_at, m->since);
+    int64_t wait = add_saturated(c->period_ms, c->feed->targets[i]->every_ms);
+
+    if (c->period_ms == 0)
+        return INT64_MAX;
+    return m->misses >= MISSES_MAX ? last : add_saturated(last + GRACE_MS, wait);
+}
+
 void mirror_checks_status(const struct mirror_checks *c, struct mirror_status *out)
 {
     struct buf drift = BUF_EMPTY, cut = BUF_EMPTY;
 
-    *out = (struct mirror_status){.count = c->feed->n_mirrors};
+    *out = (struct mirror_status){.count = c->feed->n_mirrors, .overdue_at = INT64_MAX};
     for (int i = 0; i < out->count; i++) {
         const struct mirror_check *m = &c->mirrors[i];
 
@@ -124,6 +144,7 @@ void mirror_checks_status(const struct mirror_checks *c, struct mirror_status *o
         out->extra += m->drift.rows[DRIFT_EXTRA];
         out->changed += m->drift.rows[DRIFT_CHANGED];
         out->compared_at = i == 0 ? m->compared_at : min_i64(out->compared_at, m->compared_at);
+        out->overdue_at = min_i64(out->overdue_at, overdue_at(c, i));
         out->not_compared += m->compared_at == 0 || m->obstacle.code != 0;
         if (m->obstacle.code != 0)
             snprintf(out->obstacle, sizeof out->obstacle, "%s", m->obstacle.text);
@@ -151,9 +172,9 @@ static void demand_copies(struct mirror_checks *c)
     }
 }
 
-void mirror_checks_opened(struct mirror_checks *c)
+int mirror_checks_opened(struct mirror_checks *c, struct err *e)
 {
-    int i = c->current;
+    int i = c->current, rc = 0;
 
     if (c->mirrors == NULL) {
         c->mirrors = heap_zalloc(((size_t)c->feed->n_mirrors + 1) * sizeof *c->mirrors);
@@ -161,9 +182,17 @@ void mirror_checks_opened(struct mirror_checks *c)
             load(c, k);
     }
     if (c->comparison != NULL &&
-        (c->session->versions[i] == 0 || c->session->tables[i].identity != c->mirrors[i].identity))
+        (c->session->versions[i] == 0 || c->session->new_files[i] != NULL ||
+         c->session->tables[i].identity != c->mirrors[i].identity))
         end_comparison(c);
     demand_copies(c);
+    for (int k = 0; k < c->feed->n_mirrors && rc == 0; k++) {
+        if (c->mirrors[k].compared_at != 0 || c->mirrors[k].since != 0)
+            continue;
+        c->mirrors[k].since = clock_wall_ms(clock_system());
+        rc = store(c, k, e);
+    }
+    return rc;
 }
 
 void mirror_checks_request(struct mirror_checks *c, bool repairs)
@@ -218,6 +247,15 @@ static int digest_copy(struct mirror_checks *c, int i, struct err *e)
     return 0;
 }
 
+// Postpones the comparison of a plain view that has changed since its copy, and returns true.
+static bool awaits_copy(struct mirror_checks *c, int i)
+{
+    if (c->mirrors[i].is_awaited || c->batch->versions[i] == sink_session_version(c->session, i))
+        return false;
+    c->mirrors[i].due = c->batch->next_copy_at[i];
+    return true;
+}
+
 int mirror_checks_read(struct mirror_checks *c, bool has_slice, struct err *e)
 {
     int rc = 0;
@@ -227,12 +265,15 @@ int mirror_checks_read(struct mirror_checks *c, bool has_slice, struct err *e)
             rc = digest_copy(c, i, e);
     if (c->comparison != NULL && c->batch->parts[c->current].whole &&
         drift_exists(mirror_comparison_drift(c->comparison)))
-        c->is_outdated = true;
+        (void)err_set(&c->spoiled, LEAT_EAGAIN, "it was copied again during the comparison");
     if (rc != 0 || !has_slice)
         return rc;
     if (c->comparison == NULL) {
         c->current = next_mirror(c);
-        c->is_outdated = false;
+        c->slice_ms = 0;
+        if (awaits_copy(c, c->current))
+            return 0;
+        c->spoiled.code = 0;
         c->mirrors[c->current].identity = c->session->tables[c->current].identity;
         c->comparison =
             mirror_comparison_new(c->feed, c->session, c->batch, c->current, c->directory);
@@ -246,30 +287,42 @@ int mirror_checks_read(struct mirror_checks *c, bool has_slice, struct err *e)
 static int note_copy(struct mirror_checks *c, int i, struct err *e)
 {
     struct mirror_check *m = &c->mirrors[i];
-    bool had_drift = drift_exists(&m->drift), is_same = m->digest == m->batch_digest;
+    bool is_unknown = drift_exists(&m->drift) || c->batch->parts[i].refills;
+    bool is_same = m->digest == m->batch_digest;
 
-    m->needs_repair = false;
-    m->digest = m->batch_digest;
-    if (had_drift) {
-        m->drift = (struct drift){0};
+    if (c->batch->parts[i].whole) {
+        m->needs_repair = false;
+        m->digest = m->batch_digest;
+        m->drift.rows[DRIFT_EXTRA] = 0;
+    }
+    m->drift.rows[DRIFT_MISSING] = m->drift.rows[DRIFT_CHANGED] = 0;
+    if (is_unknown) {
         m->compared_at = 0;
+        m->since = clock_wall_ms(clock_system());
         m->due = min_i64(m->due, due_in(c, SOON_MS));
     }
-    return had_drift || !is_same ? store(c, i, e) : 0;
+    int rc = is_unknown || !is_same ? store(c, i, e) : 0;
+    if (rc == 0)
+        rc = sink_session_store_files(c->session, i, e);
+    return rc == 0 ? 1 : rc;
 }
 
-void mirror_checks_wrote(struct mirror_checks *c, bool is_flat)
+int mirror_checks_will_write(struct mirror_checks *c, struct err *e)
 {
-    if (c->comparison != NULL)
-        mirror_comparison_note_write(c->comparison, is_flat);
+    if (c->comparison == NULL || c->spoiled.code != 0)
+        return 0;
+    int rc = mirror_comparison_mark_batch(c->comparison, e);
+    if (rc != 0 && rc != LEAT_ECONNECT)
+        (void)err_set(&c->spoiled, rc, "%s", e->text);
+    return rc == LEAT_ESQL ? 0 : rc;
 }
 
 int mirror_checks_copied(struct mirror_checks *c, struct err *e)
 {
     int rc = 0;
 
-    for (int i = 0; i < c->feed->n_mirrors && rc == 0; i++)
-        if (c->batch->parts[i].whole)
+    for (int i = 0; i < c->feed->n_mirrors && rc >= 0; i++)
+        if (batch_part_has_all_rows(&c->batch->parts[i]))
             rc = note_copy(c, i, e);
     return rc;
 }
@@ -287,6 +340,7 @@ static void give_up(struct mirror_checks *c, const char *why, int64_t again_ms)
 {
     (void)err_set(&c->mirrors[c->current].obstacle, LEAT_EAGAIN, "mirror %s was not compared: %s",
                   c->feed->targets[c->current]->table, why);
+    c->mirrors[c->current].misses += !c->mirrors[c->current].is_awaited;
     finish(c, again_ms);
 }
 
@@ -304,6 +358,7 @@ static int conclude(struct mirror_checks *c, struct err *e)
     m->drift = *found;
     m->compared_at = clock_wall_ms(clock_system());
     m->obstacle.code = 0;
+    m->misses = 0;
     int rc = store(c, c->current, e);
     if (rc != 0) { // another writer or DDL may be the cause of what was found
         *m = before;
@@ -324,9 +379,9 @@ int mirror_checks_compare(struct mirror_checks *c, struct err *e)
     int64_t began = now_ms();
     int rc = sink_session_probe(c->session, e);
 
-    if (rc == 0 && c->is_outdated)
-        give_up(c, "it was copied again during the comparison", SOON_MS);
-    if (rc != 0 || c->is_outdated)
+    if (rc == 0 && c->comparison != NULL && c->spoiled.code != 0)
+        give_up(c, c->spoiled.text, SOON_MS);
+    if (rc != 0 || c->comparison == NULL)
         return rc;
     *e = c->read_error;
     rc = e->code != 0 ? e->code : mirror_comparison_step(c->comparison, e);

@@ -7,9 +7,13 @@
 //   any           a comparison finds nothing         equal        after the period
 //   any           a comparison finds rows            drifted      after the period
 //   any           three slices in a row fail         the same     after the period
+//   any           a batch's keys cannot be marked    the same     soon
+//   any           a refill commits                   unknown      soon; extra rows stay reported
 //   drifted       a resync commits                   unknown      soon
 //   not equal     the job starts                     the same     soon
 //   any           a request                          the same     now, from its first row
+//
+// Unless a command waits, a plain view with pending changes is compared along with its next copy.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_MIRROR_CHECKS_H
 #define LEAT_CONNECT_POSTGRES_SINK_MIRROR_CHECKS_H
 
@@ -28,23 +32,23 @@ struct mirror_checks {
     struct mirror_comparison *comparison; // the one that is running, or NULL
     int current;                          // its mirror
     int failures;                         // its slices that have failed in a row
-    bool is_outdated;                     // whether a resync has corrected rows that it has counted
+    struct err spoiled;                   // why it can have no result; its code is 0 if it can
     struct err read_error;
     int64_t slice_ms; // the duration of the last slice
 };
 
 void mirror_checks_deinit(struct mirror_checks *c);
 // Follows each claim. The first call reads the stored findings.
-void mirror_checks_opened(struct mirror_checks *c);
+int mirror_checks_opened(struct mirror_checks *c, struct err *e) LEAT_CHECKED;
 // Takes a request, in an open session.
 void mirror_checks_request(struct mirror_checks *c, bool repairs);
 // Sets `compare_at`, `slice_ms` and `is_awaited`.
 void mirror_checks_schedule(const struct mirror_checks *c, struct pg_sink_input *in);
 // Follows row_batch_read, in the same snapshot.
 int mirror_checks_read(struct mirror_checks *c, bool has_slice, struct err *e) LEAT_CHECKED;
-// Follows each attempt to write the batch, as mirror_comparison_note_write does.
-void mirror_checks_wrote(struct mirror_checks *c, bool is_flat);
-// Follows row_batch_committed, if the batch has a whole copy.
+// Precedes the first attempt to write the batch. It fails only if the session must be closed.
+int mirror_checks_will_write(struct mirror_checks *c, struct err *e) LEAT_CHECKED;
+// Follows row_batch_committed. Returns 1 if the batch has a whole copy or a refill, otherwise 0.
 int mirror_checks_copied(struct mirror_checks *c, struct err *e) LEAT_CHECKED;
 // Compares the slice. It fails only if the session must be closed.
 int mirror_checks_compare(struct mirror_checks *c, struct err *e) LEAT_CHECKED;

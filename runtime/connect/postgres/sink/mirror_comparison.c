@@ -11,24 +11,35 @@
 #include "runtime/record/value.h"
 
 enum {
+    SLICE_ROWS_MIN = 64,
     SLICE_ROWS_MAX = LEAT_TESTING ? 128 : 2048,
     SLICE_BYTES_MAX = 1 << 20,
-    SLICE_MS = 50,      // a slower slice halves the next one
-    ROWS_PER_PAGE = 64, // what a page of the sweep counts as
+    SLICE_MS = 50, // a slower slice halves the next one
     KEYS_SHOWN = 3,
     KEY_BYTES_SHOWN = 60,
 };
 
 // The seeds that keep apart what is marked.
-enum mark { MARK_FOUND = 1, MARK_PARKED, MARK_TRANSACTION };
+enum mark { MARK_FOUND = 1, MARK_PARKED };
 
 // The start of each query. The settings last for its implicit transaction.
 #define LIMITS_SQL                                                                                 \
     "set local transaction_read_only = on; set local lock_timeout = '200ms';"                      \
     " set local statement_timeout = '5s'; set local enable_seqscan = off;"                         \
     " set local max_parallel_workers_per_gather = 0; "
-// An id that no later transaction is below, in the 32 bits of xmin.
-#define NEXT_XID_SQL "(select txid_snapshot_xmax(txid_current_snapshot()) & 4294967295)"
+
+// SQL for keyset pagination along the mirror's unique index.
+enum { ASCENDING, DESCENDING, AS_LITERALS, HAS_NULL, KEYSET_PARTS };
+
+static const char keyset_sql[] =
+    "select string_agg(sorted, ',' order by n), string_agg(sorted || ' desc', ',' order by n),"
+    " string_agg('quote_literal(' || col || ')', $$ || ',' || $$ order by n),"
+    " string_agg(case when attnotnull then 'false' else col || ' is null' end, ' or ')"
+    " from pg_index, generate_series(0, indnkeyatts - 1) n, pg_attribute,"
+    " format('t.%I', attname) col, concat(col, (select format(' collate %s.%I',"
+    " collnamespace::regnamespace, collname) from pg_collation where oid = indcollation[n])) sorted"
+    " where indisunique and indisvalid and indpred is null and indexprs is null"
+    " and attrelid = indrelid and attnum = indkey[n]";
 
 struct mirror_comparison {
     struct sink_feed *feed;
@@ -42,10 +53,9 @@ struct mirror_comparison {
     uint64_t digest;
     struct buf after, through; // the keys that are left; rows beyond them are new
     int64_t parked_seq;        // the last dead letter that is marked
-    int64_t page, n_pages;
+    const char *keyset[KEYSET_PARTS];
+    struct arena keyset_arena;
     int64_t zone; // a hash of the time zone in which keys are printed
-    uint32_t first_xid;
-    bool has_unmarked_writes; // whether any xmin from first_xid on may be the sink's
 
     // --- the slice ---
     struct row_spool *spool;
@@ -58,10 +68,11 @@ struct mirror_comparison {
 // The rows of one query.
 struct lookup {
     struct mirror_comparison *c;
+    struct row_spool *spool;
     const int64_t *offsets; // in the spool
     int n;
     bool only_key;
-    bool is_parked; // whether their differences are known, and do not count
+    bool only_marks; // whether their differences are expected, and do not count
     int n_results;
 };
 
@@ -223,8 +234,7 @@ static const char *lookup_sql(const struct target_table *t, bool only_key, const
                                                values_of(t->target, "s", a));
 
     return arena_printf(a,
-                        LIMITS_SQL "select t.ctid is not null, %s, case when t.ctid is null"
-                                   " then row(%s)::text else row(%s)::text end"
+                        LIMITS_SQL "select t.ctid is not null, %s, row(%s)::text, row(%s)::text"
                                    " from unnest(%s::pg_temp.leat_%s_%d[]) s"
                                    " left join %s t on (%s) = (%s)",
                         same, ours, theirs, pg_conn_literal(a, records), only_key ? "keys" : "rows",
@@ -233,16 +243,19 @@ static const char *lookup_sql(const struct target_table *t, bool only_key, const
 
 static int on_looked_up(void *arg, const struct bytes *cells, int n, struct err *e)
 {
-    enum { IS_FOUND, IS_SAME, KEY, CELLS };
+    enum { IS_FOUND, IS_SAME, OUR_KEY, THEIR_KEY, CELLS };
     struct lookup *l = arg;
 
     if (n != CELLS)
         return err_set(e, LEAT_EPROTO, "the server returned %d columns, not %d", n, CELLS);
     bool is_found = bytes_eq_str(cells[IS_FOUND], "t");
     l->n_results++;
-    if (!l->is_parked && !(is_found && bytes_eq_str(cells[IS_SAME], "t")))
-        count(l->c, is_found ? DRIFT_CHANGED : DRIFT_MISSING, cells[KEY]);
-    return is_found ? hash_file_add(&l->c->marks, bytes_hash(cells[KEY], MARK_FOUND), e) : 0;
+    if (!l->only_marks && !(is_found && bytes_eq_str(cells[IS_SAME], "t")))
+        count(l->c, is_found ? DRIFT_CHANGED : DRIFT_MISSING, cells[OUR_KEY]);
+    int rc = hash_file_add(&l->c->marks, bytes_hash(cells[OUR_KEY], MARK_FOUND), e);
+    if (rc == 0 && is_found && !bytes_eq(cells[OUR_KEY], cells[THEIR_KEY])) // such as 1.0 and 1.00
+        rc = hash_file_add(&l->c->marks, bytes_hash(cells[THEIR_KEY], MARK_FOUND), e);
+    return rc;
 }
 
 // Returns 1 if a row cannot be written or parsed. `row` is left at the last one that was read.
@@ -254,7 +267,7 @@ static int try_lookup(struct lookup *l, struct feed_row *row, struct err *e)
     int rc = 0;
 
     for (int i = 0; i < l->n && rc == 0; i++) {
-        rc = row_spool_read(c->spool, &(int64_t){l->offsets[i]}, row, e);
+        rc = row_spool_read(l->spool, &(int64_t){l->offsets[i]}, row, e);
         if (rc == 0)
             rc = row->invalid_key || (row->invalid != NULL && !l->only_key);
         buf_append_byte(&array, i == 0 ? '{' : ',');
@@ -283,7 +296,7 @@ static int look_up(struct lookup l, struct err *e)
     if (rc != 1)
         return rc;
     if (l.n == 1 && l.only_key) {
-        if (!l.is_parked)
+        if (!l.only_marks)
             count(l.c, DRIFT_MISSING, row.key);
         return 0;
     }
@@ -296,23 +309,26 @@ static int look_up(struct lookup l, struct err *e)
     return rc == 0 ? look_up(l, e) : rc;
 }
 
-static int look_up_spooled(struct mirror_comparison *c, int64_t at, int64_t end, bool is_parked,
-                           struct err *e)
+static int look_up_spooled(struct mirror_comparison *c, struct row_spool *spool, int64_t at,
+                           int64_t end, bool only_marks, struct err *e)
 {
     int64_t offsets[SLICE_ROWS_MAX];
     int rc = 0;
 
     while (at < end && rc == 0) {
-        struct lookup l = {
-            .c = c, .offsets = offsets, .only_key = is_parked, .is_parked = is_parked};
+        struct lookup l = {.c = c,
+                           .spool = spool,
+                           .offsets = offsets,
+                           .only_key = only_marks,
+                           .only_marks = only_marks};
         int64_t limit = min_i64(end, at + SLICE_BYTES_MAX);
 
         while (at < limit && l.n < SLICE_ROWS_MAX && rc >= 0) {
             struct feed_row row;
 
             offsets[l.n] = at;
-            rc = row_spool_read(c->spool, &at, &row, e);
-            if (rc == 0 && !is_parked && c->last_parked_seq != 0)
+            rc = row_spool_read(spool, &at, &row, e);
+            if (rc == 0 && !only_marks && c->last_parked_seq != 0)
                 rc = hash_file_has(&c->marks, bytes_hash(row.key, MARK_PARKED), e);
             l.n += rc == 0;
         }
@@ -331,108 +347,123 @@ static int select_number(struct mirror_comparison *c, const char *sql, int64_t *
     return rc < 0 ? rc : 0;
 }
 
-static int count_pages(struct mirror_comparison *c, struct err *e)
+// Reads the keyset, and the mirror's last key as SQL literals, which is "" if there is none.
+static int plan_sweep(struct mirror_comparison *c, const char **last, struct err *e)
 {
-    return select_number(c,
-                         arena_printf(&c->arena,
-                                      LIMITS_SQL "select max(pg_relation_size(id)) /"
-                                                 " current_setting('block_size')::int"
-                                                 " from unnest(%s) id",
-                                      table_of(c)->family),
-                         &c->n_pages, e);
+    const struct target_table *t = table_of(c);
+    struct arena *a = &c->keyset_arena;
+    const char *names = "", **k = c->keyset;
+
+    for (int i = 0; i < t->target->n_columns; i++)
+        if (t->target->columns[i].key)
+            names = arena_printf(a, "%s,%s", names, pg_conn_literal(a, t->target->columns[i].name));
+    const char *sql = arena_printf(
+        a,
+        "%s and indrelid = %s::oid group by indexrelid, indisprimary"
+        " having array_agg(attname) <@ array[%s]::name[] order by indisprimary desc limit 1",
+        keyset_sql, t->relation, names + 1);
+    int rc = pg_conn_row(c->session->conn, sql, a, k, KEYSET_PARTS, e);
+    if (rc != 1)
+        return rc < 0 ? rc : err_set(e, LEAT_ESQL, "its key has no unique index");
+    sql = arena_printf(a,
+                       LIMITS_SQL "select coalesce((select %s from %s t where not (%s)"
+                                  " order by %s limit 1), '')",
+                       k[AS_LITERALS], t->name, k[HAS_NULL], k[DESCENDING]);
+    rc = pg_conn_row(c->session->conn, sql, a, last, 1, e);
+    return rc < 0 ? rc : 0;
 }
 
 static int mark(struct mirror_comparison *c, struct err *e)
 {
-    int64_t rows_end = row_spool_end(c->spool), xid = c->first_xid;
+    int64_t rows_end = row_spool_end(c->spool);
     struct drift before = c->drift;
+    const char *last = "";
     int rc = read_parked(c, e);
 
-    if (rc == 0 && c->phase == BEGINNING)
-        rc = select_number(c, NEXT_XID_SQL, &xid, e);
     if (rc == 0)
-        rc = look_up_spooled(c, rows_end, row_spool_end(c->spool), true, e);
+        rc = look_up_spooled(c, c->spool, rows_end, row_spool_end(c->spool), true, e);
     if (rc == 0)
-        rc = look_up_spooled(c, 0, rows_end, false, e);
+        rc = look_up_spooled(c, c->spool, 0, rows_end, false, e);
     if (rc == 0 && c->is_last)
-        rc = count_pages(c, e);
+        rc = plan_sweep(c, &last, e);
     if (rc != 0) {
         c->drift = before;
         return rc;
     }
-    c->first_xid = (uint32_t)xid;
     c->parked_seq = c->last_parked_seq;
     buf_clear(&c->after);
-    buf_append_bytes(&c->after, buf_bytes(&c->last_key));
+    if (c->is_last) {
+        buf_clear(&c->through);
+        buf_append_str(&c->through, last);
+    } else {
+        buf_append_bytes(&c->after, buf_bytes(&c->last_key));
+    }
     c->phase = c->is_last ? SWEEPING : MARKING;
-    if (c->is_last) // a slice of the sweep has that many pages of each partition
-        c->slice_rows = ROWS_PER_PAGE;
     return 0;
+}
+
+int mirror_comparison_mark_batch(struct mirror_comparison *c, struct err *e)
+{
+    const struct batch_part *part = &c->batch->parts[c->mirror];
+
+    if (c->phase == BEGINNING || part->puts == 0 || fail_switch("postgres_check_ignores_writes"))
+        return 0;
+    return look_up_spooled(c, c->batch->spool, part->begin, part->end, true, e);
 }
 
 // --- sweeping ---
 
-void mirror_comparison_note_write(struct mirror_comparison *c, bool is_flat)
-{
-    struct err e;
-    const char *xid;
-
-    if (c->phase == BEGINNING || c->has_unmarked_writes ||
-        fail_switch("postgres_check_ignores_writes"))
-        return;
-    arena_reset(&c->arena);
-    const char *sql =
-        arena_printf(&c->arena, "select xmin from leat_progress where %s", c->session->this_row);
-    c->has_unmarked_writes =
-        !is_flat || pg_conn_row(c->session->conn, sql, &c->arena, &xid, 1, &e) != 1 ||
-        hash_file_add(&c->marks, bytes_hash(bytes_str(xid), MARK_TRANSACTION), &e) != 0;
-}
-
-// Returns how many transactions after the comparison's first this one is, modulo 2^32.
-static uint32_t xid_distance(const struct mirror_comparison *c, struct bytes xid)
-{
-    return (uint32_t)strtoul((const char *)xid.p, NULL, 10) - c->first_xid;
-}
-
 static int on_swept(void *arg, const struct bytes *cells, int n, struct err *e)
 {
-    enum { KEY, XMIN, NEXT_XID, CELLS };
+    enum { KEY, LITERALS, CELLS };
     struct mirror_comparison *c = arg;
 
     if (n != CELLS)
         return err_set(e, LEAT_EPROTO, "the server returned %d columns, not %d", n, CELLS);
-    if (c->has_unmarked_writes && xid_distance(c, cells[XMIN]) <= xid_distance(c, cells[NEXT_XID]))
-        return 0;
-    uint64_t key = bytes_hash(cells[KEY], MARK_FOUND);
-    int rc = hash_file_has(&c->marks, key, e);
+    int rc = hash_file_has(&c->marks, bytes_hash(cells[KEY], MARK_FOUND), e);
+    if (rc < 0)
+        return rc;
     if (rc == 0)
-        rc = hash_file_has(&c->marks, bytes_hash(cells[XMIN], MARK_TRANSACTION), e);
-    if (rc != 0)
-        return rc < 0 ? rc : 0;
-    count(c, DRIFT_EXTRA, cells[KEY]);
-    return hash_file_add(&c->marks, key, e); // so that a row which moves is counted once
+        count(c, DRIFT_EXTRA, cells[KEY]);
+    c->n_rows++;
+    buf_clear(&c->last_key);
+    buf_append_bytes(&c->last_key, cells[LITERALS]);
+    return 0;
 }
 
-// Lists every possible ctid, since a range of them would scan the whole table before PostgreSQL 14.
-// A row takes at least 28 bytes of its page.
+static int sweep_where(struct mirror_comparison *c, const char *clauses, struct err *e)
+{
+    const char *sql =
+        arena_printf(&c->arena, LIMITS_SQL "select row(%s)::text, concat(%s) from %s t where %s",
+                     target_table_columns(table_of(c), true, "t.", &c->arena),
+                     c->keyset[AS_LITERALS], table_of(c)->name, clauses);
+
+    return pg_conn_rows(c->session->conn, sql, on_swept, c, e);
+}
+
+// Keys with a NULL are in no range, and are read at the end.
 static int sweep(struct mirror_comparison *c, struct err *e)
 {
-    const struct target_table *t = table_of(c);
-    int64_t last = c->page + (c->slice_rows - 1) / ROWS_PER_PAGE;
-    const char *sql =
-        arena_printf(&c->arena,
-                     LIMITS_SQL "select row(%s)::text, t.xmin, " NEXT_XID_SQL " from %s t"
-                                " where t.ctid = any (array(select format('(%%s,%%s)', p, i)::tid"
-                                " from generate_series(%lld, %lld) p,"
-                                " generate_series(1, current_setting('block_size')::int / 28) i))",
-                     target_table_columns(t, true, "t.", &c->arena), t->name, (long long)c->page,
-                     (long long)last);
-    int rc = pg_conn_rows(c->session->conn, sql, on_swept, c, e);
+    struct drift before = c->drift;
+    const char *key = c->keyset[ASCENDING];
+    const char *start =
+        c->after.n > 0 ? arena_printf(&c->arena, "(%s) > (%s)", key, buf_cstr(&c->after)) : "true";
+    const char *range = arena_printf(
+        &c->arena, "%s and (%s) <= (%s) and not (%s) order by %s limit %lld", start, key,
+        buf_cstr(&c->through), c->keyset[HAS_NULL], key, (long long)c->slice_rows);
 
-    if (rc != 0)
+    c->n_rows = 0;
+    int rc = c->through.n > 0 ? sweep_where(c, range, e) : 0;
+    bool is_last = c->n_rows < c->slice_rows;
+    if (rc == 0 && is_last)
+        rc = sweep_where(c, c->keyset[HAS_NULL], e);
+    if (rc != 0) {
+        c->drift = before;
         return rc;
-    c->page = last + 1;
-    return c->page >= c->n_pages;
+    }
+    buf_clear(&c->after);
+    buf_append_bytes(&c->after, buf_bytes(&c->last_key));
+    return is_last;
 }
 
 // --- the comparison ---
@@ -457,7 +488,7 @@ int mirror_comparison_step(struct mirror_comparison *c, struct err *e)
         rc = c->phase == SWEEPING ? sweep(c, e) : mark(c, e);
     int64_t took = clock_mono_ms(clock_system()) - began;
     if (took > SLICE_MS)
-        c->slice_rows = max_i64(c->slice_rows / 2, ROWS_PER_PAGE);
+        c->slice_rows = max_i64(c->slice_rows / 2, SLICE_ROWS_MIN);
     else
         c->slice_rows = min_i64(c->slice_rows * 2, SLICE_ROWS_MAX);
     return rc;
@@ -473,7 +504,7 @@ struct mirror_comparison *mirror_comparison_new(struct sink_feed *feed, struct s
                                     .session = s,
                                     .batch = b,
                                     .mirror = mirror,
-                                    .slice_rows = ROWS_PER_PAGE,
+                                    .slice_rows = SLICE_ROWS_MIN,
                                     .marks = {.directory = directory},
                                     .spool = row_spool_new(feed, directory)};
     return c;
@@ -488,6 +519,7 @@ void mirror_comparison_free(struct mirror_comparison *c)
     buf_deinit(&c->after);
     buf_deinit(&c->through);
     buf_deinit(&c->last_key);
+    arena_deinit(&c->keyset_arena);
     arena_deinit(&c->arena);
     heap_free(c);
 }

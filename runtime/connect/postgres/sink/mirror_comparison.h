@@ -4,9 +4,9 @@
 //
 // The mark phase sends the table's rows to PostgreSQL, which parses them as it does for a write,
 // and looks each up. That finds missing and changed rows, and marks the keys as PostgreSQL prints
-// them. The sweep then reads the mirror's pages. A row is extra if its key has no mark, and the
-// sink has not written it since the comparison began. So the two sides need no common order of
-// keys, and no value is converted back.
+// them. The keys that the sink writes meanwhile are marked in the same way. The sweep then reads
+// the mirror's keys in the order of their index, in which an update moves no row. A row is extra if
+// its key has no mark. So the two sides need no common order, and no value is converted back.
 //
 // A slice only reads, and leaves nothing in the session, so a comparison outlasts its connection.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_MIRROR_COMPARISON_H
@@ -39,8 +39,8 @@ int mirror_comparison_read(struct mirror_comparison *c, struct err *e) LEAT_CHEC
 // Compares that slice, once the snapshot is written. Returns 1 at the end, otherwise 0. After an
 // error, the next slice begins at the same place.
 int mirror_comparison_step(struct mirror_comparison *c, struct err *e) LEAT_CHECKED;
-// Notes an attempt to write a batch. `is_flat`: it has committed, and had no savepoints.
-void mirror_comparison_note_write(struct mirror_comparison *c, bool is_flat);
+// Marks the keys of the batch, before it is written.
+int mirror_comparison_mark_batch(struct mirror_comparison *c, struct err *e) LEAT_CHECKED;
 const struct drift *mirror_comparison_drift(const struct mirror_comparison *c);
 // Returns the sum of mirror_row_hash over the rows of a plain view.
 uint64_t mirror_comparison_digest(const struct mirror_comparison *c);

@@ -99,6 +99,11 @@ static int add_row(void *arg, const struct feed_row *given, struct err *e)
     return rc;
 }
 
+static int add_deletion(void *arg, const struct feed_row *row, struct err *e)
+{
+    return row->deleted ? add_row(arg, row, e) : 0;
+}
+
 // Returns 1 if the mirror is to be copied whole, otherwise 0.
 static int needs_copy(struct row_batch *b, struct sink_feed *feed, const struct sink_session *s,
                       int i, int64_t now, struct err *e)
@@ -126,11 +131,14 @@ static int read_snapshot(struct row_batch *b, struct sink_feed *feed, const stru
     for (int i = 0; i < feed->n_mirrors; i++) {
         int rc = needs_copy(b, feed, s, i, now, e);
         bool whole = part_of(b, i)->whole = rc == 1;
+        bool refills = b->parts[i].refills = !whole && s->new_files[i] != NULL;
 
         b->versions[i] = whole ? sink_session_version(s, i) : s->versions[i];
-        copies = copies || whole;
-        if (whole || (rc == 0 && feed->targets[i]->kind == FEED_TABLE))
-            rc = feed->ops->rows(feed, i, whole ? NULL : &s->at, add_row, b, e);
+        copies = copies || whole || refills;
+        if (rc == 0 && feed->targets[i]->kind == FEED_TABLE)
+            rc = feed->ops->rows(feed, i, &s->at, refills ? add_deletion : add_row, b, e);
+        if (rc >= 0 && (whole || refills))
+            rc = feed->ops->rows(feed, i, NULL, add_row, b, e);
         if (rc < 0)
             return rc;
     }

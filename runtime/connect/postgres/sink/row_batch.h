@@ -14,8 +14,14 @@
 struct batch_part {
     int64_t begin, end; // offsets in the spool
     int64_t puts, removes;
-    bool whole; // the rows are all that the mirror has
+    bool whole;   // the rows are all that the mirror has
+    bool refills; // likewise, but only the rows that the job has deleted are removed
 };
+
+static inline bool batch_part_has_all_rows(const struct batch_part *p)
+{
+    return p->whole || p->refills;
+}
 
 struct row_batch {
     struct row_spool *spool;

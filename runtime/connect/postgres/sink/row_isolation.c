@@ -387,7 +387,10 @@ static int mirror_by_row(struct writer *w, struct err *e)
             e);
     for (int i = 0; i < n_mirrors && rc == 0; i++)
         rc = write_pass(
-            w, writer_pass_over(w, order[i], parts[order[i]].whole ? PASS_DIFFERING : PASS_PUT), e);
+            w,
+            writer_pass_over(w, order[i],
+                             batch_part_has_all_rows(&parts[order[i]]) ? PASS_DIFFERING : PASS_PUT),
+            e);
     return rc == 0 ? write_postponed(w, e) : rc;
 }
 

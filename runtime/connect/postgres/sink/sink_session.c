@@ -332,15 +332,29 @@ static int adopt_mirror(struct sink_session *s, struct claim *c, int i, struct e
     return rc < 0 ? rc : 0;
 }
 
-// Demands a resync if the catalog shows that the mirror may have lost rows. TRUNCATE replaces a
-// table's file, and a partition that leaves takes its file along. A crash empties an unlogged table
-// without a trace, but it also ends the session.
+static const char *files_note(struct sink_session *s, int mirror)
+{
+    return arena_printf(&s->arena, "files of %s", s->tables[mirror].full_name);
+}
+
+int sink_session_store_files(struct sink_session *s, int mirror, struct err *e)
+{
+    const char *files = s->new_files[mirror];
+
+    s->new_files[mirror] = NULL;
+    return files != NULL ? sink_session_put_note(s, files_note(s, mirror), files, e) : 0;
+}
+
+// Demands a refill if the catalog shows that the mirror may have lost rows. TRUNCATE replaces a
+// table's file, and a partition that leaves takes its file along. A crash empties an unlogged
+// table, so its list also has the times of the server's start and of the last reset of statistics.
+// Recovery resets those even if only a backend has crashed.
 static int check_files(struct sink_session *s, int i, struct err *e)
 {
-    enum { FILES, HAS_LOST_FILE, IS_UNLOGGED, CELLS };
+    enum { FILES, HAS_LOST_FILE, CELLS };
     struct arena *a = &s->arena;
     struct target_table *t = &s->tables[i];
-    const char *note = arena_printf(a, "files of %s", t->full_name), *cells[CELLS];
+    const char *note = files_note(s, i), *cells[CELLS];
     const char *leaves =
         arena_printf(a,
                      "pg_class where relkind = 'r' and oid = any (array("
@@ -352,28 +366,29 @@ static int check_files(struct sink_session *s, int i, struct err *e)
     int rc = target_table_watch(t, files, s->conn, a, e);
 
     if (rc == 0)
-        rc = pg_conn_row(s->conn,
-                         arena_printf(a,
-                                      "select f, not f @> (select mirrors -> %s from leat_progress"
-                                      " where %s), exists (select from %s and relpersistence = 'u')"
-                                      " from (%s) x(f)",
-                                      pg_conn_literal(a, note), s->this_row, leaves, files),
-                         a, cells, CELLS, e);
+        rc = pg_conn_row(
+            s->conn,
+            arena_printf(a,
+                         "select f, not f @> (select mirrors -> %s from leat_progress"
+                         " where %s) from (select (%s) || coalesce((select jsonb_build_array("
+                         "date_part('epoch', pg_postmaster_start_time()),"
+                         " date_part('epoch', pg_stat_get_bgwriter_stat_reset_time()))"
+                         " from %s and relpersistence = 'u' limit 1), '[]')) x(f)",
+                         pg_conn_literal(a, note), s->this_row, files, leaves),
+            a, cells, CELLS, e);
     if (rc != 1)
         return rc;
-    if (cells[IS_UNLOGGED][0] == 't')
-        sink_session_warn(s, arena_printf(a,
-                                          "table %s is unlogged, so each connection resyncs it; "
-                                          "to avoid that, use ALTER TABLE ... SET LOGGED",
-                                          t->target->table));
-    if (cells[HAS_LOST_FILE][0] == 't')
-        sink_session_warn(s, arena_printf(a,
-                                          "table %s was truncated or rewritten, or has lost a "
-                                          "partition, and is resynced",
-                                          t->target->table));
-    if (cells[IS_UNLOGGED][0] == 't' || cells[HAS_LOST_FILE][0] == 't')
+    s->new_files[i] = cells[FILES];
+    if (cells[HAS_LOST_FILE][0] != 't')
+        return sink_session_store_files(s, i, e);
+    sink_session_warn(
+        s, arena_printf(a,
+                        "table %s was truncated or rewritten, has lost a partition, or is unlogged "
+                        "and PostgreSQL has restarted; its rows are copied again",
+                        t->target->table));
+    if (t->target->kind == FEED_VIEW) // no record says which of its rows leat has written
         s->versions[i] = 0;
-    return sink_session_put_note(s, note, cells[FILES], e);
+    return 0;
 }
 
 // --- the claim ---
@@ -486,6 +501,7 @@ int sink_session_open(struct sink_session *s, const struct sink_session_options 
 {
     *s = (struct sink_session){.options = *o, .feed = feed, .check_tables = ""};
     s->versions = arena_zalloc(&s->arena, (size_t)(feed->n_mirrors + 1) * sizeof *s->versions);
+    s->new_files = arena_zalloc(&s->arena, (size_t)(feed->n_mirrors + 1) * sizeof *s->new_files);
     struct pg_conn_options connection = {
         .address = o->address,
         .name = arena_printf(&s->arena, "leat %s sink %s", plan_instance(o->plan), o->sink),

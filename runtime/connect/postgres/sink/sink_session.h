@@ -38,6 +38,8 @@ struct sink_session {
     const char *check_tables; // the statements target_sql.altered of the prepared tables
     // For each mirror, the sink_session_version of its last whole copy; 0: it needs one.
     uint64_t *versions;
+    // For each mirror that may have lost rows, the note to store after its refill; otherwise NULL.
+    const char **new_files;
     int *order;      // the indexes of the mirrors, with the parents of referential actions first
     bool has_guards; // whether a statement can start a referential action
     struct err source_failure; // why the job's source was unreachable, which is tried only once
@@ -62,6 +64,8 @@ int sink_session_probe(struct sink_session *s, struct err *e) LEAT_CHECKED;
 // Sets an entry of the progress row's `mirrors` to a JSON value. Fails like sink_session_advance.
 int sink_session_put_note(struct sink_session *s, const char *name, const char *json,
                           struct err *e) LEAT_CHECKED;
+// Stores and clears a mirror's `new_files`, if it has any.
+int sink_session_store_files(struct sink_session *s, int mirror, struct err *e) LEAT_CHECKED;
 // Checks only the tables.
 int sink_session_check_tables(struct sink_session *s, struct err *e) LEAT_CHECKED;
 // Logs a warning, unless the sink has already done so.
