@@ -69,6 +69,24 @@ int mirror_commands_compare(struct api_client *q, const char *job, const char *s
     return run(q, (struct request){job, sink, "compare", NULL}, out, e);
 }
 
+void mirror_commands_warn_of_parked(struct api_client *q, const char *job, const char *sink)
+{
+    const char *path = api_client_path(q, "/v1/outbox?job=", bytes_str(job), "");
+
+    if (api_client_request(q, path, BYTES_NULL, &(struct err){0}) != 0)
+        return;
+    struct value_array sinks = api_client_array(q, &q->root, "sinks");
+    for (size_t i = 0; i < sinks.n; i++) {
+        int64_t n = json_get_int(&sinks.items[i], "parked", 0, &q->arena);
+
+        if (n > 0 && strcmp(api_client_text(q, &sinks.items[i], "sink"), sink) == 0)
+            terminal_printf(stderr,
+                            "warning: PostgreSQL lacks %lld parked change%s of sink %s, which the "
+                            "comparison leaves out: see `leat dlq list %s`\n",
+                            COUNTED(n), sink, job);
+    }
+}
+
 // Compares again, since any amount of time may have passed at the prompt.
 static int require_same_drift(struct api_client *q, const struct request *r,
                               const struct value *shown, struct err *e)
@@ -155,6 +173,7 @@ static int compare_and_repair(const struct args *a, struct api_client *q, struct
         print_json(rc == 1, json);
     else if (rc == 1 || !differs)
         terminal_printf(stdout, "%s: %s\n", sink, rc == 1 ? "repaired" : "nothing to repair");
+    mirror_commands_warn_of_parked(q, a->positional[1], sink);
     return 0;
 }
 

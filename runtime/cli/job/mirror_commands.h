@@ -12,5 +12,7 @@
 int mirror_commands_compare(struct api_client *q, const char *job, const char *sink,
                             struct value *out, struct err *e) LEAT_CHECKED;
 int mirror_commands_repair(const struct args *a, struct err *e) LEAT_CHECKED;
+// Prints a warning if the sink has parked rows, since a comparison does not count them as drift.
+void mirror_commands_warn_of_parked(struct api_client *q, const char *job, const char *sink);
 
 #endif

@@ -252,6 +252,7 @@ static void check_sink(struct report *r, struct api_client *q, const char *job, 
     if (gap != NULL)
         report_mirror(r, VERIFY_DATADIR_UNCOMPARED_MIRROR, path,
                       arena_printf(a, "sink %s: %s", sink, gap));
+    mirror_commands_warn_of_parked(q, job, sink);
 }
 
 static void check_job_mirrors(struct report *r, struct api_client *q, const char *job)

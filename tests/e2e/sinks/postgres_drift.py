@@ -257,6 +257,8 @@ class Drift(SinkCase):
         self.server.send("in", {"id": 2, "v": "too long"}, {"id": 99999}, {"id": 7, "v": "\0"})
         letters = self.server.letters("j", 4)
         self.assertEqual(self.compare(), (0, 0, 0))
+        for command in (["verify"], ["outbox", "repair", "j", "bi"]):
+            self.assertIn("lacks 4 parked changes", leat(*command, "--data", self.server.data).err)
         self.server.run("dlq", "skip", "j", *(str(n) for n, _ in letters), "--reason", "a test")
         self.assertEqual(self.compare(), (2, 1, 1))
 
