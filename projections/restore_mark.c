@@ -49,8 +49,11 @@ int restore_mark_write(const char *path, int64_t flags, int64_t *n_paused, struc
 
     if (rc == 0)
         rc = has_table(db, "_leat_numbers", e);
-    if (rc == 1)
-        rc = put_flags(db, flags, e);
+    if (rc == 1 && (rc = put_flags(db, flags, e)) == 0)
+        rc = db_exec(db,
+                     "REPLACE INTO _leat_meta SELECT 'restored_fingerprint', value"
+                     " FROM _leat_meta WHERE name = 'fingerprint'",
+                     e);
     if (rc == 0)
         rc = undo_decision(db, e);
     if (rc == 0)
@@ -100,6 +103,27 @@ int restore_mark_withdraw_decision(struct db *db, struct err *e)
         return rc;
     rc = put_flags(db, flags & ~(int64_t)DECISION_FLAGS, e);
     return rc == 0 ? undo_decision(db, e) : rc;
+}
+
+int restore_mark_is_edited(const char *path, bool *is_edited, struct err *e)
+{
+    int64_t n;
+    int rc = read_number(path,
+                         "SELECT count(DISTINCT value) FROM _leat_meta"
+                         " WHERE name IN ('fingerprint', 'restored_fingerprint')",
+                         &n, e);
+
+    *is_edited = n > 1;
+    return rc;
+}
+
+int restore_mark_has_event_ids(const char *path, bool *has_ids, struct err *e)
+{
+    int64_t n;
+    int rc = read_number(path, NUMBER_SQL("entity:identified"), &n, e);
+
+    *has_ids = n != 0;
+    return rc;
 }
 
 int restore_mark_unmatched(const char *path, int64_t *n, struct err *e)

@@ -17,6 +17,10 @@ int restore_mark_write(const char *path, int64_t flags, int64_t *n_paused,
 int restore_mark_withdraw_decision(struct db *db, struct err *e) LEAT_CHECKED;
 // Reads the flags, which are 0 if the database is missing. It may be in use.
 int restore_mark_read(const char *path, int64_t *flags, struct err *e) LEAT_CHECKED;
+// Likewise tests whether the job's plan differs from the one that was last restored.
+int restore_mark_is_edited(const char *path, bool *is_edited, struct err *e) LEAT_CHECKED;
+// Likewise tests whether the events of the job's entities are known to have ids.
+int restore_mark_has_event_ids(const char *path, bool *has_ids, struct err *e) LEAT_CHECKED;
 // Likewise reads how many published records the job has yet to produce again.
 int restore_mark_unmatched(const char *path, int64_t *n, struct err *e) LEAT_CHECKED;
 // Reads the producer id, which is 0 if the database is missing or has replaced a lost one.

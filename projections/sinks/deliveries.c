@@ -7,6 +7,7 @@
 #include "projections/sinks/job_feed.h"
 #include "projections/jobfile_internal.h"
 #include "projections/sinks/sink_actions.h"
+#include "projections/sinks/stored_reused_offsets.h"
 #include "runtime/base/heap.h"
 #include "runtime/db/db_query.h"
 
@@ -155,6 +156,11 @@ static int note_error(struct delivery_store *s, struct bytes sink, const char *t
 {
     return change(s, NOTE_ERROR,
                   DB_ARGS(db_text(sink), db_str(text), db_int(file_of(s)->now), db_int(pauses)), e);
+}
+
+static int reused_offsets(struct delivery_store *s, struct buf *out, struct err *e)
+{
+    return reused_offsets_read(file_of(s)->db, out, e);
 }
 
 static int last_seq(struct delivery_store *s, int64_t *seq, struct err *e)
@@ -400,6 +406,7 @@ const struct delivery_store_ops jobfile_delivery_ops = {
     .note_error = note_error,
     .load = load,
     .last_seq = last_seq,
+    .reused_offsets = reused_offsets,
     .add = add,
     .add_group = add_group,
     .update = update,

@@ -248,6 +248,10 @@ static int advance_epoch_and_ids(struct restore *r, struct err *e)
             &m,
             &(struct metadata_command){.kind = METADATA_LEADER_EPOCH, .epoch = m.leader_epoch + 1},
             e);
+    if (rc == 0 && !fail_switch("restore_reuses_ids"))
+        rc = r->record_offsets(r, &m, e);
+    if (rc == 0)
+        rc = sync_and_chown(r, path_in(r, r->data_dir, RESTORE_OFFSETS_FILE), e);
     if (rc == 0)
         r->access = access_table_count(m.authorizer, &r->repo->arena);
     metadata_close(&m);

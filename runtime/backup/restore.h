@@ -23,9 +23,15 @@
 #include "runtime/backup/repository.h"
 #include "runtime/broker/metadata/access_table.h"
 
+#define RESTORE_OFFSETS_FILE "reused-offsets"
+
+struct metadata;
+
 struct restore {
     struct repository *repo;
     const struct manifest *manifest;
+    // Writes RESTORE_OFFSETS_FILE, which needs the jobs' plans (runtime/jobs/restored_offsets.h).
+    int (*record_offsets)(const struct restore *r, struct metadata *m, struct err *e);
     const char *data_dir;
     const char *job;             // the job to restore; NULL: the whole data directory
     bool is_newest;              // whether the repository has no later backup

@@ -11,6 +11,7 @@
 #include "projections/inspect/primary_version_reader.h"
 #include "runtime/jobs/rebuild/handover.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
+#include "runtime/jobs/restored_offsets.h"
 #include "runtime/jobs/dlq/sink_backlog.h"
 #include "runtime/jobs/flight_file.h"
 #include "runtime/jobs/job_confinement.h"
@@ -502,6 +503,8 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
     options.vanished_fields = j->vanished.to_store;
     rc = j->understudy != NULL ? jobfile_open(&store, j->plan, &options, e)
                                : open_to_serve(j, host, &options, &v, &store, e);
+    if (rc == 0)
+        rc = restored_offsets_inherit(host->data_dir, j->plan, v.runs, store, e);
     if (rc == 0 && j->understudy == NULL) {
         find_standin(j, answering_version(j, &v, host->data_dir), host->data_dir);
         stored_edition_note(host->data_dir, j->plan);

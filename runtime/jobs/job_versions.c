@@ -4,14 +4,17 @@
 #include "projections/upgrade/table_diff.h"
 #include "projections/jobfile.h"
 #include "projections/sinks/sink_queues.h"
+#include "runtime/jobs/stored_plan.h"
 #include "runtime/jobs/retained_input_ranges.h"
 #include "runtime/jobs/rebuild/position_file.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/db/commit_gate.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/trace.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/plan/sinks/plan_sink_keys.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/engine/store.h"
 #include "runtime/plan/plan_postgres_validation.h"
@@ -96,12 +99,42 @@ int job_versions_unpublished(const char *data_dir, const struct plan *p, int ver
     return rc == LEAT_ENOTFOUND ? 0 : rc;
 }
 
+// Fails if queued requests could overtake those that `p` makes for the same rows. Stored code that
+// does not load is left to the handover of the outputs, which reports it.
+static int check_sink_keys(const char *path, const struct plan *p, struct err *e)
+{
+    struct arena a = {0};
+    struct sink_list sinks;
+    struct plan *old = NULL;
+    int rc = sink_queues_read(path, &a, &sinks, e);
+
+    for (size_t i = 0; i < sinks.n && rc == 0; i++) {
+        const struct sink_status *s = &sinks.items[i];
+
+        if (s->queued == 0 || s->kind != SINK_HTTP ||
+            (old == NULL && stored_plan_load(path, plan_instance(p), &old, &(struct err){0}) != 0))
+            continue;
+        if (!bytes_eq(old->code, p->code) && plan_sink_keys_differ(old, p, s->name))
+            rc = err_set(e, LEAT_EINVAL,
+                         "the key of sink %s changes, so its %lld queued request%s could "
+                         "overwrite newer rows: let the queue drain first, if need be with the "
+                         "producers stopped. Retry or skip parked requests (`leat dlq list %s`), "
+                         "or discard all with `leat outbox drop %s %s --reason TEXT`",
+                         s->name, COUNTED(s->queued), p->job, p->job, s->name);
+    }
+    plan_free(old);
+    arena_deinit(&a);
+    return rc;
+}
+
 int job_versions_check_sinks(const char *data_dir, const struct plan *p,
                              const struct job_versions *v, struct err *e)
 {
     char *path = job_version_path(data_dir, plan_instance(p), v->runs != 0 ? v->runs : p->version);
     int rc = sink_queues_check_plan(path, p, e);
 
+    if (rc == 0 && !fail_switch("sink_no_key_check"))
+        rc = check_sink_keys(path, p, e);
     heap_free(path);
     return rc;
 }

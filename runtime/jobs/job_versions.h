@@ -36,7 +36,8 @@ int job_versions_look(const char *data_dir, const struct plan *p, struct job_ver
 int job_versions_unpublished(const char *data_dir, const struct plan *p, int version, int64_t *rows,
                              struct err *e) LEAT_CHECKED;
 
-// Fails with LEAT_EINVAL if the version that ran last has deliveries for a sink that `p` lacks.
+// Fails with LEAT_EINVAL if the version that ran last has deliveries for a sink that `p` lacks,
+// or to which `p` sends rows under other keys.
 int job_versions_check_sinks(const char *data_dir, const struct plan *p,
                              const struct job_versions *v, struct err *e) LEAT_CHECKED;
 

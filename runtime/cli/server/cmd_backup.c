@@ -13,6 +13,7 @@
 #include "runtime/base/datetime.h"
 #include "runtime/datadir/datadir.h"
 #include "runtime/datadir/layout.h"
+#include "runtime/jobs/restored_offsets.h"
 #include "runtime/record/json_put.h"
 #include "runtime/base/number.h"
 #include "runtime/base/plural.h"
@@ -503,7 +504,10 @@ static int restore(const struct args *a, struct repository *s, struct buf *out, 
 {
     const char *named = args_get(a, "--data", getenv("LEAT_DATA"));
     struct manifest m;
-    struct restore r = {.repo = s, .manifest = &m, .job = args_get(a, "--job", NULL)};
+    struct restore r = {.repo = s,
+                        .manifest = &m,
+                        .record_offsets = restored_offsets_record,
+                        .job = args_get(a, "--job", NULL)};
     struct repository_seal *seal;
     int rc = repository_find(s, a->n_positional > 1 ? a->positional[1] : NULL, &seal, e);
 

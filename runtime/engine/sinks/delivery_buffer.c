@@ -13,6 +13,7 @@
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/sinks/delivery_id.h"
 #include "runtime/engine/sinks/delivery_record.h"
+#include "runtime/engine/sinks/reused_offsets.h"
 #include "runtime/plan/outbox_settings.h"
 #include "runtime/plan/plan_key_flow.h"
 #include "runtime/plan/sinks/plan_sinks.h"
@@ -41,6 +42,7 @@ void delivery_buffer_free(struct delivery_buffer *b)
     if (b == NULL)
         return;
     arena_deinit(&b->arena);
+    arena_deinit(&b->reused_arena);
     buf_deinit(&b->key);
     buf_deinit(&b->input);
     heap_free(b->carries_rows);
@@ -114,6 +116,34 @@ static const struct input_source *source_of(const struct delivery_buffer *b, str
     return NULL;
 }
 
+void delivery_buffer_set_reused(struct delivery_buffer *b, struct bytes text)
+{
+    const struct plan *p = b->plan;
+
+    if (text.n == 0)
+        return;
+    b->reused = arena_zalloc(&b->reused_arena, (size_t)p->n_nodes * sizeof(void *));
+    for (int i = 0; i < p->n_nodes; i++) {
+        const struct plan_source *s = &p->nodes[i].source;
+
+        if (p->nodes[i].kind == NODE_SOURCE && s->outbox.table == NULL &&
+            s->postgres.address == NULL)
+            b->reused[i] = reused_offsets_parse(text, bytes_str(s->topic), &b->reused_arena);
+    }
+}
+
+// Adds the nonce of the restore after which the record was written, if there was one.
+static void write_restore(struct delivery_buffer *b, const struct event *ev)
+{
+    uint64_t nonce = 0;
+
+    for (int i = 0; b->reused != NULL && i < b->plan->n_nodes && nonce == 0; i++)
+        if (b->reused[i] != NULL && bytes_eq_str(ev->topic, b->plan->nodes[i].source.topic))
+            nonce = reused_offsets_nonce(b->reused[i], ev->partition, ev->offset);
+    if (nonce != 0)
+        buf_append_be64(&b->input, nonce);
+}
+
 // Starts the id's input with the cause. Every shard has the same ticks, so those name the shard.
 static void write_cause(struct delivery_buffer *b, const struct event *ev)
 {
@@ -126,6 +156,7 @@ static void write_cause(struct delivery_buffer *b, const struct event *ev)
     buf_append_be64(&b->input, (uint64_t)ev->offset);
     if (s != NULL && ev->offset >= 0) {
         delivery_id_field(&b->input, bytes_of(s->topic.id.b, sizeof s->topic.id.b));
+        write_restore(b, ev);
         return;
     }
     delivery_id_field(&b->input, key_bytes(b, &ev->key, &key, NULL) == 0 ? key : BYTES_NULL);
@@ -191,6 +222,7 @@ uint64_t run_origin(struct run *r, const struct event *ev)
     buf_append_be64(&b->input, (uint64_t)ev->offset);
     // An input record's time can come from the clock, and its position identifies it anyway.
     buf_append_be64(&b->input, ev->offset < 0 ? (uint64_t)ev->time : 0);
+    write_restore(b, ev);
     return bytes_hash(buf_bytes(&b->input), b->occurrence) | 1;
 }
 

@@ -7,7 +7,7 @@
 // cause and body. The cause is the input's topic id and position, or the operator, key and time of
 // a window, timer or tick, with its occurrence. Where a source supplies an identity, that replaces
 // the position. Deliveries of one step and one position that agree in all of that are told apart by
-// their ordinal.
+// their ordinal. A position that a restored topic has assigned again includes that restore's nonce.
 #ifndef LEAT_ENGINE_SINKS_DELIVERY_BUFFER_H
 #define LEAT_ENGINE_SINKS_DELIVERY_BUFFER_H
 
@@ -18,6 +18,7 @@
 struct inputs;
 struct outbox_row;
 struct plan;
+struct reused_offsets;
 
 // The size at which a step ends, whatever the job's commit.bytes allow.
 enum { DELIVERY_STEP_BYTES = 4 * 1024 * 1024 };
@@ -41,10 +42,14 @@ struct delivery_buffer {
     size_t n, cap;
     struct arena arena; // the bytes of the items, and of those that were undone
     struct buf key, input;
+    const struct reused_offsets **reused; // by source node; NULL if no topics were restored
+    struct arena reused_arena;
 };
 
 struct delivery_buffer *delivery_buffer_new(const struct plan *p, const struct inputs *in);
 void delivery_buffer_free(struct delivery_buffer *b);
+// Takes the text of reused_offsets.h into account for later ids.
+void delivery_buffer_set_reused(struct delivery_buffer *b, struct bytes text);
 // Empties the buffer. Like the next function, it accepts NULL.
 void delivery_buffer_clear(struct delivery_buffer *b);
 // Tests whether the step should end because of its deliveries.

@@ -55,6 +55,17 @@ static int open_queue(struct job *j, const struct plan_node *n, struct err *e)
     return 0;
 }
 
+static int load_reused_offsets(struct job *j, struct err *e)
+{
+    struct delivery_store *s = j->store->deliveries;
+    struct buf text = BUF_EMPTY;
+    int rc = s != NULL ? s->ops->reused_offsets(s, &text, e) : 0;
+
+    delivery_buffer_set_reused(j->run.deliveries, buf_bytes(&text));
+    buf_deinit(&text);
+    return rc;
+}
+
 int job_sinks_open(struct job *j, struct err *e)
 {
     size_t n_sinks = 0;
@@ -64,8 +75,9 @@ int job_sinks_open(struct job *j, struct err *e)
     if (n_sinks == 0)
         return 0;
     j->run.deliveries = delivery_buffer_new(j->plan, j->config.sinks != NULL ? &j->in : NULL);
-    if (j->config.sinks == NULL)
-        return 0;
+    int rc = load_reused_offsets(j, e);
+    if (rc != 0 || j->config.sinks == NULL)
+        return rc;
     ASSERT(j->store->deliveries != NULL && j->pipeline == NULL);
     j->sinks = heap_alloc(sizeof *j->sinks);
     *j->sinks = (struct job_sinks){.queues = heap_zalloc(n_sinks * sizeof(struct sink_queue)),
@@ -74,7 +86,7 @@ int job_sinks_open(struct job *j, struct err *e)
                                    .store_at = INT64_MAX,
                                    .rest_at = INT64_MAX};
 
-    int rc = delivery_id_load(e);
+    rc = delivery_id_load(e);
     for (const struct plan_node *n = NULL; rc == 0 && (n = plan_next_sink(j->plan, n)) != NULL;)
         rc = open_queue(j, n, e);
     return rc;

@@ -1,27 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/jobs/dlq/restore_survey.h"
 
-#include <stdlib.h>
 #include <unistd.h>
 
-#include "operators/operator_registry.h"
 #include "projections/jobfile.h"
 #include "projections/restore_mark.h"
+#include "projections/sinks/stored_reused_offsets.h"
 #include "projections/upgrade/view_outputs.h"
-#include "projections/views/view_row_types.h"
 #include "runtime/base/plural.h"
 #include "runtime/datadir/datadir.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/errors/restore_decision.h"
 #include "runtime/engine/output/republish.h"
+#include "runtime/engine/sinks/reused_offsets.h"
 #include "runtime/jobs/hosted_job.h"
+#include "runtime/jobs/stored_plan.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
+#include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 #include "runtime/record/json_put.h"
 #include "runtime/replication/replicated_directory.h"
-#include "projections/upgrade/file_provenance.h"
 #include "projections/inspect/primary_version_reader.h"
 
 // The worst case of a step.
@@ -46,7 +46,9 @@ struct walk {
     struct restore_survey *s;
     struct arena *arena;
     struct restore_status job;
-    bool is_behind; // the database lacks what the job has done, and no decision is stored
+    bool has_event_ids; // its entities' events are not identified by their offsets
+    bool is_edited;     // the job has other code than in the backup
+    bool is_behind;     // the database lacks what the job has done, and no decision is stored
 };
 
 static void open_element(const struct restore_survey *s, struct buf *out)
@@ -260,15 +262,84 @@ static const char *new_ids(const struct walk *w, const char *sink)
                : NULL;
 }
 
+// Finds an input at whose reused offsets a new record cannot be told from a repeated one, or
+// changes that have no offsets.
+static enum search_step step_to_reused(const struct plan *p, struct plan_edge edge, void *arg)
+{
+    const struct plan_source *in = &edge.from->source;
+    struct walk *w = arg;
+    struct buf text = BUF_EMPTY;
+
+    if (edge.from->kind == NODE_CHANGES && edge.from->changes.latest)
+        return SEARCH_FOUND;
+    if (edge.from->kind != NODE_SOURCE || in->outbox.table != NULL || is_captured(in))
+        return SEARCH_CONTINUE;
+    if (w->has_event_ids && plan_is_event_topic(p, in->topic))
+        return SEARCH_CONTINUE;
+    primary_file_meta(w->s->db, REUSED_OFFSETS, &text);
+
+    const struct reused_offsets *r =
+        reused_offsets_parse(buf_bytes(&text), bytes_str(in->topic), w->arena);
+    buf_deinit(&text);
+    return r != NULL && r->nonce == 0 ? SEARCH_FOUND : SEARCH_CONTINUE;
+}
+
+// Adds a step like `step` if a new delivery of the node may get a lost one's id, and says whether.
+static bool survey_reused_ids(struct walk *w, const struct plan_node *n, struct step step)
+{
+    bool keeps_topics = w->s->external || w->job.is_lost ||
+                        (w->job.flags != 0 && !(w->job.flags & RESTORE_WITH_TOPICS));
+    const struct plan_node *in =
+        keeps_topics ? NULL : plan_search_upstream(w->s->plan, n, step_to_reused, w);
+
+    if (in == NULL)
+        return false;
+    step.effect = EFFECT_MAY_LOSE;
+    if (in->kind == NODE_CHANGES)
+        step.message = "A new change of a row is discarded as a repeat if it has the key, the "
+                       "values and the event time of a lost one";
+    else
+        step.message = arena_printf(
+            w->arena,
+            "A job may publish the lost records of topic %s again, so their ids stay in use. A new "
+            "record that takes the place of a lost one, and is sent with the same key and body, is "
+            "discarded as a repeat",
+            in->source.topic);
+    add_step(w, &step);
+    return true;
+}
+
+static void describe_new_records(const struct walk *w, struct step *step)
+{
+    if (!(w->job.flags & RESTORE_WITH_TOPICS))
+        return;
+    step->message = arena_printf(w->arena,
+                                 "%s. A lost record counts as new if a client, or a job that the "
+                                 "backup lacks, produces it again",
+                                 step->message);
+}
+
+// A delivery_id covers the row's columns and values.
+static void describe_edit(const struct walk *w, struct step *step)
+{
+    step->effect = w->is_edited ? EFFECT_MAY_REPEAT : step->effect;
+    step->message = arena_printf(
+        w->arena, "%s. %s rows with other columns or values get new ids and are appended twice",
+        step->message,
+        w->is_edited ? "The job was edited since the backup, so"
+                     : "If the job is edited between the backup and catching up,");
+}
+
 static void survey_http(struct walk *w, const struct sink_status *sink)
 {
+    const struct plan *p = w->s->plan;
     const char *except = new_ids(w, sink->name);
     struct step step = {.on = "sink", .name = sink->name, .action = "resume"};
     bool has_rows = plan_keys_destination(w->s->plan, false, sink->name);
 
-    step.effect = has_rows         ? EFFECT_MAY_CHANGE
-                  : except != NULL ? EFFECT_MAY_REPEAT
-                                   : EFFECT_SAME_IDS;
+    step.effect = has_rows                         ? EFFECT_MAY_CHANGE
+                  : except != NULL || w->is_edited ? EFFECT_MAY_REPEAT
+                                                   : EFFECT_SAME_IDS;
     step.message = arena_printf(w->arena,
                                 "Requests since the backup are sent again with the same ids%s. If "
                                 "the job was edited since, other bodies get new ids. Requests that "
@@ -277,7 +348,12 @@ static void survey_http(struct walk *w, const struct sink_status *sink)
                                 has_rows ? ". The receiver may keep outdated or deleted rows, so "
                                            "compare it with the job's tables"
                                          : "");
+    describe_new_records(w, &step);
     add_step(w, &step);
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (plan_node_sink(n) != NULL && strcmp(plan_node_sink(n)->name, sink->name) == 0 &&
+            !plan_node_has_business_id(n) && survey_reused_ids(w, n, step))
+            break;
     add_decision(w, RULING_SINK_RESUME, sink->name);
 }
 
@@ -307,7 +383,13 @@ static void survey_postgres(struct walk *w, const struct sink_status *sink)
                          has_ids ? "recognized by their delivery_id"
                                  : "appended twice, since it has no delivery_id",
                          except != NULL ? except : "");
+        if (has_ids) {
+            describe_edit(w, &step);
+            describe_new_records(w, &step);
+        }
         add_step(w, &step);
+        if (has_ids)
+            survey_reused_ids(w, n, step);
     }
     add_decision(w, RULING_SINK_ACCEPT, sink->name);
 }
@@ -346,6 +428,10 @@ int restore_survey_run(struct restore_survey *s, struct arena *a, struct err *e)
     if (status != NULL)
         w.job = status->restore;
     int rc = restore_mark_read(s->db, &w.job.flags, e);
+    if (rc == 0 && (w.job.flags & RESTORE_MARKED))
+        rc = restore_mark_is_edited(s->db, &w.is_edited, e);
+    if (rc == 0)
+        rc = restore_mark_has_event_ids(s->db, &w.has_event_ids, e);
     if (rc == 0)
         rc = sink_queues_read(s->db, a, &sinks, e);
     if (rc != 0)
@@ -395,30 +481,6 @@ void restore_survey_deinit(struct restore_survey *s)
 
 // --- without a server ---
 
-static int load_plan(const char *path, const char *instance, struct plan **out, struct err *e)
-{
-    struct script_options o = {.language = &job_language, .type_views = view_row_types_find};
-    const char *shard = strchr(instance, '/');
-    struct buf code = BUF_EMPTY;
-    struct provenance file = {0};
-    int rc = primary_file_code(path, &code, e);
-
-    if (shard != NULL) { // as in "weather/3of6"
-        char *of;
-
-        o.shard_index = (int)strtol(shard + 1, &of, 10);
-        o.shard_count = (int)strtol(of + strlen("of"), NULL, 10);
-    }
-    if (rc == 0)
-        rc = provenance_of_file(path, &file, e);
-    o.code = buf_bytes(&code);
-    o.editions.fallback = file.edition;
-    if (rc == 0)
-        rc = script_load(out, &o, e);
-    buf_deinit(&code);
-    return err_wrap(e, rc, "start the server, since the job's stored code does not load");
-}
-
 static int store_decisions(const struct restore_survey *s, struct err *e)
 {
     struct store_commit commit = {.now = clock_wall_ms(clock_system())};
@@ -449,8 +511,8 @@ int restore_survey_stopped(const char *data_dir, const char *instance, const cha
 
     if (rc == 0)
         rc = job_path(data_dir, instance, JOB_RUNS, &a, &s.db, e);
-    if (rc == 0)
-        rc = load_plan(s.db, instance, &p, e);
+    if (rc == 0 && (rc = stored_plan_load(s.db, instance, &p, e)) != 0)
+        rc = err_wrap(e, rc, "start the server, since the job's stored code does not load");
     s.plan = p;
     if (rc == 0)
         rc = restore_survey_run(&s, &a, e);

@@ -256,6 +256,14 @@ class OtherCauses(Service):
         self.assertEqual(sorted(self.observers()["copy"]()), [*range(1, 13), 60])
         self.assertIn("records may repeat: 1 key got other values", self.server.trace())
 
+    def test_appends_of_an_edited_job_are_announced_to_repeat(self) -> None:
+        self.command("restore", self.backups, "--job", "books")
+        self.server.file("books.lua", files(["books"])["books.lua"].replace(
+            "delivery_id,", "delivery_id, m integer,"))
+        self.server.start()
+        self.sink_waits("leat restore --finish")
+        self.assertIn(("books", "bi", "may-repeat"), effects(self.finish(code=4)))
+
     def test_a_backup_does_not_carry_the_decision(self) -> None:
         self.command("restore", self.backups, "--job", "books", *ACCEPT)
         self.command("backup", self.backups)

@@ -178,6 +178,58 @@ class Actions(Case):
                          [{"sink": "crm", "kind": "http"}])
 
 
+class Keys(Case):
+    ROWS = """local t = table "t" "k text primary key, n integer"
+        from "in" :into(t)
+        t:changelog() %s :http("crm", { %s })"""
+    REFUSAL = "the key of sink crm changes"
+
+    def respond(self, request):
+        return super().respond(request) if request.json else 200
+
+    def accepted(self):
+        return [r.json and r.json["n"] for r in self.receiver.accepted()]
+
+    def park(self, body, fail=""):
+        self.rejected = {1}
+        self.start(body, fail=fail)
+        self.send(1, key="a")
+        self.await_sink(parked=1)
+        self.rejected = set()
+
+    def test_only_a_changed_key_waits_for_the_queue(self):
+        body = self.ROWS % (':set { g = "k" } :by "g"', "")
+        self.park(body)
+        for old, new, waits in (('by "g"', 'by "n"', True), ('g = "k"', 'g = "n"', True),
+                                ("{  }", '{ key = "n" }', True), ("{  }", '{ path = "/b" }', False),
+                                ('g = "k"', 'g = "k", m = "1"', False),
+                                (":by", ':where "n > 0" :by', False)):
+            self.save(1, body.replace(old, new))
+            said = self.leat("plan", self.server.args[-1], code=None)
+            self.assertEqual(self.REFUSAL in said, waits, (new, said))
+
+    def test_a_reload_a_switch_and_a_rollback_wait(self):
+        self.park(self.ROWS % ("", """key = "'all'" """))
+        self.save(1, self.ROWS % ("", ""))
+        self.assertIn(self.REFUSAL, self.leat("reload", "j", "--from-now", code=1))
+        self.save(2, self.ROWS % ("", ""))
+        self.assertIn(self.REFUSAL, self.leat("switch", "j", "--accept", code=None))
+        self.leat("dlq", "retry", "j", "--all", "--yes")
+        self.server.wait_job("j", lambda j: j["version"] == 2)
+        self.leat("outbox", "pause", "j")
+        self.send(2, key="a")
+        self.assertIn(self.REFUSAL, self.leat("rollback", "j", code=None))
+
+    def test_control_without_the_check_an_old_request_comes_last(self):
+        self.park(self.ROWS % ("", """key = "'all'" """), fail="sink_no_key_check")
+        self.save(2, self.ROWS % ("", ""))
+        self.leat("switch", "j", "--accept")
+        self.send(2, key="a")
+        until("the new row", lambda: 2 in self.accepted())
+        self.leat("dlq", "retry", "j", "--all", "--yes")
+        until("the old row", lambda: self.accepted()[-1] != 2)
+
+
 class Versions(Case):
     def switch_and_roll_back_with_a_backlog(self, fail=""):
         """Returns the accepted numbers. Each version marks its bodies, so that its ids differ."""

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/jobs/stored_plan.h"
+
+#include <stdlib.h>
+
+#include "operators/operator_registry.h"
+#include "projections/inspect/primary_version_reader.h"
+#include "projections/upgrade/file_provenance.h"
+#include "projections/views/view_row_types.h"
+#include "runtime/jobs/hosted_job.h"
+
+int stored_plan_load(const char *path, const char *instance, struct plan **out, struct err *e)
+{
+    struct script_options o = {.language = &job_language, .type_views = view_row_types_find};
+    const char *shard = strchr(instance, '/');
+    struct buf code = BUF_EMPTY;
+    struct provenance file = {0};
+    int rc = primary_file_code(path, &code, e);
+
+    if (shard != NULL) { // as in "weather/3of6"
+        char *of;
+
+        o.shard_index = (int)strtol(shard + 1, &of, 10);
+        o.shard_count = (int)strtol(of + strlen("of"), NULL, 10);
+    }
+    if (rc == 0)
+        rc = provenance_of_file(path, &file, e);
+    o.code = buf_bytes(&code);
+    o.editions.fallback = file.edition;
+    if (rc == 0)
+        rc = script_load(out, &o, e);
+    buf_deinit(&code);
+    return rc;
+}
