@@ -497,7 +497,9 @@ static void append_restored(const struct restore *r, struct buf *out)
     if (r->job == NULL && manifest_file(r->manifest, DATADIR_META) != NULL)
         wrap_append(out, stdout, 0,
                     "The records that were written to topics after the backup are lost. Start the "
-                    "server, and restart its clients: new records will reuse those offsets.");
+                    "server, and restart its clients: new records will reuse those offsets. In a "
+                    "cluster, deploy any job that the backup lacks while this node leads, or its "
+                    "deliveries may reuse ids too.");
 }
 
 static int restore(const struct args *a, struct repository *s, struct buf *out, struct err *e)
