@@ -14,6 +14,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "projections/sinks/deliveries.h"
 #include "projections/sinks/mirror_capture.h"
 #include "projections/tables/changes.h"
 #include "projections/tables/expire.h"
@@ -63,6 +64,7 @@ static void forget_step(struct jobfile *jf, bool committed)
     changes_forget(jf);
     history_forget(jf);
     mirror_capture_forget(jf);
+    deliveries_forget(jf);
     view_maintenance_end_step(jf, committed);
 }
 
@@ -275,6 +277,8 @@ static int write_all(struct jobfile *jf, const struct store_commit *c, int64_t i
         rc = view_maintenance_before_commit(jf, e);
     if (rc == 0)
         rc = mirror_capture_flush(jf, e);
+    if (rc == 0)
+        rc = deliveries_flush(jf, e);
     if (rc == 0)
         rc = outbox_flush(jf, e);
     if (rc == 0)

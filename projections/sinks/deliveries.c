@@ -8,17 +8,16 @@
 #include "projections/jobfile_internal.h"
 #include "projections/sinks/sink_actions.h"
 #include "projections/sinks/stored_reused_offsets.h"
+#include "runtime/base/hashmap.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
+#include "runtime/base/random.h"
 #include "runtime/db/db_query.h"
 
 #define COLUMNS                                                                                    \
     "sink, id, key, target, options, reply, batch, mirror, topic, partition, offset, time,"        \
     " queued_at, attempts, next_at, parked_id, parked, body"
 #define SELECT_ROWS "SELECT seq, " COLUMNS " FROM _leat_deliveries WHERE "
-// The rows of a key in a range of sequence numbers.
-#define OF_KEY                                                                                     \
-    " FROM _leat_deliveries WHERE seq BETWEEN ?1 AND ?2 AND sink = ?3 AND mirror = ?4"             \
-    " AND (seq = ?1 OR key = ?5 AND (NOT mirror OR target = ?6))"
 #define NEW_ROW "(?, ?, ?, ?, ?, ?, ?, 0, ?, ?, ?, ?, ?, 0, 0, NULL, 0, ?)"
 #define TWICE(rows) rows "," rows
 
@@ -38,6 +37,9 @@ enum statement {
     OLDEST,
     LETTERS,
     MARKED,
+    HAS_KIND,
+    COPY,
+    KEYS,
     N_STATEMENTS
 };
 
@@ -70,10 +72,20 @@ static const char *const texts[N_STATEMENTS] = {
                  " INDEXED BY _leat_deliveries_parked WHERE parked_id NOT NULL AND sink = ?1"),
     [MARKED] = ("SELECT min(seq), max(seq) FROM _leat_deliveries INDEXED BY _leat_deliveries_parked"
                 " WHERE parked_id NOT NULL AND sink = ?1 AND next_at < 0"),
+    [HAS_KIND] = "SELECT 1 FROM _leat_sinks WHERE name = ?1 AND kind = ?2",
+    [COPY] = ("INSERT OR FAIL INTO _leat_deliveries (" COLUMNS ") SELECT " COLUMNS
+              " FROM _leat_deliveries WHERE seq = ?1"),
+    [KEYS] = ("SELECT seq, sink, key, id FROM _leat_deliveries WHERE seq BETWEEN ?1 AND ?2"
+              " AND key NOT NULL AND NOT mirror ORDER BY seq"),
 };
 
 struct delivery_sql {
     struct db_stmt *statements[N_STATEMENTS];
+    // The queue has no index of keys, so one scan at the commit serves all calls of `requeue`.
+    struct hashmap requeued; // by sink and key: the first `seq` to move
+    int64_t requeued_from;   // the lowest of them; 0: there is none
+    struct arena arena;
+    struct buf name;
 };
 
 static struct jobfile *file_of(struct delivery_store *s)
@@ -81,8 +93,21 @@ static struct jobfile *file_of(struct delivery_store *s)
     return container_of(s, struct jobfile, deliveries);
 }
 
+void deliveries_forget(struct jobfile *jf)
+{
+    struct delivery_sql *sql = jf->delivery_sql;
+
+    if (sql == NULL || sql->requeued_from == 0)
+        return;
+    hashmap_deinit(&sql->requeued);
+    arena_deinit(&sql->arena);
+    buf_deinit(&sql->name);
+    sql->requeued_from = 0;
+}
+
 void deliveries_unload(struct jobfile *jf)
 {
+    deliveries_forget(jf);
     for (int i = 0; jf->delivery_sql != NULL && i < N_STATEMENTS; i++)
         db_stmt_free(jf->delivery_sql->statements[i]);
     heap_free(jf->delivery_sql);
@@ -135,9 +160,12 @@ static struct db_arg kind_name(enum sink_kind kind)
 
 static int has_kind(struct delivery_store *s, struct bytes sink, enum sink_kind kind, struct err *e)
 {
-    return db_query_exists(file_of(s)->db,
-                           "SELECT 1 FROM _leat_sinks WHERE name = ?1 AND kind = ?2",
-                           DB_ARGS(db_text(sink), kind_name(kind)), e);
+    struct db_stmt *row;
+    int rc = first_row(s, HAS_KIND, DB_ARGS(db_text(sink), kind_name(kind)), &row, e);
+
+    if (rc == 1)
+        db_reset(row);
+    return rc;
 }
 
 static int declare(struct delivery_store *s, struct bytes sink, enum sink_kind kind, struct err *e)
@@ -380,24 +408,72 @@ static int find_marked(struct delivery_store *s, struct delivery_range *range, s
     return range->through > 0;
 }
 
+static int move_to_end(struct delivery_store *s, int64_t seq, const char *id, struct err *e)
+{
+    int rc = change(s, COPY, DB_ARGS(db_int(seq)), e);
+
+    return rc != 0 ? rc : change(s, REMOVE, DB_ARGS(db_int(seq), db_str(id)), e);
+}
+
+static struct bytes key_name(struct delivery_sql *sql, struct bytes sink, struct bytes key)
+{
+    buf_clear(&sql->name);
+    buf_append_bytes(&sql->name, sink);
+    buf_append_byte(&sql->name, 0);
+    buf_append_bytes(&sql->name, key);
+    return buf_bytes(&sql->name);
+}
+
 static int requeue(struct delivery_store *s, const struct delivery *d, struct err *e)
 {
-    struct jobfile *jf = file_of(s);
-    int64_t last = 0;
     int rc = has_kind(s, d->sink, SINK_POSTGRES, e);
+    struct delivery_sql *sql = file_of(s)->delivery_sql;
 
-    if (rc != 1 || (rc = last_seq(s, &last, e)) != 0)
-        return jf_error(jf, rc, e);
+    if (rc != 1)
+        return jf_error(file_of(s), rc, e);
+    if (d->mirror || bytes_is_null(d->key)) // nothing is queued behind it
+        return move_to_end(s, d->seq, d->id, e);
+    if (sql->requeued_from == 0) {
+        hashmap_init(&sql->requeued, random_entropy_u64());
+        sql->requeued_from = d->seq;
+    }
 
-    const struct db_arg *args = DB_ARGS(db_int(d->seq), db_int(last), db_text(d->sink),
-                                        db_int(d->mirror), db_blob(d->key), db_text(d->target));
-    rc = db_query_run(jf->db,
-                      "INSERT OR ABORT INTO _leat_deliveries (" COLUMNS ") SELECT " COLUMNS OF_KEY
-                      " ORDER BY seq",
-                      args, e);
+    int64_t *first = arena_alloc(&sql->arena, sizeof *first);
+    const int64_t *other = hashmap_put(&sql->requeued, key_name(sql, d->sink, d->key), first);
+
+    *first = other != NULL ? min_i64(*other, d->seq) : d->seq;
+    sql->requeued_from = min_i64(sql->requeued_from, d->seq);
+    return 0;
+}
+
+int deliveries_flush(struct jobfile *jf, struct err *e)
+{
+    struct delivery_sql *sql = jf->delivery_sql;
+    struct db_stmt *row = NULL;
+    int64_t last = 0;
+
+    if (sql == NULL || sql->requeued_from == 0)
+        return 0;
+
+    int rc = last_seq(&jf->deliveries, &last, e);
     if (rc == 0)
-        rc = db_query_run(jf->db, "DELETE" OF_KEY, args, e);
-    return jf_error(jf, rc, e);
+        rc = first_row(&jf->deliveries, KEYS, DB_ARGS(db_int(sql->requeued_from), db_int(last)),
+                       &row, e);
+    for (; rc == 1; rc = db_next(row, e)) {
+        int64_t seq = db_column_int(row, 0);
+        const int64_t *first = hashmap_get(
+            &sql->requeued, key_name(sql, db_column_text(row, 1), db_column_blob(row, 2)));
+
+        if (first == NULL || seq < *first)
+            continue;
+        rc = move_to_end(&jf->deliveries, seq, (const char *)db_column_text(row, 3).p, e);
+        if (rc != 0) {
+            db_reset(row);
+            break;
+        }
+    }
+    deliveries_forget(jf);
+    return rc;
 }
 
 const struct delivery_store_ops jobfile_delivery_ops = {

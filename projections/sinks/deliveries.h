@@ -14,5 +14,9 @@ extern const struct delivery_store_ops jobfile_delivery_ops;
 
 // Frees the prepared statements, before the database is closed.
 void deliveries_unload(struct jobfile *jf);
+// Moves the keys that the open transaction has requeued, before it commits.
+int deliveries_flush(struct jobfile *jf, struct err *e) LEAT_CHECKED;
+// Forgets those keys, after a rollback.
+void deliveries_forget(struct jobfile *jf);
 
 #endif

@@ -4,6 +4,7 @@
 // A rejected row of a mirror leaves the set of changed keys, and its dead letter stands for it.
 #include "projections/sinks/job_feed.h"
 
+#include "projections/sinks/deliveries.h"
 #include "projections/sinks/mirror_capture.h"
 #include "runtime/base/array.h"
 #include "runtime/engine/sink.h"
@@ -195,8 +196,10 @@ static int forget_written(struct applying *a, struct err *e)
 {
     const struct feed_report *r = a->report;
     int64_t last = 0;
-    int rc = delete_appends(a, &last, e);
+    int rc = deliveries_flush(a->feed->jf, e); // or rows that were blocked would pass as written
 
+    if (rc == 0)
+        rc = delete_appends(a, &last, e);
     for (int i = 0; i < a->feed->base.n_mirrors && rc == 0; i++)
         rc = delete_keys(a, a->feed->mirrors[i], e);
     if (rc == 0)

@@ -8,11 +8,13 @@
     "SELECT name, rank, left_from, left_to, bisected_to, failed_at, batch, attempts FROM lanes"    \
     " WHERE kind <> 0 AND kind = +?1"
 
-enum statement { PUT, EXTEND, REMOVE, FIRST, LAST };
+enum statement { PUT, EXTEND, UNPARK, REMOVE, FIRST, LAST };
 
 static const char *const texts[SPILL_STATEMENTS] = {
     [PUT] = "INSERT OR FAIL INTO lanes VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)",
     [EXTEND] = "UPDATE OR FAIL lanes SET left_to = ?2 WHERE name = ?1",
+    [UNPARK] = ("UPDATE OR FAIL lanes SET kind = ?3, rank = ?4, failed_at = 0"
+                " WHERE name = ?1 AND left_from = ?2 AND kind = 0"),
     [REMOVE] = "DELETE FROM lanes WHERE name = ?1",
     [FIRST] = (OF_KIND " ORDER BY rank LIMIT 1"),
     [LAST] = (OF_KIND " AND rank <= ?2 ORDER BY rank DESC LIMIT 1"),
@@ -62,16 +64,20 @@ static struct db_stmt *step(struct lane_spill *s, enum statement which, const st
     return rc == 1 ? s->statements[which] : NULL;
 }
 
+static void count(struct lane_spill *s, enum spill_kind kind, int64_t rank)
+{
+    if (s->n[kind]++ == 0 || rank < s->next_due[kind])
+        s->next_due[kind] = rank;
+}
+
 void lane_spill_put(struct lane_spill *s, const struct spilled_lane *l)
 {
     (void)step(s, PUT,
                DB_ARGS(db_blob(l->name), db_int(l->kind), db_int(l->rank), db_int(l->left_from),
                        db_int(l->left_to), db_int(l->bisected_to), db_int(l->failed_at),
                        db_int(l->limit), db_int(l->attempts)));
-    if (s->n[l->kind] == 0 || l->rank < s->next_due[l->kind])
-        s->next_due[l->kind] = l->rank;
+    count(s, l->kind, l->rank);
     s->total++;
-    s->n[l->kind]++;
 }
 
 bool lane_spill_extend(struct lane_spill *s, struct bytes name, int64_t seq)
@@ -80,6 +86,18 @@ bool lane_spill_extend(struct lane_spill *s, struct bytes name, int64_t seq)
         return false;
     (void)step(s, EXTEND, DB_ARGS(db_blob(name), db_int(seq)));
     return s->rc == 0 && db_changes(s->db) > 0;
+}
+
+bool lane_spill_unpark(struct lane_spill *s, struct bytes name, int64_t seq)
+{
+    int64_t rank = INT64_MIN + seq;
+
+    (void)step(s, UNPARK, DB_ARGS(db_blob(name), db_int(seq), db_int(SPILL_WAITING), db_int(rank)));
+    if (s->rc != 0 || db_changes(s->db) == 0)
+        return false;
+    count(s, SPILL_WAITING, rank);
+    s->n[SPILL_PARKED]--;
+    return true;
 }
 
 bool lane_spill_take(struct lane_spill *s, enum spill_kind kind, int64_t rank,

@@ -11,7 +11,7 @@
 #include "runtime/base/err.h"
 
 enum spill_kind { SPILL_PARKED, SPILL_DEFERRED, SPILL_WAITING, SPILL_BISECTED, SPILL_KINDS };
-enum { SPILL_STATEMENTS = 5 };
+enum { SPILL_STATEMENTS = 6 };
 
 // The fields are those of struct lane, and of its first item.
 struct spilled_lane {
@@ -38,6 +38,8 @@ void lane_spill_clear(struct lane_spill *s);
 void lane_spill_put(struct lane_spill *s, const struct spilled_lane *l);
 // Makes `seq` the last row of the lane, and returns whether there is such a lane.
 bool lane_spill_extend(struct lane_spill *s, struct bytes name, int64_t seq);
+// Makes a lane that is parked at `seq` due, ahead of those that wait. Returns whether there is one.
+bool lane_spill_unpark(struct lane_spill *s, struct bytes name, int64_t seq);
 // Removes the last lane of a kind with at most that rank, or else the first one. Its name is valid
 // until the next call.
 bool lane_spill_take(struct lane_spill *s, enum spill_kind kind, int64_t rank,

@@ -77,7 +77,7 @@ struct delivery_store_ops {
     // Returns 1, or 0 if there is none.
     int (*find_marked)(struct delivery_store *s, struct delivery_range *range, struct err *e);
     // Gives new sequence numbers to d's row, if it exists, and to the later rows of its key, if its
-    // sink tracks its progress by sequence number. Does nothing for other sinks.
+    // sink tracks its progress by sequence number. That may wait until the commit.
     int (*requeue)(struct delivery_store *s, const struct delivery *d, struct err *e);
     // Opens the feed of a pull sink (sink_feed.h), which must be closed before the store.
     int (*open_feed)(struct delivery_store *s, const char *sink, struct sink_feed **out,

@@ -34,7 +34,6 @@
 #include "runtime/engine/input/source_stage.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"
-#include "runtime/engine/sinks/delivery_render.h"
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/progress/progress_tracker.h"
 #include "runtime/engine/modes/lost_database.h"
@@ -606,9 +605,9 @@ static int apply_decisions(void *arg, struct store *s, struct store_commit *c, s
     int rc = 0;
 
     all->begun = true;
-    for (size_t i = 0; i < all->n && rc == 0; i++)
+    for (size_t i = 0; all->job == NULL && i < all->n && rc == 0; i++)
         rc = decision_apply(s, &all->list[i], c->now, e);
-    return rc != 0 || all->job == NULL ? rc : delivery_render_marked(all->job, c->now, e);
+    return all->job == NULL ? rc : job_sinks_decide(all->job, all->list, all->n, c->now, e);
 }
 
 int job_decide(struct job *j, const struct decision *d, size_t n, int64_t now, struct err *e)

@@ -61,7 +61,7 @@ struct sink_status {
     char name[SINK_NAME_BYTES_MAX + 1];
     enum sink_kind kind;
     enum sink_state state;
-    char why[ERR_TEXT_MAX]; // the reason of a state other than SINK_RUNNING
+    char why[ERR_TEXT_MAX]; // the reason of the state; with SINK_RUNNING, a warning or ""
     enum sink_claim claim;
     struct backfill_status backfill;
     int64_t queued, bytes; // the rows of the queue, the parked ones included

@@ -44,8 +44,8 @@ static const struct setting errors_settings[] = {
      .example = "job \"shop\" { errors = { dead = \"shop.dead\" } }"},
     {SETTING("limit", INTEGER, struct plan_errors, limit), .flags = SETTING_POSITIVE,
      .fallback = PARKED_MAX_DEFAULT, .given = SETTING_PLACE(struct plan_errors, chooses_limit),
-     .about = "The number of parked records at which the job stops. Parked HTTP deliveries count "
-              "only if the job sets it.",
+     .about = "The number of parked records at which the job stops. Parked deliveries of sinks "
+              "count only if the job sets it.",
      .example = "job \"shop\" { errors = { limit = 100 } }"},
     SETTING_LINE(struct plan_errors),
     {0},

@@ -40,6 +40,7 @@ leat_outside_tests(e2e api/live_views.py commands/positions_across_jobs.py sinks
                    schemas/debezium_topics.py VARIANT long WITH ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_live_tables@long api/live_tables.py ENV LEAT_LONG=1 LEAT_SEED={seed}
                   TIER faults)
+leat_outside_test(e2e_many_parked@long sinks/many_parked.py ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_failing_keys@long sinks/failing_keys.py HalfFail ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_keyed_outputs@long jobs/keyed_outputs.py Memory ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_pending_handover@long jobs/pending_handover.py Memory ENV LEAT_LONG=1

@@ -10,6 +10,7 @@
 #include "runtime/db/commit_gate.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/errors/dead_letter.h"
+#include "runtime/engine/errors/decision.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/sinks/backfill.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
@@ -146,6 +147,43 @@ int job_sinks_load(struct job *j, struct err *e)
     for (size_t i = 0; i < all->n && rc == 0; i++)
         rc = backfill_load(j, &all->queues[i], e);
     return rc;
+}
+
+// Returns whether the windows stay valid if this dead letter is retried or skipped.
+static bool unpark(struct job *j, int64_t id)
+{
+    struct delivery_store *s = j->store->deliveries;
+    struct arena a = {0};
+    struct delivery d;
+    bool found = s->ops->get_parked(s, id, &a, &d, &(struct err){0}) == 1, valid = false;
+
+    for (struct sink_queue *q = j->sinks->queues; q < j->sinks->queues + j->sinks->n; q++)
+        if (found && bytes_eq(q->name, d.sink))
+            valid = q->pulls || window_unpark(&q->scheduler.window, &d);
+    arena_deinit(&a);
+    return valid;
+}
+
+static int decide(struct job *j, const struct decision *d, int64_t now, struct err *e)
+{
+    if (j->sinks == NULL || (d->kind != DECISION_RETRY && d->kind != DECISION_SKIP) ||
+        !unpark(j, d->id))
+        return decision_apply(j->store, d, now, e);
+
+    int64_t before = j->store->deliveries->actions;
+    int rc = decision_apply(j->store, d, now, e);
+
+    j->sinks->actions += j->store->deliveries->actions - before;
+    return rc;
+}
+
+int job_sinks_decide(struct job *j, const struct decision *d, size_t n, int64_t now, struct err *e)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < n && rc == 0; i++)
+        rc = decide(j, &d[i], now, e);
+    return rc != 0 ? rc : delivery_render_marked(j, now, e);
 }
 
 static int add_deliveries(struct job *j, struct err *e)
@@ -307,7 +345,7 @@ static bool may_send(const struct job *j, const struct sink_queue *q)
 
     return j->sinks->rest_at == INT64_MAX && !j->sinks->unread && !q->stale &&
            q->row.paused[0] == 0 && q->scheduler.result_bytes < RESULT_BYTES_MAX &&
-           (q->scheduler.n_parks == 0 || !sink_counts_parked(j, q) ||
+           (q->scheduler.n_parks == 0 || !j->plan->errors.chooses_limit ||
             parked < j->plan->errors.limit);
 }
 

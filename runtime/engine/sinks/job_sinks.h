@@ -8,7 +8,7 @@
 //   is not ready, muted or stopped  no               no
 //   runs                            confirmed rows   with the next step, or in their own commit
 //                                                    when idle or after RESULTS_WAIT_MS
-//   has applied an operator action  no               at once; it then reloads, and sends again
+//   has an outdated window          no               at once; it then reloads, and sends again
 //   is asked to rest                no               yes; it rests when nothing is in flight, or
 //                                                    after REST_WAIT_MS
 //   is at rest                      no               no
@@ -31,6 +31,10 @@ int job_sinks_spill(struct job *j, struct err *e) LEAT_CHECKED;
 // Report the end of a transaction in which job_sinks_write may have been called.
 void job_sinks_committed(struct job *j);
 void job_sinks_aborted(struct job *j);
+// Applies actions on dead letters, and renders the requests that they ask for. Where possible, only
+// their keys are read again, instead of the whole queue.
+int job_sinks_decide(struct job *j, const struct decision *d, size_t n, int64_t now,
+                     struct err *e) LEAT_CHECKED;
 // Reads the sinks' rows, when the job gets ready and after operator actions.
 int job_sinks_load(struct job *j, struct err *e) LEAT_CHECKED;
 // Stores results and handles earlier marks, before an action on dead letters. Otherwise an edit

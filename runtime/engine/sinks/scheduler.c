@@ -10,6 +10,7 @@ enum {
     RATE_BURST_MS = 20, // the unused time that a rate limit makes up for
     UNTRIED_PER_RETRY = 7,
     OVERTAKEN_PROBE_MS = 20,
+    RECOVERY_MS = 200, // how long after a successful retry more of them are expected
     UNTRIED_PROBE_MS_MIN = 125,
     BATCH_ITEM_BYTES = 64, // a delivery's share of a batch, besides its key and body
     NS_PER_MS = 1000000,
@@ -180,6 +181,11 @@ struct batch {
     int64_t bytes, now;
 };
 
+static bool is_bisected(const struct queued *q)
+{
+    return q->limit < q->d.batch;
+}
+
 static bool fits(const struct batch *b, const struct queued *q)
 {
     const struct delivery *first = b->r->items[0];
@@ -187,6 +193,8 @@ static bool fits(const struct batch *b, const struct queued *q)
 
     if (n == 0)
         return true;
+    if (is_bisected(q) != is_bisected(item_at(b->r, 0))) // half of a failed batch may fail again
+        return false;
     return n < b->limit && n < (size_t)q->limit && !q->d.parked && q->due <= b->now &&
            b->bytes + delivery_size(&q->d) + BATCH_ITEM_BYTES <= DELIVERY_BYTES_MAX &&
            bytes_eq(first->target, q->d.target) &&
@@ -370,6 +378,8 @@ static void adapt(struct scheduler *s, const struct request *r, bool done, int64
     else if (r->kind == REQUEST_RETRY &&
              s->concurrency < 4) // a quarter is a part of one slot's time
         s->retry_at = now + (now - r->sent_at) * (4 - s->concurrency) / s->concurrency;
+    if (r->kind == REQUEST_RETRY)
+        s->window.recovering_until = done ? now + RECOVERY_MS : 0;
 
     bool bypasses = s->run.n >= BREAKER_FAILURES && now - s->run.since >= BYPASS_MS;
     window_search(&s->window, (s->breaker.open || bypasses) && !fail_switch("sink_no_search"));

@@ -35,8 +35,9 @@ struct sink_queue {
     char pause[ERR_TEXT_MAX]; // the reason of a pause that is not stored yet, or ""
     bool lost_reply;          // whether a reply without a topic has been logged
 
-    bool storing;               // whether the open transaction has the sink's results
-    int64_t added, added_bytes; // the open transaction's change of the queue
+    bool storing;                         // whether the open transaction has the sink's results
+    int64_t added, added_bytes;           // the open transaction's change of the queue
+    int64_t added_parked, added_retrying; // its change of the dead letters
     struct sink_totals step, totals;
     int64_t failures;
 };
@@ -65,8 +66,6 @@ struct job_sinks {
     struct sink_status *status; // one for each queue; guarded by the job's lock
 };
 
-// Tests whether the sink's dead letters count towards errors.limit.
-bool sink_counts_parked(const struct job *j, const struct sink_queue *q);
 // Tests whether the sink has anything for sink_results_write.
 bool sink_has_results(struct sink_queue *q);
 // Writes the sink's results into the open transaction.

@@ -47,18 +47,28 @@ static void add_reply(struct writer *w, const struct delivery *d, struct bytes r
               BYTES_FMT(d->sink), d->id, BYTES_FMT(d->reply), why.text);
 }
 
+// Adds `n` to the count that the stored row belongs to, if it has a dead letter.
+static void count_letter(struct sink_queue *q, const struct delivery *row, int n)
+{
+    if (row->parked_id != 0)
+        *(row->parked ? &q->added_parked : &q->added_retrying) += n;
+}
+
 // Deletes a delivery with its dead letter. Returns 1, or 0 if it was gone.
 static int remove_delivery(struct writer *w, const struct delivery *d, struct err *e)
 {
-    int rc = w->store->ops->remove(w->store, d, e);
+    struct delivery row;
+    int rc = d->parked_id != 0 ? w->store->ops->get(w->store, d->seq, &w->arena, &row, e) : 1;
 
+    if (rc == 1)
+        rc = w->store->ops->remove(w->store, d, e);
     if (rc != 1)
         return rc;
     w->q->added--;
     w->q->added_bytes -= delivery_size(d);
     if (d->parked_id == 0)
         return 1;
-    w->q->letters_changed = true;
+    count_letter(w->q, &row, -1);
     rc = w->j->store->ops->park_remove(w->j->store, d->parked_id, e);
     return rc != 0 ? rc : 1;
 }
@@ -115,8 +125,7 @@ static int park_row(struct writer *w, struct delivery *d, struct bytes why, stru
     struct parked_row letter;
     int rc = d->parked_id != 0 ? s->ops->park_get(s, d->parked_id, &w->arena, &letter, e) : 0;
 
-    // Counting reads all dead letters, so sink_results_end adds the new ones instead.
-    w->q->letters_changed = w->q->letters_changed || d->parked_id != 0 || w->q->pulls;
+    count_letter(w->q, d, -1);
     if (rc == 1) {
         letter.state = PARKED_FINAL;
         letter.message = message;
@@ -128,6 +137,7 @@ static int park_row(struct writer *w, struct delivery *d, struct bytes why, stru
     }
     d->parked = true;
     d->next_at = 0;
+    count_letter(w->q, d, 1);
     return rc != 0 ? rc : w->store->ops->update(w->store, d, e);
 }
 
@@ -139,6 +149,7 @@ static int write_result(struct writer *w, const struct delivery_result *r, struc
     struct delivery row;
     int rc;
 
+    arena_reset(&w->arena);
     if (r->kind == RESULT_DONE) {
         if (sent->parked_id != 0 && delivery_is_outdated(w->j, sent))
             trace_job(
@@ -152,7 +163,6 @@ static int write_result(struct writer *w, const struct delivery_result *r, struc
             add_reply(w, sent, buf_bytes(&r->text));
         return rc < 0 ? rc : 0;
     }
-    arena_reset(&w->arena);
     rc = w->store->ops->get(w->store, sent->seq, &w->arena, &row, e);
     if (rc != 1 || strcmp(row.id, sent->id) != 0)
         return rc < 0 ? rc : 0;
@@ -270,11 +280,12 @@ void sink_results_end(struct sink_queue *q, bool committed)
         scheduler_stored(&q->scheduler);
         q->totals.delivered += q->step.delivered;
         q->totals.dead_letters += q->step.dead_letters;
-        q->row.parked += q->step.dead_letters;
+        q->row.parked += q->added_parked;
+        q->row.retrying += q->added_retrying;
         q->error_unstored = false;
         q->pause[0] = 0;
     }
     q->storing = false;
-    q->added = q->added_bytes = 0;
+    q->added = q->added_bytes = q->added_parked = q->added_retrying = 0;
     q->step = (struct sink_totals){0};
 }

@@ -13,6 +13,7 @@
 #include "runtime/plan/sinks/plan_sinks.h"
 
 enum { QUEUE_ROWS_MAX = 1000000, QUEUE_BYTES_MAX = 1 << 30, SMALL_QUEUE_ROWS = 8 };
+enum { FAILING_KEYS_MIN = 100 }; // from this number on, a sink that runs reports them
 
 static bool is_full(const struct sink_queue *q)
 {
@@ -46,20 +47,14 @@ bool job_sinks_are_full(const struct job *j, struct err *why)
     return false;
 }
 
-// The parked keys of a push sink take no memory, and the queue's limits bound them. They therefore
+// The parked keys of a sink take no memory, and the queue's limits bound them. They therefore
 // stop the other keys only if the job asks for that.
-bool sink_counts_parked(const struct job *j, const struct sink_queue *q)
-{
-    return q->pulls || j->plan->errors.chooses_limit;
-}
-
 int64_t job_sinks_parked(const struct job *j)
 {
     int64_t n = 0;
 
-    for (size_t i = 0; limits_apply(j) && i < j->sinks->n; i++)
-        if (sink_counts_parked(j, &j->sinks->queues[i]))
-            n += j->sinks->queues[i].row.parked;
+    for (size_t i = 0; limits_apply(j) && j->plan->errors.chooses_limit && i < j->sinks->n; i++)
+        n += j->sinks->queues[i].row.parked;
     return n;
 }
 
@@ -67,12 +62,16 @@ int64_t job_sinks_parked(const struct job *j)
 static bool describe_push(const struct job *j, const struct sink_queue *q, struct sink_status *out)
 {
     const struct scheduler *s = &q->scheduler;
+    int64_t failing = window_failing(&s->window);
 
     out->in_flight = s->in_flight;
     out->failures = q->failures;
     if (s->breaker.open || s->hold.until > j->ran) {
         out->state = s->breaker.open ? SINK_BREAKER_OPEN : SINK_WAITING;
         snprintf(out->why, sizeof out->why, "%s", q->error);
+    } else if (failing >= FAILING_KEYS_MIN) {
+        snprintf(out->why, sizeof out->why, "%lld keys wait for a retry: %.*s", (long long)failing,
+                 ERR_TEXT_MAX - 64, out->last_error);
     }
     return q->row.queued == 0 ||
            (!q->stale && window_is_idle(&s->window) && s->window.cursor >= j->sinks->last_seq);

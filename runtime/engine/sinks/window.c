@@ -67,6 +67,11 @@ bool window_has_untried(const struct window *w)
     return !list_empty(&w->ready) || w->n_samples > 0 || w->spill.n[SPILL_DEFERRED] > 0;
 }
 
+int64_t window_failing(const struct window *w)
+{
+    return w->n_failed + w->spill.n[SPILL_WAITING] + w->spill.n[SPILL_BISECTED];
+}
+
 bool window_is_idle(const struct window *w)
 {
     return w->lanes.n == 0 && w->spill.total == w->spill.n[SPILL_PARKED] && w->spill.rc == 0;
@@ -150,10 +155,17 @@ static int64_t next_spilled_due(const struct window *w, enum spill_kind kind)
                                                                         : INT64_MAX;
 }
 
+static bool is_recovering(const struct window *w)
+{
+    return w->now < w->recovering_until && !list_empty(&w->retries);
+}
+
 int64_t window_next_due(const struct window *w)
 {
     int64_t due = min_i64(next_spilled_due(w, SPILL_WAITING), next_spilled_due(w, SPILL_BISECTED));
 
+    if (is_recovering(w))
+        due = min_i64(due, w->recovering_until);
     return w->n_waiting > 0 ? min_i64(w->waiting[0]->due, due) : due;
 }
 
@@ -200,6 +212,7 @@ static void remember_limit(struct lane *l)
 static void set_failed_bytes(struct window *w, struct lane *l, size_t bytes)
 {
     w->failed_bytes = w->failed_bytes - l->failed_bytes + bytes;
+    w->n_failed += (bytes > 0) - (l->failed_bytes > 0);
     l->failed_bytes = bytes;
 }
 
@@ -301,6 +314,8 @@ void window_settle(struct window *w, struct lane *l, int64_t now, bool first)
     } else {
         make_ready(w, l, first);
     }
+    if (l == w->fetching && l->n > 0) // a scan for its other rows is wasted if the first one fails
+        return;
     if (list_empty(&l->behind) || l->failed_bytes > 0)
         stop_catching(w, l);
 }
@@ -351,6 +366,12 @@ static struct bytes lane_name(struct window *w, const struct delivery *d)
     else
         buf_append_be64(&w->name, (uint64_t)d->seq);
     return buf_bytes(&w->name);
+}
+
+bool window_unpark(struct window *w, const struct delivery *d)
+{
+    return d->parked &&
+           (d->seq > w->cursor || lane_spill_unpark(&w->spill, lane_name(w, d), d->seq));
 }
 
 static struct lane *new_lane(struct window *w, struct bytes name)
@@ -520,7 +541,8 @@ bool window_wants(struct window *w, int64_t through, struct delivery_range *rang
     if (w->item_bytes > low_water(w) || w->spill.rc != 0)
         return false;
     if (w->catch_end == 0 && !list_empty(&w->hungry) &&
-        (w->catch_debt <= 0 || list_empty(w->searching ? &w->samples : &w->ready)))
+        (w->catch_debt <= 0 ||
+         (list_empty(w->searching ? &w->samples : &w->ready) && !is_recovering(w))))
         begin_catch_up(w);
     range->after = w->catch_end != 0 ? w->catch_at : w->cursor;
     range->through = w->catch_end != 0 ? w->catch_end : through;

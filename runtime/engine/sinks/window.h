@@ -12,7 +12,7 @@
 //
 // The other lanes are spilled (lane_spill.h), and take no memory:
 //
-//   parked    its first delivery is a dead letter       never: an operator action resets the window
+//   parked    its first delivery is a dead letter       that is retried or skipped
 //   waiting   for long, or among many failed lanes      it is due, and failed lanes have less than
 //                                                       a quarter of the window
 //   bisected  the same, after a failed batch            it is due, and there is room
@@ -74,6 +74,7 @@ struct window {
     size_t bytes_max;
     size_t item_bytes, lane_bytes;
     size_t failed_bytes; // the part of both that is in lanes that wait or have failed
+    int64_t n_failed;    // the number of those lanes
     int64_t now;         // as of window_wake
     struct hashmap lanes;
     struct link ready;     // the untried ready lanes, in the order in which they became so
@@ -87,6 +88,7 @@ struct window {
     int64_t cursor;              // the position of the main scan
     int64_t catch_at, catch_end; // the position and the end of the catch-up scan; 0: there is none
     int64_t catch_debt; // the rows that it has read in vain, less an allowance for each one sent
+    int64_t recovering_until; // while retries succeed, they pay that debt before the next scan
     struct buf name;
 
     struct lane_spill spill;
@@ -104,6 +106,9 @@ void window_init(struct window *w, size_t bytes_max);
 void window_deinit(struct window *w);
 // Forgets what has been read. Busy lanes keep their items until they are settled.
 void window_reset(struct window *w);
+// Has a dead letter's lane read again, after a retry or a skip. It is parked again if that was
+// rolled back. Returns false if the window may have a copy of the row, and so needs a reset.
+bool window_unpark(struct window *w, const struct delivery *d);
 // Reports that the results of all settled lanes are in the store.
 void window_stored(struct window *w);
 
@@ -122,6 +127,8 @@ void window_wake(struct window *w, int64_t now);
 int64_t window_next_due(const struct window *w);
 // Tests whether an untried lane is ready or deferred.
 bool window_has_untried(const struct window *w);
+// Returns the number of lanes that have failed and will be retried.
+int64_t window_failing(const struct window *w);
 // Tests whether all that has been read is delivered, parked, or blocked by a parked delivery.
 bool window_is_idle(const struct window *w);
 

@@ -531,8 +531,10 @@ static void find_in_sinks(struct search *s, const struct job_snapshot *j, enum p
     for (size_t i = 0; i < j->sinks.n; i++) {
         const struct sink_status *sink = &j->sinks.items[i];
         bool blocked = sink->state == SINK_PAUSED || sink->state == SINK_NEEDS_OPERATOR;
+        bool has_failing_keys = sink->kind == SINK_HTTP && sink->why[0] != 0;
 
-        if (sink->state == SINK_RUNNING || blocked != (kind == PROBLEM_SINK_BLOCKED))
+        if ((sink->state == SINK_RUNNING && !has_failing_keys) ||
+            blocked != (kind == PROBLEM_SINK_BLOCKED))
             continue;
         others += first != NULL;
         first = first != NULL ? first : sink;
@@ -542,9 +544,10 @@ static void find_in_sinks(struct search *s, const struct job_snapshot *j, enum p
     const char *more =
         others > 0 ? arena_printf(&s->found.arena, " (and %s)", count(s, others, "other sink"))
                    : "";
-    struct problem *p = add(s, kind, "Job %s does not deliver to sink %s%s, with %s queued: %s",
-                            job_snapshot_instance(j), first->name, more,
-                            count(s, first->queued + first->pending, "record"), first->why);
+    struct problem *p =
+        add(s, kind, "Job %s does not deliver %sto sink %s%s, with %s queued: %s",
+            job_snapshot_instance(j), first->state == SINK_RUNNING ? "some keys " : "", first->name,
+            more, count(s, first->queued + first->pending, "record"), first->why);
     p->next = command(s, "outbox", j->name);
     show_at(s, p, "outbox", "", "");
 }

@@ -123,6 +123,13 @@ class Responses(Case):
         receiver.wait_accepted(3)
         self.assertEqual(len(receiver.requests), 4)
 
+    def test_a_sink_that_runs_reports_many_failing_keys(self):
+        receiver = self.enterContext(Receiver(lambda r: 200 if r.json["n"] % 4 else 500))
+        self.start(receiver.url, 'concurrency = 1, retry = { "1h" }')
+        self.send(range(400))
+        until("a report", lambda: "100 keys wait for a retry" in " ".join(
+            self.server.leat("status", code=None).out.split()))
+
     def test_retry_after_may_have_a_fraction(self):
         times = []
 

@@ -7,6 +7,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <cmocka.h>
 
 #include "runtime/base/failpoint.h"
@@ -108,10 +109,13 @@ static void store(struct sim *m)
     for (const struct delivery_result *x = m->s.results; x < m->s.results + m->s.n_results; x++) {
         struct row *r = &m->rows[x->item->d.seq];
 
+        if (r->removed) // it was skipped in flight
+            continue;
         r->removed = x->kind == RESULT_DONE;
         r->d.parked = x->kind == RESULT_PARK;
         r->d.attempts = x->item->d.attempts;
         r->d.next_at = x->item->due;
+        r->d.parked_id |= r->d.parked;
         m->parked += r->d.parked;
     }
     scheduler_stored(&m->s);
@@ -201,6 +205,21 @@ static void act_as_operator(struct sim *m)
 {
     store(m);
     scheduler_reset(&m->s);
+}
+
+// Retries or skips a dead letter, or does nothing, like an action that is rolled back.
+static void decide(struct sim *m, struct row *r, bool retries, bool skips)
+{
+    bool valid = window_unpark(&m->s.window, &r->d);
+
+    r->d.parked = r->d.parked && !retries;
+    r->removed = skips;
+    if (skips && !r->accepted) {
+        r->accepted = true;
+        m->accepted++;
+    }
+    if (!valid)
+        act_as_operator(m);
 }
 
 static bool has_poison(const struct sim *m, const struct sink_request *r)
@@ -654,13 +673,119 @@ static bool is_fair(uint64_t seed, const char *control)
     return fair;
 }
 
+static uint64_t seeds(void)
+{
+    return getenv("LEAT_LONG") != NULL ? 1000 : 28;
+}
+
 static void test_failing_keys_do_not_starve_the_others(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 28; seed++)
+    for (uint64_t seed = 1; seed <= seeds(); seed++)
         if (!is_fair(seed, NULL))
             fail_msg("seed %d", (int)seed);
     assert_false(is_fair(2, "sink_no_search"));
+}
+
+static void decide_at_random(struct sim *m, uint64_t one_in)
+{
+    for (struct row *r = m->rows + 1; r <= m->rows + m->n; r++) {
+        uint64_t dice = random_below(&m->random, 4 * one_in);
+
+        if (r->d.parked_id != 0 && !r->removed && dice < 4)
+            decide(m, r, dice < 2, dice == 2);
+    }
+}
+
+// Ranges of keys fail and recover, while dead letters are decided with requests in flight.
+static bool keeps_order(uint64_t seed, const char *control)
+{
+    static const int64_t retry_ms[] = {300, 12000};
+    struct sim *m = sim_new((size_t)4096 << seed % 7, 1 + (int32_t)(seed % 11), 0);
+    uint64_t keys = 10 + seed % 13 * 15;
+
+    failpoint_arm(control);
+    random_seed(&m->random, seed);
+    m->settings.retry_ms = retry_ms;
+    m->settings.n_retry = ARRAY_LEN(retry_ms);
+    crash(m);
+    m->respond = fail_keys;
+    m->status = seed % 5 == 0 ? 503 : 500;
+    m->batch = seed % 3 == 0 ? 8 : 1;
+    for (int i = 0; i < 4000; i++) {
+        uint64_t dice = random_below(&m->random, 1000), key = random_below(&m->random, keys);
+
+        m->failure = random_below(&m->random, 8) < seed % 4 ? OUTCOME_REJECTED : OUTCOME_RETRY;
+        for (uint64_t k = 0; i % 500 == 0 && k < keys; k++)
+            m->fails[k] = k < key + keys / 4;
+        if (i < 100 || dice < 100)
+            add(m, (int)key);
+        else if (dice < 400)
+            start_requests(m);
+        else if (dice < 800 && m->n_flying > 0)
+            respond(m);
+        else if (dice < 920)
+            m->now += (int64_t)random_below(&m->random, 400);
+        else if (dice < 980)
+            store(m);
+        else if (dice < 998)
+            decide_at_random(m, 8);
+        else
+            (dice == 998 ? crash : act_as_operator)(m);
+    }
+    m->respond = NULL;
+    for (int i = 0; i < 20; i++) {
+        run(m, HOUR);
+        decide_at_random(m, 1);
+    }
+    assert_int_equal(m->accepted, m->n);
+    assert_true(window_is_idle(&m->s.window));
+    assert_int_equal(window_failing(&m->s.window) + m->s.window.spill.total, 0);
+
+    bool ordered = m->reordered + m->overlaps == 0;
+    sim_free(m);
+    return ordered;
+}
+
+static void test_decisions_keep_the_order_and_lose_nothing(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= seeds(); seed++)
+        if (!keeps_order(seed, NULL))
+            fail_msg("seed %d", (int)seed);
+    assert_false(keeps_order(2, "sink_unordered"));
+}
+
+// Returns the rows that are read while the dead letters of all keys are retried, `n` at a time.
+static int64_t rows_read_by_retries(int rows_per_key, int n)
+{
+    struct sim *m = sim_new(1 << 22, 16, 0);
+
+    m->respond = fail_keys;
+    m->failure = OUTCOME_REJECTED;
+    memset(m->fails, true, sizeof m->fails);
+    for (int i = 0; i < rows_per_key * KEYS_MAX; i++)
+        add(m, i % KEYS_MAX);
+    run(m, 0);
+    m->respond = NULL;
+    m->rows_read = 0;
+    for (int seq = 1; seq <= KEYS_MAX; seq++) {
+        decide(m, &m->rows[seq], true, false);
+        if (seq % n == 0)
+            run(m, 0);
+    }
+    assert_int_equal(m->accepted, m->n);
+
+    int64_t rows = m->rows_read;
+    sim_free(m);
+    return rows;
+}
+
+static void test_a_retry_does_not_read_the_whole_queue(void **state)
+{
+    (void)state;
+    assert_int_equal(rows_read_by_retries(1, 1), KEYS_MAX);
+    assert_in_range(rows_read_by_retries(2, KEYS_MAX), 1, 60 * KEYS_MAX);
 }
 
 // Returns a sink in which every second one of 600 keys has failed once.
@@ -750,6 +875,8 @@ int main(void)
         cmocka_unit_test(test_one_key_does_not_crowd_out_the_others),
         cmocka_unit_test(test_an_operator_action_keeps_the_breaker_and_the_wait),
         cmocka_unit_test(test_failing_keys_do_not_starve_the_others),
+        cmocka_unit_test(test_decisions_keep_the_order_and_lose_nothing),
+        cmocka_unit_test(test_a_retry_does_not_read_the_whole_queue),
         cmocka_unit_test(test_retries_get_a_bounded_share),
         cmocka_unit_test(test_an_outage_after_failing_keys_parks_nothing),
         cmocka_unit_test(test_random_schedules_with_crashes),
