@@ -313,8 +313,9 @@ static int reader_retried(struct sink_feed *base, int target, struct feed_positi
 {
     struct job_feed *f = feed_of(base);
     struct db_stmt *s;
-    int rc = feed_statement(&f->reader, FEED_SQL_RETRIED,
-                            (const int64_t[]){source_at(f, target)->id, after.seq}, 2, &s, e);
+    const int64_t args[] = {source_at(f, target)->id, after.seq,
+                            base->targets[target]->kind == FEED_VIEW};
+    int rc = feed_statement(&f->reader, FEED_SQL_RETRIED, args, 3, &s, e);
 
     if (rc != 0)
         return rc;

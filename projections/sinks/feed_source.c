@@ -78,6 +78,7 @@ static int add_key(struct builder *b, const char *name, struct err *e)
     for (int i = 0; i < b->source->target.n_columns; i++)
         if (strcasecmp(b->described[i].name, name) == 0 && !b->described[i].key) {
             b->described[i].key = true;
+            b->described[i].key_index = b->source->n_key;
             b->source->key[b->source->n_key++] = i;
             return 0;
         }

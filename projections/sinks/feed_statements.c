@@ -33,7 +33,7 @@ static const char *const statements[FEED_STATEMENTS] = {
         "SELECT key, 0 FROM _leat_mirror_keys WHERE mirror = ?2 AND change > ?4"
         " UNION ALL SELECT key, 1" RETRIED " AND NOT EXISTS (SELECT 1 FROM"
         " _leat_mirror_keys AS k WHERE k.mirror = ?2 AND k.key = d.key AND change > ?4)",
-    [FEED_SQL_RETRIED] = "SELECT 1" RETRIED,
+    [FEED_SQL_RETRIED] = "SELECT 1" RETRIED " AND (?4 OR CAST(body AS TEXT) = 'null')",
     [FEED_SQL_PARKED] = "SELECT seq, key" LETTERS OF_MIRROR " AND seq > ?3",
     [FEED_SQL_STATUS] = "SELECT (SELECT sum(pending) FROM _leat_mirrors WHERE sink = ?1),"
                         " (SELECT paused NOT NULL FROM _leat_sinks WHERE name = ?1)",

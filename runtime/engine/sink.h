@@ -67,6 +67,7 @@ struct sink_pull_status {
     char why[ERR_TEXT_MAX]; // the reason why it cannot write at present, or ""
     // The message of the last failed attempt, which stays after `why` is cleared.
     char last_failure[ERR_TEXT_MAX];
+    char warning[ERR_TEXT_MAX]; // how rows that it writes can be lost, or ""
     struct mirror_status mirrors;
 };
 

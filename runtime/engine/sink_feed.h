@@ -52,6 +52,7 @@ struct feed_column {
     int precision;     // a decimal's digits; 0: any number
     int scale;         // the digits after the point of a decimal, or of a time's seconds
     bool key;          // for an append: the column gets the delivery's id
+    int key_index;     // for a part of a mirror's key: its index in feed_row.key
 };
 
 enum feed_kind { FEED_APPEND, FEED_TABLE, FEED_VIEW };
@@ -115,7 +116,8 @@ struct sink_feed_ops {
     // `after`. With NULL it reads all rows of a table or view.
     int (*rows)(struct sink_feed *f, int target, const struct feed_position *after,
                 feed_row_cb *each, void *arg, struct err *e);
-    // Returns 1 if a dead letter of the target was retried after `after`, otherwise 0.
+    // Returns 1 if a dead letter of the target was retried after `after`, otherwise 0. For a
+    // table, only those of deletions count.
     int (*retried)(struct sink_feed *f, int target, struct feed_position after, struct err *e);
     // Gives the feed_row.key of a mirrored table's last row. It is empty if the table is.
     int (*last_key)(struct sink_feed *f, int target, struct buf *out, struct err *e);

@@ -18,7 +18,7 @@ from tests.targets.rounds import Case, Round
 from tests.targets.tables import Target
 
 JOBS_PER_ROUND = 25
-OUTCOMES = ("equal", "parked", "refused", "unused", "failed")
+OUTCOMES = ("equal", "parked", "drift", "lost", "refused", "unused", "failed")
 
 
 def run(pg: Postgres, targets: list[Target], options) -> list[Case]:

@@ -2,6 +2,7 @@
 """The oracle: compares a target's tables with the model, and asks for a reason for each refusal."""
 
 import json
+import re
 from collections import Counter
 from collections.abc import Callable
 
@@ -9,7 +10,9 @@ from tests.targets.tables import REWRITTEN, SPECIAL, UNKNOWN_KIND, Row, Table
 from tests.targets.workload import Workload, record_key
 
 INVARIANTS = {
-    "equal": "A mirror differs from the job's table only in rows that are dead letters.",
+    "equal": "A mirror differs from the job's table only by dead letters and triggers.",
+    "drift": "`leat verify` counts exactly the rows that differ and are not dead letters.",
+    "warned": "Triggers, rules and the loss of an unlogged table's appends are reported.",
     "once": "An appended row is there once, or is a dead letter, or is blocked by one.",
     "untouched": "The application's rows and columns stay as they are.",
     "effects": "Defaults, triggers, rules and sequences act as on the application's own writes.",
@@ -32,15 +35,21 @@ def require(holds, invariant: str, detail: str):
 
 
 def may_refuse(t: Table) -> bool:
-    needs_upsert = t.is_mirror or "delivery-id" in t.has  # ON CONFLICT does not work with rules
-    return t.type.may_refuse or "unlogged" in t.has or (t.has_rule() and needs_upsert)
+    if t.has.get("audit") == "rule" and "delivery-id" in t.has:
+        return True  # ON CONFLICT does not work with such a rule
+    return t.type.may_refuse or (t.is_mirror and "rule" in t.has.values())
+
+
+def rewritten(row: Row) -> Row:
+    return (row._replace(n=REWRITTEN) if row.n == SPECIAL["rewrite"] else row).stored()
 
 
 def is_invalid(t: Table, row: Row) -> bool:
     """Returns whether the row may be rejected whatever the other rows are."""
+    rejecting = ["check", "not-null", "raise"] + ["skip"] * t.is_mirror
     return (
         any(value.may_park for value in (row.id, row.v))
-        or any(f in t.has and row.n == n for f, n in SPECIAL.items())
+        or any(f in t.has and row.n == SPECIAL[f] for f in rejecting)
         or ("to-application" in t.has and row.kind == UNKNOWN_KIND)
         or (t.has.get("partitions") == "gap" and row.id == t.gap)
     )
@@ -53,6 +62,24 @@ class Oracle:
         self.cells: dict[tuple[str, str], dict] = {}  # its values, by table and column
         self.found: dict[str, dict[str, Row]] = {}
         self.parked: dict[str, dict[str, dict]] = {}
+        self.drift: dict[str, int] = {}  # by mirror
+        self.losable: set[str] = set()  # the appends to an unlogged table before a crash
+
+    def note_crash(self):
+        if "log" in self.tables and "unlogged" in self.tables["log"].has:
+            self.losable = set(self.model.rows["log"])
+
+    def check_warnings(self, why: str, logged: list[str]):
+        require(("has lost the rows" in why) == bool(self.losable), "warned", f"status: {why}")
+        for name, t in self.tables.items():
+            acts = not {"audit", "raise", "skip", "rewrite"}.isdisjoint(t.has)
+            is_named = any(f"table {name} has triggers" in line for line in logged)
+            require(acts == is_named, "warned", f"of {name}: {logged}")
+
+    def check_drift(self, findings: list[str]):
+        counts = re.findall(r"\d+ \w+(?= row)|not compared", " ".join(findings))
+        wanted = [f"{n} changed" for n in self.drift.values() if n]
+        require(counts == wanted, "drift", f"{findings}, not {wanted}")
 
     def write_as_application(self):
         for name, t in self.tables.items():
@@ -102,11 +129,16 @@ class Oracle:
                 self.parked["log"][str(letter["value"]["id"])] = letter
 
     def check_mirror(self, t: Table):
-        found = self.found[t.name]
-        rows = {key: row.stored() for key, row in self.model.rows[t.name].items()}
+        found, rows = self.found[t.name], self.model.rows[t.name]
+        self.drift[t.name] = 0
         for key in sorted({*found, *rows} - {*self.parked[t.name]}):
             got, row = found.get(key), rows.get(key)
-            require(got == row, "equal", f"{t.name}[{key}] is {got}, not {row}")
+            wanted = row and rewritten(row)
+            # A skipped row looks written if an action has changed it in the same transaction.
+            if got and row and row.n == SPECIAL["skip"] and "set" in t.has.get("to-mirror", ""):
+                wanted = got._replace(parent=None)
+            require(got == wanted, "equal", f"{t.name}[{key}] is {got}, not {wanted}")
+            self.drift[t.name] += got != row.stored()
 
     def check_appends(self, t: Table):
         found, parked, rows = self.found["log"], self.parked["log"], self.model.rows["log"]
@@ -117,9 +149,9 @@ class Oracle:
                 blocked.add(record_key(row))
             # What the owner's trigger or rule makes of an insertion is its result.
             is_absent = record_key(row) in blocked or row.n == SPECIAL["skip"]
-            n = REWRITTEN if row.n == SPECIAL["rewrite"] else row.n
-            got, wanted = found.get(key), None if is_absent else row._replace(n=n).stored()
-            require(got == wanted, "once", f"log[{key}] is {got}, not {wanted}")
+            got, wanted = found.get(key), None if is_absent else rewritten(row)
+            is_lost = got is None and key in self.losable
+            require(got == wanted or is_lost, "once", f"log[{key}] is {got}, not {wanted}")
 
     def check_untouched(self):
         require(len(self.sql("table kinds")) == 2, "untouched", "kinds has changed")
@@ -168,6 +200,10 @@ class Oracle:
             )
         if is_invalid(t, row) or row.parent.stored not in (None, *self.found.get("parents", ())):
             return True
+        waiting = (r for k, r in self.model.rows[t.name].items() if k in self.parked[t.name])
+        is_taken = any(r.u == str(row.u) for r in self.found[t.name].values())
+        if "unique" in t.has and is_taken and sum(r.u == row.u for r in waiting) > 1:
+            return True  # the job has the value twice, so no swap can settle who gets it
         rivals = (r for r in self.found[t.name].values() if r.u == str(row.u) and r.id != key)
         return "unique" in t.has and any(stays(t, rival, "u") for rival in rivals)
 

@@ -2,7 +2,7 @@
 """Runs several targets at once, as jobs of one server, with a role and a schema for each.
 
     fill ─► check ─► the application writes ─► changes and crashes ─► check
-         ─► retry the dead letters ─► check ─► update every row ─► check
+         ─► retry the dead letters ─► check, verify ─► update every row ─► check, verify
 
 A check is repeated until it passes, or until the time limit.
 """
@@ -13,11 +13,12 @@ import time
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial
+from pathlib import Path
 
 from tests.support.postgres_sink_fixture import SinkServer
 from tests.support.postgres_test_server import Postgres, Session
 from tests.support.raw_kafka import batch
-from tests.support.server import until
+from tests.support.server import leat, until
 from tests.targets.column_types import SHARED_DDL
 from tests.targets.oracle import Oracle, Violation, require
 from tests.targets.tables import ZONES, Target
@@ -86,10 +87,28 @@ class Round:
         self.settle(self.check)
         for c in self.live():
             c.outcomes = {t: "parked" if rows else "equal" for t, rows in c.oracle.parked.items()}
+            c.outcomes |= {t: "drift" for t, n in c.oracle.drift.items() if n}
+            c.outcomes |= {"log": "lost"} if c.oracle.losable else {}
         self.settle(self.check_retried)
+        self.verify()
         sequences = {c: c.oracle.sequences() for c in self.live() if not c.letters}
         self.send(self.live(), Workload.update_all)
         self.settle(partial(self.check_updated, sequences))
+        self.verify()
+
+    def verify(self):
+        report = json.loads(leat("verify", "--json", self.server.data, code=None).out)
+        log = Path(self.server.trace_path).read_text(errors="replace").splitlines()
+
+        def check(c: Case):
+            self.check(c)
+            sink = f"sink {c.name}:"
+            findings = (f"{f['kind']}: {f['why']}" for f in report.get("mirror_findings", []))
+            c.oracle.check_drift([f for f in findings if sink in f])
+            why = self.sinks[c.name].get("why") or ""
+            c.oracle.check_warnings(why, [line for line in log if sink in line])
+
+        self.settle(check)
 
     def send(self, cases: list[Case], generate: Callable, times: int = 1):
         with self.server.connect() as connection:
@@ -109,6 +128,8 @@ class Round:
     def kill_postgres(self):
         self.pg.kill()
         self.pg.start()
+        for c in self.cases:
+            c.oracle.note_crash()
 
     def end_sessions(self):
         sessions = "pg_stat_activity where usename <> 'postgres'"

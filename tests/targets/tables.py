@@ -36,7 +36,7 @@ FEATURES = {
     "audit": (0.2, ["trigger"] * 5 + ["rule"]),
     "raise": (0.15, ["before", "after", "deferred"]),
     "skip": (0.08, ["trigger"] * 4 + ["rule"]),
-    "rewrite": (0.08, ["before", "after"]),
+    "rewrite": (0.08, ["before", "after", "deferred"]),
     "partitions": (0.25, ["hash", "default", "gap"]),
     "defaults": (0.25, [""]),
     "serial": (0.15, ["serial", "int generated always as identity"]),
@@ -86,9 +86,6 @@ class Table:
         self.key, self.parent_key = KEYS[has.get("key", "bigint")], KEYS[parent_key]
         self.type = TYPES[has.get("type", "integer as bigint")]
         self.gap = self.key.values[7]  # the key that may have no partition
-
-    def has_rule(self) -> bool:
-        return "rule" in (self.has.get("audit"), self.has.get("skip"))
 
     def declaration(self) -> str:
         columns = (
@@ -171,8 +168,8 @@ class Table:
         if has.get("skip") == "rule":
             where = f"where new.n = {SPECIAL['skip']}"
             statements.append(f"create rule s as on insert to {t} {where} do instead nothing")
-        if has.get("rewrite") == "after":
-            trigger("rewrite", "after", f"update {t} set n = {REWRITTEN} where id = new.id")
+        if has.get("rewrite") in ("after", "deferred"):
+            trigger("rewrite", has["rewrite"], f"update {t} set n = {REWRITTEN} where id = new.id")
         if has.get("rewrite") == "before":
             trigger("rewrite", "before", f"new.n = {REWRITTEN}")
         return statements

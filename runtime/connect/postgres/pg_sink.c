@@ -195,6 +195,8 @@ static int open_session(struct pg_sink *s, struct err *e)
     bool is_lost = rc == LEAT_EFORK && e->tag == ERR_TAG_DATABASE_OLDER && h.written.seq == 0 &&
                    h.written.changes == 0;
     pthread_mutex_lock(&s->lock);
+    if (rc == 0)
+        memcpy(s->status.warning, s->session.durability.text, sizeof s->status.warning);
     if (s->status.claim != SINK_CLAIMED)
         s->status.claim = rc == 0 ? SINK_CLAIMED : is_lost ? SINK_CLAIM_LOST : SINK_UNCLAIMED;
     pthread_mutex_unlock(&s->lock);

@@ -88,7 +88,7 @@ static bool describe_pull(struct sink_queue *q, struct sink_status *out)
     out->failures = s.failures;
     if (s.needs_operator || s.why[0] != 0)
         out->state = s.needs_operator ? SINK_NEEDS_OPERATOR : SINK_WAITING;
-    snprintf(out->why, sizeof out->why, "%s", s.why);
+    snprintf(out->why, sizeof out->why, "%s", s.why[0] != 0 ? s.why : s.warning);
     return (s.idle && !q->notify_due) || s.needs_operator;
 }
 

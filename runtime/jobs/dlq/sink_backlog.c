@@ -60,8 +60,7 @@ static void explain(const struct sink_status *s, const char *job, struct buf *ou
 {
     size_t start = out->n;
 
-    if (s->state != SINK_RUNNING || s->why[0] != 0)
-        explain_state(s, job, out);
+    explain_state(s, job, out);
     if (s->mirrors.drift[0] != 0)
         buf_printf(out, "%s%s; `leat outbox repair %s %s` repairs it", out->n > start ? "; " : "",
                    s->mirrors.drift, job, s->name);

@@ -187,7 +187,7 @@ class Ownership(SinkCase):
             self.equal()
             self.db.sql("drop table notes")
 
-    def test_a_resync_waits_for_the_rows_that_reference_a_partition(self):
+    def test_a_resync_parks_a_deletion_from_a_referenced_partition(self):
         self.start("""create table a (id int primary key, code int, up int) partition by list (id);
             create table rest partition of a default;
             create table notes (a int references rest on delete cascade) partition by list (a);
@@ -195,8 +195,9 @@ class Ownership(SinkCase):
         self.mirror({"a": FAMILY["a"]})
         self.db.sql("insert into notes values (1)")
         self.write({"a": {}}, resync=True)
-        until("the reason", lambda: "notes_a_fkey" in (self.server.sink("j").get("why") or ""))
+        letter = self.parks("notes_a_fkey")
         self.assertEqual(self.db.one("delete from notes returning a"), "1")
+        self.server.run("dlq", "retry", "j", letter)
         self.equal()
 
     def test_a_row_or_a_key_that_commits_while_the_sink_waits_is_seen(self):

@@ -32,6 +32,8 @@ VALUES: list[tuple[str, Any, str | None]] = [
     ("timestamptz", "2026-03-01 10:00", "2026-03-01 19:00:00+09"),
     ("timestamptz", "March 1 2026", "2026-03-01 09:00:00+09"),
     ("timestamptz", "infinity", "infinity"),
+    ("timestamp", "2026-03-01T10:00:00.123456789Z", "2026-03-01 10:00:00.123457"),
+    ("time(6)", "10:00:00.123456789", "10:00:00.123457"),
     ("timestamptz", "soon", None),
     ("timestamptz(0)", "2026-03-01T10:00:00.5Z", None),
     ("date", "2026-03-01T00:00:00.000Z", "2026-03-01"),
@@ -97,6 +99,9 @@ class TableCase(SinkCase):
         self.server.settled("j")
         self.server.run("outbox", "resume", "j")
 
+    def retry_all(self) -> None:
+        self.server.run("dlq", "retry", "j", "--all", "--yes", code=None)
+
     def follow_advice(self, problem: str) -> None:
         self.db.sql(self.server.waits("j", problem).split("run: ")[1])
 
@@ -118,6 +123,7 @@ class Tables(TableCase):
             self.assertEqual(self.db.sql(f"select c{i} from t where id = {i}"),
                              [(stored,)] if stored else [], (kind, value))
         self.server.letters("j", sum(v[2] is None for v in VALUES))
+        self.assertIn("rounds nanoseconds", self.server.trace())
         self.expect("select bool_and(localtimestamp - at < '1 hour') from t", "t")
 
     def test_control_without_conversion_a_value_is_cut(self) -> None:
@@ -135,16 +141,70 @@ class Tables(TableCase):
         self.server.drained("j")
         self.expect("table t", (1, "ok"))
 
-    def test_a_trigger_that_is_added_to_a_partition_parks_the_rows_that_it_alters(self) -> None:
-        for job in MIRROR, APPEND:
-            self.start(job, PARTITIONED)
-            self.send(put(0))
-            self.expect("select id from t", 0)
-            self.db.sql(trigger("before insert or update on low", MEDDLES))
-            for n, v in enumerate(("skip", "value", "key", "raise", "busy"), 1):
-                self.send(put(n, v), *(put(100 * n + i) for i in range(100)))
-                self.expect("select v, count(*) from t group by v", ("ok", 100 * n + 1))
-                self.assertIn("t: a trigger has skipped", self.server.letters("j", n)[0][1])
+    def test_a_trigger_that_is_added_to_a_partition_parks_the_rows_that_it_skips(self) -> None:
+        self.start(MIRROR, PARTITIONED)
+        self.send(put(1))
+        self.expect("select id from t", 1)
+        self.db.sql(trigger("before insert or update on low", MEDDLES))
+        for n, v in enumerate(("skip", "skip", "key", "raise", "busy"), 1):
+            self.send(put(n, v), *(put(100 * n + i) for i in range(100)))
+            self.expect("select v, count(*) from t group by v", ("ok", 100 * n + 1))
+            self.assertIn("has skipped", self.server.letters("j", n)[0][1])
+
+    def test_a_rewritten_row_of_a_mirror_is_stored_and_is_drift(self) -> None:
+        self.start(MIRROR, TABLE + trigger("before insert on t", MEDDLES) + """create rule soft
+            as on delete to t do instead update t set v = 'gone' where id = old.id""")
+        self.send(put(1, "value"), put(2))
+        self.expect("select v from t order by id", "other", "ok")
+        self.send({"op": "delete", "id": 2})
+        self.expect("select v from t order by id", "other", "gone")
+        self.assertIn("(meddle, soft)", self.server.trace())
+        self.server.run("outbox", "repair", "j", "bi", "--dry-run", code=None)
+        self.reports("1 extra row (2), 1 changed row (1)")
+
+    def test_triggers_and_rules_skip_rewrite_and_route_appends(self) -> None:
+        self.start(APPEND, TABLE + trigger("before insert on t", MEDDLES) + """
+            create table child () inherits (t); create rule route as on insert to t
+            where new.id > 9 do instead insert into child values (new.*)""")
+        self.send_at_once(put(1, "skip"), put(2, "value"), *map(put, range(10, 210)))
+        self.server.drained("j")
+        self.expect("select v, (select count(*) from child) from only t", ("other", 200))
+        self.assertIn("(meddle, route)", self.server.trace())
+
+    def test_a_resync_parks_forbidden_deletions_and_their_retry_spares_a_new_row(self) -> None:
+        for declared, stored, keys in (
+                ("integer", "numeric(6,2)", [1, 2, 3]), ("any", "text", [1, 2, 3]),
+                ("any", "jsonb", [1, 2, 3]),
+                ("time", "timestamptz", [f"2026-01-0{i}T00:00:00Z" for i in (1, 2, 3)])):
+            self.start(MIRROR.replace("id integer primary key, v text",
+                                      f"id {declared}, v text, primary key (v, id)")
+                       .replace(', delete = t:delete "id"', ""),
+                       f"create table t (id {stored}, v text, n serial unique, unique (id, v));"
+                       "create table refs (n int references t (n));"
+                       + "".join(f"insert into t values ('{key}', 'ok');" for key in keys)
+                       + "insert into refs values (1), (2)")
+            self.server.waits("j", "has rows")
+            self.server.accept("j")
+            self.expect("select n from t order by 1", 1, 2)
+            self.server.letters("j", 2)
+            self.assertNotIn("extra", self.server.run("outbox", "repair", "j", "bi", "--yes").out)
+            self.send(put(0) | {"id": keys[0]}, put(0, "new") | {"id": keys[0]})
+            self.expect("select count(*) from t", 3)
+            self.db.sql("delete from refs")
+            self.retry_all()
+            self.server.drained("j")
+            self.expect("select n from t where v = 'ok'", 1)
+
+    def test_one_retry_recovers_from_a_data_error_in_all_rows(self) -> None:
+        for job, rows in (MIRROR, 150), (APPEND, 300):
+            self.start(job, (TABLE if job == MIRROR else "create table t ();")
+                       + trigger("before insert on t", "raise check_violation;"))
+            self.send_at_once(*(put(i % 150) for i in range(300)))
+            self.server.letters("j", 150)
+            self.db.sql("drop trigger meddle on t")
+            self.retry_all()
+            self.server.drained("j")
+            self.expect("select count(*) from t", rows)
 
     def test_control_without_checks_a_skipped_row_is_lost(self) -> None:
         self.start(MIRROR, TABLE + trigger("before insert on t", MEDDLES),
@@ -184,18 +244,38 @@ class Tables(TableCase):
         ids = [str(i) for i, _ in self.server.letters("j", 50)]
         self.assertIn("failed again", self.server.run("dlq", "retry", "j", *ids, code=None).out)
 
-    def test_unsafe_tables_are_refused_with_the_statement_to_run(self) -> None:
-        self.start(APPEND, PARTITIONED + """
-            alter table low set unlogged; create table seen (id int);
-            create rule hide as on insert to t where new.id = 5 do instead nothing;
-            create rule note as on insert to t do also insert into seen values (new.id)""")
-        self.send(*map(put, range(200)))
-        self.follow_advice("low is unlogged")
+    def test_a_mirror_with_a_rule_on_insert_is_refused_with_the_statement_to_run(self) -> None:
+        self.start(MIRROR, TABLE + "create rule hide as on insert to t do instead nothing")
+        self.send(put(1))
         self.follow_advice("rule hide")
-        self.expect("select count(*) from t natural join seen", 200)
-        self.db.sql("alter table low set unlogged")
-        self.send(put(200))
-        self.follow_advice("low is unlogged")
+        self.expect("select id from t", 1)
+
+    def test_the_loss_of_unlogged_appends_is_reported(self) -> None:
+        self.start(APPEND, PARTITIONED + "alter table low set unlogged")
+        self.send(put(1))
+        self.expect("select id from t", 1)
+        self.pg.stop()
+        self.pg.start()
+        self.send(put(2))
+        self.expect("select count(*) from t", 2)
+        self.server.waits("j", "low is unlogged, and would lose", "running")
+        self.pg.kill()
+        self.pg.start()
+        self.send(put(3))
+        self.expect("select id from t", 3)
+        self.db.sql(self.server.waits("j", "has lost the rows", "running").split("run: ")[1]
+                    .split(";")[0])
+        self.send(put(4))
+        until("the warning ends", lambda: not self.server.sink("j")["why"])
+
+    def test_the_stored_note_of_an_unlogged_table(self) -> None:
+        self.start(APPEND, TABLE + "alter table t set unlogged")
+        self.send(put(1))
+        self.server.drained("j")
+        golden = Path(__file__).resolve().parents[2] / "golden/data/append_notes.json"
+        self.db.sql(f"update leat_progress set epoch = 9, mirrors = '{golden.read_text()}'")
+        self.send(put(2))
+        self.reports("has lost the rows")
 
     def test_an_update_takes_no_value_of_a_sequence(self) -> None:
         self.start(MIRROR, TABLE + "alter table t add n serial")
@@ -218,8 +298,11 @@ class Tables(TableCase):
         further = ("alter table t add mine text;"
                    "create table refs (id int references t on delete cascade);")
         required = "alter table t alter v set not null;"
-        for more in required + "alter table t add check (v like 'v%')", further, further + required:
-            self.start(MIRROR, TABLE + "create unique index on t (lower(v));" + more)
+        index = "create unique index on t (lower(v));"
+        for more in (index + required + "alter table t add check (v like 'v%')", index + further,
+                     index + further + required, "alter table t add unique (v) deferrable;"
+                     + trigger("before update on t", "return new;")):
+            self.start(MIRROR, TABLE + more)
             self.send(*(put(i, f"v{i}") for i in range(53)))
             self.expect("select count(*) from t", 53)
             if further in more:

@@ -41,7 +41,7 @@ static bool reads_deletions(const struct pass *p)
 
 static bool only_key(const struct pass *p)
 {
-    return reads_deletions(p) || p->kind == PASS_LIST;
+    return reads_deletions(p) || p->kind == PASS_LIST || p->kind == PASS_CHECK_UNIQUE;
 }
 
 int writer_next_row(struct writer *w, struct pass *p, struct feed_row *row, struct err *e)
@@ -78,7 +78,7 @@ static struct bytes cell_text(struct writer *w, const struct feed_row *row, int 
 static const char *check_of(const struct writer *w, const struct pass *p)
 {
     if (p->target == ALL_APPENDS || w->unguarded || p->kind == PASS_LIST ||
-        p->kind == PASS_VACATE || p->kind == PASS_PARSE_KEY)
+        p->kind == PASS_VACATE || p->kind == PASS_CHECK_UNIQUE || p->kind == PASS_PARSE_KEY)
         return NULL;
     const struct target_sql *sql = &w->session->tables[p->target].sql;
     return p->kind == PASS_REMOVE ? sql->check_remove : sql->check_put;
@@ -93,10 +93,13 @@ int writer_queue_row(struct writer *w, const struct pass *p, const struct feed_r
                      struct err *e)
 {
     const struct target_table *t = &w->session->tables[row->target];
-    const char *const statements[] = {
-        [PASS_PUT] = t->sql.put,        [PASS_DIFFERING] = t->sql.differing,
-        [PASS_REMOVE] = t->sql.remove,  [PASS_VACATE] = t->sql.vacate,
-        [PASS_PARSE_KEY] = t->sql.list, [PASS_LIST] = t->sql.list};
+    const char *const statements[] = {[PASS_PUT] = t->sql.put,
+                                      [PASS_DIFFERING] = t->sql.differing,
+                                      [PASS_REMOVE] = t->sql.remove,
+                                      [PASS_VACATE] = t->sql.vacate,
+                                      [PASS_PARSE_KEY] = t->sql.list,
+                                      [PASS_LIST] = t->sql.list,
+                                      [PASS_CHECK_UNIQUE] = t->sql.check_unique};
     int n = 0;
 
     arena_reset(&w->values);
@@ -267,9 +270,8 @@ static int put_in_bulk(struct writer *w, int target, struct err *e)
     const struct target_table *t = &w->session->tables[target];
     struct pass p = writer_pass_over(w, target, PASS_PUT);
 
-    // COPY cannot skip known ids, ignores rules, and does not return what it has stored.
-    bool needs_insert =
-        target_table_has_key(t) || t->behavior.has_rules || t->behavior.triggers != NULL;
+    // COPY cannot skip known ids, and ignores rules.
+    bool needs_insert = target_table_has_key(t) || t->behavior.has_rules;
     if (!copies_rows(w, target) || (t->target->kind == FEED_APPEND && needs_insert))
         return queue_pass(w, p, e);
     if (t->target->kind == FEED_APPEND)
@@ -330,23 +332,27 @@ static int transact(struct writer *w, enum pg_write_mode mode, struct err *e)
 {
     const struct row_batch *b = w->batch;
     bool apart = fail_switch("postgres_separate_progress");
+    // A foreign key, a trigger or a rule that COPY ignores can be added until the transaction has
+    // written the table. The check in advance keeps DDL from parking rows or wasting much work.
+    bool is_large = b->rows >= COPY_FROM_ROWS;
+    bool checks_last = is_large || w->session->feed->n_mirrors > 0;
+    bool checks_first = is_large || !checks_last || mode != PG_WRITE_BULK;
     int rc = apart ? pg_conn_run(w->conn, "begin", e)
-                   : sink_session_advance(w->session, true, b->at, b->versions, e);
+                   : sink_session_advance(w->session, true, checks_first, b->at, b->versions, e);
 
     // The first long wait for a lock fails, so that it is reported while the next attempt waits.
     if (rc == 0 && !b->blame.awaits_lock)
         rc = pg_conn_queue_sql(w->conn, "set local lock_timeout = '5s'", e);
     if (rc == 0)
         rc = mode == PG_WRITE_BULK ? write_in_bulk(w, e) : writer_write_by_row(w, mode, e);
-    // A foreign key or a trigger can be added until the transaction has written the table.
-    if (rc == 0)
+    if (rc == 0 && checks_last)
         rc = sink_session_check_tables(w->session, e);
     if (rc == 0)
         rc = pg_conn_run(w->conn, "commit", e);
     if (rc == 0 && failpoint("postgres_committed") != 0)
         rc = err_set(e, LEAT_ECONNECT, "failpoint postgres_committed");
     if (rc == 0 && apart)
-        rc = sink_session_advance(w->session, false, b->at, b->versions, e);
+        rc = sink_session_advance(w->session, false, true, b->at, b->versions, e);
     return rc == 0 ? writer_park_rejected(w, e) : rc;
 }
 

@@ -16,6 +16,7 @@ enum pass_kind {
     PASS_DIFFERING,
     PASS_REMOVE,
     PASS_VACATE,
+    PASS_CHECK_UNIQUE,
     PASS_PARSE_KEY,
     PASS_LIST,
     PASS_UNLISTED
@@ -51,6 +52,7 @@ struct writer {
     struct single_row *postponed; // rows of mirrors that other rows may yet make valid
     size_t n_postponed, cap_postponed;
     bool postpones;
+    bool splits;         // whether the failed deletion of a resync is split into rows without delay
     bool unguarded;      // this is the first round of a repair
     bool gave_up;        // the next mode would fail in the same way
     int kept_savepoints; // the subtransactions that have been released and not rolled back

@@ -20,6 +20,8 @@ struct conversion {
     struct pg_connection *conn;
     struct arena *arena;
     struct buf out; // the literal of an array or a range
+    bool is_key;
+    bool rounds; // whether nanoseconds are lost
 };
 
 struct lossy_type {
@@ -137,7 +139,8 @@ static int round_trip(struct conversion *c, const char **text, struct err *e)
             e, LEAT_ETYPE,
             "the value of \"%s\" would depend on the time of delivery; compute it in the job",
             given);
-    if (has_nanoseconds(given))
+    c->rounds = c->rounds || has_nanoseconds(given);
+    if (c->rounds && c->is_key)
         return inexact(c, given, e);
     int rc = pg_conn_row(c->conn,
                          arena_printf(c->arena,
@@ -152,12 +155,14 @@ static int round_trip(struct conversion *c, const char **text, struct err *e)
     return rc == 0 ? inexact(c, given, e) : rc < 0 ? rc : 0;
 }
 
-static bool keeps_fraction(const struct conversion *c, const char *text)
+static bool accepts_fraction(struct conversion *c, const char *text)
 {
     const char *point = strrchr(text, '.');
 
-    return point == NULL || digits_of(point).scale <=
-                                (c->type->modifier < 0 ? TIME_SCALE_MICROS : c->type->modifier);
+    if (c->type->modifier >= 0 && c->type->modifier < TIME_SCALE_MICROS)
+        return point == NULL || digits_of(point).scale <= c->type->modifier;
+    c->rounds = c->rounds || has_nanoseconds(text);
+    return !(c->rounds && c->is_key);
 }
 
 static int convert_timestamp(struct conversion *c, const char **text, struct err *e)
@@ -169,7 +174,7 @@ static int convert_timestamp(struct conversion *c, const char **text, struct err
     char *utc = arena_alloc(c->arena, TIMESTAMP_TEXT_SIZE);
     t.nanos = datetime_nanos(bytes_str(*text));
     timestamp_format(t, timestamp_digits(t), utc);
-    if (!keeps_fraction(c, utc))
+    if (!accepts_fraction(c, utc))
         return inexact(c, *text, e);
     *text = utc;
     return 0;
@@ -186,14 +191,14 @@ static int convert_date(struct conversion *c, const char **text, struct err *e)
 
 static int convert_time(struct conversion *c, const char **text, struct err *e)
 {
-    if ((*text)[strspn(*text, "0123456789:.")] == 0 && keeps_fraction(c, *text))
+    if ((*text)[strspn(*text, "0123456789:.")] == 0 && accepts_fraction(c, *text))
         return 0;
     return round_trip(c, text, e);
 }
 
 static int convert_interval(struct conversion *c, const char **text, struct err *e)
 {
-    return c->type->modifier < 0 && !has_nanoseconds(*text) ? 0 : round_trip(c, text, e);
+    return c->type->modifier < 0 && accepts_fraction(c, *text) ? 0 : round_trip(c, text, e);
 }
 
 static const struct lossy_type lossy_types[] = {
@@ -354,7 +359,7 @@ int cell_conversion_apply(const struct column_type *type, const struct feed_colu
                           struct feed_cell *cell, struct pg_connection *conn, struct arena *a,
                           struct err *e)
 {
-    struct conversion x = {.type = type, .conn = conn, .arena = a};
+    struct conversion x = {.type = type, .conn = conn, .arena = a, .is_key = c->key};
     const char *text = (const char *)arena_copy(a, cell->text).p;
     struct value list;
     int rc;
@@ -371,5 +376,5 @@ int cell_conversion_apply(const struct column_type *type, const struct feed_colu
     }
     if (rc == 0)
         cell->text = bytes_str(text);
-    return rc;
+    return rc == 0 ? x.rounds : rc;
 }

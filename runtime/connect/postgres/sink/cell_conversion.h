@@ -27,7 +27,7 @@ struct column_type {
 // Sets `lossy`, and returns whether the column's cells need cell_conversion_apply.
 bool cell_conversion_plan(struct column_type *type, const struct feed_column *c);
 // Converts a cell, which is not NULL. LEAT_ETYPE: the column would store another value. `conn` must
-// have no open transaction.
+// have no open transaction. Returns 1 if only nanoseconds are lost, which no type of time can hold.
 int cell_conversion_apply(const struct column_type *type, const struct feed_column *c,
                           struct feed_cell *cell, struct pg_connection *conn, struct arena *a,
                           struct err *e) LEAT_CHECKED;

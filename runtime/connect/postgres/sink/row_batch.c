@@ -3,6 +3,7 @@
 
 #include "runtime/base/array.h"
 #include "runtime/base/minmax.h"
+#include "runtime/connect/postgres/sink/extra_rows.h"
 
 enum { QUIET_MS = 250 };
 
@@ -51,6 +52,12 @@ static int convert_cells(struct row_batch *b, const struct target_table *t, stru
         if (rc == LEAT_ETYPE) {
             row->invalid = arena_printf(&b->cells, "column %s: %s", c->name, e->text);
             row->invalid_key = row->invalid_key || c->key;
+        } else if (rc == 1) {
+            sink_session_warn(b->session,
+                              arena_printf(&b->cells,
+                                           "column %s of table %s rounds nanoseconds to "
+                                           "microseconds; to keep them, make it text",
+                                           c->name, t->target->table));
         } else if (rc != 0) {
             return rc;
         }
@@ -113,7 +120,9 @@ static int needs_copy(struct row_batch *b, struct sink_feed *feed, const struct 
 
     if (b->repairs && s->tables[i].guards.repaired_after != NULL)
         return 1;
-    if (feed->targets[i]->kind == FEED_TABLE || (changed && now >= at))
+    if (feed->targets[i]->kind == FEED_TABLE
+            ? changed || extra_rows_have_exact_keys(feed->targets[i])
+            : changed && now >= at)
         return changed;
     int rc = feed->ops->retried(feed, i, s->at, e);
     if (rc == 0 && changed)

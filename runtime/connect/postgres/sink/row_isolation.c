@@ -5,12 +5,14 @@
 // Rows are written in growing windows while they succeed, and tried singly around a failure. A row
 // that conflicts with other rows is postponed. Rows that still collide at the end may be waiting
 // for each other, so they give up their unique values together, and are tried once more.
+// The deletion of a resync is one statement, and is split into rows once postponing has not helped.
 #include "runtime/connect/postgres/sink/batch_writer.h"
 
 #include "runtime/base/array.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/random.h"
+#include "runtime/connect/postgres/sink/extra_rows.h"
 #include "runtime/connect/postgres/sink/referential_actions.h"
 
 enum {
@@ -61,15 +63,21 @@ static int reject(struct writer *w, const struct feed_row *row, const char *mess
     return a->used < REJECTION_BYTES_MAX ? 0 : writer_park_rejected(w, e);
 }
 
+static bool postpone(struct writer *w, struct pass p, const char *state)
+{
+    if (!w->postpones || !depends_on_other_rows(state) || w->n_postponed >= POSTPONED_ROWS_MAX)
+        return false;
+    ARRAY_PUSH(w->postponed, w->n_postponed, w->cap_postponed,
+               ((struct single_row){.pass = p, .collides = is_collision(state)}));
+    return true;
+}
+
 // Arranges another attempt at a pass that has failed: later in this round, in the next round, or in
 // a repair (LEAT_EAGAIN). Returns 1 if there will be none.
 static int try_later(struct writer *w, struct pass p, const char *state, struct err *e)
 {
-    if (w->postpones && depends_on_other_rows(state) && w->n_postponed < POSTPONED_ROWS_MAX) {
-        ARRAY_PUSH(w->postponed, w->n_postponed, w->cap_postponed,
-                   ((struct single_row){.pass = p, .collides = is_collision(state)}));
+    if (postpone(w, p, state))
         return 0;
-    }
     if (w->batch->repairs || strcmp(state, REPAIRABLE_SQLSTATE) != 0)
         return !w->unguarded;
     w->batch->repairs = true;
@@ -223,31 +231,11 @@ static int take_rows(struct writer *w, struct pass *p, struct row_trial *rows, s
     return TRIAL_ROWS_MAX;
 }
 
-static int remove_unlisted(struct writer *w, struct pass p, struct err *e)
-{
-    const struct target_table *t = &w->session->tables[p.target];
-    int rc = pg_conn_run(w->conn, "savepoint leat", e);
-
-    w->kept_savepoints++;
-    if (rc == 0)
-        rc = writer_run_checked(w, t->sql.remove_unlisted, t->sql.check_unlisted, e);
-    if (blame_of(w->conn, rc) < BLAME_UNKNOWN)
-        return rc == 0 ? pg_conn_run(w->conn, "release leat", e) : rc;
-    if (target_table_explain_check(e))
-        (void)err_wrap(e, rc, "in a resync of table %s", t->target->table);
-    rc = try_later(w, p, pg_conn_sqlstate(w->conn), e);
-    if (rc != 0)
-        return rc < 0 ? rc : LEAT_ESQL;
-    return pg_conn_run(w->conn, "rollback to leat; release leat", e);
-}
-
 static int write_pass(struct writer *w, struct pass p, struct err *e)
 {
     struct row_trial rows[TRIAL_ROWS_MAX];
     int window = WINDOW_ROWS_MIN, rc = 0; // 0: the next rows are tried singly
 
-    if (p.kind == PASS_UNLISTED)
-        return remove_unlisted(w, p, e);
     while (rc >= 0 && p.at < p.end) {
         struct pass written = p;
 
@@ -265,6 +253,27 @@ static int write_pass(struct writer *w, struct pass p, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
+static int remove_unlisted(struct writer *w, int target, struct err *e)
+{
+    const struct target_table *t = &w->session->tables[target];
+    struct pass rows = {PASS_REMOVE, target, row_spool_end(w->batch->spool), 0};
+    int rc = pg_conn_run(w->conn, "savepoint leat", e);
+
+    w->kept_savepoints++;
+    if (rc == 0)
+        rc = writer_run_checked(w, t->sql.remove_unlisted, t->sql.check_unlisted, e);
+    if (blame_of(w->conn, rc) < BLAME_UNKNOWN)
+        return rc == 0 ? pg_conn_run(w->conn, "release leat", e) : rc;
+    bool waits = !w->splits &&
+                 postpone(w, writer_pass_over(w, target, PASS_UNLISTED), pg_conn_sqlstate(w->conn));
+    rc = pg_conn_run(w->conn, "rollback to leat; release leat", e);
+    if (rc != 0 || waits)
+        return rc;
+    rc = extra_rows_spool(w->batch, t, e);
+    rows.end = row_spool_end(w->batch->spool);
+    return rc == 0 ? write_pass(w, rows, e) : rc;
+}
+
 static int stage_by_row(struct writer *w, int target, struct err *e)
 {
     const struct target_table *t = &w->session->tables[target];
@@ -277,9 +286,16 @@ static int stage_by_row(struct writer *w, int target, struct err *e)
 
 // --- postponed rows ---
 
-// Vacates or writes the rows that swap. A row that cannot be written leaves the swap. Returns how
-// many have failed.
-static int run_swap_step(struct writer *w, bool vacates, struct err *e)
+static bool has_step(const struct writer *w, const struct single_row *r, enum pass_kind step)
+{
+    const struct target_sql *sql = &w->session->tables[r->pass.target].sql;
+
+    return step == PASS_PUT || (step == PASS_VACATE ? sql->vacate : sql->check_unique) != NULL;
+}
+
+// Vacates, writes or checks the rows that swap. A row that cannot be written leaves the swap.
+// Returns how many have failed.
+static int run_swap_step(struct writer *w, enum pass_kind step, struct err *e)
 {
     struct row_trial rows[TRIAL_ROWS_MAX];
     struct single_row *from[TRIAL_ROWS_MAX];
@@ -291,16 +307,48 @@ static int run_swap_step(struct writer *w, bool vacates, struct err *e)
         for (; i < w->n_postponed && n < TRIAL_ROWS_MAX; i++) {
             from[n] = &w->postponed[i];
             rows[n].pass = from[n]->pass;
-            rows[n].pass.kind = vacates ? PASS_VACATE : PASS_PUT;
-            n += from[n]->swaps;
+            rows[n].pass.kind = step;
+            n += from[n]->swaps && has_step(w, from[n], step);
         }
-        rc = row_trials_run(w, rows, n, true, e);
-        for (int k = 0; k < n && rc == 0 && !vacates; k++) {
+        rc = n > 0 ? row_trials_run(w, rows, n, step != PASS_CHECK_UNIQUE, e) : 0;
+        for (int k = 0; k < n && rc == 0 && step != PASS_VACATE; k++) {
             from[k]->swaps = rows[k].blame == BLAME_NONE;
             failed += !from[k]->swaps;
         }
     }
     return rc < 0 ? rc : failed;
+}
+
+// Sets the mode of the constraints of those tables whose swapping rows cannot be vacated.
+static int set_constraints(struct writer *w, const char *mode, struct err *e)
+{
+    int rc = 0;
+
+    for (int i = 0; i < w->session->feed->n_mirrors && rc == 0; i++) {
+        const struct target_table *t = &w->session->tables[i];
+        bool swaps = false;
+
+        for (size_t k = 0; k < w->n_postponed; k++)
+            swaps = swaps || (w->postponed[k].swaps && w->postponed[k].pass.target == i);
+        if (swaps && t->sql.check_unique != NULL)
+            rc = pg_conn_run(
+                w->conn,
+                arena_printf(&w->values, "set constraints %s %s", t->behavior.deferrable, mode), e);
+    }
+    return rc;
+}
+
+// Returns how many of the `n` rows have failed.
+static int try_swap(struct writer *w, int n, struct err *e)
+{
+    static const enum pass_kind steps[] = {PASS_VACATE, PASS_PUT, PASS_CHECK_UNIQUE};
+    int rc = set_constraints(w, "deferred", e);
+
+    for (size_t i = 0; i < ARRAY_LEN(steps) && rc == 0; i++)
+        rc = run_swap_step(w, steps[i], e);
+    if (rc == 0)
+        rc = set_constraints(w, "immediate", e);
+    return blame_of(w->conn, rc) >= BLAME_UNKNOWN && !w->gave_up ? n : rc;
 }
 
 // Writes the postponed rows that collide only with each other's old values. An attempt is rolled
@@ -314,14 +362,12 @@ static int swap_values(struct writer *w, struct err *e)
         struct single_row *r = &w->postponed[i];
 
         r->swaps = r->collides && (r->pass.kind == PASS_PUT || r->pass.kind == PASS_DIFFERING) &&
-                   w->session->tables[r->pass.target].sql.vacate != NULL;
+                   (has_step(w, r, PASS_VACATE) || has_step(w, r, PASS_CHECK_UNIQUE));
         n += r->swaps;
     }
     for (int round = 0; round < POSTPONED_ROUNDS_MAX && n > 1 && failed > 0 && rc == 0; round++) {
         rc = pg_conn_run(w->conn, "savepoint leat_swap", e);
-        if (rc == 0)
-            rc = run_swap_step(w, true, e);
-        failed = rc == 0 ? run_swap_step(w, false, e) : rc;
+        failed = rc == 0 ? try_swap(w, n, e) : rc;
         if (failed < 0)
             return failed;
         n -= failed;
@@ -347,31 +393,54 @@ static int write_backwards(struct writer *w, const struct single_row *list, size
 
         while (left > 0 && n < TRIAL_ROWS_MAX && list[left - 1].pass.kind != PASS_UNLISTED)
             rows[n++].pass = list[--left].pass;
-        rc = n > 0 ? write_singly(w, rows, n, e) : remove_unlisted(w, list[--left].pass, e);
+        rc = n > 0 ? write_singly(w, rows, n, e) : remove_unlisted(w, list[--left].pass.target, e);
     }
     return rc < 0 ? rc : 0;
 }
 
-// Repeats the postponed rows while some succeed, and a last time to reject the rest. Each round
-// goes backwards, since a row usually waits for a later one.
-static int write_postponed(struct writer *w, struct err *e)
+// Goes backwards, since a row usually waits for a later one.
+static int run_round(struct writer *w, struct err *e)
+{
+    struct single_row *rows = w->postponed;
+    size_t n = w->n_postponed;
+
+    w->postponed = NULL;
+    w->n_postponed = w->cap_postponed = 0;
+    int rc = write_backwards(w, rows, n, e);
+    heap_free(rows);
+    return rc;
+}
+
+// Repeats the postponed rows while some succeed.
+static int run_rounds(struct writer *w, struct err *e)
 {
     size_t before = SIZE_MAX;
     int rc = 0;
 
-    for (int round = 1; w->n_postponed > 0 && rc == 0; round++) {
-        w->postpones = w->n_postponed < before && round < POSTPONED_ROUNDS_MAX;
-        rc = w->postpones ? 0 : swap_values(w, e);
-        struct single_row *rows = w->postponed;
+    for (int i = 1; i < POSTPONED_ROUNDS_MAX && w->n_postponed < before && rc == 0; i++) {
         before = w->n_postponed;
-        w->postponed = NULL;
-        w->n_postponed = w->cap_postponed = 0;
-        if (rc == 0)
-            rc = write_backwards(w, rows, before, e);
-        heap_free(rows);
+        rc = run_round(w, e);
     }
-    w->postpones = false;
     return rc;
+}
+
+static int write_postponed(struct writer *w, struct err *e)
+{
+    int rc = run_rounds(w, e);
+
+    for (size_t i = 0; i < w->n_postponed; i++)
+        w->splits = w->splits || w->postponed[i].pass.kind == PASS_UNLISTED;
+    if (rc == 0 && w->splits)
+        rc = run_round(w, e);
+    if (rc == 0 && w->splits)
+        rc = run_rounds(w, e);
+    size_t before_swap = w->n_postponed;
+    if (rc == 0)
+        rc = swap_values(w, e);
+    if (rc == 0 && w->n_postponed < before_swap)
+        rc = run_rounds(w, e);
+    w->postpones = w->splits = false; // the last round rejects the rest
+    return rc == 0 ? run_round(w, e) : rc;
 }
 
 static int mirror_by_row(struct writer *w, struct err *e)
@@ -382,9 +451,8 @@ static int mirror_by_row(struct writer *w, struct err *e)
 
     w->postpones = true;
     for (int i = n_mirrors - 1; i >= 0 && rc == 0; i--)
-        rc = write_pass(
-            w, writer_pass_over(w, order[i], parts[order[i]].whole ? PASS_UNLISTED : PASS_REMOVE),
-            e);
+        rc = parts[order[i]].whole ? remove_unlisted(w, order[i], e)
+                                   : write_pass(w, writer_pass_over(w, order[i], PASS_REMOVE), e);
     for (int i = 0; i < n_mirrors && rc == 0; i++)
         rc = write_pass(
             w,

@@ -6,6 +6,7 @@
 //
 // The column also has notes, whose names cannot be a table's, and which earlier releases ignore:
 // "files of TABLE" lists its relfilenodes, and "comparison of TABLE" is that of mirror_checks.c.
+// "crash of TABLE" identifies the server's last crash before appends to an unlogged table began.
 #include "runtime/connect/postgres/sink/sink_session.h"
 
 #include <inttypes.h>
@@ -116,17 +117,23 @@ static const char *as_expected(const struct sink_session *s, struct arena *a)
                         s->this_row, s->epoch, s->at.seq, s->at.changes);
 }
 
-// Runs a statement that must return a row, and checks the tables in the same round trip.
-static int require_row(struct sink_session *s, const char *sql, struct arena *a, struct err *e)
+// Runs a statement that must return a row, and then `checks` of the tables.
+static int require_row_and(struct sink_session *s, const char *sql, const char *checks,
+                           struct arena *a, struct err *e)
 {
     const char *last;
-    int rc = pg_conn_row(s->conn, arena_printf(a, "%s%s", sql, s->check_tables), a, &last, 1, e);
+    int rc = pg_conn_row(s->conn, arena_printf(a, "%s%s", sql, checks), a, &last, 1, e);
 
     if (rc == 1 && strcmp(last, "altered") == 0)
         return err_set(e, LEAT_EFENCED, "a table was altered or dropped, and is checked again");
     if (rc != 0)
         return rc < 0 ? rc : 0;
     return err_set(e, LEAT_EFENCED, "another writer has taken the job's row in leat_progress");
+}
+
+static int require_row(struct sink_session *s, const char *sql, struct arena *a, struct err *e)
+{
+    return require_row_and(s, sql, s->check_tables, a, e);
 }
 
 // Returns an assignment to `mirrors` of the versions that differ from `old`, which may be NULL.
@@ -148,29 +155,29 @@ static const char *set_versions(const struct sink_session *s, const uint64_t *ol
 }
 
 static int move_row(struct sink_session *s, const char *before, struct feed_position to,
-                    const char *versions, struct err *e)
+                    const char *versions, bool checks, struct err *e)
 {
     struct arena a = {0};
-    int rc = require_row(
+    int rc = require_row_and(
         s,
         arena_printf(&a,
                      "%supdate leat_progress set timeline = %" PRId64 ", seq = %" PRId64
                      ", changes = %" PRId64 ", written_at = now()%s where %s returning 1",
                      before, to.timeline, to.seq, to.changes, versions, as_expected(s, &a)),
-        &a, e);
+        checks ? s->check_tables : "", &a, e);
 
     arena_deinit(&a);
     return rc;
 }
 
-int sink_session_advance(struct sink_session *s, bool begins, struct feed_position to,
+int sink_session_advance(struct sink_session *s, bool begins, bool checks, struct feed_position to,
                          const uint64_t *versions, struct err *e)
 {
     struct arena a = {0};
 
     ASSERT(to.seq >= s->at.seq && to.changes >= s->at.changes);
-    int rc =
-        move_row(s, begins ? "begin; " : "", to, set_versions(s, s->versions, versions, &a), e);
+    int rc = move_row(s, begins ? "begin; " : "", to, set_versions(s, s->versions, versions, &a),
+                      checks, e);
     arena_deinit(&a);
     return rc;
 }
@@ -210,12 +217,23 @@ int sink_session_check_tables(struct sink_session *s, struct err *e)
     return rc;
 }
 
-void sink_session_warn(struct sink_session *s, const char *text)
+void sink_session_warn(const struct sink_session *s, const char *text)
 {
     if (strstr(buf_cstr(s->options.warned), text) != NULL)
         return;
     buf_append_str(s->options.warned, text);
     trace_job(TRACE_WARN, s->options.plan->job, "sink %s: %s", s->options.sink, text);
+}
+
+static void warn_of_triggers(struct sink_session *s, const struct target_table *t)
+{
+    const char *outcome =
+        t->target->kind == FEED_APPEND
+            ? "leat does not check what they make of appended rows"
+            : "a row that they skip is parked, and one whose mirrored columns they change is drift";
+
+    sink_session_warn(s, arena_printf(&s->arena, "table %s has triggers or rules (%s): %s",
+                                      t->target->table, t->behavior.triggers, outcome));
 }
 
 static int open_tables(struct sink_session *s, struct err *e)
@@ -233,6 +251,8 @@ static int open_tables(struct sink_session *s, struct err *e)
             rc = target_table_migrate(t, s->conn, &s->arena, e);
         if (rc == 0 && t->warning != NULL)
             sink_session_warn(s, t->warning);
+        if (rc == 0 && t->behavior.triggers != NULL)
+            warn_of_triggers(s, t);
     }
     return rc;
 }
@@ -356,11 +376,7 @@ static int check_files(struct sink_session *s, int i, struct err *e)
     struct target_table *t = &s->tables[i];
     const char *note = files_note(s, i), *cells[CELLS];
     const char *leaves =
-        arena_printf(a,
-                     "pg_class where relkind = 'r' and oid = any (array("
-                     "with recursive r(id) as (select %s::oid union select"
-                     " inhrelid from r join pg_inherits on inhparent = id) table r))",
-                     t->relation);
+        arena_printf(a, "pg_class where relkind = 'r' and oid = any (%s)", t->descendants);
     const char *files = arena_printf(
         a, "select coalesce(jsonb_agg(relfilenode::bigint order by oid), '[]') from %s", leaves);
     int rc = target_table_watch(t, files, s->conn, a, e);
@@ -389,6 +405,41 @@ static int check_files(struct sink_session *s, int i, struct err *e)
     if (t->target->kind == FEED_VIEW) // no record says which of its rows leat has written
         s->versions[i] = 0;
     return 0;
+}
+
+// Warns of an append's storage. The recovery that empties unlogged tables also resets the server's
+// statistics, which any role may read. A standby has its own.
+static int check_durability(struct sink_session *s, const struct target_table *t, struct err *e)
+{
+    struct arena *a = &s->arena;
+    const char *note = arena_printf(a, "crash of %s", t->full_name), *reset = "";
+    const char *known = json_get_text(&s->mirrors, note, NULL, a), *unlogged = t->behavior.unlogged;
+
+    if (*t->behavior.foreign != 0)
+        sink_session_warn(s, arena_printf(a,
+                                          "table %s has the foreign partition %s, which commits "
+                                          "separately, so a failure can repeat its rows",
+                                          t->target->table, t->behavior.foreign));
+    if (*unlogged == 0)
+        return known != NULL ? sink_session_put_note(s, note, "null", e) : 0;
+    int rc = pg_conn_row(s->conn, "select stats_reset at time zone 'UTC' from pg_stat_archiver", a,
+                         &reset, 1, e);
+    if (rc < 0)
+        return rc;
+    bool has_lost = known != NULL && strcmp(known, reset) != 0 && s->at.seq > 0;
+    const char *loss =
+        has_lost ? arena_printf(a,
+                                "has lost the rows appended before %.19s UTC in a crash or "
+                                "failover (unless you reset PostgreSQL's statistics then)",
+                                reset)
+                 : "would lose its rows in a crash";
+    const char *text = arena_printf(
+        a, "table %s is unlogged, and %s; in PostgreSQL, run: alter table %s set logged", unlogged,
+        loss, unlogged);
+    sink_session_warn(s, text);
+    if (has_lost || s->durability.code == 0)
+        (void)err_set(&s->durability, LEAT_ESCHEMA, "%s", text);
+    return has_lost ? 0 : sink_session_put_note(s, note, arena_printf(a, "\"%s\"", reset), e);
 }
 
 // --- the claim ---
@@ -435,6 +486,8 @@ static int settle_row(struct sink_session *s, struct claim *c, struct err *e)
         rc = require_accept(s, c, e);
     for (int i = 0; i < s->feed->n_mirrors && rc == 0; i++)
         rc = fail_switch("postgres_ignores_storage") ? 0 : check_files(s, i, e);
+    for (int i = s->feed->n_mirrors; i < s->n_tables && rc == 0; i++)
+        rc = s->tables[i].refusal != NULL ? 0 : check_durability(s, &s->tables[i], e);
     if (rc != 0)
         return rc;
     if (claim_decide(h, s->at) == CLAIM_RESET) {
@@ -444,7 +497,7 @@ static int settle_row(struct sink_session *s, struct claim *c, struct err *e)
         to.timeline = h->ends[h->n_ends - 1].timeline;
         memset(s->versions, 0, (size_t)s->feed->n_mirrors * sizeof *s->versions);
     }
-    rc = move_row(s, "", to, set_versions(s, NULL, s->versions, &s->arena), e);
+    rc = move_row(s, "", to, set_versions(s, NULL, s->versions, &s->arena), true, e);
     s->at = to;
     return rc;
 }

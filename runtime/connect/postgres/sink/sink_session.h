@@ -43,6 +43,7 @@ struct sink_session {
     int *order;      // the indexes of the mirrors, with the parents of referential actions first
     bool has_guards; // whether a statement can start a referential action
     struct err source_failure; // why the job's source was unreachable, which is tried only once
+    struct err durability;     // its text says how appended rows can be lost, or have been
 };
 
 // Connects, claims the progress row, and brings the schema up to date. Fails with LEAT_EFORK or
@@ -55,9 +56,9 @@ void sink_session_close(struct sink_session *s);
 uint64_t sink_session_version(const struct sink_session *s, int mirror);
 
 // Advances the progress row in the open transaction, or with `begins` in a new one. `versions` is
-// like the session's. Fails with LEAT_EFENCED if another writer has changed the row, or a
-// table has been altered.
-int sink_session_advance(struct sink_session *s, bool begins, struct feed_position to,
+// like the session's. Fails with LEAT_EFENCED if another writer has changed the row, or with
+// `checks` if a table has been altered.
+int sink_session_advance(struct sink_session *s, bool begins, bool checks, struct feed_position to,
                          const uint64_t *versions, struct err *e) LEAT_CHECKED;
 // Checks that the progress row and the tables' columns are as this session left them.
 int sink_session_probe(struct sink_session *s, struct err *e) LEAT_CHECKED;
@@ -69,6 +70,6 @@ int sink_session_store_files(struct sink_session *s, int mirror, struct err *e) 
 // Checks only the tables.
 int sink_session_check_tables(struct sink_session *s, struct err *e) LEAT_CHECKED;
 // Logs a warning, unless the sink has already done so.
-void sink_session_warn(struct sink_session *s, const char *text);
+void sink_session_warn(const struct sink_session *s, const char *text);
 
 #endif

@@ -6,6 +6,8 @@
 
 // Encloses the message of a failed check within the text of PostgreSQL's error.
 #define CHECK_MESSAGE_MARK "<leat>"
+// Whether the row `t` was written since this transaction began.
+#define IS_WRITTEN_SQL "age(t.xmin) <= 0"
 
 bool target_table_has_key(const struct target_table *t)
 {
@@ -88,7 +90,7 @@ static const char *parameter_row(const struct target_table *t, struct arena *a)
 }
 
 // Tests whether the stored row `t` has the values of `s`. They are compared as text, since json has
-// no equality. A trigger may fill a column for which an appended record has no value.
+// no equality.
 static const char *same_values(const struct target_table *t, struct arena *a)
 {
     struct buf meant = BUF_EMPTY;
@@ -100,11 +102,7 @@ static const char *same_values(const struct target_table *t, struct arena *a)
 
         if (type->modifier >= 0 && !type->is_range)
             padding = arena_printf(a, "::%s%s", type->scalar_shown, type->is_array ? "[]" : "");
-        buf_append_str(&meant, i > 0 ? ", " : "");
-        if (t->target->kind == FEED_APPEND)
-            buf_printf(&meant, "coalesce(s.%s%s, t.%s)", name, padding, name);
-        else
-            buf_printf(&meant, "s.%s%s", name, padding);
+        buf_printf(&meant, "%ss.%s%s", i > 0 ? ", " : "", name, padding);
     }
     return arena_printf(a, "row(%s)::text = row(%s)::text", target_table_columns(t, false, "t.", a),
                         arena_move_str(a, &meant));
@@ -193,8 +191,8 @@ static const char *fail_if_any(const struct target_table *t, bool deletes, const
     const char *message = arena_printf(
         a,
         CHECK_MESSAGE_MARK
-        "a trigger has %s; change or drop it (the table has: %s)" CHECK_MESSAGE_MARK,
-        deletes ? "kept a deleted row" : "skipped the row, or changed a column that the job writes",
+        "a trigger or rule has %s; change or drop it (the table has: %s)" CHECK_MESSAGE_MARK,
+        deletes ? "kept a deleted row" : "skipped the row, or changed its key",
         t->behavior.triggers);
 
     return arena_printf(a, "select current_setting(%s) from %s", pg_conn_literal(a, message), from);
@@ -211,20 +209,6 @@ bool target_table_explain_check(struct err *e)
     begin += strlen(CHECK_MESSAGE_MARK);
     memmove(e->text, begin, strlen(begin) + 1);
     return true;
-}
-
-static const char *checked_append(const struct target_table *t, struct arena *a)
-{
-    const char *lost =
-        arena_printf(a, "leat_given s where not exists (select from leat_written t where %s)",
-                     same_values(t, a));
-
-    if (target_table_has_key(t))
-        lost = arena_printf(a, "%s and not exists (select from %s t where %s)", lost, t->name,
-                            same_key(t, a));
-    return arena_printf(a, "with leat_given as (%s), leat_written as (%s returning %s) %s",
-                        parameter_row(t, a), insert(t, "select * from leat_given", false, a),
-                        target_table_columns(t, false, "", a), fail_if_any(t, false, lost, a));
 }
 
 static const char *is_in(const struct target_table *t, const char *from, struct arena *a)
@@ -263,11 +247,22 @@ static const char *repeated_key(const struct target_table *t, const char *from, 
 static const char *check_removed(const struct target_table *t, const char *condition,
                                  struct arena *a)
 {
-    return fail_if_any(t, true, arena_printf(a, "%s t where %s", t->name, condition), a);
+    return fail_if_any(
+        t, true, arena_printf(a, "%s t where %s and not " IS_WRITTEN_SQL, t->name, condition), a);
+}
+
+static const char *check_stored(const struct target_table *t, const char *from, struct arena *a)
+{
+    const char *skipped = arena_printf(
+        a, "%s s where not exists (select from %s t where %s and (" IS_WRITTEN_SQL " or %s))", from,
+        t->name, same_key(t, a), same_values(t, a));
+
+    return fail_if_any(t, false, skipped, a);
 }
 
 // Sets a mirror's checks, and returns the SQL that prepares them. They are statements of their own,
-// so they also see what AFTER triggers have done.
+// so they also see what AFTER triggers have done. A row that a trigger has rewritten passes: parking
+// it would keep an even older version. The comparison reports it as drift.
 static const char *define_checks(struct target_table *t, const char *rows, const char *keys,
                                  struct arena *a)
 {
@@ -277,28 +272,35 @@ static const char *define_checks(struct target_table *t, const char *rows, const
         return "";
     s->check_put = arena_printf(a, "leat_check_put_%d", t->target->index);
     s->check_remove = arena_printf(a, "leat_check_remove_%d", t->target->index);
-    s->check_merge =
-        fail_if_any(t, false, arena_printf(a, "(%s) x", differing_rows(t, rows, a)), a);
+    s->check_merge = check_stored(t, rows, a);
     s->check_unstaged = check_removed(t, arena_printf(a, "not %s", is_in(t, rows, a)), a);
     s->check_listed = check_removed(t, is_in(t, keys, a), a);
     s->check_unlisted = check_removed(t, arena_printf(a, "not %s", is_in(t, keys, a)), a);
-    const char *lost =
-        arena_printf(a, "(%s) s where not exists (select from %s t where %s and %s)",
-                     parameter_row(t, a), t->name, same_key(t, a), same_values(t, a));
     const char *has_key = arena_printf(a, "(%s) = (%s)", target_table_columns(t, true, "", a),
                                        parameters(t, true, a));
     return arena_printf(a, "; prepare %s as %s; prepare %s as %s", s->check_put,
-                        fail_if_any(t, false, lost, a), s->check_remove,
-                        check_removed(t, has_key, a));
+                        check_stored(t, arena_printf(a, "(%s)", parameter_row(t, a)), a),
+                        s->check_remove, check_removed(t, has_key, a));
 }
 
-// Sets `vacate`, and returns the SQL that prepares it.
-static const char *define_vacate(struct target_table *t, struct arena *a)
+static const char *define_check_unique(struct target_table *t, struct arena *a)
+{
+    t->sql.check_unique = arena_printf(a, "leat_check_unique_%d", t->target->index);
+    return arena_printf(a,
+                        "; prepare %s as select current_setting('a duplicate') from %s s, %s t"
+                        " where (%s) = (%s) and (%s) and not %s",
+                        t->sql.check_unique, t->name, t->name,
+                        target_table_columns(t, true, "s.", a), parameters(t, true, a),
+                        t->behavior.duplicates, same_key(t, a));
+}
+
+// Sets `vacate` or `check_unique`, and returns the SQL that prepares it.
+static const char *define_swap(struct target_table *t, struct arena *a)
 {
     const struct table_behavior *b = &t->behavior;
 
     if (!b->is_bare && *b->placeholders == 0)
-        return "";
+        return *b->deferrable != 0 ? define_check_unique(t, a) : "";
     t->sql.vacate = arena_printf(a, "leat_vacate_%d", t->target->index);
     return arena_printf(a, "; prepare %s as %s (%s) s where %s", t->sql.vacate,
                         b->is_bare
@@ -329,6 +331,8 @@ static int prepare_mirror(struct target_table *t, struct pg_connection *conn, st
     s->remove_unstaged = remove_missing(t, rows, a);
     s->remove_listed = delete_where(t, is_in(t, keys, a), a);
     s->remove_unlisted = arena_printf(a, "%s; %s", analyze(t, keys, a), remove_missing(t, keys, a));
+    s->select_unlisted = arena_printf(a, "select %s from %s t where not %s and row(%s) is not null",
+                                      key, t->name, is_in(t, keys, a), key);
     s->repeated_row = repeated_key(t, rows, a);
     s->repeated_key = repeated_key(t, keys, a);
     return pg_conn_run(
@@ -340,8 +344,7 @@ static int prepare_mirror(struct target_table *t, struct pg_connection *conn, st
                      "prepare %s as insert into %s values (%s)%s%s",
                      rows, all, t->name, keys, key, t->name, s->differing, insert(t, NULL, true, a),
                      s->remove, delete_where(t, arena_printf(a, "(%s) = (%s)", key, key_values), a),
-                     s->list, keys, key_values, define_checks(t, rows, keys, a),
-                     define_vacate(t, a)),
+                     s->list, keys, key_values, define_checks(t, rows, keys, a), define_swap(t, a)),
         e);
 }
 
@@ -376,19 +379,22 @@ static int prepare_altered(struct target_table *t, struct pg_connection *conn, s
 int target_table_prepare(struct target_table *t, struct pg_connection *conn, struct arena *a,
                          struct err *e)
 {
-    bool is_checked = t->target->kind == FEED_APPEND && t->behavior.triggers != NULL;
-
     t->sql.put = arena_printf(a, "leat_put_%d", t->target->index);
     t->sql.copy =
         arena_printf(a, "copy %s (%s) from stdin", t->name, target_table_columns(t, false, "", a));
-    int rc =
-        pg_conn_run(conn,
-                    arena_printf(a, "%sprepare %s as %s", t->guards.create, t->sql.put,
-                                 is_checked ? checked_append(t, a) : insert(t, NULL, false, a)),
-                    e);
+    int rc = pg_conn_run(conn,
+                         arena_printf(a, "%sprepare %s as %s", t->guards.create, t->sql.put,
+                                      insert(t, NULL, false, a)),
+                         e);
     if (rc == 0)
         rc = prepare_altered(t, conn, a, e);
     if (rc == 0 && t->target->kind != FEED_APPEND)
         rc = prepare_mirror(t, conn, a, e);
+    if (rc == LEAT_ESQL && t->behavior.has_rules && strcmp(pg_conn_sqlstate(conn), "0A000") == 0) {
+        (void)err_wrap(
+            e, rc, "table %s has a rule that has to be dropped or become a trigger (it has: %s)",
+            t->target->table, t->behavior.triggers);
+        return LEAT_ESCHEMA;
+    }
     return rc == 0 ? 0 : err_wrap(e, rc, "table %s", t->target->table);
 }

@@ -258,19 +258,25 @@ static int ensure_table(const struct inspection *x, struct err *e)
     "array(with recursive r(id) as (select %s::oid"                                                \
     " union select %s from r join pg_inherits on %s = id) table r)"
 
+#define CHILDREN_SQL                                                                               \
+    "concat((select sum(xmin::text::bigint) from pg_inherits where inhparent = any (%s)))"
+
+// The descendants are a watched constant, which spares each transaction several recursive queries.
 static int read_names(const struct inspection *x, struct err *e)
 {
     struct target_table *t = x->table;
     const char *sql = arena_printf(x->arena,
                                    "select oid, relnamespace::regnamespace || '.' ||"
-                                   " quote_ident(relname) from pg_class where oid = %s",
-                                   t->relation);
-    const char *cells[2];
-    int rc = pg_conn_row(x->conn, sql, x->arena, cells, 2, e);
+                                   " quote_ident(relname), tree, " CHILDREN_SQL " from pg_class,"
+                                   " (select " RELATIVES_SQL ") x(tree) where oid = %s",
+                                   "tree", t->relation, "inhrelid", "inhparent", t->relation);
+    const char *cells[4];
+    int rc = pg_conn_row(x->conn, sql, x->arena, cells, 4, e);
 
     t->full_name = cells[1];
     t->ancestors = arena_printf(x->arena, RELATIVES_SQL, cells[0], "inhparent", "inhrelid");
-    t->descendants = arena_printf(x->arena, RELATIVES_SQL, cells[0], "inhrelid", "inhparent");
+    t->descendants = arena_printf(x->arena, "'%s'::oid[]", cells[2]);
+    t->watched = arena_printf(x->arena, " or " CHILDREN_SQL " <> '%s'", t->descendants, cells[3]);
     t->family = arena_printf(x->arena, "%s || %s", t->ancestors, t->descendants);
     return rc < 0 ? rc : 0;
 }

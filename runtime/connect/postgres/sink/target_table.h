@@ -23,21 +23,27 @@ struct target_sql {
     const char *remove_unstaged;          // deletes the rows that leat_rows_N lacks
     const char *remove_listed;            // deletes the rows in leat_keys_N
     const char *remove_unlisted;          // deletes all other rows
+    const char *select_unlisted;          // selects their keys, except those with a NULL
     const char *repeated_row;             // selects a key that leat_rows_N has twice
     const char *repeated_key;             // selects a key that leat_keys_N has twice
-    const char *vacate; // a prepared statement that frees a row's unique values; or NULL
-    // For a mirror with triggers, the statements that fail unless the named one had its effect.
+    const char *vacate;       // a prepared statement that frees a row's unique values; or NULL
+    const char *check_unique; // without it, one that fails if a row has `duplicates`; or NULL
+    // For a mirror with triggers, the statements that fail if the named one has skipped a row.
     const char *check_put, *check_remove, *check_merge;
     const char *check_unstaged, *check_listed, *check_unlisted;
 };
 
 // What acts on the table besides the sink's statements (table_behavior.c).
 struct table_behavior {
-    const char *triggers; // the names of the triggers, if stored rows are to be checked; or NULL
+    const char *triggers; // the names of the triggers and rules, or NULL
+    const char *unlogged; // the name of an unlogged table among the descendants, or ""
+    const char *foreign;  // that of a foreign partition, or ""
     bool has_rules;
     bool updates_first;       // whether an attempt to insert has effects, as on a sequence
     bool is_bare;             // whether deleting and inserting a row is the same as updating it
     const char *placeholders; // assignments of unused values to a mirror's unique columns, or ""
+    const char *deferrable;   // the names of its deferrable unique and exclusion constraints, or ""
+    const char *duplicates;   // the condition that the rows `s` and `t` violate a unique one
 };
 
 // What the foreign keys of a mirror add to its statements (referential_actions.h).
