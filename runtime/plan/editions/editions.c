@@ -413,6 +413,9 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
                            "it identifies them, as that of :to does", true, line_of_node},
     [RULE_UNPACKED_ANY] = {"unpacked-any", 4, "Protobuf's Any has only type_url and value",
                            "it also has its decoded message, as `unpacked`", false, line_of_node},
+    [RULE_EXACT_TARGETS] = {"exact-targets", 4,
+                            "a PostgreSQL table that may lose or rewrite rows gets a warning",
+                            "it is refused, or those rows are parked", false, line_of_node},
 };
 
 bool edition_has(int edition, enum language_rule rule)

@@ -40,6 +40,7 @@ enum language_rule {
     RULE_HTTP_BODIES,
     RULE_SINK_CHANGES,
     RULE_UNPACKED_ANY,
+    RULE_EXACT_TARGETS,
     EDITION_RULES
 };
 
