@@ -13,6 +13,12 @@ int run_deliver(struct run *r, const struct plan_node *n, struct event *ev,
     UNREACHABLE("the fake run has no sinks");
 }
 
+bool run_backfills(struct run *r)
+{
+    (void)r;
+    UNREACHABLE("the fake run has no sinks");
+}
+
 bool run_begin_listed_deletion(struct run *r)
 {
     (void)r;

@@ -293,9 +293,9 @@ static void warn_of(struct sink_session *s, const struct action *x)
 {
     sink_session_warn(s,
                       arena_printf(&s->arena,
-                                   "%s lets the writers of %s change the mirror %s, and leat "
-                                   "does not notice. Unless the job makes the same changes, drop "
-                                   "the foreign key, and run `leat outbox accept` to resync",
+                                   "%s lets the writers of %s change the mirror %s, which causes "
+                                   "drift. Unless the job makes the same changes, drop "
+                                   "the foreign key, and run `leat outbox repair`",
                                    x->shown, x->cells[PARENT_NAME], x->cells[CHILD_NAME]));
 }
 
