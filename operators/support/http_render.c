@@ -379,7 +379,9 @@ void http_renderer_init(struct http_renderer *h, struct operator *o)
 {
     const struct plan_http *s = o->node->settings;
     bool has_rule = plan_follows(run_plan(o->run), RULE_HTTP_BODIES);
-    bool path_names_row = s->n_parameters > 0 && plan_sink_has_row_key(o->node);
+    // A retraction is of one row, and others may remain at its path.
+    bool path_names_row =
+        !o->node->retracts && s->n_parameters > 0 && plan_sink_has_row_key(o->node);
 
     // Without the rule, keys are disclosed only where a receiver needs them to apply a deletion.
     *h = (struct http_renderer){

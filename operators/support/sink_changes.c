@@ -209,7 +209,7 @@ static int send_untracked(struct output_changes *c, const struct event *row, str
             &s->warning, LEAT_EKEY,
             "the job does not know which of its earlier rows sink %s has, so the sink "
             "gets every tombstone, and no deletion when such a row stops passing a "
-            "filter or gets another key: remove those at the receiver, and set version = %d",
+            "filter or gets another key: switch to version = %d, then remove those at the receiver",
             plan_node_sink(s->op.node)->name, run_plan(s->op.run)->version + 1);
     return s->tombstone != NULL ? s->renderer->send(&s->op, s->tombstone, e) : 0;
 }

@@ -7,6 +7,8 @@
 #include "runtime/db/db_query.h"
 #include "runtime/engine/sink_feed.h"
 #include "runtime/engine/sinks/backfill_store.h"
+#include "runtime/plan/changelogs/keyed_outputs.h"
+#include "runtime/plan/sinks/plan_sink_changes.h"
 
 struct action {
     struct jobfile *jf;
@@ -20,6 +22,17 @@ static int set_paused(struct action *a, const char *why, struct err *e)
     a->result = why != NULL ? "paused" : "resumed";
     return db_query_run(a->jf->db, "UPDATE _leat_sinks SET paused = ?2 WHERE name = ?1",
                         DB_ARGS(db_text(a->ruling->topic), db_str(why)), e);
+}
+
+// Returns what a drop means for a receiver of rows. The plan of a stopped job is not loaded.
+static const char *staleness(struct action *a)
+{
+    const struct plan *p = a->jf->plan;
+    const char *sink = arena_printf(&a->arena, "%.*s", BYTES_FMT(a->ruling->topic));
+
+    if (p != NULL && p->n_nodes > 0 && !plan_keys_destination(p, false, sink))
+        return "";
+    return " (" STALE_RECEIVER ")";
 }
 
 // Empties the queue. Its dead letters stay as skipped ones, with the action's reason.
@@ -38,7 +51,8 @@ static int drop(struct action *a, struct err *e)
     rc = db_query_run(db, "DELETE FROM _leat_deliveries WHERE sink = ?1", args, e);
     if (rc != 0)
         return rc;
-    a->result = arena_printf(&a->arena, "%lld record%s dropped", COUNTED(db_changes(db)));
+    a->result = arena_printf(&a->arena, "%lld record%s dropped%s", COUNTED(db_changes(db)),
+                             db_changes(db) > 0 ? staleness(a) : "");
     rc = db_query_run(db,
                       "UPDATE _leat_meta SET value = json_set(value, '$.state', 'canceled') WHERE"
                       " name = '" BACKFILL_ENTRY "' || ?1 AND value ->> 'state' = 'running'",

@@ -247,6 +247,7 @@ static void begins_to_remember(struct finding *f, const struct sketch_node *was,
                      .text = counts ? "each changelog row counts once, with its current value"
                                     : "changelog rows that no longer arrive here are retracted",
                      .why = counts ? "earlier counts are kept: a new version recounts them"
+                            : is_kind(is, "http") ? "remove earlier stale rows at the receiver"
                                    : "earlier rows are kept: a new version corrects them"});
 }
 

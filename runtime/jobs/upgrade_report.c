@@ -14,6 +14,7 @@
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/plan/sinks/plan_http_settings.h"
 #include "runtime/record/json_put.h"
 
 static bool any_job(const struct plan *p)
@@ -72,6 +73,14 @@ static bool reads_changes(const struct plan *p)
     return false;
 }
 
+static bool retracts_requests(const struct plan *p)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (plan_node_http(n) != NULL && n->retracts)
+            return true;
+    return false;
+}
+
 // The wrong results of the releases without editions, which every edition corrects.
 static const struct correction {
     bool before_laws; // only the releases up to JOB_FORMAT_BEFORE_LAWS had the fault
@@ -96,6 +105,9 @@ static const struct correction {
      "have wrong keys (see `leat docs upgrading`)"},
     {false, has_mirrors, "a mirror that may have kept deleted rows is resynced"},
     {false, has_mirrors, "a deletion that would cascade into the application's rows is parked"},
+    {false, retracts_requests,
+     ":http sends the body null for a changelog's row that leaves a filter or a path; to send "
+     "only events, see `leat docs upgrading`"},
     {false, has_defaults,
      "a computed nil gives a `not null` column its default, and is not parked"},
     {false, has_commands, "only an admin token can choose ctx.user"},

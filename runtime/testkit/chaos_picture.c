@@ -440,6 +440,8 @@ static void draw_requests(struct drawing *d, const struct plan_node *n)
             .key = bytes_is_null(sent->key) ? BYTES_NULL : arena_copy(d->arena, sent->key),
             .text = arena_copy(d->arena, sent->body),
             .more = kept(d)};
+        if (latest && line.text.n == 0 && !bytes_starts(sent->options, BYTES_LIT("GET")))
+            line.text = BYTES_LIT("null"); // a deletion without a body
         (latest ? keep_latest : add_line)(d, &line);
     }
     if (latest)

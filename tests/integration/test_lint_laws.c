@@ -136,7 +136,21 @@ static void deletions_that_do_not_arrive(void **state)
         {JOB "from 'a' { changelog = true } :http('h', { path = '/:id' })", NULL},
         {EDITION_4 "from 'a' { changelog = true } :http('h', { path = '/:id' })", "different keys"},
         {ROWS "t:changelog():http('h', { path = '/:s', key = '$key' })", NULL},
-        {ROWS "t:changelog():http('h', { path = '/:id?s=:s' })", NULL},
+        {ROWS "t:changelog():http('h', { path = '/:id?s=:s' })", "a deletion before the row"},
+        {ROWS "t:changelog():http('h', { id = 'n' })", "it stays deleted"},
+        {EDITION_4 "from 'a' { changelog = true } :merge(from 'b' { changelog = true }) "
+                   ":http('h', { key = 's' })",
+         "between the merged changelogs"},
+        {ROWS "local a, b = t:changelog():merge(from 'b' { changelog = true }):split 'n > 0' "
+              "a:http 'h' b:http 'h'",
+         "same destination"},
+        {ROWS "local u = table 'u' 'id text primary key' from 'b' :into(u) "
+              "t:changes():merge(u:changes()):http 'h'",
+         "one merged table to another"},
+        {ROWS "t:changelog():to 'o' from 'b' { changelog = true } :to 'o'", "same destination"},
+        {ROWS "t:changelog():http 'h' from 'b' { changelog = true } :http 'h'", "same destination"},
+        {ROWS "t:changelog():http 'h' from 'b' { changelog = true } :http('h', { path = '/b' })",
+         NULL},
         {ROWS "t:changelog():http('h', { path = '/:id?s=:s', key = 's' })", "different keys"},
         {ROWS "t:changelog():http('h', { path = '/:id?s=:s', key = null })", "different keys"},
         {EDITION_4 "from 'a' :by 'id' :window { size = '1m' } :aggregate { n = count() } "

@@ -29,6 +29,9 @@ USERS = TABLE % ""
 VIEW = USERS + 'local v = view "v" [[ %s ]] { materialized = true, key = "id" }\n'
 JOINED = "select a.id, b.g, a.n from users a join users b on b.id = a.g"
 GROUPED = "select g as id, g, sum(n) as n from users group by g"
+HALVES = USERS + "".join(
+    f'local v{i} = view "v{i}" [[ select id, g, n from users where n % 2 = {i} ]] '
+    '{ materialized = true, key = "id" }\n' for i in (0, 1))
 WINDOWS = """local w = from "in" { key = "id", disorder = "1m" } :by "id" :window { %s }
   :aggregate { n = sum "n" }
 w:into "w"
@@ -40,11 +43,12 @@ ORIGINS = {
     "expiry": (TABLE % '{ ttl = "6s after at" }', "users:changelog()", "users"),
     "joined view": (VIEW % JOINED, "v:changelog()", f"({JOINED})"),
     "grouped view": (VIEW % GROUPED, "v:changelog()", f"({GROUPED})"),
+    "two views": (HALVES, "v0:changelog():merge(v1:changelog())", "users"),
     "changes": (USERS, "users:changes()", "users"),
     "windows": (WINDOWS % 'size = "5s"', "w:changes()", "w"),
     "sessions": (WINDOWS % 'gap = "3s"', "w:changes()", "w"),
 }
-WEIGHTS = (6, 6, 2, 2, 2, 1, 1, 1)
+WEIGHTS = (6, 6, 2, 2, 1, 1, 1, 1, 1)
 # Each operator in Lua, and as SQL over the rows `@`. `#` is a number, which an edit changes.
 OPERATORS = {
     "where": ('s:where "n % 3 ~= #"', "select * from @ where n % 3 <> #"),
@@ -101,6 +105,8 @@ SINKS = {
 }
 # A switch between these is held, because the requests for one row or path would have no order.
 UNORDERED_EDITS = ({"collection", "ordered collection"}, {"shared path", "path"})
+# These can lose a row that passes between merged changelogs, and leat check says so.
+WARNED_AFTER_MERGE = {"data in query", "branches", "one order", "tenant key", "ordered collection"}
 RECEIVER = """
 local function header(x, name)
   local value = x.options:match("\\nLeat%-" .. name .. ": ([^\\n]*)")
@@ -178,6 +184,7 @@ def _sinks_of(origin):
     # changes() does not retract, and the rows of a view have no order in time.
     return [name for name, x in SINKS.items() if "window" not in name
             and not (x.moves and origin == "changes")
+            and not (name in WARNED_AFTER_MERGE and origin == "two views")
             and not ("shared" in name and "view" in origin)]
 
 

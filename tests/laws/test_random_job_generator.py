@@ -294,6 +294,12 @@ class Receivers(unittest.TestCase):
         self.assertEqual(receiver_runs.check(engine, cases)[1], [])
         self.assertTrue(receiver_runs.check(engine.with_switch("sink_no_retractions"), cases)[1])
 
+    def test_chaos_accepts_a_row_that_came_and_went_with_the_method_delete(self):
+        engine = Engine(LEAT, DIRECTORY)
+        if not engine.is_test_build:
+            self.skipTest("a release build has no raw records")
+        self.assertEqual(receiver_runs.check(engine, [receiver_runs.draw(430040)])[1], [])
+
     def test_so_does_one_that_shares_paths(self):
         engine = Engine(LEAT, DIRECTORY)
         if not engine.is_test_build:

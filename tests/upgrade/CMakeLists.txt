@@ -6,7 +6,7 @@ leat_outside_test(upgrade_rolling rolling.py OneRelease)
 leat_outside_test(upgrade_old_programs old_programs.py TIER platforms)
 leat_outside_test(upgrade_rolling@previous rolling.py PreviousRelease TIER platforms
                   LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-previous-release)
-leat_outside_test(upgrade_sink_rows sink_rows.py Golden)
+leat_outside_test(upgrade_sink_rows sink_rows.py Golden Gaps)
 leat_outside_test(upgrade_sink_rows@previous sink_rows.py PreviousRelease TIER platforms
                   LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-previous-release)
 leat_outside_test(upgrade_rotated_secrets rotated_secrets.py TIER platforms

@@ -11,6 +11,7 @@
 #include "runtime/cli/term/escape_untrusted_text.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/plural.h"
+#include "runtime/plan/sinks/plan_sink_changes.h"
 #include "runtime/record/json_put.h"
 
 enum { SHOWN_EACH = 20, INTERRUPT_S = 30 };
@@ -264,6 +265,16 @@ static int check_none_skipped(const struct parked_set *l, struct err *e)
     return 0;
 }
 
+static bool has_skipped_delivery(const struct action *x)
+{
+    const struct parked_set *l = &x->dlq->all;
+
+    for (size_t i = 0; i < l->n && x->kind == DLQ_SKIP; i++)
+        if (l->rows[i].chosen && l->rows[i].row.class == LEAT_ESINK)
+            return !args_has(x->dlq->args, "--dry-run");
+    return false;
+}
+
 int dlq_apply(struct dlq *d, enum dlq_action action, struct err *e)
 {
     bool edit = action == DLQ_EDIT || action == DLQ_UNDO;
@@ -297,6 +308,8 @@ int dlq_apply(struct dlq *d, enum dlq_action action, struct err *e)
                    "left out %lld failed request%s, which callers may have sent again; "
                    "`leat dlq retry %s ID` runs one\n",
                    COUNTED(x.count.left_out), d->job);
+    if (rc == 0 && has_skipped_delivery(&x) && !args_has(d->args, "--json"))
+        buf_append_str(&out, STALE_RECEIVER "\n");
     terminal_write(stdout, bytes_str(buf_cstr(&out)));
     buf_deinit(&out);
     return rc;

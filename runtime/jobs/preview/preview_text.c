@@ -7,6 +7,7 @@
 #include "runtime/plan/editions/edition_notes.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/sinks/plan_sinks.h"
+#include "runtime/plan/changelogs/keyed_outputs.h"
 
 enum { TEXT_COLUMNS_MAX = 72 };
 
@@ -168,6 +169,13 @@ static void put_sinks(struct buf *out, const struct preview *o)
         buf_printf(out, " Refused for now: %s.\n", o->sink_removed.text);
     if (o->start == VERSION_BESIDE && plan_has_sinks(o->plan))
         buf_printf(out, " Its sinks take over the queues, and get no history.\n");
+    for (const struct plan_node *n = NULL; (n = plan_next_sink(o->plan, n)) != NULL;)
+        if (o->start == VERSION_BESIDE &&
+            plan_keys_destination(o->plan, false, plan_node_sink(n)->name))
+            buf_printf(out,
+                       " The switch sends sink %s the stored rows that differ, or all of them if "
+                       "its output is new.\n",
+                       plan_node_sink(n)->name);
     if (o->backfill != NULL)
         buf_printf(out, " Note that %s.\n", o->backfill);
     if (!preview_delivers_history(o))

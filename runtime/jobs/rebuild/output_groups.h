@@ -4,7 +4,9 @@
 #ifndef LEAT_JOBS_REBUILD_OUTPUT_GROUPS_H
 #define LEAT_JOBS_REBUILD_OUTPUT_GROUPS_H
 
+#include "runtime/base/failpoint.h"
 #include "runtime/engine/output/corrections.h"
+#include "runtime/plan/plan_shard.h"
 
 // The entries of one destination, key and row. Each buffer is an encoded correction, or empty.
 struct group {
@@ -57,6 +59,19 @@ static inline void send_again(struct group *g)
 {
     if (g->added.n == 0)
         set_bytes(&g->added, buf_bytes(&g->kept));
+}
+
+static inline uint64_t hash_row(struct bytes row)
+{
+    return fail_switch("sink_one_row_per_path") ? 1 : bytes_hash(row, 0) | 1; // negative control
+}
+
+static inline bool is_of_other_shard(const struct plan *p, const struct buf *correction)
+{
+    struct outbox_row r;
+
+    return plan_is_sharded(p) && correction_decode(buf_bytes(correction), &r) &&
+           (bytes_is_null(r.key) || plan_shard_of_key(p, r.key) != p->shard.index);
 }
 
 #endif

@@ -29,6 +29,7 @@
 #include "runtime/engine/output/corrections.h"
 #include "runtime/engine/output/output_listing.h"
 #include "runtime/jobs/rebuild/output_groups.h"
+#include "runtime/jobs/rebuild/sink_gaps.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/backfill_plan.h"
@@ -60,6 +61,7 @@ struct differ {
     uint64_t occurrence; // tells their deliveries from those of any other change
     struct version_sorter *sorter;
     struct buf key;
+    struct buf missing; // as from sink_gaps_explain
     struct arena arena;
 
     // While one side is listed.
@@ -99,7 +101,8 @@ void corrections_summary_deinit(struct corrections_summary *s)
 
 static void differ_deinit(struct differ *d)
 {
-    struct buf *all[] = {&d->key, &d->destination, &d->racing, &d->discarding, &d->passing};
+    struct buf *all[] = {&d->key,        &d->destination, &d->racing,
+                         &d->discarding, &d->passing,     &d->missing};
 
     group_deinit(&d->group);
     group_deinit(&d->shared.visible);
@@ -113,11 +116,6 @@ static void differ_deinit(struct differ *d)
 }
 
 // --- listing ---
-
-static uint64_t hash_row(struct bytes row)
-{
-    return fail_switch("sink_one_row_per_path") ? 1 : bytes_hash(row, 0) | 1; // negative control
-}
 
 static int add_entry(struct differ *d, const struct listed_output *o, uint64_t row,
                      enum entry entry, struct err *e)
@@ -273,14 +271,6 @@ static void end_destination(struct differ *d)
     buf_append_byte(json, '}');
     d->updated = d->deleted = d->replaced = 0;
     d->gains_keys = d->gains_foreign_key = d->loses_foreign_key = false;
-}
-
-static bool is_of_other_shard(const struct plan *p, const struct buf *correction)
-{
-    struct outbox_row r;
-
-    return plan_is_sharded(p) && correction_decode(buf_bytes(correction), &r) &&
-           (bytes_is_null(r.key) || plan_shard_of_key(p, r.key) != p->shard.index);
 }
 
 static int queue_group(struct differ *d, const struct group *g, struct err *e)
@@ -464,6 +454,8 @@ static void report(struct differ *d)
     add_risks(d, &d->change.stale);
     if (d->change.stale.n > 0)
         trace_job(TRACE_WARN, job, "%s", buf_cstr(&d->change.stale));
+    if (d->missing.n > 0)
+        trace_job(TRACE_INFO, job, "%s", buf_cstr(&d->missing));
     if (d->dropped > 0)
         trace_job(TRACE_WARN, job,
                   "outputs may keep old keys and values, because an older release has run the job "
@@ -529,6 +521,9 @@ static int list_stored(struct differ *d, struct err *e)
     if (old != NULL)
         keyed_change_find(&d->change, old, h->plan, d->in_place);
     if (d->change.any && (rc = jobfile_open_snapshot(&snapshot, old, h->old_path, &why)) == 0)
+        rc = d->in_place ? 0
+                         : sink_gaps_explain(snapshot, old, h->plan, &d->change, &d->missing, &why);
+    if (d->change.any && rc == 0)
         rc = list_old(d, old, snapshot, &why);
     jobfile_close(snapshot);
     plan_free(loaded);
@@ -616,6 +611,9 @@ static void give_summary(struct differ *d, bool is_valid)
     if (!is_valid)
         return;
     output_handover_advise(&d->config, false, &d->summary.text);
+    if (d->missing.n > 0)
+        buf_printf(&d->summary.text, "%s%s", d->summary.text.n > 0 ? "; " : "",
+                   buf_cstr(&d->missing));
     *d->config.summary = d->summary;
     d->summary = (struct corrections_summary){0};
 }
@@ -743,6 +741,9 @@ static int on_upgraded(void *arg, struct store *s, struct err *e)
     rc = drop_stale_queue(d, s, e);
     if (rc == 0 && d->change.any)
         rc = queue_difference(d, d->config.plan, s, e);
+    if (rc == 0)
+        rc = sink_gaps_store(s, d->config.plan, &d->change,
+                             d->unlisted.code != 0 || d->new_failures > 0, e);
     return rc == 0 ? refuse_failures(d, e) : rc;
 }
 

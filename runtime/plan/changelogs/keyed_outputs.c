@@ -281,6 +281,7 @@ static void note_stale(struct keyed_change *c, const struct side *after, int nod
 {
     const struct plan_node *n = &after->plan->nodes[node];
 
+    c->gaps[node] = GAP_STALE_ROWS;
     for (int i = 0; i < node; i++)
         if (shares_destination(after, i, n))
             return;
@@ -302,6 +303,8 @@ static void decide(struct keyed_change *c, const struct side sides[2], int node,
     bool changed = in_place ? was.flow.path != is.flow.path : was.flow.logic != is.flow.logic;
     const char *why = is.flow.unlisted;
 
+    if (in_place && !was.flow.keyed)
+        c->gaps[node] = GAP_MISSING_ROWS;
     if (in_place && (!was.flow.keyed || (!changed && was.flow.layout == is.flow.layout)))
         return;
     if (in_place && why == NULL && (changed ? is.retract : is.store_records))
@@ -338,6 +341,7 @@ void keyed_change_find(struct keyed_change *c, const struct plan *before, const 
     *c = (struct keyed_change){.before = heap_zalloc((size_t)before->n_nodes + 1),
                                .after = heap_zalloc((size_t)after->n_nodes + 1),
                                .continues = heap_zalloc((size_t)after->n_nodes + 1)};
+    c->gaps = heap_zalloc(((size_t)after->n_nodes + 1) * sizeof *c->gaps);
     sides[0].listed = c->before;
     sides[1].listed = c->after;
     for (int i = 0; i < after->n_nodes; i++)
@@ -350,6 +354,7 @@ void keyed_change_find(struct keyed_change *c, const struct plan *before, const 
 
 void keyed_change_deinit(struct keyed_change *c)
 {
+    heap_free(c->gaps);
     heap_free(c->before);
     heap_free(c->after);
     heap_free(c->continues);

@@ -11,12 +11,16 @@
 #include "runtime/base/buf.h"
 #include "runtime/plan/plan.h"
 
+// What a change leaves wrong at a destination. The values are stored.
+enum output_gap { GAP_NONE, GAP_MISSING_ROWS, GAP_STALE_ROWS };
+
 struct keyed_change {
-    bool *before, *after; // by node of each plan: whether the listing of the outputs runs it
-    bool *continues;      // by node of the later plan: whether the earlier one has its destination
-    bool any;             // whether any output is listed
-    struct buf stale;     // a sentence about the outputs that cannot be corrected, or empty
-    int stale_node;       // the first of those, in the later plan
+    enum output_gap *gaps; // by node of the later plan
+    bool *before, *after;  // by node of each plan: whether the listing of the outputs runs it
+    bool *continues;       // by node of the later plan: whether the earlier one has its destination
+    bool any;              // whether any output is listed
+    struct buf stale;      // a sentence about the outputs that cannot be corrected, or empty
+    int stale_node;        // the first of those, in the later plan
 };
 
 bool plan_has_keyed_outputs(const struct plan *p);

@@ -8,6 +8,7 @@
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/lint/plan_lint_changes.h"
 #include "runtime/plan/lint/plan_lint_table_reads.h"
+#include "runtime/plan/lint/plan_lint_writers.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_postgres_validation.h"
@@ -192,6 +193,7 @@ void plan_pass_lint(struct plan *p)
         lint_sql(p, &p->nodes[i]);
         fn_facts_of_node(&p->nodes[i], lint_globals, &(struct linted_node){p, &p->nodes[i]});
     }
+    plan_lint_writers(p);
     for (int i = 0; i < p->n_tables; i++) {
         lint_unwritten(p, i);
         lint_dropped(p, &p->tables[i]);

@@ -44,9 +44,14 @@ static enum search_step step_to_rows(const struct plan *p, struct plan_edge edge
                                                                           : SEARCH_CONTINUE;
 }
 
+const struct plan_node *plan_origin_of_rows(const struct plan *p, const struct plan_node *n)
+{
+    return plan_search_upstream(p, n, step_to_rows, NULL);
+}
+
 bool plan_sink_follows_rows(const struct plan *p, const struct plan_node *n)
 {
-    return plan_search_upstream(p, n, step_to_rows, NULL) != NULL;
+    return plan_origin_of_rows(p, n) != NULL;
 }
 
 // --- addresses ---
@@ -196,13 +201,54 @@ static int count_segment_parameters(const char *path)
     return n;
 }
 
+static int count_key_parts(struct plan *p, const struct plan_node *keyed)
+{
+    if (keyed->kind == NODE_BY)
+        return keyed->by.n;
+    return keyed->kind == NODE_SOURCE ? 1 : changes_key_parts(p, keyed);
+}
+
+bool plan_sink_rows_can_leave(const struct plan_node *n)
+{
+    const struct plan_http *h = plan_node_http(n);
+
+    if (!n->retracts || h == NULL || n->row_effects != 0)
+        return n->retracts && n->row_effects != 0;
+    return (h->has_key && has_path_of_row(h)) || h->n_parameters > 1;
+}
+
+static bool is_in_key(struct plan *p, const struct plan_node *n, const struct plan_expr *x)
+{
+    const struct plan_node *keyed = plan_search_upstream(p, n, step_to_key, NULL);
+
+    for (int part = count_key_parts(p, keyed); part-- > 0;)
+        if (is_key_part(p, n, x, keyed, part))
+            return true;
+    return false;
+}
+
+// A value of the query may select the resource, as a tenant does, so it stays in the address.
+static void lint_query(struct plan *p, const struct plan_node *n, const struct plan_http *h)
+{
+    for (int i = count_segment_parameters(h->path); i < h->n_parameters; i++) {
+        const struct plan_expr *x = &h->parameters[i].expr;
+
+        if (is_same(x, &h->key) || is_in_key(p, n, x))
+            continue;
+        plan_warn(p, n->line,
+                  "in http: when %s changes, sink %s gets a deletion before the row, because the "
+                  "query is part of a row's address. If the value does not identify the row, "
+                  "send it in the body or a header (law 4)",
+                  x->text, h->sink.name);
+        return;
+    }
+}
+
 // Tests whether all requests to one path are known to have the same key, and so an order.
 static bool orders_paths(struct plan *p, const struct plan_node *n, const struct plan_http *h)
 {
     const struct plan_node *keyed = plan_search_upstream(p, n, step_to_key, NULL);
-    int parts = keyed->kind == NODE_BY       ? keyed->by.n
-                : keyed->kind == NODE_SOURCE ? 1
-                                             : changes_key_parts(p, keyed);
+    int parts = count_key_parts(p, keyed);
     // With key = null, the deletion of a row's old path may follow the request to its new one.
     bool is_null = h->has_key && h->key.text == NULL && h->key.fn == NULL;
     bool has_stable_key = !is_of_row(&h->key) && (!is_null || h->n_parameters <= parts);
@@ -232,6 +278,16 @@ void plan_lint_sink_changes(struct plan *p, const struct plan_node *n)
 
     if (n->retracts && !orders_paths(p, n, h))
         plan_warn(p, n->line, "in http: " UNORDERED_PATHS " (law 4)", h->sink.name);
+    else if (n->retracts && h->n_parameters > 1)
+        lint_query(p, n, h);
+    if (n->on_changelog && h->has_id &&
+        find_upstream(p, n, (struct wanted){.reads_old = true}) == NULL)
+        plan_warn(
+            p, n->line,
+            "in http: if a row is deleted and returns with the same `id`, the receiver of sink "
+            "%s discards it, and it stays deleted. Remove `id`, so that each change has its own "
+            "(law 4)",
+            h->sink.name);
     if (n->on_changelog && !n->retracts && filter != NULL &&
         find_upstream(p, n, (struct wanted){true, ROWS_FILTERED}) == NULL)
         plan_warn(p, n->line,

@@ -13,6 +13,11 @@
     "can replace a current row there. Set `key` to the parameter that identifies a row, or to "    \
     "\"$key\" if the record's key does"
 
+// What discarding deliveries means.
+#define STALE_RECEIVER                                                                             \
+    "a receiver that keeps rows may now be stale: remove deleted rows there, and send the others " \
+    "with `leat outbox backfill`, or produce them again"
+
 // Tests whether the node is a sink that gets a changelog and needs retraction state for it.
 bool plan_sink_retracts(const struct plan *p, const struct plan_node *n);
 // Tests whether the node is an `http` whose computed `key` is all that a receiver can identify a
@@ -20,11 +25,16 @@ bool plan_sink_retracts(const struct plan *p, const struct plan_node *n);
 bool plan_sink_has_row_key(const struct plan_node *n);
 // Tests whether that is so, and the job has the rule.
 bool plan_sink_rekeys(const struct plan *p, const struct plan_node *n);
+// Returns the first changelog or changes() upstream of the node, or NULL.
+const struct plan_node *plan_origin_of_rows(const struct plan *p, const struct plan_node *n);
 // Tests whether a changelog or changes() is upstream, so that a tombstone may be a deletion.
 bool plan_sink_follows_rows(const struct plan *p, const struct plan_node *n);
 // Tests whether a parameter may be the key of a topic that does not declare its `key`. Before
 // RULE_SINK_CHANGES that is assumed, and the operator warns once a row gets another path.
 bool plan_sink_trusts_paths(const struct plan *p, const struct plan_node *n);
+// Tests whether an update can make the sink retract a row. A path with one parameter counts as
+// stable, because plan_lint_sink_changes warns if that is not the key.
+bool plan_sink_rows_can_leave(const struct plan_node *n);
 // Warns if a receiver that applies the requests by address may not end with the changelog's rows.
 void plan_lint_sink_changes(struct plan *p, const struct plan_node *n);
 

@@ -265,6 +265,7 @@ class Requests(unittest.TestCase):
             self.server.start()
             leat("outbox", "resume", "j", "--data", self.server.data, code=None)
             until("the server is killed", lambda: self.server.process.poll() is not None)
+        self.leat("outbox", "resume", "j")  # the kill can precede the last resume
         self.server.env["LEAT_FAIL"] = SMALL
         self.server.start()
         self.drain()

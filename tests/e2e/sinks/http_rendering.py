@@ -160,7 +160,7 @@ class Rendering(unittest.TestCase):
             self.s.produce(topic, {"k": "a", "to": "x"}, key="k")
             self.web.wait(4)
             self.s.leat("produce", topic, "--delete", "a")
-        for path, keys in ("events", "-a"), ("rows", "aa"), ("private", "--"), ("named", "--"):
+        for path, keys in ("events", "-a"), ("rows", "aa"), ("private", "--"), ("named", "xx"):
             pair = self.web.wait(2, f"/canary/{path}")
             self.assertEqual("".join(r.headers.get("leat-key", "-") for r in pair), keys, path)
         self.assertEqual((pair[1].headers["to"], pair[1].headers["op"]), ("t-x", "delete"))

@@ -8,7 +8,8 @@ parts:changes():postgres("pg", { table = "history", columns = "op text, k text, 
                                  operation_column = "op", key_column = "k" })
 parts:changes():postgres("pg", { table = "names", columns = "name text" }) -- leat: allow law 4
 
-from "offers" { changelog = true } :where "open" :http("offers", { id = "revision" })
+from "offers" { changelog = true } :where "open"
+  :http("offers", { id = "revision" }) -- leat: allow law 4
 
 local large, small = from "boxes" { changelog = true } :split "size > 9"
 large:http "boxes"
