@@ -49,6 +49,7 @@ static int add_target(struct job_feed *f, const struct postgres_target *t, struc
         return err_wrap(e, rc, "table %s", t->table);
     ARRAY_RESERVE(f->base.targets, f->cap_targets, (size_t)f->base.n_targets + 1);
     s->target.index = f->base.n_targets;
+    s->target.is_exact = plan_follows(f->jf->plan, RULE_EXACT_TARGETS);
     f->base.targets[f->base.n_targets++] = &s->target;
     return 0;
 }

@@ -66,6 +66,7 @@ struct feed_target {
     const struct feed_column *columns;
     int n_columns;
     bool create;
+    bool is_exact; // RULE_EXACT_TARGETS
     int64_t every_ms;
     // For a mirror, as of the open snapshot: a number that changes whenever a copy cannot be
     // brought up to date from the changed keys.

@@ -37,7 +37,9 @@ def shrink(pg: Postgres, case: Case, options) -> Case:
     target = case.target
     names = [f"{t.name}.{f}" for t in target.tables.values() for f in t.has]
     removals = {r for i, name in enumerate(names) for r in ((name,), tuple(names[: i + 1]))}
-    smaller = [Target(target.seed, target.without + r) for r in sorted(removals, key=len)]
+    smaller = [
+        Target(target.seed, target.edition, target.without + r) for r in sorted(removals, key=len)
+    ]
     for c in reversed(run(pg, smaller, options) if smaller else []):
         if c.failure and c.failure.invariant == case.failure.invariant:
             return shrink(pg, c, options)
@@ -51,7 +53,8 @@ def report(case: Case):
     for letter in case.letters[:10]:
         print(f"parked: {letter['key']} {str(letter['value'])[:120]} {letter['message']}")
     without = ["--without", *target.without] if target.without else []
-    print("repeat:", sys.argv[0], "--seeds", target.seed, *without, flush=True)
+    arguments = ["--edition", target.edition, "--seeds", target.seed, *without]
+    print("repeat:", sys.argv[0], *arguments, flush=True)
 
 
 def print_outcomes(cases: list[Case]):
@@ -72,6 +75,7 @@ def main() -> int:
     add("count", type=int, nargs="?", default=JOBS_PER_ROUND, help="the number of seeds")
     add("--seed", type=int, default=random.SystemRandom().randrange(10**9), help="the first one")
     add("--seeds", type=int, nargs="+", help="run these seeds")
+    add("--edition", type=int, default=4, help="before 4, reported drift and losses pass")
     add("--without", nargs="+", default=[], metavar="TABLE.FEATURE")
     add("--limit", type=float, default=90, help="seconds after which a wait counts as a hang")
     add("--shrink", action="store_true", help="remove the features that a failure does not need")
@@ -79,7 +83,7 @@ def main() -> int:
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers are stopped
     seeds = options.seeds or range(options.seed, options.seed + options.count)
-    targets, cases = [Target(seed, tuple(options.without)) for seed in seeds], []
+    targets, cases = [Target(seed, options.edition, tuple(options.without)) for seed in seeds], []
     with Postgres(wal_level="replica", max_connections="200") as pg:
         for first in range(0, len(targets), JOBS_PER_ROUND):
             for case in run(pg, targets[first : first + JOBS_PER_ROUND], options):

@@ -10,7 +10,7 @@ from tests.targets.tables import REWRITTEN, SPECIAL, UNKNOWN_KIND, Row, Table
 from tests.targets.workload import Workload, record_key
 
 INVARIANTS = {
-    "equal": "A mirror differs from the job's table only by dead letters and triggers.",
+    "equal": "A mirror differs from the job's table only by dead letters, or by allowed drift.",
     "drift": "`leat verify` counts exactly the rows that differ and are not dead letters.",
     "warned": "Triggers, rules and the loss of an unlogged table's appends are reported.",
     "once": "An appended row is there once, or is a dead letter, or is blocked by one.",
@@ -34,10 +34,14 @@ def require(holds, invariant: str, detail: str):
         raise Violation(invariant, detail)
 
 
+def must_refuse(t: Table) -> bool:
+    return t.is_exact and not t.is_mirror and "unlogged" in t.has
+
+
 def may_refuse(t: Table) -> bool:
     if t.has.get("audit") == "rule" and "delivery-id" in t.has:
         return True  # ON CONFLICT does not work with such a rule
-    return t.type.may_refuse or (t.is_mirror and "rule" in t.has.values())
+    return must_refuse(t) or t.type.may_refuse or (t.is_mirror and "rule" in t.has.values())
 
 
 def rewritten(row: Row) -> Row:
@@ -47,6 +51,7 @@ def rewritten(row: Row) -> Row:
 def is_invalid(t: Table, row: Row) -> bool:
     """Returns whether the row may be rejected whatever the other rows are."""
     rejecting = ["check", "not-null", "raise"] + ["skip"] * t.is_mirror
+    rejecting += ["rewrite"] * (t.is_mirror and t.is_exact)
     return (
         any(value.may_park for value in (row.id, row.v))
         or any(f in t.has and row.n == SPECIAL[f] for f in rejecting)
@@ -133,15 +138,17 @@ class Oracle:
         self.drift[t.name] = 0
         for key in sorted({*found, *rows} - {*self.parked[t.name]}):
             got, row = found.get(key), rows.get(key)
-            wanted = row and rewritten(row)
+            wanted = row and (row.stored() if t.is_exact else rewritten(row))
             # A skipped row looks written if an action has changed it in the same transaction.
-            if got and row and row.n == SPECIAL["skip"] and "set" in t.has.get("to-mirror", ""):
+            may_look_written = not t.is_exact and "set" in t.has.get("to-mirror", "")
+            if got and row and row.n == SPECIAL["skip"] and may_look_written:
                 wanted = got._replace(parent=None)
             require(got == wanted, "equal", f"{t.name}[{key}] is {got}, not {wanted}")
             self.drift[t.name] += got != row.stored()
 
     def check_appends(self, t: Table):
         found, parked, rows = self.found["log"], self.parked["log"], self.model.rows["log"]
+        require(not must_refuse(t), "once", "log is unlogged, and was not refused")
         require(found.keys() <= rows.keys(), "once", "log has a row that was never sent")
         blocked = set()
         for key, row in rows.items():

@@ -81,7 +81,8 @@ def literal(value) -> str:
 
 
 class Table:
-    def __init__(self, name: str, has: dict[str, str], parent_key: str):
+    def __init__(self, name: str, has: dict[str, str], parent_key: str, is_exact: bool):
+        self.is_exact = is_exact  # the rule exact-targets
         self.name, self.has, self.is_mirror = name, has, name != "log"
         self.key, self.parent_key = KEYS[has.get("key", "bigint")], KEYS[parent_key]
         self.type = TYPES[has.get("type", "integer as bigint")]
@@ -178,14 +179,15 @@ class Table:
 class Target:
     """The tables of one seed, less the features in `without`, which are named TABLE.FEATURE."""
 
-    def __init__(self, seed: int, without: tuple[str, ...] = ()):
+    def __init__(self, seed: int, edition: int, without: tuple[str, ...] = ()):
         rng = random.Random(seed)
         self.seed, self.without, self.zone = seed, without, rng.choice(ZONES)
+        self.edition, self.is_exact = edition, edition >= 4
         layout = rng.choice(LAYOUTS).split()
         drawn = {t: draw_features(rng, t, layout).items() for t in layout}
         has = {t: {f: v for f, v in drawn[t] if f"{t}.{f}" not in without} for t in layout}
         parent_key = has.get("parents", {}).get("key", "bigint")
-        self.tables = {t: Table(t, has[t], parent_key) for t in layout}
+        self.tables = {t: Table(t, has[t], parent_key, self.is_exact) for t in layout}
 
     def parents_first(self) -> list[Table]:
         return sorted(self.tables.values(), key=lambda t: t.name != "parents")
@@ -195,7 +197,8 @@ class Target:
         return ";\n".join([kinds, *(sql for t in self.parents_first() for sql in t.ddl())])
 
     def job(self, name: str) -> str:
-        lines = [f'job "{name}" {{ version = 1, edition = 4 }}', f'local input = from "{name}"']
+        lines = [f'job "{name}" {{ version = 1, edition = {self.edition} }}']
+        lines.append(f'local input = from "{name}"')
         for t in self.tables.values():
             if t.is_mirror:
                 lines.append(f'table "{t.name}" "{t.declaration()}" :postgres "{name}"')

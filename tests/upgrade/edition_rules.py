@@ -131,6 +131,7 @@ CASES = [
 # The other rules, and the scripts that test them.
 ELSEWHERE = {"captured-decimals": "tests/e2e/connect/cdc_types.py",
              "complete-results": "tests/e2e/api/complete_results.py",
+             "exact-targets": "tests/e2e/sinks/postgres_tables.py",
              "money-amounts": "tests/upgrade/stored_editions.py",
              "string-arithmetic": "tests/upgrade/edition_rules.py",
              "free-constant-keys": "tests/upgrade/constant_keys.py"}
@@ -189,6 +190,13 @@ class Rules(unittest.TestCase):
             text = job(f'from "in" :into(rows) query "my_query" {{ {query} }}')
             self.assertEqual("my_query" in run("check", text, "--edition", 3).err, is_named, query)
             self.assertNotIn("complete-results", noted_rules(text, 4))
+
+    def test_exact_targets_are_noted_for_mirrors_and_appends(self):
+        for sink in ("", 'rows:postgres "pg"',
+                     'from "b" :postgres("pg", { table = "log", columns = "id integer" })'):
+            for edition in 3, 4:
+                noted = noted_rules(job('from "in" :into(rows) ' + sink), edition)
+                self.assertEqual("exact-targets" in noted, bool(sink) and edition == 3)
 
     def test_binary_keys_are_noted_only_where_they_may_change(self):
         body = 'from "in" :map(function(v, ctx) return { id = %s } end) :to "out" %s'

@@ -102,6 +102,14 @@ static int line_of_node(const struct plan *p, enum language_rule rule)
     return 0;
 }
 
+static int line_of_postgres_target(const struct plan *p, enum language_rule rule)
+{
+    const struct postgres_target *t = plan_postgres_target(p, 0);
+
+    (void)rule;
+    return t != NULL ? t->line : 0;
+}
+
 // Tests whether unchanged records of text or bytes may reach the node.
 static bool gets_plain_records(const struct plan *p, const struct plan_node *n)
 {
@@ -415,7 +423,8 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
                            "it also has its decoded message, as `unpacked`", false, line_of_node},
     [RULE_EXACT_TARGETS] = {"exact-targets", 4,
                             "a PostgreSQL table that may lose or rewrite rows gets a warning",
-                            "it is refused, or those rows are parked", false, line_of_node},
+                            "it is refused, or those rows are parked", false,
+                            line_of_postgres_target},
 };
 
 bool edition_has(int edition, enum language_rule rule)

@@ -537,7 +537,8 @@ static void find_in_sinks(struct search *s, const struct job_snapshot *j, enum p
             blocked != (kind == PROBLEM_SINK_BLOCKED))
             continue;
         others += first != NULL;
-        first = first != NULL ? first : sink;
+        if (first == NULL || (first->state == SINK_RUNNING && sink->state != SINK_RUNNING))
+            first = sink; // an outage matters more than failing keys
     }
     if (first == NULL)
         return;

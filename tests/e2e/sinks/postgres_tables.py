@@ -78,6 +78,8 @@ def put(i: int, v: str = "ok") -> dict[str, Any]:
 
 
 class TableCase(SinkCase):
+    head = HEAD
+
     @classmethod
     def setUpClass(cls) -> None:
         cls.pg = cls.enterClassContext(Postgres(timezone="Asia/Tokyo", log_min_messages="fatal"))
@@ -86,7 +88,7 @@ class TableCase(SinkCase):
     def start(self, job: str, schema: str, fail: str = "") -> None:
         self.doCleanups()
         self.db.sql("drop schema public cascade; create schema public;" + schema)
-        self.server = self.enterContext(SinkServer(self.db.url, HEAD + job, fail=fail))
+        self.server = self.enterContext(SinkServer(self.db.url, self.head + job, fail=fail))
 
     def send(self, *records: Any) -> None:
         self.server.send("in", *records)
@@ -325,6 +327,45 @@ class Tables(TableCase):
         self.reports("holds a lock")
         self.db.sql("rollback")
         self.expect("select v from t", "new")
+
+
+class ExactTargets(TableCase):
+    """The rule exact-targets. `Tables` has the same tables without it."""
+    head = HEAD.replace("version = 1", "version = 1, edition = 4")
+
+    def test_rewritten_and_kept_rows_are_parked(self) -> None:
+        after = trigger("after insert or delete on t", """
+            update t set v = 'other' where id = new.id and v = 'value';
+            insert into t select old.id, 'gone' where tg_op = 'DELETE'; return null;""")
+        deferred = (after.replace("create trigger", "create constraint trigger")
+                    .replace("for each", "initially deferred for each"))
+        for meddles in after, deferred:
+            self.start(MIRROR, TABLE + meddles)
+            self.send_at_once(put(1, "value"), *map(put, range(2, 152)))
+            self.server.letters("j", 1)
+            self.send({"op": "delete", "id": 2})
+            self.server.letters("j", 2)
+            self.expect("select v, count(*) from t group by v", ("ok", 150))
+
+    def test_a_deferred_trigger_that_only_reads_sees_the_whole_transaction(self) -> None:
+        pairs = trigger("after insert on t initially deferred",
+                        "if count(*) = 1 from t then raise 'alone'; end if; return null;")
+        self.start(MIRROR, TABLE + "alter table t add check (id > 0);"
+                   + pairs.replace("create trigger", "create constraint trigger"))
+        self.send_at_once(put(0), put(1), put(2))
+        self.expect("select id from t order by id", 1, 2)
+
+    def test_an_append_that_may_lose_or_repeat_rows_is_refused(self) -> None:
+        self.start(APPEND, PARTITIONED.replace(" primary key", "") + """
+            create foreign data wrapper w; create server s foreign data wrapper w;
+            create foreign table far partition of t default server s""")
+        self.send(put(1))
+        self.follow_advice("foreign partition far")
+        self.expect("select id from t", 1)
+        self.db.sql("alter table low set unlogged")
+        self.send(put(2))
+        self.follow_advice("low is unlogged")
+        self.expect("select id from t order by id", 1, 2)
 
 
 class FailingKeys(TableCase):

@@ -313,6 +313,36 @@ int writer_write_mirrors(struct writer *w, int (*write)(struct writer *, struct 
     return rc == 0 ? write(w, e) : rc;
 }
 
+// Counts the session's recent writes to an array of tables.
+#define WRITES_SQL                                                                                 \
+    "(select sum(pg_stat_get_xact_tuples_inserted(id) + pg_stat_get_xact_tuples_updated(id)"       \
+    " + pg_stat_get_xact_tuples_deleted(id)) from unnest(%s) id)"
+
+int writer_fire_deferred(struct writer *w, struct err *e)
+{
+    struct arena *a = &w->values;
+    const char *writes = "", *before = "";
+
+    for (int i = 0; i < w->session->feed->n_mirrors; i++) {
+        const struct target_table *t = &w->session->tables[i];
+
+        if (t->target->is_exact && t->behavior.has_deferred_triggers)
+            writes = arena_printf(a, "%s + " WRITES_SQL, writes, t->descendants);
+    }
+    int rc = writer_finish_pipeline(w, e);
+    if (rc == 0 && *writes != 0)
+        rc = pg_conn_row(w->conn, arena_printf(a, "select %s", writes), a, &before, 1, e);
+    if (rc != 1)
+        return rc;
+    return pg_conn_run(
+        w->conn,
+        arena_printf(a,
+                     "set constraints all immediate;"
+                     " select 1 / (current_setting('track_counts')::bool and %s = %s)::int",
+                     writes, before),
+        e);
+}
+
 static int write_in_bulk(struct writer *w, struct err *e)
 {
     int n_mirrors = w->session->feed->n_mirrors, rc = 0;
@@ -323,7 +353,7 @@ static int write_in_bulk(struct writer *w, struct err *e)
         rc = writer_write_mirrors(w, mirror_in_bulk, e);
     for (int i = n_mirrors; i < (int)w->batch->n_parts && rc == 0; i++)
         rc = put_in_bulk(w, i, e);
-    return rc == 0 ? writer_finish_pipeline(w, e) : rc;
+    return rc == 0 ? writer_fire_deferred(w, e) : rc;
 }
 
 // --- the transaction ---

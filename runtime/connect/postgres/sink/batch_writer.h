@@ -64,6 +64,9 @@ int writer_next_row(struct writer *w, struct pass *p, struct feed_row *row, stru
 int writer_queue_row(struct writer *w, const struct pass *p, const struct feed_row *row,
                      struct err *e);
 int writer_statements_per_row(const struct writer *w, const struct pass *p);
+// Fires the deferred triggers of exact mirrors, and fails like a rejected row if they write to such
+// a mirror. The batch then ends up in PG_WRITE_IMMEDIATE, where each row's check sees their work.
+int writer_fire_deferred(struct writer *w, struct err *e) LEAT_CHECKED;
 int writer_finish_pipeline(struct writer *w, struct err *e);
 // Runs a statement, and then `check` unless that is NULL.
 int writer_run_checked(struct writer *w, const char *sql, const char *check, struct err *e);

@@ -2,9 +2,9 @@
 //
 // Turns the rows that a resync has to delete into single deletions, which can be parked.
 //
-// Only PostgreSQL has their keys. Strings and integers become the job's keys again. Other types keep
-// PostgreSQL's spelling, under which the job would not find a row that it has inserted since. The
-// retry of such a deletion is therefore a resync.
+// Only PostgreSQL has their keys. Strings and integers become the job's keys again. Other types
+// keep PostgreSQL's spelling, under which the job would not find a row that it has inserted since.
+// The retry of such a deletion is therefore a resync.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_EXTRA_ROWS_H
 #define LEAT_CONNECT_POSTGRES_SINK_EXTRA_ROWS_H
 

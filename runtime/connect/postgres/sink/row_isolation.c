@@ -478,6 +478,8 @@ int writer_write_by_row(struct writer *w, enum pg_write_mode mode, struct err *e
         rc = writer_write_mirrors(w, mirror_by_row, e);
     if (rc == 0)
         rc = write_pass(w, appends, e);
+    if (rc == 0 && mode != PG_WRITE_IMMEDIATE)
+        rc = writer_fire_deferred(w, e);
     if (rc == 0)
         rc = pg_conn_run(w->conn, check_now, e);
     return rc == 0 && !fail_switch("postgres_park_after_commit") ? writer_park_rejected(w, e) : rc;

@@ -14,7 +14,7 @@
     " union all select oid, ascii(relpersistence)::text::xid from pg_class) v(id, x)"              \
     " where id = any (%s)"
 
-enum { TRIGGERS, BEFORE_INSERT, RULES, UNLOGGED, FOREIGN, USES_DEFAULTS, IS_BARE, BEHAVIOR_CELLS };
+enum { TRIGGERS, BEFORE_INSERT, DEFERS, RULES, UNLOGGED, FOREIGN, USES_DEFAULTS, IS_BARE, CELLS };
 
 // Takes the table, its descendants and the written columns. In tgtype, 7 is BEFORE INSERT by row. A
 // default depends on the sequences and the user's functions that it calls.
@@ -27,7 +27,8 @@ enum { TRIGGERS, BEFORE_INSERT, RULES, UNLOGGED, FOREIGN, USES_DEFAULTS, IS_BARE
     " rules as (select rulename from pg_rewrite, m where ev_class = id and ev_enabled <> 'D')"     \
     " select (select left(string_agg(quote_ident(tgname), ', ' order by tgname), 150)"             \
     "  from (select tgname from own union table rules) x),"                                        \
-    " exists (select from own where tgtype & 7 = 7),"                                              \
+    " exists (select from own where tgtype & 7 = 7), exists (select from own where "               \
+    "tginitdeferred),"                                                                             \
     " exists (table rules), (select min(oid::regclass::text) from pg_class"                        \
     "  where oid = any (tree) and relkind = 'r' and relpersistence = 'u'),"                        \
     " (select min(oid::regclass::text) from pg_class where oid = any (tree) and relkind = 'f'),"   \
@@ -74,29 +75,53 @@ enum { TRIGGERS, BEFORE_INSERT, RULES, UNLOGGED, FOREIGN, USES_DEFAULTS, IS_BARE
     "  and contype <> 'x'), 'false'), ' or ')"                                                     \
     " from pg_constraint where conrelid = %s and condeferrable and contype in ('p', 'u', 'x')"
 
+// Selects a part of an append's table that may lose or repeat rows.
+#define DURABILITY_SQL                                                                             \
+    "select format(case relkind"                                                                   \
+    " when 'f' then 'has the foreign partition %%s, in which a failure can repeat rows'"           \
+    " else 'loses rows in every crash of PostgreSQL, since %%s is unlogged' end, oid::regclass),"  \
+    " format(case when relkind = 'r' then 'alter table %%s set logged'"                            \
+    " when relispartition then 'alter table %%2$s detach partition %%1$s'"                         \
+    " else 'alter table %%s no inherit %%s' end, oid::regclass, inhparent::regclass)"              \
+    " from pg_class left join pg_inherits on inhrelid = oid where oid = any (%s)"                  \
+    " and (relkind = 'f' or relkind = 'r' and relpersistence = 'u') limit 1"
+
+// Refuses the table if `sql` selects a problem and its fix.
+static int refuse_if(const struct target_table *t, const char *sql, struct pg_connection *conn,
+                     struct arena *a, struct err *e)
+{
+    const char *cells[2];
+    int rc = pg_conn_row(conn, sql, a, cells, 2, e);
+
+    return rc <= 0 ? rc : target_table_needs(t, cells[0], cells[1], e);
+}
+
 int table_behavior_read(struct target_table *t, struct pg_connection *conn, struct arena *a,
                         struct err *e)
 {
-    const char *written = target_table_literals(t, false, a), *cells[BEHAVIOR_CELLS];
+    const char *written = target_table_literals(t, false, a), *cells[CELLS];
     struct table_behavior *b = &t->behavior;
     int rc = target_table_watch(t, arena_printf(a, SIGNATURE_SQL, t->descendants), conn, a, e);
 
     if (rc != 0)
         return rc;
     rc = pg_conn_row(conn, arena_printf(a, BEHAVIOR_SQL, t->relation, t->descendants, written), a,
-                     cells, BEHAVIOR_CELLS, e);
+                     cells, CELLS, e);
     if (rc < 0)
         return rc;
     if (*cells[TRIGGERS] != 0 && !fail_switch("postgres_ignores_triggers"))
         b->triggers = cells[TRIGGERS];
     b->placeholders = "";
     b->has_rules = *cells[RULES] == 't';
+    b->has_deferred_triggers = *cells[DEFERS] == 't';
     b->updates_first = *cells[USES_DEFAULTS] == 't' || *cells[BEFORE_INSERT] == 't';
     b->is_bare = *cells[IS_BARE] == 't' && *cells[TRIGGERS] == 0;
     b->unlogged = cells[UNLOGGED];
     b->foreign = cells[FOREIGN];
     if (t->target->kind == FEED_APPEND)
-        return 0;
+        return t->target->is_exact
+                   ? refuse_if(t, arena_printf(a, DURABILITY_SQL, t->descendants), conn, a, e)
+                   : 0;
     if (*cells[TRIGGERS] == 0) // a trigger could pass a placeholder on
         rc = pg_conn_row(conn,
                          arena_printf(a, PLACEHOLDERS_SQL, t->relation, t->descendants, written,
@@ -108,6 +133,5 @@ int table_behavior_read(struct target_table *t, struct pg_connection *conn, stru
         return rc;
     b->deferrable = cells[0];
     b->duplicates = cells[1];
-    rc = pg_conn_row(conn, arena_printf(a, RULE_SQL, t->relation), a, cells, 2, e);
-    return rc <= 0 ? rc : target_table_needs(t, cells[0], cells[1], e);
+    return refuse_if(t, arena_printf(a, RULE_SQL, t->relation), conn, a, e);
 }

@@ -6,8 +6,6 @@
 
 // Encloses the message of a failed check within the text of PostgreSQL's error.
 #define CHECK_MESSAGE_MARK "<leat>"
-// Whether the row `t` was written since this transaction began.
-#define IS_WRITTEN_SQL "age(t.xmin) <= 0"
 
 bool target_table_has_key(const struct target_table *t)
 {
@@ -188,12 +186,14 @@ static const char *insert(const struct target_table *t, const char *rows, bool i
 static const char *fail_if_any(const struct target_table *t, bool deletes, const char *from,
                                struct arena *a)
 {
+    const char *fault = t->target->is_exact
+                            ? "skipped the row, or changed a column that the job writes"
+                            : "skipped the row, or changed its key";
     const char *message = arena_printf(
         a,
         CHECK_MESSAGE_MARK
         "a trigger or rule has %s; change or drop it (the table has: %s)" CHECK_MESSAGE_MARK,
-        deletes ? "kept a deleted row" : "skipped the row, or changed its key",
-        t->behavior.triggers);
+        deletes ? "kept a deleted row" : fault, t->behavior.triggers);
 
     return arena_printf(a, "select current_setting(%s) from %s", pg_conn_literal(a, message), from);
 }
@@ -244,25 +244,31 @@ static const char *repeated_key(const struct target_table *t, const char *from, 
                         from, key);
 }
 
+// Tests whether the row `t` passes a check although it differs. Without RULE_EXACT_TARGETS it does
+// if it was written since this transaction began, and the comparison reports it as drift.
+static const char *is_exempt(const struct target_table *t)
+{
+    return t->target->is_exact ? "false" : "age(t.xmin) <= 0";
+}
+
 static const char *check_removed(const struct target_table *t, const char *condition,
                                  struct arena *a)
 {
     return fail_if_any(
-        t, true, arena_printf(a, "%s t where %s and not " IS_WRITTEN_SQL, t->name, condition), a);
+        t, true, arena_printf(a, "%s t where %s and not %s", t->name, condition, is_exempt(t)), a);
 }
 
 static const char *check_stored(const struct target_table *t, const char *from, struct arena *a)
 {
-    const char *skipped = arena_printf(
-        a, "%s s where not exists (select from %s t where %s and (" IS_WRITTEN_SQL " or %s))", from,
-        t->name, same_key(t, a), same_values(t, a));
+    const char *skipped =
+        arena_printf(a, "%s s where not exists (select from %s t where %s and (%s or %s))", from,
+                     t->name, same_key(t, a), is_exempt(t), same_values(t, a));
 
     return fail_if_any(t, false, skipped, a);
 }
 
 // Sets a mirror's checks, and returns the SQL that prepares them. They are statements of their own,
-// so they also see what AFTER triggers have done. A row that a trigger has rewritten passes: parking
-// it would keep an even older version. The comparison reports it as drift.
+// so they also see what AFTER triggers have done.
 static const char *define_checks(struct target_table *t, const char *rows, const char *keys,
                                  struct arena *a)
 {

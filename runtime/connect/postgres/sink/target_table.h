@@ -38,7 +38,7 @@ struct table_behavior {
     const char *triggers; // the names of the triggers and rules, or NULL
     const char *unlogged; // the name of an unlogged table among the descendants, or ""
     const char *foreign;  // that of a foreign partition, or ""
-    bool has_rules;
+    bool has_rules, has_deferred_triggers;
     bool updates_first;       // whether an attempt to insert has effects, as on a sequence
     bool is_bare;             // whether deleting and inserting a row is the same as updating it
     const char *placeholders; // assignments of unused values to a mirror's unique columns, or ""
