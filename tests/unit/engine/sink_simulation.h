@@ -49,7 +49,7 @@ struct sim {
 
 static inline const char *text_of(int key)
 {
-    static char names[KEYS_MAX][8];
+    static char names[KEYS_MAX][12];
 
     snprintf(names[key], sizeof names[key], "%d", key);
     return names[key];
