@@ -99,21 +99,23 @@ int job_versions_unpublished(const char *data_dir, const struct plan *p, int ver
     return rc == LEAT_ENOTFOUND ? 0 : rc;
 }
 
-// Fails if queued requests could overtake those that `p` makes for the same rows. Stored code that
-// does not load is left to the handover of the outputs, which reports it.
-static int check_sink_keys(const char *path, const struct plan *p, struct err *e)
+// Stored code that does not load is left to the handover of the outputs, which reports it.
+int job_versions_check_sink_keys(const char *path, const struct plan *old, const struct plan *p,
+                                 struct err *e)
 {
     struct arena a = {0};
     struct sink_list sinks;
-    struct plan *old = NULL;
+    struct plan *loaded = NULL;
     int rc = sink_queues_read(path, &a, &sinks, e);
 
     for (size_t i = 0; i < sinks.n && rc == 0; i++) {
         const struct sink_status *s = &sinks.items[i];
 
         if (s->queued == 0 || s->kind != SINK_HTTP ||
-            (old == NULL && stored_plan_load(path, plan_instance(p), &old, &(struct err){0}) != 0))
+            (old == NULL &&
+             stored_plan_load(path, plan_instance(p), &loaded, &(struct err){0}) != 0))
             continue;
+        old = old != NULL ? old : loaded;
         if (!bytes_eq(old->code, p->code) && plan_sink_keys_differ(old, p, s->name))
             rc = err_set(e, LEAT_EINVAL,
                          "the key of sink %s changes, so its %lld queued request%s could "
@@ -122,7 +124,7 @@ static int check_sink_keys(const char *path, const struct plan *p, struct err *e
                          "or discard all with `leat outbox drop %s %s --reason TEXT`",
                          s->name, COUNTED(s->queued), p->job, p->job, s->name);
     }
-    plan_free(old);
+    plan_free(loaded);
     arena_deinit(&a);
     return rc;
 }
@@ -134,7 +136,7 @@ int job_versions_check_sinks(const char *data_dir, const struct plan *p,
     int rc = sink_queues_check_plan(path, p, e);
 
     if (rc == 0 && !fail_switch("sink_no_key_check"))
-        rc = check_sink_keys(path, p, e);
+        rc = job_versions_check_sink_keys(path, NULL, p, e);
     heap_free(path);
     return rc;
 }

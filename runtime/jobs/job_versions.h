@@ -36,6 +36,10 @@ int job_versions_look(const char *data_dir, const struct plan *p, struct job_ver
 int job_versions_unpublished(const char *data_dir, const struct plan *p, int version, int64_t *rows,
                              struct err *e) LEAT_CHECKED;
 
+// Fails if the requests queued in `path` could overtake those that `p` makes for the same rows.
+// `old` is the plan that has queued them, or NULL for the stored code.
+int job_versions_check_sink_keys(const char *path, const struct plan *old, const struct plan *p,
+                                 struct err *e) LEAT_CHECKED;
 // Fails with LEAT_EINVAL if the version that ran last has deliveries for a sink that `p` lacks,
 // or to which `p` sends rows under other keys.
 int job_versions_check_sinks(const char *data_dir, const struct plan *p,

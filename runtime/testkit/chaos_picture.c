@@ -23,8 +23,11 @@
 // not what anybody wants to be told.
 #include "runtime/testkit/chaos_picture.h"
 
+#include "runtime/engine/http_delivery.h"
 #include "runtime/plan/plan_lookup_joins.h"
+#include "runtime/plan/sinks/http_request_rules.h"
 #include "runtime/plan/sinks/plan_http_settings.h"
+#include "runtime/plan/sinks/plan_sink_changes.h"
 #include "runtime/record/json_put.h"
 #include "runtime/testkit/driver_log.h"
 #include "runtime/testkit/simulated_postgres.h"
@@ -418,12 +421,25 @@ static void draw_topics(struct drawing *d)
 
 // --- HTTP sinks ---
 
+// Returns the key of the request's row, for a sink whose `key` only orders the requests.
+static struct bytes row_key_of(const struct delivery *sent)
+{
+    struct bytes lines = http_options_of(sent).headers, name, value, key = sent->key;
+
+    while (http_next_header(&lines, &name, &value))
+        if (bytes_eq_str(name, HTTP_KEY) || bytes_eq_str(name, HTTP_RECORD_KEY)) // in that order
+            key = value;
+    return key;
+}
+
 static void draw_requests(struct drawing *d, const struct plan_node *n)
 {
     const char *sink = plan_node_sink(n)->name;
     const char *name = arena_printf(d->arena, SINK_PREFIX "%s", sink);
     struct simulated_receiver *r = driver_receiver(d->driver);
     bool latest = only_latest(d->plan, name);
+    bool only_orders = latest && n->on_changelog && plan_node_http(n)->has_key &&
+                       !plan_sink_rekeys(d->plan, n);
 
     begin_part(d, PICTURE_TOPIC, name, n->line);
     for (size_t i = 0; i < r->n_log; i++) {
@@ -436,8 +452,9 @@ static void draw_requests(struct drawing *d, const struct plan_node *n)
         x->is_drawn = true;
         buf_printf(&d->text, "path \"%.*s\", ", BYTES_FMT(sent->target));
         json_write_text(sent->options, &d->text);
+        struct bytes key = only_orders ? row_key_of(sent) : sent->key;
         struct picture_line line = {
-            .key = bytes_is_null(sent->key) ? BYTES_NULL : arena_copy(d->arena, sent->key),
+            .key = bytes_is_null(key) ? BYTES_NULL : arena_copy(d->arena, key),
             .text = arena_copy(d->arena, sent->body),
             .more = kept(d)};
         if (latest && line.text.n == 0 && !bytes_starts(sent->options, BYTES_LIT("GET")))

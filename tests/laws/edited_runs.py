@@ -74,6 +74,8 @@ def _with_appends(engine, edit):
 
 
 def _is_refused(edit, result):
+    if "could overwrite newer rows" in (result.error or ""):  # a paused sink's queue cannot drain
+        return True
     if edit.way == "reload":
         return "t:upgrade: " in (result.error or "")[:80]
     return "from.outbox" in edit.job.used and "are read only once" in (result.error or "")

@@ -229,8 +229,13 @@ def draw(seed):
 
     steps, updates = _input(r, 6 if has_chaos else r.randint(12, 30), "window" in sink)
     events = r.choices(("t:restart()", 't:advance "2s"'), k=r.randrange(3))
-    events += ['t:switch("new.lua", { accept = true })'] * bool(edit)
-    events += ["t:rollback { accept = true }"] * (edit == "rollback")
+    # A change of the sink's key, or of the code that computes it, waits for an empty queue.
+    has_key = any(x in SINKS[s].call for x in ("key =", ":by") for s in (sink, new_sink))
+    computed = [[x for x in xs if x[0] in ("set", "map", "merge")]
+                for xs in (operators, new_operators)]
+    drain = 't:advance "1h" ' * (has_key and (sink != new_sink or computed[0] != computed[1]))
+    events += [drain + 't:switch("new.lua", { accept = true })'] * bool(edit)
+    events += [drain + "t:rollback { accept = true }"] * (edit == "rollback")
     for place, event in zip(sorted(r.choices(range(1, len(steps) + 1), k=len(events)))[::-1],
                             events[::-1]):
         steps.insert(place, event)

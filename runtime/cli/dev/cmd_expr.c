@@ -201,8 +201,8 @@ const struct command command_expr = {
         "hash hex hour int iso json least len lower matches num oneof regexp_extract\n"
         "regexp_like regexp_replace replace round sha256 split starts substr text time trunc\n"
         "unbase64 unhex upper utf8len uuid weekday\n\n"
-        "Record variables: $key $time $now $topic $partition $offset $header.x $old.x $message\n"
-        "$value['a b']",
+        "Record variables: $key $time $now $topic $partition $offset $header.x $old.x\n"
+        "$value['a b'] $message",
     .examples = "  leat expr \"temperature > 90\" < sample.jsonl\n"
                 "  leat expr \"round(price * 1.25, 2)\" sample.jsonl --json\n"
                 "  leat expr \"dec'0.1' + dec'0.2'\"",

@@ -135,6 +135,8 @@ static int deploy(struct driver_handover *d, struct handover *h, struct err *e)
         rc = job_versions_look(h->data_dir, h->plan, &v, e);
     if (rc == 0)
         rc = job_versions_check_sinks(h->data_dir, h->plan, &v, e);
+    if (rc == 0) // the database of a test may have no stored code
+        rc = job_versions_check_sink_keys(h->old_path, h->old_plan, h->plan, e);
     if (rc != 0)
         return rc;
     d->at_once = !h->back && job_versions_decide(h->plan, &v, NULL) != VERSION_BESIDE;

@@ -14,6 +14,7 @@
 struct key_text {
     struct buf out;
     struct arena arena;
+    bool *is_described; // by node, since the branches of a merge can meet again
 };
 
 // Describes the operators that compute fields, back to the stored rows.
@@ -73,6 +74,9 @@ static enum search_step add_node(const struct plan *p, struct plan_edge edge, vo
     struct key_text *k = arg;
     bool reads_key = false, rekeys = false;
 
+    if (k->is_described[n - p->nodes])
+        return SEARCH_SKIP;
+    k->is_described[n - p->nodes] = true;
     if (n->kind == NODE_BY) {
         for (int i = 0; i < n->by.n; i++)
             reads_key = add_expr(k, p, n, &n->by.parts[i].expr) || reads_key;
@@ -102,6 +106,7 @@ static uint64_t key_of(const struct plan *p, const struct plan_node *n, const ch
 
     if (h == NULL || strcmp(h->sink.name, sink) != 0 || !plan_sink_follows_rows(p, n))
         return 0;
+    k.is_described = arena_zalloc(&k.arena, (size_t)p->n_nodes * sizeof *k.is_described);
     if (!h->has_key || add_expr(&k, p, n, &h->key))
         (void)plan_search_upstream(p, n, add_node, &k);
 
