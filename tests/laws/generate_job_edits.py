@@ -131,7 +131,7 @@ def _branch(job, kind):
         lines.append('local shown = rows:set({ c = "(n + 5) % 7" })')
     else:
         lines, stream = [KEYED % var, *WINDOWS], "closed"
-    line, form = _sink(stream, r.random() < 0.4)
+    line, form = _sink(stream, kind != "key" and r.random() < 0.4)  # that edit needs a :to
     output = Output(BRANCH_OUTPUT, form, None, {"k": "key"}, by_key=by_key)
     return [*lines, line], output
 

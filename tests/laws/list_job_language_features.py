@@ -40,6 +40,7 @@ NOT_GENERATED = {
     "http.schema": "is the encoder of `to`",
     "http.proto": "is the encoder of `to`",
     "http.message": "is the encoder of `to`",
+    "postgres.*_column": "is generated for receivers (receiver_runs.py)",
     "to.delivery": "is refused",
     "process.upgrade": "runs only when the job's code changes",
     "job.rebuild*": "needs a server with two versions",
