@@ -439,7 +439,7 @@ static void draw_requests(struct drawing *d, const struct plan_node *n)
     struct simulated_receiver *r = driver_receiver(d->driver);
     bool latest = only_latest(d->plan, name);
     bool only_orders = latest && n->on_changelog && plan_node_http(n)->has_key &&
-                       !plan_sink_rekeys(d->plan, n);
+                       plan_node_http(n)->n_parameters == 0 && !plan_sink_rekeys(d->plan, n);
 
     begin_part(d, PICTURE_TOPIC, name, n->line);
     for (size_t i = 0; i < r->n_log; i++) {
