@@ -421,15 +421,21 @@ static void draw_topics(struct drawing *d)
 
 // --- HTTP sinks ---
 
-// Returns the key of the request's row, for a sink whose `key` only orders the requests.
-static struct bytes row_key_of(const struct delivery *sent)
+// Returns the path and key of the request's row, for a sink whose `key` only orders the requests.
+static struct bytes address_of(const struct delivery *sent, struct arena *a)
 {
     struct bytes lines = http_options_of(sent).headers, name, value, key = sent->key;
 
     while (http_next_header(&lines, &name, &value))
         if (bytes_eq_str(name, HTTP_KEY) || bytes_eq_str(name, HTTP_RECORD_KEY)) // in that order
             key = value;
-    return key;
+    if (sent->target.n == 0)
+        return key;
+
+    struct buf address = BUF_EMPTY;
+    buf_printf(&address, "%.*s ", BYTES_FMT(sent->target));
+    buf_append_bytes(&address, key);
+    return arena_move(a, &address);
 }
 
 static void draw_requests(struct drawing *d, const struct plan_node *n)
@@ -439,7 +445,7 @@ static void draw_requests(struct drawing *d, const struct plan_node *n)
     struct simulated_receiver *r = driver_receiver(d->driver);
     bool latest = only_latest(d->plan, name);
     bool only_orders = latest && n->on_changelog && plan_node_http(n)->has_key &&
-                       plan_node_http(n)->n_parameters == 0 && !plan_sink_rekeys(d->plan, n);
+                       !plan_sink_rekeys(d->plan, n);
 
     begin_part(d, PICTURE_TOPIC, name, n->line);
     for (size_t i = 0; i < r->n_log; i++) {
@@ -452,7 +458,7 @@ static void draw_requests(struct drawing *d, const struct plan_node *n)
         x->is_drawn = true;
         buf_printf(&d->text, "path \"%.*s\", ", BYTES_FMT(sent->target));
         json_write_text(sent->options, &d->text);
-        struct bytes key = only_orders ? row_key_of(sent) : sent->key;
+        struct bytes key = only_orders ? address_of(sent, d->arena) : sent->key;
         struct picture_line line = {
             .key = bytes_is_null(key) ? BYTES_NULL : arena_copy(d->arena, key),
             .text = arena_copy(d->arena, sent->body),
