@@ -12,6 +12,7 @@
 #include "runtime/io/tls.h"
 #include "runtime/jobs/stored_edition.h"
 #include "runtime/server/certificates.h"
+#include "runtime/datadir/copied_directory.h"
 #include "runtime/server/deployment_record.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/io/privileges.h"
@@ -346,11 +347,20 @@ static int open_registry_port(struct server *s, struct err *e)
     return embedded_registry_listen(s->registry, &s->config, s->http, e);
 }
 
+static void check_for_copy(const struct server *s)
+{
+    const struct sink_catalog *sinks = s->config.script.sinks;
+
+    if (s->has_started && s->backend->broker != NULL && sinks != NULL && sinks->n > 0)
+        copied_directory_check(s->config.data_dir);
+}
+
 static int announce(struct server *s, struct err *e)
 {
     int rc = privileges_settle(e); // every port is bound
 
     s->has_started = true;
+    check_for_copy(s);
     last_known_time_tick(&s->known_time);
     first_start_finish(s, s->is_from_unnamed_release);
     server_log_listeners(s);
@@ -472,6 +482,7 @@ void server_stop(struct server *s)
     leader_catalog_free(s->leader_catalog);
     remote_registry_close(&s->remote_registry);
     embedded_registry_free(s->registry);
+    check_for_copy(s);
     last_known_time_close(&s->known_time);
     if (s->backend != NULL)
         s->backend->ops->free(s->backend);

@@ -137,6 +137,9 @@ static void deletions_that_do_not_arrive(void **state)
         {EDITION_4 "from 'a' { changelog = true } :http('h', { path = '/:id' })", "different keys"},
         {ROWS "t:changelog():http('h', { path = '/:s', key = '$key' })", NULL},
         {ROWS "t:changelog():http('h', { path = '/:id?s=:s' })", "a deletion before the row"},
+        {ROWS "t:changelog():http('h', { headers = { T = 's' } })", "header T of a row"},
+        {ROWS "t:changelog():http('h', { headers = { T = 'id', V = '1' } })", NULL},
+        {ROWS "t:changelog():http('h', { path = '/:id?s=:s', headers = { T = 's' } })", NULL},
         {ROWS "t:changelog():http('h', { id = 'n' })", "it stays deleted"},
         {EDITION_4 "from 'a' { changelog = true } :merge(from 'b' { changelog = true }) "
                    ":http('h', { key = 's' })",

@@ -1,28 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/cli/server/partition_damage.h"
 
-#include <limits.h>
-#include <stdlib.h>
-
-#include "runtime/cli/api_client.h"
+#include "runtime/cli/server/copy_check.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/record/json_put.h"
-
-enum { SILENCE_MS = 30 * 1000 };
-
-// Returns false if no server responds. A copy of a data directory names the server of the original,
-// which does not count. Close `q` in any case.
-static bool open_server(struct api_client *q, const char *data_dir)
-{
-    char resolved[PATH_MAX];
-    struct err e = {0};
-
-    if (api_client_open_data(q, data_dir, &e) != 0 || realpath(data_dir, resolved) == NULL)
-        return false;
-    q->timeout_ms = SILENCE_MS;
-    return api_client_request(q, "/v1/scrub", BYTES_LIT(""), &e) == 0 &&
-           strcmp(api_client_text(q, &q->root, "data"), resolved) == 0;
-}
 
 void partition_damage_report(const char *data_dir, const char *topic, int32_t partition)
 {
@@ -34,7 +15,8 @@ void partition_damage_report(const char *data_dir, const char *topic, int32_t pa
     json_put_text(&body, "topic", topic);
     json_put_int(&body, "partition", partition);
     json_put_close(&body, '}');
-    if (open_server(&q, data_dir) && api_client_request(&q, "/v1/scrub", buf_bytes(&body), &e) != 0)
+    if (copy_check_find_server(&q, data_dir) &&
+        api_client_request(&q, "/v1/scrub", buf_bytes(&body), &e) != 0)
         terminal_printf(stderr, "warning: cannot tell the server about the damage in %s/%d: %s\n",
                         topic, partition, e.text);
     api_client_close(&q);
@@ -69,8 +51,8 @@ bool partition_damage_warn(const char *data_dir)
 {
     struct api_client q;
     struct err e = {0};
-    bool has_status =
-        open_server(&q, data_dir) && api_client_request(&q, "/v1/status", BYTES_LIT(""), &e) == 0;
+    bool has_status = copy_check_find_server(&q, data_dir) &&
+                      api_client_request(&q, "/v1/status", BYTES_LIT(""), &e) == 0;
     const char *why = has_status ? damage_in_status(&q) : NULL;
     bool is_damaged = why != NULL;
 

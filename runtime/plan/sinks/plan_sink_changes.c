@@ -232,14 +232,37 @@ static void lint_query(struct plan *p, const struct plan_node *n, const struct p
 {
     for (int i = count_segment_parameters(h->path); i < h->n_parameters; i++) {
         const struct plan_expr *x = &h->parameters[i].expr;
+        bool identifies = is_same(x, &h->key) || is_in_key(p, n, x);
 
-        if (is_same(x, &h->key) || is_in_key(p, n, x))
+        for (int k = 0; k < h->n_headers && !identifies; k++) // as lint_headers advises
+            identifies = is_same(x, &h->headers[k].expr);
+        if (identifies)
             continue;
         plan_warn(p, n->line,
                   "in http: when %s changes, sink %s gets a deletion before the row, because the "
                   "query is part of a row's address. If the value does not identify the row, "
-                  "send it in the body or a header (law 4)",
+                  "send it in the body (law 4)",
                   x->text, h->sink.name);
+        return;
+    }
+}
+
+// A header may select the resource too, but is not in the address.
+static void lint_headers(struct plan *p, const struct plan_node *n, const struct plan_http *h)
+{
+    for (const struct plan_field *f = h->headers; f < h->headers + h->n_headers; f++) {
+        bool is_in_address = !is_of_row(&f->expr) || is_in_key(p, n, &f->expr) ||
+                             (plan_sink_rekeys(p, n) && is_same(&f->expr, &h->key));
+
+        for (int i = 0; i < h->n_parameters && !is_in_address; i++)
+            is_in_address = is_same(&f->expr, &h->parameters[i].expr);
+        if (is_in_address)
+            continue;
+        plan_warn(p, n->line,
+                  "in http: when the header %.*s of a row changes, sink %s gets no deletion with "
+                  "its old value, so a receiver that selects rows by it keeps a stale one. Put "
+                  "the value into the path or its query too, or send it in the body (law 4)",
+                  (int)f->name.n, f->name.p, h->sink.name);
         return;
     }
 }
@@ -275,13 +298,16 @@ void plan_lint_sink_changes(struct plan *p, const struct plan_node *n)
     const struct plan_http *h = plan_node_http(n);
     const struct plan_node *filter =
         find_upstream(p, n, (struct wanted){false, ROWS_FILTERED | ROWS_REKEYED});
+    bool sends_rows =
+        n->on_changelog && find_upstream(p, n, (struct wanted){.reads_old = true}) == NULL;
 
     if (n->retracts && !orders_paths(p, n, h))
         plan_warn(p, n->line, "in http: " UNORDERED_PATHS " (law 4)", h->sink.name);
     else if (n->retracts && h->n_parameters > 1)
         lint_query(p, n, h);
-    if (n->on_changelog && h->has_id &&
-        find_upstream(p, n, (struct wanted){.reads_old = true}) == NULL)
+    if (sends_rows)
+        lint_headers(p, n, h);
+    if (sends_rows && h->has_id)
         plan_warn(
             p, n->line,
             "in http: if a row is deleted and returns with the same `id`, the receiver of sink "

@@ -90,6 +90,25 @@ class Restores(unittest.TestCase):
         self.restore("a", "--job", "j")
         self.assertEqual([x in sent for x in self.ids(5)[3:]], [True, False])
 
+    def test_a_directory_that_is_copied_back_is_warned_of(self) -> None:
+        copy = f"{self.server.folder}/copy"
+        self.server.start()
+        self.server.terminate()
+        shutil.copytree(self.server.data, copy)
+        self.server.start()
+        lost = self.send()
+        self.assertNotIn("is a copy", self.server.trace())
+        self.server.terminate()
+        shutil.rmtree(self.server.data)
+        shutil.copytree(copy, self.server.data)
+        self.server.start()
+        self.assertIn("is a copy", self.server.trace())
+        self.server.terminate()
+        self.back_up("a")
+        self.server.start()
+        self.restore("a")
+        self.assertNotEqual(self.send(), lost)
+
     def test_control_without_the_nonce_a_new_record_is_discarded(self) -> None:
         lost = self.lose_one()
         self.restore("a", fail="restore_reuses_ids")
