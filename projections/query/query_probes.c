@@ -97,8 +97,9 @@ static void add_condition(struct builder *b, int table, const struct read_equali
         const struct column *c = jobtable_column(stored, bytes_str(q->column->op));
         struct change_probe p = {.table = table, .ends_condition = q->next == NULL};
 
-        if (c == NULL || c->type != sql_expr_origin(q->column)->type ||
-            !hash_value(b, q, &p.hash)) {
+        // The positions of hidden columns depend on the feature level of the writer.
+        if (c == NULL || c - stored->columns >= t->n_columns ||
+            c->type != sql_expr_origin(q->column)->type || !hash_value(b, q, &p.hash)) {
             b->out->n = start;
             return;
         }

@@ -15,6 +15,7 @@
 #include "projections/sql/sql_prepare.h"
 #include "projections/tables/stored_units.h"
 #include "projections/views/compile/view_compile.h"
+#include "projections/views/view_report.h"
 #include "projections/views/compile/view_origins.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/db/db_query.h"
@@ -360,6 +361,7 @@ int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct buf *w
         complete_results_mark(&(struct query_scratch){db, d, p});
         warn_view_changes(p, d, warnings);
         warn_view_orders(p, d, warnings);
+        view_warn_rereads(p, d, warnings);
         stored_units_warn(db, d, p, warnings);
         for (int i = 0; i < d->n_tables; i++)
             if (d->tables[i].view != NULL)

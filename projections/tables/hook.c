@@ -18,6 +18,23 @@ struct hook_table {
     struct preupdate_row write;       // its table is NULL until somebody watches it
 };
 
+// Tests for an update of a view that readers cannot see, such as that of a group's row count.
+static bool is_hidden_update(const struct jobtable *shown, struct preupdate_row *w)
+{
+    if (shown->view == NULL || w->op != SQLITE_UPDATE)
+        return false;
+    for (int i = 0; i < w->table->n_columns; i++) {
+        struct view_cell was, is;
+
+        if (i >= shown->n_columns && w->table->columns[i].pk == 0)
+            continue;
+        if (preupdate_row_read(w, OLD_ROW, i, &was) < 0 ||
+            preupdate_row_read(w, NEW_ROW, i, &is) < 0 || !view_cell_same(&was, &is))
+            return false;
+    }
+    return true;
+}
+
 static void before_update(void *arg, sqlite3 *h, int op, const char *db, const char *name,
                           sqlite3_int64 from, sqlite3_int64 to)
 {
@@ -33,6 +50,8 @@ static void before_update(void *arg, sqlite3 *h, int op, const char *db, const c
         t->write.op = op;
         t->write.rowids[OLD_ROW] = from;
         t->write.rowids[NEW_ROW] = to;
+        if (is_hidden_update(&jf->ddl.tables[i], &t->write))
+            return;
         for (int k = 0; k < HOOK_READERS; k++)
             if (t->notes[k] != NULL)
                 t->notes[k](jf, &t->write, i);

@@ -130,6 +130,8 @@ int view_errors_set(struct view_stage_run *s, const struct view_pass_run *p,
 {
     struct view_errors *errors = s->errors;
 
+    if (s->stage->omits_errors)
+        return 0;
     if (message == NULL) {
         bind_unit(s, p, unit, errors->remove);
         return view_sql_next(&s->db, errors->remove, e);

@@ -17,6 +17,7 @@ struct view_total {
     enum group_function function;
     int state;          // sum, total, avg: the hidden column with the exact sum; otherwise -1
     const char *lookup; // min, max: a SELECT of the value, with the keys as parameters
+    bool is_distinct;   // `lookup` is that of group_aggregate.distinct
 };
 
 struct view_group {

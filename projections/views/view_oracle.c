@@ -17,6 +17,7 @@
 #include "projections/views/view_refresh.h"
 #include "runtime/base/array.h"
 #include "runtime/base/plural.h"
+#include "runtime/base/formats.h"
 #include "runtime/db/db_query.h"
 
 enum { SHUFFLES = 40, ROW_TEXT_MAX = 150 };
@@ -417,12 +418,38 @@ static int judge(struct oracle *o, struct err *e)
     return rc < 0 ? rc : rc == 1 ? VIEW_UNDECIDED : VIEW_DIFFERS;
 }
 
+// Compiles the views for the feature level at which the file has more of them.
+static int compile_as_stored(struct db *db, const struct plan *p, struct arena *a, struct ddl *out,
+                             struct err *e)
+{
+    int own = feature_level(), most = -1, rc = 0;
+
+    for (int level = own; level >= FEATURE_LEVEL_FIRST && rc >= 0 && most < out->n_materialized;
+         level--) {
+        struct ddl ddl = {0};
+        int n = 0;
+
+        feature_level_set(level);
+        rc = jf_scratch(p, a, &ddl, NULL, e);
+        for (int i = 0; i < ddl.n_materialized && rc >= 0; i++) {
+            rc = view_upgrade_is_current(db, &ddl, &ddl.materialized[i], e);
+            n += rc == 1;
+        }
+        if (n > most) {
+            most = n;
+            *out = ddl;
+        }
+    }
+    feature_level_set(own);
+    return rc < 0 ? rc : 0;
+}
+
 int view_oracle_check_file(struct db *db, const struct plan *p, view_verdict_cb *each, void *arg,
                            struct err *e)
 {
     struct arena arena = {0};
     struct ddl ddl = {0};
-    int rc = jf_scratch(p, &arena, &ddl, NULL, e);
+    int rc = compile_as_stored(db, p, &arena, &ddl, e);
 
     if (rc == 0)
         rc = sql_functions_install(db, e);

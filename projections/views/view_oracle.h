@@ -23,6 +23,7 @@ enum view_verdict { VIEW_EQUAL, VIEW_DIFFERS, VIEW_UNDECIDED };
 typedef void view_verdict_cb(void *arg, const char *view, enum view_verdict verdict);
 
 // Checks the views of a job database in constant memory, inside the caller's read transaction.
+// It lowers the feature level of the process for a moment, so a server must not call it.
 int view_oracle_check_file(struct db *db, const struct plan *p, view_verdict_cb *each, void *arg,
                            struct err *e) LEAT_CHECKED;
 

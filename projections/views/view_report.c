@@ -138,6 +138,22 @@ int view_explain(const struct plan *p, bool json, struct buf *out, struct err *e
     return rc;
 }
 
+void view_warn_rereads(const struct plan *p, const struct ddl *d, struct buf *warnings)
+{
+    for (int i = 0; i < d->n_tables; i++) {
+        const struct view_compiled *v = d->tables[i].view;
+        const char *rereads = NULL;
+
+        for (int k = 0; v != NULL && k < v->n_stages && rereads == NULL; k++)
+            rereads = v->stages[k]->rereads;
+        if (rereads != NULL)
+            buf_printf(warnings,
+                       "%s:%d: view %s: %s. If those rows stay few, end this line with "
+                       "`-- leat: allow rereads` " VIEW_REREADS_TAG "\n",
+                       p->file, p->tables[i].line, v->name, rereads);
+    }
+}
+
 struct view_stage_counts view_work(struct store *s, const char *view)
 {
     const struct jobfile *jf = jobfile_of(s);

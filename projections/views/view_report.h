@@ -13,4 +13,10 @@ int view_explain(const struct plan *p, bool json, struct buf *out, struct err *e
 // Returns the counts of all stages of a view. Any thread may call it while the store is open.
 struct view_stage_counts view_work(struct store *s, const char *view);
 
+struct ddl;
+
+#define VIEW_REREADS_TAG "(rereads)"
+// Appends a line that ends with the tag for each view whose work per change grows with its groups.
+void view_warn_rereads(const struct plan *p, const struct ddl *d, struct buf *warnings);
+
 #endif

@@ -111,6 +111,8 @@ struct view_stage {
     int n_passes;
     const struct view_group *group; // the running totals of a group stage; otherwise NULL
     const char *work;               // the work per change, for `leat explain`
+    const char *rereads; // what reads a whole group for each change, and what to do; or NULL
+    bool omits_errors;   // a later stage fails on the same data, and reports it
 };
 
 // All stages of a job's materialized views. A stage comes after the stages that it reads.

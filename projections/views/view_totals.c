@@ -148,6 +148,24 @@ static int set_sum(struct totals_run *t, int i, struct view_sum *sum, const stru
     return 0;
 }
 
+static int set_distinct(struct totals_run *t, int i, struct view_cell *row, struct err *e)
+{
+    enum group_function function = t->group->totals[i].function;
+    struct view_cell *cell = &row[t->group->n_keys + i];
+    struct view_sum sum = {0};
+
+    *cell = VIEW_CELL_INT(0); // a group without values has no row to look up
+    int rc = look_up(t, i, row, e);
+    if (rc < 0 || function == GROUP_COUNT)
+        return rc;
+    if (cell->type == SQLITE_BLOB && !view_sum_add_packed(&sum, bytes_of(cell->p, cell->n)))
+        rc = err_set(e, LEAT_ECORRUPT, "a stored sum cannot be read");
+    else if (!view_sum_result(&sum, function, cell))
+        rc = err_set(e, LEAT_ESQL, "integer overflow");
+    view_sum_deinit(&sum);
+    return rc;
+}
+
 static int set_wide_sum(struct totals_run *t, int i, const struct group_delta *delta,
                         const struct view_cell *old, struct view_cell *row, struct err *e)
 {
@@ -178,7 +196,9 @@ static int set_totals(struct totals_run *t, struct group_delta *delta, const str
     for (int i = 0; i < t->group->n_totals && rc == 0; i++) {
         int column = t->group->n_keys + i;
 
-        if (t->group->totals[i].lookup != NULL)
+        if (t->group->totals[i].is_distinct)
+            rc = set_distinct(t, i, row, e);
+        else if (t->group->totals[i].lookup != NULL)
             rc = look_up(t, i, row, e);
         else if (t->group->totals[i].function == GROUP_WIDE_SUM)
             rc = set_wide_sum(t, i, delta, old, row, e);

@@ -17,3 +17,11 @@ test("the mirror follows the view", function(t)
   t:written("warehouse", "totals", { { shop = "south", qty = 3 } })
   t:written("warehouse", "large", { { shop = "south", qty = 3 } })
 end)
+
+test("a change of hidden columns alone is not mirrored", function(t)
+  local changes = "select changes from _leat_sink_progress"
+  t:send("sales", { id = 1, shop = "north", qty = 1 })
+  t:rows(changes, { { changes = 4 } })
+  t:send("sales", { id = 2, shop = "north", qty = 0 })
+  t:rows(changes, { { changes = 4 } })
+end)

@@ -9,6 +9,7 @@ endfunction()
 differential(views@fast --seed 1001 --views 12 --steps 12 TIER fast)
 differential(views --shapes --tpch --views 50 TIER optimised release)
 differential(views@empty --shapes --steps 100 --start empty TIER faults)
+differential(views_rereads --rereads --shapes count_distinct* top_*rank* TIER optimised)
 # With more steps, the jobs for TPC-H would exceed the size limit of a job file.
 differential(views@empty_tpch --tpch --steps 40 --start empty TIER faults)
 differential(views@filled --shapes --tpch --steps 40 --start filled TIER faults)
@@ -33,6 +34,6 @@ leat_outside_test(views_query_paths@soak query_paths.py --seed {seed} --queries 
 leat_outside_test(views_stored_types stored_types.py TIER optimised)
 
 leat_outside_tests(views controls.py key_conflict.py without_key.py server_faults.py refusals.py
-                   union_fence.py WITH TIER optimised)
+                   union_fence.py work_per_change.py WITH TIER optimised)
 leat_outside_test(views_server_faults@long server_faults.py ENV LEAT_LONG=1 LEAT_SEED={seed}
                   TIER faults soak)

@@ -53,6 +53,7 @@ def options() -> argparse.Namespace:
     add("--chaos", action="store_true", help="also vary the commits, and crash at each one")
     add("--rebuild", action="store_true", help="end each test with t:rebuild")
     add("--small-chunks", action="store_true", help="make a refresh's batches and sets tiny")
+    add("--rereads", action="store_true", help="use the stages of feature level 1")
     add("--shrink", type=int, default=1, help="the number of failures to shrink")
     add("--out", type=Path, default=ROOT / "build/views", help="where failures are saved")
     return parser.parse_args()
@@ -91,10 +92,11 @@ def chosen(o: argparse.Namespace) -> Sequence[Case]:
 def main() -> int:
     o = options()
     cases = chosen(o)
+    switches = {"view_small_chunks": o.small_chunks, "view_rereads": o.rereads}
     runner = Runner(
         folds=not o.no_changes,
         flags=["--chaos"] if o.chaos else [],
-        switches="view_small_chunks" if o.small_chunks else "",
+        switches=",".join(name for name, is_on in switches.items() if is_on),
         ending="  t:rebuild()\n" if o.rebuild else "",
     )
     failures = list(runner.run(cases))

@@ -65,7 +65,7 @@ CASES = [
     ("id", "select id, rank() over (order by x) as r from a", f"no partition by. {SCAN}"),
     ("id", "select id, rank() over (partition by g) + rank() over (partition by x) as r from a",
      f"no common partition by. {SCAN}"),
-    ("", "select count(distinct x) as n from a", f"no group by. {SCAN}"),
+    ("", "select group_concat(x) as n from a", f"no group by. {SCAN}"),
     ("g", "select g, x, count(*) as n from a group by g, x", "key (g) is not unique"),
     ("g r", "select g, rank() over (partition by g order by x) as r from a", "is not unique"),
     ("g", "select g from a order by x limit 2", "is not unique"),

@@ -189,8 +189,12 @@ class Generator:
     def aggregate(self, scope: Relation) -> str:
         x = self.number(scope)
         calls = ["count(*)", f"count({x})", f"sum({x})", f"sum({x})", f"min({x})", f"max({x})"]
-        call = self.r.choice([*calls, f"count(distinct {x})"])
-        return call + (f" filter (where {self.condition(scope)})" if self.chance(0.1) else "")
+        column = self.r.choice(scope.numbers[-2:])  # few, so that aggregates share them
+        counted = self.r.choice([column, f"abs({x})", *scope.texts[-1:]])
+        distinct = [f"count(distinct {x})", f"count(distinct {counted})", f"sum(distinct {column})"]
+        call = self.r.choice(calls + distinct)
+        filtered = self.chance(0.4 if call in distinct else 0.1)
+        return call + (f" filter (where {self.condition(scope)})" if filtered else "")
 
     def groups(self, depth: int) -> Relation:
         scope = self.scope(depth)
@@ -255,6 +259,16 @@ class Generator:
             sql=f"select * from ({inner.sql}) where c1 <= {self.r.randint(1, 3)}", parts=()
         )
 
+    def top_ranks(self, depth: int) -> Relation:
+        r, scope = self.r, self.scope(depth)
+        ways = ("", " desc", " nulls last", " desc nulls first")
+        terms = r.sample([self.number(scope), self.number(scope), *scope.texts], r.randint(1, 2))
+        order = ", ".join(term + r.choice(ways) for term in terms)
+        window = f"partition by {self.number(scope)} order by {order}"
+        inner = self.keyed(scope, [f"{r.choice(('rank', 'dense_rank'))}() over ({window})"])
+        bound = f"c{len(scope.key)} {r.choice(('<=', '<=', '<', '='))} {r.randint(1, 3)}"
+        return inner._replace(sql=f"select * from ({inner.sql}) where {bound}", parts=())
+
     def limit(self, depth: int) -> Relation:
         scope = self.scope(depth)
         rest = f" {self.order(scope)} limit {self.r.randint(1, 4)}"
@@ -270,6 +284,7 @@ class Generator:
             self.union_all: 1,
             self.windows: 1,
             self.top: 1,
+            self.top_ranks: 2,
             self.limit: 1,
         }
         return self.r.choices(list(forms), list(forms.values()))[0](depth)

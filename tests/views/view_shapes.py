@@ -156,6 +156,31 @@ shape("aggregate_filter", "g", """select g, count(*) filter (where x > 0) as n,
       from a group by g""")
 shape("count_distinct", "g", """select g, count(distinct x) as n, sum(distinct x) as total
       from c group by g""")
+shape("count_distinct_filters", "g", """select g, count(*) as n, max(s) as s, sum(x) as total,
+      count(distinct x) as xs, count(distinct x) filter (where k < 3) as low,
+      count(distinct x) filter (where k >= 3) as high, count(distinct k) as ks,
+      count(distinct g) as gs, count(distinct 1) as one from b group by g""")
+shape("count_distinct_all", "", """select count(distinct s) as n, avg(distinct r) as mean,
+      sum(distinct r) filter (where x > 0) as rs, total(distinct x) as t from a where g > 0""")
+shape("count_distinct_collations", "g", """select g, count(distinct tag) as tags,
+      count(distinct tag collate binary) as spellings, count(distinct s collate nocase) as n,
+      count(distinct (s || substr('  ', x)) collate rtrim) as trimmed,
+      count(distinct tag) filter (where code not like '1%') as some from d group by g""")
+shape("count_distinct_types", "", """select count(distinct case id % 4 when 0 then g
+      when 1 then g * 1.0 when 2 then cast(g as text) else cast(g as blob) end) as n from a""")
+shape("count_distinct_typed", "ok", """select ok + 0 as ok, count(distinct price) as n,
+      count(distinct at) filter (where price > 1.5) as times, count(distinct doc) as docs,
+      sum(distinct price) as total from m group by 1""", converted=("total",))
+shape("count_distinct_guarded", "g", """select g,
+      count(distinct json_type(s)) filter (where json_valid(s)) as n from a group by g""")
+shape("count_distinct_error", "k", """select k, count(distinct json_type(iif(s = 'q', s, x))) as n
+      from a group by k""",
+      ordered="select k, count(x) > 0 as n from a group by k having total(s = 'q') = 0",
+      failing="select distinct k from a where s = 'q'")
+shape("count_distinct_overflow", "g", """select g,
+      sum(distinct cast((1 << 62) + x * x as integer)) - (1 << 62) as y from a group by g""",
+      ordered="select g, max(x * x) as y from a group by g having count(distinct x * x) < 2",
+      failing="select 1 from a group by g having count(distinct x * x) >= 2")
 shape("group_concat", "g", "select g, group_concat(s, '-') as list from a group by g",
       ordered="""select g, group_concat(s, '-') as list
       from (select * from a order by id) group by g""")
@@ -190,6 +215,17 @@ shape("window_whole", "id", "select id, sum(x) over (order by id) as running fro
       full_scan=True)
 shape("top_n", "g place", """select * from (select g, id, x,
       row_number() over (partition by g order by x desc, id) as place from a) where place <= 2""")
+for ranking in "rank", "dense_rank":
+    shape(f"top_{ranking}", "id n", f"""select * from (select id, n, {ranking}() over
+          (partition by g order by x desc nulls first, k) as r from c where n < 3) where r <= 2""")
+    shape(f"top_{ranking}_nocase", "code", f"""select * from (select code, {ranking}() over
+          (order by tag desc) as r from d) where r < 3""")
+    shape(f"top_{ranking}_unique", "code", f"""select * from (select code, {ranking}() over
+          (order by nullif(id, 1), id) as r from d) where r <= 3""")
+    shape(f"top_{ranking}_types", "id", f"""select * from (select id, {ranking}() over
+          (order by iif(id % 2, g, g * 1.0)) as r from a) where r = 2""")
+    shape(f"top_{ranking}_of_groups", "g k", f"""select * from (select g, k, {ranking}() over
+          (partition by g order by count(distinct x)) as r from c group by g, k) where r = 1""")
 shape("top_one", "id place", """select * from (select id, s, row_number() over
       (partition by id order by x nulls last, n desc) as place from c) where place = 1""")
 shape("top_n_of_groups", "g place", """select * from (select g, k, sum(x) as sold, row_number()

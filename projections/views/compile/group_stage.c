@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Compiles GROUP BY over one table into a stage. Counts and sums are running totals, min and max
-// are read from an index, and any other aggregate reads its group again.
+// are read from an index, distinct totals from an earlier stage, and any other aggregate reads its
+// group again.
 #include "projections/views/compile/group_stage.h"
 
 #include "projections/sql/wide_sum.h"
@@ -26,9 +27,12 @@ static const char *quoted(struct arena *a, const char *name)
     return arena_move_str(a, &sql);
 }
 
-static bool has_exact_sum(enum group_function f)
+static bool has_exact_sum(const struct group_aggregate *g)
 {
-    return f == GROUP_SUM || f == GROUP_TOTAL || f == GROUP_AVG || f == GROUP_WIDE_SUM;
+    enum group_function f = g->function;
+
+    return g->distinct == NULL &&
+           (f == GROUP_SUM || f == GROUP_TOTAL || f == GROUP_AVG || f == GROUP_WIDE_SUM);
 }
 
 static bool is_extreme(enum group_function f)
@@ -67,6 +71,8 @@ static void add_visible_columns_and_key(struct group_compiler *c)
                                    .collation = spec->keys[i].column.collation,
                                    .not_null = true};
 
+        if (spec->is_last) // as in a row stage, so that readers need not know the feature level
+            copy.name = arena_printf(c->arena, "_leat_key_%s", spec->keys[i].column.name);
         s->pk[s->n_pk++] = spec->keys[i].column.not_null ? i : add_column(s, copy);
     }
     if (spec->n_keys == 0)
@@ -133,7 +139,9 @@ static void compile_totals(struct group_compiler *c)
         struct view_column state = {.name = arena_printf(a, "_leat_sum%d", i), .storage = "BLOB"};
 
         group->totals[i].function = g->function;
-        group->totals[i].state = has_exact_sum(g->function) ? add_column(c->stage, state) : -1;
+        group->totals[i].state = has_exact_sum(g) ? add_column(c->stage, state) : -1;
+        group->totals[i].is_distinct = g->distinct != NULL;
+        group->totals[i].lookup = g->distinct;
         if (is_extreme(g->function)) {
             group->totals[i].lookup = compile_lookup(c, g);
             c->stage->work = "an index lookup";
@@ -152,13 +160,15 @@ static void compile_totals(struct group_compiler *c)
 
 static void append_aggregate(struct buf *sql, const char *function, const struct group_aggregate *g)
 {
+    const char *distinct = g->distinct != NULL ? "DISTINCT " : "";
+
     if (g->function == GROUP_OTHER)
         buf_printf(sql, "%s, ", g->argument);
     else if (g->filter != NULL)
-        buf_printf(sql, "%s(%s) FILTER (WHERE %s), ", function,
+        buf_printf(sql, "%s(%s%s) FILTER (WHERE %s), ", function, distinct,
                    g->argument != NULL ? g->argument : "*", g->filter);
     else
-        buf_printf(sql, "%s(%s), ", function, g->argument != NULL ? g->argument : "*");
+        buf_printf(sql, "%s(%s%s), ", function, distinct, g->argument != NULL ? g->argument : "*");
 }
 
 static void append_select_list(const struct group_compiler *c, struct buf *sql)
@@ -181,7 +191,7 @@ static void append_select_list(const struct group_compiler *c, struct buf *sql)
     if (!c->rereads)
         buf_append_str(sql, "count(*), ");
     for (int i = 0; !c->rereads && i < spec->n_aggregates; i++)
-        if (has_exact_sum(spec->aggregates[i].function))
+        if (has_exact_sum(&spec->aggregates[i]))
             append_aggregate(sql,
                              spec->aggregates[i].function == GROUP_WIDE_SUM ? WIDE_FN_SUM_STATE
                                                                             : VIEW_FN_SUM_STATE,
@@ -314,7 +324,10 @@ void group_stage_compile(const struct group_spec *spec, struct arena *a, struct 
         .keys = join_keys(spec, a),
         .where = spec->where != NULL ? arena_printf(a, "(%s)", spec->where) : "1"};
 
-    *out = (struct view_stage){.kind = VIEW_STAGE_GROUP, .view = spec->view, .table = spec->table};
+    *out = (struct view_stage){.kind = VIEW_STAGE_GROUP,
+                               .view = spec->view,
+                               .table = spec->table,
+                               .is_last = spec->is_last};
     view_stage_use(out, a, spec->input.table, NULL);
     for (int i = 0; i < spec->input.n_columns; i++)
         view_stage_use(out, a, spec->input.table, spec->input.columns[i]);

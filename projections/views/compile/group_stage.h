@@ -33,11 +33,15 @@ struct group_aggregate {
     enum group_function function;
     const char *argument;
     const char *filter; // the condition of FILTER (WHERE ...) or NULL; NULL for GROUP_OTHER
+    // With DISTINCT: a SELECT of the group's count or exact sum from an earlier stage, with the
+    // keys as parameters (view_distinct.c). Otherwise NULL.
+    const char *distinct;
     struct view_column column;
 };
 
 struct group_spec {
     const char *view, *table; // the view, and the name of the stage's table
+    bool is_last;             // the keys and aggregates are the view's columns
     struct view_input input;  // the table, and all of its columns that the SQL names
     const char *const *input_pk;
     int n_input_pk;
@@ -49,8 +53,7 @@ struct group_spec {
 };
 
 // Fills `out`. The strings of the specification must live as long as the arena. The primary key is
-// the keys in their order, with a hidden copy in place of each that is not `not_null`. The caller
-// may set is_last if the keys and aggregates are the view's columns.
+// the keys in their order, with a hidden copy in place of each that is not `not_null`.
 void group_stage_compile(const struct group_spec *spec, struct arena *a, struct view_stage *out);
 
 #endif

@@ -2,7 +2,8 @@
 //
 // Window functions by partial recomputation: the partitions that changed rows belong to, before
 // and after the change, are computed again. For a top-N, only the first N rows of each are read
-// from an index on (partition, order), and only those are stored.
+// from an index on (partition, order), and only those are stored. With rank or dense_rank,
+// their peers are too.
 //
 // The stage's table has the input columns that the query above it needs, the input's primary key,
 // which is its own too, and then the values of the window functions.
@@ -14,6 +15,7 @@
 
 // The prefix of the columns of the batch, which share a scope with those of the input.
 #define UNIT "_leat_partition_"
+#define PEER "_leat_peer_" // the same for the values of a rank's ORDER BY
 
 struct partitioning {
     struct planner *planner;
@@ -145,7 +147,7 @@ static void store_input(struct partitioning *w)
     find_keys(w);
 }
 
-static bool is_ranking(const struct sql_expr *call)
+bool planner_is_ranking(const struct sql_expr *call)
 {
     return strcmp(call->op, "row_number") == 0 || strcmp(call->op, "rank") == 0 ||
            strcmp(call->op, "dense_rank") == 0;
@@ -157,7 +159,7 @@ static void break_ties(struct partitioning *w)
     for (int i = 0; i < w->calls.n; i++) {
         struct sql_expr *call = planner_grow(w->planner, w->calls.exprs[i], 1, sizeof *call);
 
-        if (!planner_order_window(w->planner, call, w->ties) && !is_ranking(call))
+        if (!planner_order_window(w->planner, call, w->ties) && !planner_is_ranking(call))
             w->ties_open = true;
         w->calls.exprs[i] = call;
     }
@@ -191,7 +193,7 @@ static void define_table(struct partitioning *w)
             i < w->copied.n ? w->copied.exprs[i] : w->calls.exprs[i - w->copied.n];
 
         s->columns[i] = planner_column(p, x, s->columns, i);
-        if (i >= w->copied.n && is_ranking(x)) {
+        if (i >= w->copied.n && planner_is_ranking(x)) {
             s->columns[i].storage = "INTEGER";
             s->columns[i].not_null = true;
         }
@@ -277,6 +279,11 @@ static const char *in_unit(struct partitioning *w, bool stored)
 }
 
 // An index cannot have NULLS FIRST or NULLS LAST, so they become a term of their own.
+static bool moves_nulls(const struct sql_order_term *term)
+{
+    return term->nulls != NULL && (term->nulls[0] == 'f') == term->descending;
+}
+
 static const char *order_list(struct partitioning *w, const struct sql_order_term *terms, int n)
 {
     struct arena *a = w->planner->arena;
@@ -285,7 +292,7 @@ static const char *order_list(struct partitioning *w, const struct sql_order_ter
     for (int i = 0; i < n; i++) {
         const char *x = sql_of(w, terms[i].expr), *way = terms[i].descending ? " DESC" : "";
 
-        if (terms[i].nulls != NULL && (terms[i].nulls[0] == 'f') == terms[i].descending)
+        if (moves_nulls(&terms[i]))
             list = joined(w, list, ", ", arena_printf(a, "(%s IS NULL)%s", x, way));
         list = joined(w, list, ", ", arena_printf(a, "%s%s", x, way));
     }
@@ -294,7 +301,7 @@ static const char *order_list(struct partitioning *w, const struct sql_order_ter
 
 // Returns the order within a partition, without repeated terms. SQLite 3.40 finds no rows for
 // (a, b) IN (SELECT ...) through an index that has a column twice.
-static const char *top_order(struct partitioning *w)
+static struct planner_terms top_terms(struct partitioning *w)
 {
     const struct sql_over *over = w->calls.exprs[0]->over;
     struct planner_terms terms = {0};
@@ -307,7 +314,42 @@ static const char *top_order(struct partitioning *w)
         if (!repeats)
             PLANNER_APPEND(w->planner, terms.items, terms.n, over->order[i]);
     }
+    return terms;
+}
+
+static const char *top_order(struct partitioning *w)
+{
+    struct planner_terms terms = top_terms(w);
+
     return order_list(w, terms.items, terms.n);
+}
+
+static bool has_peers(const struct partitioning *w)
+{
+    return strcmp(w->calls.exprs[0]->op, "row_number") != 0;
+}
+
+// Returns a FROM and WHERE for the rows of one partition that have one of its first N values.
+static const char *first_peers(struct partitioning *w, const char *input)
+{
+    struct arena *a = w->planner->arena;
+    struct planner_terms terms = top_terms(w);
+    const char *values = "", *unit = in_unit(w, false), *is_peer = unit;
+    bool is_dense = strcmp(w->calls.exprs[0]->op, "dense_rank") == 0;
+
+    for (int i = 0; i < terms.n; i++) {
+        const char *x = sql_of(w, terms.items[i].expr);
+
+        values = joined(w, values, ", ", arena_printf(a, "%s AS " PEER "%d", x, i));
+        if (moves_nulls(&terms.items[i]))
+            is_peer = arena_printf(a, "%s AND (%s IS NULL) = (" PEER "%d IS NULL)", is_peer, x, i);
+        is_peer = arena_printf(a, "%s AND %s IS +" PEER "%d", is_peer, x, i);
+    }
+    return arena_printf(
+        a,
+        "(SELECT DISTINCT * FROM (SELECT %s%s FROM %s WHERE %s ORDER BY %s LIMIT %" PRId64
+        ")) CROSS JOIN %s WHERE %s",
+        is_dense ? "DISTINCT " : "", values, input, unit, top_order(w), w->top, input, is_peer);
 }
 
 // Returns a FROM and WHERE for the input rows of the batch's partitions.
@@ -321,6 +363,9 @@ static const char *rows_of_units(struct partitioning *w, const char *units)
         return arena_printf(a, "%s CROSS JOIN %s WHERE %s", units, input, condition);
     for (int i = 0; i < t->n_pk; i++)
         pk = joined(w, pk, ", ", db_quoted(t->pk_names[i], a));
+    if (has_peers(w))
+        return arena_printf(a, "%s CROSS JOIN %s WHERE (%s) IN (SELECT %s FROM %s)", units, input,
+                            pk, pk, first_peers(w, input));
     order = top_order(w);
     return arena_printf(
         a, "%s CROSS JOIN %s WHERE (%s) IN (SELECT %s FROM %s WHERE %s%s%s LIMIT %" PRId64 ")",
@@ -430,16 +475,41 @@ static const struct jobtable *add_stage(struct partitioning *w)
     w->stage = arena_zalloc(p->arena, sizeof *w->stage);
     w->stage->kind = VIEW_STAGE_PARTITION;
     w->stage->table = planner_stage_name(p);
-    w->stage->work =
-        w->top != PLANNER_ALL_ROWS
-            ? arena_printf(p->arena, "the first %" PRId64 " row%s", w->top, w->top == 1 ? "" : "s")
-        : w->n_keys > 0 ? "the partition"
-                        : "the whole table";
+    w->stage->work = w->top != PLANNER_ALL_ROWS
+                         ? arena_printf(p->arena, "the first %" PRId64 " %s%s", w->top,
+                                        has_peers(w) ? "rank" : "row", w->top == 1 ? "" : "s")
+                     : w->n_keys > 0 ? "the partition"
+                                     : "the whole table";
     break_ties(w);
     define_table(w);
     define_pass(w);
     define_indexes(w);
     return planner_add_stage(p, w->stage, facts_of(w));
+}
+
+// Tests whether an index can have the order of a rank. A row stage is not added for that alone,
+// since an error in the data would then leave out a row, where level 1 leaves out its partition.
+static bool can_index_ranks(struct partitioning *w)
+{
+    struct partitioning whole = *w;
+
+    whole.top = PLANNER_ALL_ROWS;
+    return top_terms(w).n > 0 && !planner_uses_own_collation(w->calls.exprs[0]) &&
+           !planner_uses_own_collation(w->core->where) &&
+           can_read_directly(w) == can_read_directly(&whole);
+}
+
+static const char *describe_rereads(const struct partitioning *w)
+{
+    const struct sql_expr *cause = w->calls.exprs[0];
+
+    for (int i = 1; i < w->calls.n && planner_is_ranking(cause); i++)
+        cause = w->calls.exprs[i];
+    return arena_printf(
+        w->planner->arena, "%s() reads its whole partition again for each change. %s", cause->op,
+        planner_is_ranking(cause)
+            ? "Use one ranking, ordered by columns, and limit it with <= N in an outer select"
+            : "Compute it in the query, or partition by a period too");
 }
 
 void planner_partition(struct planner *p, struct sql_select *s, struct sql_core *c, int64_t top)
@@ -459,6 +529,11 @@ void planner_partition(struct planner *p, struct sql_select *s, struct sql_core 
     }
     c->results = outputs.results;
     find_keys(&w);
+    if (top != PLANNER_ALL_ROWS && has_peers(&w)) {
+        top = can_index_ranks(&w) ? top : PLANNER_ALL_ROWS;
+        w.top = top != PLANNER_ALL_ROWS && planner_has_level_2() ? top : PLANNER_ALL_ROWS;
+        p->out->needs_level_2 |= w.n_keys == 0 && !planner_may_scan(p, c);
+    }
     if (w.n_keys == 0 && top == PLANNER_ALL_ROWS && !planner_may_scan(p, c))
         planner_refuse(p, "a change to %s would scan it: %s. Add one, or set full_scan = true",
                        label,
@@ -469,7 +544,9 @@ void planner_partition(struct planner *p, struct sql_select *s, struct sql_core 
     if (p->rc < 0)
         return;
     planner_read_table(p, rows, add_stage(&w));
-    if (planner_may_scan(p, c) || (w.n_keys == 0 && top != PLANNER_ALL_ROWS))
+    if (top == PLANNER_ALL_ROWS && !planner_may_scan(p, c))
+        w.stage->rereads = describe_rereads(&w);
+    if (planner_may_scan(p, c) || (w.n_keys == 0 && top != PLANNER_ALL_ROWS && !has_peers(&w)))
         PLANNER_APPEND(p, p->bounded, p->n_bounded, rows->table);
     projection_bind(&w.copied, 0);
     projection_bind(&w.calls, w.copied.n);

@@ -266,6 +266,8 @@ static void compile(struct row_compiler *c, struct row_query *query, struct row_
     if (c->rc == 0 && c->q->n_key > 0)
         row_prove_key(c, query->select);
     c->stage->work = describe_work(c->stage);
+    if (c->rc == 0 && !c->q->full_scan)
+        c->stage->rereads = row_find_rereads(c, query->select);
 }
 
 int row_stage_compile(const struct row_request *q, struct arena *a, struct row_result *out,

@@ -8,6 +8,7 @@
 //   row_stage_links.c    chooses anchors, links, join orders and indexes
 //   row_stage_sql.c      generates the statements
 //   row_stage.c          lays out the stage's table
+//   row_stage_rereads.c  finds subqueries whose cost grows with the data
 //   row_stage_exprs.c    copies expressions, and answers questions about them
 #ifndef LEAT_PROJECTIONS_VIEWS_COMPILE_ROW_STAGE_INTERNAL_H
 #define LEAT_PROJECTIONS_VIEWS_COMPILE_ROW_STAGE_INTERNAL_H
@@ -172,6 +173,11 @@ struct sql_from **row_join_order(struct row_compiler *c, const struct row_branch
                                  const struct row_ref *anchor);
 // Returns the position of `f` in the core's FROM, or -1.
 int row_position(const struct sql_core *core, const struct sql_from *f);
+
+// --- row_stage_rereads.c ---
+
+// Returns view_stage.rereads for the normalized select.
+const char *row_find_rereads(struct row_compiler *c, struct sql_select *s);
 
 // --- row_stage_sql.c ---
 

@@ -7,6 +7,13 @@
 
 #include "projections/views/compile/view_plan_check.h"
 #include "projections/views/compile/view_planner.h"
+#include "runtime/base/failpoint.h"
+#include "runtime/base/formats.h"
+
+bool planner_has_level_2(void)
+{
+    return feature_level() >= LEVEL_OF_VIEW_STAGES && !fail_switch("view_rereads");
+}
 
 const char *planner_stage_name(struct planner *p)
 {

@@ -16,7 +16,7 @@
 struct planner_use {
     const struct sql_select *select;
     int count;
-    int64_t top; // its user needs only the rows up to this row_number, or PLANNER_ALL_ROWS
+    int64_t top; // its user needs only the rows up to this rank, or PLANNER_ALL_ROWS
     struct planner_use *next;
 };
 
@@ -85,8 +85,8 @@ static bool note_other_window(struct sql_visitor *v, struct sql_expr *x)
     return true;
 }
 
-// Tests whether `x` names a row_number() that is the only window function of the derived table.
-static bool is_row_number_of(const struct sql_expr *x, const struct sql_from *f)
+// Tests whether `x` names a ranking that is the only window function of the derived table.
+static bool is_ranking_of(const struct sql_expr *x, const struct sql_from *f)
 {
     struct window_census census = {0};
     struct sql_visitor v = {.expr = note_other_window, .ctx = &census};
@@ -94,18 +94,18 @@ static bool is_row_number_of(const struct sql_expr *x, const struct sql_from *f)
     if (x->kind != EXPR_COLUMN || x->from != f)
         return false;
     census.call = f->select->parts[0]->results[x->column].expr;
-    if (census.call->over == NULL || strcmp(census.call->op, "row_number") != 0)
+    if (census.call->over == NULL || !planner_is_ranking(census.call))
         return false;
     sql_walk_select(&v, f->select);
     return !census.others;
 }
 
-// Returns the greatest row number of `f` for which the condition can hold, or PLANNER_ALL_ROWS.
+// Returns the greatest rank of `f` for which the condition can hold, or PLANNER_ALL_ROWS.
 static int64_t bound_of(const struct sql_expr *x, const struct sql_from *f)
 {
     int64_t n, other;
 
-    if (x->kind == EXPR_BETWEEN && !x->negated && is_row_number_of(x->args[0], f))
+    if (x->kind == EXPR_BETWEEN && !x->negated && is_ranking_of(x->args[0], f))
         return integer_of(x->args[2], &n) ? n : PLANNER_ALL_ROWS;
     if (x->kind != EXPR_BINARY)
         return PLANNER_ALL_ROWS;
@@ -115,7 +115,7 @@ static int64_t bound_of(const struct sql_expr *x, const struct sql_from *f)
         return n < 0 || (other >= 0 && other < n) ? other : n;
     }
     for (int side = 0; side < 2; side++) {
-        if (!is_row_number_of(x->args[side], f) || !integer_of(x->args[1 - side], &n))
+        if (!is_ranking_of(x->args[side], f) || !integer_of(x->args[1 - side], &n))
             continue;
         if (strcmp(x->op, "=") == 0 || strcmp(x->op, side == 0 ? "<=" : ">=") == 0)
             return n;

@@ -15,6 +15,8 @@ struct grouping {
     struct projection keys, calls; // the columns of the group stage
     struct planner_terms order;    // the order of the elements of listing aggregates
     struct row_key unique[2];      // the keys that GROUP BY names; those that determine the others
+    bool stores_distinct;          // distinct totals have stages of their own
+    const char *rereads;           // as in view_stage
 };
 
 static enum group_function function_of(const struct sql_expr *call)
@@ -237,11 +239,14 @@ static bool is_whole_view(const struct grouping *g, const struct view_column *co
         c->n_results != g->keys.n + g->calls.n || key.n != g->keys.n)
         return false;
     for (int i = 0; i < g->keys.n; i++)
-        if (c->results[i].expr != g->keys.refs[i] || key.columns[i] != i || !columns[i].not_null)
+        if (c->results[i].expr != g->keys.refs[i] || key.columns[i] != i)
             return false;
     for (int i = 0; i < g->calls.n; i++)
         if (c->results[g->keys.n + i].expr != g->calls.refs[i])
             return false;
+    for (int i = 0; i < g->keys.n; i++)
+        if (!columns[i].not_null)
+            return planner_has_level_2();
     return true;
 }
 
@@ -261,8 +266,9 @@ static struct group_aggregate aggregate_of(struct grouping *g, const struct sql_
 {
     struct planner *p = g->planner;
     struct sql_expr call = *original;
-    struct group_aggregate out = {.function = function_of(&call)};
 
+    call.distinct &= !g->stores_distinct;
+    struct group_aggregate out = {.function = function_of(&call)};
     if (out.function == GROUP_OTHER) {
         planner_fix_aggregate(p, &call, g->order);
         out.argument = planner_sql(p, &call, uses);
@@ -301,8 +307,11 @@ static const struct jobtable *add_stage(struct grouping *g)
         calls[i] = aggregate_of(g, g->calls.exprs[i], &uses);
         calls[i].column = columns[n_keys + i];
     }
+    if (g->stores_distinct)
+        planner_add_distinct(p, g->core, &g->keys, &g->calls, calls);
     *spec = (struct group_spec){.view = p->view->name,
                                 .table = last ? p->view->name : planner_stage_name(p),
+                                .is_last = last,
                                 .input_pk = input->pk_names,
                                 .n_input_pk = input->n_pk,
                                 .where = planner_sql(p, g->core->where, &uses),
@@ -312,7 +321,7 @@ static const struct jobtable *add_stage(struct grouping *g)
                                 .n_aggregates = g->calls.n};
     spec->input = uses.inputs[0];
     group_stage_compile(spec, p->arena, stage);
-    stage->is_last = last;
+    stage->rereads = g->rereads;
     facts->keys = planner_grow(p, g->unique, 2, sizeof *g->unique);
     facts->n_keys = g->unique[1].n < g->unique[0].n ? 2 : 1;
     facts->one_row = n_keys == 0;
@@ -333,6 +342,61 @@ static void check_ungrouped(struct planner *p, const struct sql_core *c, struct 
                        c->from[0]->label, sql_expr_label(&call, p->arena));
 }
 
+// Tests whether there are distinct totals, and nothing else that would read the group again.
+static bool can_store_distinct(const struct grouping *g)
+{
+    bool any = false;
+
+    for (int i = 0; i < g->calls.n; i++) {
+        struct sql_expr *call = g->calls.exprs[i];
+        bool is_total = planner_is_distinct_total(call);
+
+        if (is_total ? planner_has_own_collation(call->args[0]) : function_of(call) == GROUP_OTHER)
+            return false;
+        if (is_extreme(call) && // it would get an index
+            (planner_uses_own_collation(call) || planner_uses_own_collation(g->core->where)))
+            return false;
+        any |= is_total;
+    }
+    return any;
+}
+
+static const char *describe_rereads(const struct grouping *g)
+{
+    const struct sql_expr *cause = NULL;
+
+    for (int i = 0; i < g->calls.n; i++)
+        if (function_of(g->calls.exprs[i]) == GROUP_OTHER &&
+            (cause == NULL || planner_is_distinct_total(cause)))
+            cause = g->calls.exprs[i];
+    if (cause == NULL)
+        return NULL;
+    return arena_printf(
+        g->planner->arena, "%s() reads its whole group again for each change. %s", cause->op,
+        planner_is_listing(cause) ? "Build the list in the query"
+                                  : "Cast its argument to one type, or compute it in the query");
+}
+
+// Refuses, or notes for a warning, the aggregates that read an unbounded group again.
+static void check_work(struct grouping *g)
+{
+    struct planner *p = g->planner;
+
+    if (can_store_distinct(g)) {
+        p->out->needs_level_2 |= g->keys.n == 0;
+        return;
+    }
+    for (int i = 0; i < g->calls.n && g->keys.n == 0; i++)
+        if (!planner_is_distinct_total(g->calls.exprs[i]))
+            check_ungrouped(p, g->core, *g->calls.exprs[i]);
+    for (int i = 0; i < g->calls.n && g->keys.n == 0 && p->rc == 0; i++)
+        check_ungrouped(p, g->core, *g->calls.exprs[i]);
+    for (int i = 0; i < g->core->n_from && g->rereads == NULL; i++)
+        if (g->core->from[i]->kind == FROM_TABLE &&
+            !planner_key_is_grouped(p, g->core, g->core->from[i]))
+            g->rereads = describe_rereads(g);
+}
+
 void planner_group(struct planner *p, struct sql_select *s, struct sql_core *c)
 {
     struct sql_from *groups = planner_new_from(
@@ -346,13 +410,14 @@ void planner_group(struct planner *p, struct sql_select *s, struct sql_core *c)
         return;
     find_keys(&g);
     planner_copy_outputs(&k, s, c);
-    for (int i = 0; i < g.calls.n && g.keys.n == 0 && !planner_may_scan(p, c); i++)
-        check_ungrouped(p, c, *g.calls.exprs[i]);
+    if (!planner_may_scan(p, c))
+        check_work(&g);
     find_order(&g);
     if (p->rc == 0 && !can_group_directly(&g))
         store_input(&g);
     if (p->rc < 0)
         return;
+    g.stores_distinct = can_store_distinct(&g) && planner_has_level_2();
     planner_read_table(p, groups, add_stage(&g));
     projection_bind(&g.keys, 0);
     projection_bind(&g.calls, g.keys.n);

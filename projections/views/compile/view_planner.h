@@ -11,6 +11,7 @@
 //   view_refusals.c     SQL that cannot be maintained
 //   view_flatten.c      derived tables, subqueries, DISTINCT, set operations and LIMIT
 //   view_grouping.c     GROUP BY and aggregates, as a group stage
+//   view_distinct.c     count, sum and avg with DISTINCT, as two more group stages
 //   partition_stage.c   window functions and top-N, as a partition stage
 //   view_tie_breaks.c   a fixed order where SQL leaves it open
 //   view_join_keys.c    joins on expressions that cannot be indexed
@@ -25,6 +26,7 @@
 
 #define PLANNER_ALL_ROWS INT64_C(-1) // in place of the N of a top-N
 
+struct group_aggregate;
 struct planner_stored;
 struct planner_use;
 struct planner_order;
@@ -94,9 +96,11 @@ struct planner_terms planner_input_order(const struct planner *p, const struct s
 
 // These make a part over stored tables read a new stage instead. `s` has the part's ORDER BY.
 void planner_group(struct planner *p, struct sql_select *s, struct sql_core *c);
-// Unless `top` is PLANNER_ALL_ROWS, the only window function is a row_number(), and rows with a
+// Unless `top` is PLANNER_ALL_ROWS, the only window function is a ranking, and rows with a
 // greater number are not needed.
 void planner_partition(struct planner *p, struct sql_select *s, struct sql_core *c, int64_t top);
+// Tests for row_number, rank and dense_rank.
+bool planner_is_ranking(const struct sql_expr *call);
 
 // --- view_tie_breaks.c ---
 
@@ -165,14 +169,26 @@ bool planner_reads(const struct sql_core *c, const struct sql_from *f);
 bool planner_is_local(struct sql_expr *x);
 // Tests whether `x` compares by a collation that only leat's connections have.
 bool planner_has_own_collation(const struct sql_expr *x);
+// Tests the same of every part of `x`.
+bool planner_uses_own_collation(struct sql_expr *x);
 // Tests whether `x`, or NULL, may be in an index: it names a column and cannot fail.
 bool planner_is_indexable(struct sql_expr *x);
 // Returns the SQL of an expression over one table, with unqualified names, or NULL if `x` is NULL.
 // Records its columns as inputs of `stage`.
 const char *planner_sql(struct planner *p, const struct sql_expr *x, struct view_stage *stage);
 
+// --- view_distinct.c ---
+
+bool planner_is_distinct_total(const struct sql_expr *call);
+// Adds the stages for such calls, and sets `distinct` in their aggregates. `c` reads one table.
+void planner_add_distinct(struct planner *p, const struct sql_core *c,
+                          const struct projection *keys, const struct projection *calls,
+                          struct group_aggregate *aggregates);
+
 // --- stage_catalog.c ---
 
+// Tests whether the format VIEW_STAGES may be written. Opening a job database converts its views.
+bool planner_has_level_2(void);
 const char *planner_stage_name(struct planner *p);
 // Returns a name for the column that stores `x`, which none of the `n` other columns has.
 const char *planner_column_name(struct planner *p, const struct sql_expr *x,

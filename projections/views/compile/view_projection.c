@@ -164,6 +164,20 @@ bool planner_has_own_collation(const struct sql_expr *x)
     return collation != NULL && strncmp(collation, "_leat", 5) == 0;
 }
 
+static bool note_own_collation(struct sql_visitor *v, struct sql_expr *x)
+{
+    *(bool *)v->ctx |= planner_has_own_collation(x);
+    return true;
+}
+
+bool planner_uses_own_collation(struct sql_expr *x)
+{
+    bool uses = false;
+
+    sql_walk_expr(&(struct sql_visitor){.expr = note_own_collation, .ctx = &uses}, x);
+    return uses;
+}
+
 static bool can_fail(const struct sql_expr *x)
 {
     static const char *const total[] = {"coalesce", "ifnull", "iif",   "length", "lower",

@@ -22,6 +22,7 @@
 #include "runtime/plan/editions/edition_notes.h"
 #include "scripts/script.h"
 #include "operators/operator_registry.h"
+#include "projections/views/view_report.h"
 #include "projections/views/view_row_types.h"
 #include "runtime/record/json_put.h"
 #include "runtime/base/plural.h"
@@ -33,6 +34,7 @@ struct checked {
     struct plan *plan;
     struct buf warnings;
     int n_warnings;
+    int n_tolerated; // those that do not fail --strict, which the job passed in an earlier release
 };
 
 // --- where queries are found ---
@@ -95,7 +97,14 @@ static struct bytes source_line(struct bytes source, long number)
     return bytes_of(source.p, end != NULL ? (size_t)(end - source.p) : source.n);
 }
 
-// Whether a warning ends with "(law N)" and its line has the comment "-- leat: allow law N".
+static bool is_about_rereads(const char *warning)
+{
+    const char *tag = strrchr(warning, '(');
+
+    return tag != NULL && strcmp(tag, VIEW_REREADS_TAG) == 0;
+}
+
+// Whether a warning ends with "(law N)" or "(rereads)", which its line has after "-- leat: allow".
 static bool is_allowed(const struct plan *p, const char *warning)
 {
     static const char comment[] = "-- leat: allow ";
@@ -103,12 +112,12 @@ static bool is_allowed(const struct plan *p, const char *warning)
     struct bytes line;
     const uint8_t *at;
 
-    if (law == NULL || strncmp(law, "(law ", 5) != 0)
+    if (law == NULL || (strncmp(law, "(law ", 5) != 0 && !is_about_rereads(warning)))
         return false;
     line = source_line(script_source(p), strtol(warning + strlen(p->file) + 1, NULL, 10));
     at = memmem(line.p, line.n, comment, strlen(comment));
     return at != NULL &&
-           memmem(at, line.n - (size_t)(at - line.p), law + 1, strlen("law N")) != NULL;
+           memmem(at, line.n - (size_t)(at - line.p), law + 1, strcspn(law + 1, ")")) != NULL;
 }
 
 static int check_tables(struct checked *c, struct err *e)
@@ -119,8 +128,10 @@ static int check_tables(struct checked *c, struct err *e)
     buf_append_byte(&all, 0);
     for (char *line = (char *)all.p, *end; (end = strchr(line, '\n')) != NULL; line = end + 1) {
         *end = 0;
-        if (!is_allowed(c->plan, line))
-            buf_printf(&c->warnings, "%s\n", line);
+        if (is_allowed(c->plan, line))
+            continue;
+        buf_printf(&c->warnings, "%s\n", line);
+        c->n_tolerated += is_about_rereads(line) && c->plan->edition < 4;
     }
     buf_deinit(&all);
     return rc;
@@ -242,7 +253,7 @@ static int check_file(struct args *a, struct script_options *o, const char *file
         print_json(&c);
     else if (rc == 0)
         print_text(&c);
-    *warnings += c.n_warnings;
+    *warnings += c.n_warnings - c.n_tolerated;
     buf_deinit(&c.warnings);
     plan_free(c.plan);
     return rc;
@@ -352,6 +363,8 @@ const struct command command_check = {
         "A warning that ends with \"(law N)\" marks a plan that can violate one of the laws (`leat "
         "docs laws`). If that is intended, end the job's line with the comment `-- leat: allow law "
         "N`.\n\n"
+        "One that ends with \"(rereads)\" marks a materialized view that slows as its groups grow. "
+        "`-- leat: allow rereads` suppresses it, and it fails --strict only from edition 4 on.\n\n"
         "Messages about the job's edition go to stderr, and do not fail --strict.\n\n"
         "A file named leat.lua is checked as a server's settings: the protection of its listeners, "
         "and then each job that it lists. Certificates are not opened.",
