@@ -67,6 +67,11 @@ struct join {
     const uint8_t *pending_mode;
     bool has_sinks; // with a stream: whether unmatched records need an occurrence
     bool has_plain_keys; // with a stream: only one input names windows, so no pair does
+    // With a stream: the records that have arrived since the watermark last moved.
+    struct {
+        int64_t watermark, first_expiry;
+        char warning[320]; // set once a record is a day newer than `first_expiry`
+    } stall;
 };
 
 // Builds the left value with the right one as its member `as`. A left value that is nil counts as
@@ -77,6 +82,8 @@ int join_values(const struct join *j, const struct value *left, const struct val
 int join_streams_open(struct join *j, struct err *e) LEAT_CHECKED;
 int join_streams_process(struct join *j, struct event *ev, int side, struct err *e) LEAT_CHECKED;
 int join_streams_watermark(struct join *j, int64_t w, struct err *e) LEAT_CHECKED;
+// Returns a warning if one input keeps the buffer from expiring, or "".
+const char *join_streams_warning(const struct operator *o);
 void join_streams_close(struct join *j);
 
 int join_wait_open(struct join *j, struct err *e) LEAT_CHECKED;

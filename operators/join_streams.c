@@ -17,6 +17,8 @@
 // The records wait in a buffer (cache/waiting_records.h), where a record's window is its expiry.
 #include "operators/join.h"
 
+#include <stdio.h>
+
 #include "operators/cache/groupkey.h"
 #include "operators/cache/keyed.h"
 #include "operators/cache/pack.h"
@@ -142,6 +144,30 @@ static int wait_for_others(struct join *j, const struct waiting_key *k, struct e
     return 0;
 }
 
+// Notes a record's time, to detect a watermark that stalls while the buffer grows.
+static void note_stall(struct join *j, int side, int64_t time)
+{
+    enum { STALL_MS = 24 * 3600 * 1000 };
+
+    if (j->stall.watermark != j->op.watermark) {
+        j->stall.watermark = j->op.watermark;
+        j->stall.first_expiry = lanes_window(&j->buffer.rows, side, time);
+        j->stall.warning[0] = 0;
+    } else if (j->stall.warning[0] == 0 && time > plus(j->stall.first_expiry, STALL_MS)) {
+        snprintf(j->stall.warning, sizeof j->stall.warning,
+                 "the buffer of %.100s grows, because a source without records has held its "
+                 "watermark back for over a day: check that source's producer, and its `idle`",
+                 j->op.node->id);
+    }
+}
+
+const char *join_streams_warning(const struct operator *o)
+{
+    const struct join *j = (const struct join *)o;
+
+    return j->stall.watermark == o->watermark ? j->stall.warning : "";
+}
+
 int join_streams_process(struct join *j, struct event *ev, int side, struct err *e)
 {
     const struct lanes *b = &j->buffer.rows;
@@ -159,6 +185,7 @@ int join_streams_process(struct join *j, struct event *ev, int side, struct err 
         run_late(j->op.run, &j->op, ev, j->op.watermark);
         return 0;
     }
+    note_stall(j, side, ev->time);
     if (j->partitions != NULL)
         pair_order_note(j->partitions, &j->op, ev, max_i64(b->spec.ahead[0], b->spec.ahead[1]));
     rc = meet_other_forms(j, k.parts, ev, side, &met, e);
@@ -300,6 +327,7 @@ int join_streams_open(struct join *j, struct err *e)
     j->has_plain_keys = join_count_window_names(run_plan(j->op.run), n) == 1;
     j->partitions = pair_order_watch(run_plan(j->op.run), n);
     j->buffer.fast = fast_path("join_blocks");
+    j->stall.watermark = INT64_MAX;
     j->buffer.finds_kinds = true;
     return waiting_open(&j->buffer, &j->op, &spec, e);
 }

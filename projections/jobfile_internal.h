@@ -62,8 +62,10 @@
     X(OUTBOX_FORGET, "DELETE FROM _leat_batches WHERE topic = ?1 AND topic_id <> ?2")              \
     X(RELAY_FORGET, "DELETE FROM _leat_relay WHERE topic = ?1 AND topic_id <> ?2")                 \
     X(COMMIT_ADD, "INSERT OR ABORT INTO _leat_commits VALUES (?1, ?2, ?3, ?4, ?5, ?6)")            \
-    X(COMMIT_TRIM, "DELETE FROM _leat_commits WHERE wall < ?1"                                     \
-                   " AND id < (SELECT min(id) FROM _leat_commits) + 512")                          \
+    X(JOURNAL_ADD, JOURNAL_INSERT "VALUES (?1, ?2, ?3, ?4, ?5, NULL)")                             \
+    X(JOURNAL_PARKED, JOURNAL_INSERT "SELECT ?1, ?2, ?3, id, ?5, " JOURNAL_PARKED_NAME             \
+                                     " FROM _leat_parked WHERE id = ?4 AND " JF_IS_RECORD)         \
+    X(JOURNAL_POSITION, JOURNAL_POSITION_SQL)                                                      \
     X(OUTBOX_ADD, "INSERT OR ABORT INTO _leat_batches"                                             \
                   " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)")                        \
     X(OUTBOX_SCAN, "SELECT id, topic, topic_id, partition, seq, batch_no, records, batch"          \
@@ -119,9 +121,9 @@
                   " fingerprint, offset, expires_at, status, code, detail, entity_id, version,"    \
                   " sequence, events) = (excluded.id, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13)")\
     X(RESULT_EXPIRE, "DELETE FROM _leat_results WHERE id IN (SELECT id FROM _leat_results"         \
-                     " ORDER BY id LIMIT ?2) AND expires_at <= ?1"                                 \
+                     " WHERE expires_at <= ?1 ORDER BY expires_at LIMIT ?2)"                       \
                      " AND id < (SELECT max(id) FROM _leat_results)")                              \
-    X(RESULT_OLDEST, "SELECT expires_at FROM _leat_results ORDER BY id LIMIT 1")                   \
+    X(RESULT_OLDEST, "SELECT expires_at FROM _leat_results ORDER BY expires_at LIMIT 1")           \
     X(NUMBER_GET, "SELECT value FROM _leat_numbers WHERE name = ?1")                               \
     X(CORRECTIONS_FOLLOW, "UPDATE _leat_numbers SET value = ?1"                                    \
                           " WHERE name = 'corrections-commit' AND value = ?1 - 1")                 \
@@ -245,6 +247,10 @@ static inline struct jobfile *jobfile_of(struct store *s)
 // jobfile_prepared_sql.c
 // Gives the prepared statement, which the job file keeps and frees.
 int jf_own(struct jobfile *jf, enum jf_statement which, struct db_stmt **out,
+           struct err *e) LEAT_CHECKED;
+// Binds the arguments (db_query.h) to such a statement, and runs it.
+struct db_arg;
+int jf_run(struct jobfile *jf, enum jf_statement which, const struct db_arg *args,
            struct err *e) LEAT_CHECKED;
 int jf_meta_int(struct jobfile *jf, const char *name, int64_t fallback, int64_t *out,
                 struct err *e) LEAT_CHECKED;

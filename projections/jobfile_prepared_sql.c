@@ -2,6 +2,7 @@
 //
 // Lazily prepared statements on the system tables, and accessors for _leat_meta.
 #include "projections/jobfile_internal.h"
+#include "runtime/db/db_query.h"
 
 int jf_own(struct jobfile *jf, enum jf_statement which, struct db_stmt **out, struct err *e)
 {
@@ -32,26 +33,23 @@ int jf_meta_int(struct jobfile *jf, const char *name, int64_t fallback, int64_t 
     return rc < 0 ? rc : 0;
 }
 
-int jf_meta_put_int(struct jobfile *jf, const char *name, int64_t v, struct err *e)
+int jf_run(struct jobfile *jf, enum jf_statement which, const struct db_arg *args, struct err *e)
 {
     struct db_stmt *s;
-    int rc = jf_own(jf, JF_META_PUT, &s, e);
+    int rc = jf_own(jf, which, &s, e);
 
     if (rc < 0)
         return rc;
-    db_bind_str(s, 1, name);
-    db_bind_int(s, 2, v);
+    db_bind_args(s, args);
     return db_run(s, e);
+}
+
+int jf_meta_put_int(struct jobfile *jf, const char *name, int64_t v, struct err *e)
+{
+    return jf_run(jf, JF_META_PUT, DB_ARGS(db_str(name), db_int(v)), e);
 }
 
 int jf_meta_put_text(struct jobfile *jf, const char *name, struct bytes v, struct err *e)
 {
-    struct db_stmt *s;
-    int rc = jf_own(jf, JF_META_PUT, &s, e);
-
-    if (rc < 0)
-        return rc;
-    db_bind_str(s, 1, name);
-    db_bind_text(s, 2, v);
-    return db_run(s, e);
+    return jf_run(jf, JF_META_PUT, DB_ARGS(db_str(name), db_text(v)), e);
 }

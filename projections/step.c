@@ -14,6 +14,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "projections/journal_retention.h"
 #include "projections/sinks/deliveries.h"
 #include "projections/sinks/mirror_capture.h"
 #include "projections/tables/changes.h"
@@ -23,7 +24,6 @@
 #include "projections/shadow_version_outputs.h"
 #include "projections/views/live/view_deltas.h"
 #include "projections/views/view_maintenance.h"
-#include "runtime/base/clock_jump.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
@@ -36,8 +36,6 @@
 #define CHECKPOINT_BYTES (40 * 1024 * 1024)
 #endif
 #define CHECKPOINT_IDLE_BYTES (CHECKPOINT_BYTES / 8)
-// How often the tail of _leat_commits is cut, in commits.
-#define TRIM_EVERY 256
 
 // Between steps the counts are the committed ones. In a step, the innermost savepoint lies between
 // the committed counts and the current ones.
@@ -258,13 +256,7 @@ static int add_commit_row(struct jobfile *jf, const struct store_commit *c, int6
     rc = db_run(s, e);
     buf_deinit(&vector);
     buf_deinit(&idle);
-    if (rc < 0 || id % TRIM_EVERY != 0)
-        return rc;
-    rc = jf_own(jf, JF_COMMIT_TRIM, &s, e);
-    if (rc < 0)
-        return rc;
-    db_bind_int(s, 1, clock_jump_expiry_time(clock_jump_of_process(), c->now) - COMMIT_LOG_KEEP_MS);
-    return db_run(s, e);
+    return rc;
 }
 
 static int write_all(struct jobfile *jf, const struct store_commit *c, int64_t id, struct err *e)
@@ -293,6 +285,8 @@ static int write_all(struct jobfile *jf, const struct store_commit *c, int64_t i
         rc = follow_corrections(jf, id, e);
     if (rc == 0)
         rc = journal_after(jf, c, e);
+    if (rc == 0)
+        rc = journal_retention_apply(jf, c, e);
     if (rc == 0) {
         rc = failpoint("before_commit");
         if (rc < 0)

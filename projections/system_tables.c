@@ -42,7 +42,8 @@ static const struct system_column offsets[] = {
      "The offset or the row number of the record that `mark` belongs to."},
     {"mark", "INTEGER", "",
      "A number by which leat recognizes the last record that it read from an application's outbox "
-     "or an external cluster. For a topic of the embedded broker it is null, or -1 if the "
+     "or an external cluster, or the deletions that a spool had purged. For a topic of the "
+     "embedded broker it is null, or -1 if the "
      "partition was found to end at `mark_offset`, before `next`."},
 };
 
@@ -366,7 +367,8 @@ static const struct system_column journal[] = {
      "idle or active), `retry`, `overwrite`, `skip` or `edit` (an operator action on a parked "
      "record), `crash` or `budget` (a record was parked with that class), `deadlines` (the "
      "deadlines up to `at` were fired at these input offsets, or the job's time was set back "
-     "there)."},
+     "there; a row may be a block of such rounds), `commits` (a block of rows from "
+     "`_leat_commits`), `trimmed` (earlier rows were deleted with their input)."},
     {"commit_id", "INTEGER", "NOT NULL", "The last commit before it happened."},
     {"at", "INTEGER", "NOT NULL", "When it happened, in milliseconds since 1970."},
     {"number", "INTEGER", "",
@@ -465,97 +467,113 @@ static const struct system_column windows[] = {
     {"state", "BLOB", "", "The operator's state, in its own encoding."},
 };
 
-#define TABLE(name_, columns_, about_)                                                             \
-    .name = (name_), .about = (about_), .columns = (columns_), .n_columns = ARRAY_LEN(columns_)
+#define TABLE(name_, columns_, bound_, limit_, about_)                                             \
+    .name = (name_), .bound = (bound_), .limit = (limit_), .about = (about_),                      \
+    .columns = (columns_), .n_columns = ARRAY_LEN(columns_)
+// A table that another module creates, and whose columns are not documented.
+#define INTERNAL(name_, bound_, limit_)                                                            \
+    .name = (name_), .bound = (bound_), .limit = (limit_), .created = CREATED_ELSEWHERE
 
 static const struct system_table tables[] = {
-    {TABLE("_leat_meta", meta,
+    {TABLE("_leat_meta", meta, BOUND_PLAN,
+           "A few entries, and one for each schema version and sink.",
            "Metadata of the job database, with one entry in each row. `vanished_fields` lists the "
            "fields that the job uses although they have left their schemas: it is a JSON object "
            "that maps `TOPIC:FIELD` to the last version of the job that had the field. "
            "`schema:SUBJECT:VERSION` is the id of a schema whose row in `_leat_schemas` names "
            "another subject or version. `backfill:SINK` has the progress of the sink's last "
-           "backfill.")},
-    {TABLE("_leat_parts", parts,
+           "backfill. `packed_rounds` is the last round of deadlines in a block of the journal.")},
+    {TABLE("_leat_parts", parts, BOUND_PLAN, "One row for each table.",
            "The statements that the job's tables were declared with. A changed job is compared "
            "with them."),
      .key = "kind, name"},
-    {TABLE("_leat_offsets", offsets,
+    {TABLE("_leat_offsets", offsets, BOUND_PLAN, "One row for each input partition.",
            "How far the job has read, with one row for each input partition. It is committed "
            "together with the results."),
      .key = "topic, partition"},
-    {TABLE("_leat_commits", commits,
-           "The job's recent commits, one in each row. Old rows are deleted.")},
-    {TABLE("_leat_timers", timers,
+    {TABLE("_leat_commits", commits, BOUND_TIME,
+           "The last 24 hours, and at most 66,000 rows unless outputs are unpublished.",
+           "The job's recent commits, one in each row. Older ones are packed into `_leat_journal` "
+           "or deleted.")},
+    {TABLE("_leat_timers", timers, BOUND_PLAN, "No rows.",
            "This table is unused and always empty: operators keep their timers in their own state "
            "tables. It remains so that queries which name it keep working."),
      .key = "op, key, name", .indexes = "CREATE INDEX _leat_timers_at ON _leat_timers (at);"},
-    {TABLE("_leat_outbox", outbox,
+    {TABLE("_leat_outbox", outbox, BOUND_BACKLOG, "The unpublished records.",
            "Output records that are committed but not yet published. A row is deleted after its "
            "record is durable in the topic. This is a view of `_leat_batches`."),
      .view = outbox_view, .created = CREATED_IF_MISSING},
-    {TABLE("_leat_batches", batches,
+    {TABLE("_leat_batches", batches, BOUND_BACKLOG, "The unpublished records.",
            "The records of `_leat_outbox` as they are stored, with one row for each batch."),
      .created = CREATED_IF_MISSING},
-    {TABLE("_leat_unbatched", outbox,
+    {TABLE("_leat_unbatched", outbox, BOUND_PLAN, "No rows.",
            "Readers always find this table empty. It holds records of `_leat_outbox` while a `leat "
            "outbox` action assigns them new partitions or sequence numbers."),
      .created = CREATED_IF_MISSING},
-    {TABLE("_leat_deliveries", deliveries,
+    {TABLE("_leat_deliveries", deliveries, BOUND_BACKLOG,
+           "The deliveries that are queued or parked.",
            "The queues of the job's sinks. A row is deleted after its sink has accepted it."),
      .indexes = "CREATE INDEX IF NOT EXISTS _leat_deliveries_parked ON _leat_deliveries"
                 " (parked_id, sink, parked) WHERE parked_id NOT NULL;"
                 "CREATE INDEX IF NOT EXISTS _leat_deliveries_letters ON _leat_deliveries"
                 " (sink, parked, key) WHERE parked_id NOT NULL;",
      .created = CREATED_IF_MISSING},
-    {TABLE("_leat_sinks", sinks, "The depth and the state of each sink's queue."),
+    {TABLE("_leat_sinks", sinks, BOUND_PLAN, "One row for each sink.",
+           "The depth and the state of each sink's queue."),
      .created = CREATED_IF_MISSING},
-    {TABLE("_leat_sink_progress", sink_progress,
+    {TABLE("_leat_sink_progress", sink_progress, BOUND_PLAN, "One row for each sink.",
            "The history that each PostgreSQL sink compares with its row in `leat_progress`."),
      .created = CREATED_IF_MISSING},
-    {TABLE("_leat_mirrors", mirrors, "The tables and views that are mirrored to PostgreSQL."),
+    {TABLE("_leat_mirrors", mirrors, BOUND_PLAN, "One row for each mirror.",
+           "The tables and views that are mirrored to PostgreSQL."),
      .created = CREATED_IF_MISSING},
-    {TABLE("_leat_mirror_keys", mirror_keys,
+    {TABLE("_leat_mirror_keys", mirror_keys, BOUND_BACKLOG,
+           "One row for each key that is yet to be written.",
            "The keys of the mirrored rows that have changed since they were last written."),
      .key = "mirror, key", .created = CREATED_IF_MISSING},
-    {TABLE("_leat_owed", owed,
+    {TABLE("_leat_owed", owed, BOUND_BACKLOG, "No rows outside a shadow version.",
            "Outputs of a shadow version for records that the primary version has parked or "
            "buffered, and for its pending timers. They are published at the switchover."),
      .created = CREATED_IF_MISSING},
-    {TABLE("_leat_pending", pending,
+    {TABLE("_leat_pending", pending, BOUND_BACKLOG, "No rows outside a shadow version.",
            "The timers and buffered records that a shadow version matches with those of the "
            "primary version. It is emptied at the switchover."),
      .key = "op, key, name",
      .indexes = "CREATE INDEX IF NOT EXISTS _leat_pending_firing ON _leat_pending (firing)"
                 " WHERE firing NOT NULL;",
      .created = CREATED_IF_MISSING},
-    {TABLE("_leat_unmatched", unmatched,
+    {TABLE("_leat_unmatched", unmatched, BOUND_BACKLOG, "No rows outside a shadow version.",
            "The differences between a shadow version's outputs and their topics. It is emptied at "
            "the switchover."),
      .created = CREATED_IF_MISSING},
-    {TABLE("_leat_relay", relay,
+    {TABLE("_leat_relay", relay, BOUND_PLAN, "One row for each output partition.",
            "The progress of publishing, with one row for each output partition."),
      .key = "topic_id, partition"},
     // _leat_parked_holds is a covering index, so that startup need not read the parked values.
-    {TABLE("_leat_parked", parked,
+    {TABLE("_leat_parked", parked, BOUND_INPUT,
+           "`errors.limit` records, and skipped ones for 30 days or while the input has them.",
            "Records that failed, and later records of the same entity that are blocked by them. "
            "`leat dlq` works on this table."),
      .indexes = "CREATE INDEX _leat_parked_key ON _leat_parked (entry, key, state, class);"
                 "CREATE INDEX _leat_parked_holds ON _leat_parked (id, entry, key, state, class,"
                 " waits_for, holds) WHERE state <> 'skipped' OR holds NOT NULL;"
                 "CREATE INDEX _leat_parked_due ON _leat_parked (next_at) WHERE state = 'retry';"},
-    {TABLE("_leat_writes", writes,
+    {TABLE("_leat_writes", writes, BOUND_BACKLOG, "No rows unless a record is parked.",
            "What the job has written since records were parked. A retry that would overwrite one "
            "of these writes gets the state `overtaken`. The table is emptied when the last parked "
            "record has been reprocessed."),
      .key = "slot, columns", .created = CREATED_IF_MISSING},
-    {TABLE("_leat_history_writes", history_writes,
+    {TABLE("_leat_history_writes", history_writes, BOUND_TIME,
+           "The writes within the table's `history`.",
            "Which columns were set when, in tables with a `history`. A late write changes a column "
            "only up to the next write that sets it."),
      .key = "\"table\", key, at, columns", .created = CREATED_IF_MISSING},
-    {TABLE("_leat_late", late, "The newest 100 late records of each operator."), .key = "op, slot"},
+    {TABLE("_leat_late", late, BOUND_PLAN, "100 rows for each operator.",
+           "The newest 100 late records of each operator."),
+     .key = "op, slot"},
     {TABLE(
-        "_leat_numbers", numbers,
+        "_leat_numbers", numbers, BOUND_DATA,
+        "A few for each operator, partition, parked record and muted timer.",
         "Named numbers that the job stores, such as the ttl that an operator's rows were "
         "written with. `floor:<id>` is the watermark that an operator had at the last upgrade "
         "in place, and below which it does not go. `key-kinds-<side>-<part>:<id>` is the set of "
@@ -582,49 +600,58 @@ static const struct system_table tables[] = {
         "published records that this one would not produce. `restore` has the flags of a "
         "restore from which the job has not recovered yet, and `repeats-newest` the latest "
         "timestamp of the published records that it looks for.")},
-    {TABLE("_leat_upgrades", upgrades,
+    {TABLE("_leat_upgrades", upgrades, BOUND_ACTIONS,
+           "One row for each part that a reload has changed.",
            "The job changes that have been applied to this database, one in each row."),
      .created = CREATED_IF_MISSING},
-    {TABLE("_leat_journal", journal,
+    {TABLE("_leat_journal", journal, BOUND_INPUT,
+           "The rows that a rebuild or replay can need, a day of commits, and each reload's code.",
            "What `leat why`, `leat replay` and `leat query --at` need to replay the job."),
      .indexes = "CREATE INDEX IF NOT EXISTS _leat_journal_kind ON _leat_journal (kind, commit_id);"
                 "CREATE INDEX IF NOT EXISTS _leat_journal_deadlines ON _leat_journal (kind, number)"
                 " WHERE kind = 'deadlines';",
      .created = CREATED_IF_MISSING},
-    {TABLE("_leat_rulings", rulings,
+    {TABLE("_leat_rulings", rulings, BOUND_ACTIONS,
+           "One row for each action, without any record's value.",
            "Operator actions on inputs and outputs at which the job could not continue.")},
     {TABLE(
-         "_leat_repeats", repeats,
+         "_leat_repeats", repeats, BOUND_BACKLOG, "No rows once the job has caught up.",
          "After `leat outbox match`, the published records that the job has yet to produce again."),
      .key = "key, value, n", .created = CREATED_IF_MISSING},
     {TABLE(
-         "_leat_schemas", schemas,
+         "_leat_schemas", schemas, BOUND_ACTIONS,
+         "One row for each registered schema that the job has used.",
          "Every schema that the job has read or written records with. A rebuild and a replay find "
          "them here when the registry does not have them."),
      .created = CREATED_IF_MISSING},
-    {TABLE("_leat_results", results,
+    {TABLE("_leat_results", results, BOUND_TIME,
+           "The results within their entity's `keep_results`.",
            "The results of the commands of entities, by which a repeated command is recognized. "
            "Expired rows are deleted."),
-     .indexes = "CREATE UNIQUE INDEX IF NOT EXISTS _leat_results_key ON _leat_results (user, key);",
+     .indexes = "CREATE UNIQUE INDEX IF NOT EXISTS _leat_results_key ON _leat_results (user, key);"
+                "CREATE INDEX IF NOT EXISTS _leat_results_expiry ON _leat_results (expires_at);",
      .created = CREATED_IF_MISSING},
-    {TABLE("_leat_view_errors", view_errors,
+    {TABLE("_leat_view_errors", view_errors, BOUND_DATA,
+           "One row for each row or group that fails now.",
            "The input rows, groups and partitions on which the SQL of a materialized view fails. "
            "They contribute no rows to the view, and are retried when they change."),
      .key = "stage, unit", .created = CREATED_IF_MISSING},
-    {TABLE("_leat_view_changes", view_changes,
+    {TABLE("_leat_view_changes", view_changes, BOUND_BACKLOG,
+           "The changes that are yet to be emitted.",
            "The changes of materialized views that did not fit into their commit. The job emits "
            "them before it reads more input."),
      .created = CREATED_IF_MISSING},
-    {TABLE("_leat_columns", columns,
+    {TABLE("_leat_columns", columns, BOUND_PLAN, "One row for each column.",
            "The type that each column of the job's tables was declared with. SQLite itself only "
            "knows how a column is stored."),
      .key = "\"table\", name"},
-    {TABLE("_leat_state_<id>", state,
+    {TABLE("_leat_state_<id>", state, BOUND_DATA, "One row for each key, until its `ttl`.",
            "The state of an operator without windows. The name holds the operator's id and a hash "
            "of it. An aggregate that writes straight into a table keeps its state there instead, "
            "in the hidden columns `_leat_state`, `_leat_touched` and `_leat_due`."),
-     .created = CREATED_PER_OPERATOR},
-    {TABLE("_leat_windows_<id>", windows,
+     .created = CREATED_ELSEWHERE},
+    {TABLE("_leat_windows_<id>", windows, BOUND_DATA,
+           "The open windows, pending timers and buffered records.",
            "State that an operator stores in time order, such as open windows or timers. The name "
            "holds the operator's id and a hash of it. A join of streams and `sort` store many "
            "records in each row of a second table, whose name has `_blocks` after the id. The "
@@ -633,7 +660,15 @@ static const struct system_table tables[] = {
            "`_timers` or `_due` after the id are indexes that need not list all timers or "
            "sessions. A row there whose `win` is the largest integer belongs to no key: it says "
            "that the operator keeps the others in memory."),
-     .created = CREATED_PER_OPERATOR},
+     .created = CREATED_ELSEWHERE},
+    {INTERNAL("_leat_stage_<id>", BOUND_DATA, "The intermediate rows of a materialized view.")},
+    {INTERNAL("sqlite_sequence", BOUND_PLAN, "One row for each table with `AUTOINCREMENT`.")},
+    {INTERNAL("notes", BOUND_ACTIONS, "A few for each source, and a line for each changed column."),
+     .in_spool = true},
+    {INTERNAL("lanes", BOUND_PLAN, "One or two rows for each source."), .in_spool = true},
+    {INTERNAL("records", BOUND_DATA, "The captured rows, unread changes and 7 days of deletions."),
+     .in_spool = true},
+    {INTERNAL("latest", BOUND_DATA, "One row for each key in `records`."), .in_spool = true},
 };
 
 const struct system_table *system_table_at(size_t i)

@@ -18,14 +18,27 @@ struct system_column {
 };
 
 enum system_table_creation {
-    CREATED_WITH_DB,      // the table is created with the database, or by a format migration
-    CREATED_IF_MISSING,   // the table is created when a database without it is opened
-    CREATED_PER_OPERATOR, // state.c creates one per operator; this entry only documents them
+    CREATED_WITH_DB,    // the table is created with the database, or by a format migration
+    CREATED_IF_MISSING, // the table is created when a database without it is opened
+    CREATED_ELSEWHERE,  // another module creates such tables; this entry only documents them
+};
+
+// What the size of a table depends on. The build fails for a table without a bound.
+enum system_table_bound {
+    BOUND_PLAN = 1, // the job's definition and the number of its partitions
+    BOUND_DATA,     // the live data
+    BOUND_BACKLOG,  // unfinished work
+    BOUND_TIME,     // the traffic of a fixed period
+    BOUND_INPUT,    // the input that is still retained
+    BOUND_ACTIONS,  // the changes that people have made
 };
 
 struct system_table {
     const char *name;
-    const char *about; // what the table holds, in Markdown
+    const char *about; // what the table holds, in Markdown; NULL for an internal table
+    enum system_table_bound bound;
+    const char *limit; // the most that it holds, in Markdown
+    bool in_spool;     // it belongs to the spool of PostgreSQL sources, not to the job database
     const struct system_column *columns;
     size_t n_columns;
     const char *key;     // the columns of a composite key; NULL for a one-column key

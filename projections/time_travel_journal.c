@@ -2,13 +2,15 @@
 #include "projections/time_travel_journal.h"
 
 #include "projections/jobfile_internal.h"
+#include "projections/journal_blocks.h"
 #include "runtime/db/db_query.h"
 
 enum { HOUR_MS = 3600 * 1000, HOURLY_PARTITIONS_MAX = 64 };
 
-#define ADD "INSERT OR ABORT INTO _leat_journal (kind, commit_id, at, number, content, subject) "
-#define LAST_COMMIT "(SELECT coalesce(max(id), 0) FROM _leat_commits)"
-#define LAST_WALL "coalesce((SELECT wall FROM _leat_commits ORDER BY id DESC LIMIT 1), 0)"
+// A position is also journalled after this many blocks of commits, which bounds what a start reads.
+enum { POSITION_BLOCKS = 32 };
+
+#define ADD_AFTER_LAST JOURNAL_INSERT "SELECT ?1, " JOURNAL_LAST_COMMIT ", ?2, ?3, ?4, NULL"
 
 struct journal_row {
     const char *kind;
@@ -24,15 +26,9 @@ static int add(struct db *db, const char *sql, struct journal_row row, struct er
         DB_ARGS(db_str(row.kind), db_int(row.at), db_int(row.number), db_blob(row.content)), e);
 }
 
-static int add_position(struct db *db, int64_t records, struct err *e)
+static int add_position(struct jobfile *jf, int64_t records, struct err *e)
 {
-    static const char sql[] =
-        ADD "SELECT ?1, " LAST_COMMIT ", " LAST_WALL ", ?3, (SELECT json_group_array(json_array("
-            "topic, partition, next, watermark, read_at, idle, lower(hex(topic_id))))"
-            " FROM _leat_offsets), NULL WHERE NOT EXISTS (SELECT 1 FROM _leat_journal"
-            " WHERE kind = ?1 AND commit_id = " LAST_COMMIT ")";
-
-    return add(db, sql, (struct journal_row){"position", .number = records}, e);
+    return jf_run(jf, JF_JOURNAL_POSITION, DB_ARGS(db_int(records)), e);
 }
 
 static int count_records(struct db *db, int64_t *records, struct err *e)
@@ -51,9 +47,9 @@ int64_t journal_period_start(int64_t wall, size_t n_partitions)
 
 static int add_rules(struct db *db, struct err *e)
 {
-    static const char sql[] =
-        ADD "SELECT ?1, " LAST_COMMIT ", ?2, ?3, NULL, NULL WHERE ?3 IS NOT (SELECT number"
-            " FROM _leat_journal WHERE kind = ?1 ORDER BY commit_id DESC, id DESC LIMIT 1)";
+    static const char sql[] = ADD_AFTER_LAST
+        " WHERE ?3 IS NOT (SELECT number"
+        " FROM _leat_journal WHERE kind = ?1 ORDER BY commit_id DESC, id DESC LIMIT 1)";
 
     return add(
         db, sql,
@@ -62,17 +58,17 @@ static int add_rules(struct db *db, struct err *e)
 
 int journal_start(struct jobfile *jf, struct err *e)
 {
-    static const char sql[] =
-        ADD "SELECT ?1, " LAST_COMMIT ", ?2, ?3, ?4, NULL WHERE ?4 IS NOT (SELECT content"
-            " FROM _leat_journal WHERE kind = ?1 ORDER BY commit_id DESC, id DESC LIMIT 1)";
+    static const char sql[] = ADD_AFTER_LAST
+        " WHERE ?4 IS NOT (SELECT content"
+        " FROM _leat_journal WHERE kind = ?1 ORDER BY commit_id DESC, id DESC LIMIT 1)";
 
     if (jf->path == NULL)
         return 0;
     int rc = count_records(jf->db, &jf->journal.records, e);
     if (rc == 0)
-        rc = db_query_int(jf->db, "SELECT " LAST_WALL, &jf->journal.wall, e);
+        rc = db_query_int(jf->db, "SELECT " JOURNAL_LAST_WALL, &jf->journal.wall, e);
     if (rc == 0)
-        rc = add_position(jf->db, jf->journal.records, e);
+        rc = add_position(jf, jf->journal.records, e);
     if (rc == 0)
         rc = add_rules(jf->db, e);
     if (rc != 0 || jf->plan == NULL || jf->plan->code.n == 0)
@@ -94,31 +90,29 @@ static int add_rounds(struct jobfile *jf, const struct store_commit *c, struct e
     int rc = 0;
 
     for (size_t i = 0; i < c->n_rounds && rc == 0; i++)
-        rc = db_query_run(jf->db, ADD "VALUES ('deadlines', ?1, ?2, ?3, ?4, NULL)",
-                          DB_ARGS(db_int(jf->commit_id), db_int(c->rounds[i].clock),
-                                  db_int(c->rounds[i].number), db_text(c->rounds[i].offsets)),
-                          e);
+        rc = jf_run(jf, JF_JOURNAL_ADD,
+                    DB_ARGS(db_str("deadlines"), db_int(jf->commit_id), db_int(c->rounds[i].clock),
+                            db_int(c->rounds[i].number), db_text(c->rounds[i].offsets)),
+                    e);
     return rc;
 }
 
 int journal_before(struct jobfile *jf, const struct store_commit *c, struct err *e)
 {
     bool new_period = jf->journal.wall < journal_period_start(c->now, jf->positions.n);
+    int64_t every = POSITION_BLOCKS * journal_block_entries();
     int rc = add_rounds(jf, c, e); // t:rebuild needs them in memory too
 
     if (rc != 0 || jf->path == NULL)
         return rc;
-    if (new_period)
-        rc = db_exec(jf->db,
-                     "DELETE FROM _leat_journal WHERE kind = 'silence'"
-                     " AND commit_id < (SELECT min(id) FROM _leat_commits) - 1",
-                     e);
-    if (rc == 0 && (new_period || is_jump(c)))
-        rc = add_position(jf->db, jf->journal.records, e);
+    if (new_period || is_jump(c) || (jf->commit_id + 1) % every == 0)
+        rc = add_position(jf, jf->journal.records, e);
     if (rc != 0 || c->silence.n == 0)
         return rc;
-    return add(jf->db, ADD "VALUES (?1, ?3, ?2, NULL, ?4, NULL)",
-               (struct journal_row){"silence", c->now, jf->commit_id, c->silence}, e);
+    return jf_run(jf, JF_JOURNAL_ADD,
+                  DB_ARGS(db_str("silence"), db_int(jf->commit_id), db_int(c->now),
+                          db_blob(BYTES_NULL), db_blob(c->silence)),
+                  e);
 }
 
 // Journals the offsets after an offset reset, and at the first commit after the job starts.
@@ -126,7 +120,7 @@ int journal_after(struct jobfile *jf, const struct store_commit *c, struct err *
 {
     if (jf->path == NULL || c->n_offsets == 0 || (jf->journal.has_position && !is_jump(c)))
         return 0;
-    return add_position(jf->db, jf->journal.records + c->records, e);
+    return add_position(jf, jf->journal.records + c->records, e);
 }
 
 void journal_committed(struct jobfile *jf, const struct store_commit *c)
@@ -139,10 +133,10 @@ void journal_committed(struct jobfile *jf, const struct store_commit *c)
 static int add_for_parked(struct jobfile *jf, const char *kind, int64_t id, struct bytes text,
                           struct err *e)
 {
-    static const char sql[] = ADD "SELECT ?1, " LAST_COMMIT ", ?2, id, ?4, " JOURNAL_PARKED_NAME
-                                  " FROM _leat_parked WHERE id = ?3 AND " JF_IS_RECORD;
-
-    return add(jf->db, sql, (struct journal_row){kind, jf->now, id, text}, e);
+    return jf_run(
+        jf, JF_JOURNAL_PARKED,
+        DB_ARGS(db_str(kind), db_int(jf->commit_id), db_int(jf->now), db_int(id), db_blob(text)),
+        e);
 }
 
 int journal_parked(struct jobfile *jf, const struct parked_row *r, struct err *e)
@@ -157,6 +151,6 @@ int journal_decided(struct store *s, const char *verb, int64_t id, struct bytes 
     struct jobfile *jf = jobfile_of(s);
 
     // t:switch repeats the decisions, so they are journalled in memory too.
-    int rc = add_position(jf->db, jf->journal.records, e);
+    int rc = add_position(jf, jf->journal.records, e);
     return jf_error(jf, rc != 0 ? rc : add_for_parked(jf, verb, id, text, e), e);
 }

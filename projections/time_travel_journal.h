@@ -16,9 +16,8 @@
 //   deadlines  a round of deadlines begins, with `at` as clock the round's offsets
 //   retry, skip, edit   a user acts on a parked record        the reason, or the new value
 //   crash, budget       a record is parked with that class    the error message
-//
-// Journal rows about idle partitions (kind `silence`) are deleted with their commits. All other
-// rows are kept, so the `position` rows still give a coarse history of the offsets.
+//   commits    rows of _leat_commits are packed               a block (journal_blocks.h)
+//   trimmed    rows before `commit_id` are deleted            (journal_retention.h)
 #ifndef LEAT_PROJECTIONS_TIME_TRAVEL_JOURNAL_H
 #define LEAT_PROJECTIONS_TIME_TRAVEL_JOURNAL_H
 
@@ -39,6 +38,18 @@ enum { JOURNAL_RULES = VERSION_OF_JOURNAL_RULES };
 // An SQL expression that identifies a row of _leat_parked independently of its id.
 #define JOURNAL_PARKED_NAME                                                                        \
     "entry || ' ' || partition || '@' || offset || ' ' || timestamp || ' ' || hex(key)"
+
+#define JOURNAL_INSERT                                                                             \
+    "INSERT OR ABORT INTO _leat_journal (kind, commit_id, at, number, content, subject) "
+#define JOURNAL_LAST_COMMIT "(SELECT coalesce(max(id), 0) FROM _leat_commits)"
+#define JOURNAL_LAST_WALL "coalesce((SELECT wall FROM _leat_commits ORDER BY id DESC LIMIT 1), 0)"
+// Adds the position after the last commit, unless it exists. ?1 is job_journal.records.
+#define JOURNAL_POSITION_SQL                                                                       \
+    JOURNAL_INSERT "SELECT 'position', " JOURNAL_LAST_COMMIT ", " JOURNAL_LAST_WALL ", ?1,"        \
+                   " (SELECT json_group_array(json_array(topic, partition, next, watermark,"       \
+                   " read_at, idle, lower(hex(topic_id)))) FROM _leat_offsets), NULL"              \
+                   " WHERE NOT EXISTS (SELECT 1 FROM _leat_journal WHERE kind = 'position'"        \
+                   " AND commit_id = " JOURNAL_LAST_COMMIT ")"
 
 struct job_journal {
     int64_t records;   // records processed since the journal began

@@ -2,6 +2,7 @@
 #include "projections/inspect/deadline_journal.h"
 
 #include "projections/jobfile_internal.h"
+#include "projections/journal_blocks.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/db/db_query.h"
@@ -13,15 +14,20 @@ static int next_round(struct deadline_history *h, int64_t after, struct arena *a
     static const char sql[] = "SELECT number, at, content, commit_id FROM _leat_journal"
                               " WHERE kind = 'deadlines' AND number > ?1 ORDER BY number LIMIT 1";
     const struct deadline_journal *j = container_of(h, struct deadline_journal, history);
+    struct journal_entry r = {0};
     struct db_stmt *s = NULL;
     int rc = db_query_first(j->db, sql, DB_ARGS(db_int(after)), &s, e);
 
-    if (rc == 1 && db_column_int(s, 3) >= *j->last_commit)
+    if (rc == 1 && db_column_type(s, 2) == DB_BLOB)
+        rc = journal_block_find(db_column_blob(s, 2), after, a, &r, e);
+    else if (rc == 1)
+        r = (struct journal_entry){db_column_int(s, 0), db_column_int(s, 1), db_column_int(s, 3),
+                                   arena_copy(a, db_column_text(s, 2))};
+    if (rc == 1 && r.value >= *j->last_commit)
         rc = 0;
     if (rc == 1)
-        *out = (struct deadline_round){.number = db_column_int(s, 0),
-                                       .clock = min_i64(db_column_int(s, 1), j->last_clock),
-                                       .offsets = arena_copy(a, db_column_text(s, 2))};
+        *out = (struct deadline_round){
+            .number = r.number, .clock = min_i64(r.time, j->last_clock), .offsets = r.text};
     db_stmt_free(s);
     return rc;
 }

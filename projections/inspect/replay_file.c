@@ -4,6 +4,7 @@
 #include <sqlite3.h>
 
 #include "projections/jobfile_internal.h"
+#include "projections/journal_blocks.h"
 #include "projections/shadow_version_outputs.h"
 #include "projections/upgrade/file_provenance.h"
 #include "runtime/base/hex.h"
@@ -53,27 +54,37 @@ bool offsets_parse(const char *text, struct arena *a, struct store_offset **out,
     return true;
 }
 
+// Selects the commit after ?1 as a journal_entry, or else the block that would have it.
 static const char logged_sql[] =
-    "SELECT wall, records, micros, coalesce(vector, ''), (SELECT content FROM _leat_journal"
-    " WHERE kind = 'silence' AND commit_id = ?1) FROM _leat_commits WHERE id = ?1 + 1";
+    "SELECT *, (SELECT content FROM _leat_journal WHERE kind = 'silence' AND commit_id = ?1) FROM"
+    " (SELECT wall, 2 * records + (records + micros > 0), coalesce(vector, '') FROM _leat_commits"
+    " WHERE id = ?1 + 1 UNION ALL SELECT * FROM (SELECT NULL, NULL, content FROM _leat_journal"
+    " WHERE kind = 'commits' AND commit_id <= ?1 ORDER BY commit_id DESC LIMIT 1) LIMIT 1)";
 
-// Reads the commit that follows `before` from _leat_commits. Returns 1, or 0 if it was deleted.
+// Reads the commit that follows `before` from the commit log. Returns 1, or 0 if it was deleted.
 static int read_logged(struct replay_file *f, const struct commit_span *before, struct arena *a,
                        struct commit_span *out, struct err *e)
 {
     struct db_stmt *s = f->logged;
+    struct journal_entry c = {0};
 
     db_bind_int(s, 1, before->commit);
     int rc = db_next(s, e);
     if (rc != 1)
         return rc;
-    *out = (struct commit_span){.kind = db_column_int(s, 1) + db_column_int(s, 2) > 0 ? SPAN_STEP
-                                                                                      : SPAN_ACTION,
-                                .commit = before->commit + 1,
-                                .wall = db_column_int(s, 0),
-                                .records = before->records + db_column_int(s, 1),
-                                .silence = arena_copy(a, db_column_blob(s, 4))};
-    if (!offsets_parse((const char *)db_column_text(s, 3).p, a, &out->offsets, &out->n_offsets))
+    if (db_column_type(s, 0) == DB_NULL)
+        rc = journal_block_find(db_column_blob(s, 2), before->commit, a, &c, e);
+    else
+        c = (struct journal_entry){before->commit + 1, db_column_int(s, 0), db_column_int(s, 1),
+                                   db_column_text(s, 2)};
+    *out = (struct commit_span){.kind = c.value > 0 ? SPAN_STEP : SPAN_ACTION,
+                                .commit = c.number,
+                                .wall = c.time,
+                                .records = before->records + c.value / 2,
+                                .silence = arena_copy(a, db_column_blob(s, 3))};
+    if (rc == 1 && c.number != before->commit + 1)
+        rc = 0;
+    if (rc == 1 && !offsets_parse((const char *)c.text.p, a, &out->offsets, &out->n_offsets))
         rc = err_set(e, LEAT_ECORRUPT, "commit %lld cannot be read", (long long)out->commit);
     db_reset(s);
     return rc;
@@ -229,6 +240,8 @@ static int read_summary(struct replay_file *f, struct err *e)
         {&f->code_from,
          "SELECT coalesce(min(commit_id), -1) FROM _leat_journal WHERE kind = 'code'"},
         {&f->rules_from, "SELECT max(commit_id) FROM _leat_journal WHERE kind = 'rules'"},
+        {&f->trimmed_to, "SELECT max(commit_id) FROM _leat_journal WHERE kind = 'trimmed'"},
+        {&f->trimmed_wall, "SELECT max(at) FROM _leat_journal WHERE kind = 'trimmed'"},
         // A version that was rolled back to has suppressed some outputs, and corrected others.
         {&f->outputs, "SELECT iif(EXISTS (SELECT 1 FROM _leat_rulings UNION ALL SELECT 1 FROM"
                       " _leat_numbers WHERE name IN ('" MUTED_NUMBER "', '" OTHER_OUTPUTS_NUMBER
@@ -292,10 +305,14 @@ int replay_file_extends(struct replay_file *f, struct replay_file *earlier, stru
         "SELECT value FROM _leat_meta WHERE name = 'job'",
         "SELECT value FROM _leat_meta WHERE name = 'version'",
         "SELECT at FROM _leat_journal WHERE kind = 'code' ORDER BY id LIMIT 1",
-        "SELECT wall FROM _leat_commits WHERE id = ?1",
     };
-    bool same = earlier->end.commit <= f->end.commit;
+    struct commit_span before = {.commit = earlier->end.commit - 1}, last = {0};
+    int found = read_logged(f, &before, &f->arena, &last, e);
+    bool same =
+        earlier->end.commit <= f->end.commit && (found == 0 || last.wall == earlier->end.wall);
 
+    if (found < 0)
+        return found;
     for (size_t i = 0; i < ARRAY_LEN(queries) && same; i++) {
         struct bytes is, was;
         int rc = query_value(f, queries[i], earlier->end.commit, &f->arena, &is, e);

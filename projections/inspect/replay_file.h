@@ -42,6 +42,8 @@ struct replay_file {
     int64_t counted_from;   // the commit at which the journal began to count records
     int64_t code_from;      // the first commit with stored job code; -1: none
     int64_t rules_from;     // later commits ran under the current JOURNAL_RULES
+    // The commit before which the journal is trimmed (journal_retention.h), and its time; or 0.
+    int64_t trimmed_to, trimmed_wall;
     // The number of records that the job has output; -1: unknown after an administrative action.
     int64_t outputs;
     bool migrated; // the database began with state migrated from another version

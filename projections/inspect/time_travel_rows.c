@@ -181,10 +181,12 @@ int time_travel_digest(struct replay_file *f, const struct jobtable *t,
     *out = (struct time_travel_digest){0};
     if (t != NULL)
         append_select(&sql, t);
-    else
-        buf_append_str(&sql, "SELECT " JOURNAL_PARKED_NAME ", state = 'skipped' FROM (SELECT * FROM"
-                             " _leat_parked WHERE entry <> '" COMMANDS_ENTRY "'"
-                             " AND " JF_IS_RECORD ")");
+    else // skipped records from before the journal's horizon may have expired
+        buf_printf(&sql,
+                   "SELECT " JOURNAL_PARKED_NAME ", state = 'skipped' FROM (SELECT * FROM"
+                   " _leat_parked WHERE entry <> '" COMMANDS_ENTRY "' AND " JF_IS_RECORD
+                   " AND (state <> 'skipped' OR parked_at >= %lld))",
+                   (long long)f->trimmed_wall);
     int rc = db_prepare(f->db, buf_cstr(&sql), &s, e);
     while (rc >= 0 && (rc = db_next(s, e)) == 1) {
         out->rows++;

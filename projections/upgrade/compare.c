@@ -142,7 +142,8 @@ int sketch_of_plan(const struct plan *p, const struct ddl *d, struct arena *a, s
 int file_is_unused(struct db *db, bool *unused, struct err *e)
 {
     static const char sql[] =
-        "SELECT EXISTS (SELECT 1 FROM _leat_offsets WHERE next > 0 OR last_time IS NOT NULL)"
+        "SELECT count(*) WHERE EXISTS (SELECT 1 FROM _leat_offsets"
+        " WHERE next > 0 OR last_time IS NOT NULL)"
         " OR EXISTS (SELECT 1 FROM _leat_commits WHERE records > 0)"
         " OR EXISTS (SELECT 1 FROM _leat_parked) OR EXISTS (SELECT 1 FROM _leat_outbox)"
         " OR EXISTS (SELECT 1 FROM _leat_relay)"
@@ -197,7 +198,8 @@ static int compare_with(struct db *db, const struct plan *p, struct arena *a,
     out->unused = unused;
     out->records = number_or(db, "SELECT coalesce(sum(next), 0) FROM _leat_offsets", -1);
     out->per_second = number_or(db,
-                                "SELECT sum(records) * 1000000 / sum(micros) FROM _leat_commits"
+                                "SELECT sum(records) * 1000000 / sum(micros) FROM (SELECT *"
+                                " FROM _leat_commits ORDER BY id DESC LIMIT 4096)"
                                 " HAVING sum(micros) > 0",
                                 -1);
     return 0;

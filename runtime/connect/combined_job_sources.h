@@ -23,6 +23,10 @@ struct sources_host {
     void *waker;
     bool is_new;      // this version of the job has not processed a record from PostgreSQL yet
     int carried_from; // the version whose state this one is being built from with `carry`, or 0
+    // Lowers *offset to the lowest at which a version of the job, running or kept, would continue
+    // to read a spooled table. Thread-safe. NULL: that is unknown.
+    int (*oldest_reader)(const char *job_file, struct uuid topic_id, int64_t *offset,
+                         struct err *e);
 };
 
 // Creates the source for one kind of input, or returns NULL if the job has no such input.

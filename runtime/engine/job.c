@@ -23,6 +23,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
+#include "runtime/engine/output/delayed_acks.h"
 #include "runtime/engine/output/fencing.h"
 #include "runtime/engine/output/routed_topics.h"
 #include "runtime/engine/class.h"
@@ -165,6 +166,7 @@ void job_close(struct job *j)
     arena_deinit(&j->arena);
     buf_deinit(&j->born_key);
     buf_deinit(&j->silence);
+    buf_deinit(&j->starts);
     job_counters_deinit(j);
     job_commit_deinit(j);
     heap_free(j->ticks);
@@ -380,7 +382,7 @@ static int turn_relay(struct job *j, bool stepped, bool *worked, struct err *e)
     relay_pace(&j->relay, stepped ? inputs_lag(&j->in) : 0, j->ran);
     *worked = *worked || moved;
     if (rc != 0 || stepped || moved || j->relay.settling || !relay_has_marks(&j->relay) ||
-        job_entities_expect_ms(j) > 0)
+        delayed_acks_relay_ms(j) > 0)
         return rc;
     rc = relay_mark(&j->relay, e);
     if (rc == 0)
@@ -670,9 +672,8 @@ static int stop(struct job *j, int rc, const struct err *e)
 static void relay_rest(struct job *j)
 {
     struct err e;
-    bool moved = true;
 
-    while (moved) {
+    for (bool moved = true; moved;) {
         moved = false;
         if (relay_turn(&j->relay, j->ran, &moved, &e) != 0)
             return;
@@ -773,8 +774,8 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     if (rc != 0)
         return stop(j, rc, e);
     t->worked = progress_tracker_end_turn(j) || t->worked;
-    int64_t expect_ms = job_entities_expect_ms(j);
-    if (!t->worked && expect_ms == 0) {
+    int64_t expect_ms = delayed_acks_relay_ms(j);
+    if (!t->worked && job_entities_expect_ms(j) == 0) {
         if (j->nothing_left)
             inputs_rest(&j->in);
         rc = j->store->ops->idle != NULL ? j->store->ops->idle(j->store, e) : 0;

@@ -22,9 +22,11 @@
 #include "runtime/base/heap_trim.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/entities/job_entities.h"
+#include "runtime/engine/input/input_starts.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/modes/lost_database.h"
+#include "runtime/engine/output/delayed_acks.h"
 #include "runtime/engine/output/routed_topics.h"
 #include "runtime/engine/pipeline/pipeline.h"
 #include "runtime/engine/sinks/job_sinks.h"
@@ -270,7 +272,8 @@ static int prepare(struct job *j, struct store_commit *c, struct err *e)
                                .now = j->now,
                                .records = job_entities_records(j),
                                .micros = step_micros(j),
-                               .silence = buf_bytes(&j->silence)};
+                               .silence = buf_bytes(&j->silence),
+                               .starts = input_starts_report(j)};
     c->n_rounds = job_deadlines_rounds(j, &c->rounds);
     return 0;
 }
@@ -287,6 +290,7 @@ static void end_step(struct job *j, enum step_outcome outcome)
     run_time_committed(j->time);
     job_counters_committed(j);
     j->just_promoted = false;
+    delayed_acks_stepped(j);
     j->last_commit = j->ran;
     j->committed_once = true;
     j->backoff_ms = 0;

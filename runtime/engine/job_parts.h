@@ -94,6 +94,8 @@ struct job {
     struct store_offset *offsets; // room for the offsets of a commit
     int cap_offsets;
     struct buf silence; // how time stood when the open step began (partition_idleness.h)
+    struct buf starts;  // store_commit.starts
+    int64_t starts_at;  // the clock of the last step that has reported them
 
     bool ready;           // topics known, positions loaded
     bool constrained;     // a table of an aggregate has constraints: always careful
@@ -114,6 +116,7 @@ struct job {
     int64_t ran;
     int64_t wall;        // the system's clock at the last turn
     int64_t last_commit; // `ran` at the last commit
+    int64_t steady_steps; // see output/delayed_acks.h
     bool committed_once;
     int64_t retry_at, backoff_ms; // when a waiting job tries again, by `ran`, and its last pause
     int64_t step_records;

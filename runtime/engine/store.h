@@ -53,6 +53,7 @@ struct store_commit {
     struct bytes silence; // how time stood when the step began (partition_idleness.h)
     const struct deadline_round *rounds; // the rounds of deadlines that the step has begun
     size_t n_rounds;
+    struct bytes starts; // where the inputs begin now (input/input_starts.h); usually empty
 };
 
 // One output record.

@@ -84,13 +84,20 @@ size_t http_stats(struct http_server *s, struct http_stats **out)
     size_t n = 0;
 
     *out = NULL;
+    pthread_mutex_lock(&s->paths_lock);
     pthread_mutex_lock(&s->stats_lock);
+    for (size_t i = 0; i < s->named.n_paths; i++)
+        s->named.paths[i].stats->is_served = true;
+    pthread_mutex_unlock(&s->paths_lock);
     for (struct link *l = s->stats.next; l != &s->stats; l = l->next) {
-        const struct stats_entry *t = container_of(l, struct stats_entry, link);
+        struct stats_entry *t = container_of(l, struct stats_entry, link);
+        struct http_stats copy = t->stats;
+
+        t->stats.is_served = false;
         if (t->stats.count == 0)
             continue;
         *out = heap_realloc(*out, (n + 1) * sizeof **out);
-        (*out)[n++] = t->stats;
+        (*out)[n++] = copy;
     }
     pthread_mutex_unlock(&s->stats_lock);
     return n;

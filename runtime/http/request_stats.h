@@ -4,6 +4,7 @@
 #ifndef LEAT_HTTP_REQUEST_STATS_H
 #define LEAT_HTTP_REQUEST_STATS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -19,6 +20,7 @@ struct http_stats {
     // requests have "other" for both.
     const char *verb, *route;
     const char *job, *query; // the job and its query, if the request ran one; else NULL
+    bool is_served;          // the query still exists; only http_stats sets this
     struct {
         int status; // an HTTP status code; 0 ends the list
         int64_t count;

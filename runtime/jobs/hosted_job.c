@@ -9,6 +9,7 @@
 #include "projections/inspect/deadline_journal.h"
 #include "projections/jobfile.h"
 #include "projections/inspect/primary_version_reader.h"
+#include "runtime/jobs/rebuild/oldest_reader.h"
 #include "runtime/jobs/rebuild/handover.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
 #include "runtime/jobs/restored_offsets.h"
@@ -424,6 +425,7 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
         j->plan, in->io->source,
         &(struct sources_host){.clock = clock_system(),
                                .job_file = j->db,
+                               .oldest_reader = oldest_reader_offset,
                                .wake = worker_wake,
                                .waker = &in->worker,
                                .is_new = job_version_is_new_to_postgres(j->plan, store),

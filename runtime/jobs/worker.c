@@ -6,6 +6,7 @@
 #include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
+#include "runtime/engine/output/delayed_acks.h"
 #include "runtime/plan/plan_shard.h"
 
 enum { ADMIT_AGAIN_MS = 20, LAST_OUTPUTS_MS = 1500 };
@@ -161,6 +162,8 @@ static void *worker_run(void *arg)
         if (worker_answer(w))
             wait_ms = 0;
     } while (worker_sleep(w, wait_ms));
+    if (w->refusal.code == 0)
+        delayed_acks_flush(w->job);
     commit_gate_unwatch(w->config.commit_gate, &w->watcher);
     if (w->refusal.code == 0)
         job_publish_held(w->job, LAST_OUTPUTS_MS);

@@ -244,12 +244,23 @@ static int put_classes(struct buf *out, struct err *e)
 
 static int put_system_table(struct buf *out, const struct system_table *t, struct err *e)
 {
-    if (is_blank(t->about))
+    static const char *const bounds[] = {[BOUND_PLAN] = "plan",       [BOUND_DATA] = "data",
+                                         [BOUND_BACKLOG] = "backlog", [BOUND_TIME] = "time",
+                                         [BOUND_INPUT] = "input",     [BOUND_ACTIONS] = "actions"};
+
+    if (t->n_columns > 0 && is_blank(t->about))
         return err_set(e, LEAT_EINVAL, "table %s: it has no description", t->name);
-    begin_entry(out, t->name, t->about, NULL);
+    if (bounds[t->bound] == NULL || is_blank(t->limit))
+        return err_set(e, LEAT_EINVAL, "table %s: it has no bound", t->name);
+    begin_entry(out, t->name, t->about != NULL ? t->about : "", NULL);
+    put_text(out, "file", t->in_spool ? "spool" : "job");
+    put_text(out, "bound", bounds[t->bound]);
+    put_text(out, "limit", t->limit);
     put_text(out, "key", t->key);
     json_put_open(out, "columns", '[');
-    for (const struct system_column *c = t->columns; c < t->columns + t->n_columns; c++) {
+    for (size_t i = 0; i < t->n_columns; i++) {
+        const struct system_column *c = &t->columns[i];
+
         if (is_blank(c->about))
             return err_set(e, LEAT_EINVAL, "column %s of %s: it has no description", c->name,
                            t->name);

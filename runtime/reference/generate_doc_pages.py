@@ -180,7 +180,16 @@ def metrics(tables: Tables) -> Blocks:
 
 def system_tables(tables: Tables) -> Blocks:
     yield "leat keeps these tables in every job database. Read them, but do not write them."
-    for own in tables["own_tables"]:
+    yield "## Bounds"
+    yield ("The size of each table depends on one thing: the job's definition and partitions "
+           "(`plan`), its live data (`data`), unfinished work (`backlog`), the traffic of a fixed "
+           "period (`time`), the input that is still retained (`input`), or the changes that "
+           "people have made (`actions`). The spool is the file `postgres.db` of a job that reads "
+           "from PostgreSQL.")
+    yield table(["table", "file", "bound", "holds at most"],
+                ([f"`{t['name']}`", t["file"], t["bound"], t["limit"]]
+                 for t in tables["own_tables"]))
+    for own in (t for t in tables["own_tables"] if t["columns"]):
         yield f"## `{own['name']}`"
         yield own["about"] + (f" Its primary key is `{own['key']}`." if own["key"] else "")
         yield table(["column", "type", "meaning"],

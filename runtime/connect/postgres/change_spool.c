@@ -17,7 +17,8 @@
 // both or neither. The transaction may be larger than memory, since SQLite spills it to its WAL.
 //
 // Once the job has committed records, they are trimmed. An outbox's records are deleted. A CDC
-// table's records are compacted by key, so that a reader can always rebuild the whole table.
+// table's records are compacted by key, so that a reader can always rebuild the whole table. Old
+// tombstones are purged once every version of the job has read them.
 //
 // Headers are stored as name, value, name, value; each is a 32-bit length (-1: null) and the bytes.
 // The header that lists a table's binary columns is not stored with each record. The note "binary
@@ -39,6 +40,7 @@ enum {
     FORMAT = VERSION_OF_SPOOL,
     OFFSET_BITS = 48,
     RECORD_OVERHEAD = 32,
+    PURGE_ROWS = 10000,
     // Leaves room in a batch for the records before it.
     RECORD_BYTES_MAX = BATCH_BYTES_MAX_HARD - 2 * 1024 * 1024,
     CACHE_BYTES = 8 * 1024 * 1024,
@@ -131,7 +133,7 @@ static const char *const texts[STATEMENTS] = {
     [APPEND] = "INSERT INTO records VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
     [KEY_ADD] = "INSERT OR IGNORE INTO latest VALUES (?1, ?2, ?3)",
     [KEY_MOVE] = "UPDATE latest SET at = ?3 WHERE key = ?1 AND lane = ?2",
-    [KEY_REMOVE] = "DELETE FROM latest WHERE lane = ?1 >> 48"
+    [KEY_REMOVE] = "DELETE FROM latest WHERE lane = ?1 >> 48 AND at = ?1"
                    " AND key = (SELECT CAST(key AS TEXT) FROM records WHERE at = ?1)",
     [REDATE] = "UPDATE records SET time = ?3" IN_RANGE " AND time > ?3",
     [FORGET] = "UPDATE records SET handle = NULL" IN_RANGE " AND handle IS NOT NULL",
@@ -647,6 +649,25 @@ int spool_trim(struct spool_stream *l, int64_t offset, struct err *e)
     l->bytes -= bytes;
     l->trimmed = offset;
     return change(l->spool, trim, e);
+}
+
+int spool_purge(struct spool_stream *l, int64_t offset, int64_t time_ms, struct err *e)
+{
+    struct db_stmt *s = ranged(l, READ, l->swept, offset);
+    int rc = 0, n = 0;
+
+    ASSERT(l->keyed && offset <= l->trimmed);
+    while (rc == 0 && (rc = db_next(s, e)) == 1 && db_column_int(s, 1) < time_ms &&
+           n < PURGE_ROWS) {
+        bool is_tombstone = db_column_type(s, 4) == DB_NULL;
+
+        n++;
+        l->swept = db_column_int(s, 0) - at(l, 0) + 1;
+        l->purged = is_tombstone ? l->swept : l->purged;
+        rc = is_tombstone ? spool_remove(l, l->swept - 1, e) : 0;
+    }
+    db_reset(s);
+    return rc < 0 ? rc : n == PURGE_ROWS;
 }
 
 // --- reading records ---

@@ -24,7 +24,7 @@ struct spool_stream {
     struct spool *spool;
     int64_t number;
     struct uuid id;
-    bool keyed;              // compacted: the newest record of each key is kept, even a tombstone
+    bool keyed;              // compacted: the newest record of each key is kept; tombstones expire
     int64_t end;             // the offset of the next record
     int64_t trimmed;         // records below this offset have been deleted, or compacted if `keyed`
     int64_t bytes;           // the size of the records from `trimmed` on
@@ -32,6 +32,8 @@ struct spool_stream {
     bool as_decimals;        // spool_read adds FIELDS_DECIMAL to that header
     int64_t identified_from; // see source_partition_ops; the session stores it in a note
     bool has_lost_rows;      // likewise
+    // The expiry of tombstones has come to `swept`, and has deleted the last one before `purged`.
+    int64_t swept, purged;
     struct spool_stream *next; // next stream of the same spool
 };
 
@@ -99,7 +101,7 @@ int spool_keep(struct spool_stream *l, int64_t offset, struct err *e) LEAT_CHECK
 // `offset`. If `to` is another stream, those records are removed from `l`.
 int spool_delete_older(struct spool_stream *l, int64_t offset, struct spool_stream *to,
                        int64_t time_ms, struct err *e) LEAT_CHECKED;
-// Removes a key's only record from a stream that no job reads.
+// Removes a record that no job needs, and its key if that has no later record.
 int spool_remove(struct spool_stream *l, int64_t offset, struct err *e) LEAT_CHECKED;
 // Lowers later timestamps to `time_ms`. A keyed stream also gets those records again that are the
 // newest of their keys, since the job may have parked them.
@@ -125,6 +127,10 @@ int spool_add_size(struct spool_stream *l, int64_t from, int64_t to, int64_t *by
                    struct err *e) LEAT_CHECKED;
 // Deletes the records below `offset`, or compacts them if the stream is keyed.
 int spool_trim(struct spool_stream *l, int64_t offset, struct err *e) LEAT_CHECKED;
+// Deletes the tombstones from l->swept up to `offset`, which must be compacted. Stops at the first
+// record that is not older than `time_ms`. Returns 1 if it has stopped early, to limit its work.
+int spool_purge(struct spool_stream *l, int64_t offset, int64_t time_ms,
+                struct err *e) LEAT_CHECKED;
 
 // Appends about `bytes_max` of batches from *offset up to l->end to `out`, and advances *offset.
 // A value that no batch can hold is replaced by a placeholder, which the job parks.

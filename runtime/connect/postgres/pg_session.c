@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "runtime/base/failpoint.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
 #include "runtime/base/plural.h"
@@ -21,6 +22,8 @@ enum {
     SPOOL_BYTES_MAX = (LEAT_TESTING ? 4 : 256) * 1024 * 1024,
     TRIM_ROWS = 5000,
     TRIM_MS = 200,
+    PURGE_MS = 600 * 1000,
+    TOMBSTONE_KEEP_MS = 7 * 24 * 3600 * 1000,
     CHECK_MS = LEAT_TESTING ? 1000 : 5000,
     PROGRESS_ROWS = 10000,
     CONFIRMATION_SLICE_MS = 50, // how soon a session that waits for a confirmation notices a stop
@@ -30,8 +33,8 @@ static const char *const session_note_names[PG_SESSION_NOTES] = {
     "database", "slot",    "timeline", "lsn",     "time",  "went back", "publication",
     "options",  "sources", "stuck",    "redated", "shown", "waived",    "spent"};
 static const char *const table_note_names[TABLE_NOTES] = {
-    "read",     "tie",     "shape",  "handles",  "stuck",     "columns",
-    "children", "repeats", "missed", "ids from", "lost rows", "id sample"};
+    "read",    "tie",    "shape",    "handles",   "stuck",     "columns", "children",
+    "repeats", "missed", "ids from", "lost rows", "id sample", "purged"};
 
 // --- notes and commits ---
 
@@ -330,6 +333,36 @@ static int keep_for_backup(struct pg_session *v, struct pg_session_table *t, int
     return spool_add_size(l, from, t->kept_end, &t->kept_bytes, e);
 }
 
+// Purges old tombstones that every version of the job has read. The last record stays, so that a
+// new version reaches the same offset and time. Sets *changed if there is something to commit.
+static int purge(struct pg_session *v, struct pg_session_table *t, bool *changed, struct err *e)
+{
+    const struct sources_host *host = &v->receiver->host;
+    struct spool_stream *l = &t->table.stream;
+    int64_t now = clock_wall_ms(host->clock), from = l->swept, to = l->trimmed - 1;
+
+    if (!l->keyed || host->oldest_reader == NULL || to <= from ||
+        llabs(now - t->purged_at_ms) < PURGE_MS || feature_level() < LEVEL_OF_PURGED_SPOOL)
+        return 0;
+    t->purged_at_ms = now;
+    // Negative control: a kept version misses deletions.
+    if (!fail_switch("purge_ignores_versions") &&
+        host->oldest_reader(v->receiver->path, l->id, &to, e) != 0) {
+        trace_job(TRACE_WARN, v->receiver->plan->job, "the spool keeps its deletions: %s", e->text);
+        return 0;
+    }
+    int rc = spool_purge(l, to, now - TOMBSTONE_KEEP_MS, e);
+    if (rc < 0 || l->swept == from)
+        return rc;
+    if (rc == 1)
+        t->purged_at_ms = 0;
+    pg_session_set_note(
+        &t->notes[TABLE_PURGED],
+        arena_printf(&v->scratch, "%lld %lld", (long long)l->swept, (long long)l->purged));
+    *changed = true;
+    return 0;
+}
+
 // Removes the records that the job has committed from the outbox table and from the local queue. If
 // PostgreSQL refuses, the records stay queued for a retry, and reading continues.
 static int trim(struct pg_session *v, struct err *e)
@@ -344,6 +377,8 @@ static int trim(struct pg_session *v, struct err *e)
         int rc = keep_for_backup(v, t, &done, e);
         int64_t to = min_i64(l->trimmed + TRIM_ROWS, done);
 
+        if (rc == 0 && done > 0 && to == done)
+            rc = purge(v, t, &trimmed, e);
         if (rc != 0)
             return rc;
         if (to <= l->trimmed)
@@ -469,6 +504,9 @@ static int open_spool(struct pg_session *v, struct err *e)
             rc = load_notes(v, t, e);
         t->table.stream.identified_from = strtoll(buf_cstr(&t->notes[TABLE_IDENTIFIED]), NULL, 10);
         t->table.stream.has_lost_rows = t->notes[TABLE_LOST_ROWS].n > 0;
+        char *purged;
+        t->table.stream.swept = strtoll(buf_cstr(&t->notes[TABLE_PURGED]), &purged, 10);
+        t->table.stream.purged = strtoll(purged, NULL, 10);
         if (rc == 0)
             rc = open_baseline(v, t, e);
     }

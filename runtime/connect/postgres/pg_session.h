@@ -75,6 +75,7 @@ enum table_note {
     TABLE_IDENTIFIED, // the stored value of spool_stream.identified_from
     TABLE_LOST_ROWS,  // the stored value of spool_stream.has_lost_rows
     TABLE_ID_SAMPLE,  // hashes or ranges of the ids of some earlier rows (reused_ids.h)
+    TABLE_PURGED,     // "SWEPT PURGED", the stored values of those fields of spool_stream
     TABLE_NOTES
 };
 
@@ -85,7 +86,8 @@ struct pg_session_table {
     int64_t first_end; // the end of the table's queue when the session began
     // With after = "backup": the end and the size of the processed records that await a backup.
     int64_t kept_end, kept_bytes;
-    bool withheld; // the job may not read the queue until its binary columns are known
+    int64_t purged_at_ms; // the wall clock when old tombstones were last purged
+    bool withheld;        // the job may not read the queue until its binary columns are known
     // The following fields are read from PostgreSQL's catalog.
     bool partitioned;
     int n_entries; // how many of the members need an entry in the publication: no partition does

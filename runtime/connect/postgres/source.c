@@ -23,6 +23,7 @@ struct stream_partition {
     struct source_partition base;
     struct postgres_source *source;
     int i;
+    int64_t known_purged; // spool_stream.purged when the job stored its offset
 };
 
 static struct stream_partition *stream_of(struct source_partition *p)
@@ -62,10 +63,34 @@ static int64_t stream_identified_from(struct source_partition *p)
     return stream_of(p)->source->streams[stream_of(p)->i].identified_from;
 }
 
+static struct source_mark stream_mark(struct source_partition *p, int64_t next)
+{
+    int64_t purged = stream_of(p)->source->streams[stream_of(p)->i].purged;
+
+    return next < purged ? (struct source_mark){next, purged} : (struct source_mark){0};
+}
+
+static int stream_resume(struct source_partition *p, struct source_mark m, struct err *e)
+{
+    (void)e;
+    stream_of(p)->known_purged = m.sign;
+    return 0;
+}
+
+// Only a version that began after the last purge may continue among the purged offsets.
 static int stream_has_lost_rows(struct source_partition *p, int64_t committed, struct err *e)
 {
-    (void)committed, (void)e;
-    return stream_of(p)->source->streams[stream_of(p)->i].has_lost_rows;
+    const struct stream_partition *s = stream_of(p);
+    const struct spool_stream *l = &s->source->streams[s->i];
+
+    if (committed > 1 && committed < l->purged && s->known_purged != l->purged)
+        return err_set(e, LEAT_ESTOPPED,
+                       "%s: the job database is at offset %lld, but " SPOOL_FILE
+                       " has purged the deletions below %lld, so deleted rows would remain. "
+                       "Restore both files from one backup, or raise the job's version",
+                       s->source->receiver.sources[s->i].plan->topic, (long long)committed,
+                       (long long)l->purged);
+    return l->has_lost_rows;
 }
 
 static bool stream_coming(struct source_partition *p)
@@ -130,6 +155,8 @@ static const struct source_partition_ops stream_ops = {
     .fetch = stream_fetch,
     .identified_from = stream_identified_from,
     .has_lost_rows = stream_has_lost_rows,
+    .mark = stream_mark,
+    .resume = stream_resume,
     .coming = stream_coming,
     .committed = stream_committed,
     .confirmed = stream_confirmed,
@@ -142,6 +169,9 @@ static const struct source_partition_ops whole_stream_ops = {
     .bounds = stream_bounds,
     .fetch = stream_fetch,
     .compacted_end = stream_compacted_end,
+    .has_lost_rows = stream_has_lost_rows,
+    .mark = stream_mark,
+    .resume = stream_resume,
     .coming = stream_coming,
     .committed = stream_committed,
     .confirmed = stream_confirmed,

@@ -536,6 +536,7 @@ int job_entities_succeeded(struct job *j, struct err *e)
     x->records += moved;
     x->time_lags = x->time_lags || n > 0;
     x->new_results++;
+    x->expires_at = min_i64(x->expires_at, d->outcome.expires_at);
 
     int rc = j->store->results->put(j->store, &d->outcome, e);
     return rc == 0 && d->outcome.result.status != COMMAND_ACCEPTED ? count_refusal(j, e) : rc;

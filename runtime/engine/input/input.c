@@ -464,6 +464,7 @@ static int sample_ends(struct inputs *in, struct err *e)
         rc = explain(in, p, p->log->ops->bounds(p->log, &start, &stable, e), e);
         p->disowned = rc == LEAT_ESTOPPED && p->log->ops->remote != NULL;
         in->damaged = p->disowned;
+        p->start = rc == 0 ? start : 0;
         if (rc == 0 && stable > p->stable)
             p->stable = stable;
         if (rc == 0 && p->log->ops->hold != NULL)

@@ -52,6 +52,7 @@ struct input_part {
     int64_t lost;               // how many offsets before its start a new job has not seen
     int64_t n_read;             // how many records before `next` this version has read
     int64_t stored_n_read;      // n_read at `committed`
+    int64_t start;              // the log's first offset, sampled with `stable`
     int64_t stable;             // end of what may be read, sampled at the start of the step
     int64_t limit;              // where a follower's reading ends for now
     int32_t epoch;              // leader epoch of the record before `next`; -1: not known

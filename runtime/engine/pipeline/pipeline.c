@@ -185,6 +185,7 @@ void pipeline_seal(struct pipeline *p, const struct store_commit *c)
     q->commit = *c;
     q->commit.offsets = offsets;
     q->commit.silence = pipeline_copy_bytes(p, c->silence);
+    q->commit.starts = pipeline_copy_bytes(p, c->starts);
     p->ticket = write_queue_submit(p->queue);
     p->mode = PIPELINE_DIRECT;
 }

@@ -48,6 +48,12 @@ static void note_doubts(struct replay_session *p, const struct rerun *r)
             "the topics no longer have %lld record%s that the job has read (retention, "
             "compaction or deletion). With --backup, only the records after a backup are needed.",
             COUNTED(r->lacking));
+    else if (p->base.end.commit < p->file.trimmed_to)
+        replay_note(p, REPLAY_DOUBT,
+                    "the journal before commit %lld (%s) was deleted with the input of that time. "
+                    "Use --backup with a later backup.",
+                    (long long)p->file.trimmed_to,
+                    point_format_time(&p->arena, p->file.trimmed_wall));
     if (r->surplus > 0)
         replay_note(p, REPLAY_DOUBT,
                     "the topics have %lld record%s more than the job has read there.",
@@ -146,6 +152,7 @@ static int compare(struct replay_session *p, const struct rerun *whole, const bo
     struct replay_file made;
     int rc = replay_file_open(&made, whole->path, e);
 
+    made.trimmed_wall = p->file.trimmed_wall;
     for (int i = 0; i < p->file.ddl.n_tables && rc == 0; i++) {
         const struct jobtable *t = &p->file.ddl.tables[i];
 

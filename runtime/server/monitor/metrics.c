@@ -311,6 +311,8 @@ static void put_http(struct prometheus *s, struct http_server *http)
         }
         query = &all[i];
         add_stats(&queries, query);
+        if (!query->is_served) // a removed query counts only in the route's totals
+            continue;
         prometheus_labels(s, query->job, query->query);
         prometheus_buckets(s, "leat_query_duration_seconds", &own.durations, http_bucket_us,
                            HTTP_BUCKETS);

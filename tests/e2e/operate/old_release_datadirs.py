@@ -180,7 +180,7 @@ class WithPostgres(unittest.TestCase):
         check_entries(self, entries.OutboxIds, entries.IdSample, entries.IdRanges)
 
     def test_a_spool_remembers_its_lost_rows(self) -> None:
-        check_entries(self, entries.LostRows)
+        check_entries(self, entries.LostRows, entries.PurgedSpool)
 
     def test_control_bytes_in_an_old_version_give_a_key_two_rows(self) -> None:
         with self.assertRaisesRegex(AssertionError, "01 FFFE.*41513D3D"):

@@ -925,13 +925,63 @@ class UncheckedOutbox(BirthTime):
         next(self.data.glob("jobs/j/backed-up.*")).unlink()
 
 
+class JournalBlocks(Entry):
+    """A replay repeats the commits and the rounds of deadlines that are packed into blocks."""
+    archive = "journal"
+    job = """from "a" :by "k" :process {
+  on = function(_, ctx) ctx:deadline("due", ctx.time) end,
+  timer = function(_, ctx) return { k = ctx.key } end,
+} :into(table "fired" "k integer primary key")"""
+    removal = "delete from _leat_journal where kind = 'commits'"
+
+    def leave(self) -> None:
+        with self.server(LEAT_FAIL="small_journal_blocks") as s:
+            for k in range(40):
+                send(s, "a", {"k": k})
+
+    def check(self) -> None:
+        assert self.sql("select 1 from _leat_meta where name = 'packed_rounds'")
+        leat("replay", "j", "--exact", "--data", self.data)
+
+
+class PurgedSpool(Entry):
+    """A job database from before the spool's purged deletions does not continue."""
+    archive = "purged"
+    file = "postgres.db"
+    job = """from.table { postgres = "env:APP", table = "t" }
+  :into(table "t" "id integer primary key")"""
+    removal = "delete from notes where name = 'table t: purged'"
+
+    def leave(self) -> None:
+        with Postgres() as pg:
+            app = pg.database()
+            app.sql("create table t (id int primary key); insert into t values (1)")
+            with self.server(APP=app.url) as s:
+                until("the row is read", lambda: self.sql("select 1 from t"))
+                app.sql("update t set id = 2")
+                until("it is compacted",
+                      lambda: self.sql("select 1 from lanes where trimmed = 4", self.file))
+                s.terminate()
+                self.sql("update records set time = time - 8 * 86400000", self.file)
+                s.start()
+                until("the purge", lambda: len(self.sql("select 1 from latest", self.file)) == 1)
+
+    def check(self) -> None:
+        self.sql("update _leat_offsets set next = 2")
+        with self.server(APP=f"host={self.data}") as s:
+            until("the job stops, or reads", lambda: "purged" in s.job("j")["why"]
+                  or self.sql("select 1 from _leat_offsets where next > 2"))
+            assert "has purged the deletions" in s.job("j")["why"]
+
+
 WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema, Corrections,
                     Identified, FormerShards, MissedRows, ByRow, ReplacedInput,
                     ViewCorrections, MutedTimer, FiredInShadow, RestoreDecision,
                     MutedWindow, MigratedGaps, SkippedRecord, DivergedPosition, EarlierDivergence,
                     LateByClock, FirstFiring, NewestRepeat, OwnRepeats, GoneRecords,
                     MigratedGoneRecords, UnreadOffsets, Senders, UnknownSenders, Refused,
-                    RetriedRequest, BirthTime, UncheckedOutbox, Backfill, DuplicateKey)
+                    RetriedRequest, BirthTime, UncheckedOutbox, Backfill, DuplicateKey,
+                    JournalBlocks)
 
 
 def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:
@@ -945,7 +995,8 @@ def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None
 
 def make(name: str) -> None:
     with tempfile.TemporaryDirectory() as folder:
-        for kind in *WITHOUT_POSTGRES, SpentRequests, OutboxIds, LostRows, IdSample, IdRanges:
+        for kind in (*WITHOUT_POSTGRES, SpentRequests, OutboxIds, LostRows, IdSample, IdRanges,
+                     PurgedSpool):
             if kind.archive == name:
                 kind(folder).leave()
         pack(folder, f"entries-{name}")

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/jobs/rebuild/oldest_reader.h"
+
+#include <string.h>
+
+#include "projections/jobfile_internal.h"
+#include "runtime/db/db_query.h"
+#include "runtime/io/file.h"
+
+// A version that has read nothing yet has no rows to delete.
+static int lower_offset(const char *path, struct uuid id, int64_t *offset, struct err *e)
+{
+    static const char sql[] = "SELECT coalesce(min(next), ?2) FROM _leat_offsets"
+                              " WHERE topic_id = ?1 AND next > 1 AND next < ?2";
+    struct db *db;
+    int rc = file_open_made(path, &db, e);
+
+    if (rc != 0)
+        return rc == LEAT_ENOTFOUND ? 0 : err_wrap(e, rc, "%s", path);
+    rc = db_query_number(db, sql, DB_ARGS(db_blob(bytes_of(id.b, sizeof id.b)), db_int(*offset)),
+                         offset, e);
+    db_close(db);
+    return rc < 0 ? err_wrap(e, rc, "%s", path) : 0;
+}
+
+int oldest_reader_offset(const char *job_file, struct uuid topic_id, int64_t *offset, struct err *e)
+{
+    struct arena a = {0};
+    const char *dir = arena_printf(&a, "%.*s", (int)(strrchr(job_file, '/') - job_file), job_file);
+    const char **name = io_file_names(dir, &a);
+    int rc = *name != NULL ? 0 : err_set(e, LEAT_EIO, "cannot list %s", dir);
+
+    for (; rc == 0 && *name != NULL; name++)
+        if (strcmp(*name + strspn(*name, "0123456789"), ".db") == 0)
+            rc = lower_offset(arena_printf(&a, "%s/%s", dir, *name), topic_id, offset, e);
+    arena_deinit(&a);
+    return rc;
+}
