@@ -350,6 +350,7 @@ int park_release(struct store *s, int64_t id, struct err *e);
 int park_write_note(struct store *s, const struct entity_write *w, struct err *e);
 int park_write_find(struct store *s, const struct entity_write *w, struct err *e);
 int park_writes_clear(struct store *s, struct err *e);
+int park_writes_count(struct store *s, int max, struct err *e);
 int park_get(struct store *s, int64_t id, struct arena *a, struct parked_row *out, struct err *e);
 int park_scan(struct store *s, const struct bytes *entry, const struct bytes *key,
               int (*each)(void *arg, const struct parked_row *r), void *arg, struct err *e);

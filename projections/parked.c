@@ -6,6 +6,7 @@
 
 #include "projections/jobfile_internal.h"
 #include "projections/inspect/parked_file.h"
+#include "runtime/db/db_query.h"
 #include "runtime/engine/entities/failed_requests.h"
 
 static const char *const state_names[] = {
@@ -328,6 +329,16 @@ int park_write_find(struct store *store, const struct entity_write *w, struct er
     rc = db_next(s, e);
     db_reset(s);
     return rc;
+}
+
+int park_writes_count(struct store *store, int max, struct err *e)
+{
+    struct jobfile *jf = jobfile_of(store);
+    int64_t n;
+    int rc = db_query_number(jf->db, "SELECT count(*) FROM (SELECT 1 FROM _leat_writes LIMIT ?1)",
+                             DB_ARGS(db_int(max)), &n, e);
+
+    return rc < 0 ? jf_error(jf, rc, e) : (int)n;
 }
 
 int park_writes_clear(struct store *store, struct err *e)

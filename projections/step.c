@@ -400,6 +400,7 @@ const struct store_ops jobfile_store_ops = {
     .write_note = park_write_note,
     .write_find = park_write_find,
     .writes_clear = park_writes_clear,
+    .writes_count = park_writes_count,
     .decided = journal_decided,
     .late_add = late_add,
     .schema_keep = schema_keep,

@@ -290,7 +290,8 @@ static const struct system_column writes[] = {
     {"slot", "INTEGER", "", "The lower bits of `entity`."},
     {"columns", "INTEGER", "", "The columns that were written, one bit for each."},
     {"entity", "INTEGER", "",
-     "A hash of the state key, row or changelog key. It is null if several share the slot."},
+     "A hash of the state key, row or changelog key. It is null if several share the slot, "
+     "and 1 for all that no parked record holds."},
     {"rank", "INTEGER", "NOT NULL",
      "The write came after all parked records whose `id` is less than half of this."},
 };

@@ -2,7 +2,7 @@
 //
 // Changes of the rows of watched tables, in the order in which they were made, whatever made them:
 // verbs, free SQL, foreign key actions. The hook tells of each before it is done, with the row as
-// it was and as it will be.
+// it was and as it will be. The write-back buffer does so for the writes that it accepts.
 //
 // Each job file has one queue, which the engine empties before the record ends. Rolling back a
 // savepoint empties it too. When a single statement fails (the job may catch that error), only what
@@ -41,6 +41,8 @@ struct changes {
     struct arena arena; // holds the rows in the queue
     struct change held; // the change for the tap that still lacks a value, if `unread` is set
     int failed;         // the error that kept the hook from noting a change, or 0
+    bool is_muted;
+    bool is_watched[]; // by table
 };
 
 // Only changes that were noted are taken, and a change has an old row, a new row, or both.
@@ -69,6 +71,28 @@ struct value changes_cell_value(struct value stored, const struct column *c, str
         value_decode(FORMAT_JSON, stored.s, a, &decoded, NULL) == 0)
         return decoded.type == VALUE_NULL ? VALUE_OF_JSON_NULL : decoded;
     return stored;
+}
+
+struct value changes_row_value(const struct jobtable *t, const struct value *stored,
+                               struct arena *a)
+{
+    if (stored == NULL)
+        return VALUE_OF_MISSING;
+    struct value_object *o = arena_alloc(a, sizeof *o);
+    size_t n = (size_t)t->n_columns;
+
+    *o = (struct value_object){.n = n,
+                               .names = arena_alloc(a, n * sizeof *o->names),
+                               .values = arena_alloc(a, n * sizeof *o->values)};
+    for (size_t i = 0; i < n; i++) {
+        struct value v = stored[i];
+
+        if (v.type == VALUE_TEXT || v.type == VALUE_BYTES)
+            v = (struct value){.type = v.type, .s = arena_copy(a, v.s)};
+        o->names[i] = bytes_str(t->columns[i].name);
+        o->values[i] = changes_cell_value(v, &t->columns[i], a);
+    }
+    return (struct value){.type = VALUE_OBJECT, .object = o};
 }
 
 static struct value column_value(struct changes *ch, const struct column *c, struct view_cell cell)
@@ -190,15 +214,46 @@ static int read_change(const struct jobfile *jf, struct preupdate_row *w, struct
     return rc;
 }
 
+static struct change new_change(const struct jobfile *jf, int table)
+{
+    const int64_t *time = jf->tables.change_time;
+
+    return (struct change){.table = table,
+                           .stamped = jf->tables.stamps,
+                           .time = time != NULL && !jf->tables.stamps ? *time : jf->tables.time};
+}
+
+void changes_add(struct jobfile *jf, int table, const struct value *old, const struct value *row)
+{
+    struct changes *ch = jf->changes;
+    struct change c = new_change(jf, table);
+
+    complete_last(ch);
+    c.old = changes_row_value(&jf->ddl.tables[table], old, &ch->arena);
+    c.row = changes_row_value(&jf->ddl.tables[table], row, &ch->arena);
+    if (old != NULL || row != NULL) // changes_next drops it if the two are the same
+        *queue_push(ch) = c;
+}
+
+void changes_mute(struct jobfile *jf, bool muted)
+{
+    if (jf->changes != NULL)
+        jf->changes->is_muted = muted;
+}
+
+bool changes_is_watched(const struct jobfile *jf, int table)
+{
+    return jf->changes != NULL && jf->changes->is_watched[table];
+}
+
 static void changes_note(struct jobfile *jf, struct preupdate_row *w, int table)
 {
     struct changes *ch = jf->changes;
     const struct jobtable *t = &jf->ddl.tables[table];
-    const int64_t *time = jf->tables.change_time;
-    struct change c = {.table = table,
-                       .stamped = jf->tables.stamps,
-                       .time = time != NULL && !jf->tables.stamps ? *time : jf->tables.time};
+    struct change c = new_change(jf, table);
 
+    if (ch->is_muted)
+        return;
     complete_last(ch);
     int rc = read_change(jf, w, &c);
     if (rc < 0)
@@ -218,9 +273,10 @@ static int watch_as(struct jobfile *jf, int table, enum hook_reader reader, hook
     if (rc < 0)
         return rc;
     if (jf->changes == NULL) {
-        jf->changes = heap_zalloc(sizeof *jf->changes);
+        jf->changes = heap_zalloc(sizeof *jf->changes + (size_t)jf->ddl.n_tables);
         arena_init(&jf->changes->arena);
     }
+    jf->changes->is_watched[table] |= reader == HOOK_CHANGES;
     hook_watch(jf, table, reader, note);
     return 0;
 }

@@ -7,6 +7,11 @@
 #include "projections/jobfile_internal.h"
 
 int changes_watch(struct tables *tables, int table, struct err *e) LEAT_CHECKED;
+bool changes_is_watched(const struct jobfile *jf, int table);
+// Queues the change of a buffered write. A row is its stored values by column, or NULL.
+void changes_add(struct jobfile *jf, int table, const struct value *old, const struct value *row);
+// Makes the queue ignore the hook, while the write-back buffer stores what it has reported before.
+void changes_mute(struct jobfile *jf, bool muted);
 int changes_tap(struct tables *tables, struct table_tap *tap, struct err *e);
 // Reports the last written row to the tap, if it had a value that only the table could supply.
 void changes_flush_tap(struct jobfile *jf);
@@ -21,5 +26,8 @@ void changes_unload(struct jobfile *jf);
 
 // Converts a stored value to the value that a change has for a column of that type.
 struct value changes_cell_value(struct value stored, const struct column *c, struct arena *a);
+// Copies a row of stored values into an object, as a change or a lookup has it. NULL gives MISSING.
+struct value changes_row_value(const struct jobtable *t, const struct value *stored,
+                               struct arena *a);
 
 #endif

@@ -24,6 +24,8 @@
 #include "projections/tables/history.h"
 #include "projections/tables/hook.h"
 #include "projections/tables/rows.h"
+#include "projections/tables/write_back.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/base/heap.h"
 #include "runtime/record/timestamp.h"
@@ -137,6 +139,23 @@ static void expire_note(struct jobfile *jf, struct preupdate_row *w, int table)
     DEBUG_ASSERT(expiry_is_sound(jf->expiry, x));
 }
 
+void expire_buffered(struct jobfile *jf, int table, const struct value *stored)
+{
+    struct expiry_rows *x = &jf->expiry->rows[table];
+
+    x->exact = false;
+    if (stored->type == VALUE_INT && millis_of(x, stored->i) < x->first)
+        x->first = millis_of(x, stored->i);
+}
+
+// Stores the buffered rows of the table, and of those that its deletions can reach.
+static int flush(struct jobfile *jf, const struct expiry_rows *x, struct err *e)
+{
+    int table = (int)(x - jf->expiry->rows) % jf->expiry->n_tables;
+
+    return fail_switch("tables_expire_unflushed") ? 0 : write_back_flush_group(jf, table, e);
+}
+
 void expire_version(struct jobfile *jf, int table, int64_t end)
 {
     struct expiry_rows *x = &jf->expiry->rows[jf->expiry->n_tables + table];
@@ -170,8 +189,11 @@ static int prepare_min(struct jobfile *jf, struct expiry_rows *x, struct err *e)
 
 static int look_up(struct jobfile *jf, struct expiry_rows *x, struct err *e)
 {
-    int rc = x->min == NULL ? prepare_min(jf, x, e) : 0;
+    int rc = flush(jf, x, e);
 
+    if (rc != 0)
+        return rc;
+    rc = x->min == NULL ? prepare_min(jf, x, e) : 0;
     if (rc == 0)
         rc = db_next(x->min, e);
     if (rc < 0)
@@ -285,8 +307,11 @@ static int cannot_go(struct jobfile *jf, const struct expiry_rows *x, int rc, st
 static int drop(struct jobfile *jf, struct expiry_rows *x, int64_t at, int max, int *n,
                 struct err *e)
 {
-    int rc = x->drop == NULL ? prepare_drop(jf, x, e) : 0;
+    int rc = flush(jf, x, e);
 
+    if (rc != 0)
+        return rc;
+    rc = x->drop == NULL ? prepare_drop(jf, x, e) : 0;
     if (rc == 0 && x->grain > 0)
         rc = history_expire_writes(jf, (int)(x - jf->expiry->rows) - jf->expiry->n_tables,
                                    at - x->after, e);

@@ -11,6 +11,8 @@ void expire_load(struct jobfile *jf);
 void expire_unload(struct jobfile *jf);
 // Notes that a version in the table's history now ends at `end`.
 void expire_version(struct jobfile *jf, int table, int64_t end);
+// Notes a buffered write to a table with a ttl, and what it stores in that column, or MISSING.
+void expire_buffered(struct jobfile *jf, int table, const struct value *stored);
 void expire_forget(struct jobfile *jf); // forgets which rows are the oldest, after an abort
 
 // Whether the table may have a row whose ttl has ended before tables.time. Cheap.

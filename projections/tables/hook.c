@@ -87,8 +87,8 @@ void hook_watch(struct jobfile *jf, int table, enum hook_reader reader, hook_not
 bool hook_is_watched(const struct jobfile *jf, int table)
 {
     for (int k = 0; jf->hooked != NULL && k < HOOK_READERS; k++)
-        if (k != HOOK_MIRROR && k != HOOK_VIEWS && k != HOOK_STAMPS &&
-            jf->hooked[table].notes[k] != NULL)
+        if (k != HOOK_MIRROR && k != HOOK_VIEWS && k != HOOK_STAMPS && k != HOOK_EXPIRY &&
+            k != HOOK_CHANGES && jf->hooked[table].notes[k] != NULL)
             return true;
     return false;
 }

@@ -153,7 +153,8 @@ int rows_trace_write(struct table_action *a, const struct value *key, const stru
     struct jobfile *jf = a->jf;
     bool is_record_error = rc <= LEAT_EDECODE && rc >= LEAT_ECRASH;
     struct table_touch row = {.table = (int)(a->t - jf->ddl.tables),
-                              .columns = columns_of(a, cells)};
+                              .columns = columns_of(a, cells),
+                              .is_buffered = a->outcome == ROW_BUFFERED};
 
     if (rc != 0 && !is_record_error)
         return rc;
@@ -162,9 +163,12 @@ int rows_trace_write(struct table_action *a, const struct value *key, const stru
     for (int i = 0; rc != 0 && i < a->t->n_fks; i++)
         report_parent(a, &a->t->fks[i], key, cells);
     if (a->t->n_pk > 0) {
-        if (rc != 0 && a->outcome == ROW_NEW &&
-            row_exists(jf, a->t, rows_target(a, key, cells)) == 1)
-            a->outcome = ROW_FOUND;
+        if (rc != 0 && a->outcome == ROW_NEW) {
+            int found = row_exists(jf, a->t, rows_target(a, key, cells));
+
+            a->outcome = found == 1 ? ROW_FOUND : ROW_NEW;
+            row.has_bad_key = found < 0;
+        }
         row.key = rows_target(a, key, cells);
         row.modes = modes_of(a, rc);
         // A write of only some columns also counts as a read, so a retry can detect an expired row.

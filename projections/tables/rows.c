@@ -681,7 +681,7 @@ int rows_run_stored(struct table_action *a, const struct value *key, const struc
 static int rows_run(struct table_action *a, const struct value *key, const struct value *cells,
                     bool *changed, struct err *e)
 {
-    int rc = write_back_add(a, key, cells, changed == NULL && a->jf->tables.trace == NULL, e);
+    int rc = write_back_add(a, key, cells, changed == NULL, e);
 
     if (rc != 0)
         return rc < 0 ? rc : 0;

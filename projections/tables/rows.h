@@ -12,6 +12,7 @@ enum row_outcome {
     ROW_FOUND,  // the row
     ROW_ABSENT, // no row, and the verb cannot create one
     ROW_OLDER,  // a newer version, before which the write goes into the table's history
+    ROW_BUFFERED, // nothing yet, because the write is in the write-back buffer
 };
 
 struct table_action {
@@ -20,7 +21,7 @@ struct table_action {
     enum table_verb verb;
     bool replaces, in_order;  // as in struct table_shape
     bool stored;              // the running write has its values as they are stored
-    enum row_outcome outcome; // what the last run has found, unless it was buffered
+    enum row_outcome outcome; // what the last run has found
     bool has_version;         // the last run was a changelog's, in a table with a history
     int64_t version;          // if so, valid_from of the version that its time falls into
     const struct column **cells;

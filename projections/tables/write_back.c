@@ -8,7 +8,10 @@
 #include "projections/tables/write_back.h"
 
 #include <sqlite3.h>
+#include <stdio.h>
 
+#include "projections/tables/changes.h"
+#include "projections/tables/expire.h"
 #include "projections/tables/hook.h"
 #include "projections/tables/write_back_internal.h"
 #include "runtime/base/failpoint.h"
@@ -20,6 +23,7 @@ enum {
     PLAIN_RECORDS = LEAT_TESTING ? 0 : 8,
     CELL_BYTES_MAX = 64 * 1024, // a larger value is not worth copying
     ROW_OVERHEAD_BYTES = 64,    // a row's share of the hash table, and of the arrays for sorting
+    ALL_GROUPS = -1,
 };
 
 enum write_back_state { WRITE_BACK_OFF, WRITE_BACK_STARTING, WRITE_BACK_ON, WRITE_BACK_FAILED };
@@ -27,9 +31,11 @@ enum write_back_state { WRITE_BACK_OFF, WRITE_BACK_STARTING, WRITE_BACK_ON, WRIT
 struct write_back {
     enum write_back_state state;
     bool enabled;       // the fast path is not switched off
+    bool takes_traced;  // nor is it for records that are traced
+    bool reports;       // the switch `report_buffer` is on
     int plain_left;     // the records until a starting buffer is on
     int64_t accepted;   // the writes that have ever been buffered
-    uint32_t n_writes;  // the writes in the buffer
+    uint32_t n_writes;  // the writes since the buffer was empty
     size_t n_rows;      // the rows in the buffer
     struct arena arena; // the memory of rows and writes
     struct arena scratch;
@@ -42,17 +48,40 @@ static int redo(struct write_back *b, struct err *e)
     return err_set(e, TABLES_REDO, "the step must run again, record by record");
 }
 
-static void clear(struct jobfile *jf)
+// Tells a test that a path of the buffer has been reached.
+static void report(const struct write_back *b, const char *path)
+{
+    if (LEAT_TESTING && b->reports)
+        (void)fprintf(stderr, "write-back: %s\n", path);
+}
+
+static bool is_in(const struct buffered_table *t, int group)
+{
+    return t->n_rows > 0 && (group == ALL_GROUPS || t->group == group);
+}
+
+static size_t count_rows(const struct jobfile *jf, int group)
+{
+    const struct write_back *b = jf->write_back;
+    size_t n = 0;
+
+    for (int i = 0; b->n_rows > 0 && i < jf->ddl.n_tables; i++)
+        n += is_in(&b->tables[i], group) ? b->tables[i].n_rows : 0;
+    return n;
+}
+
+static void clear(struct jobfile *jf, int group)
 {
     struct write_back *b = jf->write_back;
 
-    if (b->n_writes == 0)
-        return;
+    b->n_rows -= count_rows(jf, group);
     for (int i = 0; i < jf->ddl.n_tables; i++)
-        buffered_rows_clear(&b->tables[i]);
+        if (is_in(&b->tables[i], group))
+            buffered_rows_clear(&b->tables[i]);
+    if (b->n_rows > 0)
+        return;
     arena_reset(&b->arena);
     b->n_writes = 0;
-    b->n_rows = 0;
     atomic_store_explicit(&jf->buffered_bytes, 0, memory_order_relaxed);
 }
 
@@ -61,6 +90,8 @@ static struct write_back *load(struct jobfile *jf)
     struct write_back *b = heap_zalloc(sizeof *b + (size_t)jf->ddl.n_tables * sizeof *b->tables);
 
     b->enabled = fast_path("tables");
+    b->takes_traced = fast_path("buffered_traces");
+    b->reports = fail_switch("report_buffer");
     arena_init(&b->arena);
     arena_init(&b->scratch);
     write_back_find_rules(jf, b->tables);
@@ -79,13 +110,39 @@ void write_back_defer(struct tables *tables)
     b->plain_left = PLAIN_RECORDS;
 }
 
+static const char *own_obstacle(const struct jobfile *jf, int table)
+{
+    const struct buffered_table *t = &jf->write_back->tables[table];
+
+    if (t->obstacle != NULL)
+        return t->obstacle;
+    if (changes_is_watched(jf, table) && (!t->merges || !fast_path("buffered_changes")))
+        return "has changes() together with a check, a computed value or an index on an expression";
+    return hook_is_watched(jf, table) ? "is read write by write" : NULL;
+}
+
+const char *write_back_obstacle(struct store *s, int table, int *cause)
+{
+    struct jobfile *jf = jobfile_of(s);
+
+    if (jf->write_back == NULL)
+        jf->write_back = load(jf);
+    const struct buffered_table *tables = jf->write_back->tables;
+
+    *cause = table;
+    for (int i = 0; i < jf->ddl.n_tables && own_obstacle(jf, *cause) == NULL; i++)
+        if (tables[i].group == tables[table].group)
+            *cause = i;
+    return own_obstacle(jf, *cause);
+}
+
 static void start(struct jobfile *jf)
 {
     struct buffered_table *tables = jf->write_back->tables;
 
     for (int i = 0; i < jf->ddl.n_tables; i++) {
-        tables[i].buffers = tables[i].reorders;
-        if (hook_is_watched(jf, i))
+        tables[i].buffers = true;
+        if (own_obstacle(jf, i) != NULL)
             tables[tables[i].group].buffers = false;
     }
     for (int i = 0; i < jf->ddl.n_tables; i++)
@@ -101,17 +158,17 @@ static bool is_system_error(int rc)
            rc == LEAT_EBUSY;
 }
 
-static int write_tables(struct jobfile *jf, struct err *e)
+static int write_tables(struct jobfile *jf, int group, struct err *e)
 {
     struct write_back *b = jf->write_back;
-    size_t left = b->n_rows;
+    size_t left = count_rows(jf, group);
     int rc = 0;
 
     for (int depth = 0; left > 0 && rc == 0; depth++)
         for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++) {
             struct buffered_table *t = &b->tables[i];
 
-            if (t->depth != depth || t->n_rows == 0)
+            if (t->depth != depth || !is_in(t, group))
                 continue;
             left -= t->n_rows;
             rc = buffered_table_write(jf, t, &b->scratch, e);
@@ -121,22 +178,46 @@ static int write_tables(struct jobfile *jf, struct err *e)
     return rc;
 }
 
-int write_back_flush(struct jobfile *jf, struct err *e)
+static int flush(struct jobfile *jf, int group, struct err *e)
 {
     struct write_back *b = jf->write_back;
 
-    if (b != NULL && b->state == WRITE_BACK_FAILED)
+    if (b->state == WRITE_BACK_FAILED)
         return redo(b, e);
-    if (b == NULL || b->n_writes == 0)
+    if (b->n_writes == 0)
         return 0;
     int rc = jf_inside(jf, e);
+    changes_mute(jf, !fail_switch("tables_changes_twice"));
     if (rc == 0)
-        rc = write_tables(jf, e);
-    clear(jf);
+        rc = write_tables(jf, group, e);
+    changes_mute(jf, false);
+    clear(jf, group);
     if (rc == 0)
         return 0;
     b->state = WRITE_BACK_FAILED;
     return is_system_error(rc) ? jf_error(jf, rc, e) : redo(b, e);
+}
+
+int write_back_flush(struct jobfile *jf, struct err *e)
+{
+    return jf->write_back != NULL ? flush(jf, ALL_GROUPS, e) : 0;
+}
+
+int write_back_flush_group(struct jobfile *jf, int table, struct err *e)
+{
+    return jf->write_back != NULL ? flush(jf, jf->write_back->tables[table].group, e) : 0;
+}
+
+// Publishes the buffer's size, and returns 1 or an error. The step ends when its budget is used,
+// but one record can write any number of rows.
+static int check_size(struct jobfile *jf, struct err *e)
+{
+    const struct write_back *b = jf->write_back;
+    size_t held = b->arena.used + b->n_rows * ROW_OVERHEAD_BYTES;
+
+    atomic_store_explicit(&jf->buffered_bytes, held, memory_order_relaxed);
+    int rc = held > JOB_STEP_BYTES + JOB_STEP_BYTES / 8 ? write_back_flush(jf, e) : 0;
+    return rc != 0 ? rc : 1;
 }
 
 int write_back_end(struct tables *tables, struct err *e)
@@ -180,7 +261,7 @@ static bool convert_cells(const struct table_action *a, const struct value *cell
             continue;
         if ((c->type == LOGICAL_TIME && rows_check_moment(a, c, &cells[i], NULL) != 0) ||
             !convert(c, &cells[i], &a->jf->write_back->scratch, &row[column]) ||
-            (a->verb == VERB_ADD && row[column].type == VALUE_NULL))
+            (a->verb == VERB_ADD && (row[column].type == VALUE_NULL || c == a->t->ttl_column)))
             return false;
         *given |= column_bit(column);
     }
@@ -225,10 +306,13 @@ static bool parents_are_buffered(const struct buffered_table *t, const struct va
     return true;
 }
 
-static bool buffer(struct buffered_table *t, struct table_action *a, const struct value *key,
-                   const struct value *cells)
+// Returns 1, or 0 if the write cannot be buffered.
+static int buffer(struct buffered_table *t, struct table_action *a, const struct value *key,
+                  const struct value *cells, struct err *e)
 {
     struct write_back *b = a->jf->write_back;
+    int table = (int)(t - b->tables);
+    struct merged_row *merged = NULL;
     struct value row[BUFFERED_COLUMNS_MAX];
     uint8_t key_bytes[BUFFERED_KEY_BYTES_MAX];
     uint64_t given = 0;
@@ -237,19 +321,52 @@ static bool buffer(struct buffered_table *t, struct table_action *a, const struc
         arena_reset(&b->scratch);
     if ((a->verb == VERB_DELETE && t->is_parent) || !convert_cells(a, cells, row, &given) ||
         !convert_key(t, a, key, given, row) || !names_its_parents(t, a->verb, given))
-        return false;
+        return 0;
     struct bytes encoded = row_key_encode(row, a->t->pk, a->t->n_pk, key_bytes);
     if (encoded.n == 0)
-        return false;
+        return 0;
     struct buffered_write *w = buffered_write_pack(&b->arena, given & ~t->key, row);
     w->action = a;
     w->sequence = b->n_writes++;
     w->parents_known = parents_are_buffered(t, row, given | t->key);
+    if (changes_is_watched(a->jf, table)) {
+        struct buffered_read read = {t, buffered_row_find(t, encoded), row, &b->scratch, &b->arena};
+        int rc = buffered_row_change(a->jf, &read, w, &merged, e);
+
+        if (rc != 1)
+            return jf_error(a->jf, rc, e);
+        report(b, "changes");
+    }
+    if (a->t->ttl_column != NULL) {
+        int i = (int)(a->t->ttl_column - a->t->columns);
+
+        expire_buffered(a->jf, table,
+                        (given | t->key) & column_bit(i) ? &row[i] : &VALUE_OF_MISSING);
+        report(b, "ttl");
+    }
     b->n_rows -= t->n_rows;
-    buffered_row_append(t, encoded, w, &b->arena);
+    struct buffered_row *r = buffered_row_append(t, encoded, w, &b->arena);
+    if (merged != NULL)
+        r->merged = merged;
     b->n_rows += t->n_rows;
     b->accepted++;
-    return true;
+    return 1;
+}
+
+static bool expects_rollback(const struct jobfile *jf)
+{
+    return jf->tables.trace != NULL &&
+           (jf->tables.trace->expects_rollback || !jf->write_back->takes_traced);
+}
+
+// Reports a buffered write to the locks of parked records. Returns false if they need its outcome.
+static bool trace_write(struct table_action *a, const struct value *key, const struct value *cells)
+{
+    arena_reset(&a->jf->scratch);
+    a->outcome = ROW_BUFFERED;
+    (void)rows_trace_write(a, key, cells, 0);
+    report(a->jf->write_back, "parked");
+    return !a->jf->tables.trace->needs_outcome || fail_switch("tables_guess_outcome");
 }
 
 int write_back_add(struct table_action *a, const struct value *key, const struct value *cells,
@@ -263,13 +380,13 @@ int write_back_add(struct table_action *a, const struct value *key, const struct
     struct buffered_table *t = &b->tables[a->t - jf->ddl.tables];
     if (!t->buffers)
         return 0;
-    if (!may_buffer || !buffer(t, a, key, cells))
-        return write_back_flush(jf, e);
-    size_t held = b->arena.used + b->n_rows * ROW_OVERHEAD_BYTES;
-    atomic_store_explicit(&jf->buffered_bytes, held, memory_order_relaxed);
-    // The step ends when its budget is used, but one record can write any number of rows.
-    int rc = held > JOB_STEP_BYTES + JOB_STEP_BYTES / 8 ? write_back_flush(jf, e) : 0;
-    return rc != 0 ? rc : 1;
+    may_buffer = may_buffer && !expects_rollback(jf) && !expire_is_near(jf, (int)(t - b->tables));
+    int rc = may_buffer ? buffer(t, a, key, cells, e) : 0;
+    if (rc != 1)
+        return rc < 0 ? rc : flush(jf, t->group, e);
+    if (jf->tables.trace != NULL && !trace_write(a, key, cells))
+        return redo(b, e);
+    return check_size(jf, e);
 }
 
 int write_back_get(struct jobfile *jf, const struct table_moment *m, struct arena *a,
@@ -289,12 +406,16 @@ int write_back_get(struct jobfile *jf, const struct table_moment *m, struct aren
         if (!convert(&t->columns[t->pk[i]], &m->key[i], &b->scratch, &row[t->pk[i]]))
             return 0; // no buffered row has such a key
     struct bytes encoded = row_key_encode(row, t->pk, t->n_pk, key_bytes);
-    struct buffered_read read = {.table = &b->tables[m->table], .scratch = &b->scratch, .arena = a};
+    struct buffered_read read = {
+        .table = &b->tables[m->table], .key = row, .scratch = &b->scratch, .buffer = &b->arena};
     read.row = buffered_row_find(read.table, encoded);
     if (read.row == NULL)
         return 0;
-    int rc = buffered_row_read(jf, &read, out, e);
-    return rc != 0 ? jf_error(jf, rc, e) : write_back_flush(jf, e);
+    int rc = buffered_row_read(jf, &read, a, out, e);
+    if (rc != 1)
+        return rc < 0 ? jf_error(jf, rc, e) : flush(jf, read.table->group, e);
+    report(b, "get");
+    return check_size(jf, e);
 }
 
 // --- records ---
@@ -314,8 +435,14 @@ int write_back_savepoint(struct jobfile *jf, int64_t *mark, struct err *e)
         return 0;
     if (b->state == WRITE_BACK_FAILED)
         return redo(b, e);
-    if (jf->n_saves == 0 && (jf->tables.trace != NULL || jf->tables.tap != NULL))
+    if (jf->n_saves == 0 && jf->tables.tap != NULL)
         return write_back_end(&jf->tables, e);
+    if (jf->n_saves == 0 && expects_rollback(jf)) {
+        report(b, b->n_rows > 0 ? "savepoint after a flush" : "savepoint");
+        b->state = WRITE_BACK_STARTING;
+        b->plain_left = PLAIN_RECORDS;
+        return write_back_flush(jf, e);
+    }
     if (b->state == WRITE_BACK_STARTING && jf->n_saves == 0 && b->plain_left-- == 0)
         start(jf);
     if (b->state != WRITE_BACK_ON)
@@ -336,7 +463,7 @@ void write_back_forget(struct jobfile *jf)
 {
     if (jf->write_back == NULL)
         return;
-    clear(jf);
+    clear(jf, ALL_GROUPS);
     jf->write_back->state = WRITE_BACK_OFF;
 }
 
@@ -346,11 +473,10 @@ void write_back_unload(struct jobfile *jf)
 
     if (b == NULL)
         return;
-    clear(jf);
+    clear(jf, ALL_GROUPS);
     for (struct buffered_table *t = b->tables; t < b->tables + jf->ddl.n_tables; t++) {
         db_stmt_free(t->select);
         db_stmt_free(t->insert);
-        db_stmt_free(t->echo);
         for (int i = 0; i < t->n_updates; i++)
             db_stmt_free(t->updates[i].statement);
     }

@@ -11,7 +11,11 @@
 //   SQL                                 flushes first
 //   a buffered write fails              TABLES_REDO
 //   a record is rolled back             TABLES_REDO, unless nothing was written since it began
-//   records begin to be traced          the buffer is flushed, and the rest of the step is plain
+//   a write to a table with changes()   is merged at once, which gives the old and the new row
+//   a row's ttl may have ended          its table is flushed, and writes to it run at once
+//   a retry, a probe, a held key        the buffer is flushed, and the record has a savepoint
+//   a parked record awaits the row      TABLES_REDO, since it matters whether the write creates it
+//   a dry run begins                    the buffer is flushed, and the rest of the step is plain
 #ifndef LEAT_PROJECTIONS_TABLES_WRITE_BACK_H
 #define LEAT_PROJECTIONS_TABLES_WRITE_BACK_H
 
@@ -33,6 +37,10 @@ int write_back_get(struct jobfile *jf, const struct table_moment *m, struct aren
                    struct value *out, struct err *e) LEAT_CHECKED;
 // Makes all stored rows current.
 int write_back_flush(struct jobfile *jf, struct err *e) LEAT_CHECKED;
+// Does so for one table, and those that foreign keys connect with it.
+int write_back_flush_group(struct jobfile *jf, int table, struct err *e) LEAT_CHECKED;
+// Returns why the table's writes are never buffered, as a clause about table *cause, or else NULL.
+const char *write_back_obstacle(struct store *s, int table, int *cause);
 
 // Begins a record. Sets *mark for write_back_rollback, or to WRITE_BACK_REAL_SAVEPOINT.
 int write_back_savepoint(struct jobfile *jf, int64_t *mark, struct err *e) LEAT_CHECKED;

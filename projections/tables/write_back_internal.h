@@ -23,8 +23,24 @@ struct buffered_write {
     uint8_t values[];   // the given values, packed in column order
 };
 
+// What the writes so far have made of a row.
+struct row_state {
+    uint64_t written; // the columns that they have set
+    bool was_stored;  // the row existed before them
+    bool exists;
+    bool needs_each_write; // SQLite must see a deletion, or check a value that has been replaced
+};
+
+// A row that has been read, so that neither the next read nor the flush selects it again.
+struct merged_row {
+    struct row_state state;
+    const struct buffered_write *last;   // the last write that is merged
+    const struct buffered_write *values; // all columns but the key, if the row exists
+};
+
 struct buffered_row {
     struct buffered_write *first, *last;
+    struct merged_row *merged; // NULL until the row is read
     uint16_t key_bytes;
     bool created;  // the flush has inserted the row
     uint8_t key[]; // the primary key, encoded by row_key_encode
@@ -48,14 +64,14 @@ struct merged_update {
 
 struct buffered_table {
     const struct jobtable *table;
-    int group;       // the lowest index among the tables that foreign keys connect with this one
-    bool reorders;   // writes to different rows of the group may change places
-    bool merges;     // writes to one row may be merged
-    bool buffers;    // `reorders`, and nothing watches the group in this step
-    bool is_parent;  // a foreign key references the table
-    int depth;       // the length of the longest chain of parents
-    uint64_t key;    // the columns of the primary key
-    uint64_t opaque; // the columns whose values only SQLite can check: foreign keys, JSON
+    int group; // the lowest index among the tables that foreign keys connect with this one
+    const char *obstacle;   // why writes to different rows may not change places, or NULL
+    bool merges;            // writes to one row may be merged
+    bool buffers;           // no table of the group has an obstacle in this step
+    bool is_parent;         // a foreign key references the table
+    int depth;              // the length of the longest chain of parents
+    uint64_t key;           // the columns of the primary key
+    uint64_t opaque;        // the columns whose values only SQLite can check: foreign keys, JSON
     struct value *defaults; // by column; valid if `merges`
     struct buffered_reference *references;
     int n_references;
@@ -67,7 +83,6 @@ struct buffered_table {
 
     int new_rows; // a saturating counter, positive while most flushed rows are new
     struct db_stmt *select, *insert;
-    struct db_stmt *echo; // a SELECT of its parameters, to read a merged row like a stored one
     struct merged_update updates[MERGED_UPDATES_MAX];
     int n_updates;
 };
@@ -97,8 +112,8 @@ struct buffered_write *buffered_write_pack(struct arena *a, uint64_t given,
 void buffered_write_unpack(const struct buffered_write *w, struct value *row);
 struct buffered_row *buffered_row_find(const struct buffered_table *t, struct bytes key);
 // Appends the write to the row with this key, which is added if it is new.
-void buffered_row_append(struct buffered_table *t, struct bytes key, struct buffered_write *w,
-                         struct arena *a);
+struct buffered_row *buffered_row_append(struct buffered_table *t, struct bytes key,
+                                         struct buffered_write *w, struct arena *a);
 // Returns the buffered parent of a row whose `known` columns are set, or NULL.
 struct buffered_row *buffered_row_parent(const struct buffered_reference *ref,
                                          const struct value *row, uint64_t known);
@@ -118,13 +133,19 @@ int buffered_table_write(struct jobfile *jf, struct buffered_table *t, struct ar
 
 struct buffered_read {
     struct buffered_table *table;
-    struct buffered_row *row;
+    struct buffered_row *row; // NULL if no write to it is buffered
+    const struct value *key;  // a row of which the key is set
     struct arena *scratch;
-    struct arena *arena; // the memory of the result
+    struct arena *buffer; // the memory of the buffer
 };
 
-// Computes the row as it will be stored. Returns 1, or 0 if its writes cannot be merged cheaply.
-int buffered_row_read(struct jobfile *jf, const struct buffered_read *read, struct value *out,
-                      struct err *e) LEAT_CHECKED;
+// Computes a buffered row as it will be stored. Returns 1, or 0 if only SQLite can tell.
+int buffered_row_read(struct jobfile *jf, const struct buffered_read *read, struct arena *a,
+                      struct value *out, struct err *e) LEAT_CHECKED;
+// Queues the change that a further write makes, and gives the row's `merged` for after that write.
+// Returns as buffered_row_read does.
+int buffered_row_change(struct jobfile *jf, const struct buffered_read *read,
+                        const struct buffered_write *w, struct merged_row **out,
+                        struct err *e) LEAT_CHECKED;
 
 #endif

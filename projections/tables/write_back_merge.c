@@ -6,22 +6,22 @@
 #include <math.h>
 #include <string.h>
 
+#include "projections/tables/changes.h"
 #include "projections/tables/sum_range.h"
 #include "projections/tables/write_back_internal.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/sql_text.h"
 
-enum { NEW_ROWS_MAX = 4, PREFETCH_ROWS = 8, READ_WRITES_MAX = 32 };
+enum { NEW_ROWS_MAX = 4, PREFETCH_ROWS = 8 };
 
-// The row that is being flushed.
+// The row that is being flushed or read.
 struct merge {
     struct jobfile *jf;
     struct buffered_table *t;
     struct buffered_row *r;
     struct arena *scratch;
-    bool exists;
-    uint64_t written;                         // the columns that the writes have set so far
+    struct row_state state;
     struct value row[BUFFERED_COLUMNS_MAX];   // the merged row, with its key
     struct value given[BUFFERED_COLUMNS_MAX]; // the values of one write, with the key
 };
@@ -68,7 +68,7 @@ static bool add_to(const struct column *c, const struct value *base, struct valu
 static uint64_t columns_set(const struct merge *m, const struct buffered_write *w)
 {
     const struct table_action *a = w->action;
-    uint64_t columns = m->exists ? w->given : all_columns(a->t);
+    uint64_t columns = m->state.exists ? w->given : all_columns(a->t);
 
     for (int i = 0; a->replaces && i < a->n_cells; i++)
         columns |= column_bit((int)(a->cells[i] - a->t->columns));
@@ -81,14 +81,19 @@ static bool apply(struct merge *m, const struct buffered_write *w)
     enum table_verb verb = w->action->verb;
     uint64_t columns = columns_set(m, w);
 
-    if (verb == VERB_DELETE || verb == (m->exists ? VERB_INSERT : VERB_PATCH))
+    if (verb == VERB_DELETE) {
+        m->state.exists = false;
+        m->state.needs_each_write = true;
+        return true;
+    }
+    if (verb == (m->state.exists ? VERB_INSERT : VERB_PATCH))
         return false;
     buffered_write_unpack(w, m->given);
     for (uint64_t left = columns; left != 0; left &= left - 1) {
         int i = first_column(left);
         const struct column *c = &m->t->table->columns[i];
         bool given = (w->given & column_bit(i)) != 0;
-        bool has_value = m->exists && m->row[i].type != VALUE_NULL;
+        bool has_value = m->state.exists && m->row[i].type != VALUE_NULL;
         struct value v = given ? m->given[i] : m->t->defaults[i];
 
         if (given && verb == VERB_ADD &&
@@ -96,23 +101,21 @@ static bool apply(struct merge *m, const struct buffered_write *w)
             return false;
         if (v.type == VALUE_NULL && c->not_null && !fail_switch("tables_merge_unchecked"))
             return false;
-        if (has_value && (m->written & m->t->opaque & column_bit(i)) && !is_same(&m->row[i], &v))
-            return false;
+        if (has_value && (m->state.written & m->t->opaque & column_bit(i)) &&
+            !is_same(&m->row[i], &v))
+            m->state.needs_each_write = true;
         m->row[i] = v;
     }
-    m->written |= columns;
-    m->exists = true;
+    m->state.written |= columns;
+    m->state.exists = true;
     return true;
 }
 
-static bool apply_all(struct merge *m, bool exists)
+static bool apply_from(struct merge *m, const struct buffered_write *w)
 {
-    m->exists = exists;
-    m->written = 0;
-    for (const struct buffered_write *w = m->r->first; w != NULL; w = w->next)
-        if (!apply(m, w))
-            return false;
-    return true;
+    while (w != NULL && apply(m, w))
+        w = w->next;
+    return w == NULL;
 }
 
 // --- statements, in which parameter i + 1 is column i ---
@@ -172,7 +175,6 @@ static int select_row(struct merge *m, struct err *e)
     rc = db_next(m->t->select, e);
     if (rc != 1)
         return rc;
-    arena_reset(m->scratch);
     for (uint64_t left = all_columns(t) & ~m->t->key; left != 0 && rc >= 0; left &= left - 1)
         rc = cell_read(m->t->select, first_column(left), NULL, m->scratch,
                        &m->row[first_column(left)], e);
@@ -212,83 +214,130 @@ static int update_row(struct merge *m, struct err *e)
     struct merged_update *u = m->t->updates, *end = u + m->t->n_updates;
     int rc = 0;
 
-    while (u < end && u->columns != m->written)
+    while (u < end && u->columns != m->state.written)
         u++;
-    if (m->written == 0 || u == m->t->updates + MERGED_UPDATES_MAX)
-        return m->written == 0;
+    if (m->state.written == 0 || u == m->t->updates + MERGED_UPDATES_MAX)
+        return m->state.written == 0;
     if (u == end) {
         struct buf sql = BUF_EMPTY;
 
         buf_append_str(&sql, "UPDATE OR ABORT ");
         sql_append_name(&sql, m->t->table->name);
         buf_append_str(&sql, " SET ");
-        append_columns(&sql, m->t->table, m->written, LIST_EQUALITIES, ", ");
+        append_columns(&sql, m->t->table, m->state.written, LIST_EQUALITIES, ", ");
         rc = prepare(m, &sql, true, &u->statement, e);
         if (rc != 0)
             return rc;
-        u->columns = m->written;
+        u->columns = m->state.written;
         m->t->n_updates++;
     }
-    bind_columns(u->statement, m->row, m->written | m->t->key);
+    bind_columns(u->statement, m->row, m->state.written | m->t->key);
     rc = db_run(u->statement, e);
     return rc < 0 ? rc : 1;
 }
 
 // --- reading ---
 
-// Tests whether the row has few enough writes to merge them again for each read.
-static bool has_few_writes(const struct buffered_row *r)
+// Merges all writes into the stored row. Returns 1, or 0 if only SQLite can tell the outcome.
+static int merge_row(struct merge *m, struct err *e)
 {
-    int n = 0;
+    const struct merged_row *known = m->r != NULL ? m->r->merged : NULL;
 
-    for (const struct buffered_write *w = r->first; w != NULL && n <= READ_WRITES_MAX; w = w->next)
-        n++;
-    return n <= READ_WRITES_MAX;
-}
-
-// Converts the merged row as if it had been stored. Returns 1, or 0 if that is uncertain.
-static int echo_row(struct merge *m, struct arena *a, struct value *out, struct err *e)
-{
-    const struct jobtable *t = m->t->table;
-    struct err ignored; // the plain path reports a value that cannot be read
-    int rc = 0;
-
-    for (int i = 0; i < t->n_columns; i++)
-        if (is_negative_zero(&m->row[i]))
-            return 0;
-    if (m->t->echo == NULL) {
-        struct buf sql = BUF_EMPTY;
-
-        buf_append_str(&sql, "SELECT ");
-        append_columns(&sql, t, all_columns(t), LIST_PARAMETERS, ", ");
-        rc = prepare(m, &sql, false, &m->t->echo, e);
+    if (known != NULL) {
+        m->state = known->state;
+        if (m->state.exists)
+            buffered_write_unpack(known->values, m->row);
+        return apply_from(m, known->last->next);
     }
-    if (rc != 0)
-        return rc;
-    bind_columns(m->t->echo, m->row, all_columns(t));
-    rc = db_next(m->t->echo, e);
-    if (rc == 1)
-        rc = jobtable_read_row(m->t->echo, t, a, out, &ignored) == 0;
-    db_reset(m->t->echo);
-    return rc;
+    int rc = select_row(m, e);
+
+    m->state = (struct row_state){.was_stored = rc == 1, .exists = rc == 1};
+    return rc < 0 ? rc : apply_from(m, m->r != NULL ? m->r->first : NULL);
 }
 
-int buffered_row_read(struct jobfile *jf, const struct buffered_read *read, struct value *out,
+static bool is_stored_exactly(const struct merge *m)
+{
+    for (int i = 0; m->state.exists && i < m->t->table->n_columns; i++)
+        if (is_negative_zero(&m->row[i]))
+            return false;
+    return true;
+}
+
+static int begin_read(struct merge *m, struct jobfile *jf, const struct buffered_read *read,
                       struct err *e)
 {
-    struct merge m; // not zero-initialized, which would cost 3 KiB for each read
+    const struct jobtable *t = read->table->table;
 
-    if (!read->table->merges || !has_few_writes(read->row))
-        return 0;
-    m.jf = jf;
-    m.t = read->table;
-    m.r = read->row;
-    m.scratch = read->scratch;
-    row_key_decode(m.t->table, m.r, m.row);
-    int rc = select_row(&m, e);
-    if (rc < 0)
+    m->jf = jf;
+    m->t = read->table;
+    m->r = read->row;
+    m->scratch = read->scratch;
+    for (int i = 0; i < t->n_pk; i++)
+        m->row[t->pk[i]] = read->key[t->pk[i]];
+    int rc = m->t->merges ? merge_row(m, e) : 0;
+    return rc == 1 ? is_stored_exactly(m) : rc;
+}
+
+static struct merged_row *keep_row(const struct merge *m, const struct buffered_write *last,
+                                   struct arena *a)
+{
+    uint64_t columns = all_columns(m->t->table) & ~m->t->key;
+    struct merged_row *kept = m->r != NULL ? m->r->merged : NULL;
+
+    if (kept != NULL && kept->last == last)
+        return kept;
+    kept = kept != NULL ? kept : arena_alloc(a, sizeof *kept);
+    *kept = (struct merged_row){.state = m->state, .last = last, .values = last};
+    if (m->state.exists && (last->given != columns || last->action->verb == VERB_ADD))
+        kept->values = buffered_write_pack(a, columns, m->row);
+    return kept;
+}
+
+// Tests whether each JSON value can be decoded. The plain path reports one that cannot.
+static bool is_readable(const struct merge *m)
+{
+    struct value ignored;
+
+    for (uint64_t left = m->state.exists ? m->t->opaque : 0; left != 0; left &= left - 1) {
+        int i = first_column(left);
+
+        if (m->t->table->columns[i].type == LOGICAL_JSON && m->row[i].type == VALUE_TEXT &&
+            value_decode(FORMAT_JSON, m->row[i].s, m->scratch, &ignored, NULL) != 0)
+            return false;
+    }
+    return true;
+}
+
+int buffered_row_read(struct jobfile *jf, const struct buffered_read *read, struct arena *a,
+                      struct value *out, struct err *e)
+{
+    struct merge m; // not zero-initialized, which would cost 3 KiB for each read
+    int rc = begin_read(&m, jf, read, e);
+
+    if (rc != 1 || !is_readable(&m))
+        return rc < 0 ? rc : 0;
+    read->row->merged = keep_row(&m, read->row->last, read->buffer);
+    *out = changes_row_value(m.t->table, m.state.exists ? m.row : NULL, a);
+    return 1;
+}
+
+int buffered_row_change(struct jobfile *jf, const struct buffered_read *read,
+                        const struct buffered_write *w, struct merged_row **out, struct err *e)
+{
+    struct value old[BUFFERED_COLUMNS_MAX];
+    struct merge m;
+    int rc = begin_read(&m, jf, read, e);
+
+    if (rc != 1)
         return rc;
-    return apply_all(&m, rc == 1) ? echo_row(&m, read->arena, out, e) : 0;
+    bool existed = m.state.exists;
+    memcpy(old, m.row, (size_t)m.t->table->n_columns * sizeof *old);
+    if (!apply(&m, w) || !is_stored_exactly(&m))
+        return 0;
+    changes_add(jf, (int)(m.t->table - jf->ddl.tables), existed ? old : NULL,
+                m.state.exists ? m.row : NULL);
+    *out = keep_row(&m, w, read->buffer);
+    return 1;
 }
 
 // --- one row ---
@@ -296,14 +345,20 @@ int buffered_row_read(struct jobfile *jf, const struct buffered_read *read, stru
 // Stores the row with its writes merged. Returns 1, or 0 if they must run one by one.
 static int write_merged(struct merge *m, struct err *e)
 {
-    int rc = m->t->new_rows > 0 && apply_all(m, false) ? insert_row(m, e) : 0;
+    int rc = 0;
 
-    if (rc != 0 || m->r->first->next == NULL)
-        return rc;
-    rc = select_row(m, e);
-    if (rc < 0 || !apply_all(m, rc == 1))
+    if (m->r->merged == NULL) {
+        m->state = (struct row_state){0};
+        if (m->t->new_rows > 0 && apply_from(m, m->r->first) && !m->state.needs_each_write)
+            rc = insert_row(m, e);
+        if (rc != 0 || m->r->first->next == NULL)
+            return rc;
+        arena_reset(m->scratch);
+    }
+    rc = merge_row(m, e);
+    if (rc != 1 || m->state.needs_each_write)
         return rc < 0 ? rc : 0;
-    return rc == 1 ? update_row(m, e) : insert_row(m, e);
+    return m->state.was_stored ? update_row(m, e) : insert_row(m, e);
 }
 
 static int write_one(struct merge *m, const struct buffered_write *w, struct err *e)

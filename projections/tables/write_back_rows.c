@@ -170,8 +170,8 @@ struct buffered_row *buffered_row_find(const struct buffered_table *t, struct by
     return slot->row != 0 ? t->rows[slot->row - 1] : NULL;
 }
 
-void buffered_row_append(struct buffered_table *t, struct bytes key, struct buffered_write *w,
-                         struct arena *a)
+struct buffered_row *buffered_row_append(struct buffered_table *t, struct bytes key,
+                                         struct buffered_write *w, struct arena *a)
 {
     uint32_t hash = (uint32_t)bytes_hash(key, t->seed);
     struct buffered_row *r;
@@ -183,15 +183,17 @@ void buffered_row_append(struct buffered_table *t, struct bytes key, struct buff
         r = t->rows[slot->row - 1];
         r->last->next = w;
         r->last = w;
-        return;
+        return r;
     }
     r = arena_alloc(a, offsetof(struct buffered_row, key) + key.n);
     r->first = r->last = w;
     r->key_bytes = (uint16_t)key.n;
     r->created = false;
+    r->merged = NULL;
     memcpy(r->key, key.p, key.n);
     t->rows[t->n_rows++] = r;
     *slot = (struct buffered_slot){.hash = hash, .row = t->n_rows};
+    return r;
 }
 
 struct buffered_row *buffered_row_parent(const struct buffered_reference *ref,

@@ -3,7 +3,7 @@
 // Static analysis of the schema for the write-back buffer.
 //
 // Writes to different rows may be reordered if nothing relates the rows or observes the order: no
-// UNIQUE, collation, random(), ttl, history or aggregate. Foreign keys must form no cycle and
+// UNIQUE, collation, random(), history or aggregate. Foreign keys must form no cycle and
 // reference a primary key of the same type. Tables that foreign keys connect qualify together.
 //
 // Writes to one row may also be merged if the buffer can check every intermediate row itself: no
@@ -13,6 +13,7 @@
 
 #include "projections/tables/deferred_indexes.h"
 #include "projections/tables/write_back_internal.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/random.h"
 #include "runtime/base/sql_text.h"
 
@@ -34,22 +35,30 @@ static bool compares_as_bytes(const struct column *c)
     return c->type != LOGICAL_ANY && c->type != LOGICAL_REAL && c->type != LOGICAL_JSON;
 }
 
-static bool may_reorder(const struct plan_table *plan, const struct jobtable *t)
+static const char *find_obstacle(const struct plan_table *plan, const struct jobtable *t)
 {
     static const char *const relating[] = {"unique", "collate", NULL};
     static const char *const descending[] = {"desc", NULL};
 
-    if (plan->aggregate >= 0 || t->history != NULL || t->ttl_column != NULL ||
-        t->n_columns > BUFFERED_COLUMNS_MAX || has_word(plan->body, relating) ||
-        strcasestr(plan->body, "random") != NULL)
-        return false;
+    if (plan->aggregate >= 0)
+        return "belongs to an aggregate";
+    if (t->history != NULL)
+        return "keeps a history";
+    if (t->ttl_column != NULL && (t->ttl_column->fallback != NULL || !fast_path("buffered_ttl")))
+        return "has a default for the column of its ttl";
+    if (t->n_columns > BUFFERED_COLUMNS_MAX)
+        return "has more than 64 columns";
+    if (has_word(plan->body, relating))
+        return "has `unique` or `collate`";
+    if (strcasestr(plan->body, "random") != NULL)
+        return "may use random()";
     // An INTEGER PRIMARY KEY DESC is not the rowid, so such rows are stored in order of arrival.
     if (!t->bare && has_word(plan->body, descending))
-        return false;
+        return "has a descending key";
     for (int i = 0; i < t->n_pk; i++)
         if (!compares_as_bytes(&t->columns[t->pk[i]]))
-            return false;
-    return true;
+            return "has a key of type real, json or any";
+    return NULL;
 }
 
 static bool may_merge(struct jobfile *jf, const struct plan_table *plan, struct buffered_table *b)
@@ -130,7 +139,9 @@ static void find_references(struct jobfile *jf, struct buffered_table *tables,
         ref->parent = &tables[parent - jf->ddl.tables];
         ref->parent->is_parent = true;
         join_groups(tables, jf->ddl.n_tables, b->group, ref->parent->group);
-        b->reorders = b->reorders && map_reference(b, &t->fks[i], ref, &jf->arena);
+        if (b->obstacle == NULL && !map_reference(b, &t->fks[i], ref, &jf->arena))
+            b->obstacle = "has a foreign key that is computed, has a default, or differs from its "
+                          "parent's primary key";
     }
 }
 
@@ -143,7 +154,8 @@ static void find_depths(struct buffered_table *tables, int n)
                 if (b->depth <= b->references[i].parent->depth)
                     b->depth = b->references[i].parent->depth + 1;
     for (int i = 0; i < n; i++)
-        tables[i].reorders = tables[i].reorders && tables[i].depth < n;
+        if (tables[i].depth >= n)
+            tables[i].obstacle = "depends on a cycle of foreign keys";
 }
 
 void write_back_find_rules(struct jobfile *jf, struct buffered_table *tables)
@@ -155,17 +167,12 @@ void write_back_find_rules(struct jobfile *jf, struct buffered_table *tables)
 
         *b = (struct buffered_table){
             .table = &jf->ddl.tables[i], .group = i, .seed = random_entropy_u64(), .new_rows = 1};
-        b->reorders = may_reorder(&jf->plan->tables[i], b->table);
-        b->merges = b->reorders && may_merge(jf, &jf->plan->tables[i], b);
-        for (int k = 0; k < b->table->n_pk && b->reorders; k++)
+        b->obstacle = find_obstacle(&jf->plan->tables[i], b->table);
+        b->merges = b->obstacle == NULL && may_merge(jf, &jf->plan->tables[i], b);
+        for (int k = 0; k < b->table->n_pk && b->obstacle == NULL; k++)
             b->key |= column_bit(b->table->pk[k]);
     }
     for (int i = 0; i < n; i++)
         find_references(jf, tables, &tables[i]);
     find_depths(tables, n);
-    for (int i = 0; i < n; i++)
-        if (!tables[i].reorders)
-            tables[tables[i].group].reorders = false;
-    for (int i = 0; i < n; i++)
-        tables[i].reorders = tables[tables[i].group].reorders;
 }

@@ -111,9 +111,7 @@ int job_open(struct job **out, const struct job_config *c, struct err *e)
     find_ticks(j);
     job_counters_init(j);
     j->meters = heap_zalloc((size_t)c->plan->n_nodes * sizeof *j->meters);
-    for (int i = 0; i < c->plan->n_tables; i++)
-        if (c->plan->tables[i].aggregate >= 0 && c->plan->tables[i].constrained)
-            j->constrained = true;
+
     rc = job_open_run(j, e);
     j->run.schemas = schemas_new(c->plan, c->catalog);
     j->run.out.limits = c->publisher;

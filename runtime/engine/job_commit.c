@@ -38,6 +38,7 @@ void job_commit_init(struct job *j)
 {
     const struct job_config *c = &j->config;
 
+    j->constrained = pipeline_constrained_table(j->plan) != NULL;
     if (c->pipelining == PIPELINING_OFF || !pipeline_suits(j->plan, NULL) || !fast_path("pipeline"))
         return;
     ASSERT(c->mode.arg == NULL); // the hooks of a mode use the real store

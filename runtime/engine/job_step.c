@@ -74,7 +74,7 @@ static int64_t wasted_records(struct job *j)
 {
     int64_t lost = j->sealed.stage == STAGE_LOST ? j->sealed.records : 0;
 
-    return lost + j->step_records + (int64_t)(run_held(&j->run) / REREAD_BYTES);
+    return lost + j->step_records + j->parking.count + (int64_t)(run_held(&j->run) / REREAD_BYTES);
 }
 
 // Backs off exponentially from optimistic steps, at least past the records of the failed one.

@@ -69,7 +69,8 @@ static const struct {
     {FACT(backs_off), STEP_BUFFER | STEP_DEFER | STEP_SEAL},
     {FACT(constrained), STEP_BUFFER | STEP_DEFER | STEP_SEAL},
     {FACT(careful_due), STEP_BUFFER | STEP_DEFER | STEP_SEAL},
-    {FACT(has_parked), STEP_BUFFER | STEP_DEFER | STEP_SEAL},
+    // Each write is checked against the locks before its record ends.
+    {FACT(has_parked), STEP_DEFER | STEP_SEAL},
     // The job is not in a steady state, or would gain nothing from the queue.
     {FACT(is_first), STEP_DEFER | STEP_SEAL},
     {FACT(has_waited), STEP_DEFER | STEP_SEAL},

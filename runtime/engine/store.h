@@ -271,11 +271,12 @@ struct store_ops {
     int64_t (*park_count)(struct store *s);
     // Deletes the holds of a skipped row. May be NULL.
     int (*park_release)(struct store *s, int64_t id, struct err *e);
-    // The writes since records were parked. Inside a step; the three may be NULL together.
+    // The writes since records were parked. Inside a step; the four may be NULL together.
     // write_find returns 1 if one of the columns may have been written at a higher rank, else 0.
     int (*write_note)(struct store *s, const struct entity_write *w, struct err *e);
     int (*write_find)(struct store *s, const struct entity_write *w, struct err *e);
     int (*writes_clear)(struct store *s, struct err *e);
+    int (*writes_count)(struct store *s, int max, struct err *e); // returns at most `max`
     // Keeps what a person has decided about a parked row, for running the job again. May be NULL.
     int (*decided)(struct store *s, const char *verb, int64_t id, struct bytes text, struct err *e);
 

@@ -74,12 +74,16 @@ struct table_touch {
     unsigned modes;   // enum touch_mode
     uint64_t columns; // the columns that are written, one bit for each
     const int64_t *version; // if not NULL, the use is of the row's version that begins then
+    bool is_buffered;       // `modes` do not tell whether the row existed
+    bool has_bad_key;       // the write has failed, and its key does not fit the table
 };
 
 // Listens to the rows that records use while some record is parked.
 struct table_trace {
     void (*touch)(struct table_trace *t, const struct table_touch *row);
     bool lenient; // a write that fails by the record's fault is left out, and `run` returns 0
+    bool expects_rollback; // the record must have a real savepoint, and unbuffered writes
+    bool needs_outcome;    // `touch` had to know whether the row of its buffered write existed
 };
 
 struct tables_ops {

@@ -12,6 +12,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/plan/fn.h"
+#include "runtime/engine/class.h"
 #include "runtime/engine/table.h"
 #include "scripts/host/context.h"
 #include "runtime/base/suggest.h"
@@ -264,6 +265,26 @@ void actions_run(lua_State *L, int table, int verb)
         host_raise_err(L, &e);
 }
 
+// Lua may repeat the read, which neither a dry run nor a probe may see.
+const struct value *actions_read(struct fn_call *c, int table, const struct value *key,
+                                 struct table_writes *w)
+{
+    struct tables *t = c->tables;
+
+    if (key == NULL || w->n > 0 || w->n_rows == TABLE_READS_MAX || t->tap != NULL ||
+        (t->trace != NULL && t->trace->expects_rollback) || !bytes_is_null(c->event->binary_fields))
+        return NULL;
+    struct value *row = &w->rows[w->n_rows++];
+    const char *const *names;
+    int n = t->ops->primary_key(t, table, &names);
+
+    *row = VALUE_OF_MISSING;
+    err_clear(&w->error);
+    int rc = t->ops->get(t, table, key, n, c->arena, row, &w->error);
+    w->read_error = class_of(rc) == 0 ? rc : 0;
+    return rc == 0 ? row : NULL;
+}
+
 bool actions_run_writes(struct host *h, struct tables *t, struct table_writes *w)
 {
     int rc = 0;
@@ -297,8 +318,14 @@ void actions_get(lua_State *L, int table)
     struct arena *arena = host_of(L)->call->arena;
     struct value row = VALUE_OF_MISSING;
     bool is_view = host_of(L)->plan->tables[table].select != NULL;
+    struct table_writes *replayed = cache_of(host_of(L), v.tables)->replayed;
     struct err e = {0};
 
+    if (replayed != NULL) {
+        ASSERT(replayed->n_replayed < replayed->n_rows);
+        value_push_copy(L, &replayed->rows[replayed->n_replayed++], arena);
+        return;
+    }
     if (is_view && host_of(L)->plan->tables[table].n_key == 0)
         luaL_error(L, "ctx.db.%s: the view declares no key: add one, or use ctx.db:sql",
                    table_name(host_of(L), table));

@@ -12,6 +12,7 @@
 #include "runtime/base/number.h"
 #include "runtime/plan/plan.h"
 #include "scripts/sandbox/lua_opcodes.h"
+#include "scripts/host/direct_builtins.h"
 #include "scripts/host/direct_operators.h"
 #include "scripts/host/restored_nulls.h"
 #include "scripts/sandbox/lua_binary_userdata.h"
@@ -35,13 +36,17 @@ enum handle {
     HANDLE_CTX,
     HANDLE_EMIT,
     HANDLE_DB,
-    HANDLE_TABLE, // `i` is the table's index in the plan
-    HANDLE_VERB,  // `i` is the enum table_verb
-    HANDLE_TIMER, // ctx.timer, or ctx.cancel if `i` is 1, or ctx.deadline if it is 2
+    HANDLE_TABLE,   // `i` is the table's index in the plan
+    HANDLE_VERB,    // `i` is the enum table_verb, or VERB_GET
+    HANDLE_TIMER,   // ctx.timer, or ctx.cancel if `i` is 1, or ctx.deadline if it is 2
+    HANDLE_BUILTIN, // `i` is an instruction.builtin
 };
+
+enum { VERB_GET = -1 };
 
 // A table literal, with its fields sorted by name.
 struct literal {
+    bool is_row; // it has a null, a decimal or bytes, so that only its other fields can be read
     size_t n;
     struct bytes names[FIELDS_MAX];
     struct value values[FIELDS_MAX];
@@ -54,6 +59,7 @@ struct frame {
     struct origins origins;
     size_t arena_max; // the size of the arena at which the call is given up
     int n_literals;
+    uint32_t top;       // the register after the last call's result
     int depth;          // the number of nested literals that are being converted
     bool has_state;     // whether ctx.state has been read or assigned
     struct value state; // the value of ctx.state, as in a register
@@ -125,12 +131,9 @@ static bool get_verb(struct instruction *x, struct bytes name, struct value *out
 {
     static const struct {
         const char *name;
-        enum table_verb verb;
-    } verbs[] = {{"insert", VERB_INSERT},
-                 {"put", VERB_PUT},
-                 {"patch", VERB_PATCH},
-                 {"add", VERB_ADD},
-                 {"delete", VERB_DELETE}};
+        int verb;
+    } verbs[] = {{"get", VERB_GET},     {"insert", VERB_INSERT}, {"put", VERB_PUT},
+                 {"patch", VERB_PATCH}, {"add", VERB_ADD},       {"delete", VERB_DELETE}};
 
     for (size_t i = 0; !x->resolved && i < ARRAY_LEN(verbs); i++) {
         x->handle = handle_of(HANDLE_VERB, verbs[i].verb);
@@ -159,7 +162,7 @@ static bool get_field(struct frame *f, struct instruction *x, const struct value
 
     if (of->type == HANDLE_LITERAL) {
         *out = literal_field(&f->literals[of->i], name);
-        return true;
+        return out->type != VALUE_DECIMAL && out->type != VALUE_BYTES;
     }
     err_clear(&e);
     if (of->type == HANDLE_RECORD)
@@ -180,6 +183,7 @@ static bool new_literal(struct frame *f, struct value *out)
     if (f->n_literals == LITERALS_MAX)
         return false;
     f->literals[f->n_literals].n = 0;
+    f->literals[f->n_literals].is_row = false;
     *out = handle_of(HANDLE_LITERAL, f->n_literals++);
     return true;
 }
@@ -256,7 +260,7 @@ static bool take(struct frame *f, const struct value *v, bool moved, struct valu
 
 static bool take_literal(struct frame *f, const struct literal *t, bool moved, struct value *out)
 {
-    if (t->n == 0 || f->depth == DEPTH_MAX)
+    if (t->n == 0 || t->is_row || f->depth == DEPTH_MAX)
         return false;
     struct arena *a = f->call->arena;
     struct value_object *o =
@@ -355,7 +359,7 @@ static bool get_state(struct frame *f, struct value *out)
     return true;
 }
 
-static bool get_method(const struct frame *f, struct bytes name, struct value *out)
+static bool get_method(bool is_keyed, struct bytes name, struct value *out)
 {
     if (bytes_eq(name, BYTES_LIT("emit"))) {
         *out = handle_of(HANDLE_EMIT, 0);
@@ -364,7 +368,7 @@ static bool get_method(const struct frame *f, struct bytes name, struct value *o
     bool deadline = bytes_eq(name, BYTES_LIT("deadline"));
 
     *out = handle_of(HANDLE_TIMER, deadline ? 2 : bytes_eq(name, BYTES_LIT("cancel")));
-    return f->call->keyed != NULL && (out->i != 0 || bytes_eq(name, BYTES_LIT("timer")));
+    return is_keyed && (out->i != 0 || bytes_eq(name, BYTES_LIT("timer")));
 }
 
 // Lists a call of a HANDLE_TIMER. `r` has n registers: the method, ctx and the arguments.
@@ -459,6 +463,33 @@ static struct table_action *find_action(struct frame *f, struct instruction *x,
     return s->action;
 }
 
+// Runs `get`, and copies the row into r[0] as value_push_copy does.
+static bool call_get(struct frame *f, struct value *r)
+{
+    int table = (int)r[1].i;
+    struct origin_site at = {.table = &f->literals[f->n_literals]};
+    const struct value *row = NULL;
+
+    if (f->code->host->plan->tables[table].select == NULL)
+        row = actions_read(f->call, table, take_key(f, table, &r[2]), f->writes);
+    *r = VALUE_OF_MISSING;
+    if (row == NULL || row->type != VALUE_OBJECT || !new_literal(f, r))
+        return row != NULL && row->type == VALUE_MISSING;
+    for (size_t i = 0; i < row->object->n; i++) {
+        struct value v = row->object->values[i];
+        bool is_opaque = v.type == VALUE_DECIMAL || v.type == VALUE_BYTES;
+
+        at.name = row->object->names[i];
+        at.index++;
+        if (!is_opaque && (!enter(f, &at, &row->object->values[i], &v) || v.type > VALUE_TEXT))
+            return false;
+        if (!set_field(f, r, at.name, &v))
+            return false;
+        f->literals[r->i].is_row |= is_opaque || v.type == VALUE_MISSING;
+    }
+    return true;
+}
+
 // Lists the write that a call makes. `r` has n registers: the verb, the table and the arguments.
 static bool call_verb(struct frame *f, struct instruction *x, const struct value *r, uint32_t n)
 {
@@ -492,12 +523,34 @@ static bool call_verb(struct frame *f, struct instruction *x, const struct value
 
 // --- the interpreter ---
 
-// Calls the method in r[0]. `r` has n registers.
-static bool call(struct frame *f, struct instruction *x, const struct value *r, uint32_t n)
+// Executes OP_CALL or OP_TAILCALL. B counts the registers, and C the results plus one; 0 is "all".
+static bool call(struct frame *f, struct instruction *x, uint32_t a, uint32_t b, uint32_t c)
 {
+    struct value *r = &f->r[a];
+    uint32_t n = b != 0 ? b : f->top - a;
+
+    f->top = a + 1;
+    if (r[0].type == HANDLE_BUILTIN)
+        return c <= 2 && direct_builtin_call(r, n, f->call->arena);
+    if (r[0].type == HANDLE_VERB && r[0].i == VERB_GET)
+        return c <= 2 && n == 3 && call_get(f, r);
+    if (c != 1)
+        return false;
     if (r[0].type == HANDLE_EMIT)
         return call_emit(f, r, n);
     return r[0].type == HANDLE_TIMER ? call_timer(f, r, n) : call_verb(f, x, r, n);
+}
+
+// Sets r[0] to a method of r[1].
+static bool get_self(const struct frame *f, struct instruction *x, struct bytes name,
+                     struct value *r)
+{
+    if (r[1].type == HANDLE_CTX)
+        return !f->code->pure && get_method(f->call->keyed != NULL, name, r);
+    if (r[1].type == HANDLE_TABLE)
+        return get_verb(x, name, r);
+    *r = handle_of(HANDLE_BUILTIN, x->builtin);
+    return r[1].type == VALUE_TEXT && x->builtin;
 }
 
 // Evaluates the condition of an instruction from OP_EQ to OP_TEST.
@@ -586,8 +639,11 @@ static int execute(struct frame *f, struct instruction *x)
             r[i] = VALUE_OF_MISSING;
         return 1;
     case OP_GETUPVAL:
-        r[a] = f->code->upvalues[b];
+        r[a] = x->builtin ? handle_of(HANDLE_BUILTIN, x->builtin) : f->code->upvalues[b];
         return r[a].type != VALUE_OBJECT;
+    case OP_GETTABUP:
+        r[a] = handle_of(HANDLE_BUILTIN, x->builtin);
+        return x->builtin ? 2 : 0; // the next instruction would read the function from its library
     case OP_GETFIELD:
         return get_field(f, x, &r[b], constants[c].s, &r[a]);
     case OP_SETFIELD:
@@ -596,9 +652,7 @@ static int execute(struct frame *f, struct instruction *x)
         return new_literal(f, &r[a]) ? 2 : 0; // the next word is an operand
     case OP_SELF:
         r[a + 1] = r[b];
-        if (k && r[b].type == HANDLE_CTX)
-            return !f->code->pure && get_method(f, constants[c].s, &r[a]);
-        return k && r[b].type == HANDLE_TABLE && get_verb(x, constants[c].s, &r[a]);
+        return k && get_self(f, x, constants[c].s, &r[a]);
     case OP_NOT:
         r[a] = value_bool(!direct_is_true(&r[b]));
         return 1;
@@ -612,7 +666,8 @@ static int execute(struct frame *f, struct instruction *x)
         r[a] = r[b];
         return 1;
     case OP_CALL:
-        return c == 1 && call(f, x, &r[a], b); // C is 1 if the call is a statement
+    case OP_TAILCALL: // its C is 0, and an OP_RETURN of all results follows
+        return call(f, x, a, b, c);
     default:
         return execute_operator(f, word);
     }
@@ -626,13 +681,49 @@ static bool interpret(struct frame *f)
 
         if (op == OP_RETURN0 || (op == OP_RETURN && b == 1))
             return true;
-        if (op == OP_RETURN1 || (op == OP_RETURN && b > 1))
+        if (op == OP_RETURN1 || op == OP_RETURN)
             return take(f, &f->r[x->word >> 7 & 0xff], !f->call->decoded, &f->call->result);
         distance = execute(f, x);
         if (distance <= 0)
             return false;
         x += distance;
     }
+}
+
+static const char *obstacle_at(const struct direct_code *code, struct instruction x,
+                               struct arena *a)
+{
+    uint32_t op = x.word & 0x7f, b = x.word >> 16 & 0xff, c = x.word >> 24;
+    struct value ignored;
+
+    if (x.builtin)
+        return NULL;
+    if (op == OP_GETTABUP)
+        return arena_printf(a, "it uses `%.*s`", BYTES_FMT(code->constants[c].s));
+    if (op == OP_GETUPVAL && code->upvalues[b].type == VALUE_OBJECT)
+        return "it uses another function, or a table of the file";
+    if (op == OP_SELF && (x.word >> 15 & 1) && !get_method(true, code->constants[c].s, &ignored) &&
+        !get_verb(&x, code->constants[c].s, &ignored))
+        return arena_printf(a, "it calls `:%.*s`", BYTES_FMT(code->constants[c].s));
+    if ((op >= OP_FORLOOP && op <= OP_TFORLOOP) || (op == OP_JMP && x.word >> 7 < ZERO_J))
+        return "it has a loop";
+    if (op == OP_GETTABLE || op == OP_GETI || op == OP_SETTABLE || op == OP_SETI ||
+        op == OP_SETLIST)
+        return "it uses a list, or a computed field name";
+    if ((op >= OP_BANDK && op <= OP_SHLI) || (op >= OP_BAND && op <= OP_SHR) || op == OP_BNOT)
+        return "it has a bitwise operator";
+    if (op == OP_POW || op == OP_POWK)
+        return "it uses `^`";
+    return op == OP_CLOSURE ? "it defines a function" : NULL;
+}
+
+const char *direct_call_obstacle(const struct direct_code *code, struct arena *a)
+{
+    const char *why = NULL;
+
+    for (size_t pc = 0; pc < code->n_code && why == NULL; pc++)
+        why = obstacle_at(code, code->code[pc], a);
+    return why;
 }
 
 bool direct_call(struct direct_code *code, struct fn_call *c, struct bytes assignments,
@@ -654,6 +745,7 @@ bool direct_call(struct direct_code *code, struct fn_call *c, struct bytes assig
     f.origins = (struct origins){.arena = c->arena, .assignments = assignments};
     f.arena_max = c->arena->used + ARENA_BYTES_MAX;
     f.n_literals = f.depth = 0;
+    f.top = 0;
     f.has_state = false;
     f.timers = NULL;
     f.n_timers = 0;
@@ -661,7 +753,7 @@ bool direct_call(struct direct_code *code, struct fn_call *c, struct bytes assig
     f.r[1] = handle_of(HANDLE_CTX, 0);
     for (int i = 2; i < code->n_params; i++)
         f.r[i] = VALUE_OF_MISSING;
-    writes->n = 0;
+    writes->n = writes->n_rows = writes->n_replayed = 0;
     c->result = VALUE_OF_MISSING;
     c->emits = NULL;
     c->n_emits = 0;

@@ -4,10 +4,10 @@
 //
 // A small interpreter executes the function's bytecode on the engine's own values, so it needs no
 // Lua table, interned string or protected call. It covers field reads, arithmetic, comparisons,
-// concatenation, forward jumps, table literals, ctx:emit, the writing verbs of ctx.db and, in
+// concatenation, forward jumps, table literals, ctx:emit, the verbs of ctx.db and, in
 // :process, timers and a flat ctx.state instead of ctx.db. At anything else, and at anything that
 // would raise an error, it gives up, and Lua runs the call from its start. So every error comes
-// from Lua.
+// from Lua. direct_builtins.h adds some library functions.
 //
 // Giving up is safe because the interpreter has no side effects. It only lists the table writes,
 // and the caller runs them once the function has returned (table_writes.h).
@@ -21,5 +21,9 @@
 // `assignments` are the function's, as token_origins.h needs them.
 bool direct_call(struct direct_code *code, struct fn_call *c, struct bytes assignments,
                  struct table_writes *writes);
+// Describes the first instruction at which a call gives up whatever its values, or returns NULL.
+const char *direct_call_obstacle(const struct direct_code *code, struct arena *a);
+// Does the same for a function of a job (function.c).
+const char *script_fn_obstacle(struct fn *base, struct arena *a);
 
 #endif

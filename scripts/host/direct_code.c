@@ -3,6 +3,7 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/record/view.h"
+#include "scripts/host/direct_builtins.h"
 #include "scripts/sandbox/lua_opcodes.h"
 #include "scripts/sandbox/equality_bytecode_patch.h"
 #include "scripts/sandbox/lua_bytecode_io.h"
@@ -97,17 +98,19 @@ struct direct_code *direct_code_new(struct host *h, int index)
 
     d->host = h;
     arena_init(&d->arena);
-    ASSERT(lua_checkstack(h->L, 4));
+    ASSERT(lua_checkstack(h->L, 8));
     host_push_key(h->L, KEY_FUNCTIONS);
     if (lua_rawgeti(h->L, -1, index) == LUA_TFUNCTION && !lua_iscfunction(h->L, -1)) {
         dump_function(h->L, -1, true, &dump);
         read_upvalues(d, h->L);
     }
-    lua_pop(h->L, 2);
     if (dump.n == 0 || !read_function(d, &(struct dump_reader){dump.p, dump.p + dump.n, false})) {
         direct_code_free(d);
         d = NULL;
+    } else {
+        direct_builtins_find(d, h->L);
     }
+    lua_pop(h->L, 2);
     buf_deinit(&dump);
     return d;
 }

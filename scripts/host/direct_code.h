@@ -21,6 +21,7 @@ struct call_site {
 
 struct instruction {
     uint32_t word;
+    uint8_t builtin;        // the library function that it loads (direct_builtins.h), or 0
     bool resolved;          // whether `handle` is set
     struct value handle;    // the table or verb that the instruction's constant names
     struct call_site *site; // the cache of an OP_CALL; NULL before its first use

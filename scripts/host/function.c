@@ -14,6 +14,7 @@
 #include "runtime/base/limits.h"
 #include "scripts/host/behavior.h"
 #include "scripts/host/context.h"
+#include "scripts/host/direct_builtins.h"
 #include "scripts/host/direct_call.h"
 #include "scripts/host/entity_call.h"
 #include "scripts/host/restored_nulls.h"
@@ -74,6 +75,7 @@ void script_fn_open(lua_State *L)
     host_push_key(L, KEY_CTX);
     lua_pushcclosure(L, invoke, 3);
     host_set_key(L, KEY_INVOKE);
+    direct_builtins_open(L);
 }
 
 static int analyse(struct lua_fn *f, struct err *e);
@@ -129,9 +131,11 @@ static int lua_fn_call(struct fn *base, struct fn_call *c, struct err *e)
         c->result = *c->precomputed;
         return 0;
     }
+    writes.read_error = 0;
     if (f->direct == NULL || c->entity != NULL ||
         !direct_call(f->direct, c, buf_bytes(&f->assignments), &writes))
-        return call_in_lua(f, c, e);
+        return writes.read_error != 0 ? err_set(e, writes.read_error, "%s", writes.error.text)
+                                      : call_in_lua(f, c, e);
     if (writes.n == 0 || actions_run_writes(&f->script->host, c->tables, &writes))
         return 0;
     rc = call_in_lua(f, c, e);
@@ -287,6 +291,15 @@ struct fn *script_fn_new(struct script *s, int index, int line)
     f->script = s;
     f->index = index;
     return &f->base;
+}
+
+const char *script_fn_obstacle(struct fn *base, struct arena *a)
+{
+    struct lua_fn *f = container_of(base, struct lua_fn, base);
+
+    if (prepare(f, &(struct err){0}) != 0 || f->direct == NULL)
+        return "it is too long, takes `...`, or has a long or binary string";
+    return direct_call_obstacle(f->direct, a);
 }
 
 struct binding {

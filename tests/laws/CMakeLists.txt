@@ -8,4 +8,6 @@ leat_outside_test(laws_edits ${laws} --only edits --seed 1 --jobs 150 TIER optim
 leat_outside_test(laws_edits@soak ${laws} --only edits --seed {seed} --jobs 500 TIER soak)
 leat_outside_test(laws_receivers ${laws} --only receivers --seed 1 --jobs 60 TIER optimised)
 leat_outside_test(laws_receivers@soak ${laws} --only receivers --seed {seed} --jobs 1000 TIER soak)
+leat_outside_test(laws_tables ${laws} --only tables --seed 1 --jobs 50 TIER optimised)
+leat_outside_test(laws_tables@soak ${laws} --only tables --seed {seed} --jobs 1000 TIER soak)
 leat_outside_test(laws@soak ${laws} --seed {seed} --jobs 500 TIER soak)

@@ -17,6 +17,7 @@ import property_test_oracles
 import receiver_runs
 import run_check_random_jobs
 import shrink_failing_job
+import table_runs
 from list_job_language_features import Language
 from property_test_leat_runner import Engine
 
@@ -105,8 +106,9 @@ def arguments():
     p.add_argument("--out", type=Path, default=Path("build/laws"), help="where failures go")
     p.add_argument("--shrink", type=int, default=3, help="failures to shrink, of each kind")
     p.add_argument("--complete", action="store_true", help="require full coverage, few exemptions")
-    p.add_argument("--only", choices=["edits", "receivers"],
-                   help="edit the jobs while they run (law 6), or compare receivers (law 4)")
+    p.add_argument("--only", choices=["edits", "receivers", "tables"],
+                   help="edit the jobs while they run (law 6), compare receivers (law 4), or "
+                        "compare buffered writes with plain ones")
     p.add_argument("--print", action="store_true", help="print the jobs instead of running them")
     return p.parse_args()
 
@@ -143,11 +145,39 @@ def _check(args, language, pairs, batches):
     return totals
 
 
+def _check_tables(leat, seeds):
+    with tempfile.TemporaryDirectory(prefix="leat-laws-") as directory:
+        engine = Engine(leat, directory)
+        if not engine.has_raw_records:
+            raise SystemExit("--only tables needs a test build")
+        return table_runs.check(engine, seeds)
+
+
+def _main_of_tables(args, seeds):
+    if args.print:
+        print(*map(table_runs.draw, seeds), sep="\n")
+        return 0
+    batches = [seeds[i : i + BATCH] for i in range(0, len(seeds), BATCH)]
+    paths, failed = Counter(), 0
+    with ProcessPoolExecutor(args.processes) as pool:
+        for some, differences in pool.map(partial(_check_tables, os.path.abspath(args.leat)),
+                                          batches):
+            paths.update(some)
+            failed += len(differences)
+            for seed, difference in differences.items():
+                print(f"seed {seed}:\n{difference}", flush=True)
+    print(f"seeds {seeds[0]} to {seeds[-1]}: {failed} failed")
+    print("paths taken:", ", ".join(f"{paths[x]} {x}" for x in table_runs.PATHS))
+    return int(failed > 0 or len(seeds) >= BATCH and not all(paths[x] for x in table_runs.PATHS))
+
+
 def main():
     args = arguments()
     seeds = range(args.seed, args.seed + args.jobs)
     if args.only == "receivers":
         return receiver_runs.main(args, seeds)
+    if args.only == "tables":
+        return _main_of_tables(args, seeds)
     with tempfile.TemporaryDirectory(prefix="leat-laws-") as directory:
         language = Language(os.path.abspath(args.leat), directory)
     pairs = {form: language.pairs(form) for form in generate_random_jobs.FORMATS}

@@ -17,6 +17,7 @@ import re
 import resource
 import signal
 import subprocess
+from collections import Counter
 from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import unquote_to_bytes
@@ -28,6 +29,7 @@ from random_record_value_forms import parse_json, parse_msgpack, to_lua, unmarke
 # The most that a failed `t:rows` assertion prints: the size of a cell, the columns, and the rows.
 PIECE, COLUMNS, ROWS = 360, "abcdef", 8
 CPU_SECONDS = 10
+PATH_TAKEN = re.compile(r"^write-back: (.*)\n", re.M)
 ONLY_THE_ORDER_DIFFERS = "(all are there, in another order)"  # in the message of an assertion
 PAGE = PIECE * len(COLUMNS) * ROWS
 
@@ -260,6 +262,7 @@ class Engine:
         self.leat, self.directory = leat, Path(directory)
         self.switches = os.environ.get("LEAT_FAIL", "")
         self.env, self.flags = {}, []
+        self.paths = Counter()  # what the switch report_buffer has printed, shared with copies
         (self._file(0) / "job.lua").write_text(PROBE.replace("t:send", "t:raw_records"))
         self.has_raw_records = self._call("test", 1)[0] == 0
 
@@ -305,7 +308,9 @@ class Engine:
             capture_output=True,
             preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_CPU, limit),
         )
-        return done.returncode, *(x.decode(errors="replace") for x in (done.stdout, done.stderr))
+        out, errors = (x.decode(errors="replace") for x in (done.stdout, done.stderr))
+        self.paths.update(PATH_TAKEN.findall(errors))
+        return done.returncode, out, PATH_TAKEN.sub("", errors)
 
     def run_files(self, jobs, flags):
         """Runs the one test of each job, which is its files by name. Returns the message of each

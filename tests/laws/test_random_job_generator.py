@@ -16,6 +16,7 @@ import receiver_runs
 import respelled_runs
 import run_check_random_jobs
 import shrink_failing_job
+import table_runs
 from list_job_language_features import NOT_GENERATED, Language
 from property_test_leat_runner import Engine
 from random_job_builder import Unfit
@@ -283,6 +284,17 @@ class Shards(unittest.TestCase):
         self.assertEqual((checked.notes["shards"], checked.failures), ("refused", []))
         unchecked, = run_check_random_jobs.judge(engine.with_switch("shard_any_key"), some)
         self.assertEqual({f.pace for f in unchecked.failures}, {"shards"})
+
+
+class Tables(unittest.TestCase):
+    def test_each_fault_of_the_buffer_differs(self):
+        engine = Engine(LEAT, DIRECTORY)
+        if not engine.is_test_build:
+            self.skipTest("a release build has no deliberate bugs")
+        for switch in ("tables_changes_twice", "tables_expire_unflushed"):
+            faulty = engine.with_switch(switch)
+            found = (table_runs.check(faulty, range(i, i + 10))[1] for i in range(1, 100, 10))
+            self.assertTrue(any(found), switch)
 
 
 class Receivers(unittest.TestCase):

@@ -8,9 +8,9 @@
 #include "projections/views/view_report.h"
 #include "runtime/cli/command.h"
 #include "runtime/cli/dev/cost.h"
+#include "runtime/cli/dev/fast_paths.h"
 #include "runtime/cli/edition_option.h"
 #include "runtime/cli/job_params.h"
-#include "runtime/engine/pipeline/pipeline.h"
 #include "scripts/script.h"
 #include "operators/operator_registry.h"
 #include "projections/views/view_row_types.h"
@@ -124,15 +124,6 @@ static void cost_json(const struct plan *p, const struct cost *c, struct buf *ou
     json_put_close(out, '}');
 }
 
-static void pipeline_text(const struct plan *p, struct buf *out)
-{
-    struct buf why = BUF_EMPTY;
-
-    if (!pipeline_suits(p, &why))
-        buf_printf(out, "commits are not pipelined: %s\n", buf_cstr(&why));
-    buf_deinit(&why);
-}
-
 static int print(const struct plan *p, const struct args *a, const struct cost *cost, struct err *e)
 {
     struct buf out = BUF_EMPTY;
@@ -141,6 +132,7 @@ static int print(const struct plan *p, const struct args *a, const struct cost *
     if (args_has(a, "--json")) {
         plan_write_json(p, &out);
         out.n--; // the brace that ends it
+        fast_paths_explain(p, true, &out);
         rc = view_explain(p, true, &out, e);
         if (cost != NULL)
             cost_json(p, cost, &out);
@@ -148,7 +140,7 @@ static int print(const struct plan *p, const struct args *a, const struct cost *
         buf_append_byte(&out, '\n');
     } else {
         plan_explain(p, cost != NULL ? cost->nodes : NULL, &out);
-        pipeline_text(p, &out);
+        fast_paths_explain(p, false, &out);
         if (cost != NULL)
             cost_text(cost, &out);
         rc = view_explain(p, false, &out, e);
@@ -199,6 +191,7 @@ const struct command command_explain = {
     .summary = "show a job's operators, where Lua runs, and what each costs",
     .details = "With --cost the job runs on the sample with an in-memory database, and each\n"
                "operator's own time is shown per record that reaches it.\n\n"
+               "Each fast path that the job's code turns off is named, with the reason.\n\n"
                "Each materialized view is shown with its stages: what they read, their anchors\n"
                "and indexes, and the work that one change causes.",
     .examples = "  leat explain examples/weather/job.lua\n"

@@ -12,12 +12,20 @@
 // To detect overtaking, while any record is parked the database keeps the arrival rank of the last
 // write to each key or row. That also covers keys and rows that were unknown when the record was
 // parked, such as those of a record that could not be decoded.
+//
+// Most retries use only what their record holds. While that is expected of every parked record
+// (COMPLETE_MARK), and NOTES_MAX notes exist, the writes to all other entities are pooled in one
+// note. It stands for each entity that a retried record has not held from the start.
 #include "runtime/engine/errors/parking.h"
 
+#include "runtime/base/failpoint.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/engine/run/run_reordering.h"
 
 enum { WRITTEN_CACHED = 1 << 15 }; // the writes that are remembered, to avoid noting them again
+enum { NOTES_MAX = 4096 };
+enum { POOL = 1 }; // the entity of the pooled notes
 
 struct request parking_request(const struct parking *p)
 {
@@ -39,7 +47,43 @@ static bool continues_from_newest(const struct touch *x)
     return x->lock == LOCK_NONE && (x->modes & TOUCH_READ) && !(x->modes & TOUCH_MORTAL);
 }
 
-// Returns 1 if a record that arrived after `rank` has written what the current record overwrites.
+// A row that is only looked up may be corrected before the retry, and then lead to other keys.
+bool parking_is_complete(const struct parking *p, const struct touches *locks)
+{
+    for (size_t i = 0; i < locks->n; i++)
+        if (!(locks->items[i].modes & (TOUCH_ORDER | TOUCH_ADD | TOUCH_NEEDED)))
+            return false;
+    return feature_level() >= LEVEL_OF_POOLED_WRITES && !p->tracer.may_lack_keys && locks->n > 0 &&
+           locks->n == p->tracer.touches.n;
+}
+
+static bool has_always_held(const struct holder *x, const struct entity_write *w)
+{
+    bool has = fail_switch("pooled_writes_ignored");
+
+    for (size_t i = 0; i < x->touches.n; i++) {
+        uint64_t held = x->touches.items[i].entity;
+
+        if (held == COMPLETE_MARK.entity)
+            return has;
+        has = has || held == w->entity || (w->is_watch && held == (w->entity ^ READS_BIT));
+    }
+    return false;
+}
+
+int parking_find_write(struct tracer *t, struct entity_write w, struct err *e)
+{
+    struct store *s = t->run->store;
+    int rc = s->ops->write_find(s, &w, e);
+
+    if (rc != LATER_NONE || has_always_held(t->past, &w))
+        return rc;
+    w.entity = POOL;
+    rc = s->ops->write_find(s, &w, e);
+    return rc == LATER_FOUND ? LATER_POSSIBLE : rc;
+}
+
+// Finds a write after `rank` to what the current record overwrites, as parking_find_write does.
 static int is_overtaken(struct parking *p, int64_t rank, struct err *e)
 {
     const struct touches *all = &p->tracer.touches;
@@ -49,7 +93,7 @@ static int is_overtaken(struct parking *p, int64_t rank, struct err *e)
         struct entity_write w = {all->items[i].entity, all->items[i].overwritten, rank, false};
 
         if (w.columns != 0 && !continues_from_newest(&all->items[i]))
-            rc = p->store->ops->write_find(p->store, &w, e);
+            rc = parking_find_write(&p->tracer, w, e);
     }
     return rc;
 }
@@ -86,8 +130,9 @@ int parking_admit(struct tracer *t, struct err *e)
         return rc;
     p->overtaken = true;
     return err_set(e, LEAT_EKEY,
-                   "overtaken: it would overwrite what a later record has written; skip it, or "
+                   "overtaken: it %s overwrite what a later record has written; skip it, or "
                    "apply it with leat dlq retry %s ID --overwrite",
+                   rc == LATER_FOUND ? "would" : "now writes a key that it did not hold, so it may",
                    p->plan->job);
 }
 
@@ -99,6 +144,12 @@ int parking_is_outdated(struct parking *p, const struct holder *x, struct err *e
         p->store, &(struct entity_write){x->touches.items[0].entity, 1, x->rank.major, false}, e);
 }
 
+static int store_note(struct parking *p, const struct entity_write *w, struct err *e)
+{
+    p->notes_left -= p->notes_left > 0;
+    return p->store->ops->write_note(p->store, w, e);
+}
+
 // Records that a changelog row has a newer version, if an older version of it failed and is parked.
 static int note_version(struct parking *p, uint64_t row, int64_t rank, struct err *e)
 {
@@ -106,19 +157,43 @@ static int note_version(struct parking *p, uint64_t row, int64_t rank, struct er
 
     if (!record_locks_have(&p->holds, mark))
         return 0;
-    return p->store->ops->write_note(p->store, &(struct entity_write){mark, 1, rank, false}, e);
+    return store_note(p, &(struct entity_write){mark, 1, rank, false}, e);
+}
+
+// Returns 1 if the write goes into the pool. That depends only on what is stored, not on restarts.
+static int is_pooled(struct parking *p, const struct entity_write *w, struct err *e)
+{
+    const struct holds *h = &p->holds;
+
+    if (h->n_complete != h->by_id.n || p->tracer.past != NULL || record_locks_have(h, w->entity) ||
+        (w->is_watch && record_locks_have(h, w->entity ^ READS_BIT)))
+        return 0;
+    if (p->notes_left == 0) {
+        int n = p->store->ops->writes_count(p->store, NOTES_MAX, e);
+
+        if (n < 0)
+            return n;
+        p->notes_left = n < NOTES_MAX ? NOTES_MAX - n : -1;
+    }
+    return p->notes_left < 0;
 }
 
 static int note_write(struct parking *p, struct entity_write w, struct err *e)
 {
+    int rc = w.columns != 0 ? is_pooled(p, &w, e) : 0;
+
+    if (rc < 0 || w.columns == 0)
+        return rc;
+    w.entity = rc == 1 ? POOL : w.entity;
+
     struct entity_write *known =
         &p->written[((w.entity >> 1) + w.columns + w.is_watch) % WRITTEN_CACHED];
 
-    if (w.columns == 0 || (known->entity == w.entity && known->columns == w.columns &&
-                           known->is_watch == w.is_watch && known->rank >= w.rank))
+    if (known->entity == w.entity && known->columns == w.columns && known->is_watch == w.is_watch &&
+        known->rank >= w.rank)
         return 0;
     *known = w;
-    return p->store->ops->write_note(p->store, &w, e);
+    return store_note(p, &w, e);
 }
 
 // Tests whether the current record was parked, and nobody has allowed it to run out of order.
@@ -165,4 +240,5 @@ void parking_drop_written(struct parking *p)
 {
     heap_free(p->written);
     p->written = NULL;
+    p->notes_left = 0;
 }

@@ -173,6 +173,16 @@ static void enqueue_all(struct holds *h, struct holder *x, bool misses)
     }
 }
 
+static bool is_complete(const struct holder *x)
+{
+    size_t n = 0;
+
+    while (n < x->touches.n && x->touches.items[n].modes != TOUCH_ABSENT)
+        n++;
+    return x->holding && !holder_is_bypassed(x) && n + 1 == x->touches.n &&
+           x->touches.items[n].entity == COMPLETE_MARK.entity;
+}
+
 struct holder *record_locks_add(struct holds *h, const struct parked_row *row, bool holding)
 {
     struct holder *x = heap_alloc(sizeof *x);
@@ -195,6 +205,8 @@ struct holder *record_locks_add(struct holds *h, const struct parked_row *row, b
     *(x->next != NULL ? &x->next->prev : &h->last) = x;
     if (row->state != PARKED_SKIPPED)
         enqueue_all(h, x, row->class == LEAT_EMISSING);
+    x->is_complete = is_complete(x);
+    h->n_complete += x->is_complete;
     return x;
 }
 
@@ -209,7 +221,8 @@ void record_locks_release(struct holds *h, struct holder *x)
         if (--en->n == 0)
             heap_free(hashmap_remove(&h->entities, bytes_of(&en->name, sizeof en->name)));
     }
-    x->holding = false;
+    h->n_complete -= x->is_complete;
+    x->holding = x->is_complete = false;
 }
 
 void record_locks_remove(struct holds *h, struct holder *x)
@@ -233,6 +246,13 @@ struct holder *record_locks_find(const struct holds *h, int64_t id)
 bool record_locks_have(const struct holds *h, uint64_t entity)
 {
     return entity_find(h, entity) != NULL;
+}
+
+bool record_locks_want(const struct holds *h, uint64_t entity)
+{
+    const struct entity *en = entity_find(h, entity);
+
+    return en != NULL && en->queues[QUEUE_WANTED].first != NULL;
 }
 
 // --- conflicts ---

@@ -70,6 +70,7 @@ struct holder {
     struct rank rank;
     enum parked_state state;
     bool holding;           // whether it blocks later records
+    bool is_complete;       // whether it holds its locks, and the last is COMPLETE_MARK
     int64_t waits_for;      // the id of the blocking record, as stored in the row
     uint64_t own;           // a hash of the record's entry node and key; 0: it has no key
     struct touches touches; // the other locked entities; their keys point into `encoded`
@@ -93,10 +94,15 @@ static inline bool holder_is_bypassed(const struct holder *x)
     return x->touches.n > 0 && x->touches.items[0].entity % 2 == 0;
 }
 
+// A special lock that blocks nothing. The locks before it are all that the record's first run would
+// have used, and it has held them ever since (dlq_conflict_check.c).
+#define COMPLETE_MARK ((struct touch){.entity = 1, .modes = TOUCH_ABSENT})
+
 struct holds {
     struct hashmap entities; // the lock queues, by entity hash
     struct hashmap by_id;    // struct holder, by parked record id
     struct holder *first, *last;
+    size_t n_complete; // the holders with is_complete
 };
 
 void record_locks_init(struct holds *h);
@@ -121,6 +127,8 @@ struct holder *record_locks_find(const struct holds *h, int64_t id);
 
 // Tests whether any parked record has a lock of any kind on the key or row with this hash.
 bool record_locks_have(const struct holds *h, uint64_t entity);
+// Tests whether a parked record waits for this row to be created.
+bool record_locks_want(const struct holds *h, uint64_t entity);
 
 // A lock request: a record that is checked for conflicts.
 struct request {

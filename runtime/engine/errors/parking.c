@@ -331,6 +331,8 @@ static void set_holds(struct parking *p, struct parked_row *row, const struct ho
                                .modes = t.modes & (TOUCH_ABSENT | TOUCH_NEEDED)};
         merge_touch(&p->merged, &t, holding && locks);
     }
+    if (was == NULL && rank == RANK_LAST.major && holding && parking_is_complete(p, &p->merged))
+        merge_touch(&p->merged, &COMPLETE_MARK, true);
     buf_clear(&p->encoded);
     record_locks_encode(rank != RANK_LAST.major && rank != 2 * row->id ? rank : 0, &p->merged,
                         &p->encoded);

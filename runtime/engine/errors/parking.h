@@ -30,6 +30,7 @@ struct parking {
     bool may_overwrite; // the running record is applied even if it has been overtaken
     bool overtaken;     // the last record was rolled back because it has been overtaken
     struct entity_write *written; // a cache over the writes that the store has noted, or NULL
+    int notes_left; // the notes until _leat_writes may be full; -1: it is full
     struct touches merged;   // room for the touches of a row that is being parked
     struct buf encoded;      // room for their stored form
     int64_t now;             // the clock that waits go by: set by the job, it never stands still
@@ -72,6 +73,7 @@ static inline bool parking_is_active(const struct parking *p)
 static inline void parking_begin(struct parking *p, uint64_t own)
 {
     p->own = own;
+    p->tracer.is_own_held = record_locks_have(&p->holds, own);
     tracer_begin(&p->tracer);
 }
 
@@ -110,6 +112,11 @@ int parking_admit(struct tracer *t, struct err *e) LEAT_CHECKED;
 int parking_admitted(struct tracer *t, struct err *e) LEAT_CHECKED;
 // Returns 1 if the holder is a version of a changelog's row, and a newer one has been applied.
 int parking_is_outdated(struct parking *p, const struct holder *x, struct err *e) LEAT_CHECKED;
+// Looks for a write that is later than the retried record. Returns an enum later_write or an error.
+enum later_write { LATER_NONE, LATER_FOUND, LATER_POSSIBLE };
+int parking_find_write(struct tracer *t, struct entity_write w, struct err *e) LEAT_CHECKED;
+// Tests whether the record that is being parked with these locks gets COMPLETE_MARK.
+bool parking_is_complete(const struct parking *p, const struct touches *locks);
 // Empties the cache of noted writes.
 void parking_drop_written(struct parking *p);
 

@@ -134,9 +134,13 @@ static void start(struct decode_ahead *s)
                     s->job, strerror(code));
 }
 
-static bool has_plain_time(const struct plan_source *s)
+const char *decode_ahead_obstacle(const struct plan_source *s)
 {
-    return !s->has_time || (s->time.compiled != NULL && !expr_reads_clock(s->time.compiled));
+    if (s->outbox.path != NULL || s->postgres.address != NULL)
+        return "it is read from a database";
+    if (s->has_time && s->time.compiled == NULL)
+        return "its `time` is a Lua function";
+    return s->has_time && expr_reads_clock(s->time.compiled) ? "its `time` reads $now" : NULL;
 }
 
 struct decode_ahead *decode_ahead_new(enum job_scouting how, const struct input_source *sources,
@@ -161,7 +165,7 @@ struct decode_ahead *decode_ahead_new(enum job_scouting how, const struct input_
         *to->input = sources[i];
         to->input->schemas =
             i == 0 ? schemas_clone(sources[i].schemas) : s->sources[0].input->schemas;
-        to->decodes = has_plain_time(sources[i].plan);
+        to->decodes = decode_ahead_obstacle(sources[i].plan) == NULL;
         early_exprs_find(&to->early, run, sources[i].node);
     }
     return s;

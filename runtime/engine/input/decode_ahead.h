@@ -99,6 +99,8 @@ struct input_prefetch {
     struct arena arena;
 };
 
+// Returns why the source's records are never decoded ahead, or NULL.
+const char *decode_ahead_obstacle(const struct plan_source *s);
 // Returns NULL if decode-ahead is off (SCOUT_NEVER). The thread starts with the first prefetch.
 // `sources`, their schemas and `page` must outlive the result.
 struct decode_ahead *decode_ahead_new(enum job_scouting how, const struct input_source *sources,

@@ -37,6 +37,14 @@ bool pipeline_suits(const struct plan *p, struct buf *why)
     return true;
 }
 
+const struct plan_table *pipeline_constrained_table(const struct plan *p)
+{
+    for (int i = 0; i < p->n_tables; i++)
+        if (p->tables[i].aggregate >= 0 && p->tables[i].constrained)
+            return &p->tables[i];
+    return NULL;
+}
+
 struct pipeline *pipeline_new(struct store *inner, struct clock *clock, bool threaded)
 {
     struct pipeline *p = heap_zalloc(sizeof *p);

@@ -42,6 +42,8 @@ struct pipeline_times {
 // Tests whether a plan can use a pipeline. Tables that are watched or keep time are read all along.
 // If it cannot, the first reason is appended to `why`, which may be NULL.
 bool pipeline_suits(const struct plan *p, struct buf *why);
+// Returns an aggregate's table with constraints, or NULL. It rules out every shortcut of step.h.
+const struct plan_table *pipeline_constrained_table(const struct plan *p);
 // Wraps a store, which must outlive the pipeline. For `threaded` see write_queue_new.
 struct pipeline *pipeline_new(struct store *inner, struct clock *clock, bool threaded);
 void pipeline_free(struct pipeline *p);

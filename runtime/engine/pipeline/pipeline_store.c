@@ -246,6 +246,7 @@ DIRECT(park_scan, (entry, key, each, arg, e), const struct bytes *entry, const s
 DIRECT(park_keys, (each, arg, e), int (*each)(void *arg, const struct parked_row *r), void *arg,
        struct err *e)
 DIRECT(park_due, (a, out, e), struct arena *a, struct parked_row *out, struct err *e)
+DIRECT(writes_count, (max, e), int max, struct err *e)
 DIRECT(write_find, (w, e), const struct entity_write *w, struct err *e)
 DIRECT(schema_scan, (each, arg, e), int (*each)(void *arg, const struct store_schema *x), void *arg,
        struct err *e)
@@ -279,7 +280,7 @@ DIRECT_WRITE(repeat_forget, (key, e), const int64_t *key, struct err *e)
 
 void pipeline_wrap_store(struct pipeline *p)
 {
-    _Static_assert(sizeof(struct store_ops) == 43 * sizeof(void *), "wrap every function");
+    _Static_assert(sizeof(struct store_ops) == 44 * sizeof(void *), "wrap every function");
     WRAP(begin);
     WRAP(savepoint);
     WRAP(release);
@@ -307,6 +308,7 @@ void pipeline_wrap_store(struct pipeline *p)
     WRAP(write_note);
     WRAP(write_find);
     WRAP(writes_clear);
+    WRAP(writes_count);
     WRAP(decided);
     WRAP(late_add);
     WRAP(schema_keep);

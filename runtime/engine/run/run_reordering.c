@@ -16,13 +16,13 @@
 
 #include "runtime/base/array.h"
 #include "runtime/base/trace.h"
+#include "runtime/engine/errors/parking.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/plan_passes.h"
 
 #include <stdio.h>
 
 enum { LOG_EVERY_MS = 60 * 1000 };
-enum { READS_BIT = 2 };   // turns a row's hash into that of the notes of its readers
 enum { MERGED_MAX = 64 }; // how many recent watches are searched to merge a repeated one
 
 void run_reordered(struct operator *o, const char *fmt, ...)
@@ -179,7 +179,7 @@ int reordering_check(struct tracer *t, int64_t rank, struct err *e)
     for (size_t i = 0; i < t->watches.n; i++) {
         const struct watch *x = &t->watches.items[i];
         struct entity_write later = {x->entity, x->watched, rank, x->has_own_note};
-        int rc = x->watched == 0 ? 0 : r->store->ops->write_find(r->store, &later, e);
+        int rc = x->watched == 0 ? 0 : parking_find_write(t, later, e);
 
         if (rc < 0)
             return rc;
@@ -187,10 +187,11 @@ int reordering_check(struct tracer *t, int64_t rank, struct err *e)
             continue;
         run_count(r, r->reordered);
         run_reordered(r->ops[x->node - r->plan->nodes],
-                      "%s had passed parked record %lld before it was applied, so results that "
+                      "%s %s passed parked record %lld before it was applied, so results that "
                       "depend on the order may differ. A new version of the job computes them "
                       "again (law 3)",
-                      rc == 1 ? "later records" : "the watermark", (long long)t->past->rank.id);
+                      rc != LATER_NONE ? "later records" : "the watermark",
+                      rc == LATER_POSSIBLE ? "may have" : "had", (long long)t->past->rank.id);
         break;
     }
     return 0;

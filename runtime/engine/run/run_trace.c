@@ -169,6 +169,7 @@ static struct touch *note(struct tracer *t, uint64_t entity, unsigned modes, uin
     struct touch *x = NULL;
 
     decided.entity = entity;
+    t->may_lack_keys |= entity == 0;
     if (t->run->probe & PROBE_AGAIN)
         lock_policy_compare(&t->policy, all, &decided);
     if (entity == 0 || (t->run->probe & PROBE_AGAIN))
@@ -238,6 +239,9 @@ static void note_row(struct table_trace *tables, const struct table_touch *row)
         struct touch *x =
             note(t, entity_of(t, scope, row->key, (size_t)row->n_key), modes, row->columns,
                  lock_of(t, row->table, row->key, (size_t)row->n_key, modes));
+        t->may_lack_keys |= row->has_bad_key;
+        tables->needs_outcome =
+            row->is_buffered && x != NULL && record_locks_want(t->holds, x->entity);
         if (x != NULL)
             reordering_watch_row(t, x, row);
         if (!is_unsure(t, x))
@@ -478,6 +482,7 @@ static int probe_operator(struct tracer *t, struct run_route *to, struct event *
     if (rc != 0 && class_of(rc) == 0)
         return rc;
     probed->has_failed |= rc != 0;
+    t->may_lack_keys |= rc != 0 || waits || t->failures > failures || t->run->probe != PROBE_ON;
     if (o->node->kind == NODE_AGGREGATE && o->node->aggregate.window.kind != WINDOW_LAST)
         return probe_final(t, o, ev, e);
     guesses = t->deliveries == deliveries &&
@@ -528,6 +533,8 @@ void tracer_begin(struct tracer *t)
     t->watches.n = 0;
     t->derived = false;
     t->counters = NULL;
+    t->tables.expects_rollback = t->run->probe != 0 || t->past != NULL || t->is_own_held;
+    t->may_lack_keys = t->run->probe != PROBE_ON || t->run->watches;
     lock_policy_begin(&t->policy);
     if (t->run->probe & PROBE_GUESS) // it adds to the touches of the first probe
         return;

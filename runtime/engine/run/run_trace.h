@@ -27,6 +27,8 @@ struct probed_node {
     uint8_t guesses; // the events that the operator has passed on only because of PROBE_GUESS
 };
 
+enum { READS_BIT = 2 }; // turns a row's hash into that of the notes of its readers
+
 // A key or row on which other records may pass the current one (run_reordering.c).
 struct watch {
     uint64_t entity;
@@ -54,8 +56,9 @@ struct tracer {
     // Called after `admit` has accepted a record, whose changes are therefore kept.
     int (*admitted)(struct tracer *t, struct err *e);
     const struct holder *past; // the failed record being retried or released, or NULL
-    bool releasing; // true while timers and windows that a failed record delayed are fired
-    bool dequeuing; // true while a temporal join emits from its queue
+    bool releasing;   // true while timers and windows that a failed record delayed are fired
+    bool dequeuing;   // true while a temporal join emits from its queue
+    bool is_own_held; // a parked record has the current record's key
 
     struct touches touches;    // the keys and rows that the current or last record used
     struct watches watches;    // those among them that it watches
@@ -72,6 +75,7 @@ struct tracer {
     struct counter *counters;     // the rows that the current probe has drawn from, in `arena`
     struct probed_node *probed;   // per node, in the current probe
     bool has_unsure_rows;         // the probe has written a row that an earlier parked record holds
+    bool may_lack_keys;           // a retry of the probed record may well use other keys or rows
     bool needs_guess;             // the probe has dropped an event that it is unsure of
     int64_t deliveries, failures; // counters of operator calls and failed expressions in probes
 };

@@ -40,6 +40,26 @@ class Trees(unittest.TestCase):
             with self.subTest(path.stem):
                 self.assertEqual(tree(jobs()[path.stem]), path.read_text())
 
+    def test_names_each_fast_path_that_is_off(self):
+        table = 'local t = table "t" "id integer primary key, at time%s" { ttl = "1h after at" }\n'
+        cases = {
+            table % "" + 'from "a" :into(t) t:changes():to "b"': [],
+            table % " unique" + 'from "a" :into(t)': ["write-back"],
+            table % " check (id > 0)" + 'from "a" :into(t) t:changes():to "b"': ["write-back"],
+            'from "a" { time = function(v) return v.at end } :to "b"': ["decode-ahead"],
+            'from "a" :where(function(v) return math.max(v.n, 1) > 2 end) :to "b"': [],
+            'from "a" :where(function(v) return math.sin(v.n) > 0 end) :to "b"':
+                ["lua-without-tables"],
+        }
+        for text, paths in cases.items():
+            with self.subTest(text), tempfile.TemporaryDirectory() as folder:
+                path = Path(folder, "j.lua")
+                path.write_text('job "j" { version = 1 }\n' + text)
+                off = json.loads(leat("explain", "--json", path).out)["fast_paths_off"]
+                self.assertEqual([x["path"] for x in off if x["subject"]], paths)
+                for x in off:
+                    self.assertIn(x["reason"], tree(path))
+
     def test_says_why_commits_are_not_pipelined(self):
         table = 'local t = table "t" [[ id INTEGER PRIMARY KEY, at TIME ]] '
         into = '\nfrom "a" { time = "at" } :into(t)\n'

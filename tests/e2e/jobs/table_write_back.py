@@ -86,6 +86,21 @@ class WriteBack(unittest.TestCase):
         self.assertNotEqual(self.outcome(4, "tables_no_redo"), self.outcome(4, "plain_tables"))
 
 
+class Parked(unittest.TestCase):
+    TESTS = Path(__file__).resolve().parents[2]
+
+    def test_a_write_without_its_outcome_overtakes(self):
+        leat("test", self.TESTS / "jobs/parked_buffered_creation.lua", code=1,
+             env={"LEAT_FAIL": "tables_guess_outcome"})
+
+    def test_the_stored_form_of_the_pool(self):
+        leat("test", self.TESTS / "golden/pooled-writes-1.lua")
+
+    def test_a_retry_that_ignores_the_pool_overwrites(self):
+        leat("test", self.TESTS / "jobs/parked_pooled_writes.lua", code=1,
+             env={"LEAT_FAIL": "pooled_writes_ignored"})
+
+
 class DeferredIndexes(unittest.TestCase):
     def begin(self, switches="", records=20):
         server = Server("--topic", "events=1", command="run", env={"LEAT_FAIL": switches})

@@ -131,8 +131,8 @@ static void test_shortcuts(void **state)
         for (size_t i = 0; i < sizeof f; i++)
             ((bool *)&f)[i] = (bits >> i & 1) != 0;
 
-        bool buffers = !f.backs_off && !f.constrained && !f.careful_due && !f.has_parked;
-        bool defers = buffers && !f.is_first && !f.has_waited && !f.has_suspect &&
+        bool buffers = !f.backs_off && !f.constrained && !f.careful_due;
+        bool defers = buffers && !f.has_parked && !f.is_first && !f.has_waited && !f.has_suspect &&
                       !f.just_promoted && !f.has_overrun && !f.disk_bound && !f.relay_busy;
         assert_int_equal(step_may(&f, STEP_BUFFER), buffers);
         assert_int_equal(step_may(&f, STEP_DEFER), defers);

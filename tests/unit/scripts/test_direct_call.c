@@ -31,16 +31,27 @@ static void put_expression(struct buf *b, int depth)
     static const char *const binary[] = {"+", "-",  "*", "/",  "//", "%",  "..",  "==",  "~=",
                                          "<", "<=", ">", ">=", "or", "or", "and", "and", "=="};
     static const char *const unary[] = {"-", "-", "not ", "not ", "#"};
-    size_t kind = below(depth > 0 ? 10 : 5);
+    static const char *const calls[] = {"math.max(v.a, ",
+                                        "math.min(2, v.b, ",
+                                        "math.abs(",
+                                        "math.ceil(",
+                                        "floor(",
+                                        "own.abs(",
+                                        "string.upper(v.s .. ",
+                                        "string.lower('\\u{c9}' .. ",
+                                        "math.max(",
+                                        "string.upper("};
+    size_t kind = below(depth > 0 ? 12 : 5);
 
     if (kind < 5) {
         buf_append_str(b, kind < 3 ? ONE_OF(fields) : ONE_OF(constants));
         return;
     }
-    buf_append_str(b, "(");
+    buf_append_str(b, kind >= 10 ? ONE_OF(calls) : "(");
     if (kind < 9)
         put_expression(b, depth - 1);
-    buf_printf(b, " %s ", kind < 9 ? ONE_OF(binary) : ONE_OF(unary));
+    if (kind < 10)
+        buf_printf(b, " %s ", kind < 9 ? ONE_OF(binary) : ONE_OF(unary));
     put_expression(b, depth - 1);
     buf_append_str(b, ")");
 }
@@ -61,6 +72,8 @@ static void put_job(struct buf *b)
 {
     static const char *const statements[] = {
         "x = $",
+        "if v.b == 'k' then x = v.b:upper() end",
+        "do local y, z = math.abs($) x = z or y end",
         "ctx:emit { a = $, n = { b = v.b, r = v } }",
         "ctx:emit($)",
         "do local t = { a = v.a } t.t = $ and t or { b = $ } ctx:emit(t) end",
@@ -107,6 +120,7 @@ static void put_job(struct buf *b)
     // The word "dec" makes the loader rewrite the bytecode.
     buf_append_str(b, below(2) ? "-- dec\n" : "\n");
     buf_append_str(b, "job 't' {} local LIMIT, NAME = 2.5, 'k'\n");
+    buf_append_str(b, "local floor, own = math.floor, { abs = math.floor }\n");
     buf_append_str(b, "from 'a' :map(function(v, ctx) local x = v.c\n");
     for (size_t n = below(4); n > 0; n--)
         put_template(b, with_state ? ONE_OF(on_state) : ONE_OF(statements));
