@@ -214,7 +214,7 @@ static int use_fused(struct state *st, const struct state_spec *spec, struct err
 static void state_free(struct state *st)
 {
     db_stmt_free(st->get);
-    db_stmt_free(st->update);
+    row_update_free(st->update);
     db_stmt_free(st->insert);
     db_stmt_free(st->insert_many);
     db_stmt_free(st->clear);
@@ -533,10 +533,12 @@ static int write_row(struct state *st, const struct state_row *row, struct err *
 
     if (rc != LEAT_ECONSTRAINT)
         return rc;
-    rc = run_written(st, st->update, row, e);
-    if (rc == 0 && db_changes(st->jf->db) == 0)
+    do
+        rc = run_written(st, row_update_begin(st->update), row, e);
+    while ((rc = row_update_end(st->update, rc, e)) == ROW_UPDATE_AGAIN);
+    if (rc == 0)
         rc = run_written(st, st->insert, row, e);
-    return rc;
+    return rc < 0 ? rc : 0;
 }
 
 static int state_put(struct state *st, const struct state_key *k, const struct value *columns,

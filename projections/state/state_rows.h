@@ -7,6 +7,7 @@
 #define LEAT_PROJECTIONS_STATE_STATE_ROWS_H
 
 #include "projections/jobfile_internal.h"
+#include "projections/tables/row_update.h"
 
 enum { ROWS_TOGETHER = 32, PARAMS_MAX = 4096, KEY_PARTS_MAX = 32 };
 
@@ -21,7 +22,8 @@ struct state {
     bool by_key; // rows are ordered by key, then by window
     const char **key_names, **column_names;
     const struct column **keys, **columns; // the key and result columns of the fused table
-    struct db_stmt *get, *update, *insert, *touch, *del, *scan, *scan_key, *first;
+    struct row_update *update;
+    struct db_stmt *get, *insert, *touch, *del, *scan, *scan_key, *first;
     // Made when first needed; insert_many inserts ROWS_TOGETHER rows.
     struct db_stmt *insert_many, *clear, *scan_all;
     struct db_stmt *purge_to, *purge; // made when first needed

@@ -44,15 +44,11 @@ int state_prepare_update(struct state *st, struct err *e)
     struct buf sql = BUF_EMPTY;
     int n = n_written(st), rc;
 
-    buf_append_str(&sql, "UPDATE OR ABORT ");
-    sql_append_name(&sql, st->table);
-    for (int i = 0; i < n; i++) {
-        buf_append_str(&sql, i ? ", " : " SET ");
-        sql_append_name(&sql, written(st, i));
-        buf_printf(&sql, " = ?%d", i + 1);
-    }
+    st->update = row_update_new(st->jf, st->table);
+    for (int i = 0; i < n; i++)
+        row_update_set_parameter(st->update, written(st, i), i + 1);
     append_where(st, &sql, n + 1);
-    rc = db_prepare(st->jf->db, buf_cstr(&sql), &st->update, e);
+    rc = row_update_prepare(st->update, buf_cstr(&sql), e);
     buf_deinit(&sql);
     return rc;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "projections/jobfile_internal.h"
+#include "projections/tables/indexed_columns.h"
 #include "projections/views/compile/view_compile.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/sql_text.h"
@@ -64,6 +65,7 @@ static bool only_queries_use(const struct jobfile *jf, const struct jobindex *x)
 // Commits the open transaction, or rolls it back if `rc` is an error.
 static int finish(struct jobfile *jf, int rc, struct err *e)
 {
+    indexed_columns_forget(jf);
     if (rc == 0)
         return db_commit(jf->db, e);
     db_rollback(jf->db);

@@ -264,6 +264,7 @@ static void append_key(const struct jobtable *t, struct buf *sql)
 }
 
 // The rows of one value of the column, lowest keys first; versions up to one, as they ended.
+// Versions go one by one: IN seeks by a prefix of the key only, if its types or collations differ.
 static int prepare_drop(struct jobfile *jf, struct expiry_rows *x, struct err *e)
 {
     struct buf sql = BUF_EMPTY;
@@ -273,7 +274,7 @@ static int prepare_drop(struct jobfile *jf, struct expiry_rows *x, struct err *e
     sql_append_name(&sql, x->t->name);
     buf_append_str(&sql, " WHERE (");
     append_key(x->t, &sql);
-    buf_append_str(&sql, ") IN (SELECT ");
+    buf_append_str(&sql, x->grain > 0 ? ") = (SELECT " : ") IN (SELECT ");
     append_key(x->t, &sql);
     buf_append_str(&sql, " FROM ");
     sql_append_name(&sql, x->t->name);
@@ -314,13 +315,14 @@ static int drop(struct jobfile *jf, struct expiry_rows *x, int64_t at, int max, 
     rc = x->drop == NULL ? prepare_drop(jf, x, e) : 0;
     if (rc == 0 && x->grain > 0)
         rc = history_expire_writes(jf, (int)(x - jf->expiry->rows) - jf->expiry->n_tables,
-                                   at - x->after, e);
+                                   at - x->after, max, e);
     if (rc < 0)
         return err_wrap(e, jf_error(jf, rc, e), "table %s", x->t->name);
     db_bind_int(x->drop, 1, at - x->after);
     db_bind_int(x->drop, 2, max);
     x->exact = false;
-    rc = db_run(x->drop, e);
+    while ((rc = db_run(x->drop, e)) == 0 && x->grain > 0 && db_changes(jf->db) > 0 && --max > 0)
+        ++*n;
     if (rc < 0) {
         history_forget(jf);
         return cannot_go(jf, x, rc, e);

@@ -13,7 +13,7 @@
 //
 // Whatever writes (verbs, changelogs, free SQL, foreign key actions, a ttl), the hook notes the
 // keys, and after the statement their versions are written in the same transaction, from the table
-// itself; a row's values never pass through here.
+// itself; a row's values never pass through here. Buffered writes are in history_batch.c.
 //
 // Asking for a time that is older than the watermark less the history's duration is an error, and
 // not "there was no row", whether or not the versions of that time are still in the file.
@@ -26,9 +26,11 @@
 #include "projections/tables/expire.h"
 #include "projections/tables/history_internal.h"
 #include "projections/tables/hook.h"
+#include "projections/tables/write_back.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
+#include "runtime/db/db_query.h"
 
 // --- loading ---
 
@@ -46,6 +48,9 @@ static int read_since(struct jobfile *jf, struct history_table *h, struct err *e
     const char *name = history_number(h->t, &jf->arena);
     int rc;
 
+    rc = db_query_exists(jf->db, "SELECT 1 FROM _leat_history_writes WHERE \"table\" = ?1",
+                         DB_ARGS(db_str(h->t->name)), NULL); // an old file lacks the table
+    h->logged_until = h->written_until = rc == 0 ? INT64_MIN : INT64_MAX;
     h->since = INT64_MIN;
     rc = number_get(&jf->store, name, &h->since, e);
     return rc < 0 ? rc : 0;
@@ -78,6 +83,7 @@ int history_load(struct jobfile *jf, struct err *e)
         h = &jf->history->tables[i];
         h->t = &jf->ddl.tables[i];
         h->n_stored = count_stored(h->t);
+        arena_init(&h->swept_arena);
         hook_watch(jf, i, HOOK_HISTORY, history_note);
         rc = read_since(jf, h, e);
     }
@@ -92,15 +98,22 @@ void history_unload(struct jobfile *jf)
         return;
     for (int i = 0; i < hs->n; i++) {
         db_stmt_free(hs->tables[i].drop);
-        db_stmt_free(hs->tables[i].close);
+        db_stmt_free(hs->tables[i].seek);
         db_stmt_free(hs->tables[i].open);
         db_stmt_free(hs->tables[i].at);
-        db_stmt_free(hs->tables[i].newest);
+        db_stmt_free(hs->tables[i].later);
+        for (int k = 0; k < 2; k++) {
+            db_stmt_free(hs->tables[i].inserts[BATCH_VERSIONS][k]);
+            db_stmt_free(hs->tables[i].inserts[BATCH_LOG][k]);
+            db_stmt_free(hs->tables[i].sweeps[k]);
+        }
+        arena_deinit(&hs->tables[i].swept_arena);
         for (int k = 0; k < LATE_STATEMENTS; k++)
             db_stmt_free(hs->tables[i].late[k]);
         for (int k = 0; k < WRITES_STATEMENTS; k++)
             db_stmt_free(hs->tables[i].writes[k]);
     }
+    history_batch_free(hs->batch);
     arena_deinit(&hs->arena);
     heap_free(hs->tables);
     heap_free(hs->changes);
@@ -161,6 +174,8 @@ static void history_note(struct jobfile *jf, struct preupdate_row *w, int table)
     bool changed = true, moved = false;
     int rc = 0;
 
+    if (hs->is_muted)
+        return;
     if (w->op == SQLITE_UPDATE)
         rc = compare_rows(jf, table, w, &changed, &moved);
     if (rc == 0 && changed && (w->op == SQLITE_DELETE || moved))
@@ -212,39 +227,16 @@ void history_append_columns(const struct jobtable *t, struct buf *sql)
         history_append_table(sql, i ? ", " : "", t->columns[i].name);
 }
 
-// The version that has not ended by a time is the last one.
-static void close_text(const struct history_table *x, struct buf *sql)
-{
-    int at = x->t->n_pk + 1;
-
-    history_append_table(sql, "UPDATE OR ABORT ", x->t->history->name);
-    buf_printf(sql, " SET valid_to = ?%d", at);
-    history_append_key(x->t, sql);
-    history_append_table(sql, " AND valid_from = (SELECT max(valid_from) FROM ",
-                         x->t->history->name);
-    history_append_key(x->t, sql);
-    buf_printf(sql, ") AND valid_to > ?%d", at);
-}
-
 static int prepare_writes(struct jobfile *jf, struct history_table *x, struct err *e)
 {
     struct buf sql = BUF_EMPTY;
     int at = x->t->n_pk + 1, rc;
 
-    buf_printf(&sql,
-               "SELECT CASE valid_to WHEN %" PRId64 " THEN valid_from ELSE valid_to END"
-               ", EXISTS (SELECT 1",
-               (int64_t)HISTORY_FOREVER);
-    history_append_table(&sql, " FROM ", x->t->history->name);
+    history_append_table(&sql, "SELECT valid_from, valid_to FROM ", x->t->history->name);
     history_append_key(x->t, &sql);
-    buf_printf(&sql, " AND valid_from <= ?%d AND valid_to > ?%d)", at, at);
-    history_append_table(&sql, " FROM ", x->t->history->name);
-    history_append_key(x->t, &sql);
-    buf_append_str(&sql, " ORDER BY valid_from DESC LIMIT 1");
-    rc = history_prepare(jf, &sql, &x->newest, e);
-    close_text(x, &sql);
-    if (rc == 0)
-        rc = history_prepare(jf, &sql, &x->close, e);
+    buf_printf(&sql, " AND valid_from <= ?%d ORDER BY valid_from DESC LIMIT 1", at);
+    rc = x->seek == NULL ? history_prepare(jf, &sql, &x->seek, e) : 0;
+    buf_clear(&sql);
     history_append_table(&sql, "INSERT OR ABORT INTO ", x->t->history->name);
     buf_append_str(&sql, " (");
     history_append_columns(x->t, &sql);
@@ -253,7 +245,7 @@ static int prepare_writes(struct jobfile *jf, struct history_table *x, struct er
     buf_printf(&sql, ", ?%d, %" PRId64, at, (int64_t)HISTORY_FOREVER);
     history_append_table(&sql, " FROM ", x->t->name);
     history_append_key(x->t, &sql);
-    if (rc == 0)
+    if (rc == 0 && x->open == NULL)
         rc = history_prepare(jf, &sql, &x->open, e);
     buf_clear(&sql);
     history_append_table(&sql, "DELETE FROM ", x->t->history->name);
@@ -265,80 +257,79 @@ static int prepare_writes(struct jobfile *jf, struct history_table *x, struct er
     return rc;
 }
 
-// As it was stored: the column takes it.
-void history_bind_stored(struct db_stmt *s, int i, const struct value *v)
+static struct db_stmt *bind_key(struct db_stmt *s, const struct jobtable *t,
+                                const struct value *key, int64_t at)
 {
-    switch ((enum value_type)v->type) {
-    case VALUE_INT:
-        db_bind_int(s, i, v->i);
-        return;
-    case VALUE_FLOAT:
-        db_bind_double(s, i, v->f);
-        return;
-    case VALUE_TEXT:
-        db_bind_text(s, i, v->s);
-        return;
-    case VALUE_BYTES:
-        db_bind_blob(s, i, v->s);
-        return;
-    default:
-        db_bind_null(s, i);
-    }
+    for (int i = 0; i < t->n_pk; i++)
+        cell_bind_stored(s, i + 1, &key[i]);
+    db_bind_int(s, t->n_pk + 1, at);
+    return s;
 }
 
-static int run_for(struct jobfile *jf, struct db_stmt *s, const struct jobtable *t,
-                   const struct value *key, int64_t at, struct err *e)
+int history_seek(struct jobfile *jf, struct history_table *x, const struct value *key, int64_t at,
+                 struct history_period *out, struct err *e)
 {
-    (void)jf;
-    for (int i = 0; i < t->n_pk; i++)
-        history_bind_stored(s, i + 1, &key[i]);
-    db_bind_int(s, t->n_pk + 1, at);
-    return db_run(s, e);
+    int rc = x->drop == NULL ? prepare_writes(jf, x, e) : 0;
+
+    *out = (struct history_period){INT64_MIN, INT64_MIN};
+    if (rc == 0)
+        rc = db_next(bind_key(x->seek, x->t, key, at), e);
+    if (rc != 1)
+        return rc;
+    *out = (struct history_period){db_column_int(x->seek, 0), db_column_int(x->seek, 1)};
+    db_reset(x->seek);
+    return 0;
 }
 
 // A row that is changed from what it is, by a write with an older time than its last change: the
 // newest version takes it. If the row was not there yet at that time (an event that had to wait for
 // it, say), it is as it is now from then on.
 static int find_begin(struct jobfile *jf, struct history_table *x, const struct value *key,
-                      int64_t *at, struct err *e)
+                      struct history_period newest, int64_t *at, struct err *e)
 {
-    int rc;
+    int64_t changed = newest.to == HISTORY_FOREVER ? newest.from : newest.to;
+    struct history_period then;
 
-    for (int i = 0; i < x->t->n_pk; i++)
-        history_bind_stored(x->newest, i + 1, &key[i]);
-    db_bind_int(x->newest, x->t->n_pk + 1, *at);
-    rc = db_next(x->newest, e);
-    if (rc == 1 && db_column_int(x->newest, 0) > *at &&
-        (db_column_int(x->newest, 1) != 0 || *at < history_reach(jf, x)))
-        *at = db_column_int(x->newest, 0);
-    db_reset(x->newest);
-    return rc < 0 ? rc : 0;
+    if (changed <= *at)
+        return 0;
+    int rc = history_seek(jf, x, key, *at, &then, e);
+    if (then.to > *at || *at < history_reach(jf, x))
+        *at = changed;
+    return rc;
 }
 
 static int write_one(struct jobfile *jf, const struct history_change *note, int64_t at,
                      struct err *e)
 {
     struct history_table *x = &jf->history->tables[note->table];
-    int rc = x->drop == NULL ? prepare_writes(jf, x, e) : 0;
+    struct history_period newest;
+    int rc = history_seek(jf, x, note->key, HISTORY_FOREVER, &newest, e);
 
     if (note->at != INT64_MIN)
         at = note->at;
     else if (rc == 0)
-        rc = find_begin(jf, x, note->key, &at, e);
-    if (rc == 0)
-        rc = run_for(jf, x->drop, x->t, note->key, at, e);
-    if (rc == 0)
-        rc = run_for(jf, x->close, x->t, note->key, at, e);
-    if (rc == 0 && db_changes(jf->db) > 0)
+        rc = find_begin(jf, x, note->key, newest, &at, e);
+    if (rc == 0 && newest.from >= at) {
+        rc = db_run(bind_key(x->drop, x->t, note->key, at), e);
+        if (rc == 0)
+            rc = history_seek(jf, x, note->key, at, &newest, e);
+    }
+    if (rc == 0 && newest.to > at) {
+        struct history_place p = {.table = note->table, .key = note->key, .from = newest.from};
+
+        rc = history_cut(jf, &p, at, e);
         expire_version(jf, note->table, at);
+    }
     if (rc == 0)
-        rc = run_for(jf, x->open, x->t, note->key, at, e);
+        rc = db_run(bind_key(x->open, x->t, note->key, at), e);
     return rc < 0 ? err_wrap(e, rc, "table %s", x->t->history->name) : 0;
 }
 
 // The end of time is not a time that something can begin at.
 int64_t history_time(const struct jobfile *jf)
 {
+    if (jf->history->replay.is_active)
+        return jf->history->replay.at;
     return jf->tables.time < HISTORY_FOREVER ? jf->tables.time : HISTORY_FOREVER - 1;
 }
 
@@ -364,6 +355,8 @@ int64_t history_reach(const struct jobfile *jf, const struct history_table *x)
     const struct tables *t = &jf->tables;
     int64_t w = t->watermark, from;
 
+    if (jf->history->replay.is_active)
+        return jf->history->replay.reach;
     if (t->joined && t->joined_watermark < w)
         w = t->joined_watermark;
     if (__builtin_sub_overflow(w, x->t->history_ms, &from) || from < x->since)
@@ -464,6 +457,10 @@ int history_get_at(struct tables *tables, const struct table_moment *m, struct a
     if (m->n_key != t->n_pk)
         return err_set(e, LEAT_EINVAL, "table %s: the primary key has %d column%s, not %d", t->name,
                        t->n_pk, plural(t->n_pk), m->n_key);
+    rc = write_back_get(jf, m, a, row, e);
+    if (rc < 0)
+        return rc;
+    ASSERT(rc == 0); // a buffered row with a history is flushed, not merged
     arena_reset(&jf->scratch);
     rc = check_reach(jf, &jf->history->tables[m->table], m->at, e);
     for (int i = 0; i < m->n_key && rc == 0; i++)

@@ -35,7 +35,7 @@ void history_forget(struct jobfile *jf);
 // The place among a key's versions for a write at tables.time.
 struct history_place {
     int table;
-    const struct value *const *key; // the parts of the key, in the order of the primary key
+    const struct value *key;        // the stored parts of the key, in the order of the primary key
     int64_t at, next;               // the time of this write, and of the key's next write
     int64_t from;                   // valid_from of the version that it falls into; INT64_MIN: none
     int64_t to;                     // valid_to of that version
@@ -56,8 +56,10 @@ int history_gone(struct jobfile *jf, const struct history_place *p, struct err *
 // Remembers which columns a write has set. It follows each verb that has succeeded.
 int history_note_write(struct jobfile *jf, const struct history_place *p,
                        struct err *e) LEAT_CHECKED;
-// Forgets the writes that go with the versions which ended by `end`, before those are deleted.
-int history_expire_writes(struct jobfile *jf, int table, int64_t end, struct err *e) LEAT_CHECKED;
+// Forgets the writes that go with the first `max` versions which ended by `end`, before those are
+// deleted.
+int history_expire_writes(struct jobfile *jf, int table, int64_t end, int max,
+                          struct err *e) LEAT_CHECKED;
 // For a late write: keeps what `write` would have made of the row as a version. Its columns carry
 // forward into later versions and the table's row, each until a later write sets it.
 int history_late(struct jobfile *jf, struct history_place *p,

@@ -5,12 +5,17 @@
 // needs the log to know how long its own columns stay in effect (history_late_writes.c).
 //
 // Among log entries too old to query, only the newest for each set of columns is needed. The others
-// are deleted when the row is written or a version expires. The log ends with the row's history.
+// are deleted when a version of the row expires, and the log ends with the row's history. Writes
+// that change nothing end no version, so they pay for a sweep over all keys instead. The sweep
+// deletes only entries inside the open version, where no result depends on when it does so.
 #include <inttypes.h>
 #include <string.h>
 #include <strings.h>
 
 #include "projections/tables/history_internal.h"
+#include "runtime/base/failpoint.h"
+
+enum { WRITES_PER_SWEPT_KEY = 8 };
 
 #define ALL_COLUMNS "*" // a subset of the columns is stored as ",a,b,"
 
@@ -25,29 +30,52 @@ static int append_key(struct jobfile *jf, const struct jobtable *t, bool of_colu
 
         if (rc < 0)
             return rc;
-        buf_append_str(sql, i ? " || ',' || quote(" : "quote(");
-        if (collation != NULL && t->columns[t->pk[i]].type == LOGICAL_TEXT)
-            buf_append_str(sql, strcasecmp(collation, "nocase") == 0  ? "lower"
-                                : strcasecmp(collation, "rtrim") == 0 ? "rtrim"
-                                                                      : "");
+        bool is_text = t->columns[t->pk[i]].type == LOGICAL_TEXT;
+        struct buf part = BUF_EMPTY;
+
+        if (collation != NULL && is_text)
+            buf_append_str(&part, strcasecmp(collation, "nocase") == 0  ? "lower"
+                                  : strcasecmp(collation, "rtrim") == 0 ? "rtrim"
+                                                                        : "");
         if (of_columns)
-            history_append_table(sql, "(h.", t->pk_names[i]);
+            history_append_table(&part, "(h.", t->pk_names[i]);
         else
-            buf_printf(sql, "(?%d", i + 5);
-        buf_append_str(sql, "))");
+            buf_printf(&part, "(?%d", i + 5);
+        const char *v = buf_cstr(&part);
+        buf_append_str(sql, i ? " || ',' || " : "");
+        if (is_text || t->columns[t->pk[i]].type == LOGICAL_ANY) // quote() ends at a zero byte
+            buf_printf(sql, "quote(iif(instr(CAST(%s) AS BLOB), x'00'), CAST(%s) AS BLOB), %s)))",
+                       v, v, v);
+        else
+            buf_printf(sql, "quote(%s))", v);
+        buf_deinit(&part);
     }
     return 0;
 }
 
-// Appends a subquery for keys with a version that ended by time ?2; with `last`, their final one.
+// Appends the columns of the versions' primary key, each followed by `suffix`.
+static void append_order(const struct jobtable *t, const char *suffix, struct buf *sql)
+{
+    for (int i = 0; i < t->history->n_pk; i++) {
+        history_append_table(sql, i ? ", " : "", t->history->pk_names[i]);
+        buf_append_str(sql, suffix);
+    }
+}
+
+// Appends a subquery for the keys of the first ?3 versions that ended by time ?2, in the order of
+// their expiry. With `last`, only a key's final version counts.
 static void append_ended(const struct jobtable *t, const char *key, bool last, struct buf *sql)
 {
-    buf_printf(sql, "(SELECT %s", key);
+    buf_printf(sql, "(SELECT %s FROM (SELECT ", key);
+    append_order(t, "", sql);
     history_append_table(sql, " FROM ", t->history->name);
-    buf_printf(sql, " h WHERE valid_to <= ?2 AND valid_to < %" PRId64, (int64_t)HISTORY_FOREVER);
+    buf_printf(sql, " WHERE valid_to <= ?2 AND valid_to < %" PRId64 " ORDER BY valid_to, ",
+               (int64_t)HISTORY_FOREVER);
+    append_order(t, "", sql);
+    buf_append_str(sql, " LIMIT ?3) h");
     if (last) {
-        history_append_table(sql, " AND NOT EXISTS (SELECT 1 FROM ", t->history->name);
-        buf_append_str(sql, " WHERE valid_to > ?2");
+        history_append_table(sql, " WHERE NOT EXISTS (SELECT 1 FROM ", t->history->name);
+        buf_append_str(sql, " WHERE valid_from > h.valid_from");
         for (int i = 0; i < t->n_pk; i++) {
             history_append_table(sql, " AND ", t->pk_names[i]);
             history_append_table(sql, " = h.", t->pk_names[i]);
@@ -57,14 +85,14 @@ static void append_ended(const struct jobtable *t, const char *key, bool last, s
     buf_append_str(sql, ")");
 }
 
-// Builds a statement. ?1 is the table name, ?2 a time, ?3 a column list and ?4 the expiry time.
+// Builds a statement. ?1 is the table name, ?2 a time, ?3 a column list and ?4 an earlier time.
 static void statement_text(const struct jobtable *t, enum writes_statement which, const char *key,
                            struct buf *sql)
 {
 #define OF_TABLE " FROM _leat_history_writes AS w WHERE \"table\" = ?1"
 #define IS_REPEATED                                                                                \
     " AND EXISTS (SELECT 1 FROM _leat_history_writes WHERE \"table\" = ?1 AND key = w.key"         \
-    " AND at > w.at AND columns IN (w.columns, '" ALL_COLUMNS "'))"
+    " AND at > w.at AND at <= ?2 AND columns IN (w.columns, '" ALL_COLUMNS "'))"
     if (which == WRITES_ADD)
         buf_printf(sql, "INSERT OR IGNORE INTO _leat_history_writes VALUES (?1, %s, ?2, ?3)", key);
     else if (which == WRITES_NEXT)
@@ -72,7 +100,7 @@ static void statement_text(const struct jobtable *t, enum writes_statement which
     else if (which == WRITES_AT)
         buf_printf(sql, "SELECT columns" OF_TABLE " AND key = %s AND at = ?2", key);
     else if (which == WRITES_TRIM)
-        buf_printf(sql, "DELETE" OF_TABLE " AND key = %s AND at < ?4" IS_REPEATED, key);
+        buf_printf(sql, "DELETE" OF_TABLE " AND key = %s AND at > ?4 AND at < ?2" IS_REPEATED, key);
     else if (which == WRITES_EXPIRE)
         buf_append_str(sql, "DELETE" OF_TABLE " AND at < ?2" IS_REPEATED " AND key IN ");
     else
@@ -103,49 +131,125 @@ static int statement(struct jobfile *jf, const struct history_place *p, enum wri
     *out = x->writes[which];
     db_bind_str(*out, 1, x->t->name);
     db_bind_int(*out, 2, p->at);
-    for (int i = 0; i < x->t->n_pk && rc == 0 && which < WRITES_EXPIRE; i++)
-        rc = cell_bind(*out, i + 5, &x->t->columns[x->t->pk[i]], p->key[i], &jf->scratch, e);
+    for (int i = 0; i < x->t->n_pk && which < WRITES_EXPIRE; i++)
+        cell_bind_stored(*out, i + 5, &p->key[i]);
     return rc;
 }
 
-static const char *columns_text(const struct jobtable *t, const bool *given, struct arena *a)
+void history_columns_text(const struct jobtable *t, const bool *given, struct buf *out)
 {
-    struct buf names = BUF_EMPTY;
     bool all = true;
 
-    buf_append_str(&names, ",");
-    for (int i = 0; given != NULL && i < t->n_columns; i++) {
-        if (!history_is_changeable(&t->columns[i]))
-            continue;
-        all = all && given[i];
-        if (given[i])
-            buf_printf(&names, "%s,", t->columns[i].name);
+    for (int i = 0; given != NULL && i < t->n_columns; i++)
+        all = all && (given[i] || !history_is_changeable(&t->columns[i]));
+    buf_clear(out);
+    buf_append_str(out, all ? ALL_COLUMNS : ",");
+    for (int i = 0; !all && i < t->n_columns; i++)
+        if (given[i] && history_is_changeable(&t->columns[i]))
+            buf_printf(out, "%s,", t->columns[i].name);
+}
+
+// Deletes the key's entries after time `from` that are no longer needed.
+static int trim(struct jobfile *jf, int table, const struct value *key, int64_t from, struct err *e)
+{
+    struct history_place p = {
+        .table = table, .key = key, .at = history_reach(jf, &jf->history->tables[table])};
+    struct db_stmt *s;
+
+    if (from >= p.at)
+        return 0;
+    int rc = statement(jf, &p, WRITES_TRIM, &s, e);
+    if (rc < 0)
+        return rc;
+    db_bind_int(s, 4, from);
+    return db_run(s, e);
+}
+
+// The sweep runs backwards, so that one seek finds the next key and its newest version.
+static int prepare_sweep(struct jobfile *jf, struct history_table *x, struct err *e)
+{
+    struct buf sql = BUF_EMPTY;
+
+    buf_append_str(&sql, "SELECT ");
+    append_order(x->t, "", &sql);
+    history_append_table(&sql, ", valid_to FROM ", x->t->history->name);
+    if (x->swept != NULL) {
+        buf_append_str(&sql, " WHERE (");
+        append_order(x->t, "", &sql);
+        buf_append_str(&sql, ") < (");
+        for (int i = 0; i < x->t->n_pk; i++)
+            buf_append_str(&sql, "?, ");
+        buf_printf(&sql, "%" PRId64 ")", INT64_MIN);
     }
-    const char *text = all ? ALL_COLUMNS : arena_strdup(a, buf_cstr(&names));
-    buf_deinit(&names);
-    return text;
+    buf_append_str(&sql, " ORDER BY ");
+    append_order(x->t, " DESC", &sql);
+    buf_append_str(&sql, " LIMIT 1");
+    int rc = history_prepare(jf, &sql, &x->sweeps[x->swept != NULL], e);
+    buf_deinit(&sql);
+    return rc;
+}
+
+static int sweep_key(struct jobfile *jf, int table, struct err *e)
+{
+    struct history_table *x = &jf->history->tables[table];
+    struct db_stmt **s = &x->sweeps[x->swept != NULL];
+    int n = x->t->n_pk, rc = *s == NULL ? prepare_sweep(jf, x, e) : 0;
+
+    for (int i = 0; i < n && rc == 0 && x->swept != NULL; i++)
+        cell_bind_stored(*s, i + 1, &x->swept[i]);
+    if (rc == 0)
+        rc = db_next(*s, e);
+    x->swept = NULL;
+    if (rc != 1)
+        return rc;
+    arena_reset(&x->swept_arena);
+    struct value *row = arena_alloc(&x->swept_arena, (size_t)(n + 2) * sizeof *row);
+    for (int i = 0; i < n + 2 && rc >= 0; i++)
+        rc = cell_read(*s, i, NULL, &x->swept_arena, &row[i], e);
+    db_reset(*s);
+    if (rc < 0)
+        return rc;
+    x->swept = row;
+    return row[n + 1].i == HISTORY_FOREVER ? trim(jf, table, row, row[n].i, e) : 0;
+}
+
+int history_sweep(struct jobfile *jf, int table, struct err *e)
+{
+    int64_t *unswept = &jf->history->tables[table].unswept;
+    int rc = 0;
+
+    for (; *unswept >= WRITES_PER_SWEPT_KEY && rc == 0; *unswept -= WRITES_PER_SWEPT_KEY)
+        rc = fail_switch("history_no_sweep") ? 0 : sweep_key(jf, table, e);
+    return rc;
 }
 
 int history_note_write(struct jobfile *jf, const struct history_place *p, struct err *e)
 {
-    const struct history_table *x = &jf->history->tables[p->table];
-    int64_t reach = history_reach(jf, x);
+    struct history_table *x = &jf->history->tables[p->table];
+    bool is_old = p->at < history_reach(jf, x);
+    struct buf columns = BUF_EMPTY;
     struct db_stmt *s;
 
     // Do not log a deletion that is too old to query: nothing would ever remove the entry.
-    if (p->given == NULL && p->at < reach)
+    if (p->given == NULL && is_old)
         return 0;
     int rc = statement(jf, p, WRITES_ADD, &s, e);
     if (rc < 0)
         return rc;
-    db_bind_str(s, 3, columns_text(x->t, p->given, &jf->scratch));
+    if (p->at > x->written_until)
+        x->written_until = p->at;
+    if (!jf->history->replay.is_active)
+        x->logged_until = x->written_until;
+    history_columns_text(x->t, p->given, &columns);
+    db_bind_text(s, 3, buf_bytes(&columns));
     rc = db_run(s, e);
-    if (rc == 0)
-        rc = statement(jf, p, WRITES_TRIM, &s, e);
-    if (rc < 0)
+    buf_deinit(&columns);
+    if (rc == 0 && is_old)
+        return trim(jf, p->table, p->key, INT64_MIN, e);
+    if (rc != 0 || jf->history->n_changes > 0)
         return rc;
-    db_bind_int(s, 4, reach);
-    return db_run(s, e);
+    x->unswept++;
+    return jf->history->replay.is_active ? 0 : history_sweep(jf, p->table, e);
 }
 
 int history_next_write(struct jobfile *jf, struct history_place *p, struct err *e)
@@ -183,7 +287,7 @@ int history_writes_at(struct jobfile *jf, const struct history_place *p, bool *u
     return rc < 0 ? rc : found;
 }
 
-int history_expire_writes(struct jobfile *jf, int table, int64_t end, struct err *e)
+int history_expire_writes(struct jobfile *jf, int table, int64_t end, int max, struct err *e)
 {
     struct history_place p = {.table = table, .at = end};
     struct db_stmt *s;
@@ -191,8 +295,10 @@ int history_expire_writes(struct jobfile *jf, int table, int64_t end, struct err
 
     for (enum writes_statement i = WRITES_EXPIRE; i < WRITES_STATEMENTS && rc == 0; i++) {
         rc = statement(jf, &p, i, &s, e);
-        if (rc == 0)
+        if (rc == 0) {
+            db_bind_int(s, 3, max);
             rc = db_run(s, e);
+        }
     }
     return rc;
 }

@@ -52,20 +52,11 @@ static void append_version(const struct jobtable *t, struct buf *sql)
     buf_printf(sql, " AND valid_from = ?%d", t->n_pk + 1);
 }
 
-static void around_text(const struct jobtable *t, struct buf *sql)
+static void next_text(const struct jobtable *t, struct buf *sql)
 {
-    static const char *const what[] = {"max(valid_from)", "min(valid_from)"};
-    int at = t->n_pk + 1;
-
-    for (int i = 0; i < 2; i++) {
-        buf_printf(sql, "%s(SELECT %s", i ? ", " : "SELECT ", what[i]);
-        history_append_table(sql, " FROM ", t->history->name);
-        history_append_key(t, sql);
-        buf_printf(sql, " AND valid_from %s ?%d)", i ? ">" : "<=", at);
-    }
-    history_append_table(sql, ", (SELECT valid_to FROM ", t->history->name);
+    history_append_table(sql, "SELECT valid_from FROM ", t->history->name);
     history_append_key(t, sql);
-    buf_printf(sql, " AND valid_from <= ?%d ORDER BY valid_from DESC LIMIT 1)", at);
+    buf_printf(sql, " AND valid_from > ?%d ORDER BY valid_from LIMIT 1", t->n_pk + 1);
 }
 
 static void add_text(const struct jobtable *t, struct buf *sql)
@@ -112,8 +103,8 @@ static void last_text(const struct jobtable *t, struct buf *sql)
 static void late_text(const struct jobtable *t, enum late_statement which, struct buf *sql)
 {
     switch (which) {
-    case LATE_AROUND:
-        around_text(t, sql);
+    case LATE_NEXT:
+        next_text(t, sql);
         return;
     case LATE_CHANGE:
         history_append_table(sql, "UPDATE OR ABORT ", t->name);
@@ -191,10 +182,10 @@ static int late_prepare(struct jobfile *jf, const struct history_place *p,
     }
     *out = x->late[which];
     for (int i = 0; i < x->t->n_pk && rc == 0 && which != LATE_ADD; i++)
-        rc = cell_bind(*out, i + 1, &x->t->columns[x->t->pk[i]], p->key[i], &jf->scratch, e);
+        cell_bind_stored(*out, i + 1, &p->key[i]);
     if (rc == 0 && db_bind_count(*out) > x->t->n_pk && which != LATE_ADD)
         db_bind_int(*out, x->t->n_pk + 1,
-                    which == LATE_AROUND || which == LATE_GONE ? p->at : p->from);
+                    which == LATE_NEXT || which == LATE_GONE ? p->at : p->from);
     return rc;
 }
 
@@ -211,19 +202,21 @@ static int late_run(struct jobfile *jf, const struct history_place *p, enum late
 static int locate(struct jobfile *jf, struct history_place *p, struct err *e)
 {
     struct db_stmt *s;
-    int rc = late_prepare(jf, p, LATE_AROUND, &s, e);
+    struct history_period v;
+    int rc = history_seek(jf, &jf->history->tables[p->table], p->key, p->at, &v, e);
 
-    if (rc == 0)
-        rc = db_next(s, e);
+    p->from = INT64_MIN;
+    p->next = HISTORY_FOREVER;
+    if (v.from != INT64_MIN && v.to > p->at) {
+        p->from = v.from;
+        p->next = p->to = v.to;
+    } else if (rc == 0 && (rc = late_prepare(jf, p, LATE_NEXT, &s, e)) == 0 &&
+               (rc = db_next(s, e)) == 1) {
+        p->next = db_column_int(s, 0);
+        db_reset(s);
+    }
     if (rc < 0)
         return rc;
-    p->from = db_column_type(s, 0) == DB_NULL ? INT64_MIN : db_column_int(s, 0);
-    p->next = db_column_type(s, 1) == DB_NULL ? HISTORY_FOREVER : db_column_int(s, 1);
-    if (p->from != INT64_MIN && db_column_int(s, 2) > p->at)
-        p->next = p->to = db_column_int(s, 2);
-    else
-        p->from = INT64_MIN;
-    db_reset(s);
     return p->in_order ? 0 : history_next_write(jf, p, e);
 }
 
@@ -252,14 +245,19 @@ int history_place_at_begin(struct jobfile *jf, struct history_place *p, struct e
 int history_version_at(struct jobfile *jf, const struct table_moment *m, int64_t *from,
                        struct err *e)
 {
-    const struct value **key = arena_alloc(&jf->scratch, (size_t)m->n_key * sizeof *key);
+    const struct jobtable *t = &jf->ddl.tables[m->table];
+    struct value *key = arena_alloc(&jf->scratch, (size_t)m->n_key * sizeof *key);
     struct history_place p = {.table = m->table, .key = key, .at = m->at, .in_order = true};
 
     *from = INT64_MIN;
-    for (int i = 0; i < m->n_key; i++) {
-        key[i] = &m->key[i];
-        if (value_is_nil(key[i]))
+    for (int i = 0; i < m->n_key; i++)
+        if (value_is_nil(&m->key[i]))
             return 0;
+    for (int i = 0; i < m->n_key; i++) {
+        int rc = cell_convert(&t->columns[t->pk[i]], &m->key[i], &jf->scratch, &key[i], e);
+
+        if (rc != 0)
+            return rc;
     }
     int rc = locate(jf, &p, e);
     *from = p.from;
@@ -319,6 +317,15 @@ static bool same_stored(struct jobfile *jf, const struct jobtable *t, const stru
     return true;
 }
 
+int history_version_equals(struct jobfile *jf, const struct history_place *p,
+                           const struct value *row, struct err *e)
+{
+    struct value *version;
+    int rc = read_stored(jf, p, LATE_VERSION, &version, e);
+
+    return rc < 0 ? rc : same_stored(jf, &jf->ddl.tables[p->table], version, row);
+}
+
 static int add_version(struct jobfile *jf, const struct history_place *p, const struct value *row,
                        struct err *e)
 {
@@ -329,7 +336,7 @@ static int add_version(struct jobfile *jf, const struct history_place *p, const 
     if (rc < 0)
         return rc;
     for (int i = 0; i < t->n_columns; i++)
-        history_bind_stored(s, i + 1, &row[i]);
+        cell_bind_stored(s, i + 1, &row[i]);
     db_bind_int(s, t->n_columns + 1, p->at);
     db_bind_int(s, t->n_columns + 2, p->next);
     return db_run(s, e);
@@ -343,8 +350,7 @@ int history_gone(struct jobfile *jf, const struct history_place *p, struct err *
     return late_run(jf, p, LATE_GONE, e);
 }
 
-// Sets valid_to = `to` in the row's version that begins at p->from.
-static int cut(struct jobfile *jf, const struct history_place *p, int64_t to, struct err *e)
+int history_cut(struct jobfile *jf, const struct history_place *p, int64_t to, struct err *e)
 {
     struct db_stmt *s;
     int rc = late_prepare(jf, p, LATE_CUT, &s, e);
@@ -372,7 +378,7 @@ static int put_between(struct jobfile *jf, const struct history_place *p, const 
     same.from = p->at;
     rc = late_run(jf, &same, LATE_DROP, e);
     if (rc == 0 && p->from != INT64_MIN && p->from != p->at) {
-        rc = cut(jf, p, p->at, e);
+        rc = history_cut(jf, p, p->at, e);
         expire_version(jf, p->table, p->at);
     }
     if (rc == 0 && row != NULL)
@@ -404,8 +410,11 @@ static int simulate_write(struct jobfile *jf, const struct history_place *p,
 {
     size_t mark = changes_mark(jf);
     struct err second;
-    int rc = db_savepoint(jf->db, e);
 
+    // During a flush, parents and children are not as they were for this write.
+    if (jf->history->replay.is_related)
+        return err_set(e, TABLES_REDO, "a late write depends on other tables");
+    int rc = db_savepoint(jf->db, e);
     if (rc < 0)
         return rc;
     rc = rewind_row(jf, p, e);
@@ -445,7 +454,7 @@ static int set_propagated(void *arg, struct err *e)
         return rc;
     for (int i = 0; i < t->n_columns; i++)
         if (history_is_changeable(&t->columns[i]))
-            history_bind_stored(s, t->n_pk + 2 + i, c->in_effect[i] ? &c->row[i] : &now[i]);
+            cell_bind_stored(s, t->n_pk + 2 + i, c->in_effect[i] ? &c->row[i] : &now[i]);
     return db_run(s, e);
 }
 
@@ -470,7 +479,7 @@ static int coalesce(struct jobfile *jf, const struct history_place *at, struct e
     if (rc != 1)
         return rc;
     rc = late_run(jf, &after, LATE_DROP, e);
-    return rc == 0 ? cut(jf, &before, after.to, e) : rc;
+    return rc == 0 ? history_cut(jf, &before, after.to, e) : rc;
 }
 
 // Moves c->p to the row's next write, and drops from c->in_effect the columns that it overwrites.

@@ -88,7 +88,7 @@ bool hook_is_watched(const struct jobfile *jf, int table)
 {
     for (int k = 0; jf->hooked != NULL && k < HOOK_READERS; k++)
         if (k != HOOK_MIRROR && k != HOOK_VIEWS && k != HOOK_STAMPS && k != HOOK_EXPIRY &&
-            k != HOOK_CHANGES && jf->hooked[table].notes[k] != NULL)
+            k != HOOK_CHANGES && k != HOOK_HISTORY && jf->hooked[table].notes[k] != NULL)
             return true;
     return false;
 }

@@ -32,7 +32,7 @@ void hook_watch(struct jobfile *jf, int table, enum hook_reader reader, hook_not
 // Ends a reader's watch of all tables, and removes the hook if no reader is left.
 void hook_unwatch(struct jobfile *jf, enum hook_reader reader);
 // Tests whether a reader needs the table's writes one by one. Mirrors, views and stamps do not,
-// and the write-back buffer itself reports to expiry and changes.
+// and the write-back buffer itself reports to expiry, histories and changes.
 bool hook_is_watched(const struct jobfile *jf, int table);
 void hook_unload(struct jobfile *jf);
 

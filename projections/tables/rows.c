@@ -23,6 +23,7 @@
 #include "projections/tables/changes.h"
 #include "projections/tables/expire.h"
 #include "projections/tables/history.h"
+#include "projections/tables/row_update.h"
 #include "projections/tables/write_back.h"
 #include "projections/sql/wide_decimal.h"
 #include "runtime/base/sql_text.h"
@@ -34,15 +35,16 @@ enum { CELLS_MAX = 128, VARIANTS_MAX = 32 };
 struct variant {
     uint64_t present[CELLS_MAX / 64];
     int n_present;
-    // `insert` makes a new row; `update` changes or deletes an existing one.
-    struct db_stmt *update, *insert;
+    struct row_update *update;
+    struct db_stmt *insert, *remove;
     const char *required; // a column that an insert would need and does not have
     struct variant *next;
 };
 
 static void variant_free(struct variant *v)
 {
-    db_stmt_free(v->update);
+    row_update_free(v->update);
+    db_stmt_free(v->remove);
     db_stmt_free(v->insert);
     heap_free(v);
 }
@@ -110,37 +112,30 @@ static void append_where(const struct table_action *a, const struct variant *v, 
     }
 }
 
-static void update_text(const struct table_action *a, const struct variant *v, struct buf *sql)
+static void add_assignments(const struct table_action *a, const struct variant *v, struct buf *sql)
 {
-    const char *comma = " SET ";
-    int param = 0;
+    int param = 0, n = 0;
 
-    append_start(sql, "UPDATE OR ABORT ", a->t->name);
     for (int i = 0; i < a->n_cells; i++) {
         param += has(v, i);
         if ((!has(v, i) && !a->replaces) || (a->verb == VERB_PUT && in_key(a, a->cells[i])))
             continue;
-        buf_append_str(sql, comma);
-        comma = ", ";
-        sql_append_name(sql, a->cells[i]->name);
-        buf_append_str(sql, " = ");
-        if (!has(v, i)) {
-            buf_printf(sql, "(%s)", a->cells[i]->fallback ? a->cells[i]->fallback : "NULL");
-            continue;
-        }
-        if (a->verb == VERB_ADD)
+        if (!has(v, i))
+            buf_append_str(sql, a->cells[i]->fallback ? a->cells[i]->fallback : "NULL");
+        else if (a->verb == VERB_ADD)
             append_sum(sql, a->cells[i], true, param);
         else
             buf_printf(sql, "?%d", param);
+        row_update_set(v->update, a->cells[i]->name, buf_cstr(sql));
+        buf_clear(sql);
+        n++;
     }
     // Nothing to set: still finds out whether the row is there.
-    if (comma[0] == ' ') {
-        buf_append_str(sql, " SET ");
+    if (n == 0) {
         sql_append_name(sql, a->key[0]->name);
-        buf_append_str(sql, " = ");
-        sql_append_name(sql, a->key[0]->name);
+        row_update_set(v->update, a->key[0]->name, buf_cstr(sql));
+        buf_clear(sql);
     }
-    append_where(a, v, sql);
 }
 
 static void insert_text(const struct table_action *a, const struct variant *v, struct buf *sql)
@@ -207,10 +202,13 @@ static int variant_prepare(struct table_action *a, struct variant *v, struct err
     if (a->verb == VERB_DELETE) {
         append_start(&sql, "DELETE FROM ", a->t->name);
         append_where(a, v, &sql);
-        rc = prepare_text(a, &sql, &v->update, e);
+        rc = prepare_text(a, &sql, &v->remove, e);
     } else if (a->verb != VERB_INSERT) {
-        update_text(a, v, &sql);
-        rc = prepare_text(a, &sql, &v->update, e);
+        v->update = row_update_new(a->jf, a->t->name);
+        add_assignments(a, v, &sql);
+        append_where(a, v, &sql);
+        rc = row_update_prepare(v->update, buf_cstr(&sql), e);
+        buf_clear(&sql);
     }
     if (rc == 0 && a->verb != VERB_DELETE && a->verb != VERB_PATCH) {
         insert_text(a, v, &sql);
@@ -451,11 +449,13 @@ static int run_variant(struct table_action *a, struct variant *v, const struct v
 {
     int rc;
 
-    if (v->update != NULL) {
-        rc = exec(a, v, v->update, key, cells, e);
+    if (a->verb != VERB_INSERT) {
+        do
+            rc = exec(a, v, v->update ? row_update_begin(v->update) : v->remove, key, cells, e);
+        while (v->update != NULL && (rc = row_update_end(v->update, rc, e)) == ROW_UPDATE_AGAIN);
         if (rc < 0)
             return rc;
-        *changed = db_changes(a->jf->db) > 0;
+        *changed = v->update != NULL ? rc == 1 : db_changes(a->jf->db) > 0;
         if (a->outcome != ROW_OLDER)
             a->outcome = *changed                                       ? ROW_FOUND
                          : a->verb == VERB_PATCH || v->required != NULL ? ROW_ABSENT
@@ -489,7 +489,7 @@ static int run_it(void *arg, struct err *e)
     struct jobfile *jf = r->a->jf;
     int rc = run_variant(r->a, r->v, r->key, r->cells, r->changed, e);
 
-    if (rc == 0 && r->a->verb == VERB_DELETE && !*r->changed)
+    if (rc == 0 && r->a->verb == VERB_DELETE && !*r->changed && !r->a->stored)
         return rows_report_absent(&jf->tables, (int)(r->a->t - jf->ddl.tables), r->key,
                                   r->a->n_key);
     return rc;
@@ -552,7 +552,7 @@ static int run_in_time(struct running *r, struct err *e)
 {
     struct table_action *a = r->a;
     const struct jobtable *t = a->t;
-    const struct value **key;
+    struct value *key;
     struct history_place place;
     int rc;
 
@@ -560,14 +560,23 @@ static int run_in_time(struct running *r, struct err *e)
         return run_it(r, e);
     key = arena_alloc(&a->jf->scratch, (size_t)t->n_pk * sizeof *key);
     for (int i = 0; i < t->n_pk; i++) {
-        key[i] = key_part(r, &t->columns[t->pk[i]]);
-        if (key[i] == NULL || value_is_nil(key[i]))
+        const struct value *part = key_part(r, &t->columns[t->pk[i]]);
+
+        if (part == NULL || value_is_nil(part))
             return run_it(r, e); // which says what is wrong, or makes a key
+        key[i] = *part;
+    }
+    for (int i = 0; i < t->n_pk && !a->stored; i++) {
+        struct value part = key[i];
+
+        if ((rc = cell_convert(&t->columns[t->pk[i]], &part, &a->jf->scratch, &key[i], e)) != 0)
+            return rc;
     }
     place = (struct history_place){.table = (int)(t - a->jf->ddl.tables),
                                    .key = key,
                                    .given = given_columns(r),
-                                   .in_order = a->in_order && !a->jf->tables.outdated};
+                                   .in_order =
+                                       a->in_order && (a->stored || !a->jf->tables.outdated)};
     rc = history_place(a->jf, &place, e);
     if (rc == 1 && a->verb == VERB_PATCH && place.from == INT64_MIN) // it has waited for its row
         rc = history_place_at_begin(a->jf, &place, e);
@@ -671,7 +680,7 @@ int rows_run_stored(struct table_action *a, const struct value *key, const struc
     if (likely_new)
         rc = exec(a, v, v->insert, key, cells, &why);
     if (!likely_new || rc == LEAT_ECONSTRAINT)
-        rc = run_variant(a, v, key, cells, &changed, e);
+        rc = run_in_time(&(struct running){a, v, key, cells, &changed}, e);
     else if (rc != 0)
         rc = err_set(e, rc, "%s", why.text);
     a->stored = false;
@@ -745,6 +754,7 @@ void rows_unload(struct jobfile *jf)
     for (int i = 0; i < jf->ddl.n_tables; i++)
         db_stmt_free(jf->rows->gets[i]);
     rows_forget_statements(jf->rows);
+    heap_free(jf->rows->indexed);
     heap_free(jf->rows->gets);
     heap_free(jf->rows);
     jf->rows = NULL;

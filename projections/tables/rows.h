@@ -39,6 +39,11 @@ struct rows {
     struct hashmap statements; // the prepared statements of ctx.db:sql, by their text
     int n_warnings;            // how many of them were warned of
     int n_range_warnings;      // how many of their written values were warned of
+
+    struct indexed_columns *indexed; // one for each table, or NULL
+    int index_generation;            // how often `indexed` has been discarded
+    struct row_update *updating;     // the update that is running, or NULL
+    bool has_guard;                  // the SQL function of row_update.c is registered
 };
 
 struct rows *rows_of(struct jobfile *jf);

@@ -12,6 +12,7 @@
 
 #include "projections/tables/changes.h"
 #include "projections/tables/expire.h"
+#include "projections/tables/history_batch.h"
 #include "projections/tables/hook.h"
 #include "projections/tables/write_back_internal.h"
 #include "runtime/base/failpoint.h"
@@ -116,6 +117,8 @@ static const char *own_obstacle(const struct jobfile *jf, int table)
 
     if (t->obstacle != NULL)
         return t->obstacle;
+    if (changes_is_watched(jf, table) && t->table->history != NULL)
+        return "has changes() together with a history";
     if (changes_is_watched(jf, table) && (!t->merges || !fast_path("buffered_changes")))
         return "has changes() together with a check, a computed value or an index on an expression";
     return hook_is_watched(jf, table) ? "is read write by write" : NULL;
@@ -328,6 +331,8 @@ static int buffer(struct buffered_table *t, struct table_action *a, const struct
     struct buffered_write *w = buffered_write_pack(&b->arena, given & ~t->key, row);
     w->action = a;
     w->sequence = b->n_writes++;
+    if (a->t->history != NULL)
+        history_batch_stamp(w);
     w->parents_known = parents_are_buffered(t, row, given | t->key);
     if (changes_is_watched(a->jf, table)) {
         struct buffered_read read = {t, buffered_row_find(t, encoded), row, &b->scratch, &b->arena};
@@ -381,6 +386,8 @@ int write_back_add(struct table_action *a, const struct value *key, const struct
     if (!t->buffers)
         return 0;
     may_buffer = may_buffer && !expects_rollback(jf) && !expire_is_near(jf, (int)(t - b->tables));
+    if (a->t->history != NULL && (jf->tables.outdated || jf->tables.trace != NULL))
+        may_buffer = false; // a trace needs the version that the write falls into
     int rc = may_buffer ? buffer(t, a, key, cells, e) : 0;
     if (rc != 1)
         return rc < 0 ? rc : flush(jf, t->group, e);
@@ -478,7 +485,7 @@ void write_back_unload(struct jobfile *jf)
         db_stmt_free(t->select);
         db_stmt_free(t->insert);
         for (int i = 0; i < t->n_updates; i++)
-            db_stmt_free(t->updates[i].statement);
+            row_update_free(t->updates[i].statement);
     }
     arena_deinit(&b->arena);
     arena_deinit(&b->scratch);

@@ -5,6 +5,7 @@
 #ifndef LEAT_PROJECTIONS_TABLES_WRITE_BACK_INTERNAL_H
 #define LEAT_PROJECTIONS_TABLES_WRITE_BACK_INTERNAL_H
 
+#include "projections/tables/row_update.h"
 #include "projections/tables/rows.h"
 
 enum {
@@ -59,7 +60,7 @@ struct buffered_reference {
 
 struct merged_update {
     uint64_t columns;
-    struct db_stmt *statement;
+    struct row_update *statement;
 };
 
 struct buffered_table {

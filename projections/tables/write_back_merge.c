@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "projections/tables/changes.h"
+#include "projections/tables/history_batch.h"
 #include "projections/tables/sum_range.h"
 #include "projections/tables/write_back_internal.h"
 #include "runtime/base/failpoint.h"
@@ -221,18 +222,27 @@ static int update_row(struct merge *m, struct err *e)
     if (u == end) {
         struct buf sql = BUF_EMPTY;
 
-        buf_append_str(&sql, "UPDATE OR ABORT ");
-        sql_append_name(&sql, m->t->table->name);
-        buf_append_str(&sql, " SET ");
-        append_columns(&sql, m->t->table, m->state.written, LIST_EQUALITIES, ", ");
-        rc = prepare(m, &sql, true, &u->statement, e);
-        if (rc != 0)
+        u->statement = row_update_new(m->jf, m->t->table->name);
+        for (uint64_t left = m->state.written; left != 0; left &= left - 1)
+            row_update_set_parameter(u->statement, m->t->table->columns[first_column(left)].name,
+                                     first_column(left) + 1);
+        buf_append_str(&sql, " WHERE ");
+        append_columns(&sql, m->t->table, m->t->key, LIST_EQUALITIES, " AND ");
+        rc = row_update_prepare(u->statement, buf_cstr(&sql), e);
+        buf_deinit(&sql);
+        if (rc != 0) {
+            row_update_free(u->statement);
             return rc;
+        }
         u->columns = m->state.written;
         m->t->n_updates++;
     }
-    bind_columns(u->statement, m->row, m->state.written | m->t->key);
-    rc = db_run(u->statement, e);
+    do {
+        struct db_stmt *s = row_update_begin(u->statement);
+
+        bind_columns(s, m->row, m->state.written | m->t->key);
+        rc = row_update_end(u->statement, db_run(s, e), e);
+    } while (rc == ROW_UPDATE_AGAIN);
     return rc < 0 ? rc : 1;
 }
 
@@ -274,7 +284,7 @@ static int begin_read(struct merge *m, struct jobfile *jf, const struct buffered
     m->scratch = read->scratch;
     for (int i = 0; i < t->n_pk; i++)
         m->row[t->pk[i]] = read->key[t->pk[i]];
-    int rc = m->t->merges ? merge_row(m, e) : 0;
+    int rc = m->t->merges && t->history == NULL ? merge_row(m, e) : 0;
     return rc == 1 ? is_stored_exactly(m) : rc;
 }
 
@@ -361,6 +371,37 @@ static int write_merged(struct merge *m, struct err *e)
     return m->state.was_stored ? update_row(m, e) : insert_row(m, e);
 }
 
+// Does the same for a table with a history, and then merges again to get each version.
+static int write_versions(struct merge *m, struct err *e)
+{
+    struct value stored[BUFFERED_COLUMNS_MAX];
+    size_t size = (size_t)m->t->table->n_columns * sizeof *stored;
+    bool exists = false;
+    int rc = history_batch_begin(m->r, m->row, &exists, e);
+
+    arena_reset(m->scratch);
+    m->state = (struct row_state){.exists = exists};
+    if (rc == 1 && exists)
+        rc = select_row(m, e);
+    if (rc == 1 && exists)
+        rc = history_batch_base(m->r, m->row, e);
+    memcpy(stored, m->row, size);
+    if (rc != 1 || !apply_from(m, m->r->first) || m->state.needs_each_write)
+        return rc < 0 ? rc : 0;
+    rc = exists ? update_row(m, e) : insert_row(m, e);
+    if (rc != 1)
+        return rc;
+    memcpy(m->row, stored, size);
+    m->state = (struct row_state){.exists = exists};
+    for (const struct buffered_write *w = m->r->first; w != NULL && rc >= 0; w = w->next) {
+        bool applies = apply(m, w);
+
+        ASSERT(applies);
+        rc = history_batch_add(w, m->row, e);
+    }
+    return rc < 0 ? rc : 1;
+}
+
 static int write_one(struct merge *m, const struct buffered_write *w, struct err *e)
 {
     struct table_action *a = w->action;
@@ -375,7 +416,9 @@ static int write_one(struct merge *m, const struct buffered_write *w, struct err
     }
     for (int i = 0; i < a->n_key; i++)
         key[i] = m->given[a->key[i] - a->t->columns];
-    int rc = rows_run_stored(a, key, cells, first && !m->t->merges && m->t->new_rows > 0, e);
+    int rc = a->t->history != NULL
+                 ? history_batch_replay(w, key, cells, m->t->is_parent || a->t->n_fks > 0, e)
+                 : rows_run_stored(a, key, cells, first && !m->t->merges && m->t->new_rows > 0, e);
     if (first)
         m->r->created = a->outcome == ROW_NEW && a->verb != VERB_DELETE;
     return rc;
@@ -408,7 +451,7 @@ static int write_row(struct merge *m, struct err *e)
     for (w = m->r->first; w != NULL; w = w->next)
         if (precedes_parent(m, w))
             return err_set(e, LEAT_EMISSING, "a row was written before its parent");
-    int rc = t->merges ? write_merged(m, e) : 0;
+    int rc = !t->merges ? 0 : t->table->history != NULL ? write_versions(m, e) : write_merged(m, e);
     for (w = m->r->first; w != NULL && rc == 0; w = w->next)
         rc = write_one(m, w, e);
     if (m->r->created)
@@ -450,5 +493,5 @@ int buffered_table_write(struct jobfile *jf, struct buffered_table *t, struct ar
         rc = write_row(&m, e);
     }
     heap_free(rows);
-    return rc;
+    return t->table->history != NULL ? history_batch_end(jf, t->table, rc, e) : rc;
 }

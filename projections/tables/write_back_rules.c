@@ -3,7 +3,7 @@
 // Static analysis of the schema for the write-back buffer.
 //
 // Writes to different rows may be reordered if nothing relates the rows or observes the order: no
-// UNIQUE, collation, random(), history or aggregate. Foreign keys must form no cycle and
+// UNIQUE, collation, random() or aggregate. Foreign keys must form no cycle and
 // reference a primary key of the same type. Tables that foreign keys connect qualify together.
 //
 // Writes to one row may also be merged if the buffer can check every intermediate row itself: no
@@ -42,8 +42,8 @@ static const char *find_obstacle(const struct plan_table *plan, const struct job
 
     if (plan->aggregate >= 0)
         return "belongs to an aggregate";
-    if (t->history != NULL)
-        return "keeps a history";
+    if (t->history != NULL && (t->ttl_column != NULL || !fast_path("history_batch")))
+        return "has a history together with a ttl";
     if (t->ttl_column != NULL && (t->ttl_column->fallback != NULL || !fast_path("buffered_ttl")))
         return "has a default for the column of its ttl";
     if (t->n_columns > BUFFERED_COLUMNS_MAX)

@@ -439,7 +439,7 @@ struct plan_errors {
 
 struct plan_commit {
     int64_t records, bytes, every_ms; // limits on a batch's input (0: unset), output and duration
-    int64_t delay_ms; // how long steady input may wait for its step; -1: unset
+    int64_t delay_ms;                 // how long steady input may wait for its step; -1: unset
 };
 
 // The settings for rebuilding a changed job while its old version keeps running.

@@ -10,3 +10,6 @@ leat_test(query_merge
 leat_test(sql_tree
     SOURCES test_sql_tree.c
     USES operators projections testkit engine db record base)
+leat_test(write_cost
+    SOURCES test_write_cost.c
+    USES operators projections testkit engine db record base)
