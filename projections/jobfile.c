@@ -31,6 +31,7 @@
 #include "projections/sql/wide_decimal.h"
 #include "projections/tables/hook.h"
 #include "projections/jobfile_internal.h"
+#include "projections/page_size.h"
 #include "projections/system_tables.h"
 #include "projections/sinks/deliveries.h"
 #include "projections/sinks/sink_queues.h"
@@ -372,6 +373,8 @@ static int open_file(struct jobfile *jf, const struct jobfile_options *o, struct
         return rc;
     if (from != NULL && from->disk != NULL)
         d = (struct db_options){.mode = DB_WRITER, .create = true, .disk = from->disk};
+    d.page_bytes = page_size_choose(jf->plan, &jf->ddl);
+    d.can_shrink = true;
     if (o->path != NULL) {
         rc = make_folder(o->path, e);
         if (rc == 0)

@@ -27,6 +27,7 @@
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
+#include "runtime/db/db_housekeeping.h"
 
 // Pages are copied to the database file in one go, before a step when the WAL holds this much (some
 // tens of milliseconds), and sooner when the job has nothing else to do.
@@ -361,6 +362,8 @@ static int idle(struct store *s, struct err *e)
     int rc = check_place(jf, e);
 
     ASSERT(!jf->in_step);
+    if (rc == 0 && jf->path != NULL && jf->broken.code == 0)
+        return jf_error(jf, db_housekeeping(jf->db, CHECKPOINT_IDLE_BYTES, e), e);
     return jf_error(jf, rc == 0 ? db_checkpoint(jf->db, CHECKPOINT_IDLE_BYTES, e) : rc, e);
 }
 

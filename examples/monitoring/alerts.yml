@@ -171,6 +171,13 @@ groups:
         annotations:
           summary: "A materialized view lacks rows ({{ $labels.subject }})"
           runbook: leat docs view-errors
+      - alert: LeatWalHeld
+        expr: leat_problem_start_timestamp_seconds{code="wal-held"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A reader makes a job's write-ahead log grow ({{ $labels.subject }})"
+          runbook: leat docs wal-held
       - alert: LeatOutboxOld
         expr: leat_problem_start_timestamp_seconds{code="outbox-old"}
         for: 1m

@@ -198,7 +198,9 @@ int replay_file_copy(const char *from, const char *to, struct err *e)
 
     if (rc != 0)
         return err_wrap(e, rc, "%s", from);
-    rc = db_open(&copy, to, &throwaway, e);
+    struct db_options options = throwaway;
+    options.page_bytes = db_page_bytes(original);
+    rc = db_open(&copy, to, &options, e);
     if (rc == 0) {
         sqlite3_backup *b =
             sqlite3_backup_init(db_handle(copy), "main", db_handle(original), "main");

@@ -22,6 +22,7 @@ int copy_unchanged_copy_file(const char *path, const char *copy, const atomic_bo
 
     if (rc != 0)
         return rc;
+    unsynced.page_bytes = db_page_bytes(from);
     rc = db_open(&to, copy, &unsynced, e);
     if (rc == 0) {
         sqlite3_backup *b = sqlite3_backup_init(db_handle(to), "main", db_handle(from), "main");

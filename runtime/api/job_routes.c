@@ -12,6 +12,7 @@
 #include "runtime/browse/deserializer.h"
 #include "runtime/engine/job_counters.h"
 #include "runtime/http/pagination_cursor.h"
+#include "runtime/jobs/storage/job_storage.h"
 #include "runtime/plan/entities/command_defaults.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/settings/setting_explain.h"
@@ -285,6 +286,33 @@ static void respond(struct http_call *c)
         http_answer_failed(&c->answer, &e);
     hosted_job_release(j);
 }
+
+static void get_storage(struct http_call *c)
+{
+    const char *data_dir = server_settings(api_server(c))->data_dir;
+    struct hosted_job *j = api_job(c);
+    struct err e = {0};
+
+    if (j == NULL)
+        return;
+    int rc = j->plan != NULL
+                 ? job_storage_report(data_dir, plan_instance(j->plan), &c->answer.body, &e)
+                 : err_set(&e, LEAT_ENOTFOUND, "%s has not been loaded", j->file);
+    if (rc != 0)
+        http_answer_failed(&c->answer, &e);
+    hosted_job_release(j);
+}
+
+const struct http_route route_job_storage = {
+    .verb = "GET",
+    .path = "/v1/jobs/:job/storage",
+    .name = "get_job_storage",
+    .scope = SCOPE_READ,
+    .permission = PERMIT_READ_JOB,
+    .summary = "The bytes of the job's tables, indexes, state, free pages and other files, largest "
+               "first. It reads the whole database, for at most 20 s.",
+    .handle = get_storage,
+};
 
 const struct http_route route_jobs = {
     .verb = "GET",

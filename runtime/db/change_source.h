@@ -9,7 +9,14 @@
 #include "runtime/base/bytes.h"
 #include "runtime/base/err.h"
 
-enum { CHANGE_PAGE_BYTES = 4096, CHANGE_NAME_SIZE = 32 };
+// A file has pages of one of two sizes. Outside of its file, in shipments and for its checksum, a
+// small page is padded with zeros to CHANGE_PAGE_BYTES.
+enum { CHANGE_PAGE_BYTES = 4096, SMALL_PAGE_BYTES = 2048, CHANGE_NAME_SIZE = 32 };
+
+static inline int stored_page_bytes(bool has_small_pages)
+{
+    return has_small_pages ? SMALL_PAGE_BYTES : CHANGE_PAGE_BYTES;
+}
 
 struct change_file {
     char name[CHANGE_NAME_SIZE];
@@ -19,6 +26,7 @@ struct change_file {
     uint32_t pages;          // the length
     const uint32_t *changed; // the pages written since the confirmed cut, ascending, from 1
     size_t n_changed;
+    bool has_small_pages;
 };
 
 struct change_cut {

@@ -131,15 +131,36 @@ static int journal_is_wal(struct db *db, bool *wal, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
-static int set_journal(struct db *db, const char *path, struct err *e)
+static int set_common(struct db *db, const struct db_options *o, struct err *e);
+
+// Writes the header of an empty file, in one transaction. PRAGMA auto_vacuum takes effect when it
+// is prepared. Running it would commit a header without WAL mode, which a crash could leave behind.
+static int create_header(struct db *db, const struct db_options *o, struct err *e)
+{
+    struct db_stmt *vacuum = NULL;
+    char sql[64];
+
+    snprintf(sql, sizeof sql, "PRAGMA page_size=%d",
+             o->page_bytes != 0 ? o->page_bytes : CHANGE_PAGE_BYTES);
+    int rc = db_exec(db, sql, e);
+
+    if (rc == 0 && o->can_shrink && !fail_switch("no_incremental_vacuum"))
+        rc = db_prepare(db, "PRAGMA auto_vacuum=INCREMENTAL", &vacuum, e);
+    db_stmt_free(vacuum);
+    // The statement must run to its end: it returns the new mode before it commits the change.
+    if (rc == 0)
+        rc = db_exec(db, "PRAGMA journal_mode=WAL", e);
+    return rc == 0 ? set_common(db, o, e) : rc; // SQLite has converted the cache's size to pages
+}
+
+static int set_journal(struct db *db, const char *path, const struct db_options *o, struct err *e)
 {
     int64_t pages;
     bool wal = false;
     int rc = pragma_int(db, "page_count", &pages, e);
 
-    // The statement must run to its end: it returns the new mode before it commits the change.
     if (rc == 0 && pages == 0)
-        rc = db_exec(db, "PRAGMA journal_mode=WAL", e);
+        rc = create_header(db, o, e);
     if (rc == 0)
         rc = journal_is_wal(db, &wal, e);
     if (rc < 0)
@@ -230,7 +251,7 @@ static int set_writer(struct db *db, const char *path, const struct db_options *
     int rc = set_foreign_keys(db, e);
 
     if (rc == 0 && o->mode == DB_WRITER)
-        rc = set_journal(db, path, e);
+        rc = set_journal(db, path, o, e);
     if (rc == 0 && o->mode == DB_WRITER)
         rc = set_synchronous(db, path, o->throwaway, e);
     if (rc < 0)
@@ -437,6 +458,11 @@ void db_close(struct db *db)
     db_bounded_functions_close(db);
     db_vfs_free(db->vfs);
     heap_free(db);
+}
+
+int db_page_bytes(const struct db *db)
+{
+    return (int)db->page_bytes;
 }
 
 struct sqlite3 *db_handle(struct db *db)

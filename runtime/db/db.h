@@ -35,6 +35,8 @@ struct db_options {
                     // (rebuilds)
     bool no_final_checkpoint; // writer: leave the WAL as it is on close
     bool readonly;            // guest: open the file for reading only
+    bool can_shrink;          // writer: a new file gets incremental vacuum (db_housekeeping.h)
+    int page_bytes;           // writer: the page size of a new file; 0 = 4096
     int64_t cache_bytes;      // page cache; 0 = DB_CACHE_BYTES
     int busy_ms;              // how long to wait for a lock; 0 = DB_BUSY_MS
     struct clock *clock;      // the clock for deadlines; NULL = the machine's
@@ -145,6 +147,7 @@ int db_data_version(struct db *db, int64_t *out, struct err *e) LEAT_CHECKED;
 // A number that changes when, and only when, others have committed to the file. For a writer,
 // inside a transaction.
 uint32_t db_foreign_commits(struct db *db);
+int db_page_bytes(const struct db *db);
 // Bytes of write-ahead log that the last commit left.
 int64_t db_wal_bytes(struct db *db);
 // To be called after each commit. Makes the page cache small while it saves nothing

@@ -354,6 +354,7 @@ static int source_cut(struct change_source *s, struct change_cut *out, struct er
 
         f->cut = f->committed;
         c->cut_entries[i] = (struct change_file){.id = f->id, .pages = f->pages};
+        c->cut_entries[i].has_small_pages = f->page_bytes == SMALL_PAGE_BYTES;
         memcpy(c->cut_entries[i].name, f->name, sizeof f->name);
     }
     buf_clear(&c->cut_versions);
@@ -519,7 +520,7 @@ void db_capture_status(struct db_capture *c, struct db_capture_status *out)
     for (size_t i = 0; i < c->n_files; i++) {
         const struct captured_file *f = c->files[i];
 
-        out->unconfirmed_bytes += (int64_t)(f->committed - f->confirmed) * CHANGE_PAGE_BYTES;
+        out->unconfirmed_bytes += (int64_t)(f->committed - f->confirmed) * f->page_bytes;
         out->checkpointed = min_i64(out->checkpointed, f->checkpointed);
     }
     unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);

@@ -30,6 +30,7 @@ struct captured_file {
     int64_t id;           // the number of the commit that added the file; 0: it was there at first
     struct stat identity; // the device and inode
     struct page_guard *guard;
+    int page_bytes;
     uint32_t scrubbed; // the pages that the current pass has read; the shipper's own
     // A connection that keeps the file open and holds the checkpoint lock. Only the shipper uses
     // it, and reads pages through its two handles.

@@ -41,9 +41,9 @@ struct index_header {
 };
 
 // Returns how many frames may be added after a checkpoint before the writer has to wait: 512 MiB.
-static uint32_t frames_max(void)
+static uint32_t frames_max(const struct captured_file *f)
 {
-    return fail_switch("small_wal_limit") ? 256 : 512 * 1024 * 1024 / CHANGE_PAGE_BYTES;
+    return fail_switch("small_wal_limit") ? 256 : 512 * 1024 * 1024 / (uint32_t)f->page_bytes;
 }
 
 static struct index_header read_header(const struct captured_file *f, size_t copy)
@@ -177,23 +177,23 @@ int captured_file_list_changes(struct captured_file *f, uint32_t from, uint32_t 
 
 static int read_frame(struct captured_file *f, uint32_t frame, uint32_t page, uint8_t *out)
 {
-    uint8_t bytes[FRAME_BYTES];
-    int rc = f->wal->pMethods->xRead(f->wal, bytes, FRAME_BYTES,
-                                     WAL_HEADER_BYTES + (int64_t)(frame - 1) * FRAME_BYTES);
+    uint8_t bytes[FRAME_HEADER_BYTES + CHANGE_PAGE_BYTES];
+    int n = FRAME_HEADER_BYTES + f->page_bytes;
+    int rc = f->wal->pMethods->xRead(f->wal, bytes, n, WAL_HEADER_BYTES + (int64_t)(frame - 1) * n);
 
     if (rc != SQLITE_OK)
         return rc == SQLITE_IOERR_SHORT_READ ? SQLITE_CORRUPT : rc;
     if (load_be32(bytes) != page || memcmp(bytes + FRAME_AT_SALT, f->salt, sizeof f->salt) != 0)
         return SQLITE_CORRUPT;
-    memcpy(out, bytes + FRAME_HEADER_BYTES, CHANGE_PAGE_BYTES);
-    return page_guard_check_frame(f->guard, f->wal, frame, out);
+    memcpy(out, bytes + FRAME_HEADER_BYTES, (size_t)f->page_bytes);
+    return page_guard_check_frame(f->guard, f->wal, frame, out, f->page_bytes);
 }
 
 // A page that was allocated and freed in one transaction is written nowhere, and reads as zeros.
 static int read_database(struct captured_file *f, uint32_t page, uint8_t *out)
 {
-    int rc = f->database->pMethods->xRead(f->database, out, CHANGE_PAGE_BYTES,
-                                          (int64_t)(page - 1) * CHANGE_PAGE_BYTES);
+    int rc = f->database->pMethods->xRead(f->database, out, f->page_bytes,
+                                          (int64_t)(page - 1) * f->page_bytes);
 
     return rc == SQLITE_IOERR_SHORT_READ ? SQLITE_OK : rc;
 }
@@ -203,6 +203,7 @@ int captured_file_read(struct captured_file *f, uint32_t page, enum change_side 
 {
     uint32_t frame = side == CHANGE_AFTER ? map_find(&f->after, page) : 0;
 
+    memset(out + f->page_bytes, 0, (size_t)(CHANGE_PAGE_BYTES - f->page_bytes));
     lock_ranked(&f->reading, LOCK_RANK_CAPTURE_READING);
     if (frame == 0)
         frame = map_find(&f->before, page);
@@ -383,7 +384,7 @@ int db_capture_await(struct db *db, struct err *e)
     for (int i = 0; i < WAIT_ROUNDS_MAX && f->confirmed < f->committed && c->wait_ms > 0; i++)
         if (!await_progress(f))
             break;
-    int64_t bytes = (int64_t)(f->committed - f->confirmed) * CHANGE_PAGE_BYTES;
+    int64_t bytes = (int64_t)(f->committed - f->confirmed) * f->page_bytes;
 
     unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     if (bytes == 0)
@@ -404,7 +405,7 @@ int db_capture_is_full(struct db *db, struct err *e)
     uint32_t added = f->committed - f->offered;
 
     unlock_ranked(&f->capture->lock, LOCK_RANK_CAPTURE);
-    return added >= frames_max();
+    return added >= frames_max(f);
 }
 
 // --- the keeper ---
@@ -427,11 +428,13 @@ static int open_keeper(struct captured_file *f, const char *path, struct err *e)
 
     if (rc != 0)
         return rc;
-    if (f->keeper->page_bytes != CHANGE_PAGE_BYTES)
+    f->page_bytes = db_page_bytes(f->keeper);
+    if (f->page_bytes != CHANGE_PAGE_BYTES && f->page_bytes != SMALL_PAGE_BYTES)
         return err_set(e, LEAT_EUNSUPPORTED,
-                       "%s has pages of %lld bytes, and replication needs %d; convert it with "
-                       "PRAGMA page_size and VACUUM, or build a new version of the job",
-                       path, (long long)f->keeper->page_bytes, CHANGE_PAGE_BYTES);
+                       "%s has pages of %lld bytes, and replication needs %d or %d; convert it "
+                       "with PRAGMA page_size and VACUUM, or build a new version of the job",
+                       path, (long long)f->page_bytes, CHANGE_PAGE_BYTES, SMALL_PAGE_BYTES);
+    page_guard_set_page_bytes(f->guard, f->page_bytes);
     (void)stat(path, &f->identity);
     (void)sqlite3_file_control(f->keeper->h, "main", SQLITE_FCNTL_FILE_POINTER,
                                (void *)&f->database);

@@ -78,6 +78,18 @@ struct db_vfs {
 
 enum db_cache { DB_CACHE_WHOLE, DB_CACHE_SMALL, DB_CACHE_NEEDED }; // see db_page_cache_sizing.c
 
+// The state of db_housekeeping.c. Times are those of the monotonic clock.
+struct housekeeping {
+    enum { SPACE_IN_USE, SPACE_FREE, SPACE_RETURNING } space;
+    int64_t due_ms;   // when the next slice of free pages may be returned
+    int64_t delay_ms; // how long pages must stay free before that begins
+    int64_t measured_ms, file_bytes, free_bytes;
+    int64_t active_ms; // when a new commit was last seen
+    uint32_t commits;  // the connection's count at that time
+    bool is_finished;  // nothing is left to do until the next commit
+    bool has_advised;  // the log has said that the file cannot shrink
+};
+
 struct db {
     sqlite3 *h;
     enum db_mode mode;
@@ -100,6 +112,7 @@ struct db {
     int64_t commit_pages; // pages that the last commit added to the WAL
     int64_t file_pages;   // the database's size after the last large commit
     uint32_t commits;     // how often this connection has committed to the WAL
+    struct housekeeping housekeeping;
     sqlite3_stmt *own[DB_OWN_N];
     sqlite3_stmt *json_patch; // a call of the built-in function; NULL until it is needed
     sqlite3_stmt *format;     // a call of the built-in printf, or NULL
@@ -132,6 +145,8 @@ int db_capture_shm_lock(struct db_vfs *v, sqlite3_file *real, int at, int n, int
 int db_capture_await(struct db *db, struct err *e);
 // Returns 1 if the WAL has reached its limit, 0 if not, and LEAT_EFENCED if the gate has failed.
 int db_capture_is_full(struct db *db, struct err *e) LEAT_CHECKED;
+// Works like db_empty_wal, but returns LEAT_EBUSY instead of waiting for replication.
+int db_try_empty_wal(struct db *db, struct err *e) LEAT_CHECKED;
 // db_guest.c
 int db_guest_configure(struct db *db, const struct db_options *o, struct err *e) LEAT_CHECKED;
 // db_cooperative_lock.c

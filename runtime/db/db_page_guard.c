@@ -24,7 +24,7 @@
 #include "runtime/db/db_capture_internal.h"
 #include "runtime/db/db_page_observer.h"
 
-enum { PAGE = CHANGE_PAGE_BYTES, WAL_AT_CHECKSUM = 24, FRAME_AT_CHECKSUM = 16 };
+enum { DATABASE_AT_PAGE_SIZE = 16, WAL_AT_CHECKSUM = 24, FRAME_AT_CHECKSUM = 16 };
 enum { WAL_AT_SALT = 16, SALT_BYTES = 8 };
 
 struct page_guard {
@@ -43,7 +43,7 @@ struct page_guard {
     pthread_mutex_t writing;
     pthread_mutex_t lock; // guards the rest, and is never held during I/O
     struct page_checksums database, frames;
-    uint32_t length; // the pages that the database file has at least
+    int64_t length; // the bytes that the database file has at least
     const volatile uint8_t *salt;
 };
 
@@ -124,7 +124,7 @@ struct page_guard *page_guard_claim(struct db_capture *c, const char *name,
     if (known != NULL) {
         pthread_mutex_lock(&g->lock);
         page_checksums_copy(&g->database, known);
-        g->length = known->pages;
+        g->length = (int64_t)known->pages * stored_page_bytes(known->has_small_pages);
         pthread_mutex_unlock(&g->lock);
     }
     return g;
@@ -154,6 +154,22 @@ void page_guard_release(struct page_guard *g)
     pthread_mutex_destroy(&g->lock);
     heap_free(g->path);
     heap_free(g);
+}
+
+void page_guard_set_page_bytes(struct page_guard *g, int n)
+{
+    pthread_mutex_lock(&g->lock);
+    g->database.has_small_pages = n == SMALL_PAGE_BYTES;
+    pthread_mutex_unlock(&g->lock);
+}
+
+static int page_bytes_of(struct page_guard *g)
+{
+    pthread_mutex_lock(&g->lock);
+    int n = stored_page_bytes(g->database.has_small_pages);
+
+    pthread_mutex_unlock(&g->lock);
+    return n;
 }
 
 void page_guard_set_salt(struct page_guard *g, const volatile uint8_t *salt)
@@ -263,20 +279,33 @@ static bool has_read(int rc)
     return rc == SQLITE_OK || rc == SQLITE_IOERR_SHORT_READ; // the rest is then zeros
 }
 
+static bool is_page(int n, int64_t at)
+{
+    return (n == CHANGE_PAGE_BYTES || n == SMALL_PAGE_BYTES) && at % n == 0;
+}
+
+// A connection that was opened while the file was empty reads page 1 with the default size first.
+static uint32_t checksum_as_read(uint32_t page, const uint8_t *bytes, int n)
+{
+    if (page == 1 && load_be16(bytes + DATABASE_AT_PAGE_SIZE) == SMALL_PAGE_BYTES)
+        n = SMALL_PAGE_BYTES;
+    return stored_page_checksum(page, bytes, n);
+}
+
 // SQLite reads less than a page only from the header, and reads page 1 before it relies on that.
 static int database_read(sqlite3_file *file, void *bytes, int n, sqlite3_int64 at)
 {
     struct guarded_file *f = guarded(file);
     struct page_guard *g = f->guard;
-    uint32_t page = (uint32_t)(at / PAGE + 1);
+    uint32_t page = (uint32_t)(at / n + 1);
     int rc = f->system->xRead(file, bytes, n, at);
 
-    if (n != PAGE || at % PAGE != 0 ||
-        (has_read(rc) && page_checksum(page, bytes) == look_up(g, &g->database, page)))
+    if (!is_page(n, at) ||
+        (has_read(rc) && checksum_as_read(page, bytes, n) == look_up(g, &g->database, page)))
         return rc;
     pthread_mutex_lock(&g->writing);
     rc = f->system->xRead(file, bytes, n, at);
-    uint32_t expected = look_up(g, &g->database, page), found = page_checksum(page, bytes);
+    uint32_t expected = look_up(g, &g->database, page), found = checksum_as_read(page, bytes, n);
 
     if (rc == SQLITE_OK && expected == 0)
         record(g, &g->database, page, found);
@@ -291,18 +320,19 @@ static int database_write(sqlite3_file *file, const void *bytes, int n, sqlite3_
 {
     struct guarded_file *f = guarded(file);
     struct page_guard *g = f->guard;
-    uint32_t first = (uint32_t)(at / PAGE + 1), last = (uint32_t)((at + n - 1) / PAGE + 1);
+    int size = is_page(n, at) ? n : page_bytes_of(g);
+    uint32_t first = (uint32_t)(at / size + 1), last = (uint32_t)((at + n - 1) / size + 1);
 
     pthread_mutex_lock(&g->writing);
     int rc = f->system->xWrite(file, bytes, n, at);
-    bool is_whole = rc == SQLITE_OK && n == PAGE && first == last;
-    uint32_t value = is_whole ? page_checksum(first, bytes) : 0;
+    bool is_whole = rc == SQLITE_OK && is_page(n, at);
+    uint32_t value = is_whole ? stored_page_checksum(first, bytes, n) : 0;
 
     pthread_mutex_lock(&g->lock);
     for (uint32_t page = first; page <= last; page++)
         page_checksums_set(&g->database, page, value);
-    if (is_whole && first > g->length)
-        g->length = first;
+    if (is_whole && at + n > g->length)
+        g->length = at + n;
     pthread_mutex_unlock(&g->lock);
     pthread_mutex_unlock(&g->writing);
     return rc;
@@ -312,7 +342,7 @@ static int database_truncate(sqlite3_file *file, sqlite3_int64 size)
 {
     struct guarded_file *f = guarded(file);
     struct page_guard *g = f->guard;
-    uint32_t pages = (uint32_t)(size / PAGE);
+    uint32_t pages = (uint32_t)(size / page_bytes_of(g));
 
     pthread_mutex_lock(&g->writing);
     int rc = f->system->xTruncate(file, size);
@@ -320,8 +350,8 @@ static int database_truncate(sqlite3_file *file, sqlite3_int64 size)
     pthread_mutex_lock(&g->lock);
     if (rc == SQLITE_OK)
         page_checksums_resize(&g->database, pages);
-    if (pages < g->length)
-        g->length = pages;
+    if (size < g->length)
+        g->length = size;
     pthread_mutex_unlock(&g->lock);
     pthread_mutex_unlock(&g->writing);
     return rc;
@@ -330,7 +360,7 @@ static int database_truncate(sqlite3_file *file, sqlite3_int64 size)
 static bool is_shortened(struct page_guard *g, sqlite3_int64 size)
 {
     pthread_mutex_lock(&g->lock);
-    bool is_short = size < (int64_t)g->length * PAGE;
+    bool is_short = size < g->length;
 
     pthread_mutex_unlock(&g->lock);
     return is_short;
@@ -355,9 +385,19 @@ static int database_size(sqlite3_file *file, sqlite3_int64 *size)
 
 // --- the WAL ---
 
-static int64_t frame_position(int64_t frame)
+static int64_t frame_position(int64_t frame, int page_bytes)
 {
-    return WAL_HEADER_BYTES + (frame - 1) * FRAME_BYTES;
+    return WAL_HEADER_BYTES + (frame - 1) * (FRAME_HEADER_BYTES + page_bytes);
+}
+
+static uint32_t frame_at(int64_t at, int page_bytes)
+{
+    return (uint32_t)((at - WAL_HEADER_BYTES) / (FRAME_HEADER_BYTES + page_bytes) + 1);
+}
+
+static bool is_page_of_frame(int n, int64_t at)
+{
+    return is_page(n, 0) && at == frame_position(frame_at(at, n), n) + FRAME_HEADER_BYTES;
 }
 
 // Continues the checksum of SQLite's WAL format.
@@ -384,20 +424,20 @@ static bool has_current_salt(struct page_guard *g, const uint8_t *frame_header)
 // Checks a committed frame as SQLite's recovery does. Its checksum continues that of the last one.
 // Without a guard, the current salt is that of the WAL's header.
 static bool is_valid_frame(struct page_guard *g, sqlite3_file *wal, uint32_t frame,
-                           const uint8_t *page)
+                           const uint8_t *page, int n)
 {
     int64_t at_previous =
-        frame == 1 ? WAL_AT_CHECKSUM : frame_position(frame - 1) + FRAME_AT_CHECKSUM;
+        frame == 1 ? WAL_AT_CHECKSUM : frame_position(frame - 1, n) + FRAME_AT_CHECKSUM;
     uint8_t first[WAL_HEADER_BYTES], previous[8], header[FRAME_HEADER_BYTES];
 
     if (wal->pMethods->xRead(wal, first, sizeof first, 0) != SQLITE_OK ||
         wal->pMethods->xRead(wal, previous, sizeof previous, at_previous) != SQLITE_OK ||
-        wal->pMethods->xRead(wal, header, sizeof header, frame_position(frame)) != SQLITE_OK)
+        wal->pMethods->xRead(wal, header, sizeof header, frame_position(frame, n)) != SQLITE_OK)
         return false;
     uint32_t sums[2] = {load_be32(previous), load_be32(previous + 4)};
 
     add_words(header, FRAME_AT_SALT, first[3] & 1, sums);
-    add_words(page, PAGE, first[3] & 1, sums);
+    add_words(page, (size_t)n, first[3] & 1, sums);
     return load_be32(header) != 0 && sums[0] == load_be32(header + FRAME_AT_CHECKSUM) &&
            sums[1] == load_be32(header + FRAME_AT_CHECKSUM + 4) &&
            (g != NULL ? has_current_salt(g, header)
@@ -405,10 +445,10 @@ static bool is_valid_frame(struct page_guard *g, sqlite3_file *wal, uint32_t fra
 }
 
 int page_guard_check_frame(struct page_guard *g, sqlite3_file *wal, uint32_t frame,
-                           const uint8_t *page)
+                           const uint8_t *page, int n)
 {
-    if (page_checksum(frame, page) == look_up(g, &g->frames, frame) ||
-        is_valid_frame(g, wal, frame, page))
+    if (stored_page_checksum(frame, page, n) == look_up(g, &g->frames, frame) ||
+        is_valid_frame(g, wal, frame, page, n))
         return SQLITE_OK;
     return report_page(g, "the WAL's frame", frame, SQLITE_OK);
 }
@@ -417,12 +457,12 @@ int page_guard_check_frame(struct page_guard *g, sqlite3_file *wal, uint32_t fra
 static int wal_read(sqlite3_file *file, void *bytes, int n, sqlite3_int64 at)
 {
     struct guarded_file *f = guarded(file);
-    uint32_t frame = (uint32_t)((at - WAL_HEADER_BYTES) / FRAME_BYTES + 1);
+    uint32_t frame = frame_at(at, n);
     int rc = f->system->xRead(file, bytes, n, at);
 
-    if (n != PAGE || at != frame_position(frame) + FRAME_HEADER_BYTES)
+    if (!is_page_of_frame(n, at))
         return rc;
-    return rc == SQLITE_OK ? page_guard_check_frame(f->guard, file, frame, bytes)
+    return rc == SQLITE_OK ? page_guard_check_frame(f->guard, file, frame, bytes, n)
                            : report_page(f->guard, "the WAL's frame", frame, rc);
 }
 
@@ -431,14 +471,15 @@ static int wal_write(sqlite3_file *file, const void *bytes, int n, sqlite3_int64
 {
     struct guarded_file *f = guarded(file);
     int rc = f->system->xWrite(file, bytes, n, at);
+    int size = page_bytes_of(f->guard);
 
-    for (uint32_t frame = (uint32_t)((at - WAL_HEADER_BYTES) / FRAME_BYTES + 1);
-         frame_position(frame) + FRAME_HEADER_BYTES < at + n; frame++) {
-        int64_t start = frame_position(frame) + FRAME_HEADER_BYTES - at;
-        bool is_whole = rc == SQLITE_OK && start >= 0 && start + PAGE <= n;
+    for (uint32_t frame = frame_at(at, size);
+         frame_position(frame, size) + FRAME_HEADER_BYTES < at + n; frame++) {
+        int64_t start = frame_position(frame, size) + FRAME_HEADER_BYTES - at;
+        bool is_whole = rc == SQLITE_OK && start >= 0 && start + size <= n;
 
         record(f->guard, &f->guard->frames, frame,
-               is_whole ? page_checksum(frame, (const uint8_t *)bytes + start) : 0);
+               is_whole ? stored_page_checksum(frame, (const uint8_t *)bytes + start, size) : 0);
     }
     return rc;
 }
@@ -463,14 +504,14 @@ void page_observer_reset_time(void)
 static int observed_database_read(sqlite3_file *file, void *bytes, int n, sqlite3_int64 at)
 {
     struct guarded_file *f = guarded(file);
-    uint32_t page = (uint32_t)(at / PAGE + 1);
+    uint32_t page = (uint32_t)(at / n + 1);
     int rc = f->system->xRead(file, bytes, n, at);
 
-    if (n != PAGE || at % PAGE != 0 || !has_read(rc))
+    if (!is_page(n, at) || !has_read(rc))
         return rc;
     int64_t began_ns = clock_mono_ns(clock_system());
 
-    observer->page_read(f->observed, page, page_checksum(page, bytes));
+    observer->page_read(f->observed, page, checksum_as_read(page, bytes, n));
     observer_ns += clock_mono_ns(clock_system()) - began_ns;
     return rc;
 }
@@ -478,11 +519,10 @@ static int observed_database_read(sqlite3_file *file, void *bytes, int n, sqlite
 static int observed_wal_read(sqlite3_file *file, void *bytes, int n, sqlite3_int64 at)
 {
     struct guarded_file *f = guarded(file);
-    uint32_t frame = (uint32_t)((at - WAL_HEADER_BYTES) / FRAME_BYTES + 1);
+    uint32_t frame = frame_at(at, n);
     int rc = f->system->xRead(file, bytes, n, at);
 
-    if (n == PAGE && at == frame_position(frame) + FRAME_HEADER_BYTES && has_read(rc) &&
-        !is_valid_frame(NULL, file, frame, bytes))
+    if (is_page_of_frame(n, at) && has_read(rc) && !is_valid_frame(NULL, file, frame, bytes, n))
         observer->frame_damaged(f->observed, frame);
     return rc;
 }

@@ -12,7 +12,6 @@
 #include "runtime/db/page_checksums.h"
 
 enum { WAL_HEADER_BYTES = 32, FRAME_HEADER_BYTES = 24, FRAME_AT_SALT = 8 };
-enum { FRAME_BYTES = FRAME_HEADER_BYTES + CHANGE_PAGE_BYTES };
 
 struct db_capture;
 struct page_guard;
@@ -28,13 +27,15 @@ struct page_guard *page_guard_claim(struct db_capture *c, const char *name,
 // Ends the claim, before the file is deleted. Open connections are still checked.
 void page_guard_disclaim(struct page_guard *g);
 void page_guard_release(struct page_guard *g);
+// Sets the size of the pages, before anything is written to the WAL.
+void page_guard_set_page_bytes(struct page_guard *g, int n);
 // Sets the address of the current salt in the WAL index, or NULL before the index is unmapped.
 void page_guard_set_salt(struct page_guard *g, const volatile uint8_t *salt);
 
 // The following functions return an SQLite code.
 // Checks the page of a frame, counted from 1, which was read from `wal` together with its header.
 int page_guard_check_frame(struct page_guard *g, sqlite3_file *wal, uint32_t frame,
-                           const uint8_t *page);
+                           const uint8_t *page, int n);
 // Checks that the claimed file still has its name.
 int page_guard_check_name(struct page_guard *g);
 

@@ -252,9 +252,13 @@ int db_empty_wal(struct db *db, struct err *e)
     if (db->mode == DB_MEMORY)
         return 0;
     rc = is_captured(db) ? db_capture_await(db, e) : 0;
-    if (rc != 0)
-        return rc;
-    rc = cut_wal(db, NULL, NULL);
+    return rc != 0 ? rc : db_try_empty_wal(db, e);
+}
+
+int db_try_empty_wal(struct db *db, struct err *e)
+{
+    int rc = cut_wal(db, NULL, NULL);
+
     if (rc != SQLITE_OK)
         return db_error(db, rc, e);
     db->wal_pages = 0;

@@ -13,6 +13,15 @@ uint32_t page_checksum(uint32_t page, const uint8_t bytes[CHANGE_PAGE_BYTES])
     return crc32c_more(page, bytes_of(bytes, CHANGE_PAGE_BYTES));
 }
 
+uint32_t stored_page_checksum(uint32_t page, const uint8_t *bytes, int n)
+{
+    static const uint8_t padding[CHANGE_PAGE_BYTES - SMALL_PAGE_BYTES];
+
+    ASSERT(n == CHANGE_PAGE_BYTES || n == SMALL_PAGE_BYTES);
+    return crc32c_more(crc32c_more(page, bytes_of(bytes, (size_t)n)),
+                       bytes_of(padding, (size_t)(CHANGE_PAGE_BYTES - n)));
+}
+
 uint32_t page_checksums_get(const struct page_checksums *t, uint32_t page)
 {
     ASSERT(page >= 1);
@@ -41,6 +50,7 @@ void page_checksums_resize(struct page_checksums *t, uint32_t pages)
 void page_checksums_copy(struct page_checksums *to, const struct page_checksums *from)
 {
     page_checksums_resize(to, from->pages);
+    to->has_small_pages = from->has_small_pages;
     if (from->pages > 0)
         memcpy(to->values, from->values, from->pages * sizeof *to->values);
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A table in memory with the CRC-32C of every page of a file. It takes 4 bytes for each page, which
-// is 1 MiB for each GiB. A table is not thread-safe.
+// is 1 or 2 MiB for each GiB. A table is not thread-safe.
 #ifndef LEAT_DB_PAGE_CHECKSUMS_H
 #define LEAT_DB_PAGE_CHECKSUMS_H
 
@@ -14,11 +14,14 @@ enum { SCRUB_STEP_PAGES = 256, SCRUB_STEP_MS = 1000, SCRUB_PASS_MS = 10000 };
 struct page_checksums {
     uint32_t *values; // the checksum of page i + 1, or 0 if it is unknown
     uint32_t pages;
+    bool has_small_pages;
     size_t cap;
 };
 
 // Returns the CRC-32C of a page, seeded with its number, which counts from 1.
 uint32_t page_checksum(uint32_t page, const uint8_t bytes[CHANGE_PAGE_BYTES]);
+// Returns the same for a page of `n` bytes that is not padded.
+uint32_t stored_page_checksum(uint32_t page, const uint8_t *bytes, int n);
 
 // Returns 0 for a page beyond the table.
 uint32_t page_checksums_get(const struct page_checksums *t, uint32_t page);

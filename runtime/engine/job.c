@@ -777,11 +777,11 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
         if (j->nothing_left)
             inputs_rest(&j->in);
         rc = j->store->ops->idle != NULL ? j->store->ops->idle(j->store, e) : 0;
-        if (rc != 0 && !class_is_passing(rc))
+        if (rc < 0 && !class_is_passing(rc))
             return stop(j, rc, e);
+        wait = rc > 0 ? min_i64(wait, rc) : wait;
     }
-    if (inputs_held(&j->in) > 0 && wait > HOLD_LOOK_MS)
-        wait = HOLD_LOOK_MS;
+    wait = inputs_held(&j->in) > 0 ? min_i64(wait, HOLD_LOOK_MS) : wait;
     if (job_has_sealed_step(j))
         wake = 0;
     else if (j->mode.poll_ms > 0)

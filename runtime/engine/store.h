@@ -317,6 +317,7 @@ struct store_ops {
     int (*repeat_forget)(struct store *s, const int64_t *key, struct err *e);
 
     // Housekeeping between steps: checkpoint, trimming. Cheap when there is nothing to do.
+    // A positive result is the number of milliseconds after which it has more to do.
     int (*idle)(struct store *s, struct err *e);
 };
 

@@ -86,6 +86,7 @@ static const struct setting rebuild_settings[] = {
 
 static const char *const partitioner_names[] = {"murmur2", "crc32", NULL};
 static const char *const promise_names[] = {"checked", "by key", NULL};
+static const char *const page_size_names[] = {"auto", "2KiB", "4KiB", NULL};
 
 static const struct setting job_settings[] = {
     {SETTING("name", TEXT, struct plan, job), .flags = SETTING_ARGUMENT | SETTING_REQUIRED,
@@ -114,6 +115,11 @@ static const struct setting job_settings[] = {
      .about = "`\"by key\"` promises that a record reads and writes only table rows of its own "
               "key, which lets a job that writes tables run with `--shards`.",
      .example = "job \"shop\" { shards = \"by key\" }"},
+    {SETTING("page_size", CHOICE, struct plan, page_size), .choices = page_size_names,
+     .flags = SETTING_WHEN | SETTING_UNSTORED,
+     .about = "The page size of a new version's database. Small pages halve the writes of steady "
+              "traffic, and large ones suit rows of more than 450 bytes.",
+     .example = "job \"shop\" { page_size = \"4KiB\" }"},
     {0},
 };
 

@@ -466,6 +466,7 @@ struct plan {
     const char *instance; // the result of plan_instance for a sharded job
     bool crc32_keys;      // whether producers partition the inputs by CRC32 instead of murmur2
     bool rows_by_key;     // the job's promise that a record touches only rows of its own key
+    enum { PAGES_AUTO, PAGES_SMALL, PAGES_LARGE } page_size; // that of a new database
     // The topics of the broadcast sources, only in a plan from plan_read_json, which has no nodes.
     const char **broadcast_topics;
     int n_broadcast_topics;

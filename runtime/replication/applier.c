@@ -231,7 +231,7 @@ static int apply_change(struct applier *a, const struct shipment_change *change,
     if (rc != 0)
         return rc < 0 ? rc : 0;
     a->dirty_pages++;
-    return directory_copy_change(a->copy, change, e);
+    return directory_copy_change(a->copy, change, listed, e);
 }
 
 // Applies one record's changes. They may name only pages that the trailer lists.

@@ -12,6 +12,7 @@
 #include "runtime/replication/shipment.h"
 
 enum { HEADER_BYTES = 12, ENTRY_BYTES = CHANGE_NAME_SIZE + 4, CRC_BYTES = 4 };
+#define SMALL_PAGES_BIT (UINT32_C(1) << 31)
 
 void checksums_file_store(struct fs *fs, const char *directory, uint64_t stamp,
                           const struct directory_checksums *checksums)
@@ -31,7 +32,8 @@ void checksums_file_store(struct fs *fs, const char *directory, uint64_t stamp,
         const struct file_checksums *file = &checksums->files[i];
 
         memcpy(at, file->name, strlen(file->name));
-        store_be32(at + CHANGE_NAME_SIZE, file->table.pages);
+        store_be32(at + CHANGE_NAME_SIZE,
+                   file->table.pages | (file->table.has_small_pages ? SMALL_PAGES_BIT : 0));
         at += ENTRY_BYTES;
         for (uint32_t k = 0; k < file->table.pages; k++, at += 4)
             store_be32(at, file->table.values[k]);
@@ -51,7 +53,7 @@ static bool decode(const uint8_t *at, size_t size, uint64_t stamp, struct direct
         return false;
     for (at += HEADER_BYTES; end - at >= ENTRY_BYTES;) {
         const char *name = (const char *)at;
-        uint32_t pages = load_be32(at + CHANGE_NAME_SIZE);
+        uint32_t field = load_be32(at + CHANGE_NAME_SIZE), pages = field & ~SMALL_PAGES_BIT;
 
         at += ENTRY_BYTES;
         if (name[CHANGE_NAME_SIZE - 1] != 0 ||
@@ -60,6 +62,7 @@ static bool decode(const uint8_t *at, size_t size, uint64_t stamp, struct direct
             return false;
         struct page_checksums *table = directory_checksums_add(out, name);
 
+        table->has_small_pages = field != pages;
         page_checksums_resize(table, pages);
         for (uint32_t k = 0; k < pages; k++, at += 4)
             table->values[k] = load_be32(at);

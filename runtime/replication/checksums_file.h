@@ -8,7 +8,7 @@
 //   8         the stamp
 //   for each database, and for an owner's `versions` (see CAPTURE_VERSIONS):
 //     32      its name, padded with zeros
-//     4       the number of its pages
+//     4       the number of its pages; the highest bit is set if they are small
 //     4 each  the pages' checksums; 0: unknown
 //   4         the CRC-32C of all that precedes
 #ifndef LEAT_REPLICATION_CHECKSUMS_FILE_H

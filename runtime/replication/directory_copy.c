@@ -312,7 +312,12 @@ void directory_copy_close(struct directory_copy *c)
 
 static int64_t size_of(const struct shipment_file *listed)
 {
-    return (int64_t)listed->pages * PAGE;
+    return (int64_t)listed->pages * stored_page_bytes(listed->has_small_pages);
+}
+
+static int page_bytes_of(const struct copy_file *f)
+{
+    return stored_page_bytes(f->pages.has_small_pages);
 }
 
 static void forget_checksum(struct copy_file *f)
@@ -322,9 +327,17 @@ static void forget_checksum(struct copy_file *f)
     page_checksums_resize(&f->pages, 0);
 }
 
+// Takes the page size from a trailer. It changes if the owner has replaced the file.
+static void set_page_size(struct copy_file *f, const struct shipment_file *listed)
+{
+    if (f->pages.has_small_pages != listed->has_small_pages && f->size > 0)
+        forget_checksum(f);
+    f->pages.has_small_pages = listed->has_small_pages;
+}
+
 static void note_page(struct copy_file *f, uint32_t number, const uint8_t *page)
 {
-    uint32_t value = page_checksum(number, page);
+    uint32_t value = stored_page_checksum(number, page, page_bytes_of(f));
 
     f->checksum += (uint64_t)value - page_checksums_get(&f->pages, number);
     page_checksums_set(&f->pages, number, value);
@@ -343,25 +356,27 @@ static int read_pages(struct directory_copy *c, struct copy_file *f, int64_t pos
 }
 
 int directory_copy_change(struct directory_copy *c, const struct shipment_change *change,
-                          struct err *e)
+                          const struct shipment_file *listed, struct err *e)
 {
-    int64_t position = ((int64_t)change->page - 1) * PAGE;
+    int n = stored_page_bytes(listed->has_small_pages);
+    int64_t position = ((int64_t)change->page - 1) * n;
     uint8_t page[PAGE];
     struct copy_file *f;
     int rc = open_for_change(c, change->file, &f, e);
 
     ASSERT(position >= 0);
+    set_page_size(f, listed);
     if (!f->has_checksum || position > f->size)
         forget_checksum(f);
     if (rc == 0 && !change->is_image)
-        rc = read_pages(c, f, position, page, PAGE, e);
+        rc = read_pages(c, f, position, page, (size_t)n, e);
     if (rc != 0)
         return rc;
     shipment_change_apply(change, page);
     if (f->has_checksum)
         note_page(f, change->page, page);
-    f->size = max_i64(f->size, position + PAGE);
-    return c->fs->write(c->fs, f->handle, page, PAGE, position, e);
+    f->size = max_i64(f->size, position + n);
+    return c->fs->write(c->fs, f->handle, page, (size_t)n, position, e);
 }
 
 // Notes the checksums of the pages in [from, to).
@@ -369,14 +384,14 @@ static int scan_pages(struct directory_copy *c, struct copy_file *f, int64_t fro
                       struct err *e)
 {
     uint8_t *pages = heap_alloc((size_t)min_i64(to - from, SCAN_READ_BYTES));
-    int rc = 0;
+    int rc = 0, size = page_bytes_of(f);
 
     while (rc == 0 && from < to) {
         size_t n = (size_t)min_i64(to - from, SCAN_READ_BYTES);
 
         rc = read_pages(c, f, from, pages, n, e);
-        for (size_t at = 0; rc == 0 && at < n; at += PAGE, from += PAGE)
-            note_page(f, (uint32_t)(from / PAGE + 1), pages + at);
+        for (size_t at = 0; rc == 0 && at < n; at += (size_t)size, from += size)
+            note_page(f, (uint32_t)(from / size + 1), pages + at);
     }
     heap_free(pages);
     return rc;
@@ -387,9 +402,10 @@ static int resize_file(struct directory_copy *c, const struct shipment_file *lis
     struct copy_file *f = find_file(c, listed->name);
     int64_t size = size_of(listed);
 
-    if (f != NULL && f->size == size)
+    if (f != NULL && f->size == size && f->pages.has_small_pages == listed->has_small_pages)
         return 0;
     int rc = open_for_change(c, listed->name, &f, e);
+    set_page_size(f, listed);
     if (!f->has_checksum || size > f->size)
         forget_checksum(f);
     for (; f->pages.pages > listed->pages; page_checksums_resize(&f->pages, f->pages.pages - 1))
@@ -458,8 +474,10 @@ int directory_copy_needs_no_image(struct directory_copy *c, const struct shipmen
 {
     struct copy_file *f = find_file(c, listed->name);
     uint8_t page[PAGE], image[PAGE];
+    int n = stored_page_bytes(listed->has_small_pages);
 
-    if (!change->is_image || !listed->complete || f == NULL || !f->has_checksum)
+    if (!change->is_image || !listed->complete || f == NULL || !f->has_checksum ||
+        page_bytes_of(f) != n)
         return 0;
     // A file that shrinks matches only once it is cut.
     int rc = f->size > size_of(listed) ? resize_file(c, listed, e) : 0;
@@ -467,11 +485,11 @@ int directory_copy_needs_no_image(struct directory_copy *c, const struct shipmen
         return rc;
     rc = open_file(c, f, e);
     if (rc == 0)
-        rc = read_pages(c, f, ((int64_t)change->page - 1) * PAGE, page, PAGE, e);
+        rc = read_pages(c, f, ((int64_t)change->page - 1) * n, page, (size_t)n, e);
     if (rc != 0)
         return rc;
     shipment_change_apply(change, image);
-    *differs = memcmp(page, image, PAGE) != 0;
+    *differs = memcmp(page, image, (size_t)n) != 0;
     f->is_suspect = f->is_suspect || *differs;
     return 1;
 }
@@ -481,12 +499,14 @@ int directory_copy_scan(struct directory_copy *c, const struct shipment_trailer 
     for (size_t i = 0; i < t->n_files; i++) {
         struct copy_file *f = find_file(c, t->files[i].name);
 
+        if (f != NULL)
+            set_page_size(f, &t->files[i]);
         if (f != NULL && f->is_suspect)
             forget_checksum(f);
         if (f == NULL || f->has_checksum || !t->files[i].complete ||
             f->size != size_of(&t->files[i]))
             continue;
-        int64_t from = (int64_t)f->pages.pages * PAGE;
+        int64_t from = (int64_t)f->pages.pages * page_bytes_of(f);
         int64_t to = min_i64(f->size, from + SCAN_STEP_BYTES);
         int rc = open_file(c, f, e);
         if (rc == 0 && to > from)
@@ -525,18 +545,19 @@ static int compare_pages(struct fs *fs, const char *path, const struct page_chec
     if (fs->bypass_cache != NULL)
         fs->bypass_cache(fs, file);
     uint8_t *pages = heap_alloc(SCAN_READ_BYTES);
+    int size = stored_page_bytes(expected->has_small_pages);
 
     while (rc == 0 && from < to) {
-        int64_t n = min_i64((int64_t)(to - from) * PAGE, SCAN_READ_BYTES);
-        int64_t got = fs->read(fs, file, pages, (size_t)n, (int64_t)from * PAGE, e);
+        int64_t n = min_i64((int64_t)(to - from) * size, SCAN_READ_BYTES);
+        int64_t got = fs->read(fs, file, pages, (size_t)n, (int64_t)from * size, e);
 
         if (got < n)
             rc = err_set(e, LEAT_ECORRUPT, "%s %s", path,
                          got < 0 ? "could not be read" : "was shortened");
-        for (int64_t at = 0; rc == 0 && at < n; at += PAGE) {
+        for (int64_t at = 0; rc == 0 && at < n; at += size) {
             uint32_t value = page_checksums_get(expected, ++from);
 
-            if (value != 0 && value != page_checksum(from, pages + at))
+            if (value != 0 && value != stored_page_checksum(from, pages + at, size))
                 rc = err_set(e, LEAT_ECORRUPT, "%s did not match the checksum in page %u", path,
                              from);
         }

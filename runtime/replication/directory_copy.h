@@ -48,7 +48,7 @@ void directory_copy_trust(struct directory_copy *c, const struct shipment_traile
 void directory_copy_checksums(const struct directory_copy *c, struct directory_checksums *out);
 // Writes one changed page. The caller has validated the file's name.
 int directory_copy_change(struct directory_copy *c, const struct shipment_change *change,
-                          struct err *e) LEAT_CHECKED;
+                          const struct shipment_file *listed, struct err *e) LEAT_CHECKED;
 // Returns 1 if the change is an image for a file that already matches `listed`, and so must not be
 // written. If the image differs from the page, one of the two is damaged: `*differs` is set, and
 // the file is scanned again before it counts as matching.

@@ -13,7 +13,7 @@
 //   range     the distance from the end of the previous range (varint), a length (varint), bytes
 //   trailer   origin (16); snapshot_offset, snapshot_bytes, bytes_since_snapshot, log_bytes and
 //             time_ms (8 each); the peer and `versions` as strings; the number of files (4); and
-//             for each file its name, pages (4), complete (1) and checksum (8)
+//             for each file its name, pages (4), flags (1) and checksum (8)
 //   name      a length (1) and bytes; a string has a length of 4 bytes
 #include "runtime/replication/shipment.h"
 
@@ -29,6 +29,7 @@
 #include "runtime/db/db_capture.h"
 
 enum { AT_RELEASE = 1, AT_KIND = 4, AT_CRC = 5, AT_OWNER = 9, AT_NUMBER = 25, AT_INDEX = 33 };
+enum { FILE_COMPLETE = 1, FILE_SMALL_PAGES = 2 };
 enum record_kind { KIND_PLAIN, KIND_ZSTD, KIND_TRAILER };
 enum {
     PAGE_BYTES = SHIPMENT_PAGE_BYTES,
@@ -190,11 +191,13 @@ static void take_files(struct cursor *c, struct shipment_trailer *t)
 
         take_name(c, f->name);
         f->pages = (uint32_t)take_number(c, 4);
-        uint64_t complete = take_number(c, 1);
+        uint64_t flags = take_number(c, 1);
 
-        f->complete = complete == 1;
+        f->complete = (flags & FILE_COMPLETE) != 0;
+        f->has_small_pages = (flags & FILE_SMALL_PAGES) != 0;
         f->checksum = take_number(c, 8);
-        c->failed = c->failed || complete > 1 || shipment_trailer_find(t, f->name) != NULL;
+        c->failed = c->failed || flags > (FILE_COMPLETE | FILE_SMALL_PAGES) ||
+                    shipment_trailer_find(t, f->name) != NULL;
     }
 }
 
@@ -571,7 +574,8 @@ int shipment_encoder_finish(struct shipment_encoder *c, const struct shipment_tr
     for (const struct shipment_file *f = t->files; f < t->files + t->n_files; f++) {
         put_name(out, f->name);
         buf_append_be32(out, f->pages);
-        buf_append_byte(out, f->complete);
+        buf_append_byte(out, (uint8_t)((f->complete ? FILE_COMPLETE : 0) |
+                                       (f->has_small_pages ? FILE_SMALL_PAGES : 0)));
         buf_append_be64(out, f->complete ? f->checksum : 0);
     }
     return end_record(c, out, KIND_TRAILER, e);

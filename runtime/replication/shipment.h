@@ -23,7 +23,7 @@
 
 enum {
     SHIPMENT_FORMAT = VERSION_OF_SHIPMENT,
-    SHIPMENT_PAGE_BYTES = CHANGE_PAGE_BYTES, // page n of a file begins at (n - 1) * this
+    SHIPMENT_PAGE_BYTES = CHANGE_PAGE_BYTES, // a small page is padded to this size
     SHIPMENT_NAME_SIZE = CHANGE_NAME_SIZE,
     SHIPMENT_RECORD_BYTES = 512 * 1024, // the limit of a record, compressed or not
     SHIPMENT_FILES_MAX = 4096,
@@ -44,6 +44,7 @@ struct shipment_file {
     // replaced a complete file of the same name.
     bool complete;
     uint64_t checksum; // the sum of shipment_page_checksum over all pages, modulo 2^64
+    bool has_small_pages;
 };
 
 struct shipment_trailer {

@@ -152,6 +152,7 @@ static struct tracked_file track(const struct shipment_builder *b, const struct 
             return *known;
     }
     memcpy(f.entry.name, file->name, sizeof f.entry.name);
+    f.entry.has_small_pages = file->has_small_pages;
     if (file->pages > file->n_changed + b->slice_pages) {
         f.entry.complete = false;
         f.entry.pages = file->pages;

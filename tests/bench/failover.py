@@ -41,7 +41,6 @@ RATE_TARGET = 0.8
 TAKEOVER_TARGETS_S = {"a kill": 15, "an orderly stop": 3}
 PATIENCE_S = 900
 POLL_S = 0.02
-PAGE_BYTES = 4096
 JVM = ["-Xms1g", "-Xmx1g", "-XX:+UseParallelGC", "-XX:-UsePerfData"]
 RATES = {"windows": Workload("windows, 100,000 keys", "windows", READINGS, 4_000_000, 100_000,
                              WINDOWS),
@@ -82,7 +81,8 @@ def await_zero(process: Process, metric: str, job: str) -> None:
 
 def await_copy(standby: Process, owner: Server, job: str) -> None:
     """Waits until the standby's copy is as long as the idle owner's database, and has no lag."""
-    size = select(database(owner, job), "pragma page_count") * PAGE_BYTES
+    size = select(database(owner, job),
+                  "select page_count * page_size from pragma_page_count, pragma_page_size")
     copy = database(standby, job).with_suffix(".db.standby")
     until(lambda: f"{copy} has {size:.0f} bytes:\n{standby.trace()}",
           lambda: copy.exists() and copy.stat().st_size >= size, PATIENCE_S)

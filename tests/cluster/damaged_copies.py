@@ -25,7 +25,6 @@ from tests.support.runner import needs_test_build
 from tests.support.server import leat, main
 
 STEADY = ("--node-timeout", "20s")  # for the tests in which a stall must not change the owner
-PAGE_BYTES = 4096
 READS = (["query", "sums", "select total from sums"], ["replay", "sums"])
 OTHER_READS = (["dlq", "list", "sums"], ["inputs", "sums"], ["outbox", "sums"])
 
@@ -163,7 +162,8 @@ class DamagedCopies(ClusterJobCase):
         path = directory(self.victim) / "1.db"
         with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as db:
             [[page]] = db.execute("select max(pageno) from dbstat where name = 'sqlite_schema'")
-        flip_a_bit(path, page * PAGE_BYTES - 3)  # every connection reads the schema
+            [[page_bytes]] = db.execute("pragma page_size")
+        flip_a_bit(path, page * page_bytes - 3)  # every connection reads the schema
         self.expect_reads_warn(f"1.db did not match the checksum in page {page}", self.all_reads())
 
     @needs_test_build

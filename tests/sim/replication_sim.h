@@ -29,6 +29,12 @@ struct sim_file {
     int first_write; // the depth of the first commit of this term that wrote to it, or 0
 };
 
+// Returns the size of a file's pages on disk. Versions alternate between the two sizes.
+static inline size_t sim_page_bytes(const struct sim_file *file)
+{
+    return (size_t)stored_page_bytes(file->name[0] % 2 == 1);
+}
+
 // A committed state of a directory. It never changes.
 struct sim_state {
     const struct sim_state *parent;          // the state before the commit

@@ -5,7 +5,7 @@
 
 #include "tests/sim/replication_sim.h"
 
-enum { PAGE = CHANGE_PAGE_BYTES, PATH_SIZE = 64 };
+enum { PATH_SIZE = 64 };
 
 // Returns whether the file is a database, under either name, or holds their checksums.
 static bool is_target(const char *path)
@@ -85,10 +85,11 @@ const char *sim_damage_find_in_standby(struct sim_node *n, const struct sim_stat
             continue;
         snprintf(path, sizeof path, SIM_DIRECTORY "/%s.standby", file->name);
         const struct buf *contents = fs_fake_contents(n->disk, path);
-        bool same = contents != NULL && contents->n >= (size_t)file->n_pages * PAGE;
+        size_t size = sim_page_bytes(file);
+        bool same = contents != NULL && contents->n >= file->n_pages * size;
 
         for (uint32_t i = 0; same && i < file->n_pages; i++)
-            same = memcmp(contents->p + (size_t)i * PAGE, file->pages[i]->bytes, PAGE) == 0;
+            same = memcmp(contents->p + i * size, file->pages[i]->bytes, size) == 0;
         if (!same)
             return file->name;
     }

@@ -40,7 +40,8 @@ static const struct sim_page *changed_page(struct sim *s, const struct sim_page 
         uint64_t value = random_next(&s->random);
 
         // Few positions, so that later commits often overwrite earlier ones.
-        memcpy(page->bytes + (size_t)sim_below(s, 16) * (PAGE / 16), &value, sizeof value);
+        memcpy(page->bytes + (size_t)sim_below(s, 16) * (SMALL_PAGE_BYTES / 16), &value,
+               sizeof value);
     }
     return page;
 }
@@ -70,11 +71,12 @@ static bool write_pages(struct sim_node *n, const struct sim_file *file, const s
 
     if (fs->open(fs, path_of(file->name, "").text, FS_WRITE, &handle, NULL) != 0)
         return false;
+    size_t size = sim_page_bytes(file);
     bool ok = true;
     for (uint32_t i = 0; ok && i < file->n_pages; i++)
         if (old == NULL || i >= old->n_pages || old->pages[i] != file->pages[i])
-            ok = fs->write(fs, handle, file->pages[i]->bytes, PAGE, (int64_t)i * PAGE, NULL) == 0;
-    ok = ok && fs->truncate(fs, handle, (int64_t)file->n_pages * PAGE, NULL) == 0 &&
+            ok = fs->write(fs, handle, file->pages[i]->bytes, size, (int64_t)(i * size), NULL) == 0;
+    ok = ok && fs->truncate(fs, handle, (int64_t)(file->n_pages * size), NULL) == 0 &&
          fs->sync(fs, handle, NULL) == 0;
     fs->close(fs, handle);
     return ok;
@@ -123,12 +125,12 @@ static struct sim_file *read_file(struct sim_node *n, const char *name)
     struct sim_file *file = arena_zalloc(&n->sim->arena, sizeof *file);
 
     snprintf(file->name, sizeof file->name, "%s", name);
-    file->n_pages = (uint32_t)min_i64((int64_t)contents->n / PAGE, SIM_PAGES);
+    file->n_pages = (uint32_t)min_i64((int64_t)(contents->n / sim_page_bytes(file)), SIM_PAGES);
     for (uint32_t i = 0; i < file->n_pages; i++) {
-        struct sim_page *page = arena_alloc(&n->sim->arena, sizeof *page);
+        struct sim_page *page = arena_zalloc(&n->sim->arena, sizeof *page);
 
         page->through_wal = false;
-        memcpy(page->bytes, contents->p + (size_t)i * PAGE, PAGE);
+        memcpy(page->bytes, contents->p + i * sim_page_bytes(file), sim_page_bytes(file));
         file->pages[i] = page;
     }
     return file;
@@ -215,6 +217,7 @@ static int source_cut(struct change_source *source, struct change_cut *out, stru
         struct change_file *entry = &d->cut_files[n];
 
         *entry = (struct change_file){.id = file->id, .pages = file->n_pages};
+        entry->has_small_pages = sim_page_bytes(file) == SMALL_PAGE_BYTES;
         entry->changed = d->changed[n];
         memcpy(entry->name, file->name, sizeof entry->name);
         for (uint32_t i = 0; i < file->n_pages; i++)

@@ -32,7 +32,7 @@
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
-#include "runtime/db/db.h"
+#include "runtime/db/db_housekeeping.h"
 #include "runtime/record/batch.h"
 #include "runtime/record/binary_fields.h"
 
@@ -170,7 +170,8 @@ static int check_format(struct spool *s, struct err *e)
 
 int spool_open(struct spool **out, const char *path, bool writer, struct err *e)
 {
-    struct db_options writing = {.mode = DB_WRITER, .create = true, .cache_bytes = CACHE_BYTES};
+    struct db_options writing = {
+        .mode = DB_WRITER, .create = true, .can_shrink = true, .cache_bytes = CACHE_BYTES};
     struct db_options reading = {.mode = DB_READER};
     struct spool *s = heap_zalloc(sizeof *s);
     int rc = db_open(&s->db, path, writer ? &writing : &reading, e);
@@ -180,6 +181,8 @@ int spool_open(struct spool **out, const char *path, bool writer, struct err *e)
         db_set_policy(s->db, NULL);
         rc = writer ? check_format(s, e) : 0;
     }
+    if (rc == 0 && writer)
+        db_convert_to_shrinking(s->db);
     for (int i = 0; i < (writer ? STATEMENTS : STREAM_ADD) && rc == 0; i++)
         rc = db_prepare(s->db, texts[i], &s->stmts[i], e);
     *out = rc == 0 ? s : NULL;
@@ -601,6 +604,13 @@ int spool_scrub(struct spool *s, struct err *e)
     if (rc == 0)
         rc = db_exec(s->db, "DROP TABLE moved; PRAGMA secure_delete = OFF", e);
     return rc != 0 ? err_wrap(e, rc, SPOOL_FILE) : 0;
+}
+
+int spool_housekeeping(struct spool *s, struct err *e)
+{
+    int rc = db_in_transaction(s->db) ? 0 : db_housekeeping(s->db, CHECKPOINT_BYTES, e);
+
+    return rc < 0 ? err_wrap(e, rc, SPOOL_FILE) : rc;
 }
 
 int spool_empty_wal(struct spool *s, struct err *e)

@@ -54,6 +54,8 @@ void spool_close(struct spool *s);
 int spool_stream(struct spool *s, const char *name, bool keyed, struct spool_stream *out,
                  struct err *e) LEAT_CHECKED;
 int spool_commit(struct spool *s, struct err *e) LEAT_CHECKED;
+// Calls db_housekeeping, unless there are uncommitted changes.
+int spool_housekeeping(struct spool *s, struct err *e) LEAT_CHECKED;
 // Discards all writes since the last commit. The streams must not be used afterwards.
 void spool_rollback(struct spool *s);
 

@@ -401,7 +401,10 @@ static int trim(struct pg_session *v, struct err *e)
     v->trim_at_ms = clock_mono_ms(v->receiver->host.clock) + (clean_error.code != 0 ? CHECK_MS
                                                               : more                ? 0
                                                                                     : TRIM_MS);
-    return trimmed ? pg_session_commit(v, e) : 0;
+    int rc = trimmed ? pg_session_commit(v, e) : 0;
+    if (rc == 0)
+        rc = spool_housekeeping(v->spool, e);
+    return rc < 0 ? rc : 0;
 }
 
 // Records that only await a backup do not count, so that the job continues without one.

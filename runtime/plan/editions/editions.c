@@ -490,6 +490,8 @@ int plan_feature_level(const struct plan *p)
     for (int i = 0; i < p->n_tables; i++)
         if (p->tables[i].n_key > 0 && p->tables[i].key[0].was_split)
             level = LEVEL_OF_JOB_LANGUAGE;
+    if (p->page_size != PAGES_AUTO)
+        level = LEVEL_OF_SMALL_PAGES;
     if (plan_paths_overlap(p) || plan_protobuf_reads_name(p) || plan_protobuf_has_similar_names(p))
         level = LEVEL_OF_JOB_LANGUAGE;
     for (const struct plan_query *q = p->queries; q < p->queries + p->n_queries; q++)

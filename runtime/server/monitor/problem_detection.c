@@ -47,6 +47,7 @@ const char *const problem_codes[PROBLEM_KINDS] = {
     [PROBLEM_MIRROR_UNCHECKED] = "mirror-unchecked",
     [PROBLEM_PARKED] = "parked",
     [PROBLEM_VIEW_ERRORS] = "view-errors",
+    [PROBLEM_WAL_HELD] = "wal-held",
     [PROBLEM_OUTBOX_OLD] = "outbox-old",
     [PROBLEM_REPLICATION_SLOW] = "replication-slow",
     [PROBLEM_LAG_GROWING] = "lag-growing",
@@ -612,6 +613,15 @@ static void find_in_views(struct search *s, const struct job_snapshot *j)
                      command(s, "query", j->name), shard_option(s));
 }
 
+static void find_in_wal(struct search *s, const struct job_snapshot *j)
+{
+    if (j->wal.file != NULL)
+        add(s, PROBLEM_WAL_HELD,
+            "The write-ahead log of %s in job %s has grown to %lld MiB, because a reader such as "
+            "an SQLite tool or a backup keeps a transaction open",
+            j->wal.file, job_snapshot_instance(j), (long long)(j->wal.bytes >> 20));
+}
+
 static void find_in_file(struct search *s, const struct job_snapshot *j)
 {
     struct problem *p;
@@ -734,6 +744,7 @@ void problems_find(struct problems *ps, const struct server_snapshot *f)
         find_in_mirrors(&s, &f->jobs[i]);
         find_unchecked_mirrors(&s, &f->jobs[i]);
         find_in_views(&s, &f->jobs[i]);
+        find_in_wal(&s, &f->jobs[i]);
         find_in_file(&s, &f->jobs[i]);
     }
     for (const struct blocked_job *b = f->node != NULL ? f->node->jobs.blocked : NULL; b != NULL;

@@ -40,6 +40,12 @@ struct remote_copy {
 };
 
 // One job, or one shard of a job.
+// An oversized write-ahead log that a reader keeps from being checkpointed.
+struct held_wal {
+    const char *file; // the database's name; NULL until two samples in a row have found one
+    int64_t bytes;
+};
+
 struct job_snapshot {
     const char *name, *file;
     struct plan_shard shard;
@@ -65,6 +71,7 @@ struct job_snapshot {
     const struct outbox_snapshot *outbox;
     size_t n_outbox;
     struct sink_list sinks;
+    struct held_wal wal;
     const struct view_sample *views;       // up to 5 s old
     const struct partial_results *partial; // what is computed from incomplete input, or NULL
 };

@@ -7,7 +7,8 @@
 #include "runtime/jobs/watch.h"
 #include "runtime/base/array.h"
 #include "runtime/base/trace.h"
-#include "runtime/db/db.h"
+#include "runtime/jobs/storage/job_storage.h"
+#include "runtime/db/db_housekeeping.h"
 #include "runtime/db/db_query.h"
 
 enum { CACHE_BYTES = 256 * 1024, PAST_COMMITS_MAX = 200000 };
@@ -133,6 +134,23 @@ static void read_missing_input(struct job_sample *j, const struct job_sample *wa
         trace_job(TRACE_INFO, plan_instance(p), "incomplete input: %s", j->partial.why);
 }
 
+static void find_held_wal(struct job_sample *j, const struct job_sample *was, struct arena *a)
+{
+    for (const char **path = job_storage_files(j->held->db, a); *path != NULL; path++) {
+        int64_t bytes = db_held_wal_bytes(*path);
+
+        if (bytes > j->wal.bytes)
+            j->wal = (struct held_wal){strrchr(*path, '/') + 1, bytes};
+    }
+    if (was == NULL || was->wal.bytes == 0)
+        j->wal.file = NULL;
+    else if (j->wal.file != NULL && was->wal.file == NULL)
+        trace_job(TRACE_WARN, plan_instance(j->held->plan),
+                  "the write-ahead log of %s has grown to %lld MiB, because a reader keeps a "
+                  "transaction open: see `leat docs wal-held`",
+                  j->wal.file, (long long)(j->wal.bytes >> 20));
+}
+
 static void list_jobs(struct slow_stats *out, struct server *s)
 {
     struct hosted_job **jobs;
@@ -173,6 +191,8 @@ void slow_stats_take(struct slow_stats *out, struct server *s, const struct slow
             read_view_errors(j, &out->arena);
         if (j->held != NULL)
             read_missing_input(j, was, &out->arena);
+        if (j->held != NULL)
+            find_held_wal(j, was, &out->arena);
         hosted_job_release(j->held);
         j->held = NULL;
     }

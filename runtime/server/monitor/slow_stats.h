@@ -25,6 +25,7 @@ struct job_sample {
     struct missing_input *missing; // an entry for each node; NULL if it could not be read
     int n_nodes;
     struct partial_results partial;
+    struct held_wal wal;
 };
 
 // One sample of the statistics that are slow to collect. A zeroed struct is an empty sample.

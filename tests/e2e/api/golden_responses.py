@@ -43,6 +43,7 @@ WALK: list[tuple[str, Any]] = [
         /q/shop/order?id=a /status /v1/status /v1/history /v1/events /metrics /healthz
         /healthz/jobs /healthz/serving /readyz /openapi.json /v1/live
         /v1/jobs /v1/jobs/shop /v1/jobs/shop/late /v1/jobs/shop/steps?limit=1
+        /v1/jobs/shop/storage
         /v1/jobs/shop/changes /v1/jobs/shop/source /v1/jobs/shop/inputs
         /v1/jobs/shop/parked?values=true
         /v1/parked /v1/parked/causes /v1/parked/shop/1 /v1/outbox /v1/topology

@@ -7,6 +7,9 @@ leat_test(db_cache
 leat_test(db_disk
     SOURCES test_db_disk_simulated.c
     USES db base)
+leat_test(db_housekeeping
+    SOURCES test_db_housekeeping.c
+    USES db io base)
 leat_test(db_wal
     SOURCES test_db_wal.c
     USES db base)

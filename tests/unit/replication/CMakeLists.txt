@@ -12,3 +12,4 @@ leat_test(damaged_copies
     USES state_log_memory
     TIER optimised)
 leat_add_test(damaged_copies@all COMMAND test_damaged_copies all TIER faults)
+leat_add_test(damaged_copies@small COMMAND test_damaged_copies small TIER optimised)

@@ -203,12 +203,16 @@ static inline void acquire(struct node *n)
     assert_non_null(n->gate);
 }
 
+static bool has_small_pages; // whether new databases get them
+
 static inline struct db *open_database(const char *path)
 {
+    const struct db_options options = {
+        .mode = DB_WRITER, .create = true, .page_bytes = stored_page_bytes(has_small_pages)};
     struct db *db = NULL;
     struct err e;
 
-    if (db_open(&db, path, &(struct db_options){.mode = DB_WRITER, .create = true}, &e) != 0 ||
+    if (db_open(&db, path, &options, &e) != 0 ||
         db_exec(db, "create table if not exists t(id integer primary key, v)", &e) != 0)
         fail_msg("%s", e.text);
     return db;

@@ -7,7 +7,9 @@
 #include "runtime/replication/replicated_directory.h"
 #include "tests/unit/replication/replica_rig.h"
 
-#define GOLDEN "tests/golden/replication/checksums-1"
+#define GOLDEN                                                                                     \
+    (has_small_pages ? "tests/golden/replication/small-pages-1/standby"                            \
+                     : "tests/golden/replication/checksums-1")
 
 enum fault { MISSING, EMPTIED, SHORTENED, STALE, FLIPPED, N_FAULTS };
 enum victim { RUNNING_OWNER, STOPPED_OWNER, KILLED_OWNER, RUNNING_STANDBY, STOPPED_STANDBY };
@@ -411,7 +413,8 @@ static void the_scrub_is_paced_unless_it_is_requested(void **state)
     run(9000);
     rig.bytes_read = 0;
     run(3000);
-    assert_in_range(rig.bytes_read, SCRUB_STEP_PAGES * PAGE, 3 * SCRUB_STEP_PAGES * PAGE);
+    assert_in_range(rig.bytes_read, SCRUB_STEP_PAGES * stored_page_bytes(has_small_pages),
+                    3 * SCRUB_STEP_PAGES * stored_page_bytes(has_small_pages));
     for (struct node *n = b; n >= a; n--) {
         replica_scrub(n->replica);
         assert_int_equal(replica_scrub_result(n->replica, NULL), LEAT_EAGAIN);
@@ -433,7 +436,7 @@ static void a_stopped_copy_is_compared_with_its_stored_checksums(void **state)
     for (struct node *n = b; n >= a; n--) {
         close_in_order(n);
         assert_int_equal(replicated_directory_verify(n->directory, NULL), 0);
-        if (n == b && getenv("LEAT_RECORD") != NULL)
+        if (n == b && !has_small_pages && getenv("LEAT_RECORD") != NULL)
             copy_files(n->directory, GOLDEN);
         flip(path_of(n, n == a ? "1.db" : "1.db.standby"));
         assert_int_equal(replicated_directory_verify(n->directory, NULL), LEAT_ECORRUPT);
@@ -479,6 +482,7 @@ int main(int argc, char **argv)
         RIG_TEST(each_file_of_a_stopped_standby),
     };
 
+    has_small_pages = argc == 2 && strcmp(argv[1], "small") == 0;
     if (argc == 2 && strcmp(argv[1], "all") == 0)
         n_databases = ARRAY_LEN(databases);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,7 +10,7 @@
 
 #include "tests/unit/replication/replica_rig.h"
 
-#define GOLDEN "tests/golden/replication/format-1"
+#define GOLDEN "tests/golden/replication/"
 
 // --- takeovers ---
 
@@ -518,7 +518,7 @@ static void a_change_outside_the_trailers_files_is_refused(void **state)
     static const uint8_t page[PAGE];
     struct shipment_encoder *encoder =
         shipment_encoder_new((struct shipment_sink){put_record, NULL}, 0);
-    struct shipment_file file = {"1.db", 1, true, shipment_page_checksum(1, page)};
+    struct shipment_file file = {"1.db", 1, true, shipment_page_checksum(1, page), false};
 
     (void)state;
     for (uint32_t i = 1; i <= 2; i++) {
@@ -569,13 +569,12 @@ static void record_golden_directory(const char *directory)
     store(arena_printf(&rig.arena, "%s/state.log", directory), arena_move(&rig.arena, &saved));
 }
 
-static void a_stored_log_applies_to_a_stored_copy_and_to_nothing(void **state)
+static void apply_stored_log(const char *log, const char *standby)
 {
-    struct bytes saved = load(GOLDEN "/state.log");
+    struct bytes saved = load(log);
     int64_t changed = 0;
 
-    (void)state;
-    copy_files(GOLDEN "/standby", a->directory);
+    copy_files(standby, a->directory);
     for (size_t at = 0; memory_log_load(rig.log, saved, &at);)
         continue;
     for (struct node *n = a; n <= b; n++) {
@@ -592,6 +591,18 @@ static void a_stored_log_applies_to_a_stored_copy_and_to_nothing(void **state)
         db_close(migrated);
         end(n);
     }
+}
+
+static void a_stored_log_applies_to_a_stored_copy_and_to_nothing(void **state)
+{
+    (void)state;
+    apply_stored_log(GOLDEN "format-1/state.log", GOLDEN "format-1/standby");
+}
+
+static void a_stored_log_of_small_pages_applies_too(void **state)
+{
+    (void)state;
+    apply_stored_log(GOLDEN "small-pages-1/state.log", GOLDEN "small-pages-1/standby");
 }
 
 // --- threads ---
@@ -670,10 +681,12 @@ int main(int argc, char **argv)
         RIG_TEST(a_newer_format_stops_the_standby),
         RIG_TEST(a_change_outside_the_trailers_files_is_refused),
         RIG_TEST(a_stored_log_applies_to_a_stored_copy_and_to_nothing),
+        RIG_TEST(a_stored_log_of_small_pages_applies_too),
         RIG_TEST(the_shard_moves_back_and_forth_between_threads),
     };
 
     if (argc == 3 && strcmp(argv[1], "record") == 0 && set_up(NULL) == 0) {
+        has_small_pages = true;
         record_golden_directory(argv[2]);
         return tear_down(NULL);
     }

@@ -30,6 +30,7 @@ struct rig {
     struct buf *records; // by offset; those from `confirmed` on are in flight
     size_t n_records, cap_records, confirmed;
     int64_t start;
+    int page_bytes; // if set, new files have this page size and incremental vacuum
     enum fault fault;
     bool denies_truncation;
     int responses; // the number of calls of `confirm` that have succeeded
@@ -189,8 +190,12 @@ static void insert(struct db *db, int rows)
 
 static struct db *open_writer(struct rig *r, const char *name)
 {
-    const struct db_options options = {
-        .mode = DB_WRITER, .create = true, .throwaway = true, .cache_bytes = 40000};
+    const struct db_options options = {.mode = DB_WRITER,
+                                       .create = true,
+                                       .throwaway = true,
+                                       .can_shrink = r->page_bytes != 0,
+                                       .page_bytes = r->page_bytes,
+                                       .cache_bytes = 40000};
     struct err e = {0};
     struct db *db;
 
@@ -269,8 +274,11 @@ static void assert_file_is_in_log(struct rig *r, const struct shipment_file *f)
     assert_int_equal(sqlite3_open_v2(path_of(r, f->name), &h, SQLITE_OPEN_READONLY, NULL), 0);
     uint8_t *own = sqlite3_serialize(h, "main", &n, 0);
 
-    assert_int_equal(n, copy.n);
-    assert_true(memcmp(own, copy.p, copy.n) == 0);
+    size_t size = (size_t)stored_page_bytes(f->has_small_pages);
+
+    assert_int_equal(n, f->pages * size);
+    for (size_t i = 0; i < f->pages; i++)
+        assert_true(memcmp(own + i * size, copy.p + i * PAGE, size) == 0);
     sqlite3_free(own);
     (void)sqlite3_close(h);
     buf_deinit(&copy);
@@ -308,7 +316,7 @@ static void change_at_random(struct rig *r, struct db **db, const char *name, st
 {
     switch (random_below(dice, 12)) {
     case 0:
-        run(*db, "DELETE FROM t WHERE rowid % 3 > 0");
+        run(*db, "DELETE FROM t WHERE rowid % 3 > 0; PRAGMA incremental_vacuum(5)");
         break;
     case 1: // spills pages into the WAL, and takes them back
         run(*db, "BEGIN");
@@ -327,6 +335,7 @@ static void change_at_random(struct rig *r, struct db **db, const char *name, st
         db_close(*db);
         if (random_below(dice, 2) == 0)
             delete_file(r, name);
+        r->page_bytes = (r->page_bytes + SMALL_PAGE_BYTES) % (3 * SMALL_PAGE_BYTES);
         *db = open_writer(r, name);
         break;
     case 5:

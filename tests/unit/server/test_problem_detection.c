@@ -182,6 +182,9 @@ static void inject(struct fixture *x, enum problem_kind kind)
     case PROBLEM_MIXED_VERSIONS:
         x->facts.other_version = "another SQLite";
         break;
+    case PROBLEM_WAL_HELD:
+        x->job.wal = (struct held_wal){"1.db", 100 << 20};
+        break;
     case PROBLEM_VIEW_ERRORS:
         x->view = (struct view_sample){.name = "totals", .errors = 1, .message = "overflow"};
         x->job.views = &x->view;
