@@ -442,7 +442,8 @@ static const struct system_column columns[] = {
 };
 
 static const struct system_column state[] = {
-    {"win", "INTEGER", "", "Unused without windows: every row has the same number."},
+    {"win", "INTEGER", "",
+     "Unused without windows, except that a number above 0 marks an entity's event index."},
     {"win_end", "INTEGER", "", "Unused without windows."},
     {"key_<part>", "ANY", "",
      "One column for each part of the operator's key. Booleans, decimals and bytes are blobs that "

@@ -184,7 +184,7 @@ int keyed_set(struct keyed *k, struct keyed_entry *x, const struct keyed_body *b
     struct run *r = k->op->run;
 
     keyed_pack(&k->scratch, b);
-    if (keyed_check_size(k->scratch.n, e) < 0)
+    if (keyed_check_size(k->scratch.n - b->trailer.n, e) < 0)
         return LEAT_EBUDGET;
     if (bytes_eq(buf_bytes(&k->scratch), x->body))
         return 0;

@@ -43,6 +43,7 @@ struct keyed_body {
     struct bytes state;         // the state as MessagePack; BYTES_NULL: the key has none
     struct keyed_timer *timers; // sorted by name
     size_t n_timers;
+    struct bytes trailer; // the operator's own bytes, which do not count towards STATE_BYTES_MAX
 };
 
 struct keyed_entry {

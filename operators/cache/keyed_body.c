@@ -5,7 +5,7 @@
 //   version i64, touched i64, state (1 and bytes, or 0), timers u32, each: at i64, name bytes
 //
 // A deadline has DEADLINE_BIT set in the length of its name. With ORIGIN_BIT, the name is followed
-// by the timer's origin, a u64.
+// by the timer's origin, a u64. The remaining bytes are the trailer.
 #include "operators/cache/keyed_internal.h"
 
 #include "operators/cache/pack.h"
@@ -71,6 +71,8 @@ void keyed_pack(struct buf *out, const struct keyed_body *b)
         }
     }
     DEBUG_ASSERT(p == out->p + n);
+    if (b->trailer.n > 0)
+        buf_append_bytes(out, b->trailer);
 }
 
 static int unpack_timer(struct bytes *in, struct keyed_timer *t)
@@ -141,6 +143,7 @@ int keyed_unpack(const struct keyed_entry *x, struct arena *a, struct keyed_body
         rc = unpack_text(&in, 0, &out->state);
     if (rc == 0)
         rc = unpack_timers(&in, a, out);
+    out->trailer = in;
     return rc == 0 ? 0
                    : err_set(e, rc, "the state of a key is corrupt: it was not written by leat");
 }

@@ -95,7 +95,9 @@ int state_edits_edit(struct state_edits *d, struct keyed_entry *x, struct keyed_
     run_undo_call(r, undo_edits, a);
     b->state = SEE_COPY;
     rc = keyed_set(d->keyed, x, b, true, e);
-    return rc < 0 ? rc : keyed_check_size(x->body.n + tree_size(&call->tree->root), e);
+    if (rc < 0)
+        return rc;
+    return keyed_check_size(x->body.n - b->trailer.n + tree_size(&call->tree->root), e);
 }
 
 void state_edits_forget(struct state_edits *d, const struct keyed_entry *x)

@@ -14,6 +14,8 @@
 //   commit   all working copies are freed, as on abort. Until then their memory counts as the
 //            operator's, so that a step which accumulates too much ends early.
 //
+// An entity keeps its working copies beyond the commit (entities/entity_state.h).
+//
 // While a key has an edited working copy, its cache entry holds an empty state as a placeholder.
 // The key's timers and last-use time can then be updated without copying the large state.
 //

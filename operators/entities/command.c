@@ -26,15 +26,6 @@
 
 enum { EVENT_HEADERS_MAX = 8 };
 
-struct command_operator {
-    struct decider decider;
-    int events_source;
-    int *entity_nodes; // by command: the node of its entity
-    struct arena arena;
-    struct buf json; // the JSON array of the running command's events
-    struct fn_event events[COMMAND_EVENTS_MAX];
-};
-
 // A command that is being decided.
 struct attempt {
     struct entity_command command;
@@ -43,6 +34,16 @@ struct attempt {
     struct stored_result outcome;
     struct fn_entity call;
     size_t tag_bytes; // the size of the type tags of its events so far
+};
+
+struct command_operator {
+    struct decider decider;
+    int events_source;
+    int *entity_nodes; // by command: the node of its entity
+    struct arena arena;
+    struct buf json; // the JSON array of the running command's events
+    struct fn_event events[COMMAND_EVENTS_MAX];
+    struct attempt peeked; // the decision of DECIDER_PEEKS, for the trial that directly follows it
 };
 
 static const struct plan_commands *settings_of(const struct operator *o)
@@ -59,6 +60,7 @@ static int command_open(struct operator *o, struct err *e)
     (void)e;
     arena_init(&x->arena);
     x->decider.read_state = entity_inspect_state;
+    x->decider.read_events = entity_inspect_events;
     x->entity_nodes = arena_alloc(&x->arena, ((size_t)all->n + 1) * sizeof *x->entity_nodes);
     for (int i = 0; i < all->n; i++)
         x->entity_nodes[i] = plan_entity_find(p, bytes_str(all->items[i].entity));
@@ -159,19 +161,19 @@ static int decide(struct command_operator *x, struct attempt *t, struct err *e)
     struct operator *o = &x->decider.op;
     struct tables *tables = run_tables(o->run);
     struct command_result *r = &t->outcome.result;
-    struct fn_call call = {.entity = &t->call};
+    struct entity_state state;
 
     t->call = (struct fn_entity){.decides = true, .user = t->command.user, .events = x->events};
     operator_touch(t->entity, &t->event.key, TOUCH_ORDER | TOUCH_STRICT);
-    int rc = entity_read_state(t->entity, r->id, run_arena(o->run), &r->version, &t->call.state, e);
-    if (rc != 0 || check_version(t, run_arena(o->run)))
+    int rc = entity_find(t->entity, r->id, &state, e);
+    if (rc != 0)
         return rc;
-    t->call.version = r->version;
-    if (r->version == 0)
-        t->call.state = entity_initial_state(t->entity);
+    t->call.version = r->version = state.body.version;
+    if (check_version(t, run_arena(o->run)))
+        return 0;
     tables->time = t->event.time;
     tables->read_only = true;
-    rc = operator_call(o, t->command.declared->decide, &t->event, &call, e);
+    rc = entity_state_decide(&state, o, t->command.declared->decide, &t->event, &t->call, e);
     tables->read_only = false;
     if (bytes_is_null(t->call.code) || (rc != 0 && rc != LEAT_ELUA))
         return rc;
@@ -329,6 +331,11 @@ static int command_process(struct operator *o, struct event *ev, int input, stru
     if (d->mode == DECIDER_WAITS)
         return err_set(e, LEAT_EMISSING, "the job has yet to apply events of topic %s",
                        settings_of(o)->events_topic);
+    if (d->mode == DECIDER_TRIES) {
+        t = x->peeked;
+        run_tables(o->run)->time = t.event.time;
+        return decider_end_trial(d, emit_events(x, &t, e), e);
+    }
     int rc = begin_attempt(x, ev, &t, e);
     if (rc == 0 && !fail_switch("command_no_result_lookup"))
         rc = decider_has_result(d, t.outcome.user, t.outcome.key, &fingerprint, e);
@@ -344,11 +351,11 @@ static int command_process(struct operator *o, struct event *ev, int input, stru
     if (rc != 0)
         return err_wrap(e, rc, "command %s", t.command.declared->name);
     d->would_emit = t.call.n_events > 0;
-    if (d->mode == DECIDER_PEEKS)
+    if (d->mode == DECIDER_PEEKS) {
+        x->peeked = t;
         return 0;
+    }
     rc = emit_events(x, &t, e);
-    if (d->mode == DECIDER_TRIES)
-        return decider_end_trial(d, rc, e);
     run_undo_bytes(o->run, &d->decided, sizeof d->decided);
     d->decided = rc == 0;
     d->outcome = t.outcome;

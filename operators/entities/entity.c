@@ -23,7 +23,8 @@ static const struct value empty_object = {.type = VALUE_OBJECT, .object = &no_fi
 struct entity {
     struct operator op;
     struct keyed keyed;
-    struct buf packed;
+    struct entity_states states;
+    struct event_index index;
     int slots[EVENT_FIELDS];
     bool is_first; // whether this is the job's first entity, which counts events of unknown ones
 };
@@ -44,48 +45,42 @@ static int entity_open(struct operator *o, struct err *e)
         x->slots[i] = fieldplan_member_slot(o->node->fields, bytes_str(event_fields[i]));
         ASSERT(x->slots[i] >= 0);
     }
+    entity_states_init(&x->states, &x->keyed);
     return keyed_open(&x->keyed, o, -1, e);
 }
 
-struct value entity_initial_state(const struct operator *entity)
+int entity_find(struct operator *entity, struct bytes id, struct entity_state *out, struct err *e)
 {
-    struct value state = settings_of(entity)->state;
-
-    return value_is_nil(&state) ? empty_object : state;
+    return entity_state_find(&((struct entity *)entity)->states, id, out, e);
 }
 
-static int load(struct keyed_entry *entry, struct arena *a, int64_t *version, struct value *state,
-                struct err *e)
-{
-    struct keyed_body b;
-    int rc = keyed_unpack(entry, a, &b, e);
-
-    *version = b.version;
-    *state = VALUE_OF_MISSING;
-    return rc != 0 || bytes_is_null(b.state) ? rc
-                                             : value_decode(FORMAT_STATE, b.state, a, state, e);
-}
-
-int entity_read_state(struct operator *entity, struct bytes id, struct arena *a, int64_t *version,
-                      struct value *state, struct err *e)
-{
-    struct value key = value_text(id);
-    struct keyed_entry *entry;
-    int rc = keyed_find(&((struct entity *)entity)->keyed, &key, &entry, e);
-
-    return rc == 0 ? load(entry, a, version, state, e) : rc;
-}
-
-int entity_inspect_state(struct operator *entity, struct bytes id, struct arena *a,
-                         int64_t *version, struct value *state, struct err *e)
+static int inspect(struct operator *entity, struct bytes id, struct entity_state *s, struct err *e)
 {
     struct keyed *keyed = &((struct entity *)entity)->keyed;
     bool was_clean = keyed->cache.n_dirty == 0;
-    int rc = entity_read_state(entity, id, a, version, state, e);
+    int rc = entity_find(entity, id, s, e);
 
     if (was_clean) // drop the entry of an unknown id, since no commit follows that would
         keyed_committed(keyed);
     return rc;
+}
+
+int entity_inspect_state(struct operator *entity, struct bytes id, int64_t *version,
+                         struct value *state, struct err *e)
+{
+    struct entity_state s = {0};
+    int rc = inspect(entity, id, &s, e);
+
+    *version = s.body.version;
+    return rc == 0 ? entity_state_value(&s, state, e) : rc;
+}
+
+int entity_inspect_events(struct operator *entity, struct event_page *page, struct err *e)
+{
+    struct entity_state s;
+    int rc = inspect(entity, page->id, &s, e);
+
+    return rc == 0 ? event_index_read(&s, page, e) : rc;
 }
 
 static int read_envelope(struct entity *x, struct event *ev, struct value *fields, struct err *e)
@@ -141,29 +136,16 @@ static int restore_types(struct entity *x, struct event *ev, struct bytes kind, 
 
 static int evolve(struct entity *x, struct event *ev, int64_t version, struct err *e)
 {
-    struct operator *o = &x->op;
-    struct keyed_body b = {.touched = INT64_MIN};
-    struct fn_entity arguments = {0};
-    struct fn_call call = {.entity = &arguments};
-    struct keyed_entry *entry;
-    int rc = keyed_find(&x->keyed, &ev->key, &entry, e);
+    struct entity_state s;
+    int rc = entity_state_find(&x->states, ev->key.s, &s, e);
 
-    if (rc == 0)
-        rc = load(entry, run_arena(o->run), &b.version, &arguments.state, e);
     if (rc != 0)
         return rc;
-    if (version != b.version + 1)
+    if (version != s.body.version + 1)
         return err_set(e, LEAT_EKEY, "the entity is at version %lld, so this is not its next event",
-                       (long long)b.version);
-    if (b.version++ == 0)
-        arguments.state = entity_initial_state(o);
-    if (settings_of(o)->evolve != NULL)
-        rc = operator_call(o, settings_of(o)->evolve, ev, &call, e);
-    buf_clear(&x->packed);
-    if (rc == 0)
-        rc = value_write_state(&arguments.state, &x->packed, e);
-    b.state = buf_bytes(&x->packed);
-    return rc == 0 ? keyed_set(&x->keyed, entry, &b, true, e) : rc;
+                       (long long)s.body.version);
+    event_index_append(&x->index, &s, ev->offset);
+    return entity_state_evolve(&s, ev, e);
 }
 
 static int entity_process(struct operator *o, struct event *ev, int input, struct err *e)
@@ -201,33 +183,56 @@ static int entity_process(struct operator *o, struct event *ev, int input, struc
 
 static int entity_flush(struct operator *o, struct err *e)
 {
-    return keyed_flush(&((struct entity *)o)->keyed, e);
+    struct entity *x = (struct entity *)o;
+
+    state_edits_flush(&x->states.edits);
+    int rc = keyed_flush(&x->keyed, e);
+    return rc == 0 ? event_index_flush(&x->index, &x->keyed, e) : rc;
 }
 
 static void entity_committed(struct operator *o)
 {
-    keyed_committed(&((struct entity *)o)->keyed);
+    struct entity *x = (struct entity *)o;
+
+    event_index_clear(&x->index);
+    entity_states_committed(&x->states);
+    keyed_committed(&x->keyed);
 }
 
 static void entity_aborted(struct operator *o)
 {
-    keyed_aborted(&((struct entity *)o)->keyed);
+    struct entity *x = (struct entity *)o;
+
+    event_index_clear(&x->index);
+    entity_states_clear(&x->states);
+    keyed_aborted(&x->keyed);
 }
 
 static size_t entity_held(struct operator *o)
 {
-    return keyed_held(&((struct entity *)o)->keyed);
+    struct entity *x = (struct entity *)o;
+
+    return keyed_held(&x->keyed) + state_edits_held(&x->states.edits) + x->index.arena.used;
 }
 
 static void entity_shrink(struct operator *o, size_t bytes)
 {
-    keyed_shrink(&((struct entity *)o)->keyed, bytes);
+    struct entity *x = (struct entity *)o;
+    size_t room = 2 * state_edits_held(&x->states.edits); // so that the next working copies stay
+
+    state_edits_flush(&x->states.edits);
+    entity_states_clear(&x->states);
+    keyed_shrink(&x->keyed, room < bytes / 2 ? bytes - room : bytes / 2);
 }
 
 static void entity_close(struct operator *o)
 {
-    keyed_close(&((struct entity *)o)->keyed);
-    buf_deinit(&((struct entity *)o)->packed);
+    struct entity *x = (struct entity *)o;
+
+    event_index_clear(&x->index);
+    entity_states_clear(&x->states);
+    keyed_close(&x->keyed);
+    buf_deinit(&x->states.packed);
 }
 
 static const struct operator_type operator_entity = {

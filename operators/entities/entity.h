@@ -4,16 +4,17 @@
 #ifndef LEAT_OPERATORS_ENTITIES_ENTITY_H
 #define LEAT_OPERATORS_ENTITIES_ENTITY_H
 
+#include "operators/entities/event_index.h"
 #include "operators/operators.h"
 
-// Reads the state for a command, within a step. It is MISSING at version 0.
-int entity_read_state(struct operator *entity, struct bytes id, struct arena *a, int64_t *version,
-                      struct value *state, struct err *e) LEAT_CHECKED;
-// Implements decider.read_state: the same between steps, where it leaves nothing to commit.
-int entity_inspect_state(struct operator *entity, struct bytes id, struct arena *a,
-                         int64_t *version, struct value *state, struct err *e) LEAT_CHECKED;
-// Returns the state before the first event.
-struct value entity_initial_state(const struct operator *entity);
+// Finds an entity for a command, within a step.
+int entity_find(struct operator *entity, struct bytes id, struct entity_state *out,
+                struct err *e) LEAT_CHECKED;
+// These implement decider.read_state and decider.read_events. They leave nothing to commit.
+int entity_inspect_state(struct operator *entity, struct bytes id, int64_t *version,
+                         struct value *state, struct err *e) LEAT_CHECKED;
+int entity_inspect_events(struct operator *entity, struct event_page *page,
+                          struct err *e) LEAT_CHECKED;
 
 // The reference's example of an entity with a command. `more` is added to the command's options.
 #define ENTITY_EXAMPLE(options, more, decide)                                                      \

@@ -5,6 +5,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/db/db_query.h"
 #include "runtime/engine/state_blocks.h"
+#include "runtime/plan/entities/plan_entities.h"
 #include "runtime/record/json_put.h"
 
 void report_open(struct report *r, const char *path, struct arena *a)
@@ -269,6 +270,14 @@ static int64_t rows_stored(struct report *r, const struct plan *p, const struct 
 
     if (n->kind == NODE_INTO)
         return count_rows(r, p->tables[n->into.table].name);
+    if (plan_node_entity(n) != NULL) { // its other rows index the events
+        const char *table = state_table_name(r->arena, &(struct state_spec){.id = n->id});
+        const char *sql =
+            arena_printf(r->arena, "SELECT count(*) FROM (SELECT 1 FROM %s WHERE win = 0 LIMIT :x)",
+                         db_quoted(table, r->arena));
+
+        return select_int(r, sql, (struct params){.x = REPORT_ROWS_MAX}, -1);
+    }
     for (int windowed = 0; windowed < 2 && rows < 0 && n->shape != 0; windowed++)
         rows = count_rows(
             r, state_table_name(r->arena, &(struct state_spec){.id = n->id, .windowed = windowed}));

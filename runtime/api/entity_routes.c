@@ -64,15 +64,13 @@ static int read_state(struct job *job, void *arg, struct err *e)
 }
 
 // Writes null if the cluster cannot be read, so that the entity's state is still served.
-static int put_external_events(struct http_call *c, const char *topic, struct bytes entity,
-                               const struct search_query *q, struct err *e)
+static int put_external_events(struct http_call *c, const struct events_query *q, struct err *e)
 {
     struct buf *out = &c->answer.body;
     size_t start = out->n;
 
     json_put_open(out, "events", '{');
-    int rc = external_events_put(&server_settings(api_server(c))->cluster->access, topic, entity, q,
-                                 out, e);
+    int rc = external_events_put(&server_settings(api_server(c))->cluster->access, q, out, e);
     json_put_close(out, '}');
     if (rc == 0 || rc == LEAT_EINVAL) {
         return rc;
@@ -84,7 +82,7 @@ static int put_external_events(struct http_call *c, const char *topic, struct by
 }
 
 // Writes a page of the entity's events, newest first.
-static int put_events(struct http_call *c, const char *topic_name, const struct state_query *entity,
+static int put_events(struct http_call *c, struct hosted_job *j, const struct state_query *entity,
                       struct err *e)
 {
     struct broker *b = server_home(api_server(c))->broker;
@@ -100,6 +98,7 @@ static int put_events(struct http_call *c, const char *topic_name, const struct 
         .limit = http_int(c, "limit", EVENTS_DEFAULT),
         .scan = SCAN_MAX,
         .catalog = server_catalog(api_server(c))};
+    struct events_query query = {j, plan_commands(j->plan)->events_topic, entity->entity, q};
     struct broker_topic topic;
     struct search *s = NULL;
 
@@ -108,13 +107,17 @@ static int put_events(struct http_call *c, const char *topic_name, const struct 
                        ENTITY_EVENTS_MAX);
     }
     if (b == NULL) {
-        return put_external_events(c, topic_name, entity->entity, &q, e);
+        return put_external_events(c, &query, e);
     }
-    int rc = broker_topic_info(b, bytes_str(topic_name), &topic, e);
+    int rc = broker_topic_info(b, bytes_str(query.topic), &topic, e);
+    json_put_open(out, "events", '{');
+    if (rc == 0 && indexed_events_put_local(&query, b, &topic, out)) {
+        json_put_close(out, '}');
+        return 0;
+    }
     if (rc == 0) {
         rc = search_open(&s, b, &topic, &q, e);
     }
-    json_put_open(out, "events", '{');
     json_put_open(out, "items", '[');
     for (bool more = rc == 0; more;) {
         rc = search_step(s, out, e);
@@ -151,7 +154,7 @@ static int show_entity(struct http_call *c, struct hosted_job *j, struct err *e)
         json_put_bytes(out, "id", q.id);
         json_put_int(out, "version", q.version);
         json_put_raw(out, "state", buf_bytes(&q.state));
-        rc = put_events(c, plan_commands(j->plan)->events_topic, &q, e);
+        rc = put_events(c, j, &q, e);
         json_put_close(out, '}');
     }
     buf_deinit(&q.state);

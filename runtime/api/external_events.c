@@ -2,6 +2,7 @@
 #include "runtime/api/external_events.h"
 
 #include "runtime/base/clock.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
 #include "runtime/browse/record_json.h"
 #include "runtime/client/kafka/message_event.h"
@@ -10,6 +11,7 @@
 #include "runtime/record/json_put.h"
 
 enum { RANGE_FIRST = 1024, RANGE_MAX = 256 * 1024 };
+enum { SEEK_DISTANCE = 4096 }; // fewer records are consumed, since they are probably fetched
 enum { SCAN_MS = 5000, SILENCE_MS = 20000, POLL_MS = 100 };
 
 struct event_scan {
@@ -17,7 +19,9 @@ struct event_scan {
     const char *topic;
     struct bytes entity, id;
     struct record_options options;
-    int64_t low, high; // the offsets [low, high) are left to search
+    struct event_reader reader;
+    int64_t position; // the consumer's next offset during the index scan; -1: it has none
+    int64_t until_ms; // when the index scan gives up
     int64_t n_wanted;
 
     // The newest matches in the current range, as a ring with the positions [first, end).
@@ -69,13 +73,13 @@ static int read_range(struct event_scan *s, int64_t from, struct err *e)
 
     kafka_add(s->client, s->topic, 0, from);
     int rc = kafka_assign(s->client, e);
-    while (rc >= 0 && rc != KAFKA_END && from < s->high) {
+    while (rc >= 0 && rc != KAFKA_END && from < s->reader.high) {
         arena_reset(&a);
         rc = kafka_consume(s->client, POLL_MS, &a, &m, e);
         if (rc == KAFKA_MESSAGE) {
             heard_ms = now_ms();
             from = m.offset + 1;
-            if (m.offset < s->high) {
+            if (m.offset < s->reader.high) {
                 keep_if_matches(s, &m, &a);
             }
         } else if (rc == KAFKA_NOTHING && now_ms() - heard_ms > SILENCE_MS) {
@@ -92,14 +96,14 @@ static void put_range(struct event_scan *s, int64_t from, struct buf *out)
 {
     bool is_full = s->first > 0 || s->n_bytes > ENTITY_PAGE_BYTES;
 
-    s->high = s->first > 0 ? match_at(s, s->first)->offset : from;
+    s->reader.high = s->first > 0 ? match_at(s, s->first)->offset : from;
     s->n_wanted = is_full ? 0 : s->n_wanted - (int64_t)s->end;
     while (s->end > s->first) {
         struct match *x = match_at(s, --s->end);
 
         json_put_raw(out, NULL, buf_bytes(&x->json));
         buf_deinit(&x->json);
-        s->high = x->version == 1 ? s->low : s->high;
+        s->reader.high = x->version == 1 ? s->reader.low : s->reader.high;
     }
     s->first = s->end = 0;
 }
@@ -115,11 +119,11 @@ static int set_bounds(struct event_scan *s, const char *after, struct err *e)
     if (rc == 0 && (n == 0 || t->n_partitions == 0 || t->start[0] < 0 || t->end[0] < 0)) {
         rc = err_set(e, LEAT_EBUSY, "its leader does not respond: try again");
     } else if (rc == 0) {
-        s->low = t->start[0];
-        s->high = after == NULL ? t->end[0] : s->low;
+        s->reader.low = t->start[0];
+        s->reader.high = after == NULL ? t->end[0] : s->reader.low;
         if (after != NULL && strcmp(after, "end") != 0 &&
-            (!seek_parse_position(bytes_str(after), &partition, &s->high) || partition != 0 ||
-             s->high < s->low || s->high > t->end[0])) {
+            (!seek_parse_position(bytes_str(after), &partition, &s->reader.high) ||
+             partition != 0 || s->reader.high < s->reader.low || s->reader.high > t->end[0])) {
             rc = err_set(e, LEAT_EINVAL, "\"%.80s\" is not the `next` of this search", after);
         }
     }
@@ -130,37 +134,59 @@ static int set_bounds(struct event_scan *s, const char *after, struct err *e)
 static int put_page(struct event_scan *s, struct buf *out, struct err *e)
 {
     int64_t until_ms = now_ms() + SCAN_MS;
-    int64_t top = s->high;
+    int64_t top = s->reader.high;
     int rc = 0;
 
     json_put_open(out, "items", '[');
     for (int64_t width = RANGE_FIRST;
-         rc == 0 && s->high > s->low && s->n_wanted > 0 && now_ms() < until_ms;
+         rc == 0 && s->reader.high > s->reader.low && s->n_wanted > 0 && now_ms() < until_ms;
          width = min_i64(4 * width, RANGE_MAX)) {
-        int64_t from = max_i64(s->low, s->high - width);
+        int64_t from = max_i64(s->reader.low, s->reader.high - width);
 
         rc = read_range(s, from, e);
         put_range(s, from, out);
     }
     json_put_close(out, ']');
-    json_put_int(out, "searched", top - s->high);
-    json_put_int(out, "of", top - s->low);
-    if (s->high > s->low) {
-        json_put_textf(out, "next", "0@%lld", (long long)s->high);
-    } else {
-        json_put_null(out, "next");
-    }
-    json_put_raw(out, "notes", BYTES_LIT("[]"));
+    event_reader_put_state(&s->reader, top, out);
     return rc;
 }
 
-int external_events_put(const struct kafka_access *access, const char *topic, struct bytes entity,
-                        const struct search_query *q, struct buf *out, struct err *e)
+static int read_record(struct event_reader *r, int64_t offset, struct arena *a, struct event *ev,
+                       struct bytes *value)
 {
+    struct event_scan *s = container_of(r, struct event_scan, reader);
+    struct kafka_message m;
+    struct err why;
+    int rc = 0;
+
+    if (s->position < 0 || offset < s->position || offset - s->position > SEEK_DISTANCE) {
+        kafka_add(s->client, s->topic, 0, offset);
+        rc = kafka_assign(s->client, &why);
+    }
+    while (rc >= 0 && rc != KAFKA_END) {
+        arena_reset(a);
+        rc = now_ms() < s->until_ms ? kafka_consume(s->client, POLL_MS, a, &m, &why) : LEAT_EBUSY;
+        if (rc == KAFKA_MESSAGE && m.offset >= offset) {
+            s->position = m.offset + 1;
+            *ev = message_event(s->topic, &m);
+            *value = m.value;
+            return m.offset < r->high;
+        }
+    }
+    return rc < 0 ? rc : 0;
+}
+
+int external_events_put(const struct kafka_access *access, const struct events_query *query,
+                        struct buf *out, struct err *e)
+{
+    const struct search_query *q = &query->search;
     struct kafka_options options = {.access = *access, .role = KAFKA_CONSUMER};
     struct event_scan s = {
-        .topic = topic,
-        .entity = entity,
+        .topic = query->topic,
+        .reader.read = read_record,
+        .position = -1,
+        .until_ms = now_ms() + SILENCE_MS,
+        .entity = query->entity,
         .id = q->key,
         .n_wanted = q->limit,
         .options = {.deserializer = deserializer_new(q->catalog, NULL), .format = FORMAT_JSON}};
@@ -169,9 +195,12 @@ int external_events_put(const struct kafka_access *access, const char *topic, st
     int rc = kafka_open(&s.client, &options, e);
     if (rc == 0) {
         rc = set_bounds(&s, q->after, e);
-        rc = rc == 0 ? put_page(&s, out, e) : rc;
+        if (rc == 0 && !indexed_events_put(query, &s.reader, out)) {
+            rc = fail_switch("entity_refuses_scans") ? err_set(e, LEAT_EINVAL, "it is scanned")
+                                                     : put_page(&s, out, e);
+        }
         kafka_close(s.client);
     }
     deserializer_free(s.options.deserializer);
-    return err_wrap(e, rc, "topic %s", topic);
+    return err_wrap(e, rc, "topic %s", s.topic);
 }

@@ -172,7 +172,7 @@ static struct fn_keyed *current_keyed(lua_State *L, const char *what)
 {
     struct fn_call *c = current_call(L);
 
-    if (c->keyed == NULL)
+    if (c->keyed == NULL || c->entity != NULL)
         luaL_error(L, "ctx%s is only available in :process", what);
     return c->keyed;
 }

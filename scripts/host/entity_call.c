@@ -2,19 +2,40 @@
 #include "scripts/host/entity_call.h"
 
 #include "runtime/plan/entities/fn_entity.h"
+#include "scripts/sandbox/lua_state_lazy_table.h"
 #include "scripts/sandbox/values.h"
 
 enum { NAME_BYTES_MAX = 255, DETAIL_BYTES_MAX = 4096 };
 
+static void push_state(lua_State *L, struct fn_call *c)
+{
+    if (c->keyed != NULL) {
+        lazy_push_root(L);
+        return;
+    }
+    value_push_copy(L, &c->entity->state, c->arena);
+    if (c->entity->decides)
+        freeze_table(L, lua_gettop(L));
+}
+
 static void call_evolve(lua_State *L, struct fn_call *c, int view)
 {
-    value_push_copy(L, &c->entity->state, c->arena);
+    push_state(L, c);
+    if (c->entity->only_copies) {
+        value_take_state(L, -1, c->arena, &c->entity->state);
+        return;
+    }
     lua_insert(L, -2);
     lua_pushvalue(L, -2);
     view_push_root(L, view, &c->event->view);
     lua_call(L, 2, 1);
     if (lua_isnil(L, -1))
         lua_pop(L, 1);
+    if (c->keyed != NULL) {
+        lazy_note_holes(L);
+        c->keyed->edited = lazy_edits(L, lua_gettop(L));
+        return;
+    }
     value_take_state(L, -1, c->arena, &c->entity->state);
     if (!value_is_object(&c->entity->state) && !value_is_array(&c->entity->state))
         luaL_error(L, "evolve must change its state or return a table, not a %s",
@@ -24,10 +45,10 @@ static void call_evolve(lua_State *L, struct fn_call *c, int view)
 static void call_decide(lua_State *L, struct fn_call *c, int view, int ctx)
 {
     view_push_root(L, view, &c->event->view);
-    value_push_copy(L, &c->entity->state, c->arena);
-    freeze_table(L, lua_gettop(L));
+    push_state(L, c);
     lua_pushvalue(L, ctx);
     lua_call(L, 3, 1);
+    lazy_note_holes(L);
     if (!lua_isnil(L, -1))
         luaL_error(L, "decide has returned a %s: it creates events with ctx:event(type, data)",
                    luaL_typename(L, -1));
@@ -102,6 +123,7 @@ int entity_reject(lua_State *L)
 
     x->detail = lua_isnoneornil(L, 3) ? BYTES_NULL : take_text(L, 3, 0, DETAIL_BYTES_MAX);
     x->code = code;
+    lazy_note_holes(L);
     lua_pushliteral(L, "the command is rejected");
     return lua_error(L);
 }

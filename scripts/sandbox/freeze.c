@@ -18,6 +18,9 @@
 
 #include "runtime/plan/entities/fn_entity.h"
 #include "scripts/sandbox/bytecode.h"
+#include "scripts/sandbox/lua_state_lazy_table.h"
+
+enum { META_FIELDS = 5 }; // how many fields fill_metatable sets
 
 static const char contents_key; // metatable[&contents_key] = the contents
 static const char copy_key;     // metatable[&copy_key] = the copy that serves as a metatable
@@ -121,7 +124,7 @@ static int contents_length(lua_State *L)
 {
     lua_settop(L, 1);
     freeze_see_through(L, 1);
-    lua_pushinteger(L, (lua_Integer)lua_rawlen(L, 1));
+    lua_pushinteger(L, lazy_length(L, 1));
     return 1;
 }
 
@@ -152,6 +155,17 @@ static void fill_metatable(lua_State *L, int m, int contents, bool has_meta)
     lua_rawsetp(L, m, &contents_key);
 }
 
+void freeze_wrap(lua_State *L)
+{
+    int contents = lua_gettop(L);
+
+    lua_newtable(L);
+    lua_createtable(L, 0, META_FIELDS);
+    fill_metatable(L, contents + 2, contents, false);
+    lua_setmetatable(L, -2);
+    lua_replace(L, contents);
+}
+
 static void freeze_contents(lua_State *L, int t, int depth)
 {
     int contents, m;
@@ -165,7 +179,7 @@ static void freeze_contents(lua_State *L, int t, int depth)
     }
     lua_newtable(L);
     contents = lua_gettop(L);
-    lua_newtable(L);
+    lua_createtable(L, 0, META_FIELDS);
     m = lua_gettop(L); // [contents, meta]
     lua_pushnil(L);
     while (lua_next(L, t) != 0) { // [.., key, value]

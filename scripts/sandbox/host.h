@@ -164,6 +164,8 @@ void lib_ordered_keys(lua_State *L, int i);
 void freeze_function(lua_State *L, int i);
 // Makes the table at i read-only, with all that it holds.
 void freeze_table(lua_State *L, int i);
+// Replaces the table on top of the stack by a frozen table that has it as its contents.
+void freeze_wrap(lua_State *L);
 // Replaces a frozen table at stack index i by the table that holds its contents.
 void freeze_see_through(lua_State *L, int i);
 // If the value at the absolute index i is frozen, replaces it by a table that works as a metatable.

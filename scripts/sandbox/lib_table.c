@@ -18,7 +18,7 @@ static lua_Integer check_table(lua_State *L)
     luaL_checktype(L, 1, LUA_TTABLE);
     lazy_fill(L, 1);
     freeze_see_through(L, 1);
-    return (lua_Integer)lua_rawlen(L, 1);
+    return lazy_length(L, 1);
 }
 
 static lua_Integer check_own_table(lua_State *L)

@@ -4,6 +4,7 @@
 // value is in the stored state tree until its key is read or assigned, and then in the Lua table.
 #include "scripts/sandbox/lua_state_lazy_table.h"
 
+#include "runtime/plan/entities/fn_entity.h"
 #include "runtime/plan/fn.h"
 #include "scripts/sandbox/values.h"
 
@@ -11,6 +12,7 @@ enum {
     WORK_FREE = 6,    // key accesses allowed before a lazy table is loaded whole
     WORK_SHARE = 32,  // each WORK_SHARE entries in a table allow one more lazy access
     SHIFTS_MAX = 256, // a lazy list is loaded whole after this many inserts and removals
+    SEARCHES_MAX = 8, // after this many searches for holes, a whole copy of the state is cheaper
 };
 
 struct lazy *lazy_of(lua_State *L, int i)
@@ -40,6 +42,17 @@ static struct lazy *unfilled(lua_State *L, int i)
     return z != NULL && !z->filled ? z : NULL;
 }
 
+// Pushes the contents of the table at i, and returns true, if it is frozen and they may be lazy.
+static bool push_contents(lua_State *L, int i)
+{
+    if (!host_of(L)->lazy || host_of(L)->call->entity == NULL || !freeze_is_frozen(L, i))
+        return false;
+    luaL_checkstack(L, 4, "tables nested too deeply");
+    lua_pushvalue(L, i);
+    freeze_see_through(L, lua_gettop(L));
+    return true;
+}
+
 void lazy_push_touched(lua_State *L, int i)
 {
     host_push_key(L, KEY_LAZY);
@@ -50,7 +63,8 @@ void lazy_push_touched(lua_State *L, int i)
     lua_pop(L, 1);
 }
 
-static void push_lazy(lua_State *L, struct tree_node *node)
+// Like freeze_table, `freezes` leaves lists and their elements writable.
+static void push_lazy(lua_State *L, struct tree_node *node, bool freezes)
 {
     lua_Integer n = (lua_Integer)node->n;
     struct lazy *z;
@@ -66,6 +80,10 @@ static void push_lazy(lua_State *L, struct tree_node *node)
     (void)lua_setiuservalue(L, -2, 1);
     lua_rawset(L, -3);
     lua_pop(L, 1);
+    if (freezes && !node->list) {
+        freeze_wrap(L);
+        z->frozen = lua_topointer(L, -1);
+    }
 }
 
 void lazy_push_root(lua_State *L)
@@ -76,7 +94,8 @@ void lazy_push_root(lua_State *L)
     lua_createtable(L, 0, 2);
     host_set_key(L, KEY_LAZY);
     h->lazy = true;
-    push_lazy(L, h->call->keyed->tree->root.node);
+    push_lazy(L, h->call->keyed->tree->root.node,
+              h->call->entity != NULL && h->call->entity->decides);
 }
 
 // --- loading children ---
@@ -104,7 +123,7 @@ static void push_member(lua_State *L, const struct lazy *z, int i, lua_Integer a
     struct value v;
 
     if (node != NULL) {
-        push_lazy(L, node);
+        push_lazy(L, node, z->frozen != NULL);
         return;
     }
     v = tree_value(s, c->arena);
@@ -114,9 +133,11 @@ static void push_member(lua_State *L, const struct lazy *z, int i, lua_Integer a
         value_push_copy(L, &v, c->arena);
     else
         value_push_from(L,
-                        &(struct origin_site){lua_topointer(L, i),
+                        &(struct origin_site){z->frozen != NULL ? z->frozen : lua_topointer(L, i),
                                               z->node->list ? BYTES_NULL : tree_name(s), at},
                         &v, c->arena);
+    if (z->frozen != NULL && value_is_object(&v))
+        freeze_table(L, -1);
 }
 
 // Pushes the key of the table's entry number `at`, from 1, and returns its slot in the state tree.
@@ -160,16 +181,41 @@ static void fill_object(lua_State *L, const struct lazy *z, int i)
     }
 }
 
+// The __len of all lists, from when an entity's list is loaded until a call without lazy tables.
+static int watched_length(lua_State *L)
+{
+    if (!host_of(L)->lazy) {
+        host_push_key(L, KEY_ARRAY_META);
+        lua_pushnil(L);
+        lua_setfield(L, -2, "__len");
+    }
+    lua_pushinteger(L, lazy_length(L, 1));
+    return 1;
+}
+
+static bool may_have_integer_keys(const struct lazy *z);
+
 void lazy_fill(lua_State *L, int i)
 {
     struct lazy *z = unfilled(L, i);
 
+    if (z == NULL && push_contents(L, i)) {
+        lazy_fill(L, lua_gettop(L));
+        lua_pop(L, 1);
+    }
     if (z == NULL)
         return;
+    struct fn_entity *entity = host_of(L)->call->entity;
+    if (entity != NULL && may_have_integer_keys(z))
+        entity->has_holes = true;
     lazy_push_touched(L, i);
     if (z->node->list) {
         fill_list(L, z, i);
         host_push_key(L, KEY_ARRAY_META);
+        if (entity != NULL) {
+            lua_pushcfunction(L, watched_length);
+            lua_setfield(L, -2, "__len");
+        }
     } else {
         fill_object(L, z, i);
         lua_pushnil(L);
@@ -240,8 +286,12 @@ void lazy_touch(lua_State *L, int i, int key)
 {
     struct lazy *z = unfilled(L, i);
 
-    if (z != NULL)
+    if (z != NULL) {
         touch_to_read(L, z, i, key);
+    } else if (push_contents(L, i)) {
+        lazy_touch(L, lua_gettop(L), key);
+        lua_pop(L, 1);
+    }
 }
 
 void lazy_touch_first(lua_State *L, int i)
@@ -249,6 +299,10 @@ void lazy_touch_first(lua_State *L, int i)
     struct lazy *z = unfilled(L, i);
     bool found = false;
 
+    if (z == NULL && push_contents(L, i)) {
+        lazy_touch_first(L, lua_gettop(L));
+        lua_pop(L, 1);
+    }
     if (z != NULL && may_have_integer_keys(z)) // integer keys are not stored in iteration order
         lazy_fill(L, i);
     for (lua_Integer at = 1; z != NULL && !z->filled && !found && at <= z->n; at++) {
@@ -271,12 +325,54 @@ static bool has_element(lua_State *L, const struct lazy *z, int i, lua_Integer a
     return touched ? there : at <= z->n;
 }
 
+// Tests whether the table at i has, of the positive integer keys of the table at `keys`, just those
+// up to `length`. Gives the number of those.
+static bool ends_at(lua_State *L, int i, int keys, lua_Integer length, lua_Integer *n)
+{
+    int top = lua_gettop(L);
+    bool ends = true;
+
+    *n = 0;
+    for (lua_pushnil(L); ends && lua_next(L, keys) != 0; lua_settop(L, top + 1)) {
+        lua_Integer at = lua_isinteger(L, -2) ? lua_tointeger(L, -2) : 0;
+
+        ends = at < 1 || (lua_rawgeti(L, i, at) != LUA_TNIL) == (at <= length);
+        *n += at >= 1 && at <= length;
+    }
+    lua_settop(L, top);
+    return ends;
+}
+
+static bool has_holes(lua_State *L, int i)
+{
+    lua_Integer length = (lua_Integer)lua_rawlen(L, i), n;
+
+    return !ends_at(L, i, i, length, &n) || n != length;
+}
+
+void lazy_note_holes(lua_State *L)
+{
+    if (!host_of(L)->lazy)
+        return;
+    host_push_key(L, KEY_LAZY);
+    for (lua_pushnil(L); lua_next(L, -2) != 0; lua_pop(L, 1))
+        if (((struct lazy *)lua_touserdata(L, -1))->filled && has_holes(L, lua_gettop(L) - 1))
+            host_of(L)->call->entity->has_holes = true;
+    lua_pop(L, 1);
+}
+
 lua_Integer lazy_length(lua_State *L, int i)
 {
     struct lazy *z = unfilled(L, i);
+    struct fn_entity *entity = host_of(L)->lazy ? host_of(L)->call->entity : NULL;
+    struct lazy *watched = entity != NULL && !entity->has_holes ? lazy_of(L, i) : NULL;
+    lua_Integer n;
 
     if (z != NULL && may_have_integer_keys(z))
         lazy_fill(L, i);
+    if (watched != NULL && (watched->filled || !watched->node->list) &&
+        (++watched->n_searches > SEARCHES_MAX || has_holes(L, i)))
+        entity->has_holes = true;
     if (z == NULL || !z->node->list)
         return (lua_Integer)lua_rawlen(L, i);
     lazy_push_touched(L, i);
@@ -284,6 +380,8 @@ lua_Integer lazy_length(lua_State *L, int i)
         z->length++;
     while (z->length > 0 && !has_element(L, z, i, z->length))
         z->length--;
+    if (entity != NULL && !ends_at(L, i, lua_gettop(L), z->length, &n))
+        entity->has_holes = true;
     lua_pop(L, 1);
     return z->length;
 }

@@ -30,17 +30,21 @@ struct lazy_shift {
 // The state of a lazy table: a userdata whose user value is the set of keys accessed so far.
 struct lazy {
     struct tree_node *node;
+    const void *frozen;              // in `decide`: the frozen table with these contents, or NULL
     const struct lazy_shift *shifts; // a list's most recent insert or removal, or NULL
     size_t n_shifts;
     lua_Integer n;      // the number of stored entries, adjusted for inserts and removals
     lua_Integer length; // the list's length when Lua's # operator last computed it
     size_t work;        // keys accessed or moved so far, to decide when to load everything
+    size_t n_searches;  // how often the loaded table has been searched for holes
     bool filled;        // whether all entries are loaded, making it a plain Lua table
 };
 
 void lazy_open(lua_State *L);
-// Pushes ctx.state as a lazy table. Call it only once per call of a Lua function.
+// Pushes ctx.state or an entity's state as a lazy table, at most once per call of a Lua function.
 void lazy_push_root(lua_State *L);
+// Sets fn_entity.has_holes if a lazy table that was loaded whole has holes now.
+void lazy_note_holes(lua_State *L);
 
 // Loads all entries of the lazy table at stack index i. Large nested tables stay lazy.
 void lazy_fill(lua_State *L, int i);

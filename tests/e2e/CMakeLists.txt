@@ -57,6 +57,8 @@ leat_outside_test(e2e_dlq_outbox_routes@long api/dlq_outbox_routes.py Many ENV L
 leat_outside_test(e2e_live_many_subscribers@long api/live_many_subscribers.py --subscribers 1000
                   --waves 20 TIER faults)
 leat_outside_test(e2e_event_stream_memory ../bench/monitoring_cost.py streams TIER release)
+leat_outside_test(e2e_event_index@kafka commands/event_index.py --cluster kafka TIER kafka)
+leat_outside_tests(e2e commands/large_entities.py VARIANT long WITH ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_owned_topics@kafka commands/owned_topics.py --cluster kafka TIER kafka)
 leat_outside_test(e2e_time_travel_model@soak jobs/time_travel_model.py --seed {seed} --seeds 2
                   --acts 60 TIER soak)

@@ -6,6 +6,7 @@
 
 #include "runtime/base/clock_jump.h"
 #include "runtime/base/uuid.h"
+#include "runtime/engine/entities/event_page.h"
 #include "runtime/engine/entities/result_store.h"
 #include "runtime/engine/operator.h"
 
@@ -25,7 +26,7 @@
 enum decider_mode {
     DECIDER_DECIDES,
     DECIDER_PEEKS, // it only sets `would_emit`
-    DECIDER_TRIES, // it applies the events and then fails, so that they are rolled back
+    DECIDER_TRIES, // it applies the peeked events and then fails, so that they are rolled back
     DECIDER_WAITS, // the event topic has events that are not applied yet, so a command fails
     DECIDER_SKIPS, // the job is rebuilt or replayed, so a command does nothing
 };
@@ -33,9 +34,10 @@ enum decider_mode {
 // The start of the struct of the commands node's operator.
 struct decider {
     struct operator op;
-    // Reads an entity's state, which is MISSING at version 0. `entity` is its node's operator.
-    int (*read_state)(struct operator *entity, struct bytes id, struct arena *a, int64_t *version,
+    // These read an entity between steps. `entity` is its node's operator.
+    int (*read_state)(struct operator *entity, struct bytes id, int64_t *version,
                       struct value *state, struct err *e);
+    int (*read_events)(struct operator *entity, struct event_page *page, struct err *e);
 
     // These fields are set by the job.
     enum decider_mode mode;

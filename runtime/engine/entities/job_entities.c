@@ -679,18 +679,35 @@ int64_t job_entities_records(const struct job *j)
 
 // --- for people ---
 
-int job_entity_state(struct job *j, struct bytes entity, struct bytes id, int64_t *version,
-                     struct buf *json, struct err *e)
+// Prepares a read between steps. Returns the entity's node, or an error.
+static int begin_read(struct job *j, struct bytes entity, struct err *e)
 {
     int node = j->entities != NULL ? plan_entity_find(j->plan, entity) : -1;
-    struct value state;
 
     if (node < 0)
         return err_set(e, LEAT_ENOTFOUND, "job %s has no entity \"%.*s\"", j->plan->job,
                        BYTES_FMT(entity));
     arena_reset(&j->arena);
     j->run.arena = &j->arena;
-    int rc = j->entities->decider->read_state(j->run.ops[node], id, &j->arena, version, &state, e);
+    return node;
+}
+
+int job_entity_events(struct job *j, struct event_page *page, struct err *e)
+{
+    int node = begin_read(j, page->entity, e);
+
+    return node < 0 ? node : j->entities->decider->read_events(j->run.ops[node], page, e);
+}
+
+int job_entity_state(struct job *j, struct bytes entity, struct bytes id, int64_t *version,
+                     struct buf *json, struct err *e)
+{
+    int node = begin_read(j, entity, e);
+    struct value state;
+
+    if (node < 0)
+        return node;
+    int rc = j->entities->decider->read_state(j->run.ops[node], id, version, &state, e);
     if (rc == 0)
         rc = value_write_json(*version > 0 ? &state : &VALUE_OF_NULL, json, e);
     run_shrink(&j->run);

@@ -15,6 +15,10 @@ struct fn_event {
 struct fn_entity {
     bool decides;       // whether the function is `decide`
     struct value state; // the entity's state, which `evolve` replaces
+    bool only_copies;   // the state makes its round trip through Lua, but `evolve` is not called
+    // With fn_call.keyed, the state is its tree. These results say that a whole copy may differ.
+    bool has_holes;      // a lazy table may have had several borders, any of which `#` may give
+    bool converts_float; // dec() has looked for the digits of a float
     // The remaining fields are for `decide`.
     struct bytes user;
     int64_t version;
