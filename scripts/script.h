@@ -85,4 +85,7 @@ struct bytes script_code_file(struct bytes code);
 const struct schema *script_code_proto(struct bytes code, struct bytes topic, bool is_key,
                                        struct arena *a);
 
+// Returns the size of the plan's Lua heap. Call it on the thread that runs the plan's functions.
+size_t script_heap_bytes(const struct plan *p);
+
 #endif

@@ -57,6 +57,7 @@ struct server_options {
     bool all_metrics; // /metrics has series for each topic and group, however many there are
     int32_t default_partitions;   // the partitions of a topic that gives no number
     int64_t offsets_retention_ms; // how long an empty group keeps its offsets; -1: forever
+    int64_t memory_bytes;         // the memory budget; 0: the default
 };
 
 // Which jobs are replicated, and how.

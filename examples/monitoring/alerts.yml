@@ -234,6 +234,13 @@ groups:
         annotations:
           summary: "A TLS certificate cannot be used ({{ $labels.subject }})"
           runbook: leat docs certificate-rejected
+      - alert: LeatMemoryOverBudget
+        expr: leat_problem_start_timestamp_seconds{code="memory-over-budget"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The server exceeds its memory budget"
+          runbook: leat docs memory-over-budget
       - alert: LeatKeyReadable
         expr: leat_problem_start_timestamp_seconds{code="key-readable"}
         for: 1m

@@ -25,6 +25,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/plural.h"
+#include "runtime/engine/state_blocks.h"
 
 #include <math.h>
 
@@ -300,7 +301,7 @@ static int load_row(void *arg, const struct state_key *key, struct bytes row)
     struct keyed_entry *x;
     int rc;
 
-    if (!k->marked && k->cache.bytes + row.n > PRELOAD_BYTES)
+    if (!k->marked && k->cache.bytes + row.n > operator_memory_limit(k->op, PRELOAD_BYTES))
         return 1;
     arena_reset(&k->arena);
     if (keyed_encode(&k->scratch, key->parts, k->n_key, NULL) != 0)

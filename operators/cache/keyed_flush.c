@@ -11,6 +11,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/engine/state_blocks.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -226,7 +227,8 @@ static int write_marker(struct keyed *k, size_t live, struct err *e)
 {
     const struct states_ops *ops = run_states(k->op->run)->ops;
     bool has_timers = due_queue_count(&k->queue) > 0;
-    bool wanted = k->fast && k->whole && !k->pressed && has_timers && live <= RESIDENT_BYTES &&
+    bool wanted = k->fast && k->whole && !k->pressed && has_timers &&
+                  live <= operator_memory_limit(k->op, RESIDENT_BYTES) &&
                   !operator_may_defer(k->op);
     void *c;
     struct state_key marker;

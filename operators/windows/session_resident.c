@@ -17,6 +17,7 @@
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
+#include "runtime/engine/state_blocks.h"
 
 // The most memory that sessions may hold without an index.
 #if LEAT_TESTING
@@ -58,7 +59,7 @@ int session_resident_try_load(struct sessions *x, struct err *e)
     if (!x->resident.enabled || x->resident.load_tried || operator_may_defer(&x->op))
         return 0;
     x->resident.load_tried = true;
-    rc = session_rows_load_all(x, RESIDENT_BYTES_MAX / 2, e);
+    rc = session_rows_load_all(x, operator_memory_limit(&x->op, RESIDENT_BYTES_MAX / 2), e);
     x->whole = rc == 0;
     return rc < 0 ? rc : 0;
 }
@@ -71,7 +72,8 @@ static bool is_too_large(const struct sessions *x)
     size_t bytes = x->cache.bytes - closed * session_base_bytes(x);
     size_t open = due_queue_count(&x->schedule);
 
-    return keys > 0 && bytes / keys * open + x->r.f.env.bytes > RESIDENT_BYTES_MAX;
+    return keys > 0 && bytes / keys * open + x->r.f.env.bytes >
+                           operator_memory_limit(&x->op, RESIDENT_BYTES_MAX);
 }
 
 static void dirty_unindexed(struct sessions *x)

@@ -1,11 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "projections/query/reader_pool.h"
 
+#include <stdatomic.h>
+
 #include "projections/jobfile.h"
 #include "projections/query/query_internal.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/lock_assertions.h"
+#include "runtime/base/memory_budget.h"
 #include "runtime/db/db_final_checkpoint.h"
+#include "runtime/db/db_page_cache_sizing.h"
+
+// Idle readers get one part in BUDGET_PARTS of the memory budget for their pages, and another for
+// their connections.
+enum { BUDGET_PARTS = 16, CONNECTION_BYTES = 256 << 10 };
+
+static atomic_int n_spare; // the idle readers of all pools, without the first of each
+
+static struct db *db_of(struct query_reader *r)
+{
+    return container_of(r, struct reader, base)->db;
+}
+
+static struct query_reader *take_idle(struct reader_pool *rs)
+{
+    if (rs->n_idle > 1)
+        n_spare--;
+    return rs->idle[--rs->n_idle];
+}
 
 // Checks that no reader has been released twice.
 static bool readers_are_sound(const struct reader_pool *rs)
@@ -29,8 +51,8 @@ void reader_pool_deinit(struct reader_pool *rs)
     bool checkpoints = rs->n_idle > 0 && !fail_switch("readers_leave_wal");
 
     while (rs->n_idle > 0) {
-        struct query_reader *r = rs->idle[--rs->n_idle];
-        checkpoints &= db_final_checkpoint_is_allowed(container_of(r, struct reader, base)->db);
+        struct query_reader *r = take_idle(rs);
+        checkpoints &= db_final_checkpoint_is_allowed(db_of(r));
         r->ops->close(r);
     }
     if (checkpoints)
@@ -44,7 +66,7 @@ struct query_reader *reader_pool_borrow(struct reader_pool *rs, struct err *e)
 
     pthread_mutex_lock(&rs->lock);
     if (rs->n_idle > 0)
-        r = rs->idle[--rs->n_idle];
+        r = take_idle(rs);
     DEBUG_ASSERT(readers_are_sound(rs));
     pthread_mutex_unlock(&rs->lock);
     if (r == NULL && jobfile_reader(&r, rs->plan, rs->db, e) != 0)
@@ -55,11 +77,32 @@ struct query_reader *reader_pool_borrow(struct reader_pool *rs, struct err *e)
 void reader_pool_release(struct reader_pool *rs, struct query_reader *r)
 {
     pthread_mutex_lock(&rs->lock);
-    bool kept = rs->n_idle < READER_POOL_IDLE_MAX;
-    if (kept)
+    bool has_room = n_spare < memory_budget_bytes() / BUDGET_PARTS / CONNECTION_BYTES;
+    bool kept = rs->n_idle < (has_room ? READER_POOL_IDLE_MAX : 1);
+    if (kept) {
+        if (rs->n_idle > 0)
+            n_spare++;
         rs->idle[rs->n_idle++] = r;
+        if (db_cache_used(db_of(r)) * rs->n_idle > memory_budget_per_job() / BUDGET_PARTS)
+            db_cache_release(db_of(r));
+    }
+    rs->age = 0;
     DEBUG_ASSERT(readers_are_sound(rs));
     pthread_mutex_unlock(&rs->lock);
     if (!kept)
         r->ops->close(r);
+}
+
+void reader_pool_age(struct reader_pool *rs)
+{
+    pthread_mutex_lock(&rs->lock);
+    if (rs->n_idle > 0 && ++rs->age == READER_POOL_AGE_MAX) {
+        while (rs->n_idle > 1) {
+            struct query_reader *r = take_idle(rs);
+            r->ops->close(r);
+        }
+        db_cache_release(db_of(rs->idle[0]));
+        memory_budget_freed();
+    }
+    pthread_mutex_unlock(&rs->lock);
 }

@@ -9,7 +9,7 @@
 
 #include "runtime/engine/query.h"
 
-enum { READER_POOL_IDLE_MAX = 12 };
+enum { READER_POOL_IDLE_MAX = 12, READER_POOL_AGE_MAX = 6 };
 
 struct reader_pool {
     const struct plan *plan; // the job's plan; NULL: each reader loads the stored plan
@@ -17,6 +17,7 @@ struct reader_pool {
     pthread_mutex_t lock;
     struct query_reader *idle[READER_POOL_IDLE_MAX];
     int n_idle;
+    int64_t age; // calls of reader_pool_age since a reader was released
 };
 
 // `plan` and `db` are owned by the caller and must outlive the pool.
@@ -25,5 +26,7 @@ void reader_pool_init(struct reader_pool *rs, const struct plan *plan, const cha
 void reader_pool_deinit(struct reader_pool *rs);
 struct query_reader *reader_pool_borrow(struct reader_pool *rs, struct err *e);
 void reader_pool_release(struct reader_pool *rs, struct query_reader *r);
+// Frees all but one empty reader, at the READER_POOL_AGE_MAX-th call since the pool was used.
+void reader_pool_age(struct reader_pool *rs);
 
 #endif

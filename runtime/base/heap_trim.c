@@ -2,8 +2,12 @@
 #include "runtime/base/heap_trim.h"
 
 #include <malloc.h>
+#include <stdlib.h>
 #include <sys/resource.h>
 #include <time.h>
+#include <unistd.h>
+
+#include "runtime/base/minmax.h"
 
 enum { QUIET_MS = 20, BUSY_MS = 5000, SMALL_KIB = 56 * 1024 };
 
@@ -35,4 +39,18 @@ void heap_trim_now(void)
 {
     if (!is_small_process())
         malloc_trim(0);
+}
+
+void heap_trim_above(int64_t bytes)
+{
+    enum { ARENAS_PER_CORE = 8, KEPT_MIN = 4 << 20, KEPT_MAX = 16 << 20 };
+    int64_t usual = ARENAS_PER_CORE * max_i64(sysconf(_SC_NPROCESSORS_ONLN), 1);
+    int64_t arenas = min_i64(max_i64(bytes / KEPT_MIN, 4), usual);
+
+    if (arenas < usual && getenv("MALLOC_ARENA_MAX") == NULL)
+        (void)mallopt(M_ARENA_MAX, (int)arenas);
+    if (bytes / arenas < KEPT_MAX) {
+        (void)mallopt(M_TRIM_THRESHOLD, (int)(bytes / arenas));
+        (void)mallopt(M_MMAP_THRESHOLD, (int)(bytes / arenas / 2));
+    }
 }

@@ -22,6 +22,9 @@ struct heap_trim {
 void heap_trim_tick(struct heap_trim *t);
 // Returns free heap memory to the system, unless the process has never used much.
 void heap_trim_now(void);
+// Limits the free memory at the ends of all arenas, which malloc_trim keeps. Call it after
+// heap_keep_large_blocks, and before threads start.
+void heap_trim_above(int64_t bytes);
 // Returns whether malloc_trim is due, given the CPU time that the process has used.
 bool heap_trim_step(struct heap_trim *t, int64_t cpu_ms);
 

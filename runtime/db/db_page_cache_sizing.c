@@ -14,11 +14,17 @@
 //
 // If the small cache causes more I/O, the transaction also updates an index that needs the full
 // cache. The cache then stays full: shrinking it again would make every second transaction slow.
+#include "runtime/db/db_page_cache_sizing.h"
+
 #include <stdio.h>
 
 #include "runtime/db/db_internal.h"
 
 enum { SMALL_SHARE = 8 }; // the small cache is 1/SMALL_SHARE of the full size
+
+// The bytes beside each cached page: those that `PRAGMA cache_size` counts, and all of them, with
+// the headers of the cache and of malloc.
+enum { COUNTED_OVERHEAD = 136, PAGE_OVERHEAD = 296 };
 
 // Returns the number of pages read from or written to files since the last call.
 static int64_t take_page_io(struct db *db)
@@ -50,11 +56,36 @@ static bool resize(struct db *db, int64_t bytes)
 {
     char sql[64];
 
+    bytes = bytes / (db->page_bytes + PAGE_OVERHEAD) * (db->page_bytes + COUNTED_OVERHEAD);
     snprintf(sql, sizeof sql, "PRAGMA cache_size=-%lld", (long long)(bytes / 1024));
     db->trusted = true;
     int rc = db_exec(db, sql, NULL);
     db->trusted = false;
     return rc == 0;
+}
+
+int64_t db_cache_limit(const struct db *db)
+{
+    return db->cache_bytes;
+}
+
+void db_cache_set_limit(struct db *db, int64_t bytes)
+{
+    if (resize(db, db->cache == DB_CACHE_SMALL ? bytes / SMALL_SHARE : bytes))
+        db->cache_bytes = bytes;
+}
+
+int64_t db_cache_used(struct db *db)
+{
+    int bytes = 0, highest;
+
+    (void)sqlite3_db_status(db->h, SQLITE_DBSTATUS_CACHE_USED, &bytes, &highest, 0);
+    return bytes;
+}
+
+void db_cache_release(struct db *db)
+{
+    (void)sqlite3_db_release_memory(db->h);
 }
 
 int64_t db_spare_cache(struct db *db)

@@ -23,6 +23,7 @@
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/input/input_starts.h"
+#include "runtime/engine/job_memory.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/modes/lost_database.h"
@@ -33,6 +34,7 @@
 
 // The lag from which a step defers its writes even if no step is sealed.
 enum { DEFER_LAG = LEAT_TESTING ? 8 : 10000 };
+enum { TRIM_BYTES = 8 << 20 }; // less memory than this is not worth a walk through the heap
 
 void job_commit_init(struct job *j)
 {
@@ -49,6 +51,7 @@ void job_commit_init(struct job *j)
 
 void job_commit_deinit(struct job *j)
 {
+    job_memory_close(j);
     pipeline_free(j->pipeline);
     heap_free(j->sealed.meters);
 }
@@ -148,6 +151,8 @@ bool job_may(const struct job *j, enum step_shortcut shortcut)
 
 void job_commit_begin(struct job *j)
 {
+    job_memory_begin_step(j);
+
     bool lags = j->pipeline != NULL && job_may(j, STEP_DEFER) && inputs_lag(&j->in) >= DEFER_LAG;
 
     if (job_has_sealed_step(j) || lags)
@@ -156,16 +161,16 @@ void job_commit_begin(struct job *j)
     if (j->pipeline != NULL && !job_has_sealed_step(j) && is_disk_bound(j))
         lent += pipeline_release_queue(j->pipeline);
     // The freed blocks rarely suit their next user, so they would stay resident beside new ones.
-    if (lent != j->run.memory.lent)
+    if (lent / TRIM_BYTES != j->run.memory.lent / TRIM_BYTES)
         heap_trim_now();
     j->run.memory.lent = lent;
 }
 
 void job_commit_flush(struct job *j)
 {
+    j->sealed.was_full = run_is_full(&j->run);
     if (j->pipeline == NULL)
         return;
-    j->sealed.was_full = run_is_full(&j->run);
     if (job_may(j, STEP_SEAL)) // unless it makes a write that cannot be deferred
         pipeline_set_mode(j->pipeline, PIPELINE_DEFER);
 }

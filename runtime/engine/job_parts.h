@@ -71,6 +71,7 @@ struct job {
     enum step_outcome outcome; // how the last attempt at a step has ended, until the turn ends
     bool has_new_commit;       // a commit has become durable that no turn has reported
     struct job_sealed sealed;
+    struct job_memory *memory; // NULL unless the job is under the budget (job_memory.h)
     struct inputs in;
     struct run run;
     struct run_time *time;

@@ -22,6 +22,8 @@ struct operator;
 // Returns how many bytes the operator may hold after the commit: what the other operators leave of
 // the budget, and at least an equal share of it.
 size_t operator_memory_allowance(const struct operator *o);
+// Scales a limit that suits JOB_CACHE_BYTES down to the job's present cache.
+size_t operator_memory_limit(const struct operator *o, size_t bytes);
 // Tests whether the running flush belongs to one record, and is undone if that record fails.
 // Another flush follows before the commit.
 bool operator_flush_may_be_undone(const struct operator *o);

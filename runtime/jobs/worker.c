@@ -1,13 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/jobs/worker.h"
 
+#include "projections/jobfile_internal.h"
 #include "runtime/base/cond_timed_wait.h"
 #include "runtime/base/lock_assertions.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
+#include "runtime/db/db_page_cache_sizing.h"
 #include "runtime/engine/class.h"
+#include "runtime/engine/job_memory.h"
 #include "runtime/engine/output/delayed_acks.h"
 #include "runtime/plan/plan_shard.h"
+#include "scripts/script.h"
 
 enum { ADMIT_AGAIN_MS = 20, LAST_OUTPUTS_MS = 1500 };
 
@@ -63,19 +68,20 @@ static int64_t worker_turn(struct worker *w)
     struct err e = {0};
 
     if (!worker_admit(w))
-        return is_final(w->refusal.code) ? JOB_WAIT_MS_MAX : ADMIT_AGAIN_MS;
+        return min_i64(is_final(w->refusal.code) ? JOB_WAIT_MS_MAX : ADMIT_AGAIN_MS,
+                       job_memory_end_turn(w->job, false));
     if (job_turn(w->job, clock_wall_ms(w->config.clock), &turn, &e) != 0) {
         if (!w->said) {
             trace_job(TRACE_ERROR, plan_instance(w->config.plan), "the job stopped: %s", e.text);
             w->committed(w->listener, w->config.plan->job); // the turn may have completed a commit
         }
         w->said = true;
-        return JOB_WAIT_MS_MAX;
+        return job_memory_end_turn(w->job, false);
     }
     w->said = false;
     if (turn.worked)
         w->committed(w->listener, w->config.plan->job);
-    return turn.worked ? 0 : turn.wait_ms;
+    return min_i64(turn.worked ? 0 : turn.wait_ms, job_memory_end_turn(w->job, turn.worked));
 }
 
 // --- questions of other threads ---
@@ -180,6 +186,20 @@ void worker_init(struct worker *w, void (*committed)(void *listener, const char 
     cond_init(&w->answered);
 }
 
+static void join_budget(struct worker *w)
+{
+    struct db *db = jobfile_of(w->config.store)->db;
+
+    job_memory_open(w->job, &(struct job_memory_host){.db = db,
+                                                      .cache_limit = db_cache_limit(db),
+                                                      .cache_set_limit = db_cache_set_limit,
+                                                      .cache_used = db_cache_used,
+                                                      .cache_release = db_cache_release,
+                                                      .script_bytes = script_heap_bytes,
+                                                      .wake = worker_wake,
+                                                      .arg = w});
+}
+
 int worker_start(struct worker *w, const struct job_config *c, struct job_io *ports, struct err *e)
 {
     int rc;
@@ -189,6 +209,7 @@ int worker_start(struct worker *w, const struct job_config *c, struct job_io *po
     rc = job_open(&w->job, c, e);
     if (rc != 0)
         return rc;
+    join_budget(w);
     if (thread_start(&w->thread, "job", worker_run, w) != 0)
         return err_set(e, LEAT_ENOMEM, "job %s: cannot start its thread", c->plan->job);
     w->started = true;

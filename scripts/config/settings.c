@@ -5,6 +5,7 @@
 // default.
 //
 // The table is first turned into a plain value, then read: after that no Lua is left.
+#include "runtime/base/memory_budget.h"
 #include "runtime/plan/editions/editions.h"
 #include "scripts/settings.h"
 
@@ -224,6 +225,13 @@ static int read_size(struct loading *x, void *into, const struct value *v)
     else if (v->type != VALUE_TEXT || number_parse_size(v->s, bytes) != 0)
         *bytes = 0;
     return *bytes > 0 ? 0 : refuse(x, "must be a size such as \"10GiB\"");
+}
+
+static int read_memory(struct loading *x, void *into, const struct value *v)
+{
+    if (read_size(x, into, v) != 0 || *(int64_t *)into < MEMORY_BUDGET_MIN)
+        return refuse(x, "must be a size of at least 16MiB, such as \"2GiB\"");
+    return 0;
 }
 
 static int read_topic_schema(struct loading *x, void *into, const struct value *v)
@@ -484,6 +492,11 @@ static const struct server_setting known[] = {
               .about = "Allows HTTP clients and the console to run any `select` on the tables of "
                        "jobs. By default `leat run` allows it and `leat serve` does not.",
               .example = "sql = true"}},
+    {read_memory, IN(server.memory_bytes),
+     .term = {"memory", "string",
+              .about = "The server's memory budget. The default is three quarters of the cgroup's "
+                       "limit, or else half of the machine's memory. `--memory` overrides it.",
+              .example = "memory = \"2GiB\""}},
     {read_edition, IN(edition),
      .term = {"edition", "integer",
               .about = "The edition of jobs that declare none and have no stored data. The default "

@@ -172,6 +172,11 @@ struct bytes script_source(const struct plan *p)
     return ((const struct script *)p->owner)->source;
 }
 
+size_t script_heap_bytes(const struct plan *p)
+{
+    return p->owner_free == script_free ? ((const struct script *)p->owner)->host.memory_used : 0;
+}
+
 // Tags an error that was raised inside Lua with its line. Lua reports a position only as the
 // "FILE:LINE:" of its message, and truncates the start of a long path.
 static void tag_lua_line(const char *file, struct err *e)

@@ -10,7 +10,7 @@ endforeach()
 # Scripts that measure memory, or are too slow under the sanitizers.
 foreach(name state_migration dead_letter_scenario docs_command example_readmes secured_commands
              view_operations keyed_outputs live_views postgres_memory pending_handover
-             finish_restore keyed_output_formats live_tables postgres_tables)
+             finish_restore keyed_output_formats live_tables postgres_tables memory_budget)
     set(options_${name} TIER optimised release)
 endforeach()
 set(options_docs TIER optimised ENV ${on_release} LEAT_BUILD=${CMAKE_SOURCE_DIR}/build/release)
@@ -45,6 +45,10 @@ leat_outside_test(e2e_failing_keys@long sinks/failing_keys.py HalfFail ENV LEAT_
 leat_outside_test(e2e_keyed_outputs@long jobs/keyed_outputs.py Memory ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_pending_handover@long jobs/pending_handover.py Memory ENV LEAT_LONG=1
                   TIER faults)
+leat_outside_test(e2e_memory_budget@long operate/memory_budget.py Results
+                  ENV LEAT_LONG=1 LEAT_SEED={seed} TIER faults)
+leat_outside_test(e2e_memory_budget@hundred operate/memory_budget.py -k busy_jobs
+                  ENV LEAT_LONG=1 TIER release)
 leat_outside_test(e2e_backfill@long sinks/backfill.py Appends ENV LEAT_LONG=1 TIER faults)
 leat_outside_test(e2e_postgres_tables@long sinks/postgres_tables.py FailingKeys ENV LEAT_LONG=1
                   TIER faults)

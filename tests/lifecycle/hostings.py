@@ -44,6 +44,7 @@ class Hosting:
         self.nodes = [Machine(site, i, folder, stack) for i in range(self.size)]
         self.brokers = self.nodes
         self.options: list[str] = []
+        self.memory: str | None = None  # the budget of the nodes
 
     @property
     def machines(self) -> list[Machine]:
@@ -71,6 +72,8 @@ class Hosting:
         jobs = service.deployed_jobs()
         self.job = jobs[0].name
         shared = {"jobs": [f"{job.name}.lua" for job in jobs], "sinks": sinks}
+        if self.memory:
+            shared["memory"] = self.memory
         if self.has_shards:
             shared["shards"] = {job.name: SHARDS for job in jobs if "shards" in job.features}
         for m in self.machines:
@@ -248,6 +251,7 @@ CAPABILITIES = dict.fromkeys(
 CAPABILITIES |= dict.fromkeys(
     "key-isolation connection-timeouts filtered-changelog drift backfill".split(), (0, 3, 0)
 )
+CAPABILITIES["memory-budget"] = (0, 3, 0)
 CAPABILITIES["deploy"] = (0, 3, 0)  # with revisions
 CAPABILITIES["previous-release"] = (0, 3, 0)  # it also needs that binary, in LEAT_BEFORE
 

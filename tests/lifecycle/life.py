@@ -78,6 +78,7 @@ class Life:
         self.first_capabilities = options.capabilities  # which stay the same in an upgrade
         self.verbose, self.started, self.journal = options.verbose, time.monotonic(), []
         self.rng = random.Random(f"{plan.seed} choices")
+        self.is_short_of_memory = plan.seed % 4 == 3
         self.app, self.bi = self.database(), self.database()
         self.partner = stack.enter_context(Partner(site))
         self.hosting = plan.hosting(site, folder, stack)
@@ -112,6 +113,8 @@ class Life:
         partner |= {"secret_file": "partner.whsec", "retry": ["300ms"] * 3 + ["2s"] * 12}
         bi = {"postgres": bi} | ({"verify": "3s"} if "drift" in self.capabilities else {})
         self.service.prepare()
+        if self.is_short_of_memory and "memory-budget" in self.first_capabilities:
+            self.hosting.memory = "16MiB"  # less than the program needs, so all shares are minimal
         self.hosting.install(self.service, {"partner": partner, "bi": bi})
         for m in self.hosting.nodes:
             m.env["APP"] = app
@@ -242,6 +245,8 @@ class Life:
     def problems(self, m: Machine) -> list[dict]:
         """Returns a node's problems, except one that only reports the load's failed requests."""
         job, problems = self.service.failing_requests, self.clients.status(m)["problems"]
+        if self.hosting.memory:
+            problems = [p for p in problems if p["code"] != "memory-over-budget"]
         others = [p for p in problems if (p["code"], p["job"]) != ("parked", job)]
         if others != problems:
             parked = self.clients.get(m, f"/v1/parked?job={job}")["items"]

@@ -766,3 +766,9 @@ const char *fake_text(struct run *r)
 {
     return buf_cstr(&r->text);
 }
+
+size_t operator_memory_limit(const struct operator *o, size_t bytes)
+{
+    (void)o;
+    return bytes;
+}

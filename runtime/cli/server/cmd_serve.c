@@ -11,6 +11,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "runtime/base/memory_budget.h"
 #include "runtime/cli/edition_option.h"
 #include "runtime/cli/server/run_exec.h"
 #include "runtime/cli/output.h"
@@ -301,6 +302,7 @@ static int serve(struct args *a, bool development)
         rc = settings_merge(a, development, &settings, &e);
     if (rc != 0) // a signal may have ended a node's wait for its name
         return rc == LEAT_ECANCELED ? EXIT_OK : command_failed(a, &e);
+    memory_budget_set(settings.config.options.memory_bytes, settings.config.n_jobs);
     settings.config.api = &api_v1;
     settings.config.wake = settings.config.nodes.n_peers > 0 ? signals_wake : NULL;
     job_reload_init(&reloading, &settings);
@@ -358,6 +360,8 @@ static int run_run(struct args *a)
         {"--param", 'p', "NAME=VALUE", "a job parameter; repeatable"},                             \
         {"--page-cache-acks", 0, NULL,                                                             \
          "acknowledge records before they are on disk; a power cut can lose them"},                \
+        {"--memory", 0, "SIZE",                                                                    \
+         "the memory budget (3/4 of the cgroup's limit, or half of the machine's memory)"},        \
         {"--no-second-core", 0, NULL, "do not use a second core for a job that lags"},     \
         {"--insecure", 0, NULL,                                                                    \
          "allow listening beyond this machine without TLS or authentication"},                     \

@@ -5,6 +5,7 @@
 #include "runtime/base/cpu_count.h"
 #include <unistd.h>
 
+#include "runtime/base/memory_budget.h"
 #include "runtime/cli/edition_option.h"
 #include "runtime/cli/job_params.h"
 #include "runtime/cli/server/nodes_args.h"
@@ -385,6 +386,17 @@ static void wish_topics(struct serve_settings *s)
 
 // --- all together ---
 
+static int choose_memory(const struct args *a, int64_t *bytes, struct err *e)
+{
+    const char *text = args_get(a, "--memory", NULL);
+
+    if (text != NULL &&
+        (number_parse_size(bytes_str(text), bytes) != 0 || *bytes < MEMORY_BUDGET_MIN))
+        return err_set(e, LEAT_EINVAL, "--memory %s: give a size of at least 16MiB, such as 2GiB",
+                       text);
+    return 0;
+}
+
 static int options(const struct args *a, struct serve_settings *s, struct err *e)
 {
     const char *text;
@@ -392,6 +404,8 @@ static int options(const struct args *a, struct serve_settings *s, struct err *e
 
     if (rc == 0)
         rc = choose_registry(s, e);
+    if (rc == 0)
+        rc = choose_memory(a, &s->file.server.memory_bytes, e);
     for (size_t i = 0; rc == 0 && (text = args_nth(a, "--topic", i)) != NULL; i++)
         rc = add_topic(s, text, e);
     if (rc == 0)

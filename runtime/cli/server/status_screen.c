@@ -174,12 +174,14 @@ static void write_machine(struct overview *o, struct buf *out)
     double lasts = json_get_real(&m, "disk_lasts_ms", NAN, &o->arena),
            left = json_get_real(&m, "disk_free_bytes", NAN, &o->arena);
     double connections = json_get_real(&m, "kafka_connections", NAN, &o->arena);
+    double budget = json_get_real(&m, "memory_budget_bytes", NAN, &o->arena);
     struct arena *a = &o->arena;
 
     if (!isnan(left))
-        wrap_append(out, stdout, 1, "disk %s free%s%s   memory %s%s", size_text(a, left),
+        wrap_append(out, stdout, 1, "disk %s free%s%s   memory %s%s%s", size_text(a, left),
                     isnan(lasts) ? "" : ", lasts ", isnan(lasts) ? "" : span_text(a, lasts),
                     size_text(a, json_get_real(&m, "memory_bytes", NAN, &o->arena)),
+                    isnan(budget) ? "" : arena_printf(a, " of %s", size_text(a, budget)),
                     isnan(connections) ? "" : arena_printf(a, "   connections %.0f", connections));
     overview_cluster(o, 1, out);
 }

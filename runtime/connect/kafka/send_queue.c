@@ -2,6 +2,7 @@
 #include "runtime/connect/kafka/send_queue.h"
 
 #include "runtime/base/array.h"
+#include "runtime/base/memory_budget.h"
 #include "runtime/base/minmax.h"
 
 enum { BACKOFF_FIRST_MS = 1000, BACKOFF_MAX_MS = 30 * 1000, GOAL_MIN = 64 << 10 };
@@ -164,7 +165,9 @@ struct target *send_queue_bind(struct send_queue *b, const char *name, struct pu
 // Each queue has a reserved share of the memory, so that a stuck queue does not block the others.
 static bool has_room(const struct send_queue *b, const struct partition_queue *l)
 {
-    return b->bytes < SHIPMENT_BYTES_GOAL || l->bytes <= SHIPMENT_BYTES_GOAL / b->n_queues;
+    size_t limit = (size_t)min_i64(memory_budget_per_job() / 8, SHIPMENT_BYTES_GOAL);
+
+    return b->bytes < limit || l->bytes <= limit / b->n_queues;
 }
 
 // Returns whether a batch replayed after a restart differs from the one that was published before.

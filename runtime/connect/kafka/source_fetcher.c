@@ -12,6 +12,7 @@
 
 #include "runtime/base/array.h"
 #include "runtime/base/err_tag.h"
+#include "runtime/base/memory_budget.h"
 
 enum {
     ALL_BYTES = 16 << 20, // memory for all of librdkafka's queues; our buffers get half as much
@@ -181,7 +182,8 @@ static int open_consumer(struct fetcher *f, struct err *e)
                                               {"metadata.recovery.strategy", "none"},
                                               {0}};
 
-    f->share = clamp(ALL_BYTES / f->n_assigned, SHARE_MIN, SHARE_MAX);
+    size_t all = clamp((size_t)memory_budget_per_job() / 8, SHARE_MIN, ALL_BYTES);
+    f->share = clamp(all / f->n_assigned, SHARE_MIN, SHARE_MAX);
     size_t fetch = clamp(f->share / 4, FETCH_MIN, FETCH_MAX);
     snprintf(kbytes, sizeof kbytes, "%zu", f->share / 1024);
     snprintf(messages, sizeof messages, "%zu", f->share / MESSAGE_BYTES);

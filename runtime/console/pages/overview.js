@@ -52,7 +52,7 @@ const machine = ({ machine: m, kafka, broker, uptime_ms, nodes: n }) => stats([
         ? "no leader" : `node ${n.leader} leads; ${n.tolerated_failures} may fail`],
     ["Disk free", bytes(m.disk_free_bytes), m.disk_lasts_ms == null
         ? `of ${bytes(m.disk_total_bytes)}` : `lasts ${duration(m.disk_lasts_ms)} at this rate`],
-    ["Memory", bytes(m.memory_bytes)],
+    ["Memory", bytes(m.memory_bytes), `of ${bytes(m.memory_budget_bytes)}`],
     broker ? ["Kafka connections", count(m.kafka_connections), kafka]
         : ["Kafka", "external", kafka],
     ["Uptime", duration(uptime_ms)],

@@ -24,6 +24,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/base/minmax.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/input/input_internal.h"
 #include "runtime/engine/modes/shadow_job_version.h"
@@ -76,6 +77,7 @@ static bool order_matters(const struct plan *p)
 void inputs_init(struct inputs *in, const struct plan *p, struct source *src, struct store *s)
 {
     *in = (struct inputs){.plan = p, .source = src, .store = s, .keyed = order_matters(p)};
+    inputs_limit(in, FETCH_ALL_BYTES, true);
     in->sources = heap_zalloc((size_t)p->n_nodes * sizeof *in->sources);
     for (int i = 0; i < p->n_nodes; i++) {
         const struct plan_node *n = &p->nodes[i];
@@ -154,6 +156,16 @@ static int ask_about_gap(struct inputs *in, const struct input_part *p, struct e
     return ask(in, topic_of(in, p), p->partition, why, e);
 }
 
+void inputs_limit(struct inputs *in, size_t bytes, bool decodes_ahead)
+{
+    int64_t each = (int64_t)bytes / max_i64(in->n_parts, 1);
+    int64_t least = bytes < FETCH_ALL_BYTES ? FETCH_MIN / 4 : FETCH_MIN;
+
+    in->bytes_max = bytes;
+    in->decodes_ahead = decodes_ahead;
+    in->fetch_bytes = (size_t)max_i64(min_i64(each, FETCH_MAX), least);
+}
+
 static void part_add(struct inputs *in, int source, int32_t partition)
 {
     struct input_source *s = &in->sources[source];
@@ -184,11 +196,7 @@ static void part_add(struct inputs *in, int source, int32_t partition)
                             .reported = {-1, -1, -1},
                             .epoch = -1,
                             .stored_epoch = -1};
-    in->fetch_bytes = FETCH_ALL_BYTES / all;
-    if (in->fetch_bytes > FETCH_MAX)
-        in->fetch_bytes = FETCH_MAX;
-    if (in->fetch_bytes < FETCH_MIN)
-        in->fetch_bytes = FETCH_MIN;
+    inputs_limit(in, in->bytes_max, in->decodes_ahead);
 }
 
 static void add_new_parts(struct inputs *in, int source)

@@ -129,6 +129,8 @@ struct inputs {
     int64_t n_scouted;                   // how many events have come from the scout
     bool is_past_crash;                  // the job has read up to suspect.scouted
     size_t fetch_bytes;                  // how much one partition fetches at a time
+    size_t bytes_max;                    // how much all partitions fetch together
+    bool decodes_ahead;                  // there is memory for the scout
     bool keyed;                          // order per key matters: partitions must not appear
     bool may_grow;                       // in tests, partitions may appear even when `keyed` is set
     const struct input_drained *drained; // idle clocks taken over from a crashed job, or NULL
@@ -172,6 +174,8 @@ int input_next_record(struct input_part *p, struct err *e) LEAT_CHECKED;
 void input_drop_fetched(struct input_part *p);
 // Frees the large buffers of the partitions that have nothing left to read.
 void inputs_rest(struct inputs *in);
+// Limits further fetches. Each partition still fetches at least one whole batch.
+void inputs_limit(struct inputs *in, size_t bytes, bool decodes_ahead);
 // Closes the partition's handle and frees its memory.
 void input_part_deinit(struct input_part *p);
 // A record as it lies in a batch, and where.

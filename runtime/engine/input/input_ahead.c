@@ -27,7 +27,7 @@ static bool is_past_crash(struct inputs *in)
 
 static bool may_decode_ahead(struct inputs *in, const struct input_part *p)
 {
-    return in->scout != NULL && p->log->ops->fetches_ahead &&
+    return in->scout != NULL && in->decodes_ahead && p->log->ops->fetches_ahead &&
            in->n_parts <= DECODE_AHEAD_PARTITIONS_MAX && in->suspect->phase == FLIGHT_IDLE &&
            (fail_switch("scout_forgets") || is_past_crash(in));
 }

@@ -110,18 +110,27 @@ void outputs_init(struct outputs *o, const struct plan *p)
     heap_free(kinds);
 }
 
+void outputs_release(struct outputs *o)
+{
+    heap_free(o->rows);
+    heap_free(o->batch_of);
+    heap_free(o->order);
+    heap_free(o->batches);
+    buf_deinit(&o->bytes);
+    buf_deinit(&o->packed);
+    o->rows = NULL;
+    o->batch_of = o->order = NULL;
+    o->batches = NULL;
+    o->n = o->cap = o->n_batches = o->cap_batches = 0;
+}
+
 void outputs_deinit(struct outputs *o)
 {
     routed_topics_deinit(o);
     for (int i = 0; i < o->n_dests; i++)
         heap_free(o->dests[i].slots);
     heap_free(o->dests);
-    heap_free(o->rows);
-    heap_free(o->batch_of);
-    heap_free(o->order);
-    buf_deinit(&o->bytes);
-    heap_free(o->batches);
-    buf_deinit(&o->packed);
+    outputs_release(o);
     packer_deinit(&o->packer);
 }
 

@@ -78,6 +78,8 @@ struct outputs_mark {
 // Makes a destination for each topic of the plan's `to` nodes, and for its dead topic.
 void outputs_init(struct outputs *o, const struct plan *p);
 void outputs_deinit(struct outputs *o);
+// Frees the last step's rows, between steps. The relay then reads them from the store.
+void outputs_release(struct outputs *o);
 // Ids and partition counts from the publisher; creates topics that do not exist.
 int outputs_open(struct outputs *o, struct publisher *p, struct err *e) LEAT_CHECKED;
 void outputs_reopen(struct outputs *o); // the next outputs_open looks the topics up again

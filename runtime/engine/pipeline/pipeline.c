@@ -223,7 +223,13 @@ size_t pipeline_release_queue(struct pipeline *p)
     if (write_queue_is_busy(p->queue))
         return 0;
     write_queue_trim(p->queue);
-    return WRITE_QUEUE_BYTES;
+    return write_queue_limit(p->queue);
+}
+
+void pipeline_limit_queue(struct pipeline *p, size_t bytes)
+{
+    (void)write_queue_drain(p->queue, NULL); // an error is sticky
+    write_queue_set_limit(p->queue, bytes);
 }
 
 int pipeline_drain(struct pipeline *p, struct err *e)

@@ -62,6 +62,8 @@ bool pipeline_confirm(struct pipeline *p, struct pipeline_times *times);
 // Frees the queue's memory and thread, if it is empty. Returns the bytes that it does not need
 // until the next deferred call.
 size_t pipeline_release_queue(struct pipeline *p);
+// Resizes the queue between steps, when none is sealed.
+void pipeline_limit_queue(struct pipeline *p, size_t bytes);
 // Waits for all queued calls, and returns the first error among them since the last abort.
 int pipeline_drain(struct pipeline *p, struct err *e);
 

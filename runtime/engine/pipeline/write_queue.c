@@ -22,6 +22,7 @@ struct chunk {
 struct write_queue {
     bool threaded, started;
     pthread_t thread;
+    size_t bytes_max;
     struct chunk *open; // the chunk that the producer is filling, or NULL
     int64_t handed;     // the number of the last chunk that only the writer may run
     bool busy;          // whether a write was added since the last drain
@@ -142,6 +143,7 @@ struct write_queue *write_queue_new(bool threaded)
     struct write_queue *q = heap_zalloc(sizeof *q);
 
     q->threaded = threaded;
+    q->bytes_max = WRITE_QUEUE_BYTES;
     pthread_mutex_init(&q->lock, NULL);
     pthread_cond_init(&q->work, NULL);
     pthread_cond_init(&q->progress, NULL);
@@ -158,6 +160,18 @@ void write_queue_free(struct write_queue *q)
     heap_free(q);
 }
 
+void write_queue_set_limit(struct write_queue *q, size_t bytes)
+{
+    if (bytes < q->bytes_max && !q->busy)
+        write_queue_trim(q);
+    q->bytes_max = bytes < WRITE_QUEUE_BYTES ? bytes : WRITE_QUEUE_BYTES;
+}
+
+size_t write_queue_limit(const struct write_queue *q)
+{
+    return q->bytes_max;
+}
+
 int64_t write_queue_submit(struct write_queue *q)
 {
     if (q->threaded && !q->started) // without a thread, the producer runs the writes
@@ -169,7 +183,7 @@ int64_t write_queue_submit(struct write_queue *q)
         pthread_cond_signal(&q->work);
     }
     reach(q, q->done);
-    while (q->bytes > WRITE_QUEUE_BYTES)
+    while (q->bytes > q->bytes_max)
         reach(q, q->done + 1);
     int64_t ticket = q->submitted;
     pthread_mutex_unlock(&q->lock);

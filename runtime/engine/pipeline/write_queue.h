@@ -27,6 +27,9 @@ struct queued_write {
 struct write_queue *write_queue_new(bool threaded);
 // Runs what is queued, and frees the queue.
 void write_queue_free(struct write_queue *q);
+// Sets the size at which the queue is full, up to WRITE_QUEUE_BYTES.
+void write_queue_set_limit(struct write_queue *q, size_t bytes);
+size_t write_queue_limit(const struct write_queue *q);
 
 // Appends a write of `size` bytes, which the caller fills in before its next call. Waits while the
 // queue is full.

@@ -94,6 +94,7 @@ struct run_memory {
     size_t cache; // the most that is kept between steps
     size_t step;  // a step that reaches this much ends early
     size_t lent;  // what the present step may hold beyond `step`
+    size_t outputs; // a step with this many bytes to publish ends early too; 0: no limit
 };
 
 struct run {

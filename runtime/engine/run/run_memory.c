@@ -8,6 +8,7 @@
 // down to `cache` bytes, each by the same share of what it holds. The room between the two is what
 // a step has at least, so that steps stay large when the keys are many. A step also gets the
 // memory that the store has no use for (runtime/db/db_page_cache_sizing.c).
+#include "runtime/base/limits.h"
 #include "runtime/engine/run/pending_log.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/state_blocks.h"
@@ -28,6 +29,9 @@ bool run_is_full(const struct run *r)
     const struct tables *t = r->store->tables;
     size_t buffered = t != NULL && t->ops->held != NULL ? t->ops->held(t) : 0;
 
+    if (r->memory.outputs > 0 &&
+        r->out.bytes.n + r->out.n * sizeof *r->out.rows >= r->memory.outputs)
+        return true;
     buffered += pending_log_bytes(r->pending);
     if (r->store->views != NULL)
         buffered += r->store->views->held(r->store);
@@ -49,6 +53,13 @@ size_t operator_memory_allowance(const struct operator *o)
     size_t share = r->memory.cache / n_holders;
 
     return others < r->memory.cache - share ? r->memory.cache - others : share;
+}
+
+size_t operator_memory_limit(const struct operator *o, size_t bytes)
+{
+    size_t cache = o->run->memory.cache, usual = (size_t)JOB_CACHE_BYTES;
+
+    return cache < usual ? (size_t)((uint64_t)bytes * cache / usual) : bytes;
 }
 
 bool operator_flush_may_be_undone(const struct operator *o)

@@ -507,6 +507,16 @@ static int pump(struct job *j, struct sink_queue *q, bool confirmed, struct err 
     return rc;
 }
 
+void job_sinks_limit_windows(struct job *j, int64_t bytes)
+{
+    if (j->sinks == NULL || fail_switch("small_sink_window"))
+        return;
+
+    int64_t each = max_i64(bytes / max_i64((int64_t)j->sinks->n, 1), SMALL_WINDOW_BYTES);
+    for (struct sink_queue *q = j->sinks->queues; q < j->sinks->queues + j->sinks->n; q++)
+        window_resize(&q->scheduler.window, (size_t)min_i64(each, WINDOW_BYTES));
+}
+
 void job_sinks_pump(struct job *j)
 {
     if (!is_active(j))

@@ -43,6 +43,8 @@ int job_sinks_load(struct job *j, struct err *e) LEAT_CHECKED;
 // could send a completed delivery again, after the later ones of its key.
 int job_sinks_prepare_action(struct job *j, struct err *e) LEAT_CHECKED;
 
+// Divides `bytes` among the windows of the queues. A fuller window shrinks as its rows leave.
+void job_sinks_limit_windows(struct job *j, int64_t bytes);
 // Collects outcomes and submits requests, between the records of a long step.
 void job_sinks_pump(struct job *j);
 // Does the same after a turn's step, and commits the results if that is due. Sets *worked if the

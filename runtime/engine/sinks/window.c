@@ -45,6 +45,13 @@ void window_deinit(struct window *w)
     lane_spill_clear(&w->spill);
 }
 
+void window_resize(struct window *w, size_t bytes_max)
+{
+    int64_t needed = min_i64((int64_t)w->bytes_max, 4 * (int64_t)w->failed_bytes);
+
+    w->bytes_max = (size_t)max_i64((int64_t)bytes_max, needed);
+}
+
 static size_t used_bytes(const struct window *w)
 {
     return w->item_bytes + w->lane_bytes;

@@ -102,6 +102,8 @@ struct window {
 };
 
 void window_init(struct window *w, size_t bytes_max);
+// Changes the size. It shrinks only as far as the failed lanes still leave room for the others.
+void window_resize(struct window *w, size_t bytes_max);
 // Frees all lanes and their items.
 void window_deinit(struct window *w);
 // Forgets what has been read. Busy lanes keep their items until they are settled.

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "projections/views/view_report.h"
+#include "runtime/engine/job_memory.h"
 #include "runtime/server/monitor/monitor.h"
 #include "runtime/server/monitor/process_stats.h"
 #include "runtime/server/monitor/sink_metrics.h"
@@ -21,11 +22,12 @@ enum { TIMES_FOR_MS = 15 * 60 * 1000, HTTP_STATUS_END = 600 };
 
 static void put_process(struct prometheus *s, const struct monitor *m)
 {
-    int64_t resident = process_resident_bytes();
+    int64_t resident = m->snapshot.memory.resident;
 
     prometheus_us(s, "process_cpu_seconds_total", process_cpu_us());
     prometheus_put(s, "process_resident_memory_bytes", resident);
     prometheus_put(s, "leat_resident_bytes", resident);
+    prometheus_put(s, "leat_memory_budget_bytes", m->snapshot.memory.budget);
     prometheus_put(s, "process_open_fds", process_open_files());
     prometheus_put(s, "process_max_fds", process_files_max());
     prometheus_ms(s, "process_start_time_seconds", m->started_wall_ms);
@@ -248,6 +250,8 @@ static void put_open_job(struct prometheus *s, struct hosted_job *j)
     s->shard = j->plan->shard.count > 1 ? shard : NULL;
     prometheus_labels(s, j->plan->job, NULL);
     prometheus_histogram(s, "leat_job_step_duration_seconds", histogram_read(&counters->steps));
+    prometheus_put(s, "leat_job_memory_bytes", job_memory_used(hosted_job_engine(j)));
+    prometheus_put(s, "leat_job_memory_share_bytes", job_memory_share(hosted_job_engine(j)));
     prometheus_put(s, "leat_job_file_bytes", file_bytes(j->db, "") + file_bytes(j->db, "-wal"));
     for (int i = 0; i < JOB_CLASSES; i++)
         put_for(s, "leat_job_parked_records_total", err_name(LEAT_EDECODE - i),

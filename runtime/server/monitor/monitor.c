@@ -180,6 +180,7 @@ static void refresh(struct monitor *m)
                                   .state = server_node_state(m->server),
                                   .address = server_peer_address(m->server),
                                   .data_dir = c->data_dir,
+                                  .memory = memory_budget_report(),
                                   .groups = m->groups.groups,
                                   .n_groups = m->groups.n};
     if (exposed != NULL) {
@@ -314,6 +315,16 @@ static bool sample_groups(struct monitor *m)
                                              clock_mono_ms(clock_system()) < m->times_until_ms);
 }
 
+static void age_readers(struct server *s)
+{
+    struct hosted_job **jobs;
+    size_t n = server_jobs_lock(s, &jobs);
+
+    for (size_t i = 0; i < n; i++)
+        reader_pool_age(&jobs[i]->readers);
+    server_jobs_unlock(s);
+}
+
 // Collects slow_stats. This thread is the only writer of m->sample, so it reads without the lock.
 static void take_sample(struct thread_pool_task *task)
 {
@@ -321,6 +332,7 @@ static void take_sample(struct thread_pool_task *task)
     struct slow_stats sample;
 
     certificates_reload(m->server);
+    age_readers(m->server);
     slow_stats_take(&sample, m->server, &m->sample);
     bool has_groups = sample_groups(m);
     pthread_mutex_lock(&m->lock);
@@ -403,6 +415,7 @@ static void monitor_tick(void *state)
     int64_t slot = TIMESERIES_FIRST_SLOT +
                    (clock_mono_ms(clock_system()) - m->started_ms) / TIMESERIES_EVERY_MS;
 
+    memory_budget_tick();
     if (slot == m->slot || atomic_exchange(&m->is_sampling, true))
         return;
     m->slot = slot;

@@ -15,6 +15,7 @@ enum {
     MINUTE_MS = 60 * 1000,
     WAITING_MS = MINUTE_MS,
     FAILOVER_MS = 5 * 1000, // longer than an election, and than a node needs to rejoin the set
+    OVER_BUDGET_MS = 10 * 1000,
     OUTBOX_MS = 10 * 1000,
     UNCONFIRMED_MS = 10 * 1000,
     STANDBY_LAG_MS = MINUTE_MS,
@@ -50,6 +51,7 @@ const char *const problem_codes[PROBLEM_KINDS] = {
     [PROBLEM_WAL_HELD] = "wal-held",
     [PROBLEM_OUTBOX_OLD] = "outbox-old",
     [PROBLEM_REPLICATION_SLOW] = "replication-slow",
+    [PROBLEM_OVER_BUDGET] = "memory-over-budget",
     [PROBLEM_LAG_GROWING] = "lag-growing",
     [PROBLEM_LATE_RECORDS] = "late-records",
     [PROBLEM_NOT_RELOADED] = "not-reloaded",
@@ -375,6 +377,8 @@ static void find_in_server(struct search *s)
 
     find_in_partitions(s);
     find_in_disk(s);
+    if (f->memory.resident > f->memory.budget)
+        add(s, PROBLEM_OVER_BUDGET, "%s", memory_budget_describe(&f->memory, &s->found.arena));
     find_in_own_clock(s);
     if (f->node != NULL)
         find_in_nodes(s, f->node);
@@ -704,6 +708,8 @@ static bool is_due(enum problem_kind kind, int64_t age_ms)
 {
     if (kind == PROBLEM_JOB_WAITING || kind == PROBLEM_NO_OWNER || kind == PROBLEM_SINK_FAILING)
         return age_ms > WAITING_MS;
+    if (kind == PROBLEM_OVER_BUDGET)
+        return age_ms > OVER_BUDGET_MS;
     return (kind != PROBLEM_NO_LEADER && kind != PROBLEM_UNDER_REPLICATED) || age_ms > FAILOVER_MS;
 }
 

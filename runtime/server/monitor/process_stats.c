@@ -2,22 +2,8 @@
 #include "runtime/server/monitor/process_stats.h"
 
 #include <dirent.h>
-#include <stdio.h>
 #include <time.h>
 #include <unistd.h>
-
-int64_t process_resident_bytes(void)
-{
-    FILE *f = fopen("/proc/self/statm", "re");
-    long total, resident = 0;
-
-    if (f == NULL)
-        return 0;
-    if (fscanf(f, "%ld %ld", &total, &resident) != 2)
-        resident = 0;
-    fclose(f);
-    return (int64_t)resident * sysconf(_SC_PAGESIZE);
-}
 
 int64_t process_cpu_us(void)
 {

@@ -6,7 +6,6 @@
 
 #include <stdint.h>
 
-int64_t process_resident_bytes(void);
 int64_t process_cpu_us(void);
 int64_t process_open_files(void);
 int64_t process_files_max(void);

@@ -6,6 +6,7 @@
 #define LEAT_SERVER_MONITOR_SERVER_SNAPSHOT_H
 
 #include "projections/sinks/sink_queues.h"
+#include "runtime/base/memory_budget.h"
 #include "runtime/jobs/broker_backend.h"
 #include "runtime/broker/broker.h"
 #include "runtime/broker/storage/scrubber.h"
@@ -119,6 +120,7 @@ struct server_snapshot {
     bool open_host_authenticates; // that address lacks only TLS
     const char *other_version;    // a sentence about a peer with another leat or SQLite, or NULL
     struct broker_storage storage;
+    struct memory_report memory;
     struct clock_doubt clock; // with the data that the broker and the jobs hold
     struct scrub_status scrub;
     struct backend_health health;

@@ -3,7 +3,6 @@
 
 #include <unistd.h>
 
-#include "runtime/server/monitor/process_stats.h"
 #include "runtime/server/monitor/shard_status.h"
 #include "runtime/server/server_hardening.h"
 #include "runtime/server/listeners.h"
@@ -26,7 +25,8 @@ static void write_machine(struct monitor *m, struct buf *json)
     json_put_count(json, "disk_free_bytes", f->disk_total > 0 ? f->disk_free : -1);
     json_put_count(json, "disk_total_bytes", f->disk_total > 0 ? f->disk_total : -1);
     json_put_count(json, "disk_lasts_ms", f->disk_lasts_ms > 0 ? f->disk_lasts_ms : -1);
-    json_put_int(json, "memory_bytes", process_resident_bytes());
+    json_put_int(json, "memory_bytes", f->memory.resident);
+    json_put_int(json, "memory_budget_bytes", f->memory.budget);
     json_put_count(json, "kafka_connections", broker != NULL ? stats.connections : -1);
     json_put_int(json, "http_streams", http_load(server_http(m->server)).streams);
     json_put_close(json, '}');
@@ -51,6 +51,8 @@ bool status_shows_problem(const struct http_caller *caller, const struct problem
 {
     if (p->job != NULL)
         return caller_may_read_job(caller, p->job);
+    if (p->kind == PROBLEM_OVER_BUDGET && !caller_sees_all(caller)) // its sentence names jobs
+        return false;
     if (p->group == NULL)
         return caller_may(caller, PERMIT_DESCRIBE_SERVER, BYTES_NULL);
     // The sentence about removed records also names a topic.

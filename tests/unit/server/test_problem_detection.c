@@ -193,6 +193,11 @@ static void inject(struct fixture *x, enum problem_kind kind)
         s->outbox_waiting = 1;
         x->job.outbox_age_ms = 10001;
         break;
+    case PROBLEM_OVER_BUDGET:
+        x->facts.memory = (struct memory_report){.budget = 1, .resident = 2};
+        expect(x, 0, "");
+        x->facts.now += 10001;
+        break;
     case PROBLEM_LAG_GROWING:
         s->lag = 9;
         x->job.lag_grows = true;

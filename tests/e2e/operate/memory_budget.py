@@ -1,0 +1,219 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a server stays within its memory budget, and that the budget changes no result.
+
+Requires a build without sanitizers. With LEAT_LONG, a hundred jobs run within 512 MiB.
+"""
+
+import os
+import random
+import re
+import sqlite3
+import sys
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.runner import BUILD, size
+from tests.support.server import Server, leat, main, until
+
+MIB = 1 << 20
+BUDGET, LARGE_JOBS, SMALL_JOBS = size((96, 6, 4), (512, 8, 92))
+# The keys of each topic, and the bytes of a record's text.
+TOPICS = {"large": size((6000, 1900), (100_000, 700)), "small": (size(2000, 10_000), 200)}
+PARTITIONS = int(os.environ.get("LEAT_PARTITIONS", size(1, 4)))
+
+TABLE = 'local t = table "t" [[ id integer primary key, n integer, pad text ]]\n'
+SUMS = 'query "sums" { one = true, sql = "select count(*) as keys, sum(n * id) as n from t" }\n'
+# Each of these leaves the last `n` of each key in `t`, which is also its number of records.
+SHAPES = [
+    TABLE + "input:into(t)",
+    'input :by "id" :aggregate { n = count(), pad = max "pad" } :into "t"',
+    TABLE + 'input:into(t) input :select { id = "id" } :to "out"',
+    TABLE
+    + """input :by "id" :process { state = { n = 0 }, on = function(v, ctx)
+           ctx.state.n = ctx.state.n + 1
+           return { id = v.id, n = ctx.state.n, pad = v.pad }
+         end } :into(t)""",
+]
+
+
+def mib_of(server: Server, field: str) -> int:
+    status = Path(f"/proc/{server.process.pid}/status").read_text()
+    return int(status.split(f"{field}:")[1].split()[0]) // 1024
+
+
+def metric(server: Server, name: str) -> list[int]:
+    return [int(x) for x in re.findall(rf"(?m)^{name}\b\S* (.*)", server.get("/metrics").body)]
+
+
+def write_jobs(server: Server, jobs: dict[str, str]) -> list[str]:
+    return [server.file(f"{name}.lua", f'job "{name}"\n{code}') for name, code in jobs.items()]
+
+
+class PatientServer(Server):
+    """A hundred jobs with backlogs take long to start and to stop on a slow machine."""
+
+    def start(self) -> None:
+        self.launch()
+        until("it is ready", lambda: self.ended() or Path(self.folder, "ready").exists(), 900)
+
+    def terminate(self, seconds: int = 900) -> None:
+        super().terminate(seconds)
+
+
+class Case(unittest.TestCase):
+    def server(self, *args: str, fail: str = "", settings: str | None = None) -> Server:
+        if BUILD != "release":
+            fail = f"release_memory_limits,{fail}".rstrip(",")
+        server = PatientServer(*args, env={"LEAT_FAIL": fail} if fail else {}, settings=settings)
+        self.addCleanup(server.close)
+        return server
+
+
+class ManyJobs(Case):
+    def prepare(self, fail: str = "") -> None:
+        topics = [x for topic in TOPICS for x in ("-t", f"{topic}={PARTITIONS}")]
+        self.s = self.server("--memory", f"{BUDGET}MiB", "-t", "out=1", *topics, fail=fail)
+        self.topic_of = {}
+        jobs = {}
+        for i, topic in enumerate(["large"] * LARGE_JOBS + ["small"] * SMALL_JOBS):
+            self.topic_of[f"j{i}"] = topic
+            jobs[f"j{i}"] = f'local input = from "{topic}"\n{SHAPES[i % len(SHAPES)]}\n{SUMS}'
+        self.plain_args = self.s.args
+        self.s.args = self.plain_args + write_jobs(self.s, jobs)
+        self.s.start()
+
+    def produce(self, n: int) -> None:
+        for topic, (keys, width) in TOPICS.items():
+            ids = random.Random(n).sample(range(keys), keys) if n > 1 else range(keys)
+            self.s.produce(topic, *({"id": i, "n": n, "pad": "x" * width} for i in ids), key="id")
+
+    def peak_after(self, n: int) -> int:
+        """Scans all tables while the jobs work, until they have the right rows."""
+
+        def is_right(job: str) -> bool:
+            keys = TOPICS[self.topic_of[job]][0]
+            answer = self.s.get(f"/q/{job}/sums")
+            return answer.status == 200 and answer.json == {"keys": keys, "n": n * sum(range(keys))}
+
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(is_right, sorted([*self.topic_of] * 3)))
+        for job in self.topic_of:
+            self.s.wait_job(job, lambda j: j["lag"] == 0, 900)
+            until(f"{job} has the right rows", lambda job=job: is_right(job))
+        print(f"round {n}: at most {mib_of(self.s, 'VmHWM')} MiB of {BUDGET}", flush=True)
+        return mib_of(self.s, "VmHWM")
+
+    def test_busy_jobs_and_a_restart_with_backlogs_stay_within_the_budget(self) -> None:
+        self.prepare()
+        self.produce(1)
+        self.assertLess(self.peak_after(1), BUDGET)
+        self.s.terminate()
+        all_args, self.s.args = self.s.args, self.plain_args
+        self.s.start()
+        self.produce(2)
+        self.s.terminate()
+        self.s.args = all_args
+        self.s.start()
+        self.assertLess(self.peak_after(2), BUDGET)
+
+    def test_control_without_the_budget_they_exceed_it(self) -> None:
+        self.prepare("no_memory_budget")
+        self.produce(1)
+        self.assertGreater(self.peak_after(1), BUDGET)
+
+
+class OneJob(Case):
+    def test_a_lone_job_gets_a_full_share_and_gives_it_back_when_idle(self) -> None:
+        s = self.server("-t", "in=1", fail="soon_idle", settings='return { memory = "2GiB" }')
+        s.args += write_jobs(s, {"j": f'local input = from "in"\n{SHAPES[0]}'})
+        s.start()
+        self.assertEqual(metric(s, "leat_memory_budget_bytes"), [2048 * MIB])
+        s.produce("in", *({"id": i, "pad": "x" * 50_000} for i in range(1100)))
+        s.settled("j")
+        until("the pages are freed", lambda: metric(s, "leat_job_memory_bytes")[0] < 2 * MIB)
+        until("the system has them", lambda: mib_of(s, "VmRSS") < mib_of(s, "VmHWM") - 40)
+
+        def has_full_share() -> bool:
+            s.produce("in", {"id": 1})
+            return metric(s, "leat_job_memory_share_bytes") == [256 * MIB]
+
+        until("the job has a full share again", has_full_share)
+
+    def test_a_lasting_excess_is_a_problem_that_names_the_largest_user(self) -> None:
+        s = self.server("-t", "in=1", "--memory", "24MiB", settings='return { memory = "2GiB" }')
+        hog = """local texts = {}
+            for i = 1, 30 do texts[i] = string.rep("x", 1000000) .. i end
+            from "in" :where(function(v) return #texts[v.id] > 0 end) :into(t)"""
+        s.args += write_jobs(s, {"modest": TABLE + 'from "in" :into(t)', "hog": TABLE + hog})
+        s.start()
+        s.produce("in", {"id": 1, "pad": "x" * 900_000})
+        (problem,) = until("it is reported", lambda: s.get("/status").json["problems"])
+        self.assertEqual(problem["code"], "memory-over-budget")
+        self.assertRegex(problem["sentence"], r"its budget is 24 MiB.* led by hog \(\d\d MiB\)")
+        self.assertEqual(metric(s, "leat_job_memory_share_bytes"), [MIB, MIB])
+        for job in map(s.settled, ("modest", "hog")):
+            self.assertEqual((job["records_in"], job["parked"]), (1, 0))
+
+    def test_an_unusable_budget_is_refused(self) -> None:
+        self.assertIn("at least 16MiB", self.server("--memory", "512").refused())
+        self.assertIn("at least 16MiB", self.server(settings='return { memory = "x" }').refused())
+
+
+TOTALS = ':aggregate { n = count(), total = sum "v" } :into "t"'
+STATEFUL = {
+    "windows": ':window { size = "5s" }' + TOTALS,
+    "sessions": ':window { gap = "1s" }' + TOTALS,
+    "dedupe": ':dedupe { by = "v", within = "4s" }' + TOTALS,
+    "lag": ':sort() :lag { was = "v" } :where "was < v"' + TOTALS,
+    "join": ':join(input :where "v < 900" :by "id", { as = "o", within = { "0s", "3s" } })'
+    + TOTALS,
+    "timers": """:process { state = { v = 0 },
+        on = function(r, ctx) ctx.state.v = ctx.state.v + r.v ctx:timer("t", ctx.time + 900) end,
+        timer = function(_, ctx) local v = ctx.state.v ctx.state = nil return { v = v } end }"""
+    + TOTALS,
+}
+
+
+class Results(Case):
+    def rows(self, fail: str) -> dict[str, list]:
+        rng = random.Random(os.environ.get("LEAT_SEED", "1"))
+        s = self.server("-t", "in=1", fail=fail)
+        head = 'local input = from "in" { time = "ts", idle = false }\ninput :by "id" '
+        s.args += write_jobs(s, {name: head + code for name, code in STATEFUL.items()})
+        s.start()
+        ts = 1_700_000_000_000
+        for _ in range(size(12, 200)):
+            keys = rng.choice([30, 2000])
+            records = [
+                {"id": rng.randrange(keys), "v": rng.randrange(5000), "ts": (ts := ts + 3)}
+                for _ in range(rng.choice([5, 1000]))
+            ]
+            s.produce("in", *records)
+        found = {}
+        for name in STATEFUL:
+            self.assertEqual(s.settled(name)["parked"], 0)
+            with closing(
+                sqlite3.connect(f"file:{s.data}/jobs/{name}/1.db?mode=ro", uri=True)
+            ) as db:
+                # The state in a row depends on where the steps have ended.
+                names = [c[1] for c in db.execute("pragma table_info(t)")]
+                columns = ",".join(c for c in names if c != "_leat_state")
+                found[name] = sorted(db.execute(f"select {columns} from t"))
+            if fail == "erratic_memory":  # a replay has other limits, and must still agree
+                leat("replay", name, "--exact", "--data", s.data)
+        return found
+
+    def test_shares_that_change_at_every_turn_change_no_row(self) -> None:
+        expected = self.rows("no_memory_budget")
+        for name, rows in self.rows("erratic_memory").items():
+            self.assertTrue(rows, name)
+            self.assertEqual(sorted(set(rows) ^ set(expected[name]))[:8], [], name)
+
+
+if __name__ == "__main__":
+    main()
