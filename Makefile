@@ -116,6 +116,7 @@ bench: release
 	tests/bench/queries.py || broker=1; \
 	tests/bench/views/costs.py || broker=1; \
 	tests/bench/views/foreign_key_join.py || broker=1; \
+	tests/bench/steady.py $(BESIDE) || broker=1; \
 	tests/bench/http_produce.py $(BESIDE) || broker=1; \
 	tests/bench/publish_partition_fanout.py $(BESIDE) || broker=1; \
 	tests/bench/large_table.py $(BESIDE) || broker=1; \

@@ -146,6 +146,23 @@ const char *shard_range_route(const struct shard_range *r, int shard, struct api
         arena_printf(&q->arena, "%s%s?shard=%d", route[0] != 0 ? "/" : "", route, shard));
 }
 
+void shard_range_hurry(const struct shard_range *r, struct bytes position)
+{
+    enum { RESPONSE_MS = 50 }; // the request has its effect without the response
+    struct api_client q;
+    int rc = shard_range_connect(r, &q, &(struct err){0});
+
+    q.timeout_ms = RESPONSE_MS;
+    for (int i = r->first; rc == 0 && i < r->end; i++) {
+        const char *route = arena_printf(
+            &q.arena, "%s&limit=1&min_position=", shard_range_route(r, i, &q, "steps"));
+
+        (void)!api_client_request(&q, api_client_path(&q, route, position, ""), BYTES_LIT(""),
+                                  &(struct err){0});
+    }
+    api_client_close(&q);
+}
+
 int shard_range_require_one(const struct shard_range *r, const char *what, struct err *e)
 {
     if (r->end - r->first == 1)

@@ -43,6 +43,9 @@ int shard_range_connect(const struct shard_range *r, struct api_client *q,
 // Returns the path /v1/jobs/JOB/`route`?shard=N. `route` may be empty.
 const char *shard_range_route(const struct shard_range *r, int shard, struct api_client *q,
                               const char *route);
+// Tells the server, if there is one, that a reader of the files waits for `position`, so that paced
+// shards commit at once.
+void shard_range_hurry(const struct shard_range *r, struct bytes position);
 // Returns LEAT_EUSAGE if the range has more than one shard. `what` is the thing that needs one.
 int shard_range_require_one(const struct shard_range *r, const char *what,
                             struct err *e) LEAT_CHECKED;

@@ -29,7 +29,8 @@ void copied_directory_check(const char *data_dir)
               "%s is a copy of a data directory. If the original ran on after it was copied, sinks "
               "now reuse its delivery ids, and receivers may discard new requests as repeats. In "
               "that case stop the server, and make the directory again with `leat backup` and "
-              "`leat restore`",
+              "`leat restore`. That gives new ids only to later records, so send those since this "
+              "start again. A node that rejoins its running cluster needs nothing",
               data_dir);
 
     int fd = io_file_create(path, &(struct err){0});

@@ -40,6 +40,7 @@
 #include "runtime/engine/modes/lost_database.h"
 #include "runtime/engine/modes/primary_version_position.h"
 #include "runtime/engine/errors/admin_override.h"
+#include "runtime/plan/plan_commit_delay.h"
 
 // Between calls no transaction is open, and neither the gate nor time is held.
 static bool is_between_calls(const struct job *j)
@@ -98,6 +99,8 @@ int job_open(struct job **out, const struct job_config *c, struct err *e)
     j->mode = c->mode;
     if (c->gap_ms == 0 && !fail_switch("no_step_gap"))
         j->config.gap_ms = STEP_GAP_MS_MIN;
+    if (j->config.gap_ms > 0 && fast_path("pacing"))
+        j->pacing.pacer.delay_ms = plan_commit_delay_ms(c->plan);
     j->plan = c->plan;
     j->store = c->store;
     j->status.watermark = INT64_MIN;
@@ -338,6 +341,8 @@ static int turn_step(struct job *j, bool *stepped, int64_t *wait, struct err *e)
     else if (rc == 0)
         rc = job_step(j, wait, e);
     *stepped = step_is_taken(j->outcome);
+    if (*stepped && rc == 0)
+        job_pacing_stepped(j);
     rc = drain_unless_sealed(j, *stepped, rc, e);
     if (routed_topics_take_request(&j->run.out))
         job_outputs_release(j);
@@ -505,6 +510,7 @@ static void publish_status(struct job *j)
                            .outbox_waiting = j->store->ops->outbox_waiting(j->store)};
 
     set_reason(j, &s);
+    s.paced_ms = j->pacing.hold != PACING_NONE ? j->wall : j->status.paced_ms;
     job_entities_report(j, &s);
     restore_decision_report(j, &s);
     if (j->ready && j->mode.arg == NULL && !job_deadlines_await_set_back(j))
@@ -738,6 +744,7 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     if (e == NULL)
         e = &local;
     *t = (struct job_turn){.wait_ms = JOB_WAIT_MS_MAX};
+    j->pacing.hold = PACING_NONE;
     if (j->state == JOB_STOPPED) {
         if (rest_in_force(j) != 0)
             rest_stopped(j);
@@ -789,6 +796,7 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     else
         wake = next_wake(j, wait) - j->now;
     wake = min_i64(wake, position_recorder_turn(j));
+    wake = min_i64(wake, job_pacing_wait_ms(j));
     t->wait_ms = max_i64(min_i64(wake, expect_ms > 0 ? expect_ms : JOB_WAIT_MS_MAX), 0);
     publish_status(j);
     come_to_rest(j, true);

@@ -152,6 +152,7 @@ struct job_status {
     int64_t blocker, blocked_keys; // the parked record that blocks the most keys, and their number
     bool claim_refused; // it has stopped because its file does not fit its outputs (fencing.h)
     int64_t unread_ms;  // the timestamp of the oldest unread record; INT64_MAX: not known
+    int64_t paced_ms;   // when the job last had time to delay a step (pacing/job_pacing.h), or 0
     int64_t commit_p50_us, commit_p99_us; // how long the last 256 commits took
     struct event_progress events;         // how far the events of its entities are durable
     int64_t parked_requests;  // those of `parked_final` that do not count towards errors.limit

@@ -17,6 +17,7 @@
 #include "runtime/engine/errors/parking.h"
 #include "runtime/engine/output/position_recorder.h"
 #include "runtime/engine/output/relay.h"
+#include "runtime/engine/pacing/job_pacing.h"
 #include "runtime/engine/run/run_event_time.h"
 #include "runtime/engine/step.h"
 #include "runtime/engine/errors/restore_decision.h"
@@ -84,6 +85,7 @@ struct job {
     struct restore_decision restore;
     struct suspect suspect;
     struct job_gate gate;
+    struct job_pacing pacing;
     struct whole_transactions whole;
     struct job_deadlines *deadlines; // see deadlines/job_deadlines.h
     struct progress_tracker *tracker; // see progress/progress_tracker.h; may be NULL

@@ -705,6 +705,8 @@ int job_step(struct job *j, int64_t *wait, struct err *e)
     rc = wishes(j, &w, e);
     if (rc != 0)
         return rc;
+    if (job_pacing_decide(j, &w) && step_wanted(&w) != STEP_BLOCKED)
+        return step_wanted(&w) == STEP_NO ? idle(j, e) : 0;
     switch (j->mode.dictates_steps ? STEP_YES : step_wanted(&w)) {
     case STEP_NO:
         return idle(j, e);

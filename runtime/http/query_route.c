@@ -3,6 +3,7 @@
 
 #include "runtime/base/err_tag.h"
 #include "runtime/base/http_escape.h"
+#include "runtime/engine/progress/job_progress.h"
 #include "runtime/http/confirmed_responses.h"
 #include "runtime/http/http_internal.h"
 #include "runtime/http/export/query_export.h"
@@ -69,8 +70,10 @@ static bool await_position(struct http_call *c, struct http_job *j, bool through
         rc = err_set(&e, LEAT_ESTOPPED, "job %s is being restarted: try again", j->name);
     if (rc < 0)
         query_route_failed(c, j, NULL, &e);
-    if (rc == 0)
+    if (rc == 0) {
+        job_progress_hurry(j->progress, 0);
         waits_request(c, j->name, j->name);
+    }
     return rc == 1;
 }
 

@@ -101,6 +101,7 @@ static void wait_for(struct http_call *c, const struct http_job *lagging,
 {
     const struct http_job *shown = may_know_job(c, lagging) ? lagging : queried;
 
+    job_progress_hurry(lagging->progress, 0);
     waits_request(c, lagging->name, shown->name);
     if (c->answer.status != 504 || shown != lagging || lagging->progress != NULL ||
         lagging->topology != NULL)

@@ -31,6 +31,7 @@ struct job_io_owner {
     struct store *store;
     void (*wake)(void *arg); // wakes the job, from any thread, until `detach` returns
     void *arg;
+    void (*wake_for_input)(void *arg); // likewise, if only records have arrived
 };
 
 struct job_io_ops {

@@ -418,7 +418,9 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
     in->store = store;
     worker_init(&in->worker, host->committed, host->listener);
     in->io = host->home->ops->attach(
-        host->home, &(struct job_io_owner){j->plan, in->store, worker_wake, &in->worker});
+        host->home,
+        &(struct job_io_owner){j->plan, in->store, worker_wake, &in->worker,
+                               worker_wake_for_input});
     c.jump = clock_jump_of_process();
     c.store = in->store;
     c.source = in->sources = sources_new(

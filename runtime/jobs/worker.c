@@ -11,6 +11,8 @@
 #include "runtime/engine/class.h"
 #include "runtime/engine/job_memory.h"
 #include "runtime/engine/output/delayed_acks.h"
+#include "runtime/engine/pacing/job_pacing.h"
+#include "runtime/engine/progress/job_progress.h"
 #include "runtime/plan/plan_shard.h"
 #include "scripts/script.h"
 
@@ -26,15 +28,28 @@ void worker_wake(void *worker)
     pthread_mutex_unlock(&w->lock);
 }
 
+void worker_wake_for_input(void *worker)
+{
+    struct worker *w = worker;
+
+    pthread_mutex_lock(&w->lock);
+    w->has_input = true;
+    if (!w->ignores_input)
+        pthread_cond_signal(&w->wake);
+    pthread_mutex_unlock(&w->lock);
+}
+
 static bool worker_sleep(struct worker *w, int64_t ms)
 {
     int64_t until = cond_deadline(ms);
     bool go_on;
 
     pthread_mutex_lock(&w->lock);
-    while (!w->woken && !w->stopping && cond_wait_until(&w->wake, &w->lock, until))
+    w->ignores_input = job_pacing_hold(w->job) == PACING_SLEEPS;
+    while (ms > 0 && !w->woken && !w->stopping && (!w->has_input || w->ignores_input) &&
+           cond_wait_until(&w->wake, &w->lock, until))
         continue;
-    w->woken = false;
+    w->woken = w->has_input = false;
     go_on = !w->stopping;
     pthread_mutex_unlock(&w->lock);
     return go_on;
@@ -84,6 +99,15 @@ static int64_t worker_turn(struct worker *w)
     return min_i64(turn.worked ? 0 : turn.wait_ms, job_memory_end_turn(w->job, turn.worked));
 }
 
+// Commits the records that pacing has held back, so that an action or a stop comes after them.
+static void worker_end_hold(struct worker *w)
+{
+    if (job_pacing_hold(w->job) == PACING_NONE)
+        return;
+    job_progress_hurry(w->config.progress, 0);
+    (void)worker_turn(w);
+}
+
 // --- questions of other threads ---
 
 struct worker_question {
@@ -108,6 +132,8 @@ static bool worker_answer(struct worker *w)
     pthread_mutex_lock(&w->lock);
     q = w->question;
     pthread_mutex_unlock(&w->lock);
+    if (q != NULL)
+        worker_end_hold(w);
     if (q == NULL || w->refusal.code == LEAT_EAGAIN)
         return false;
     if (job_await_commit(w->job))
@@ -168,6 +194,7 @@ static void *worker_run(void *arg)
         if (worker_answer(w))
             wait_ms = 0;
     } while (worker_sleep(w, wait_ms));
+    worker_end_hold(w);
     if (w->refusal.code == 0)
         delayed_acks_flush(w->job);
     commit_gate_unwatch(w->config.commit_gate, &w->watcher);

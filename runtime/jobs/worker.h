@@ -27,6 +27,7 @@ struct worker {
     pthread_mutex_t lock;
     pthread_cond_t wake;
     bool woken, stopping, started; // under lock
+    bool has_input, ignores_input; // under lock: records have arrived; they do not end this sleep
     pthread_cond_t answered;
     struct worker_question *question; // under lock: the pending worker_ask, or NULL
     bool ended;                       // under lock: the thread takes no more questions
@@ -40,6 +41,8 @@ void worker_init(struct worker *w, void (*committed)(void *listener, const char 
                  void *listener);
 // Has the job turned soon. Any thread may call it, from worker_init until worker_free.
 void worker_wake(void *worker);
+// Does the same for new records, unless the job is pacing its commits and will look by itself.
+void worker_wake_for_input(void *worker);
 // Opens the job on the caller's thread (so that errors are the caller's) and starts its thread.
 int worker_start(struct worker *w, const struct job_config *c, struct job_io *ports,
                  struct err *e) LEAT_CHECKED;

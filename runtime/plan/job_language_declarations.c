@@ -63,6 +63,10 @@ static const struct setting commit_settings[] = {
     {SETTING("every", DURATION, struct plan_commit, every_ms), .fallback = STEP_MS_MAX,
      .about = "How long the job works before it commits; longer while commits are slow.",
      .example = "job \"shop\" { commit = { every = \"20ms\" } }"},
+    {SETTING("delay", DURATION, struct plan_commit, delay_ms), .fallback = -1,
+     .about = "How long records that arrive steadily may wait, so that they share a commit. The "
+              "default is 100 ms, or 0 for a job with outputs, entities or a shorter `every`.",
+     .example = "job \"shop\" { commit = { delay = \"1s\" } }"},
     {0},
 };
 

@@ -148,6 +148,8 @@ void plan_write_json(const struct plan *p, struct buf *out)
     json_put_int(out, "records", p->commit.records > 0 ? p->commit.records : STEP_RECORDS_MAX);
     json_put_int(out, "bytes", p->commit.bytes);
     json_put_int(out, "every_ms", p->commit.every_ms);
+    if (p->commit.delay_ms >= 0)
+        json_put_int(out, "delay_ms", p->commit.delay_ms);
     json_put_close(out, '}');
     json_put_open(out, "rebuild", '{');
     json_put_bool(out, "mute", p->rebuild.mute);

@@ -26,6 +26,7 @@
 // The first error ends the passes with LEAT_ELOAD and "FILE:LINE: in OPERATOR: message". plan_free
 // also frees an unfinished plan.
 #include "runtime/plan/sinks/plan_sinks.h"
+#include "runtime/plan/plan_commit_delay.h"
 #include "runtime/plan/plan_passes.h"
 
 #include "runtime/plan/sinks/plan_postgres_targets.h"
@@ -145,6 +146,8 @@ int plan_finish(struct plan *p, struct err *e)
         rc = check_plan(p, e);
     if (rc == 0)
         rc = plan_pass_edition(p, e);
+    if (rc == 0)
+        rc = plan_pass_commit_delay(p, e);
     if (rc == 0)
         rc = plan_check_postgres_targets(p, e);
     if (rc == 0)

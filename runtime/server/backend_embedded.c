@@ -36,8 +36,10 @@ static void on_flushed(struct flush_watch *watch, const struct partition *partit
 {
     struct embedded_io *p = container_of(watch, struct embedded_io, watch);
 
-    if (partition == NULL || embedded_wakes(&p->embedded, partition))
+    if (partition == NULL || partition == p->embedded.awaited)
         p->job.wake(p->job.arg);
+    else if (embedded_wakes(&p->embedded, partition))
+        p->job.wake_for_input(p->job.arg);
 }
 
 static int64_t io_stable_ends(struct job_io *io)

@@ -164,6 +164,7 @@ int query_run_wait(struct query_run *in, struct err *e)
     const char *position = args_get(in->args, "--min-position", NULL);
     int64_t started = clock_mono_ms(clock_system()), ms;
     int rc = query_run_wait_ms(in, &ms, e);
+    bool has_hurried = in->pinned;
 
     while (rc == 0 && position != NULL) {
         rc = in->reader->ops->reached(in->reader, bytes_str(position), e);
@@ -180,7 +181,11 @@ int query_run_wait(struct query_run *in, struct err *e)
                 position, (long long)ms);
         if (version_changed(in))
             rc = query_run_open(in, e);
-        (void)poll(NULL, 0, POSITION_POLL_MS);
+        if (has_hurried)
+            (void)poll(NULL, 0, POSITION_POLL_MS);
+        else
+            shard_range_hurry(&in->shards, bytes_str(position));
+        has_hurried = true;
     }
     return rc;
 }

@@ -17,6 +17,7 @@
 #include "runtime/cli/output.h"
 #include "runtime/cli/kafka_client_options.h"
 #include "runtime/cli/command.h"
+#include "runtime/engine/progress/job_progress.h"
 #include "runtime/server/certificates.h"
 #include "runtime/server/datadir_watch.h"
 #include "runtime/jobs/rebuild/rebuild.h"
@@ -104,6 +105,8 @@ static bool all_ended(struct until_end *u, struct server *s)
 
     if (u->ticks <= 1)
         u->since_ms = clock_mono_ms(clock_system());
+    for (size_t i = 0; i < n; i++) // a paced job is never done while records trickle in
+        job_progress_hurry(jobs[i]->http.progress, 2 * TICK_MS);
     for (size_t i = 0; i < n; i++) {
         hosted_job_read(jobs[i], &status);
         records_out += status.records_out;

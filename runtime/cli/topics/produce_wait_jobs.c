@@ -213,7 +213,11 @@ static int wait_here(const struct produce_wait *w, struct waited_job *t, struct 
     struct shard_range all = shard_range_all(w->data_dir, t->job);
     struct local_job local = {.guard = shard_range_guard(&all)};
     struct query_reader *r = local.reader = open_reader(&all, &local.guard);
-    bool reads = r != NULL && r->ops->reached(r, position, NULL) >= 0;
+    int reached = r != NULL ? r->ops->reached(r, position, NULL) : -1;
+    bool reads = reached >= 0;
+
+    if (reached == 0)
+        shard_range_hurry(&all, position);
     int rc = reads ? wait_for(w, &local, t, position, c, e) : 0;
 
     t->is_remote = !read_guard_is_valid(&local.guard);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "runtime/base/assert.h"
+#include "runtime/base/clock.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 
@@ -15,7 +16,8 @@ enum { AT_LAST_ROW, AT_PUBLISHED, AT_COLUMNS };
 struct job_progress {
     void (*wake)(void *arg);
     void *arg;
-    atomic_bool wanted;
+    atomic_bool wanted, hurried;
+    _Atomic int64_t hurried_until_ms;
     pthread_mutex_t lock; // guards the fields below
     int64_t wanted_ns;
     struct progress_column *columns;
@@ -89,11 +91,28 @@ bool job_progress_reached(struct job_progress *p, const struct progress_goal *go
         *published_ns = entry_at(p, found)[AT_PUBLISHED];
     if (asks_more)
         p->wanted_ns = goal->value;
+    bool hurries = found == p->end && !atomic_exchange(&p->hurried, true);
     bool was_wanted = atomic_exchange(&p->wanted, true);
     pthread_mutex_unlock(&p->lock);
-    if (asks_more || !was_wanted)
+    if (asks_more || !was_wanted || hurries)
         p->wake(p->arg);
     return reached;
+}
+
+void job_progress_hurry(struct job_progress *p, int64_t ms)
+{
+    if (p == NULL)
+        return;
+    if (ms > 0)
+        p->hurried_until_ms = clock_mono_ms(clock_system()) + ms;
+    if (!atomic_exchange(&p->hurried, true))
+        p->wake(p->arg);
+}
+
+bool job_progress_take_hurry(struct job_progress *p)
+{
+    return atomic_exchange(&p->hurried, false) ||
+           clock_mono_ms(clock_system()) < p->hurried_until_ms;
 }
 
 bool job_progress_is_wanted(struct job_progress *p, int64_t *time_ns)

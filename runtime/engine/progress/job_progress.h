@@ -45,9 +45,14 @@ void job_progress_free(struct job_progress *p); // accepts NULL
 // too, and it gets the time of that. Otherwise the job is asked to get there.
 bool job_progress_reached(struct job_progress *p, const struct progress_goal *goal,
                           int64_t *published_ns);
+// Tells a paced job that somebody waits for its next commit, and for all those within `ms`.
+// Accepts NULL.
+void job_progress_hurry(struct job_progress *p, int64_t ms);
 
 // --- for the job's thread ---
 
+// Tests whether somebody has waited since the last call.
+bool job_progress_take_hurry(struct job_progress *p);
 // Tests whether anybody has asked yet, and gives the latest time that is to be covered.
 bool job_progress_is_wanted(struct job_progress *p, int64_t *time_ns);
 // Empties the log, and sets its columns. The topics' names must outlive `p`.

@@ -128,7 +128,9 @@ static int stage_backfill(struct state_migration *c, struct err *e)
     if (rc != 0)
         return rc;
     struct job_io *io = c->backend->ops->attach(
-        c->backend, &(struct job_io_owner){.plan = c->plan, .store = c->store, .wake = on_wake});
+        c->backend,
+        &(struct job_io_owner){
+            .plan = c->plan, .store = c->store, .wake = on_wake, .wake_for_input = on_wake});
     struct source *sources = sources_new(c->plan, io->source,
                                          &(struct sources_host){.clock = clock_system(),
                                                                 .job_file = c->target,

@@ -492,6 +492,8 @@ int plan_feature_level(const struct plan *p)
             level = LEVEL_OF_JOB_LANGUAGE;
     if (p->page_size != PAGES_AUTO)
         level = LEVEL_OF_SMALL_PAGES;
+    if (p->commit.delay_ms >= 0)
+        level = LEVEL_OF_JOB_LANGUAGE;
     if (plan_paths_overlap(p) || plan_protobuf_reads_name(p) || plan_protobuf_has_similar_names(p))
         level = LEVEL_OF_JOB_LANGUAGE;
     for (const struct plan_query *q = p->queries; q < p->queries + p->n_queries; q++)

@@ -31,6 +31,7 @@
 #include "runtime/base/cond_timed_wait.h"
 #include "runtime/base/lock_rank.h"
 #include "runtime/base/thread_start.h"
+#include "runtime/engine/progress/job_progress.h"
 #include "runtime/server/live/live_query_subscribers.h"
 #include "runtime/server/live/live_query_policy.h"
 #include "runtime/base/array.h"
@@ -42,6 +43,7 @@
 
 enum { QUICK_WORKER, SLOW_WORKER, N_WORKERS };
 enum { IDLE_CHECK_US = 1000000 }; // how often queries are checked if no job commits
+enum { UNPACED_MS = 1000 };       // how long a job commits at once after a run of a live query
 
 // A job that has live queries. It is referred to by name, so that it can be reloaded at any time.
 struct live_job {
@@ -298,6 +300,7 @@ static int read_txn_ensure(struct read_txn *s, struct http_server *http, const s
     s->target = http_job_find_shard(http, q->job->name, q->shard);
     if (s->target == NULL)
         return err_set(e, LEAT_ENOTFOUND, "job %s no longer exists", q->job->name);
+    job_progress_hurry(s->target->progress, UNPACED_MS);
     s->reader = s->target->borrow(s->target, e);
     return s->reader != NULL ? s->reader->ops->pin(s->reader, e) : e->code;
 }

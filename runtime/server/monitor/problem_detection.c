@@ -8,6 +8,7 @@
 #include "runtime/base/datetime.h"
 #include "runtime/broker/storage/retention_holds.h"
 #include "runtime/jobs/hosted_job.h"
+#include "runtime/plan/plan_commit_delay.h"
 #include "runtime/record/json_put.h"
 #include "runtime/server/monitor/node_snapshot.h"
 
@@ -407,6 +408,12 @@ static void find_in_server(struct search *s)
             f->open_host_authenticates ? "TLS" : "authentication");
 }
 
+// Tests whether the lag is only what waits for the next commit, which grows with the input's rate.
+static bool is_paced(const struct search *s, const struct job_status *is)
+{
+    return is->paced_ms != 0 && llabs(s->snapshot->now - is->paced_ms) < 2 * COMMIT_DELAY_MS_MAX;
+}
+
 // --- jobs ---
 
 // Checks a job's state. Waiting for the cluster or for disk space is reported as a server problem.
@@ -445,7 +452,7 @@ static void find_in_state(struct search *s, const struct job_snapshot *j)
     } else if (is->reason == JOB_REASON_REPEATS_LEFT) {
         add(s, PROBLEM_JOB_WAITING, "Job %s waits for a decision: %s", job_snapshot_instance(j),
             is->why);
-    } else if (is->state == JOB_RUNNING && j->lag_grows && is->lag > 0) {
+    } else if (is->state == JOB_RUNNING && j->lag_grows && is->lag > 0 && !is_paced(s, is)) {
         add(s, PROBLEM_LAG_GROWING, "The lag of job %s has grown for 5 minutes, to %s",
             job_snapshot_instance(j), count(s, is->lag, "record"));
     }

@@ -353,6 +353,16 @@ static void names_are_quoted_for_shells_and_urls(void **state)
     assert_string_equal(x->problems.list[0].page, "/console/groups/-a%27s%20%24b%2Fc");
 }
 
+static void the_lag_of_a_paced_job_is_no_problem(void **state)
+{
+    struct fixture *x = *state;
+
+    inject(x, PROBLEM_LAG_GROWING);
+    x->job.status.paced_ms = x->facts.now;
+    expect(x, 0, "");
+    expect(x, HOUR, "lag-growing");
+}
+
 // --- the history ---
 
 static void lag_grows_only_if_every_minute_is_worse(void **state)
@@ -428,6 +438,7 @@ int main(void)
         TEST(waiting_counts_after_a_minute_without_a_break),
         TEST(a_cause_hides_its_consequences_and_the_worst_is_first),
         TEST(names_are_quoted_for_shells_and_urls),
+        TEST(the_lag_of_a_paced_job_is_no_problem),
         TEST(lag_grows_only_if_every_minute_is_worse),
         TEST(steady_loss_of_space_is_reported_but_one_drop_is_not),
         TEST(rings_wrap_and_counters_may_reset),
