@@ -50,10 +50,9 @@ static void before_update(void *arg, sqlite3 *h, int op, const char *db, const c
         t->write.op = op;
         t->write.rowids[OLD_ROW] = from;
         t->write.rowids[NEW_ROW] = to;
-        if (is_hidden_update(&jf->ddl.tables[i], &t->write))
-            return;
-        for (int k = 0; k < HOOK_READERS; k++)
-            if (t->notes[k] != NULL)
+        bool is_hidden = is_hidden_update(&jf->ddl.tables[i], &t->write);
+        for (int k = 0; k < HOOK_READERS; k++) // other views read the table as it is stored
+            if (t->notes[k] != NULL && (!is_hidden || k == HOOK_VIEWS))
                 t->notes[k](jf, &t->write, i);
         return;
     }

@@ -28,6 +28,10 @@ struct view_group {
     // SELECTs of the unit, the sign, and an argument for each total: from the images, and from all
     // rows of the input.
     const char *from_images, *from_input;
+    // A SELECT of the keys of a group's first row in which one of `mixed_keys` is a whole float,
+    // with the keys as parameters. NULL if no key is mixed.
+    const char *float_keys;
+    const bool *mixed_keys;
 };
 
 #endif

@@ -240,6 +240,8 @@ static int prepare_stage(struct view_refresh *r, struct view_stage_run *s, struc
         rc = prepare_pass(s, &s->passes[i], e);
     if (rc == 0 && group != NULL)
         rc = view_sql_prepare(&s->db, group->from_images, &s->from_images, e);
+    if (rc == 0 && group != NULL && group->float_keys != NULL)
+        rc = prepare_select(s, group->float_keys, group->n_keys, &s->float_keys, e);
     for (int i = 0; group != NULL && i < group->n_totals && rc == 0; i++)
         if (group->totals[i].lookup != NULL)
             rc = prepare_select(s, group->totals[i].lookup, 1, &s->lookups[i], e);
@@ -292,6 +294,7 @@ static void close_stage(struct view_stage_run *s)
     for (int i = 0; s->stage->group != NULL && i < s->stage->group->n_totals; i++)
         sqlite3_finalize(s->lookups[i]);
     sqlite3_finalize(s->from_images);
+    sqlite3_finalize(s->float_keys);
     view_row_set_deinit(&s->result);
     view_row_set_deinit(&s->stored);
     view_writer_close(&s->writer);

@@ -49,8 +49,8 @@ struct view_stage_run {
     struct view_source *output; // the images of the stage's table; NULL if no stage reads it
     struct view_input_run *inputs;
     struct view_pass_run *passes;
-    struct view_cell *scratch;            // room for a row or a unit
-    sqlite3_stmt *from_images, **lookups; // the statements of stage->group
+    struct view_cell *scratch;                         // room for a row or a unit
+    sqlite3_stmt *from_images, *float_keys, **lookups; // the statements of stage->group
 
     // For the refresh that is running:
     bool is_built;            // it is being computed from its inputs

@@ -17,7 +17,6 @@
 
 struct group_delta {
     int64_t rows;
-    bool gains_row;
     bool has_bad_decimal;
     struct wide_sum *wide;  // one for each total; NULL before the first wide decimal
     struct view_sum sums[]; // one for each total; a count uses only `n`
@@ -71,11 +70,6 @@ static void add_row(struct totals_run *t, sqlite3_stmt *row)
     size_t index = find_group(t, unit);
     struct group_delta *delta = t->deltas[index];
     delta->rows += sign;
-    // Of equal keys such as 1 and 1.0, the group shows that of a row which it still has.
-    for (int i = 0; sign > 0 && !delta->gains_row && i < n_unit; i++)
-        if (!view_cell_same(&t->groups.rows[index][i], &unit[i]))
-            t->groups.rows[index][i] = view_cell_copy(unit[i], &t->arena);
-    delta->gains_row = delta->gains_row || sign > 0;
     for (int i = 0; i < t->group->n_totals; i++) {
         sqlite3_value *v = sqlite3_column_value(row, n_unit + 1 + i);
         struct view_sum *sum = &delta->sums[i];
@@ -107,6 +101,35 @@ static void set_key(const struct totals_run *t, const struct view_cell *unit, st
             row[stage->pk[i]] =
                 (struct view_cell){.type = SQLITE_BLOB, .n = sizeof null_key - 1, .p = null_key};
     }
+}
+
+// Of equal keys such as 1 and 1.0, a group shows the float for as long as one of its rows has it.
+static int set_key_types(struct totals_run *t, struct view_cell *row, struct err *e)
+{
+    struct view_stage_run *s = t->run;
+    bool has_integer = false;
+    int64_t whole;
+
+    for (int i = 0; s->float_keys != NULL && i < t->group->n_keys; i++) {
+        if (!t->group->mixed_keys[i])
+            continue;
+        if (row[i].type == SQLITE_FLOAT && view_float_to_int(row[i].f, &whole))
+            row[i] = VIEW_CELL_INT(whole);
+        has_integer |= row[i].type == SQLITE_INTEGER;
+    }
+    if (!has_integer)
+        return 0;
+    for (int i = 0; i < t->group->n_keys; i++)
+        view_cell_bind(s->float_keys, i + 1, &row[i]);
+    int rc = view_sql_next(&s->db, s->float_keys, e);
+    for (int i = 0; rc > 0 && i < t->group->n_keys; i++)
+        if (t->group->mixed_keys[i])
+            row[i] =
+                view_cell_copy(view_cell_of(sqlite3_column_value(s->float_keys, i)), s->rows_arena);
+    if (rc > 0)
+        view_sql_reset(&s->db, s->float_keys);
+    set_key(t, row, row);
+    return rc < 0 ? rc : 0;
 }
 
 static int look_up(struct totals_run *t, int total, struct view_cell *row, struct err *e)
@@ -221,12 +244,12 @@ static int write_group(struct totals_run *t, size_t index, struct err *e)
     if (rc < 0)
         return rc;
     const struct view_cell *old = t->build ? NULL : stored;
-    if (old != NULL && !delta->gains_row && t->group->n_keys > 0)
-        set_key(t, old, row);
     row[t->group->rows] = VIEW_CELL_INT(delta->rows + (old != NULL ? old[t->group->rows].i : 0));
     if (row[t->group->rows].i <= 0 && t->group->n_keys > 0)
         return view_writer_replace(&s->writer, stored, NULL, e);
-    rc = set_totals(t, delta, old, row, e);
+    rc = set_key_types(t, row, e);
+    if (rc == 0)
+        rc = set_totals(t, delta, old, row, e);
     if (rc == 0)
         rc = view_writer_check(&s->writer, row, e);
     return rc == 0 ? view_writer_replace(&s->writer, stored, row, e) : rc;

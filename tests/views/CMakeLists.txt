@@ -34,6 +34,6 @@ leat_outside_test(views_query_paths@soak query_paths.py --seed {seed} --queries 
 leat_outside_test(views_stored_types stored_types.py TIER optimised)
 
 leat_outside_tests(views controls.py key_conflict.py without_key.py server_faults.py refusals.py
-                   union_fence.py work_per_change.py WITH TIER optimised)
+                   union_fence.py conversion.py work_per_change.py WITH TIER optimised)
 leat_outside_test(views_server_faults@long server_faults.py ENV LEAT_LONG=1 LEAT_SEED={seed}
                   TIER faults soak)

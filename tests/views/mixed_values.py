@@ -11,6 +11,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+from tests.support.runner import needs_test_build
 from tests.support.server import Server, main
 from tests.upgrade.job_files import run
 
@@ -106,6 +107,42 @@ class Values(unittest.TestCase):
             self.server.get("/q/j/paid", {"Accept": "text/csv"}).body,
         ):
             self.assertEqual(list(csv.DictReader(text.splitlines())), [{"paid": ""}])
+
+
+class GroupKeys(unittest.TestCase):
+    def test_a_group_has_the_key_of_a_row_that_it_still_has(self):
+        self.check_keys()
+
+    @needs_test_build
+    def test_control_a_key_outlives_its_rows_without_the_lookup(self):
+        with self.assertRaisesRegex(AssertionError, "Lists differ"):
+            self.check_keys(LEAT_FAIL="view_stale_key_types")
+
+    def check_keys(self, **env):
+        number = "case c when 'real' then 1.0 when 'integer' then 1 end"
+        selects = [
+            f"select {number} k, count(distinct id) n from t group by 1",
+            f"select {number} k, paid, max(id) n from t where id > 0 and c > '' group by 1, 2",
+            "select d ->> 0 k, count(*) n from t group by 1 having n > 0",
+            "select k, count(*) n from (select d ->> 0 k from t) where k = 1 group by 1",
+            "select distinct d ->> 0 k from t",
+            "select 1 k from t where c = 'integer' union select 1.0 from t where c = 'real'",
+            "select k from m0",
+        ]
+        s = Server("--topic", "in=1", command="run", env=env)
+        job = HEAD % 3 + "".join(views(i, sql) for i, sql in enumerate(selects))
+        s.args.insert(0, s.file("job.lua", job))
+        types = " union all ".join(
+            f"select {i} i, typeof(k) t from m{i} where k = 1" for i in range(len(selects))
+        )
+        kinds = {"integer": 1, "real": 1.0}
+        with s:
+            for stays, leaves in itertools.permutations(kinds):
+                for key, kind in (1, stays), (2, leaves), (2, None):
+                    s.produce("in", {"id": key, "c": kind, "d": [kinds.get(kind)]})
+                    s.settled("j")
+                got = s.request("POST", "/v1/jobs/j/sql", {"sql": types}).json
+                self.assertEqual(got, [{"i": i, "t": stays} for i in range(len(selects))])
 
 
 class Warnings(unittest.TestCase):

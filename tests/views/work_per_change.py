@@ -47,9 +47,12 @@ STAGED = [
     ),
 ]
 CONSTANT = [
+    "select iif(x % 2, g, 1.0 * g) k, count(*) n from t group by 1",
     "select g, (select max(y) from t where t.g = u.g) m from u",
     "select g, (select x from t where t.g = u.g order by y desc limit 1) m from u",
     "select g from u where exists (select 1 from t where t.g = u.g)",
+    "select g from u where exists (select 1 from t where t.g = u.g and y < -u.g)",
+    "select g from u where exists (select 1 from t where t.g = u.g and t.id <> u.g)",
     "select id, (select count(*) from u where u.g = t.g) n from t",
     "select id, group_concat(s) l from t group by id",
     "select group_concat(x) l from (select x from t order by id limit 3)",
@@ -64,6 +67,8 @@ GROWING = [
     "select g, (select count(*) from t where t.g = u.g) n from u",
     "select g, (select max(x + y) from t where t.g = u.g) n from u",
     "select g, (select x from t where t.g = u.g order by x + y limit 1) m from u",
+    "select g from u where exists (select 1 from t where t.g = u.g and x > id)",
+    "select g from u where not exists (select 1 from t where t.g = u.g and s like '%z')",
 ]
 
 
@@ -108,6 +113,10 @@ class Steps(unittest.TestCase):
     @needs_test_build
     def test_control_the_stages_of_level_1_slow_down(self):
         self.assertEqual(slowing(STAGED, LEAT_FAIL="view_rereads"), STAGED)
+
+    def test_a_failing_distinct_group_does_not_read_the_other_groups(self):
+        sql = "select id / 2 k, count(distinct iif(id, s, '{') ->> '$') n from t group by 1"
+        self.assertEqual(slowing([sql]), [])
 
     def test_a_group_is_one_row_that_is_written_only_if_it_changes(self):
         s = Server("--topic", "in=1", command="run")

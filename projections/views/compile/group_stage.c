@@ -121,6 +121,30 @@ static const char *compile_lookup(struct group_compiler *c, const struct group_a
                         in_group(c, "?"), filter);
 }
 
+// Returns view_group.float_keys, and adds its partial index, which is empty for most data. The
+// condition is a single term, so that SQLite always finds that the statement implies it.
+static const char *compile_float_keys(struct group_compiler *c)
+{
+    const struct group_spec *spec = c->spec;
+    struct arena *a = c->arena;
+    const char *cases = "", *same = "";
+
+    for (int i = 0; i < spec->n_keys; i++) {
+        const char *k = spec->keys[i].sql;
+
+        same = arena_printf(a, "%s AND (%s) IS ?%d", same, k, i + 1);
+        if (spec->mixed_keys != NULL && spec->mixed_keys[i])
+            cases = arena_printf(a, "%s WHEN typeof(%s) = 'real' AND (%s) = round(%s) THEN %s",
+                                 cases, k, k, k, c->where);
+    }
+    if (cases[0] == '\0' || fail_switch("view_stale_key_types")) // negative control
+        return NULL;
+    const char *where = arena_printf(a, "CASE%s END", cases);
+    view_stage_add_index(c->stage, a, spec->input.table, c->keys, where);
+    return arena_printf(a, "SELECT %s FROM %s INDEXED BY %s WHERE %s%s", c->keys, c->input,
+                        quoted(a, c->stage->indexes[c->stage->n_indexes - 1].name), where, same);
+}
+
 static void compile_totals(struct group_compiler *c)
 {
     const struct group_spec *spec = c->spec;
@@ -129,6 +153,8 @@ static void compile_totals(struct group_compiler *c)
     struct buf arguments = BUF_EMPTY;
 
     group->n_keys = spec->n_keys;
+    group->mixed_keys = spec->mixed_keys;
+    group->float_keys = compile_float_keys(c);
     group->n_totals = spec->n_aggregates;
     group->totals = arena_zalloc(a, (size_t)(spec->n_aggregates + 1) * sizeof *group->totals);
     group->rows =
@@ -216,7 +242,7 @@ static bool has_group_index(const struct group_compiler *c)
     for (int i = 0; i < c->spec->n_aggregates; i++)
         if (is_extreme(c->spec->aggregates[i].function) && c->spec->aggregates[i].filter == NULL)
             return true;
-    return c->rereads;
+    return c->rereads || c->spec->indexes_groups;
 }
 
 static const char *compile_select(const struct group_compiler *c)
@@ -338,7 +364,7 @@ void group_stage_compile(const struct group_spec *spec, struct arena *a, struct 
         out->work = "the group";
     else
         compile_totals(&c);
-    if (c.rereads && !keys_lead_primary_key(&c))
+    if ((c.rereads || spec->indexes_groups) && !keys_lead_primary_key(&c))
         view_stage_add_index(out, a, spec->input.table, c.keys, spec->where);
     out->n_passes = 1;
     out->passes = arena_zalloc(a, sizeof *out->passes);

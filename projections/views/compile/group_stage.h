@@ -42,6 +42,8 @@ struct group_aggregate {
 struct group_spec {
     const char *view, *table; // the view, and the name of the stage's table
     bool is_last;             // the keys and aggregates are the view's columns
+    bool indexes_groups;      // a group that has failed is read through an index
+    const bool *mixed_keys;   // for each key, whether it can be both 1 and 1.0; or NULL
     struct view_input input;  // the table, and all of its columns that the SQL names
     const char *const *input_pk;
     int n_input_pk;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Cost analysis of correlated subqueries: finds one that reads all matching rows of a table in each
-// evaluation, because it aggregates or sorts them. One that stops at its first row does not count.
+// evaluation, because it aggregates, sorts or filters them.
 #include <string.h>
 #include <strings.h>
 
@@ -10,6 +10,7 @@
 struct reread_search {
     struct row_compiler *compiler;
     const struct sql_from *found;
+    bool filters; // it stops at the first row that meets a condition, which may be the last
 };
 
 // Returns a table of which the part can read many rows for one outer row, or NULL.
@@ -71,13 +72,49 @@ static bool reads_all(struct row_compiler *c, const struct sql_select *s,
            (s->n_order > 0 && !is_indexed(c, core, s->order[0].expr));
 }
 
+// Tests whether an index finds the rows of `f` that meet the condition, or all but one meet it.
+static bool is_sargable(struct row_compiler *c, const struct sql_core *core,
+                        const struct sql_from *f, struct sql_expr *x)
+{
+    struct row_equality eq;
+    bool excludes = row_is_op(x, "<>") || row_is_op(x, "!=");
+    bool compares =
+        row_is_op(x, "<") || row_is_op(x, "<=") || row_is_op(x, ">") || row_is_op(x, ">=");
+
+    if (row_equality_of(x, f, &eq))
+        return !row_reads_only(eq.other, NULL, NULL) || is_indexed(c, core, eq.own);
+    for (int side = 0; (compares || excludes) && side < 2; side++) {
+        const struct sql_expr *own = x->args[side];
+
+        if (is_indexed(c, core, own) && !row_reads(x->args[1 - side], f))
+            return compares || (f->table->n_pk == 1 && f->table->pk[0] == own->column);
+    }
+    return x->kind == EXPR_BETWEEN && !x->negated && is_indexed(c, core, x->args[0]);
+}
+
+static bool has_residual_filter(struct row_compiler *c, const struct sql_core *core)
+{
+    struct sql_expr **xs;
+
+    for (int i = 0; i < core->n_from; i++)
+        for (int n = row_conditions(c->arena, core, core->from[i], &xs); n > 0; n--)
+            if (row_reads(xs[n - 1], core->from[i]) &&
+                !is_sargable(c, core, core->from[i], xs[n - 1]))
+                return true;
+    return false;
+}
+
 static bool note_select(struct sql_visitor *v, struct sql_select *s)
 {
     struct reread_search *search = v->ctx;
 
-    for (int i = 0; i < s->n_parts && search->found == NULL; i++)
-        if (reads_all(search->compiler, s, s->parts[i]) && sql_is_correlated(s))
+    for (int i = 0; i < s->n_parts && search->found == NULL && sql_is_correlated(s); i++) {
+        bool all = reads_all(search->compiler, s, s->parts[i]);
+
+        if (all || has_residual_filter(search->compiler, s->parts[i]))
             search->found = many_of(search->compiler, s->parts[i]);
+        search->filters = search->found != NULL && !all;
+    }
     return true;
 }
 
@@ -100,6 +137,12 @@ const char *row_find_rereads(struct row_compiler *c, struct sql_select *s)
                     s);
     if (search.found == NULL)
         return NULL;
+    if (search.filters)
+        return arena_printf(c->arena,
+                            "a subquery can read all of its rows of %s again for each change, to "
+                            "test a condition. Add an index on the columns of the join and then "
+                            "of the condition, or join a derived table with group by",
+                            row_label(search.found));
     return arena_printf(
         c->arena,
         "a subquery reads all of its rows of %s again for each change. Use exists, or join a "

@@ -16,6 +16,7 @@ struct grouping {
     struct planner_terms order;    // the order of the elements of listing aggregates
     struct row_key unique[2];      // the keys that GROUP BY names; those that determine the others
     bool stores_distinct;          // distinct totals have stages of their own
+    bool *mixed_keys;              // as in group_spec
     const char *rereads;           // as in view_stage
 };
 
@@ -123,6 +124,24 @@ static void find_keys(struct grouping *g)
     }
     g->unique[0].columns = named;
     g->unique[1].columns = determining;
+}
+
+// Tests whether `x` can be an integer in one row and the equal float in another.
+static bool can_mix_numbers(const struct sql_expr *x)
+{
+    static const char *const of_one_type[] = {"date",     "datetime", "length", "lower", "round",
+                                              "strftime", "substr",   "trim",   "upper"};
+    const char *affinity = sql_expr_affinity(x);
+    bool can = x->kind != EXPR_LITERAL && (x->kind != EXPR_BINARY || strcmp(x->op, "->>") == 0);
+
+    if (affinity[0] != '\0' && x->kind != EXPR_SUBQUERY)
+        return strcmp(affinity, "NUMERIC") == 0;
+    for (size_t i = 0; x->kind == EXPR_CALL && i < ARRAY_LEN(of_one_type); i++)
+        if (strcmp(x->op, of_one_type[i]) == 0)
+            return false;
+    for (int i = 0; i < x->n_args; i++) // arithmetic reads a string as either type
+        can |= can_mix_numbers(x->args[i]) || !row_has_no_strings(NULL, x->args[i]);
+    return can;
 }
 
 // --- the input of the stage ---
@@ -279,6 +298,18 @@ static struct group_aggregate aggregate_of(struct grouping *g, const struct sql_
     return out;
 }
 
+static bool has_fallible_call(const struct grouping *g)
+{
+    for (int i = 0; i < g->calls.n; i++) {
+        struct sql_expr *call = g->calls.exprs[i];
+
+        if (!planner_is_indexable(call->filter) ||
+            (call->n_args > 0 && !planner_is_indexable(call->args[0])))
+            return true;
+    }
+    return false;
+}
+
 static const struct jobtable *add_stage(struct grouping *g)
 {
     struct planner *p = g->planner;
@@ -301,8 +332,10 @@ static const struct jobtable *add_stage(struct grouping *g)
         planner_set_key(p, &g->unique[1]);
     }
     view_stage_use(&uses, p->arena, input->name, NULL);
-    for (int i = 0; i < n_keys; i++)
+    for (int i = 0; i < n_keys; i++) {
         keys[i] = (struct group_key){planner_sql(p, g->keys.exprs[i], &uses), columns[i]};
+        g->mixed_keys[i] &= columns[i].storage == NULL;
+    }
     for (int i = 0; i < g->calls.n; i++) {
         calls[i] = aggregate_of(g, g->calls.exprs[i], &uses);
         calls[i].column = columns[n_keys + i];
@@ -312,6 +345,8 @@ static const struct jobtable *add_stage(struct grouping *g)
     *spec = (struct group_spec){.view = p->view->name,
                                 .table = last ? p->view->name : planner_stage_name(p),
                                 .is_last = last,
+                                .indexes_groups = g->stores_distinct && has_fallible_call(g),
+                                .mixed_keys = g->mixed_keys,
                                 .input_pk = input->pk_names,
                                 .n_input_pk = input->n_pk,
                                 .where = planner_sql(p, g->core->where, &uses),
@@ -412,6 +447,9 @@ void planner_group(struct planner *p, struct sql_select *s, struct sql_core *c)
     planner_copy_outputs(&k, s, c);
     if (!planner_may_scan(p, c))
         check_work(&g);
+    g.mixed_keys = arena_zalloc(p->arena, (size_t)g.keys.n + 1);
+    for (int i = 0; i < g.keys.n; i++)
+        g.mixed_keys[i] = can_mix_numbers(g.keys.exprs[i]);
     find_order(&g);
     if (p->rc == 0 && !can_group_directly(&g))
         store_input(&g);
