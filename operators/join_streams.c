@@ -150,10 +150,15 @@ static void note_stall(struct join *j, int side, int64_t time)
     enum { STALL_MS = 24 * 3600 * 1000 };
 
     if (j->stall.watermark != j->op.watermark) {
+        bool is_first = j->stall.watermark == INT64_MAX; // a stall may be older than the process
+
         j->stall.watermark = j->op.watermark;
-        j->stall.first_expiry = lanes_window(&j->buffer.rows, side, time);
+        j->stall.first_expiry =
+            min_i64(lanes_window(&j->buffer.rows, side, time),
+                    is_first ? record_blocks_first_window(&j->buffer.blocks) : INT64_MAX);
         j->stall.warning[0] = 0;
-    } else if (j->stall.warning[0] == 0 && time > plus(j->stall.first_expiry, STALL_MS)) {
+    }
+    if (j->stall.warning[0] == 0 && time > plus(j->stall.first_expiry, STALL_MS)) {
         snprintf(j->stall.warning, sizeof j->stall.warning,
                  "the buffer of %.100s grows, because a source without records has held its "
                  "watermark back for over a day: check that source's producer, and its `idle`",

@@ -208,6 +208,24 @@ static int result_expire(struct store *store, int64_t now, int64_t most, int64_t
     return rc < 0 ? jf_error(jf, rc, e) : 0;
 }
 
+static int result_sweep(struct store *store, int64_t now, int64_t most, int64_t *cursor,
+                        struct err *e)
+{
+    static const char next[] = "SELECT coalesce((SELECT id FROM _leat_results WHERE id >= ?1"
+                               " ORDER BY id LIMIT 1 OFFSET ?2), 0)";
+    static const char remove[] = "DELETE FROM _leat_results WHERE id >= ?1 AND expires_at <= ?3"
+                                 " AND id < iif(?2 > 0, ?2, (SELECT max(id) FROM _leat_results))";
+    struct jobfile *jf = jobfile_of(store);
+    int64_t from = *cursor;
+    int rc = jf_inside(jf, e);
+
+    if (rc == 0)
+        rc = db_query_number(jf->db, next, DB_ARGS(db_int(from), db_int(most)), cursor, e);
+    if (rc >= 0)
+        rc = db_query_run(jf->db, remove, DB_ARGS(db_int(from), db_int(*cursor), db_int(now)), e);
+    return rc < 0 ? jf_error(jf, rc, e) : (int)db_changes(jf->db);
+}
+
 static int count_refusal(struct store *store, const struct stored_result *r, struct err *e)
 {
     struct jobfile *jf = jobfile_of(store);
@@ -261,7 +279,8 @@ const struct result_store jobfile_result_store = {.get = result_get,
                                                   .refusals = read_refusals,
                                                   .put = result_put,
                                                   .count_refusal = count_refusal,
-                                                  .expire = result_expire};
+                                                  .expire = result_expire,
+                                                  .sweep = result_sweep};
 
 // --- for a new version ---
 

@@ -121,9 +121,9 @@
                   " fingerprint, offset, expires_at, status, code, detail, entity_id, version,"    \
                   " sequence, events) = (excluded.id, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13)")\
     X(RESULT_EXPIRE, "DELETE FROM _leat_results WHERE id IN (SELECT id FROM _leat_results"         \
-                     " WHERE expires_at <= ?1 ORDER BY expires_at LIMIT ?2)"                       \
+                     " ORDER BY id LIMIT ?2) AND expires_at <= ?1"                                 \
                      " AND id < (SELECT max(id) FROM _leat_results)")                              \
-    X(RESULT_OLDEST, "SELECT expires_at FROM _leat_results ORDER BY expires_at LIMIT 1")           \
+    X(RESULT_OLDEST, "SELECT expires_at FROM _leat_results ORDER BY id LIMIT 1")                   \
     X(NUMBER_GET, "SELECT value FROM _leat_numbers WHERE name = ?1")                               \
     X(CORRECTIONS_FOLLOW, "UPDATE _leat_numbers SET value = ?1"                                    \
                           " WHERE name = 'corrections-commit' AND value = ?1 - 1")                 \

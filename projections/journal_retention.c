@@ -15,8 +15,8 @@
 // store_commit.starts, and ?4 says that a position needs no gap.
 // clang-format off
 #define STARTS                                                                                     \
-    "WITH starts(input, part, start, input_id) AS MATERIALIZED (SELECT value ->> 0, value ->> 1,"  \
-    " value ->> 2, value ->> 3 FROM json_each(?3)) "
+    "WITH starts(input, part, start, input_id, is_captured) AS MATERIALIZED (SELECT value ->> 0,"  \
+    " value ->> 1, value ->> 2, value ->> 3, value ->> 4 FROM json_each(?3)) "
 // By how many offsets a partition starts after the position `p`, aggregated by `f`. An unreported
 // partition counts as retained, and one of a recreated topic as deleted.
 #define DISTANCE(f)                                                                                \
@@ -28,6 +28,12 @@
 #define IS_GONE DISTANCE("min") " >= 0"
 #define HORIZON(column)                                                                            \
     "(SELECT coalesce(max(" column "), 0) FROM _leat_journal WHERE kind = 'trimmed')"
+#define NEXT_POSITIONS(n)                                                                          \
+    " (SELECT * FROM _leat_journal WHERE kind = 'position' AND commit_id > " HORIZON("commit_id")  \
+    " ORDER BY commit_id LIMIT " n ") p"
+#define IS_OBSOLETE                                                                                \
+    "iif(EXISTS (SELECT 1 FROM _leat_journal WHERE kind = 'deadlines'), " HAS_GAP " AND " IS_GONE  \
+    ", ?4 OR " HAS_GAP ")"
 #define ACTIONS "'retry', 'overwrite', 'skip', 'edit', 'crash', 'budget'"
 #define OF_COMMAND "subject GLOB '" COMMANDS_ENTRY " *'"
 // The action `a` precedes a position that is gone. A failure's row precedes its own commit.
@@ -38,12 +44,16 @@
 #define SUBJECTS(condition)                                                                        \
     "(SELECT subject FROM _leat_journal a WHERE kind IN (" ACTIONS ") AND subject NOT NULL"        \
     " AND " condition ")"
+// A newer version of its row has superseded the record, so the spool has compacted it away.
+#define IS_COMPACTED                                                                               \
+    "is_captured AND reason GLOB 'overtaken: *' AND " JOURNAL_PARKED_NAME " NOT IN "               \
+    SUBJECTS("kind = 'skip'")
 #define EXPIRED_RECORDS                                                                            \
     " FROM _leat_parked LEFT JOIN starts ON input = topic AND part = partition"                    \
     " WHERE state = 'skipped' AND holds IS NULL AND parked_at < ?2"                                \
     " AND " JOURNAL_PARKED_NAME " NOT IN " SUBJECTS("NOT (" ACTION_IS_OLD ")")                     \
     " AND (entry = '" COMMANDS_ENTRY "' OR NOT " JF_IS_RECORD " OR parked_at < " HORIZON("at")     \
-    " AND (offset BETWEEN 0 AND start - 1 OR " JOURNAL_PARKED_NAME " IN "                          \
+    " AND (offset BETWEEN 0 AND start - 1 OR " IS_COMPACTED " OR " JOURNAL_PARKED_NAME " IN "      \
     SUBJECTS("kind = 'skip' AND " ACTION_IS_GONE) ")) LIMIT 10000"
 
 static const char *const by_age[] = {
@@ -56,10 +66,10 @@ static const char *const by_age[] = {
     NULL};
 
 static const char *const by_starts[] = {
-    STARTS JOURNAL_INSERT "SELECT 'trimmed', commit_id, at, NULL, NULL, NULL FROM (SELECT * FROM"
-    " _leat_journal WHERE kind = 'position' AND commit_id > " HORIZON("commit_id")
-    " ORDER BY commit_id LIMIT 512) p WHERE at < ?1 AND iif(EXISTS (SELECT 1 FROM _leat_journal"
-    " WHERE kind = 'deadlines'), " HAS_GAP " AND " IS_GONE ", ?4 OR " HAS_GAP ")"
+    // While the oldest position must stay, the later ones are not even parsed.
+    STARTS JOURNAL_INSERT "SELECT 'trimmed', commit_id, at, NULL, NULL, NULL FROM"
+    NEXT_POSITIONS("(SELECT 512 * count(*) FROM" NEXT_POSITIONS("1") " WHERE " IS_OBSOLETE
+                   " IS NOT 0)") " WHERE at < ?1 AND " IS_OBSOLETE
     " ORDER BY commit_id DESC LIMIT 1",
 
     "DELETE FROM _leat_journal WHERE kind = 'trimmed' AND commit_id < " HORIZON("commit_id"),

@@ -630,8 +630,7 @@ static const struct system_table tables[] = {
            "The results within their entity's `keep_results`.",
            "The results of the commands of entities, by which a repeated command is recognized. "
            "Expired rows are deleted."),
-     .indexes = "CREATE UNIQUE INDEX IF NOT EXISTS _leat_results_key ON _leat_results (user, key);"
-                "CREATE INDEX IF NOT EXISTS _leat_results_expiry ON _leat_results (expires_at);",
+     .indexes = "CREATE UNIQUE INDEX IF NOT EXISTS _leat_results_key ON _leat_results (user, key);",
      .created = CREATED_IF_MISSING},
     {TABLE("_leat_view_errors", view_errors, BOUND_DATA,
            "One row for each row or group that fails now.",
@@ -668,7 +667,9 @@ static const struct system_table tables[] = {
     {INTERNAL("notes", BOUND_ACTIONS, "A few for each source, and a line for each changed column."),
      .in_spool = true},
     {INTERNAL("lanes", BOUND_PLAN, "One or two rows for each source."), .in_spool = true},
-    {INTERNAL("records", BOUND_DATA, "The captured rows, unread changes and 7 days of deletions."),
+    {INTERNAL("records", BOUND_DATA,
+              "The captured rows, unread changes, and deletions for 7 days or while a rebuild "
+              "needs them."),
      .in_spool = true},
     {INTERNAL("latest", BOUND_DATA, "One row for each key in `records`."), .in_spool = true},
 };

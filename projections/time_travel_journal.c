@@ -97,6 +97,20 @@ static int add_rounds(struct jobfile *jf, const struct store_commit *c, struct e
     return rc;
 }
 
+// Replaces the last interim position. One that exists for another reason does not become interim.
+static int move_interim_position(struct jobfile *jf, struct err *e)
+{
+    static const char sql[] =
+        "DELETE FROM _leat_journal WHERE kind = 'position' AND commit_id = ?1";
+    int64_t last = jf->journal.interim;
+    int rc = add_position(jf, jf->journal.records, e);
+
+    jf->journal.interim = rc == 0 && db_changes(jf->db) > 0 ? jf->commit_id : 0;
+    if (rc != 0 || last == 0 || last >= jf->commit_id) // the step that added it may have aborted
+        return rc;
+    return db_query_run(jf->db, sql, DB_ARGS(db_int(last)), e);
+}
+
 int journal_before(struct jobfile *jf, const struct store_commit *c, struct err *e)
 {
     bool new_period = jf->journal.wall < journal_period_start(c->now, jf->positions.n);
@@ -105,8 +119,10 @@ int journal_before(struct jobfile *jf, const struct store_commit *c, struct err 
 
     if (rc != 0 || jf->path == NULL)
         return rc;
-    if (new_period || is_jump(c) || (jf->commit_id + 1) % every == 0)
+    if (new_period || is_jump(c))
         rc = add_position(jf, jf->journal.records, e);
+    if (rc == 0 && (jf->commit_id + 1) % every == 0)
+        rc = move_interim_position(jf, e);
     if (rc != 0 || c->silence.n == 0)
         return rc;
     return jf_run(jf, JF_JOURNAL_ADD,

@@ -54,6 +54,7 @@ enum { JOURNAL_RULES = VERSION_OF_JOURNAL_RULES };
 struct job_journal {
     int64_t records;   // records processed since the journal began
     int64_t wall;      // the wall clock time of the last commit
+    int64_t interim;   // the commit of a position that only bounds what a start reads, or 0
     bool has_position; // a commit has moved offsets since the database was opened
 };
 

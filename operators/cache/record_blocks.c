@@ -95,6 +95,11 @@ static bool is_before(struct due_link *first, struct due_link *second)
     return x->side != y->side ? x->side < y->side : x->seq < y->seq;
 }
 
+int64_t record_blocks_first_window(const struct record_blocks *b)
+{
+    return b->n_blocks > 0 ? b->blocks[0]->first_window : INT64_MAX;
+}
+
 size_t record_blocks_held(const struct record_blocks *b)
 {
     return b->bytes + b->index[SIDE_LEFT].bytes + b->index[SIDE_RIGHT].bytes +

@@ -51,6 +51,8 @@ int record_blocks_load(struct record_blocks *b, struct err *e) LEAT_CHECKED;
 // Forgets everything in memory.
 void record_blocks_clear(struct record_blocks *b);
 size_t record_blocks_held(const struct record_blocks *b);
+// Returns a lower bound of the windows in the oldest block, or INT64_MAX if there is none.
+int64_t record_blocks_first_window(const struct record_blocks *b);
 
 // Encodes a key, which is valid until the next call of this function. LEAT_EKEY if it is invalid.
 int record_blocks_key(struct record_blocks *b, const struct value *parts, struct block_key *out,

@@ -14,6 +14,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/connect/postgres/column_set.h"
 #include "runtime/connect/postgres/pg_session.h"
+#include "runtime/plan/changelogs/plan_tombstones.h"
 #include "runtime/db/commit_gate.h"
 
 enum {
@@ -62,7 +63,8 @@ void pg_receiver_init(struct pg_receiver *f, const struct plan *p, const struct 
     f->sources = heap_zalloc((size_t)p->n_nodes * sizeof *f->sources);
     for (int i = 0; i < p->n_nodes; i++)
         if (p->nodes[i].kind == NODE_SOURCE && p->nodes[i].source.postgres.address != NULL)
-            f->sources[f->n_sources++].plan = &p->nodes[i].source;
+            f->sources[f->n_sources++] = (struct pg_receiver_source){
+                .plan = &p->nodes[i].source, .needs_tombstones = plan_needs_tombstones(p, i)};
     pthread_mutex_init(&f->lock, NULL);
 }
 

@@ -27,6 +27,7 @@ enum pg_receiver_state {
 
 struct pg_receiver_source {
     const struct plan_source *plan;
+    bool needs_tombstones; // a rebuild does, so none is purged
     // These fields are guarded by the receiver's lock.
     struct spool_stream stream;        // queue offsets at the last commit; zero before the first
     int64_t committed;                 // the job's committed offset; 0: not reported yet

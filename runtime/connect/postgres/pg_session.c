@@ -345,12 +345,15 @@ static int purge(struct pg_session *v, struct pg_session_table *t, bool *changed
         llabs(now - t->purged_at_ms) < PURGE_MS || feature_level() < LEVEL_OF_PURGED_SPOOL)
         return 0;
     t->purged_at_ms = now;
+    if (v->receiver->sources[t - v->tables].needs_tombstones)
+        return 0;
     // Negative control: a kept version misses deletions.
     if (!fail_switch("purge_ignores_versions") &&
         host->oldest_reader(v->receiver->path, l->id, &to, e) != 0) {
         trace_job(TRACE_WARN, v->receiver->plan->job, "the spool keeps its deletions: %s", e->text);
         return 0;
     }
+    // A wrong clock needs no hold here: only a stale copy of a job database misses them, and stops.
     int rc = spool_purge(l, to, now - TOMBSTONE_KEEP_MS, e);
     if (rc < 0 || l->swept == from)
         return rc;

@@ -60,6 +60,9 @@ struct job_entities {
     int64_t records;     // what the open step's count of records differs by (invariant 5)
     int64_t new_results; // how many results the open step has stored
     int64_t expires_at;  // when the oldest result expires; 0: not known
+    struct {
+        int64_t cursor, due_at, new_results;
+    } sweep;
     struct command_warnings warnings;
     struct refusals refusals;
     bool has_refused; // whether `refusals` lacks some of the open step
@@ -536,7 +539,6 @@ int job_entities_succeeded(struct job *j, struct err *e)
     x->records += moved;
     x->time_lags = x->time_lags || n > 0;
     x->new_results++;
-    x->expires_at = min_i64(x->expires_at, d->outcome.expires_at);
 
     int rc = j->store->results->put(j->store, &d->outcome, e);
     return rc == 0 && d->outcome.result.status != COMMAND_ACCEPTED ? count_refusal(j, e) : rc;
@@ -638,6 +640,23 @@ static int64_t keep_failures_ms(const struct plan *p)
     return ms;
 }
 
+// Finds the results that have expired behind one with a longer retention. The scan is four times as
+// fast as the table grows, and unlike an index it adds no page to each commit.
+static int sweep_results(struct job *j, int64_t expiry_ms, struct err *e)
+{
+    enum { SWEEP_RESULTS = 256, SWEEP_MS = 10 * 1000 };
+    struct job_entities *x = j->entities;
+
+    x->sweep.new_results += x->new_results;
+    if (x->new_results == 0 || (x->sweep.new_results < SWEEP_RESULTS && j->ran < x->sweep.due_at))
+        return 0;
+    int64_t most = 4 * max_i64(x->sweep.new_results, SWEEP_RESULTS);
+    int n = j->store->results->sweep(j->store, expiry_ms, most, &x->sweep.cursor, e);
+    x->sweep.new_results = 0;
+    x->sweep.due_at = n >= SWEEP_RESULTS ? 0 : j->ran + SWEEP_MS;
+    return n < 0 ? n : 0;
+}
+
 int job_entities_write(struct job *j, struct err *e)
 {
     struct job_entities *x = j->entities;
@@ -669,7 +688,7 @@ int job_entities_write(struct job *j, struct err *e)
                                 e);
     if (x->expires_at > expiry_ms && x->expires_at <= job_clock(j))
         clock_jump_note_held(j->config.jump, HELD_COMMAND_RESULTS);
-    return rc;
+    return rc == 0 ? sweep_results(j, expiry_ms, e) : rc;
 }
 
 int64_t job_entities_records(const struct job *j)

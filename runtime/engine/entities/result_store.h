@@ -36,9 +36,12 @@ struct result_store {
     int (*put)(struct store *s, const struct stored_result *r, struct err *e);
     // Counts a refusal. If its key has the result of another offset, the key was reused.
     int (*count_refusal)(struct store *s, const struct stored_result *r, struct err *e);
-    // Deletes at most `most` results that have expired, and gives the time at which the next one
-    // does, or 0 if there is none.
+    // Deletes those of the `most` oldest results that have expired, and gives the time at which
+    // the oldest remaining one does, or 0 if there is none.
     int (*expire)(struct store *s, int64_t now, int64_t most, int64_t *next, struct err *e);
+    // Deletes the expired ones of the `most` results from *cursor on, and advances the cursor,
+    // which wraps around to 0. Returns how many it has deleted.
+    int (*sweep)(struct store *s, int64_t now, int64_t most, int64_t *cursor, struct err *e);
 };
 
 #endif

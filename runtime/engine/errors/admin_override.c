@@ -163,6 +163,17 @@ static void warn_of_reuse(struct repositioning *p, int64_t end, const struct bou
         trace_job(TRACE_WARN, p->c->plan->job, "%s", buf_cstr(&p->result));
 }
 
+// Reports that the job, which was at `offset`, has missed deletions that its spool has purged.
+static void warn_of_purge(struct repositioning *p, struct source_partition *log, int64_t offset)
+{
+    if (p->source->postgres.address == NULL || log->ops->has_lost_rows == NULL ||
+        log->ops->has_lost_rows(log, offset, NULL) != LEAT_ESTOPPED)
+        return;
+    buf_append_str(&p->result,
+                   "; rows whose deletions were purged remain until you raise the job's version");
+    trace_job(TRACE_WARN, p->c->plan->job, "%s", buf_cstr(&p->result));
+}
+
 static int reposition(struct repositioning *p, int32_t partition, struct source_partition *log,
                       struct err *e)
 {
@@ -206,6 +217,8 @@ static int reposition(struct repositioning *p, int32_t partition, struct source_
         p->is_replaced = true;
     if (p->ruling != NULL)
         warn_of_reuse(p, was.next, &b, next);
+    if (holds)
+        warn_of_purge(p, log, was.next);
     if (b.same && next > was.next)
         p->n_skipped += next - was.next;
     was.topic_id = p->topic.id;

@@ -7,11 +7,15 @@
 #include "runtime/db/db_query.h"
 #include "runtime/io/file.h"
 
-// A version that has read nothing yet has no rows to delete.
+// A version that has read nothing yet has no rows to delete. A parked deletion counts as unread,
+// since the next version must find it to publish its outputs.
 static int lower_offset(const char *path, struct uuid id, int64_t *offset, struct err *e)
 {
-    static const char sql[] = "SELECT coalesce(min(next), ?2) FROM _leat_offsets"
-                              " WHERE topic_id = ?1 AND next > 1 AND next < ?2";
+    static const char sql[] =
+        "SELECT coalesce(min(next), ?2) FROM (SELECT next FROM _leat_offsets WHERE topic_id = ?1"
+        " AND next > 1 UNION ALL SELECT offset FROM _leat_parked JOIN _leat_offsets USING (topic)"
+        " WHERE topic_id = ?1 AND offset > 0 AND value IS NULL AND state <> 'skipped'"
+        " AND " JF_IS_RECORD ") WHERE next < ?2";
     struct db *db;
     int rc = file_open_made(path, &db, e);
 

@@ -121,8 +121,12 @@ class Journal(Case):
 
     def test_blocks_of_commits_expire(self) -> None:
         self.start(PLAIN, "small_journal_blocks")
-        for k in range(70):
+        for k in range(130):
             self.send("a", k=k)
+        self.assertEqual(self.count(  # those that do not end an hour are interim positions
+            "_leat_journal p where kind = 'position' and commit_id % 64 = 63 and exists (select 1"
+            " from _leat_journal where kind = 'position' and id > p.id"
+            " and at / 3600000 = p.at / 3600000)"), 0)
         self.assertGreater(self.journalled("commits"), 10)
         self.pass_days(2)
         self.send("a", k=0)
@@ -200,10 +204,12 @@ cart:command "fail" { create = true, decide = function() error "no" end }""")
     def test_a_join_warns_of_an_input_that_stalls_its_expiry(self) -> None:
         self.start("""local o = { time = "at", idle = false }
 from("a", o) :by "k" :join(from("b", o) :by "k", { within = { "0s", "1h" }, as = "b" }) :to "o" """)
-        for topic, day in ("a", 1), ("a", 3), ("b", 3):
+        for topic, day in ("a", 1), ("a", 3), ("a", 4), ("b", 4):
+            if (topic, day) == ("a", 4):
+                self.pass_days(0)
             self.send(topic, k=1, at=f"2020-01-0{day}T00:00Z")
             status = self.server.settled("j")
-            self.assertEqual("grows" in status["schema_why"], (topic, day) == ("a", 3))
+            self.assertEqual("grows" in status["schema_why"], topic == "a" and day > 1)
 
     def test_a_removed_query_leaves_the_metrics(self) -> None:
         self.start(PLAIN + '\nquery "old" { sql = "select 1 as n" }')
@@ -222,10 +228,10 @@ class Spool(Case):
     def setUpClass(cls) -> None:
         cls.pg = cls.enterClassContext(Postgres())
 
-    def job(self, n: int) -> str:
+    def job(self, n: int, more: str = "") -> str:
         slot = self.app.one("select current_database()")
-        return f"""from.table {{ postgres = "env:APP", table = "t", slot = "{slot}" }}
-  :where "k > -{n}" :into(table "t" "k integer primary key")"""
+        return f"""local rows = from.table {{ postgres = "env:APP", table = "t", slot = "{slot}" }}
+rows :where "k > -{n}" :into(table "t" "k integer primary key") {more}"""
 
     def change(self, sql: str) -> None:
         """Waits until the job has applied the change, and the spool is compacted."""
@@ -259,10 +265,66 @@ class Spool(Case):
         self.switch(self.job(3))
         self.change("insert into t values (20)")
 
+    def capture(self, more: str = "") -> None:
+        self.app = self.pg.database()
+        self.app.sql("create table t (k int primary key, n int default 1)")
+        self.start(self.job(1, more), APP=self.app.url)
+        self.change("insert into t values (1), (2), (3)")
+
+    def test_soft_deletes_survive_a_rebuild(self) -> None:
+        soft = """rows :map(function(v, ctx) return { k = ctx.key, gone = v and 0 or %d } end)
+          :into(table "soft" "k integer primary key, gone integer")"""
+        self.capture(soft % 1)
+        self.change("delete from t where k = 1; insert into t values (4), (5)")
+        self.pass_days(8)
+        self.change("insert into t values (6)")
+        self.switch(self.job(1, soft % 2))
+        self.assertEqual(self.sql("select * from soft where gone"), [(1, 2)])
+
+    def test_a_parked_deletion_is_published_by_the_next_version(self) -> None:
+        more = """rows :to "o" local u = table "u" "k integer primary key" rows :into(u)
+          u:changes() :map(function(v) assert(%s) end)"""
+        self.capture(more % "v")
+        self.app.sql("delete from t where k = 1; insert into t values (4)")
+        until(self.server.trace, lambda: self.count("lanes where trimmed = 6", "postgres.db"))
+        self.pass_days(8)
+        self.app.sql("insert into t values (5)")
+        until(self.server.trace, lambda: self.count("lanes where trimmed = 7", "postgres.db"))
+        self.assertNotIn("", self.server.leat("consume", "o").out.splitlines())
+        self.switch(self.job(1, more % "true"), "--accept")
+        until(self.server.trace, lambda: "" in self.server.leat("consume", "o").out.splitlines())
+
+    def test_superseded_records_expire_and_skipped_rows_stay(self) -> None:
+        self.capture('rows :map(function(v) assert(v.n > 0) return v end) :to "o"')
+        self.app.sql("update t set n = 0 where k < 3")
+        until(self.server.trace, lambda: self.count("_leat_parked") == 2)
+        self.leat("dlq", "skip", "j", 1, "--reason", "bad")
+        self.change("update t set n = 2 where k = 2; insert into t values (4)")
+        self.pass_days(31)
+        self.change("insert into t values (5)")
+        self.assertEqual(self.sql("select reason from _leat_parked"), [("bad",)])
+
     def test_control_a_version_that_misses_deletions_stops(self) -> None:
         self.delete_beside_a_kept_version("purge_ignores_versions")
         self.leat("rollback", "j", code=None)
         until(self.server.trace, lambda: "has purged the deletions" in self.server.trace())
+
+    def test_a_stale_database_stops_and_a_resume_warns(self) -> None:
+        self.capture("""rows :map(function(v) return { k = v.k } end)
+          :into(table "u" "k integer primary key")""")
+        with closing(sqlite3.connect(":memory:")) as copy:
+            with closing(sqlite3.connect(f"file:{self.files}/1.db?mode=ro", uri=True)) as db:
+                db.backup(copy)
+            self.change("delete from t where k = 1; insert into t values (4), (5)")
+            self.pass_days(8)
+            self.change("insert into t values (6)")
+            self.server.terminate()
+            with closing(sqlite3.connect(self.files / "1.db")) as db:
+                copy.backup(db)
+        self.server.start()
+        until(self.server.trace, lambda: "has purged the deletions" in self.server.trace())
+        self.leat("inputs", "resume", "j", "t", "--from", 1, "--reason", "try")
+        until(self.server.trace, lambda: "were purged remain" in self.leat("inputs", "j"))
 
 
 if __name__ == "__main__":
