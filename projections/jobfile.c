@@ -581,6 +581,11 @@ int jobfile_open_simulated(struct store **out, struct store *like, struct db_dis
     return open_new(out, from.like->plan, &(struct jobfile_options){0}, &from, e);
 }
 
+struct db *jobfile_db(struct store *s)
+{
+    return jobfile_of(s)->db;
+}
+
 void jobfile_close(struct store *s)
 {
     struct jobfile *jf;

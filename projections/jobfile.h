@@ -11,6 +11,7 @@
 #include "runtime/engine/modes/primary_version_position.h"
 #include "runtime/engine/store.h"
 
+struct db;
 struct db_disk;
 
 struct jobfile_options {
@@ -127,6 +128,8 @@ int jobfile_open_parked(struct store **out, const char *path, struct err *e) LEA
 int jobfile_open_snapshot(struct store **out, const struct plan *p, const char *path,
                           struct err *e) LEAT_CHECKED;
 
+// Returns the store's connection, which only the store's thread may use.
+struct db *jobfile_db(struct store *s);
 // Closes the store and aborts an open step. NULL is allowed.
 void jobfile_close(struct store *s);
 // Replaces the producer id of a file that has had no outputs. Needs an open step. Close the file if

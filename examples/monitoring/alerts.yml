@@ -192,6 +192,13 @@ groups:
         annotations:
           summary: "Replication is falling behind ({{ $labels.subject }})"
           runbook: leat docs replication-slow
+      - alert: LeatMemoryOverBudget
+        expr: leat_problem_start_timestamp_seconds{code="memory-over-budget"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The server exceeds its memory budget"
+          runbook: leat docs memory-over-budget
       - alert: LeatLagGrowing
         expr: leat_problem_start_timestamp_seconds{code="lag-growing"}
         for: 1m
@@ -234,13 +241,6 @@ groups:
         annotations:
           summary: "A TLS certificate cannot be used ({{ $labels.subject }})"
           runbook: leat docs certificate-rejected
-      - alert: LeatMemoryOverBudget
-        expr: leat_problem_start_timestamp_seconds{code="memory-over-budget"}
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: "The server exceeds its memory budget"
-          runbook: leat docs memory-over-budget
       - alert: LeatKeyReadable
         expr: leat_problem_start_timestamp_seconds{code="key-readable"}
         for: 1m

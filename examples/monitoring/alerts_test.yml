@@ -247,6 +247,15 @@ tests:
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
   - interval: 1m
     input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="memory-over-budget"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatMemoryOverBudget", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
       - series: 'leat_problem_start_timestamp_seconds{code="lag-growing"}'
         values: 1 1 1 stale
     promql_expr_test:
@@ -298,15 +307,6 @@ tests:
       - expr: count by (alertname, alertstate) (ALERTS)
         eval_time: 2m
         exp_samples: [{labels: '{alertname="LeatCertificateRejected", alertstate="firing"}', value: 1}]
-      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
-  - interval: 1m
-    input_series:
-      - series: 'leat_problem_start_timestamp_seconds{code="memory-over-budget"}'
-        values: 1 1 1 stale
-    promql_expr_test:
-      - expr: count by (alertname, alertstate) (ALERTS)
-        eval_time: 2m
-        exp_samples: [{labels: '{alertname="LeatMemoryOverBudget", alertstate="firing"}', value: 1}]
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
   - interval: 1m
     input_series:

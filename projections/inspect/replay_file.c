@@ -56,10 +56,11 @@ bool offsets_parse(const char *text, struct arena *a, struct store_offset **out,
 
 // Selects the commit after ?1 as a journal_entry, or else the block that would have it.
 static const char logged_sql[] =
-    "SELECT *, (SELECT content FROM _leat_journal WHERE kind = 'silence' AND commit_id = ?1) FROM"
+    "SELECT c.*, s.content, s.number FROM"
     " (SELECT wall, 2 * records + (records + micros > 0), coalesce(vector, '') FROM _leat_commits"
     " WHERE id = ?1 + 1 UNION ALL SELECT * FROM (SELECT NULL, NULL, content FROM _leat_journal"
-    " WHERE kind = 'commits' AND commit_id <= ?1 ORDER BY commit_id DESC LIMIT 1) LIMIT 1)";
+    " WHERE kind = 'commits' AND commit_id <= ?1 ORDER BY commit_id DESC LIMIT 1) LIMIT 1) c"
+    " LEFT JOIN _leat_journal s ON s.kind = 'silence' AND s.commit_id = ?1";
 
 // Reads the commit that follows `before` from the commit log. Returns 1, or 0 if it was deleted.
 static int read_logged(struct replay_file *f, const struct commit_span *before, struct arena *a,
@@ -81,7 +82,8 @@ static int read_logged(struct replay_file *f, const struct commit_span *before, 
                                 .commit = c.number,
                                 .wall = c.time,
                                 .records = before->records + c.value / 2,
-                                .silence = arena_copy(a, db_column_blob(s, 3))};
+                                .silence = arena_copy(a, db_column_blob(s, 3)),
+                                .is_paused = db_column_int(s, 4) == 1};
     if (rc == 1 && c.number != before->commit + 1)
         rc = 0;
     if (rc == 1 && !offsets_parse((const char *)c.text.p, a, &out->offsets, &out->n_offsets))

@@ -279,7 +279,8 @@ static int prepare(struct job *j, struct store_commit *c, struct err *e)
                                .records = job_entities_records(j),
                                .micros = step_micros(j),
                                .silence = buf_bytes(&j->silence),
-                               .starts = input_starts_report(j)};
+                               .starts = input_starts_report(j),
+                               .is_paused = run_time_is_paused(j->time)};
     c->n_rounds = job_deadlines_rounds(j, &c->rounds);
     return 0;
 }

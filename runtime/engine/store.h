@@ -54,6 +54,7 @@ struct store_commit {
     const struct deadline_round *rounds; // the rounds of deadlines that the step has begun
     size_t n_rounds;
     struct bytes starts; // where the inputs begin now (input/input_starts.h); usually empty
+    bool is_paused;      // the step was full, and has left due work to the next one
 };
 
 // One output record.

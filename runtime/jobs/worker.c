@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/jobs/worker.h"
 
-#include "projections/jobfile_internal.h"
+#include "projections/jobfile.h"
 #include "runtime/base/cond_timed_wait.h"
 #include "runtime/base/lock_assertions.h"
 #include "runtime/base/minmax.h"
@@ -215,7 +215,7 @@ void worker_init(struct worker *w, void (*committed)(void *listener, const char 
 
 static void join_budget(struct worker *w)
 {
-    struct db *db = jobfile_of(w->config.store)->db;
+    struct db *db = jobfile_db(w->config.store);
 
     job_memory_open(w->job, &(struct job_memory_host){.db = db,
                                                       .cache_limit = db_cache_limit(db),

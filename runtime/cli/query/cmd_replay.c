@@ -209,7 +209,7 @@ static int replay(struct replay *y, const struct args *a, struct err *e)
         replay_note(p, REPLAY_BASIS, "There is no event in that range.%s",
                     args_has(a, "--to") ? " Is --after earlier than --to?" : "");
     if (rc == 0 && args_has(a, "--exact") &&
-        (y->run.merged_to + y->run.split > 0 || rerun_has_other_rules(p)))
+        (y->run.merged_to + y->run.split + y->run.overrun > 0 || rerun_has_other_rules(p)))
         replay_note(p, REPLAY_DOUBT,
                     "not every commit was replayed exactly as it was logged (--exact).");
     if (rc == 0 && y->lists_other_rules)

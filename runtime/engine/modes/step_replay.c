@@ -399,6 +399,7 @@ int step_replay_step(struct step_replay *t, struct err *e)
     if (rc <= 0)
         return rc < 0 ? rc : 1;
     t->first = false;
+    t->is_paused = run_time_was_paused(t->job->time);
     if (t->span->merged != NULL &&
         (run_time_was_held(t->job->time) || job_deadlines_are_firing(t->job)))
         return 1;

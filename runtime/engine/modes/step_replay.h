@@ -72,6 +72,7 @@ struct step_replay {
     bool saw_older;  // the batches just replayed had a record at or before `until`
     bool saw_newer;  // a record after `until` has been seen
     bool disordered; // a record at or before `until` followed one after it
+    bool is_paused;  // the last replayed step was full, and has left due work
 
     struct job *job;
     const struct step_replay_span *span;

@@ -304,6 +304,16 @@ bool run_time_was_held(const struct run_time *rt)
     return rt->was_held || run_has_backlog(rt->run);
 }
 
+bool run_time_is_paused(const struct run_time *rt)
+{
+    return rt->paused || run_has_backlog(rt->run);
+}
+
+bool run_time_was_paused(const struct run_time *rt)
+{
+    return rt->was_paused || run_has_backlog(rt->run);
+}
+
 void run_time_committed(struct run_time *rt)
 {
     rt->was_paused = rt->paused;

@@ -52,6 +52,10 @@ int run_time_catch_up(struct run_time *rt, struct err *e) LEAT_CHECKED;
 bool run_time_is_held(const struct run_time *rt);
 // Tests whether the last committed batch ended early, with windows, timers or row expiry left over.
 bool run_time_was_held(const struct run_time *rt);
+// Test whether this step, or the last one, has left work because it was full. Unlike the end of row
+// expiry, that point depends on the job's memory, so a replay cannot find it again.
+bool run_time_is_paused(const struct run_time *rt);
+bool run_time_was_paused(const struct run_time *rt);
 // Lowers the watermarks that lie after `clock`, once those of the sources have been set back to
 // `lowest` or above. Call it between the flush and run_time_save, and restore after the commit.
 int run_time_set_back(struct run_time *rt, int64_t clock, int64_t lowest,

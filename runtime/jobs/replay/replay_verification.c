@@ -40,8 +40,20 @@ int rerun_prepare(struct replay_session *p, const struct point_in_time *until, s
     return rc == 0 && p->external ? segment_source_download(p, e) : rc;
 }
 
+static void note_pause(struct replay_session *p, const struct rerun *r)
+{
+    replay_note(p, REPLAY_DOUBT,
+                "at commit %lld, due windows, timers or changes of views did not fit into one "
+                "step, and the replay may have done more or fewer of them than the job. %s",
+                (long long)r->span.commit,
+                r->span.commit < p->file.end.commit ? "Choose an earlier or a later commit."
+                                                    : "Try again when the job has caught up.");
+}
+
 static void note_doubts(struct replay_session *p, const struct rerun *r)
 {
+    if (r->is_paused)
+        note_pause(p, r);
     if (r->lacking > 0)
         replay_note(
             p, REPLAY_DOUBT,
@@ -77,6 +89,7 @@ bool rerun_has_other_rules(const struct replay_session *p)
 void rerun_add_notes(struct replay_session *p, const struct rerun *r)
 {
     const char *from = "its start";
+    bool is_exact = r->merged_to + r->split + r->overrun + r->lacking + r->surplus == 0;
 
     if (p->base.path != NULL)
         from =
@@ -85,8 +98,7 @@ void rerun_add_notes(struct replay_session *p, const struct rerun *r)
     replay_note(
         p, REPLAY_BASIS, "Computed by replaying %s@%d from %s: %lld record%s in %lld commit%s%s.",
         p->file.plan->job, p->file.plan->version, from, COUNTED(r->replay.records),
-        COUNTED(r->span.commit - p->base.end.commit),
-        r->merged_to + r->split + r->lacking + r->surplus == 0 ? ", each as it was logged" : "");
+        COUNTED(r->span.commit - p->base.end.commit), is_exact ? ", each as it was logged" : "");
     if (r->partial.why != NULL) // the replay misses the same records as the job did
         replay_note(p, REPLAY_BASIS, "Incomplete input: %s.", r->partial.why);
     if (r->merged_to > 0)
@@ -96,6 +108,11 @@ void rerun_add_notes(struct replay_session *p, const struct rerun *r)
                     (long long)r->merged_to, point_format_time(&p->arena, r->merged_wall));
     if (r->split > 0)
         replay_note(p, REPLAY_BASIS, "%lld commit%s had to be split.", COUNTED(r->split));
+    if (r->overrun > 0)
+        replay_note(p, REPLAY_BASIS,
+                    "%lld commit%s left due windows, timers or changes of views to later commits, "
+                    "for lack of memory. The replay ran them in an earlier commit, with its clock.",
+                    COUNTED(r->overrun));
     if (p->file.code_from > p->base.end.commit)
         replay_note(p, REPLAY_BASIS,
                     "Up to commit %lld an older leat ran the job. Code changes and operator "
@@ -204,6 +221,8 @@ static int run_to_commit(struct replay_session *p, struct rerun *r, struct rerun
         replay_note(p, REPLAY_BASIS, "As of %scommit %lld (%s).",
                     r->until.kind == POINT_POSITION ? "that position, which was reached by " : "",
                     (long long)r->span.commit, point_format_time(&p->arena, r->span.wall));
+    if (r->until.kind == POINT_POSITION ? r->replay.is_paused : r->is_paused)
+        note_pause(p, r);
     return rc != 0 ? rc : rerun(p, whole, e);
 }
 
@@ -227,5 +246,5 @@ int rerun_checked(struct replay_session *p, struct rerun *r, const bool *tables,
     if (rc != 0)
         return rc;
     rerun_add_notes(p, whole);
-    return compare(p, whole, tables, e);
+    return whole->is_paused ? 0 : compare(p, whole, tables, e);
 }

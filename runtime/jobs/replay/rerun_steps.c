@@ -182,6 +182,8 @@ static int run_steps(struct replayer *m, struct err *e)
     r->undecided -= (int64_t)r->replay.primary.edits.n;
     r->decisions += (int64_t)r->replay.primary.edits.n;
     r->split += leg.merged == NULL && r->replay.steps > steps + 1;
+    r->overrun += r->span.is_paused && !r->replay.is_paused;
+    r->is_paused = r->span.is_paused || r->replay.is_paused;
     if (r->replay.saw_older || r->span.wall <= r->replay.until)
         r->older_to = r->span.commit;
     return rc;

@@ -42,6 +42,8 @@ struct rerun {
     int64_t split;            // original commits that the replay had to split in several
     int64_t codes, decisions; // replayed code changes, and retries, edits or skips
     int64_t undecided;        // retries, edits or skips that could not be replayed
+    int64_t overrun;          // paused commits whose remaining work the replay did at once
+    bool is_paused;           // the last step has paused, in the job or in the replay
 
     struct partial_results partial;
 };

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a server stays within its memory budget, and that the budget changes no result.
 
-Requires a build without sanitizers. With LEAT_LONG, a hundred jobs run within 512 MiB.
+Only Threads runs under a sanitizer. With LEAT_LONG, a hundred jobs run within 512 MiB.
 """
 
 import os
@@ -177,6 +177,9 @@ STATEFUL = {
         timer = function(_, ctx) local v = ctx.state.v ctx.state = nil return { v = v } end }"""
     + TOTALS,
 }
+# The second varint of a session's state is its time in the due index, which it enters only when the
+# sessions outgrow the cache.
+INDEXED_AT = re.compile(rb"^(\x05[\x80-\xff]*.)[\x80-\xff]*.", re.DOTALL)
 
 
 class Results(Case):
@@ -200,12 +203,11 @@ class Results(Case):
             with closing(
                 sqlite3.connect(f"file:{s.data}/jobs/{name}/1.db?mode=ro", uri=True)
             ) as db:
-                # The state in a row depends on where the steps have ended.
-                names = [c[1] for c in db.execute("pragma table_info(t)")]
-                columns = ",".join(c for c in names if c != "_leat_state")
-                found[name] = sorted(db.execute(f"select {columns} from t"))
+                found[name] = sorted(db.execute("select * from t"))
+            if name == "sessions":
+                found[name] = [(*r, x and INDEXED_AT.sub(rb"\1", x)) for *r, x in found[name]]
             if fail == "erratic_memory":  # a replay has other limits, and must still agree
-                leat("replay", name, "--exact", "--data", s.data)
+                leat("replay", name, "--data", s.data)
         return found
 
     def test_shares_that_change_at_every_turn_change_no_row(self) -> None:
@@ -213,6 +215,50 @@ class Results(Case):
         for name, rows in self.rows("erratic_memory").items():
             self.assertTrue(rows, name)
             self.assertEqual(sorted(set(rows) ^ set(expected[name]))[:8], [], name)
+
+
+class Replay(Case):
+    def test_a_commit_that_closed_part_of_a_window_is_in_doubt(self) -> None:
+        s = self.server("-t", "in=1", "-t", "out=1", "--memory", "16MiB")
+        job = """local closed = from "in" { time = "ts", idle = false } :by "id"
+              :window { size = "1s" } :aggregate { n = count() } :final()
+            closed :select { "id", "n" } :into(t)
+            closed :map(function() return { pad = string.rep("x", 4000) } end) :to "out" """
+        s.args += write_jobs(s, {"j": TABLE + job})
+        s.start()
+        for ts, keys in (1_700_000_000_000, 600), (1_700_000_600_000, 1):
+            s.produce("in", *({"id": i, "ts": ts} for i in range(keys)))
+            s.settled("j")
+        with closing(sqlite3.connect(f"file:{s.data}/jobs/j/1.db?mode=ro", uri=True)) as db:
+            sql = "select id from _leat_commits where records > 0 order by id"
+            *_, (before,), (after,) = db.execute(sql)
+
+        def count_at(commit: int, code: int = 0) -> str:
+            args = "select count(*) n from t", "--at", f"commit:{commit}", "--csv"
+            done = leat("query", "j", *args, "--data", s.data, code=code)
+            return " ".join((done.err if code else done.out).split())
+
+        self.assertEqual((count_at(before), count_at(after)), ("n 0", "n 600"))
+        self.assertIn("did not fit into one step", count_at(after - 1, code=4))
+        why = leat("why", "j", "t", "599", "--data", s.data).out
+        self.assertIn("for lack of memory", " ".join(why.split()))
+
+
+class Threads(Case):
+    def test_shares_change_beside_the_writer_the_decoder_and_the_monitor(self) -> None:
+        s = self.server("-t", "in=2", "-t", "out=1", fail="erratic_memory")
+        head = f'{SUMS}local input = from "in"\n'
+        jobs = {f"j{i}": head + shape for i, shape in enumerate(SHAPES)}
+        s.args += write_jobs(s, jobs)
+        s.start()
+        for n in range(1, 4):
+            s.produce("in", *({"id": i, "n": n, "pad": "x"} for i in range(2000)), key="id")
+            for job in jobs:
+                s.get("/metrics")
+                s.get(f"/q/{job}/sums")
+        for job in jobs:
+            s.settled(job)
+            self.assertEqual(s.get(f"/q/{job}/sums").json["n"], 3 * sum(range(2000)))
 
 
 if __name__ == "__main__":

@@ -944,6 +944,25 @@ class JournalBlocks(Entry):
         leat("replay", "j", "--exact", "--data", self.data)
 
 
+class PausedCommit(Entry):
+    """A replay knows that a commit had no memory for all of its due timers."""
+    archive = "paused"
+    job = """from "a" { time = "ts", idle = false } :by "k" :process {
+  on = function(_, ctx) ctx:timer("t", ctx.time + 1) end,
+  timer = function() return { pad = string.rep("x", 4000) } end } :to "out" """
+    removal = "update _leat_journal set number = null where kind = 'silence'"
+
+    def leave(self) -> None:
+        s = self.server()
+        s.args += ["--memory", "16MiB"]
+        with s:
+            send(s, "a", *({"k": k, "ts": T0} for k in range(400)), {"k": 0, "ts": T0 + 600_000})
+
+    def check(self) -> None:
+        leat("replay", "j", "--data", self.data)
+        leat("replay", "j", "--exact", "--data", self.data, code=4)
+
+
 class PurgedSpool(Entry):
     """A job database from before the spool's purged deletions does not continue."""
     archive = "purged"
@@ -981,7 +1000,7 @@ WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema,
                     LateByClock, FirstFiring, NewestRepeat, OwnRepeats, GoneRecords,
                     MigratedGoneRecords, UnreadOffsets, Senders, UnknownSenders, Refused,
                     RetriedRequest, BirthTime, UncheckedOutbox, Backfill, DuplicateKey,
-                    JournalBlocks)
+                    JournalBlocks, PausedCommit)
 
 
 def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:
