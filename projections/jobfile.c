@@ -373,7 +373,7 @@ static int open_file(struct jobfile *jf, const struct jobfile_options *o, struct
         return rc;
     if (from != NULL && from->disk != NULL)
         d = (struct db_options){.mode = DB_WRITER, .create = true, .disk = from->disk};
-    d.page_bytes = page_size_choose(jf->plan, &jf->ddl);
+    d.page_bytes = page_size_choose(jf->plan, &jf->ddl, o->previous);
     d.can_shrink = true;
     if (o->path != NULL) {
         rc = make_folder(o->path, e);

@@ -20,6 +20,7 @@ struct jobfile_options {
     bool from_now;    // accept a changed plan: what is there keeps the old meaning
     bool drop;        // accept that operators and tables are gone, and what they keep with them
     size_t cache_bytes; // the size of the page cache; 0: the default
+    const char *previous; // an earlier version's file, whose rows guide the page size; may be NULL
     const char *vanished_fields; // the new value of JOBFILE_VANISHED; NULL: it stays as it is
     // Runs like a step in the transaction that opens the file, after the upgrade. May be NULL.
     int (*upgraded)(void *arg, struct store *s, struct err *e);

@@ -4,13 +4,17 @@
 //
 // Steady traffic writes about one page for each changed row, so 2 KiB halve the bytes of 4 KiB. But
 // a row of a WITHOUT ROWID table overflows from a quarter of a page on, and then costs twice the
-// time and space. Pages are therefore small only if all that the job stores is declared as narrow.
+// time and space. Pages are therefore small only if all that the job stores is declared as narrow,
+// and the previous version has no such rows.
 #ifndef LEAT_PROJECTIONS_PAGE_SIZE_H
 #define LEAT_PROJECTIONS_PAGE_SIZE_H
 
 #include "projections/tables/ddl.h"
 
-// Returns the size in bytes. `p` may be NULL.
-int page_size_choose(const struct plan *p, const struct ddl *d);
+// Returns the size in bytes. `p` and the path of the previous version's file may be NULL.
+int page_size_choose(const struct plan *p, const struct ddl *d, const char *previous);
+// Returns a table with many rows that overflow small pages but fit large ones, or NULL. It samples
+// the first pages of each table, which may have either size.
+const char *page_size_find_wide_table(struct db *db, struct arena *a);
 
 #endif

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "projections/inspect/space_usage.h"
 
+#include "projections/page_size.h"
 #include "projections/state/state_rows.h"
 #include "projections/views/view_stage.h"
 #include "runtime/base/array.h"
+#include "runtime/db/change_source.h"
 #include "runtime/db/db_query.h"
 
 #define READ_NS (INT64_C(20) * 1000 * 1000 * 1000)
@@ -124,6 +126,8 @@ int space_usage_read(struct space_usage *u, const char *path, struct arena *a, s
                      "SELECT n.value ->> 'id' FROM _leat_meta m, json_each(m.value, '$.nodes') n"
                      " WHERE m.name = 'plan' AND n.value ->> 'id' IS NOT NULL",
                      NULL, add_operator, &s, e);
+    if (u->page_bytes == SMALL_PAGE_BYTES)
+        u->wide_table = page_size_find_wide_table(s.db, a);
     db_set_deadline(s.db, clock_mono_ns(clock_system()) + READ_NS);
     if (rc == 0)
         rc = db_each(s.db, trees_sql, NULL, add_tree, &s, e);

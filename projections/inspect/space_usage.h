@@ -20,6 +20,7 @@ struct space_usage {
     size_t n, cap;
     int64_t page_bytes, file_bytes, free_bytes;
     bool can_shrink;
+    const char *wide_table; // a table whose rows need larger pages, or NULL
 };
 
 // Adds bytes to the item of this kind and name. The strings are borrowed.

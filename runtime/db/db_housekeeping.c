@@ -14,6 +14,7 @@
 #include "runtime/db/db_housekeeping.h"
 
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
@@ -30,7 +31,6 @@ enum {
     HELD_WAL_BYTES = 96 * MIB, // more than a WAL has without a reader, also with replication
 #endif
     QUIET_WAL_BYTES = 8 * MIB,
-    CONVERT_BYTES_MAX = 64 * MIB,
     SLICE_BYTES = 4 * MIB,
     SLICE_MS = 10,
     SLICE_PAUSE_MS = 20,
@@ -193,21 +193,37 @@ int db_housekeeping(struct db *db, int64_t checkpoint_bytes, struct err *e)
     return h->is_finished ? 0 : MEASURE_MS;
 }
 
-void db_convert_to_shrinking(struct db *db)
+// VACUUM writes the rows to a temporary file and then to the WAL, and replication ships them.
+static int vacuum(struct db *db, const char *path, struct err *e)
 {
-    const struct housekeeping *h = &db->housekeeping;
+    int64_t needed = 4 * (db->housekeeping.file_bytes - db->housekeeping.free_bytes);
+    struct statvfs disk;
 
-    if (can_shrink(db) || !measure(db) || h->file_bytes - h->free_bytes > CONVERT_BYTES_MAX)
-        return;
+    if (statvfs(path, &disk) == 0 && (int64_t)(disk.f_bavail * disk.f_frsize) < needed)
+        return err_set(e, LEAT_ENOSPC, "that needs %lld MiB of free disk space",
+                       (long long)(needed / MIB + 1));
     int attached = sqlite3_limit(db->h, SQLITE_LIMIT_ATTACHED, 1); // VACUUM attaches its copy
 
     db->trusted = true;
-    int rc = db_exec(db, "PRAGMA auto_vacuum=INCREMENTAL; VACUUM", NULL);
+    int rc = db_exec(db, "PRAGMA temp_store=FILE; PRAGMA auto_vacuum=INCREMENTAL; VACUUM", e);
 
+    (void)!db_exec(db, "PRAGMA temp_store=MEMORY", NULL);
     db->trusted = false;
     (void)sqlite3_limit(db->h, SQLITE_LIMIT_ATTACHED, attached);
-    if (rc == 0)
-        (void)!db_checkpoint(db, 0, NULL);
+    return rc;
+}
+
+void db_convert_to_shrinking(struct db *db)
+{
+    const char *path = sqlite3_db_filename(db->h, "main");
+    struct err e = {0};
+
+    if (can_shrink(db) || !measure(db))
+        return;
+    trace(TRACE_INFO, path, "rewriting the file to return its free pages");
+    if (vacuum(db, path, &e) != 0)
+        trace(TRACE_WARN, path, "cannot rewrite the file, so it keeps its size: %s", e.text);
+    (void)!db_try_empty_wal(db, NULL);
 }
 
 // Probes the read locks as a checkpoint does. The positions, in words, are those of the documented

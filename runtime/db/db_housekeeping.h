@@ -15,8 +15,8 @@
 int db_housekeeping(struct db *db, int64_t checkpoint_bytes, struct err *e) LEAT_CHECKED;
 // Tests whether so much of a file is free that returning it is worthwhile.
 bool db_is_bloated(int64_t file_bytes, int64_t free_bytes);
-// Rewrites a bloated file that lacks incremental vacuum, if its rows fit into memory. That changes
-// implicit rowids. A failure leaves the file as it was.
+// Rewrites a bloated file that lacks incremental vacuum, if the disk has room. That changes
+// implicit rowids. A failure is logged, and leaves the file as it was.
 void db_convert_to_shrinking(struct db *db);
 // Returns the size of a database's WAL if it is oversized and a reader, in any process, keeps it
 // from being checkpointed. Otherwise returns 0.

@@ -505,8 +505,11 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
     upgrade_report_log_job(host->data_dir, j->plan);
     vanished_fields_find(&j->vanished, j->plan, host->data_dir, v.runs);
     options.vanished_fields = j->vanished.to_store;
+    char *running = job_version_path(host->data_dir, plan_instance(j->plan), v.runs);
+    options.previous = v.there || v.runs == 0 ? NULL : running;
     rc = j->understudy != NULL ? jobfile_open(&store, j->plan, &options, e)
                                : open_to_serve(j, host, &options, &v, &store, e);
+    heap_free(running);
     if (rc == 0)
         rc = restored_offsets_inherit(host->data_dir, j->plan, v.runs, store, e);
     if (rc == 0 && j->understudy == NULL) {

@@ -292,6 +292,37 @@ class InvalidReview(RecordFault):
         decide(life, self.job, record, self.action, **fields.get(self.action, {}))
 
 
+@dataclass
+class MassDeletion(Event):
+    """Most bytes of a job's database are deleted, and every copy of it shrinks."""
+
+    needs, subject = frozenset({"validation"}), "space"
+    PRODUCTS = tuple(f"bulky{i}" for i in range(24))
+
+    def prepare(self, life):
+        with life.model() as shop:
+            for key in self.PRODUCTS:
+                shop.products.put(key, ("x" * 100,))  # the query cuts the name
+                shop.produce("products", key, {"id": key, "name": "x" * 500_000})
+        life.rest()
+
+    def begin(self, life):
+        with life.model() as shop:
+            for key in self.PRODUCTS:
+                shop.products.put(key, None)
+                shop.produce("products", key, None)
+
+    def afterwards(self, life):
+        def check():
+            for path in (p for m in life.hosting.nodes for p in m.data.glob("jobs/reviews/**/*")):
+                with suppress(FileNotFoundError):
+                    if path.suffix in (".db", ".standby") and path.stat().st_size > 10**7:
+                        raise Unavailable(f"{path} has not shrunk")
+
+        if "shrinking" in life.first_capabilities:
+            life.wait("progress", check)
+
+
 # --- the receiver ---
 
 

@@ -252,6 +252,7 @@ CAPABILITIES |= dict.fromkeys(
     "key-isolation connection-timeouts filtered-changelog drift backfill".split(), (0, 3, 0)
 )
 CAPABILITIES["memory-budget"] = (0, 3, 0)
+CAPABILITIES["shrinking"] = (0, 3, 0)
 CAPABILITIES["deploy"] = (0, 3, 0)  # with revisions
 CAPABILITIES["previous-release"] = (0, 3, 0)  # it also needs that binary, in LEAT_BEFORE
 

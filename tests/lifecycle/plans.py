@@ -34,6 +34,7 @@ EVENTS = [
     events.WrongClock,
     events.Undecodable,
     events.InvalidReview,
+    events.MassDeletion,
     events.FailingReceiver,
     events.RejectedDelivery,
     sink_events.FailingKeys,

@@ -181,8 +181,6 @@ int spool_open(struct spool **out, const char *path, bool writer, struct err *e)
         db_set_policy(s->db, NULL);
         rc = writer ? check_format(s, e) : 0;
     }
-    if (rc == 0 && writer)
-        db_convert_to_shrinking(s->db);
     for (int i = 0; i < (writer ? STATEMENTS : STREAM_ADD) && rc == 0; i++)
         rc = db_prepare(s->db, texts[i], &s->stmts[i], e);
     *out = rc == 0 ? s : NULL;

@@ -16,6 +16,7 @@
 #include "runtime/connect/postgres/pg_session.h"
 #include "runtime/plan/changelogs/plan_tombstones.h"
 #include "runtime/db/commit_gate.h"
+#include "runtime/db/db_housekeeping.h"
 
 enum {
     RETRY_MS_MIN = 100,
@@ -147,11 +148,27 @@ int pg_receiver_pause(struct pg_receiver *f, int ms)
     return poll(&stop, 1, ms) > 0 ? LEAT_ECANCELED : 0;
 }
 
+// Runs once, since it can take long and fail. The session reports a spool that cannot be opened.
+static void convert_old_spool(const struct pg_receiver *f)
+{
+    struct db_options o = {.mode = DB_WRITER,
+                           .can_shrink = true,
+                           .no_final_checkpoint = true,
+                           .cache_bytes = 1024 * 1024};
+    struct db *db;
+
+    if (access(f->path, F_OK) != 0 || db_open(&db, f->path, &o, NULL) != 0)
+        return;
+    db_convert_to_shrinking(db);
+    db_close(db);
+}
+
 static void *receiver_run(void *arg)
 {
     struct pg_receiver *f = arg;
     struct err logged = {0};
 
+    convert_old_spool(f);
     for (int pause_ms = 0; pg_receiver_pause(f, pause_ms) == 0;) {
         struct err e = {0};
 

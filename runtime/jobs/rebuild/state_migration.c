@@ -122,7 +122,7 @@ static int stage_copy(struct state_migration *c, struct err *e)
 
 static int stage_backfill(struct state_migration *c, struct err *e)
 {
-    struct jobfile_options unsynced = {.path = c->seed, .throwaway = true};
+    struct jobfile_options unsynced = {.path = c->seed, .throwaway = true, .previous = c->copy};
     int rc = jobfile_open(&c->store, c->plan, &unsynced, e);
 
     if (rc != 0)

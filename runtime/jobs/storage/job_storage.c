@@ -63,16 +63,28 @@ static int by_size(const void *left, const void *right)
     return a->bytes != b->bytes ? (a->bytes < b->bytes ? 1 : -1) : strcmp(a->name, b->name);
 }
 
-static void write_report(const struct space_usage *u, int version, int64_t bytes, struct buf *out)
+static const char *remark_on(const struct space_usage *u, struct arena *a)
 {
-    bool is_stuck = !u->can_shrink && db_is_bloated(u->file_bytes, u->free_bytes);
+    if (!u->can_shrink && db_is_bloated(u->file_bytes, u->free_bytes))
+        return "Many pages are free, but " DB_SHRINK_ADVICE;
+    if (u->wide_table == NULL)
+        return NULL;
+    return arena_printf(a,
+                        "Many rows of table %s overflow the pages of 2 KiB, which can double its "
+                        "size and CPU time. Build a new version with pages of 4 KiB: see "
+                        "`leat docs disk-space`",
+                        u->wide_table);
+}
 
+static void write_report(const struct space_usage *u, int version, int64_t bytes, struct arena *a,
+                         struct buf *out)
+{
     json_put_open(out, NULL, '{');
     json_put_int(out, "version", version);
     json_put_int(out, "bytes", bytes);
     json_put_int(out, "page_bytes", u->page_bytes);
     json_put_bool(out, "can_shrink", u->can_shrink);
-    json_put_text(out, "remark", is_stuck ? "Many pages are free, but " DB_SHRINK_ADVICE : NULL);
+    json_put_text(out, "remark", remark_on(u, a));
     json_put_open(out, "parts", '[');
     for (size_t i = 0; i < u->n; i++) {
         json_put_open(out, NULL, '{');
@@ -110,7 +122,7 @@ int job_storage_report(const char *data_dir, const char *instance, struct buf *o
                 space_usage_add(&u, "free", "pages", st.st_size - u.file_bytes);
         }
         qsort(u.items, u.n, sizeof *u.items, by_size);
-        write_report(&u, roles.of[JOB_RUNS], total, out);
+        write_report(&u, roles.of[JOB_RUNS], total, &a, out);
     }
     heap_free(u.items);
     arena_deinit(&a);

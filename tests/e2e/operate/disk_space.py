@@ -15,7 +15,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.postgres_test_server import Postgres
 from tests.support.runner import needs_test_build
-from tests.support.server import Server, leat, main, until
+from tests.support.server import Server, free_port, leat, main, until
 
 MIB = 1 << 20
 NOTES = """
@@ -80,6 +80,28 @@ class Pages(Case):
             self.server.settled("a")
             self.assertEqual(self.sql("pragma page_size"), size, job)
 
+    def test_wide_rows_are_reported_and_later_versions_get_large_pages(self) -> None:
+        job = NOTES.replace("id integer", "id text").replace("id = v.id", 'id = "k" .. v.id')
+        for width, size in (300, 2048), (700, 4096):
+            self.given(job)
+            self.send(range(1000), width)
+            self.assertEqual("table notes" in self.command("storage", "a").err, size == 4096)
+            for version, rebuild in (2, ""), (3, "carry = true"):
+                head = f'job "a" {{ version = {version}, rebuild = {{ {rebuild} }} }}'
+                self.server.file("a.lua", head + job)
+                self.command("reload", "a")
+                self.command("switch", "a")
+                self.assertEqual(self.sql("pragma page_size", version), size)
+            self.assertEqual(self.command("storage", "a").err, "")
+
+    def test_replicating_small_pages_at_level_1_is_warned_of(self) -> None:
+        broker = self.enterContext(Server("--topic", "in=2"))
+        self.given(NOTES, "--kafka", broker.address)
+        self.server.terminate()
+        self.server.args += ["--replicate", "--peer-listen", f"127.0.0.1:{free_port()}"]
+        self.server.start()
+        until(self.server.trace, lambda: "0.2.0 cannot replicate" in self.server.trace())
+
     def test_copies_of_a_file_with_small_pages(self) -> None:
         self.given(NOTES)
         self.send(range(50), 3000)
@@ -139,6 +161,17 @@ class Space(Case):
         db.sql("delete from t where id < 120")
         until("the spool shrinks", lambda: self.size("postgres.db*") < 9 * MIB)
         self.assertLess(self.parts()["spool", "postgres.db"], 9 * MIB)
+
+        self.server.terminate()  # a spool without incremental vacuum is converted at the start
+        with closing(sqlite3.connect(f"{self.server.data}/jobs/a/postgres.db")) as spool:
+            spool.executescript(
+                "pragma auto_vacuum = none; vacuum; create table x as select zeroblob(2e7);"
+                "drop table x"
+            )
+        self.server.start()
+        db.sql("insert into t values (1, '')")
+        until("the row arrives", lambda: self.sql("select count(*) from t") == 2)
+        until("the old spool shrinks", lambda: self.size("postgres.db*") < 9 * MIB)
 
     @needs_test_build
     def test_control_an_old_file_shrinks_only_with_a_new_version(self) -> None:

@@ -106,6 +106,9 @@ static void an_old_file_shrinks_once_it_is_converted(void **state)
     open_database(false);
     bloat();
     assert_true(run_for(60000) == 0 && !has_shrunk());
+    db_fault_arm(rig.db, 1, LEAT_ENOSPC, false);
+    db_convert_to_shrinking(rig.db);
+    assert_true(db_inspect_integrity(rig.db, NULL) == 0 && !has_shrunk());
     db_convert_to_shrinking(rig.db);
     assert_true(has_shrunk());
     bloat();

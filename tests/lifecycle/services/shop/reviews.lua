@@ -19,4 +19,4 @@ reviews:to "reviews.published"
 reviews:http("partner", { path = "/reviews" })
 
 query "ratings" { sql = "select * from ratings", merge = "select * from rows" }
-query "products" { sql = "select id, name from products" }
+query "products" { sql = "select id, substr(name, 1, 100) as name from products" }
