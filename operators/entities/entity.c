@@ -232,7 +232,6 @@ static void entity_close(struct operator *o)
     event_index_clear(&x->index);
     entity_states_clear(&x->states);
     keyed_close(&x->keyed);
-    buf_deinit(&x->states.packed);
 }
 
 static const struct operator_type operator_entity = {

@@ -34,6 +34,7 @@ void entity_states_init(struct entity_states *all, struct keyed *k)
 void entity_states_clear(struct entity_states *all)
 {
     state_edits_clear(&all->edits);
+    buf_deinit(&all->packed);
     hashmap_deinit(&all->large);
     hashmap_init(&all->large, 0);
 }
@@ -159,13 +160,8 @@ static enum spellings_result add_spellings(struct entity_state *s, struct large_
     return spellings_check(l->spellings, &v, true, arena_of(s));
 }
 
-static bool conflicts(struct entity_state *s, struct large_state *l, const struct value *v)
-{
-    return spellings_check(l->spellings, v, false, arena_of(s)) == SPELLINGS_CONFLICT;
-}
-
-// Tests whether a call for this record can use l->tree, which it creates if necessary.
-static bool open_tree(struct entity_state *s, struct large_state *l, const struct event *ev)
+// Tests whether a call can use l->tree, which it creates if necessary.
+static bool open_tree(struct entity_state *s, struct large_state *l)
 {
     struct state_edits *edits = &s->all->edits;
     struct tree *t = l->backoff == 0 ? state_edits_open(edits, s->entry, &s->body) : NULL;
@@ -176,7 +172,7 @@ static bool open_tree(struct entity_state *s, struct large_state *l, const struc
         l->spellings->arena = &edits->arena;
         l->whole = add_spellings(s, l, tree_packed(&t->root, arena_of(s)));
     }
-    return t != NULL && l->whole != SPELLINGS_CONFLICT && !conflicts(s, l, &ev->view.root);
+    return t != NULL && l->whole != SPELLINGS_CONFLICT;
 }
 
 // Tests whether a call has ended by itself, and not at a limit or a failure of the database.
@@ -186,9 +182,9 @@ static bool may_repeat(int rc)
            rc == LEAT_EKEY || rc == LEAT_EMISSING;
 }
 
-static bool needs_copy(const struct large_state *l, const struct fn_entity *call)
+static bool needs_copy(const struct fn_entity *call)
 {
-    return call->has_holes || (call->converts_float && l->spellings->has_float_tokens);
+    return call->has_holes || call->has_conflict;
 }
 
 int entity_state_decide(struct entity_state *s, struct operator *o, struct fn *decide,
@@ -197,16 +193,14 @@ int entity_state_decide(struct entity_state *s, struct operator *o, struct fn *d
     struct large_state *l = find_large(s);
     struct fn_call c = {.entity = call};
 
-    if (l != NULL && open_tree(s, l, ev)) {
+    if (l != NULL && open_tree(s, l)) {
         struct fn_entity before = *call;
         struct fn_keyed lazy = {.tree = l->tree};
-        int rc = operator_call(o, decide, ev, &(struct fn_call){.entity = call, .keyed = &lazy}, e);
-        bool repeats = needs_copy(l, call);
 
-        for (size_t i = 0; i < call->n_events && !repeats; i++) {
-            repeats = conflicts(s, l, &call->events[i].data);
-        }
-        if (!repeats || !may_repeat(rc)) {
+        call->conflicts = spellings_conflict;
+        call->spellings = l->spellings;
+        int rc = operator_call(o, decide, ev, &(struct fn_call){.entity = call, .keyed = &lazy}, e);
+        if (!needs_copy(call) || !may_repeat(rc)) {
             return rc;
         }
         *call = before;
@@ -247,7 +241,7 @@ static int normalize_whole(struct entity_state *s, struct large_state *l, struct
     }
     if (!bytes_eq(normal, stored)) {
         s->body.state = normal;
-        if (store_whole(s, NULL) != 0 || !open_tree(s, l, ev)) {
+        if (store_whole(s, NULL) != 0 || !open_tree(s, l)) {
             return USE_COPY;
         }
     }
@@ -306,10 +300,10 @@ static int note_edits(struct entity_state *s, struct large_state *l, const struc
 static int evolve_in_place(struct entity_state *s, struct large_state *l, struct event *ev,
                            struct err *e)
 {
-    if (!open_tree(s, l, ev) || normalize(s, l, ev) != 0) {
+    if (!open_tree(s, l) || normalize(s, l, ev) != 0) {
         return USE_COPY;
     }
-    struct fn_entity call = {0};
+    struct fn_entity call = {.conflicts = spellings_conflict, .spellings = l->spellings};
     struct fn_keyed lazy = {.tree = l->tree};
     struct fn_call c = {.entity = &call, .keyed = &lazy};
     int rc = operator_call(operator_of(s), settings_of(s)->evolve, ev, &c, e);
@@ -317,7 +311,7 @@ static int evolve_in_place(struct entity_state *s, struct large_state *l, struct
     if (!may_repeat(rc)) {
         return rc;
     }
-    if (rc != 0 || !lazy.edited || needs_copy(l, &call) || note_edits(s, l, &lazy) != 0) {
+    if (rc != 0 || !lazy.edited || needs_copy(&call) || note_edits(s, l, &lazy) != 0) {
         return USE_COPY;
     }
     return state_edits_edit(&s->all->edits, s->entry, &s->body, &lazy, e);

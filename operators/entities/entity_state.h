@@ -13,7 +13,7 @@
 //   a failed record     rolled back
 //   a flush             packed into their cache entries
 //   a commit            kept, unless they are too many or too large
-//   an abort, a shrink  freed
+//   an abort, a shrink  freed; a job shrinks when it exceeds its share of memory, or becomes idle
 #ifndef LEAT_OPERATORS_ENTITIES_ENTITY_STATE_H
 #define LEAT_OPERATORS_ENTITIES_ENTITY_STATE_H
 

@@ -59,7 +59,6 @@ static enum spellings_result check_scalar(struct spellings *s, struct value v, b
     if (known->value == 0 && adds) {
         *known = x;
         s->n++;
-        s->has_float_tokens = s->has_float_tokens || (x.token != 0 && v.type == VALUE_FLOAT);
     }
     return is_irregular ? SPELLINGS_IRREGULAR : SPELLINGS_PLAIN;
 }
@@ -93,4 +92,14 @@ enum spellings_result spellings_check(struct spellings *s, const struct value *v
         return SPELLINGS_CONFLICT;
     }
     return is_irregular ? SPELLINGS_IRREGULAR : SPELLINGS_PLAIN;
+}
+
+bool spellings_conflict(struct spellings *s, const struct value *v)
+{
+    struct arena scratch;
+
+    arena_init(&scratch);
+    enum spellings_result found = spellings_check(s, v, false, &scratch);
+    arena_deinit(&scratch);
+    return found == SPELLINGS_CONFLICT;
 }

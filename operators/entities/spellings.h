@@ -15,7 +15,6 @@ struct spellings {
     struct arena *arena;
     struct spelling *slots;
     size_t n, cap;
-    bool has_float_tokens;
 };
 
 enum spellings_result {
@@ -27,5 +26,7 @@ enum spellings_result {
 // Looks up all scalars of `v`. With `adds`, it enters the new ones.
 enum spellings_result spellings_check(struct spellings *s, const struct value *v, bool adds,
                                       struct arena *scratch);
+// Tests whether a scalar of `v` has another spelling in the table.
+bool spellings_conflict(struct spellings *s, const struct value *v);
 
 #endif

@@ -8,6 +8,7 @@
 #include "runtime/base/memory_budget.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/random.h"
+#include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/pipeline/pipeline.h"
 #include "runtime/engine/sinks/job_sinks.h"
@@ -153,6 +154,7 @@ int64_t job_memory_end_turn(struct job *j, bool worked)
     }
     if (releases) {
         m->has_released = true;
+        job_entities_release(j);
         m->host.cache_release(m->host.db);
         memory_budget_freed();
         return 0; // the next turn reports the new use

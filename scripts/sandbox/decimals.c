@@ -15,7 +15,7 @@
 
 #include "scripts/sandbox/equality_bytecode_patch.h"
 #include "scripts/sandbox/lua_binary_userdata.h"
-#include "runtime/plan/entities/fn_entity.h"
+#include "scripts/sandbox/lua_state_lazy_table.h"
 #include "scripts/sandbox/host.h"
 
 typedef int decimal_op(struct decimal a, struct decimal b, struct decimal *out);
@@ -212,8 +212,8 @@ static int word_dec(lua_State *L)
     else if (!opaque_get(L, 1, &v))
         return luaL_error(L, "dec expects a string such as \"10.50\" or a number, not a %s",
                           luaL_typename(L, 1));
-    if (v.type == VALUE_FLOAT && host_of(L)->lazy && host_of(L)->call->entity != NULL)
-        host_of(L)->call->entity->converts_float = true;
+    if (v.type == VALUE_FLOAT)
+        lazy_note_spelling(L, &v);
     if (v.type == VALUE_FLOAT && !origins_decimal(&host_of(L)->origins, &v))
         host_raise_class(L, LEAT_ENUMBER,
                          "dec: two numbers of the record are both %s as floats: write dec(v.field) "

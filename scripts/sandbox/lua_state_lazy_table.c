@@ -361,6 +361,14 @@ void lazy_note_holes(lua_State *L)
     lua_pop(L, 1);
 }
 
+void lazy_note_spelling(lua_State *L, const struct value *v)
+{
+    struct fn_entity *x = host_of(L)->lazy ? host_of(L)->call->entity : NULL;
+
+    if (x != NULL && !x->has_conflict)
+        x->has_conflict = x->conflicts(x->spellings, v);
+}
+
 lua_Integer lazy_length(lua_State *L, int i)
 {
     struct lazy *z = unfilled(L, i);

@@ -45,6 +45,8 @@ void lazy_open(lua_State *L);
 void lazy_push_root(lua_State *L);
 // Sets fn_entity.has_holes if a lazy table that was loaded whole has holes now.
 void lazy_note_holes(lua_State *L);
+// Sets fn_entity.has_conflict if an entity's lazy state has a part of `v` in another spelling.
+void lazy_note_spelling(lua_State *L, const struct value *v);
 
 // Loads all entries of the lazy table at stack index i. Large nested tables stay lazy.
 void lazy_fill(lua_State *L, int i);

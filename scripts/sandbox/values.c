@@ -27,6 +27,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
 #include "runtime/plan/editions/editions.h"
+#include "runtime/plan/entities/fn_entity.h"
 #include "runtime/record/cleared_fields.h"
 #include "scripts/sandbox/lua_binary_userdata.h"
 #include "scripts/sandbox/host.h"
@@ -72,6 +73,9 @@ static void take_text(struct take *t, int i, struct value *out)
         *out = (struct value){.type = VALUE_BYTES, .s = arena_copy(t->arena, s)};
     else
         binary_take_string(s, t->arena, out);
+    // A repaired string would have stayed raw if an equal one had been loaded from the state.
+    if (host_of(t->L)->lazy && host_of(t->L)->call->entity != NULL && !bytes_eq(out->s, s))
+        host_of(t->L)->call->entity->has_conflict = true;
 }
 
 static void take_array(struct take *t, int i, size_t n, struct value *out)
@@ -531,6 +535,7 @@ void value_take_moved(lua_State *L, int i, struct arena *a, struct value *out)
     take_any(&t, lua_absindex(L, i), out);
     if (host_of(L)->origins.any)
         origins_restore(&host_of(L)->origins, &(struct origin_site){0}, out);
+    lazy_note_spelling(L, out);
 }
 
 void value_take_state(lua_State *L, int i, struct arena *a, struct value *out)
@@ -580,6 +585,8 @@ void value_push_from(lua_State *L, const struct origin_site *at, const struct va
     struct value forced;
     struct err e;
 
+    if (host_of(L)->lazy && !value_is_object(v) && !value_is_array(v))
+        lazy_note_spelling(L, v);
     if (v->type != VALUE_LAZY) {
         if (origins_wanted(v, v))
             origins_record(&host_of(L)->origins, at, v, v);

@@ -19,8 +19,9 @@ COMMANDS = "generated.commands"
 # numbers in `o` into text.
 SOURCE = re.compile(r'^local (\w+) = from\("(\w+)", \{'
                     r'(?!.*(changelog|idle = false|format = "(text|bytes)"|\bo = "text"))')
+# From its second event on, the state is large enough to be edited in place.
 ENTITY = """local thing = entity "thing" { state = { n = 0 }, keep_results = "1d",
-  evolve = function(s, e) s.n = s.n + 1 end }
+  evolve = function(s, e) s.n, s.pad = s.n + 1, s.n > 0 and ("x"):rep(8192) end }
 local function decide(c, s, ctx)
   ctx:event("Recorded", c.value)
   if c.after ~= s.n then ctx:reject "stale" end

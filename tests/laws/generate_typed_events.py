@@ -19,8 +19,10 @@ from random_record_value_forms import Digits, lua_string, to_json
 CENTS = (10, 20, -30, 950, 10000, 199, -5, 70)  # their sums are inexact as floats
 EVOLVE = {"cents": "s.balance = s.balance + {amount}",
           "due": "if {due} > s.due then s.due = {due} end"}
-# Each command also reports the state that it finds, in an event of its own.
-ENTITY = """local account = entity "account" {{ state = {{ balance = 0, due = 0 }}, {events}
+# Each command also reports the state that it finds, in an event of its own. The padding makes
+# the state large enough to be edited in place.
+ENTITY = """local account = entity "account" {{ {events}
+  state = {{ balance = 0, due = 0, pad = ("x"):rep(8192) }},
   evolve = function(s, e) if e.type == "Booked" then {evolve} end end }}
 local params = {{ n = "integer", {types} }}
 local function decide(c, s, ctx)

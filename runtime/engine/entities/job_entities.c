@@ -696,6 +696,13 @@ int64_t job_entities_records(const struct job *j)
     return j->step_records + (j->entities != NULL ? j->entities->records : 0);
 }
 
+void job_entities_release(struct job *j)
+{
+    for (int i = 0; j->ready && i < j->plan->n_nodes; i++)
+        if (plan_node_entity(&j->plan->nodes[i]) != NULL)
+            j->run.ops[i]->type->shrink(j->run.ops[i], SIZE_MAX);
+}
+
 // --- for people ---
 
 // Prepares a read between steps. Returns the entity's node, or an error.
@@ -711,10 +718,25 @@ static int begin_read(struct job *j, struct bytes entity, struct err *e)
     return node;
 }
 
+// Tests whether the topic may have events of the entity that its index does not lead to: they are
+// unread or parked, or a copy of the topic has given them offsets below their sequence numbers.
+static bool may_have_unindexed(struct job *j, int node, struct bytes id)
+{
+    const struct job_entities *x = j->entities;
+    struct parking *p = &j->parking;
+    struct value key = value_text(id);
+
+    return !j->ready || !x->caught_up || x->progress.sequence > x->progress.end ||
+           (parking_is_active(p) &&
+            record_locks_have(&p->holds, tracer_entity(&p->tracer, &j->plan->nodes[node], &key)));
+}
+
 int job_entity_events(struct job *j, struct event_page *page, struct err *e)
 {
     int node = begin_read(j, page->entity, e);
 
+    if (node >= 0 && may_have_unindexed(j, node, page->id))
+        page->n = 0;
     return node < 0 ? node : j->entities->decider->read_events(j->run.ops[node], page, e);
 }
 

@@ -75,5 +75,7 @@ int64_t job_entities_records(const struct job *j);
 // Tests whether the job has lost its database, has no position, and awaits `leat outbox accept`.
 // It accepts any job.
 bool job_entities_is_unplaced(const struct job *j);
+// Frees the working copies of large states, between steps. It accepts any job.
+void job_entities_release(struct job *j);
 
 #endif

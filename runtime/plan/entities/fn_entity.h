@@ -7,6 +7,8 @@
 
 #include "runtime/plan/entities/command_record.h"
 
+struct spellings;
+
 struct fn_event {
     struct bytes type;
     struct value data; // an object
@@ -16,9 +18,13 @@ struct fn_entity {
     bool decides;       // whether the function is `decide`
     struct value state; // the entity's state, which `evolve` replaces
     bool only_copies;   // the state makes its round trip through Lua, but `evolve` is not called
-    // With fn_call.keyed, the state is its tree. These results say that a whole copy may differ.
-    bool has_holes;      // a lazy table may have had several borders, any of which `#` may give
-    bool converts_float; // dec() has looked for the digits of a float
+    // With fn_call.keyed, the state is its tree. `conflicts` then tests whether the state has a
+    // part of `v` in another spelling (operators/entities/spellings.h).
+    bool (*conflicts)(struct spellings *s, const struct value *v);
+    struct spellings *spellings;
+    // These results say that a whole copy may give another result.
+    bool has_holes;    // a lazy table may have had several borders, any of which `#` may give
+    bool has_conflict; // a value that entered or left Lua may have another spelling in the state
     // The remaining fields are for `decide`.
     struct bytes user;
     int64_t version;

@@ -32,6 +32,8 @@ for _, kind in ipairs { "a", "b" } do
         end
       end }
   end
+  e:events() :map(function(v) return { id = v.id, n = v.version } end)
+    :into(table(kind) "id text primary key, n integer")
 end
 """
 
@@ -104,6 +106,44 @@ class Index(unittest.TestCase):
         self.restart()
         self.add("a/old", 1)
         self.assertEqual((self.scans(), self.all_events(33)), (False, scanned))
+
+    def test_other_readers_of_the_state_ignore_the_index(self):
+        self.start()
+        self.add("a/x", 100)
+        self.add("a/y", 1)
+        operators = self.server.get("/v1/jobs/j").json["operators"]
+        self.assertEqual([x["rows"] for x in operators if x["what"].startswith("entity")], [2, 0])
+        self.server.terminate()
+        for command in "replay j", "why j a x", "storage j", "verify":
+            leat(*command.split(), "--data", self.server.data)
+
+    def test_an_older_database_indexes_its_missing_events_also_when_they_are_parked(self):
+        self.start()
+        folder, saved = self.server.data + "/jobs/j", self.server.folder + "/saved"
+        self.add("a/old", 30)
+        self.server.terminate()
+        shutil.copytree(folder, saved)
+        self.restart()
+        self.add("a/old", 40)
+        for _ in range(3):
+            self.add("a/busy", 30, size=15000)
+        expected = self.events("a/old", 1000)
+        self.server.terminate()
+        shutil.rmtree(folder)
+        shutil.move(saved, folder)
+
+        # The first event of a block fails, after it has moved the previous block to a row.
+        self.server.args.append("--from-now")
+        self.server.file("j.lua", (JOB % 1).replace(
+            "return { id", "assert(v.id ~= 'old' or v.version ~= 33) return { id"))
+        self.restart()
+        self.assertEqual(self.server.get("/v1/jobs/j/entities/a/old").json["version"], 32)
+        self.assertEqual(self.events("a/old", 1000), expected)
+        self.server.file("j.lua", JOB % 1)
+        self.restart()
+        leat("dlq", "retry", "j", "--all", "--data", self.server.data)
+        self.add("a/old", 1)
+        self.assertEqual((self.scans(), self.events("a/old", 9)[1:]), (False, expected))
 
     def test_on_an_external_cluster_offsets_are_not_sequence_numbers(self):
         cluster = self.enterContext(kafka_test_cluster.cluster(OPTIONS))

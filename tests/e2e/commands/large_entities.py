@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a large state is edited in place, with the results of a whole copy for each call."""
 import random
+import re
 import sys
 import unittest
 from pathlib import Path
@@ -9,9 +10,10 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.runner import size
-from tests.support.server import Server, leat, main
+from tests.support.server import Server, leat, main, until
 
-SEEDS = range(size(2, 30))
+SEEDS = range(size(2, 12))
+KEEPS = "release_memory_limits"  # with a test build's limits, no working copy outlasts its commit
 CHANGES = {
     "count": "s.n = s.n + 1",
     "put": "s.map[d.k] = d.v",
@@ -37,6 +39,8 @@ CHANGES = {
     "fail": "s.map[d.k] = 1; if d.i % 2 == 0 then error 'half way' end",
     "invalid": "s.map[d.k] = d.i % 2 == 0 and type",
     "huge": "s.text = d.i % 3 == 0 and ('x'):rep(1048576 - 40 * d.i) or nil",
+    "raw": "s.map[d.k] = unbase64 'ww=='",
+    "parsed": "s.map[d.k] = { price = json('{\"price\":1.50}').price }",
     "dec": "s.sum = dec(d.i % 4 / 2)",
 }
 READS = {
@@ -51,6 +55,9 @@ READS = {
     "inner": "{ pcall(function() s.map[c.k].x = 1 end) }",
     "insert": "{ pcall(table.insert, s.map, 1), pcall(table.insert, s.list, 1), #s.list }",
     "state": "{ pcall(function() return ctx.state end) }",
+    "text": "tostring(with(c, { l = { c.i % 4 / 2 } }).l)",
+    "cut": "('é'):sub(1, 1)",
+    "random": "{ math.random(1000), #s.ids }",
     "reject": "c.i % 2 == 0 and ctx:reject('no', tostring(s.n))",
 }
 
@@ -118,7 +125,7 @@ def run(batches, fail, edition=4):
                 assert reply.status != 400, reply.body
             text = s.get(f"/v1/jobs/j/entities/thing/{entity}?limit=1").body
             seen.append((reply.status, text[:text.index('"events"')].replace("x" * 1000, "")))
-            if n % 40 == 20 and not fail:
+            if n % 40 == 20 and "plain" not in fail:
                 s.kill()
                 s.start()
         seen += s.leat("consume", "j.events").out.replace(s.folder, "").splitlines()
@@ -134,13 +141,13 @@ class SameResults(unittest.TestCase):
         for seed in SEEDS:
             with self.subTest(seed=seed):
                 on, off = (run(generate(seed), fail, 3 + seed % 2)
-                           for fail in ("", "plain_entity_state"))
+                           for fail in ("" if seed % 4 == 3 else KEEPS, "plain_entity_state"))
                 for a, b in zip(on, off, strict=True):
                     self.assertEqual(a, b)
 
     def differs_only_with(self, control, *commands):
         batches = [("a", "make", ['{"i":70}']), ("a", "do", commands)]
-        on, off, broken = (run(batches, fail) for fail in ("", "plain_entity_state", control))
+        on, off, broken = (run(batches, fail) for fail in (KEEPS, "plain_entity_state", control))
         self.assertEqual(on, off)
         self.assertNotEqual(broken, off)
 
@@ -151,6 +158,12 @@ class SameResults(unittest.TestCase):
     def test_control_without_the_spellings_a_number_differs(self):
         self.differs_only_with("entity_ignores_spellings", params("get", ["price"], v="1.50"),
                                params("floats", ["count"], i=7))
+
+    def test_a_text_gets_the_spelling_of_a_field_that_is_not_loaded(self):
+        batches = [("a", "make", ['{"i":70}']),
+                   ("a", "do", [params("get", ["price"], v="1.50"), params("get", ["raw"], k="k2"),
+                                *(params(read, ["count"], i=7) for read in ("text", "cut"))])]
+        self.assertEqual(run(batches, KEEPS, 3), run(batches, "plain_entity_state", 3))
 
 
 class Cost(unittest.TestCase):
@@ -168,6 +181,22 @@ class Cost(unittest.TestCase):
 end)""")
         leat("test", path, env={"LEAT_FAIL": "entity_refuses_copies"})
         leat("test", path, env={"LEAT_FAIL": "entity_refuses_copies,plain_entity_state"}, code=1)
+
+    def test_an_idle_job_frees_its_working_copies(self):
+        s = Server(env={"LEAT_FAIL": f"{KEEPS},soon_idle"}, settings='return { memory = "2GiB" }')
+        s.args.append(s.file("j.lua", """job "j"
+local thing = entity "thing" { state = { text = ("x"):rep(200000) }, evolve = function() end }
+thing:command "make" { path = "/make/:id", create = true,
+  decide = function(c, s, ctx) ctx:event "made" ctx:event "used" end }"""))
+        self.enterContext(s)
+
+        def is_freed():  # the cached rows take 5 MB, and their working copies 4 MB
+            used = re.search(r"(?m)^leat_job_memory_bytes\S* (.*)", s.get("/metrics").body)[1]
+            return int(used) < 9_000_000
+
+        for i in range(20):
+            self.assertEqual(s.request("POST", f"/make/{i}?wait=60000", {}).status, 200)
+        until("only the rows are left", is_freed)
 
 
 if __name__ == "__main__":

@@ -3,7 +3,10 @@
 job "orders" { version = 1 }
 
 local keep = param("keep_results", "24h")
-local account = entity "account" { state = { cents = 0, points = 0 }, keep_results = keep,
+local terms = {} -- they make an account's state large enough to be edited in place
+for i = 1, 64 do terms[i] = "net30" end
+local account = entity "account" { keep_results = keep,
+  state = { cents = 0, points = 0, terms = terms },
   evolve = function(s, e)
     s.cents, s.points = s.cents + (e.data.cents or 0), s.points + (e.data.points or 0)
   end }
