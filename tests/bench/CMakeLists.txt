@@ -13,7 +13,7 @@ function(leat_bench name source)
 endfunction()
 
 leat_bench(kprobe kprobe.c)
-leat_bench(client client.c PkgConfig::RDKAFKA m)
+leat_bench(client client.c PkgConfig::RDKAFKA)
 leat_bench(flink_records flink/records.c PkgConfig::RDKAFKA)
 leat_bench(http_load http_load.c)
 leat_bench(webhooks webhooks.c leat_client leat_io)

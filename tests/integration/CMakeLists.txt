@@ -52,8 +52,8 @@ foreach(job timers joins)
         "'$<TARGET_FILE:leat>' test tests/jobs/sinks/http_ids_of_${job}.lua 2>&1 | grep 'the same id'")
 endforeach()
 # The queries of NEXMark, which tests/bench measures.
-file(GLOB nexmark CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/bench/nexmark/*.lua)
-leat_add_test(nexmark COMMAND leat test ${nexmark})
+file(GLOB nexmark CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/bench/nexmark/jobs/*.lua)
+leat_add_test(nexmark COMMAND leat check ${nexmark})
 leat_test(pipeline_raw SOURCES test_raw.c USES scripts operators projections testkit engine)
 leat_add_test(pipeline_hostile
               COMMAND leat test tests/jobs/hostile.lua -k "other: ")

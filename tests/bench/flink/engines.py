@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fills a workload's topics, and measures one run of leat or of Flink over them."""
+import argparse
 import json
 import os
 import shutil
 import sqlite3
 import subprocess
 import time
+from collections import Counter
+from collections.abc import Callable
 from contextlib import closing, suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -20,7 +23,7 @@ HERE = Path(__file__).resolve().parent
 BUILT = Path(ROOT, "build/flink")
 # The throughput collector and a fixed heap whose pages are mapped before the first job starts.
 JVM = ["-XX:+UseParallelGC", "-Xms4g", "-Xmx4g", "-XX:+AlwaysPreTouch",
-       "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"]
+       "-XX:-UseDynamicNumberOfCompilerThreads", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"]
 NO_REGISTRY = ["--registry-listen", "none"]
 
 
@@ -29,6 +32,7 @@ class Run(NamedTuple):
     cpu_seconds: float  # user and system time of the engine and the broker
     totals: dict[str, float]
     peak_mib: float | None = None  # the peak resident memory, measured for leat only
+    jit_seconds: float = 0  # the JIT compiler's part of `cpu_seconds`
 
 
 class Input:
@@ -56,10 +60,14 @@ def read_totals(file: Path, workload: Workload) -> dict[str, float]:
         return {column[0]: x or 0 for column, x in zip(cursor.description, cursor.fetchone())}
 
 
-def run_leat(bench: Table, source: Input, job: str, binary: str = LEAT) -> Run:
-    """Measures a job with its embedded broker, from the start of the process to its exit."""
-    command = [binary, "run", str(HERE / f"jobs/{job}.lua"), "--until", "end",
-               "--data", source.data, "--kafka-listen", "127.0.0.1:0",
+def accepts(binary: str, job: Path) -> bool:
+    """Returns whether a build of leat has the features that a job uses."""
+    return subprocess.run([binary, "check", job], capture_output=True).returncode == 0
+
+
+def time_leat(bench: Table, leat_run: list[str], data: str) -> Run:
+    """Measures `leat run` with its embedded broker, from the start of the process to its exit."""
+    command = [*leat_run, "--until", "end", "--data", data, "--kafka-listen", "127.0.0.1:0",
                "--http-listen", "127.0.0.1:0", *NO_REGISTRY]
     bench.saw(command)
     os.sync()  # so that this run does not wait for the writes of the previous one
@@ -68,12 +76,34 @@ def run_leat(bench: Table, source: Input, job: str, binary: str = LEAT) -> Run:
     _, status, usage = os.wait4(child.pid, 0)
     seconds = time.monotonic() - start
     if status != 0:
-        raise SystemExit(f"bench: {job}: leat exited with {os.waitstatus_to_exitcode(status)}")
-    jobs = Path(source.data, "jobs")
-    totals = read_totals(jobs / job / "1.db", source.workload)
+        code = os.waitstatus_to_exitcode(status)
+        raise SystemExit(f"bench: {' '.join(leat_run)} exited with {code}")
+    return Run(seconds, usage.ru_utime + usage.ru_stime, {}, usage.ru_maxrss / 1024)
+
+
+def run_leat(bench: Table, source: Input, job: str, binary: str = LEAT) -> Run:
+    """Measures a job, adds up the totals of its shards, and deletes its state."""
+    command, shards = [binary, "run", str(HERE / f"jobs/{job}.lua")], source.workload.shards
+    if shards > 1:
+        command += ["--shards", f"{job}={shards}"]
+    run = time_leat(bench, command, source.data)
+    jobs, totals = Path(source.data, "jobs"), Counter()
+    for file in jobs.rglob("1.db"):
+        totals.update(read_totals(file, source.workload))
+    if not totals:
+        raise SystemExit(f"bench: {job}: there is no database in {jobs}")
     shutil.rmtree(jobs)
     shutil.rmtree(jobs.with_name("published"), ignore_errors=True)
-    return Run(seconds, usage.ru_utime + usage.ru_stime, totals, usage.ru_maxrss / 1024)
+    return run._replace(totals=dict(totals))
+
+
+def list_of(choices: list[str]) -> Callable[[str], list[str]]:
+    def parse(text: str) -> list[str]:
+        for name in text.split(","):
+            if name not in choices:
+                raise argparse.ArgumentTypeError(f"{name!r} is not one of {', '.join(choices)}")
+        return text.split(",")
+    return parse
 
 
 def build_flink() -> str | None:

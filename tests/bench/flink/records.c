@@ -96,15 +96,24 @@ static void select_order(struct generator *g, int64_t order, bool random_id)
     g->partition = pick(bits, 0, 2);
 }
 
+// Sets the key and the partition to those of a device.
+static void select_device(struct generator *g, int device, bool hashed)
+{
+    snprintf(g->key, sizeof g->key, "sensor-%07d", device);
+    g->partition = device % 2;
+    if (hashed)
+        g->partition =
+            rd_kafka_msg_partitioner_murmur2(NULL, g->key, strlen(g->key), 2, NULL, NULL);
+}
+
 // Sends a sensor reading. There are two per millisecond, and one in twenty is a fault.
-static void reading(struct generator *g, int64_t i)
+static void reading(struct generator *g, int64_t i, bool hashed)
 {
     uint64_t bits = hash(hash((uint64_t)i));
     int device = pick(hash((uint64_t)i), 0, g->keys);
     int64_t time = START_MS + i / 2;
 
-    snprintf(g->key, sizeof g->key, "sensor-%07d", device);
-    g->partition = device % 2;
+    select_device(g, device, hashed);
     send_record(g, time,
                 "{\"device\":\"%s\",\"site\":\"site-%02d\",\"ts\":%" PRId64 ",\"temp\":%.2f,"
                 "\"humidity\":%.1f,\"status\":\"%s\",\"seq\":%" PRId64 ",\"firmware\":\"2.4.1\","
@@ -112,6 +121,31 @@ static void reading(struct generator *g, int64_t i)
                 g->key, device % 40, time, pick(bits, 0, 5000) / 100.0 - 10,
                 pick(bits, 16, 1000) / 10.0, pick(bits, 32, 20) != 0 ? "ok" : "fault", i,
                 -pick(bits, 40, 90));
+}
+
+static void reading_by_parity(struct generator *g, int64_t i)
+{
+    reading(g, i, false);
+}
+
+// Sends a reading to the partition that Kafka's Java client chooses, as shards require.
+static void reading_by_hash(struct generator *g, int64_t i)
+{
+    reading(g, i, true);
+}
+
+// Sends one more record, if that is needed for both partitions to reach the same event time.
+static void align_partitions(struct generator *g)
+{
+    int lagging = g->newest[1] < g->newest[0];
+    int64_t time = g->newest[1 - lagging];
+
+    g->remaining = g->newest[lagging] < time;
+    for (int device = 0; g->remaining > 0; device++) {
+        select_device(g, device, true);
+        if (g->partition == lagging)
+            send_record(g, time, "{\"device\":\"%s\",\"ts\":%" PRId64 ",\"temp\":0}", g->key, time);
+    }
 }
 
 // Sends the order of millisecond `i`.
@@ -179,8 +213,11 @@ static const struct kind {
     const char *name;
     void (*send)(struct generator *g, int64_t i);
 } kinds[] = {
-    {"readings", reading},        {"orders", order},
-    {"payments", payment},        {"shop", shop_ascending},
+    {"readings", reading_by_parity},
+    {"readings-hashed", reading_by_hash},
+    {"orders", order},
+    {"payments", payment},
+    {"shop", shop_ascending},
     {"shop-random", shop_random},
 };
 
@@ -189,7 +226,7 @@ static const struct kind *find_kind(const char *name)
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
         if (strcmp(kinds[i].name, name) == 0)
             return &kinds[i];
-    die("KIND must be readings, orders, payments, shop or shop-random");
+    die("KIND must be readings, readings-hashed, orders, payments, shop or shop-random");
 }
 
 static void count_failure(rd_kafka_t *producer, const rd_kafka_message_t *message, void *generator)
@@ -240,6 +277,9 @@ int main(int argc, char **argv)
     open_producer(&g, argv[1]);
     for (int64_t i = 0; g.remaining > 0; i++)
         kind->send(&g, i);
+    // Each shard has its own watermark, so both partitions must end at the same event time.
+    if (kind->send == reading_by_hash)
+        align_partitions(&g);
     if (rd_kafka_flush(g.producer, 120000) != RD_KAFKA_RESP_ERR_NO_ERROR || g.failed > 0)
         die("the broker did not acknowledge every record");
     rd_kafka_destroy(g.producer);

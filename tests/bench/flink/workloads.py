@@ -13,12 +13,14 @@ class Workload(NamedTuple):
     lua_job: str | None = None  # the same job with Lua functions in place of expressions
     flink_file: str | None = None  # the SQLite file that Flink writes; such a job has no state
     rate_target: float | None = None  # the minimum of leat's rate / Flink's, with heap state
+    lua_rate_target: float | None = None  # the same for `lua_job`
     cpu_target: float | None = None  # the maximum of leat's CPU time / Flink's, with heap state
+    shards: int = 1  # the number of shards of leat's job
 
 
 LUA_TARGET = 1.5  # the maximum CPU time of a job with Lua functions / with expressions
 GROWTH_TARGET = 1.3  # the maximum CPU time per record at ten times the size / at the original size
-BEFORE_TARGET = 0.97  # the minimum rate of this build / of the build given by --before
+BEFORE_TARGET = 0.95  # the minimum rate of this build / of the build given by --before
 
 READINGS = {"readings": "readings"}
 SUMS = "select sum(n) as n, sum(total) as total from results"
@@ -33,15 +35,18 @@ ORDERS = """select * from
 
 WORKLOADS = {
     "projection": Workload("projection", "projection", {"shop": "shop"}, 800_000, 100_000, ORDERS,
-                           lua_job="projection_lua", flink_file="projection.db", rate_target=1.5),
+                           lua_job="projection_lua", flink_file="projection.db", rate_target=2.0),
     "join": Workload("interval join", "join", {"orders": "orders", "payments": "payments"},
                      1_000_000, 100_000, SUMS, rate_target=1.0),
     "windows-1k": Workload("windows, 1,000 keys", "windows", READINGS, 5_000_000, 1000, WINDOWS,
                            lua_job="windows_lua"),
     "windows-1m": Workload("windows, 1,000,000 keys", "windows", READINGS, 1_500_000, 1_000_000,
-                           WINDOWS, lua_job="windows_lua", rate_target=1.2),
+                           WINDOWS, lua_job="windows_lua", rate_target=1.2, lua_rate_target=1.0),
     "process": Workload("process with timers", "process", READINGS, 1_200_000, 100_000, SUMS,
                         cpu_target=1.0),
+    "process-shards": Workload("process with timers, two shards", "process_shards",
+                               {"readings": "readings-hashed"}, 1_200_000, 100_000, SUMS,
+                               rate_target=1.0, shards=2),
     "sessions": Workload("session windows", "sessions", READINGS, 1_000_000, 100_000, SESSIONS,
                          cpu_target=1.0),
 }

@@ -12,7 +12,7 @@ import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
 /**
  * Runs one Flink job for each line of standard input, all in this JVM, so that later jobs find
  * their code compiled. A line is a {@link Request}. The response is a line of JSON with the elapsed
- * seconds, the CPU seconds and the totals of the results.
+ * seconds, the CPU seconds, the JIT compiler's part of them, and the totals of the results.
  */
 public final class FlinkBench {
     private static final String LOOPBACK = "127.0.0.1";
@@ -42,7 +42,7 @@ public final class FlinkBench {
         return Configuration.fromMap(c);
     }
 
-    private static void run(Request request) throws Exception {
+    private static void runInNewCluster(Request request) throws Exception {
         StreamExecutionEnvironment env =
             StreamExecutionEnvironment.createLocalEnvironment(2, configuration(request));
         switch (request.job()) {
@@ -50,19 +50,27 @@ public final class FlinkBench {
             case "join" -> JoinJob.define(env, request);
             case "windows" -> WindowJobs.defineTumbling(env, request);
             case "sessions" -> WindowJobs.defineSessions(env, request);
-            case "process" -> ProcessJob.define(env, request);
+            case "process", "process_shards" -> ProcessJob.define(env, request);
             case "roster" -> RosterJob.define(env, request);
             default -> throw new IllegalArgumentException("unknown job " + request.job());
         }
-        Stopwatch.reset(request.brokerPid());
-        TotalsSink.reset();
         env.execute();
         if (request.job().equals("roster")) {
             Stopwatch.stop(); // Kafka's sink does not call it
         }
+    }
+
+    private static void run(Request request) throws Exception {
+        Stopwatch.reset(request.brokerPid());
+        TotalsSink.reset();
+        switch (request.job()) {
+            case "sql", "sql-checked" -> SqlJob.run(request, configuration(request));
+            default -> runInNewCluster(request);
+        }
         System.gc(); // so that neither the next job nor leat's run pays for this job's garbage
         System.out.println("{\"seconds\": " + Stopwatch.seconds() + ", \"cpu\": "
-            + Stopwatch.cpuSeconds() + ", \"totals\": " + TotalsSink.json() + "}");
+            + Stopwatch.cpuSeconds() + ", \"jit\": " + Stopwatch.compilerSeconds()
+            + ", \"totals\": " + TotalsSink.json() + "}");
     }
 
     public static void main(String[] args) {

@@ -30,8 +30,7 @@ final class TotalsSink implements Sink<Result> {
         @Override
         public void flush(boolean endOfInput) {
             if (endOfInput) {
-                Stopwatch.stop();
-                finish(this);
+                finish(sums, rows);
             }
         }
 
@@ -40,8 +39,10 @@ final class TotalsSink implements Sink<Result> {
         }
     }
 
-    private static synchronized void finish(Writer writer) {
-        finished.add(writer.sums, writer.rows);
+    /** Stops the stopwatch, and adds the sums of a subtask to the totals. */
+    static synchronized void finish(Result sums, long rows) {
+        Stopwatch.stop();
+        finished.add(sums, rows);
     }
 
     static synchronized void reset() {
