@@ -561,13 +561,17 @@ static const struct system_table tables[] = {
                 "CREATE INDEX _leat_parked_holds ON _leat_parked (id, entry, key, state, class,"
                 " waits_for, holds) WHERE state <> 'skipped' OR holds NOT NULL;"
                 "CREATE INDEX _leat_parked_due ON _leat_parked (next_at) WHERE state = 'retry';"},
-    {TABLE("_leat_writes", writes, BOUND_BACKLOG, "No rows unless a record is parked.",
+    {TABLE("_leat_writes", writes, BOUND_BACKLOG,
+           "No rows unless a record is parked. Then one for each key or row written since, in 33 "
+           "million slots for each set of columns; about 4,096 if the parked records hold all "
+           "their rows.",
            "What the job has written since records were parked. A retry that would overwrite one "
            "of these writes gets the state `overtaken`. The table is emptied when the last parked "
            "record has been reprocessed."),
      .key = "slot, columns", .created = CREATED_IF_MISSING},
     {TABLE("_leat_history_writes", history_writes, BOUND_TIME,
-           "The writes within the table's `history`.",
+           "The writes within the table's `history`, and for each row the last earlier write of "
+           "each set of columns. Later writes remove the others.",
            "Which columns were set when, in tables with a `history`. A late write changes a column "
            "only up to the next write that sets it."),
      .key = "\"table\", key, at, columns", .created = CREATED_IF_MISSING},

@@ -38,12 +38,19 @@ struct expiry_rows {
     bool known;                  // `first` is a lower bound of the column
     bool exact;                  // `first` is exactly the smallest value
     int64_t first;               // the smallest value of the column; INT64_MAX: there is no row
-    struct db_stmt *min, *drop, *drop_one;
+    int64_t buffered;            // its smallest value in the write-back buffer, or INT64_MAX
+    struct db_stmt *min, *due, *get, *drop_one;
 };
 
 struct expiry {
     struct expiry_rows *rows; // one for each table, then one for each table's history
     int n_tables, n;
+    struct arena arena; // holds the keys of the rows that are due
+};
+
+struct due_row {
+    struct due_row *next;
+    struct value key[];
 };
 
 static void keep_time(struct jobfile *jf, struct expiry_rows *x, const struct jobtable *t)
@@ -57,6 +64,7 @@ static void keep_time(struct jobfile *jf, struct expiry_rows *x, const struct jo
         *x = (struct expiry_rows){.t = h, .column = &h->columns[h->n_columns - 1]};
     if (x->column == NULL)
         return;
+    x->buffered = INT64_MAX;
     x->grain = versions ? t->history_ms / 64 + 1 : 0;
     if (versions)
         x->after = t->history_ms;
@@ -78,6 +86,7 @@ void expire_load(struct jobfile *jf)
     jf->expiry = heap_zalloc(sizeof *jf->expiry);
     *jf->expiry = (struct expiry){
         .rows = heap_zalloc(2 * (size_t)n * sizeof *jf->expiry->rows), .n_tables = n, .n = 2 * n};
+    arena_init(&jf->expiry->arena);
     for (int i = 0; i < 2 * n; i++)
         keep_time(jf, &jf->expiry->rows[i], &jf->ddl.tables[i % n]);
     for (int i = 0; i < n; i++)
@@ -91,9 +100,11 @@ void expire_unload(struct jobfile *jf)
         return;
     for (int i = 0; i < jf->expiry->n; i++) {
         db_stmt_free(jf->expiry->rows[i].min);
-        db_stmt_free(jf->expiry->rows[i].drop);
+        db_stmt_free(jf->expiry->rows[i].due);
+        db_stmt_free(jf->expiry->rows[i].get);
         db_stmt_free(jf->expiry->rows[i].drop_one);
     }
+    arena_deinit(&jf->expiry->arena);
     heap_free(jf->expiry->rows);
     heap_free(jf->expiry);
     jf->expiry = NULL;
@@ -144,16 +155,16 @@ void expire_buffered(struct jobfile *jf, int table, const struct value *stored)
     struct expiry_rows *x = &jf->expiry->rows[table];
 
     x->exact = false;
-    if (stored->type == VALUE_INT && millis_of(x, stored->i) < x->first)
-        x->first = millis_of(x, stored->i);
+    if (stored->type == VALUE_INT && millis_of(x, stored->i) < x->buffered)
+        x->buffered = millis_of(x, stored->i);
+    if (x->buffered < x->first)
+        x->first = x->buffered;
 }
 
-// Stores the buffered rows of the table, and of those that its deletions can reach.
-static int flush(struct jobfile *jf, const struct expiry_rows *x, struct err *e)
+void expire_flushed(struct jobfile *jf, int table)
 {
-    int table = (int)(x - jf->expiry->rows) % jf->expiry->n_tables;
-
-    return fail_switch("tables_expire_unflushed") ? 0 : write_back_flush_group(jf, table, e);
+    if (jf->expiry != NULL)
+        jf->expiry->rows[table].buffered = INT64_MAX;
 }
 
 void expire_version(struct jobfile *jf, int table, int64_t end)
@@ -172,12 +183,49 @@ static void append_only_ended(const struct expiry_rows *x, const char *word, str
         buf_printf(sql, "%s valid_to < %" PRId64, word, (int64_t)HISTORY_FOREVER);
 }
 
+static void append_key(const struct jobtable *t, struct buf *sql)
+{
+    for (int i = 0; i < t->n_pk; i++) {
+        buf_append_str(sql, i ? ", " : "");
+        sql_append_name(sql, t->pk_names[i]);
+    }
+}
+
+static int table_of(const struct jobfile *jf, const struct expiry_rows *x)
+{
+    return (int)(x - jf->expiry->rows) % jf->expiry->n_tables;
+}
+
+// Stores the buffered rows of the table, and of those that its deletions can reach.
+static int flush(struct jobfile *jf, const struct expiry_rows *x, struct err *e)
+{
+    if (fail_switch("tables_expire_unflushed"))
+        return 0;
+    return write_back_flush_group(jf, table_of(jf, x), e);
+}
+
+// Copies the key from a result's first columns. Returns 1 if a buffered write may concern its row.
+static int read_key(struct jobfile *jf, const struct expiry_rows *x, struct db_stmt *s,
+                    struct due_row **out, struct err *e)
+{
+    struct arena *a = &jf->expiry->arena;
+    struct due_row *r = arena_zalloc(a, sizeof *r + (size_t)x->t->n_pk * sizeof *r->key);
+    int rc = 0;
+
+    *out = r;
+    for (int i = 0; i < x->t->n_pk && rc >= 0; i++)
+        rc = cell_read(s, i, NULL, a, &r->key[i], e);
+    return rc < 0 ? rc : x->grain > 0 || write_back_concerns(jf, table_of(jf, x), r->key);
+}
+
 static int prepare_min(struct jobfile *jf, struct expiry_rows *x, struct err *e)
 {
     struct buf sql = BUF_EMPTY;
     int rc;
 
-    buf_append_str(&sql, "SELECT min(");
+    buf_append_str(&sql, "SELECT ");
+    append_key(x->t, &sql);
+    buf_append_str(&sql, ", min(");
     sql_append_name(&sql, x->column->name);
     buf_append_str(&sql, ") FROM ");
     sql_append_name(&sql, x->t->name);
@@ -187,21 +235,36 @@ static int prepare_min(struct jobfile *jf, struct expiry_rows *x, struct err *e)
     return rc;
 }
 
+// Sets x->first from the stored rows. Returns 1 if buffered writes may change it.
+static int read_first(struct jobfile *jf, struct expiry_rows *x, struct err *e)
+{
+    int column = x->t->n_pk, rc = x->min == NULL ? prepare_min(jf, x, e) : 0;
+    struct due_row *row;
+
+    if (rc != 0 || (rc = db_next(x->min, e)) < 0)
+        return rc;
+    arena_reset(&jf->expiry->arena);
+    x->first = db_column_type(x->min, column) == DB_NULL
+                   ? INT64_MAX
+                   : millis_of(x, db_column_int(x->min, column));
+    rc = x->buffered <= x->first ? 1 : read_key(jf, x, x->min, &row, e);
+    db_reset(x->min);
+    return rc;
+}
+
 static int look_up(struct jobfile *jf, struct expiry_rows *x, struct err *e)
 {
-    int rc = flush(jf, x, e);
+    int rc = read_first(jf, x, e);
 
-    if (rc != 0)
-        return rc;
-    rc = x->min == NULL ? prepare_min(jf, x, e) : 0;
-    if (rc == 0)
-        rc = db_next(x->min, e);
+    if (rc == 1) {
+        x->known = false;
+        if ((rc = flush(jf, x, e)) != 0)
+            return rc;
+        rc = read_first(jf, x, e);
+    }
     if (rc < 0)
         return err_wrap(e, jf_error(jf, rc, e), "table %s", x->t->name);
-    x->first =
-        db_column_type(x->min, 0) == DB_NULL ? INT64_MAX : millis_of(x, db_column_int(x->min, 0));
     x->known = x->exact = true;
-    db_reset(x->min);
     DEBUG_ASSERT(expiry_is_sound(jf->expiry, x));
     return 0;
 }
@@ -255,26 +318,13 @@ int expire_due(struct tables *tables, int64_t w, int64_t *at, struct err *e)
 
 // --- letting go ---
 
-static void append_key(const struct jobtable *t, struct buf *sql)
-{
-    for (int i = 0; i < t->n_pk; i++) {
-        buf_append_str(sql, i ? ", " : "");
-        sql_append_name(sql, t->pk_names[i]);
-    }
-}
-
 // The rows of one value of the column, lowest keys first; versions up to one, as they ended.
-// Versions go one by one: IN seeks by a prefix of the key only, if its types or collations differ.
-static int prepare_drop(struct jobfile *jf, struct expiry_rows *x, struct err *e)
+static int prepare_due(struct jobfile *jf, struct expiry_rows *x, struct err *e)
 {
     struct buf sql = BUF_EMPTY;
     int rc;
 
-    buf_append_str(&sql, "DELETE FROM ");
-    sql_append_name(&sql, x->t->name);
-    buf_append_str(&sql, " WHERE (");
-    append_key(x->t, &sql);
-    buf_append_str(&sql, x->grain > 0 ? ") = (SELECT " : ") IN (SELECT ");
+    buf_append_str(&sql, "SELECT ");
     append_key(x->t, &sql);
     buf_append_str(&sql, " FROM ");
     sql_append_name(&sql, x->t->name);
@@ -289,8 +339,8 @@ static int prepare_drop(struct jobfile *jf, struct expiry_rows *x, struct err *e
     if (x->grain > 0)
         buf_append_str(&sql, "valid_to, ");
     append_key(x->t, &sql);
-    buf_append_str(&sql, " LIMIT ?2)");
-    rc = db_prepare(jf->db, buf_cstr(&sql), &x->drop, e);
+    buf_append_str(&sql, " LIMIT ?2 + 0"); // SQLite may prepare a bare one again at each run
+    rc = db_prepare(jf->db, buf_cstr(&sql), &x->due, e);
     buf_deinit(&sql);
     return rc;
 }
@@ -305,31 +355,79 @@ static int cannot_go(struct jobfile *jf, const struct expiry_rows *x, int rc, st
     return err_wrap(e, LEAT_ESTOPPED, "table %s: a row past its ttl cannot be deleted", x->t->name);
 }
 
+// Prepares x->drop_one, or else x->get.
+static int prepare_by_key(struct jobfile *jf, struct expiry_rows *x, bool deletes, struct err *e)
+{
+    struct buf sql = BUF_EMPTY;
+    int rc;
+
+    buf_append_str(&sql, deletes ? "DELETE" : "SELECT ");
+    if (!deletes)
+        sql_append_name(&sql, x->column->name);
+    buf_append_str(&sql, " FROM ");
+    sql_append_name(&sql, x->t->name);
+    for (int i = 0; i < x->t->n_pk; i++) {
+        buf_append_str(&sql, i ? " AND " : " WHERE ");
+        sql_append_name(&sql, x->t->pk_names[i]);
+        buf_printf(&sql, " = ?%d", i + 1);
+    }
+    rc = db_prepare(jf->db, buf_cstr(&sql), deletes ? &x->drop_one : &x->get, e);
+    buf_deinit(&sql);
+    return rc;
+}
+
+// Lists the stored rows that are due at `at`. Returns 1 if buffered writes may change the list.
+static int read_due(struct jobfile *jf, struct expiry_rows *x, int64_t at, int max,
+                    struct due_row **out, struct err *e)
+{
+    bool is_stale = x->buffered <= at - x->after;
+    int rc = x->due == NULL ? prepare_due(jf, x, e) : 0;
+
+    *out = NULL;
+    if (rc != 0)
+        return rc;
+    arena_reset(&jf->expiry->arena);
+    db_bind_int(x->due, 1, at - x->after);
+    db_bind_int(x->due, 2, max);
+    while ((rc = db_next(x->due, e)) == 1 && (rc = read_key(jf, x, x->due, out, e)) >= 0) {
+        is_stale = is_stale || rc == 1;
+        out = &(*out)->next;
+    }
+    db_reset(x->due);
+    return rc < 0 ? rc : is_stale;
+}
+
+// Deletes row by row. A DELETE with IN would build a temporary table each time, and would seek by
+// only a prefix of the key if its columns differ in type or collation.
 static int drop(struct jobfile *jf, struct expiry_rows *x, int64_t at, int max, int *n,
                 struct err *e)
 {
-    int rc = flush(jf, x, e);
+    struct due_row *row = NULL;
+    int before = *n, rc = x->grain > 0 ? 1 : read_due(jf, x, at, max, &row, e);
 
-    if (rc != 0)
-        return rc;
-    rc = x->drop == NULL ? prepare_drop(jf, x, e) : 0;
+    if (rc == 1) {
+        if ((rc = flush(jf, x, e)) != 0)
+            return rc;
+        rc = read_due(jf, x, at, max, &row, e);
+    }
+    if (rc >= 0)
+        rc = x->drop_one == NULL ? prepare_by_key(jf, x, true, e) : 0;
     if (rc == 0 && x->grain > 0)
-        rc = history_expire_writes(jf, (int)(x - jf->expiry->rows) - jf->expiry->n_tables,
-                                   at - x->after, max, e);
+        rc = history_expire_writes(jf, table_of(jf, x), at - x->after, max, e);
     if (rc < 0)
         return err_wrap(e, jf_error(jf, rc, e), "table %s", x->t->name);
-    db_bind_int(x->drop, 1, at - x->after);
-    db_bind_int(x->drop, 2, max);
     x->exact = false;
-    while ((rc = db_run(x->drop, e)) == 0 && x->grain > 0 && db_changes(jf->db) > 0 && --max > 0)
-        ++*n;
-    if (rc < 0) {
-        history_forget(jf);
-        return cannot_go(jf, x, rc, e);
+    for (; row != NULL; row = row->next) {
+        for (int i = 0; i < x->t->n_pk; i++)
+            cell_bind_stored(x->drop_one, i + 1, &row->key[i]);
+        if ((rc = db_run(x->drop_one, e)) < 0) {
+            history_forget(jf);
+            return cannot_go(jf, x, rc, e);
+        }
+        *n += (int)db_changes(jf->db);
     }
-    *n += (int)db_changes(jf->db);
     if (jf->tables.expired != NULL && x - jf->expiry->rows < jf->plan->n_tables)
-        jf->tables.expired[x - jf->expiry->rows] += db_changes(jf->db);
+        jf->tables.expired[x - jf->expiry->rows] += *n - before;
     DEBUG_ASSERT(expiry_is_sound(jf->expiry, x));
     return jf_error(jf, rows_end_statement(jf, e), e);
 }
@@ -376,28 +474,28 @@ int64_t expire_moment(const struct jobtable *t, const struct value *row, struct 
     return end + 1;
 }
 
-static int prepare_drop_one(struct jobfile *jf, struct expiry_rows *x, struct err *e)
+int expire_spares(struct jobfile *jf, int table, const struct value *row, struct err *e)
 {
-    struct buf sql = BUF_EMPTY;
-    int rc;
+    struct expiry_rows *x = &jf->expiry->rows[table];
+    struct expiry_rows own = {.after = x->after, .first = x->buffered};
+    int rc = x->get == NULL ? prepare_by_key(jf, x, false, e) : 0;
 
-    buf_append_str(&sql, "DELETE FROM ");
-    sql_append_name(&sql, x->t->name);
-    for (int i = 0; i < x->t->n_pk; i++) {
-        buf_append_str(&sql, i ? " AND " : " WHERE ");
-        sql_append_name(&sql, x->t->pk_names[i]);
-        buf_printf(&sql, " = ?%d", i + 1);
-    }
-    rc = db_prepare(jf->db, buf_cstr(&sql), &x->drop_one, e);
-    buf_deinit(&sql);
-    return rc;
+    for (int i = 0; i < x->t->n_pk && rc == 0; i++)
+        cell_bind_stored(x->get, i + 1, &row[x->t->pk[i]]);
+    if (rc != 0 || (rc = db_next(x->get, e)) < 0)
+        return jf_error(jf, rc, e);
+    if (rc == 1 && db_column_type(x->get, 0) != DB_NULL &&
+        millis_of(x, db_column_int(x->get, 0)) < own.first)
+        own.first = millis_of(x, db_column_int(x->get, 0));
+    db_reset(x->get);
+    return moment(&own) > jf->tables.time;
 }
 
 int expire_row(struct jobfile *jf, int table, const struct value *key, int64_t at, struct err *e)
 {
     struct expiry_rows *x = &jf->expiry->rows[table];
     struct tables before = jf->tables;
-    int rc = x->drop_one == NULL ? prepare_drop_one(jf, x, e) : 0;
+    int rc = x->drop_one == NULL ? prepare_by_key(jf, x, true, e) : 0;
 
     for (int i = 0; i < x->t->n_pk && rc == 0; i++)
         rc = cell_bind(x->drop_one, i + 1, &x->t->columns[x->t->pk[i]], &key[i], &jf->scratch, e);

@@ -13,6 +13,11 @@ void expire_unload(struct jobfile *jf);
 void expire_version(struct jobfile *jf, int table, int64_t end);
 // Notes a buffered write to a table with a ttl, and what it stores in that column, or MISSING.
 void expire_buffered(struct jobfile *jf, int table, const struct value *stored);
+void expire_flushed(struct jobfile *jf, int table); // notes that none is buffered any more
+// Returns 1 if it is certain that no ttl has ended before tables.time for the key of `row`, which
+// has stored values by column.
+int expire_spares(struct jobfile *jf, int table, const struct value *row,
+                  struct err *e) LEAT_CHECKED;
 void expire_forget(struct jobfile *jf); // forgets which rows are the oldest, after an abort
 
 // Whether the table may have a row whose ttl has ended before tables.time. Cheap.

@@ -30,7 +30,10 @@
 #include "runtime/base/sql_text.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
+#include "runtime/base/trace.h"
 #include "runtime/db/db_query.h"
+
+enum { WARN_EVERY_MS = 24 * 3600 * 1000 }; // of event time
 
 // --- loading ---
 
@@ -51,7 +54,7 @@ static int read_since(struct jobfile *jf, struct history_table *h, struct err *e
     rc = db_query_exists(jf->db, "SELECT 1 FROM _leat_history_writes WHERE \"table\" = ?1",
                          DB_ARGS(db_str(h->t->name)), NULL); // an old file lacks the table
     h->logged_until = h->written_until = rc == 0 ? INT64_MIN : INT64_MAX;
-    h->since = INT64_MIN;
+    h->since = h->warns_from = INT64_MIN;
     rc = number_get(&jf->store, name, &h->since, e);
     return rc < 0 ? rc : 0;
 }
@@ -293,6 +296,8 @@ static int find_begin(struct jobfile *jf, struct history_table *x, const struct 
     if (changed <= *at)
         return 0;
     int rc = history_seek(jf, x, key, *at, &then, e);
+    if (then.to <= *at && *at < history_reach(jf, x))
+        history_warn(jf, x, *at);
     if (then.to > *at || *at < history_reach(jf, x))
         *at = changed;
     return rc;
@@ -322,6 +327,14 @@ static int write_one(struct jobfile *jf, const struct history_change *note, int6
     }
     if (rc == 0)
         rc = db_run(bind_key(x->open, x->t, note->key, at), e);
+    if (rc == 0 && newest.to < at && db_changes(jf->db) == 0) {
+        struct history_place logged = {
+            .table = note->table, .key = note->key, .at = newest.to, .next = HISTORY_FOREVER};
+
+        rc = history_next_write(jf, &logged, e);
+        if (rc == 0 && logged.next < HISTORY_FOREVER)
+            rc = history_keep_deletion(jf, note->table, note->key, at, e);
+    }
     return rc < 0 ? err_wrap(e, rc, "table %s", x->t->history->name) : 0;
 }
 
@@ -385,6 +398,25 @@ static void time_text(int64_t ms, char *out)
         datetime_format(ms, out);
     else
         memcpy(out, "?", 2);
+}
+
+void history_warn(struct jobfile *jf, struct history_table *x, int64_t at)
+{
+    char when[DATETIME_TEXT_SIZE];
+
+    if (jf->tables.watermark < x->warns_from || jf->tables.tap != NULL)
+        return;
+    if (__builtin_add_overflow(jf->tables.watermark, (int64_t)WARN_EVERY_MS, &x->warns_from))
+        x->warns_from = INT64_MAX;
+    time_text(at, when);
+    trace_job(TRACE_WARN, jf->plan->job,
+              "table %s: a write at event time %s may undo a later write or deletion, because %s",
+              x->t->name, when,
+              at < history_reach(jf, x)
+                  ? "it is older than the table's history: make `history` longer than the "
+                    "greatest delay of a record"
+                  : "its key has a zero byte, at which leat 0.2.0 cut off logged keys: if that "
+                    "release has written the table, raise the job's version");
 }
 
 static int check_reach(const struct jobfile *jf, const struct history_table *x, int64_t at,

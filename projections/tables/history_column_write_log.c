@@ -43,11 +43,13 @@ static int append_key(struct jobfile *jf, const struct jobtable *t, bool of_colu
             buf_printf(&part, "(?%d", i + 5);
         const char *v = buf_cstr(&part);
         buf_append_str(sql, i ? " || ',' || " : "");
-        if (is_text || t->columns[t->pk[i]].type == LOGICAL_ANY) // quote() ends at a zero byte
-            buf_printf(sql, "quote(iif(instr(CAST(%s) AS BLOB), x'00'), CAST(%s) AS BLOB), %s)))",
-                       v, v, v);
-        else
-            buf_printf(sql, "quote(%s))", v);
+        buf_printf(sql, "quote(%s))", v);
+        // quote() ends at a zero byte. After one, NOCASE compares only the lengths.
+        if (is_text || t->columns[t->pk[i]].type == LOGICAL_ANY)
+            buf_printf(sql,
+                       " || iif(instr(CAST(%s) AS BLOB), x'00') AND typeof(%s)) = 'text',"
+                       " %s(hex(%s))), '')",
+                       v, v, collation && strcasecmp(collation, "nocase") == 0 ? "length" : "", v);
         buf_deinit(&part);
     }
     return 0;
@@ -223,6 +225,26 @@ int history_sweep(struct jobfile *jf, int table, struct err *e)
     return rc;
 }
 
+// Warns if a later write is logged under the key as release 0.2.0 wrote it: up to a zero byte.
+static int check_truncated_key(struct jobfile *jf, const struct history_place *p, struct err *e)
+{
+    struct history_table *x = &jf->history->tables[p->table];
+    struct value *key = arena_alloc(&jf->scratch, (size_t)x->t->n_pk * sizeof *key);
+    struct history_place old = {.table = p->table, .at = p->at, .next = HISTORY_FOREVER};
+
+    for (int i = 0; i < x->t->n_pk; i++) {
+        key[i] = p->key[i];
+        if (key[i].type == VALUE_TEXT && key[i].s.n > 0 && memchr(key[i].s.p, 0, key[i].s.n)) {
+            key[i].s.n = strlen((const char *)key[i].s.p);
+            old.key = key;
+        }
+    }
+    int rc = old.key != NULL ? history_next_write(jf, &old, e) : 0;
+    if (old.next < HISTORY_FOREVER)
+        history_warn(jf, x, p->at);
+    return rc;
+}
+
 int history_note_write(struct jobfile *jf, const struct history_place *p, struct err *e)
 {
     struct history_table *x = &jf->history->tables[p->table];
@@ -230,10 +252,14 @@ int history_note_write(struct jobfile *jf, const struct history_place *p, struct
     struct buf columns = BUF_EMPTY;
     struct db_stmt *s;
 
+    if (is_old && (!p->in_order || p->next < HISTORY_FOREVER))
+        history_warn(jf, x, p->at);
     // Do not log a deletion that is too old to query: nothing would ever remove the entry.
     if (p->given == NULL && is_old)
         return 0;
-    int rc = statement(jf, p, WRITES_ADD, &s, e);
+    int rc = p->in_order ? 0 : check_truncated_key(jf, p, e);
+    if (rc == 0)
+        rc = statement(jf, p, WRITES_ADD, &s, e);
     if (rc < 0)
         return rc;
     if (p->at > x->written_until)

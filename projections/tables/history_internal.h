@@ -46,6 +46,8 @@ struct history_table {
     // INT64_MAX unless the log was empty at the load, as it is in a new job or a rebuild.
     int64_t logged_until, written_until;
 
+    int64_t warns_from; // the watermark from which history_warn logs again
+
     // The sweep of the write log.
     int64_t unswept;           // the writes without a version that it has yet to make up for
     struct value *swept;       // the key that it has visited last; NULL: it begins again
@@ -99,6 +101,11 @@ int history_cut(struct jobfile *jf, const struct history_place *p, int64_t to,
 // Returns 1 if that version has the values of `row`.
 int history_version_equals(struct jobfile *jf, const struct history_place *p,
                            const struct value *row, struct err *e) LEAT_CHECKED;
+// Stores a deletion at `at` as a zero-length version, unless a version of the key lasts that long.
+int history_keep_deletion(struct jobfile *jf, int table, const struct value *key, int64_t at,
+                          struct err *e) LEAT_CHECKED;
+// Warns that the key's writes after `at` may be unknown, at most once per day of event time.
+void history_warn(struct jobfile *jf, struct history_table *x, int64_t at);
 void history_batch_free(struct history_batch *b);
 // Returns the oldest event time for which the table's history can still be queried.
 int64_t history_reach(const struct jobfile *jf, const struct history_table *x);

@@ -15,7 +15,8 @@
 // They change the current row and its newest version, not an older one (find_begin in history.c).
 //
 // Deleting a row that does not exist is recorded too, as a zero-length version, because a write of
-// that row with an older time may still arrive.
+// that row with an older time may still arrive. So is a deletion that no version ends at any more,
+// since the key's write log expires with its last version.
 //
 // Changelog records are ordered by offset regardless of their times, and a tombstone has no event
 // time, only a send time. So these invariants apply to them instead:
@@ -350,6 +351,19 @@ int history_gone(struct jobfile *jf, const struct history_place *p, struct err *
     return late_run(jf, p, LATE_GONE, e);
 }
 
+int history_keep_deletion(struct jobfile *jf, int table, const struct value *key, int64_t at,
+                          struct err *e)
+{
+    struct history_period newest;
+    int rc = history_seek(jf, &jf->history->tables[table], key, HISTORY_FOREVER, &newest, e);
+
+    if (rc != 0 || newest.to >= at)
+        return rc;
+    expire_version(jf, table, at);
+    return late_run(jf, &(struct history_place){.table = table, .key = key, .at = at}, LATE_GONE,
+                    e);
+}
+
 int history_cut(struct jobfile *jf, const struct history_place *p, int64_t to, struct err *e)
 {
     struct db_stmt *s;
@@ -385,6 +399,8 @@ static int put_between(struct jobfile *jf, const struct history_place *p, const 
         rc = add_version(jf, p, row, e);
     if (rc == 0 && was != NULL && p->next < p->to)
         rc = add_version(jf, &rest, was, e);
+    if (rc == 0 && row == NULL && p->next < HISTORY_FOREVER)
+        rc = history_keep_deletion(jf, p->table, p->key, p->next, e);
     if (p->next < HISTORY_FOREVER)
         expire_version(jf, p->table, p->next);
     return rc;

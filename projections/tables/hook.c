@@ -83,15 +83,6 @@ void hook_watch(struct jobfile *jf, int table, enum hook_reader reader, hook_not
     jf->hooked[table].notes[reader] = note;
 }
 
-bool hook_is_watched(const struct jobfile *jf, int table)
-{
-    for (int k = 0; jf->hooked != NULL && k < HOOK_READERS; k++)
-        if (k != HOOK_MIRROR && k != HOOK_VIEWS && k != HOOK_STAMPS && k != HOOK_EXPIRY &&
-            k != HOOK_CHANGES && k != HOOK_HISTORY && jf->hooked[table].notes[k] != NULL)
-            return true;
-    return false;
-}
-
 void hook_unwatch(struct jobfile *jf, enum hook_reader reader)
 {
     bool watched = false;

@@ -9,7 +9,8 @@
 #include "projections/jobfile_internal.h"
 #include "projections/tables/preupdate_row.h"
 
-// The readers of a table are called in this order.
+// The readers of a table are called in this order. Buffered writes reach them late, merged and in
+// key order (write_back.h).
 enum hook_reader {
     HOOK_EXPIRY,
     HOOK_HISTORY,
@@ -31,9 +32,6 @@ typedef void (*hook_note_cb)(struct jobfile *jf, struct preupdate_row *w, int ta
 void hook_watch(struct jobfile *jf, int table, enum hook_reader reader, hook_note_cb note);
 // Ends a reader's watch of all tables, and removes the hook if no reader is left.
 void hook_unwatch(struct jobfile *jf, enum hook_reader reader);
-// Tests whether a reader needs the table's writes one by one. Mirrors, views and stamps do not,
-// and the write-back buffer itself reports to expiry, histories and changes.
-bool hook_is_watched(const struct jobfile *jf, int table);
 void hook_unload(struct jobfile *jf);
 
 #endif

@@ -13,7 +13,6 @@
 #include "projections/tables/changes.h"
 #include "projections/tables/expire.h"
 #include "projections/tables/history_batch.h"
-#include "projections/tables/hook.h"
 #include "projections/tables/write_back_internal.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
@@ -77,8 +76,10 @@ static void clear(struct jobfile *jf, int group)
 
     b->n_rows -= count_rows(jf, group);
     for (int i = 0; i < jf->ddl.n_tables; i++)
-        if (is_in(&b->tables[i], group))
+        if (is_in(&b->tables[i], group)) {
             buffered_rows_clear(&b->tables[i]);
+            expire_flushed(jf, i);
+        }
     if (b->n_rows > 0)
         return;
     arena_reset(&b->arena);
@@ -121,7 +122,7 @@ static const char *own_obstacle(const struct jobfile *jf, int table)
         return "has changes() together with a history";
     if (changes_is_watched(jf, table) && (!t->merges || !fast_path("buffered_changes")))
         return "has changes() together with a check, a computed value or an index on an expression";
-    return hook_is_watched(jf, table) ? "is read write by write" : NULL;
+    return NULL;
 }
 
 const char *write_back_obstacle(struct store *s, int table, int *cause)
@@ -209,6 +210,25 @@ int write_back_flush(struct jobfile *jf, struct err *e)
 int write_back_flush_group(struct jobfile *jf, int table, struct err *e)
 {
     return jf->write_back != NULL ? flush(jf, jf->write_back->tables[table].group, e) : 0;
+}
+
+bool write_back_concerns(const struct jobfile *jf, int table, const struct value *key)
+{
+    const struct write_back *b = jf->write_back;
+    struct value row[BUFFERED_COLUMNS_MAX];
+    uint8_t key_bytes[BUFFERED_KEY_BYTES_MAX];
+
+    if (b == NULL)
+        return false;
+    const struct buffered_table *t = &b->tables[table];
+    if (t->is_parent || t->n_rows == 0)
+        return t->is_parent && count_rows(jf, t->group) > 0;
+    for (int i = 0; i < t->table->n_pk; i++)
+        row[t->table->pk[i]] = key[i];
+    if (buffered_row_find(t, row_key_encode(row, t->table->pk, t->table->n_pk, key_bytes)) != NULL)
+        return true;
+    report(b, "expiry without a flush");
+    return false;
 }
 
 // Publishes the buffer's size, and returns 1 or an error. The step ends when its budget is used,
@@ -328,11 +348,16 @@ static int buffer(struct buffered_table *t, struct table_action *a, const struct
     struct bytes encoded = row_key_encode(row, a->t->pk, a->t->n_pk, key_bytes);
     if (encoded.n == 0)
         return 0;
+    int is_live = expire_is_near(a->jf, table) ? expire_spares(a->jf, table, row, e) : 1;
+    if (is_live != 1)
+        return is_live;
     struct buffered_write *w = buffered_write_pack(&b->arena, given & ~t->key, row);
     w->action = a;
     w->sequence = b->n_writes++;
-    if (a->t->history != NULL)
+    if (a->t->history != NULL) {
         history_batch_stamp(w);
+        report(b, "history");
+    }
     w->parents_known = parents_are_buffered(t, row, given | t->key);
     if (changes_is_watched(a->jf, table)) {
         struct buffered_read read = {t, buffered_row_find(t, encoded), row, &b->scratch, &b->arena};
@@ -385,7 +410,7 @@ int write_back_add(struct table_action *a, const struct value *key, const struct
     struct buffered_table *t = &b->tables[a->t - jf->ddl.tables];
     if (!t->buffers)
         return 0;
-    may_buffer = may_buffer && !expects_rollback(jf) && !expire_is_near(jf, (int)(t - b->tables));
+    may_buffer = may_buffer && !expects_rollback(jf);
     if (a->t->history != NULL && (jf->tables.outdated || jf->tables.trace != NULL))
         may_buffer = false; // a trace needs the version that the write falls into
     int rc = may_buffer ? buffer(t, a, key, cells, e) : 0;

@@ -12,7 +12,8 @@
 //   a buffered write fails              TABLES_REDO
 //   a record is rolled back             TABLES_REDO, unless nothing was written since it began
 //   a write to a table with changes()   is merged at once, which gives the old and the new row
-//   a row's ttl may have ended          its table is flushed, and writes to it run at once
+//   a row's ttl may have ended          a write to the row runs at once, after a flush
+//   a row expires                       flushes first if a buffered write concerns it
 //   a retry, a probe, a held key        the buffer is flushed, and the record has a savepoint
 //   a parked record awaits the row      TABLES_REDO, since it matters whether the write creates it
 //   a dry run begins                    the buffer is flushed, and the rest of the step is plain
@@ -39,6 +40,8 @@ int write_back_get(struct jobfile *jf, const struct table_moment *m, struct aren
 int write_back_flush(struct jobfile *jf, struct err *e) LEAT_CHECKED;
 // Does so for one table, and those that foreign keys connect with it.
 int write_back_flush_group(struct jobfile *jf, int table, struct err *e) LEAT_CHECKED;
+// Tests whether a buffered write may concern the row with this stored key, or a child of it.
+bool write_back_concerns(const struct jobfile *jf, int table, const struct value *key);
 // Returns why the table's writes are never buffered, as a clause about table *cause, or else NULL.
 const char *write_back_obstacle(struct store *s, int table, int *cause);
 

@@ -158,7 +158,8 @@ static void copy_parked(struct pair *p, const struct lineage *l)
     pair_run(p, "UPDATE main._leat_parked SET id = %lld - id, waits_for = waits_for + %lld", last,
              last);
     pair_run(p, "UPDATE main._leat_writes SET rank = rank + %lld", 2 * last);
-    pair_run(p, "INSERT OR IGNORE INTO main._leat_writes SELECT * FROM old._leat_writes");
+    pair_run(p, "INSERT INTO main._leat_writes SELECT * FROM old._leat_writes WHERE true"
+                " ON CONFLICT DO UPDATE SET entity = iif(entity = excluded.entity, entity, NULL)");
     for (const char *entry = ""; (entry = entry_after(p, "old", entry)) != NULL;) {
         int node = lineage_owner(l, entry);
 

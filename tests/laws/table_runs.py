@@ -1,19 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """Differential test of the write-back buffer: backlogs of random writes and lookups, on tables with
-a ttl, changes() and foreign keys, among records that are parked, retried, edited and skipped."""
+a ttl, a history, indexes, changes() and foreign keys, among records that are parked, retried,
+edited and skipped."""
 
 import random
 from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
-PATHS = ("parked", "savepoint after a flush", "ttl", "get", "changes")
+PATHS = ("parked", "savepoint after a flush", "ttl", "get", "changes", "history",
+         "expiry without a flush")
 START = 1_800_000_000_000
 JOB = """job "tables" { version = 1, edition = EDITION, errors = { ERRORS } }
 local a = table "a" [[ id text primary key, n integer not null default 0 CHECK, r real, j json,
-                       d decimal(9,2), yes bool, at time ]] { TTL_A }
+                       d decimal(9,2), yes bool, at time ]] { INDEX_A TTL_A }
 local b = table "b" [[ id text PARENT, i integer, n integer, at time, primary key (id, i) ]]
-  { TTL_B }
+  { INDEX_B TTL_B }
 local function get(v, ctx)
   local row = ctx.db.a:get(v.id)
   ctx.db.a:put { id = v.id, n = math.max(row and row.n or 0, v.n) + 1 }
@@ -48,6 +50,7 @@ STEPS
   t:rows([[with lines(x) as (select 'hash ]] .. hash .. [['
     union all select json_array(id, n, r, j, d + 0, yes, at + 0) from a
     union all select json_array(id, i, n, at + 0) from b
+    VERSIONS
     union all select json_array(offset, state, class, tries, waits_for) from _leat_parked
     union all select json_array(count(*), sum(slot), sum(rank)) from _leat_writes),
     whole(x) as (select replace(group_concat(x), '"', '') from lines),
@@ -56,6 +59,10 @@ STEPS
     from whole, starts]], { UNKNOWN })
 end)
 """
+VERSIONS = """union all select json_array(count(*), sum((valid_from % 9973 + valid_to % 9967)
+      * (1 + unicode(id) + 7 * coalesce(n, -1) + coalesce(at % 997, 0)))) from TABLE__history
+"""
+INDEXED = "union all select group_concat(id || n) from (select id, n from TABLE order by n, id)\n"
 
 
 def _record(r: random.Random, op: str, key: str, at: int, n: object) -> str:
@@ -93,13 +100,20 @@ def _steps(r: random.Random) -> list[str]:
 def draw(seed: int) -> str:
     r = random.Random(f"tables {seed}")
     ttls = ["", *(f'ttl = "{ttl} after at"' for ttl in ("3s", "20s", "1h"))]
+    ttls += ['history = "4s"', 'history = "1h"']
+    kept = {table: r.choice(ttls) for table in "ab"}
+    indexes = ["", 'index = { "n" },', 'index = { "n", "at, n" },']
     both = ':changes() :select { id = "id", n = "n", r = "$old.n", old = "$old" } :to "out"'
     choices = {
         "EDITION": ["3", "4"],
         "ERRORS": ["", 'park = "key", retry = { "1h" }', 'park = "record"'],
         "CHECK": ["", "", "", "check (n < 9)"],
-        "TTL_A": ttls,
-        "TTL_B": ttls,
+        "TTL_A": [kept["a"]],
+        "TTL_B": [kept["b"]],
+        "INDEX_A": indexes,
+        "INDEX_B": indexes,
+        "VERSIONS": ["".join((INDEXED + VERSIONS * ("history" in how)).replace("TABLE", table)
+                             for table, how in kept.items())],
         "PARENT": ["", "references a on delete cascade"],
         "DISORDER": ["0", "5"],
         "CHANGES": ["", 'a:changes() :to "out"', f"a{both} b{both}"],

@@ -5,6 +5,7 @@
 #include "projections/tables/write_back.h"
 #include "runtime/engine/input/decode_ahead.h"
 #include "runtime/engine/pipeline/pipeline.h"
+#include "runtime/plan/entities/plan_entities.h"
 #include "runtime/record/json_put.h"
 #include "scripts/host/direct_call.h"
 
@@ -93,12 +94,18 @@ void fast_paths_explain(const struct plan *p, bool json, struct buf *out)
             why.n > 0 ? buf_cstr(&why) : careful);
     add_write_back(&r, careful);
     for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        const struct plan_entity *entity = plan_node_entity(n);
         const char *late = n->kind == NODE_SOURCE ? decode_ahead_obstacle(&n->source) : NULL;
 
         if (late != NULL)
             add(&r, "decode-ahead", n->source.topic,
                 arena_printf(&r.arena, "input %s is not decoded ahead", n->source.topic), late);
-        plan_node_fns(n, add_function, &r);
+        if (entity != NULL)
+            add(&r, "lua-without-tables", entity->name,
+                arena_printf(&r.arena, "entity %s needs the Lua interpreter", entity->name),
+                "`decide` and `evolve` always run in Lua");
+        else if (n - p->nodes != plan_commands_node(p))
+            plan_node_fns(n, add_function, &r);
         (void)plan_node_exprs(n, add_expression, &r);
     }
     if (json)

@@ -113,6 +113,7 @@ static void refresh_job(struct monitor *m, struct hosted_job *j, struct job_snap
     f->late_ms = t->late_ms;
     f->lag_grows = timeseries_grows(&m->history, TIMESERIES_LAG, f->name);
     f->outdated = sample != NULL && sample->outdated && sample->loaded == j->loaded;
+    f->parked_cost = sample != NULL ? sample->parked_cost : NULL;
     f->views = sample != NULL ? sample->views : NULL;
     f->wal = sample != NULL ? sample->wal : (struct held_wal){0};
     f->partial = sample != NULL && sample->partial.why != NULL ? &sample->partial : NULL;

@@ -496,9 +496,10 @@ static void find_in_records(struct search *s, const struct job_snapshot *j)
             arena_printf(&s->found.arena, ", including %s that only a retry by id runs",
                          count(s, is->parked_requests, "failed request"));
 
-        p = add(s, PROBLEM_PARKED, "Job %s has parked %s that will not be retried automatically%s",
+        p = add(s, PROBLEM_PARKED,
+                "Job %s has parked %s that will not be retried automatically%s%s",
                 job_snapshot_instance(j), count(s, is->parked_final, "record"),
-                is->parked_requests > 0 ? requests : "");
+                is->parked_requests > 0 ? requests : "", j->parked_cost ? j->parked_cost : "");
         p->next = command(s, "dlq list", j->name);
         show_at(s, p, "parked", "?job=", j->name);
     }

@@ -71,6 +71,7 @@ struct job_snapshot {
     int64_t outbox_age_ms; // the age of the oldest unpublished record, when sampled
     const struct outbox_snapshot *outbox;
     size_t n_outbox;
+    const char *parked_cost; // the end of the problem `parked` if _leat_writes is large, or NULL
     struct sink_list sinks;
     struct held_wal wal;
     const struct view_sample *views;       // up to 5 s old

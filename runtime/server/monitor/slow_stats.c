@@ -11,7 +11,7 @@
 #include "runtime/db/db_housekeeping.h"
 #include "runtime/db/db_query.h"
 
-enum { CACHE_BYTES = 256 * 1024, PAST_COMMITS_MAX = 200000 };
+enum { CACHE_BYTES = 256 * 1024, PAST_COMMITS_MAX = 200000, TRACKED_WRITES_MIN = 20000 };
 
 static struct db *open_file(const char *path)
 {
@@ -67,6 +67,23 @@ static void read_view_errors(struct job_sample *j, struct arena *a)
     if (rc != 0)
         j->views = NULL; // unknown is not the same as no errors
     db_stmt_free(s);
+    db_close(db);
+}
+
+// Samples a thousandth of both ranges of slots (projections/parked.c), which are hash values.
+static void read_tracked_writes(struct job_sample *j, struct arena *a)
+{
+    static const char sql[] = "SELECT 1000 * count(*) FROM _leat_writes"
+                              " WHERE slot BETWEEN (1 << 24) - 16777 AND (1 << 24) + 16777"
+                              " AND entity IS NOT 1";
+    struct db *db = open_file(j->held->db);
+    int64_t n;
+
+    if (db != NULL && db_query_int(db, sql, &n, NULL) == 0 && n >= TRACKED_WRITES_MIN)
+        j->parked_cost = arena_printf(
+            a,
+            ". Its database grows until none is parked: it tracks about %lld written rows so far",
+            (long long)n);
     db_close(db);
 }
 
@@ -164,6 +181,7 @@ static void list_jobs(struct slow_stats *out, struct server *s)
             .file = arena_strdup(&out->arena, jobs[i]->file),
             .shard = jobs[i]->shard,
             .db = status.outbox_waiting > 0 ? arena_strdup(&out->arena, jobs[i]->db) : NULL,
+            .has_parked = status.parked_final > 0,
             .loaded = jobs[i]->loaded,
             .commits = status.commits};
         if (jobs[i]->instance != NULL && jobs[i]->plan != NULL && jobs[i]->db != NULL) {
@@ -187,6 +205,8 @@ void slow_stats_take(struct slow_stats *out, struct server *s, const struct slow
                       was->saved != was->loaded;
         if (j->db != NULL)
             read_outbox(j, &out->arena);
+        if (j->held != NULL && j->has_parked)
+            read_tracked_writes(j, &out->arena);
         if (j->views_db != NULL)
             read_view_errors(j, &out->arena);
         if (j->held != NULL)

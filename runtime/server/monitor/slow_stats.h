@@ -26,6 +26,8 @@ struct job_sample {
     int n_nodes;
     struct partial_results partial;
     struct held_wal wal;
+    bool has_parked;
+    const char *parked_cost; // the end of the problem `parked` if _leat_writes is large, or NULL
 };
 
 // One sample of the statistics that are slow to collect. A zeroed struct is an empty sample.

@@ -50,6 +50,8 @@ class Trees(unittest.TestCase):
             'from "a" :where(function(v) return math.max(v.n, 1) > 2 end) :to "b"': [],
             'from "a" :where(function(v) return math.sin(v.n) > 0 end) :to "b"':
                 ["lua-without-tables"],
+            'entity "e" { evolve = function() end } :command "c" { create = true,'
+            ' decide = function() end }': ["lua-without-tables"],
         }
         for text, paths in cases.items():
             with self.subTest(text), tempfile.TemporaryDirectory() as folder:

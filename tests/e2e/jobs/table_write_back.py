@@ -100,6 +100,36 @@ class Parked(unittest.TestCase):
         leat("test", self.TESTS / "jobs/parked_pooled_writes.lua", code=1,
              env={"LEAT_FAIL": "pooled_writes_ignored"})
 
+    def test_the_status_reports_many_tracked_writes(self):
+        with Server("--topic", "events=1") as server:
+            server.produce("events", {}, *({"first": i} for i in range(0, 50000, 1000)))
+            server.terminate()
+            server.verb = "run"
+            server.args.append(server.file("job.lua", """job "shop" { version = 1 }
+                table "t" [[ id integer primary key, n integer ]]
+                from "events" :map(function(v, ctx)
+                  for id = v.first, v.first + 999 do ctx.db.t:put { id = id, n = 1 } end
+                end)"""))
+            server.start()
+            until("the problem has the number",
+                  lambda: "tracks about" in str(server.request("GET", "/v1/status").json))
+
+
+class History(unittest.TestCase):
+    def test_a_write_older_than_the_history_is_warned_of(self):
+        for history, warns in (("1s", True), ("1h", False)):
+            with self.subTest(history), Server("--topic", "events=1") as server:
+                server.produce("events", *({"id": 1, "at": 17 * 10**11 + ms} for ms in (9000, 0)))
+                server.terminate()
+                server.verb = "run"
+                server.args.append(server.file("job.lua", f"""job "shop" {{ version = 1 }}
+                    from "events" {{ time = "at" }}
+                    :into(table "t" "id integer primary key, at time"
+                      {{ history = "{history}" }})"""))
+                server.start()
+                server.settled("shop")
+                self.assertEqual("older than the table's history" in server.trace(), warns)
+
 
 class DeferredIndexes(unittest.TestCase):
     def begin(self, switches="", records=20):

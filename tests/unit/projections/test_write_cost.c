@@ -6,10 +6,12 @@
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/random.h"
+#include "runtime/base/trace.h"
 #include "runtime/db/db_query.h"
 #include "tests/unit/projections/fixture.h"
 
 enum { CELLS = 4, VERBS = 5, SEEDS = 48 };
+#define YEAR_2027 INT64_C(1800000000000)
 
 // A store whose table t has the columns id, a, b and n.
 struct subject {
@@ -20,19 +22,24 @@ struct subject {
     struct tables *t;
     struct db *db;
     struct table_action *actions[VERBS][2];
+    uint64_t delays; // a random write is late by fewer milliseconds than this
     struct arena arena;
     struct err e;
 };
 
 static const char simple[] = "id text primary key, a any, b text, n integer";
 
-static void given(struct subject *s, const char *body, const char *index, const char *history)
+// `keeps` is the table's history, or its ttl, or NULL.
+static void given(struct subject *s, const char *body, const char *index, const char *keeps)
 {
+    bool is_ttl = keeps != NULL && strstr(keeps, "after") != NULL;
+
     *s = (struct subject){.indexes = {{.sql = index}, {.sql = "b collate nocase"}}};
     s->table[0] = (struct plan_table){.name = "t",
                                       .body = body,
                                       .aggregate = -1,
-                                      .history = history,
+                                      .history = is_ttl ? NULL : keeps,
+                                      .ttl = is_ttl ? keeps : NULL,
                                       .indexes = s->indexes,
                                       .n_indexes = index != NULL ? 2 : 0};
     s->table[1] =
@@ -42,6 +49,7 @@ static void given(struct subject *s, const char *body, const char *index, const 
     if (jobfile_open(&s->store, &s->plan, &(struct jobfile_options){0}, &s->e) != 0)
         fail_msg("%s", s->e.text);
     s->t = s->store->tables;
+    s->delays = 60;
     s->db = jobfile_of(s->store)->db;
     arena_init(&s->arena);
     assert_int_equal(db_exec(s->db, "INSERT INTO p VALUES (0), (1), (2), (3), (4), (5)", NULL), 0);
@@ -149,6 +157,28 @@ static void nothing_costs_more_with_more_versions(void **state)
                         steps_with_versions(bodies[i], 100));
 }
 
+// Returns the VM steps of one expiry among n rows with the same first part of their key.
+static int steps_of_expiry(int n)
+{
+    struct subject s;
+
+    given(&s, "id text, a any, b text, n time, primary key (id, n)", NULL, "1s after n");
+    for (int i = 0; i < n; i++)
+        put(&s, "k", YEAR_2027, value_int(1), YEAR_2027 + i);
+    take(&s, SQLITE_STMTSTATUS_VM_STEP);
+    assert_int_equal(advance(&s, YEAR_2027 + 1001, INT32_MAX), 0);
+    int steps = take(&s, SQLITE_STMTSTATUS_VM_STEP);
+    assert_int_equal(number(&s, "SELECT count(*) FROM t"), n - 1);
+    finish(&s);
+    return steps;
+}
+
+static void expiry_seeks_by_the_whole_key(void **state)
+{
+    (void)state;
+    assert_int_equal(steps_of_expiry(500), steps_of_expiry(5));
+}
+
 static void buffered_versions_share_statements(void **state)
 {
     struct subject s;
@@ -203,6 +233,31 @@ static void an_expired_write_ends_at_the_next_write(void **state)
     put(&s, "k", 5, value_int(1), 9);
     assert_int_equal(number(&s, "SELECT max(n) FROM t__history WHERE valid_to > 50"), 1);
     finish(&s);
+}
+
+static void a_deletion_at_the_time_of_creation_lasts_as_long_as_the_history(void **state)
+{
+    struct value row[CELLS] = {value_text(BYTES_LIT("k"))};
+    struct subject s;
+
+    (void)state;
+    for (int has_past = 0; has_past < 2; has_past++) {
+        given(&s, simple, NULL, "50ms");
+        if (has_past) {
+            put(&s, "k", 1, value_int(1), 1);
+            s.t->time = 2;
+            assert_int_equal(run(&s, VERB_DELETE, false, row), 0);
+        }
+        put(&s, "k", 40, value_int(1), 1);
+        assert_int_equal(run(&s, VERB_DELETE, false, row), 0);
+        assert_int_equal(advance(&s, 60, INT32_MAX), 0);
+        if (has_past)
+            put(&s, "k", 30, value_int(1), 1);
+        assert_int_equal(advance(&s, 100, INT32_MAX), 0);
+        assert_int_equal(number(&s, "SELECT count(*) FROM t"), 0);
+        assert_int_equal(number(&s, "SELECT count(*) FROM _leat_history_writes"), 0);
+        finish(&s);
+    }
 }
 
 static void keys_may_differ_after_a_zero_byte(void **state)
@@ -295,7 +350,8 @@ static int random_record(struct subject *s, struct random *r, uint64_t seed, str
     row[2] = value_text(bytes_str(texts[varies ? random_below(r, 2) : id]));
     row[3] = value_int(varies ? (int64_t)random_below(r, 3) : 1);
     int rc = advance(s, s->t->watermark + (int64_t)random_below(r, 3), INT32_MAX);
-    s->t->time = s->t->watermark - (random_below(r, 8) == 0 ? (int64_t)random_below(r, 60) : 0);
+    s->t->time =
+        s->t->watermark - (random_below(r, 8) == 0 ? (int64_t)random_below(r, s->delays) : 0);
     if (rc != 0 || (rc = s->store->ops->savepoint(s->store, &s->e)) != 0)
         return rc;
     if (kind == 10 && has_history)
@@ -400,17 +456,58 @@ static void savings_change_no_result(void **state)
     assert_int_not_equal(first_difference("update_ignores_types", SEEDS), SEEDS);
 }
 
+// Returns a hash of the rows and the last 40 ms of their versions, after each step.
+static uint64_t recent_versions(uint64_t seed, const char *history, uint64_t delays)
+{
+    static const char sql[] =
+        "SELECT id, a, b, n, max(valid_from, ?1), valid_to FROM t__history"
+        " WHERE valid_to > max(valid_from, ?1) UNION ALL SELECT *, 0, 0 FROM t ORDER BY 1, 5";
+    struct buf log = BUF_EMPTY;
+    struct subject s;
+    uint64_t hash = 0;
+
+    given(&s, simple, NULL, history);
+    s.delays = delays;
+    s.t->watermark = 1000;
+    for (uint64_t step = 0; step < 25; step++) {
+        assert_true(random_step(&s, seed, step, false, &log));
+        buf_clear(&log);
+        assert_int_equal(
+            db_each(s.db, sql, DB_ARGS(db_int(s.t->watermark - 40)), log_row, &log, NULL), 0);
+        hash = bytes_hash(buf_bytes(&log), hash);
+    }
+    buf_deinit(&log);
+    finish(&s);
+    return hash;
+}
+
+static void retention_matters_only_to_older_writes(void **state)
+{
+    uint64_t n_seeds = getenv("LEAT_LONG") != NULL ? 6 * SEEDS : SEEDS / 2, seed;
+
+    (void)state;
+    for (seed = 0; seed < n_seeds; seed++)
+        if (recent_versions(seed, "40ms", 41) != recent_versions(seed, "1d", 41))
+            fail_msg("seed %d", (int)seed);
+    for (seed = 0; recent_versions(seed, "40ms", 99) == recent_versions(seed, "1d", 99); seed++)
+        assert_true(seed < SEEDS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_costs_more_with_more_versions),
+        cmocka_unit_test(expiry_seeks_by_the_whole_key),
         cmocka_unit_test(buffered_versions_share_statements),
         cmocka_unit_test(the_write_log_is_bounded),
         cmocka_unit_test(an_expired_write_ends_at_the_next_write),
+        cmocka_unit_test(a_deletion_at_the_time_of_creation_lasts_as_long_as_the_history),
+        cmocka_unit_test(retention_matters_only_to_older_writes),
         cmocka_unit_test(keys_may_differ_after_a_zero_byte),
         cmocka_unit_test(only_changed_indexes_are_written),
         cmocka_unit_test(savings_change_no_result),
     };
 
+    trace_level_set(TRACE_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
