@@ -494,8 +494,11 @@ int outbox_scan(struct store *store, int64_t after, int max,
 {
     struct jobfile *jf = jobfile_of(store);
     struct db_stmt *s;
-    int rc = jf_own(jf, JF_OUTBOX_SCAN, &s, e);
 
+    if (after >= jf->committed.outbox_id) // saves a read transaction after a step without outputs
+        return 0;
+
+    int rc = jf_own(jf, JF_OUTBOX_SCAN, &s, e);
     if (rc < 0)
         return rc;
     db_bind_int(s, 1, after);

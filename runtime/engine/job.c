@@ -31,10 +31,9 @@
 #include "runtime/engine/pipeline/write_queue.h"
 #include "runtime/db/commit_gate.h"
 #include "runtime/engine/entities/job_entities.h"
+#include "runtime/engine/job_loop.h"
 #include "runtime/engine/job_outputs.h"
-#include "runtime/engine/input/source_stage.h"
 #include "runtime/engine/job_parts.h"
-#include "runtime/engine/job_transact.h"
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/progress/progress_tracker.h"
 #include "runtime/engine/modes/lost_database.h"
@@ -42,8 +41,7 @@
 #include "runtime/engine/errors/admin_override.h"
 #include "runtime/plan/plan_commit_delay.h"
 
-// Between calls no transaction is open, and neither the gate nor time is held.
-static bool is_between_calls(const struct job *j)
+bool job_is_between_calls(const struct job *j)
 {
     return j->stage == STAGE_NONE && job_is_sound(j) && !j->suspect.gated &&
            !run_time_is_held(j->time);
@@ -198,8 +196,7 @@ static int open_inputs(struct job *j, struct err *e)
     return rc;
 }
 
-// Topics, positions, held keys. Again at every turn until all is there.
-static int get_ready(struct job *j, struct err *e)
+int job_get_ready(struct job *j, struct err *e)
 {
     struct override_context about = {
         .job = j, .plan = j->plan, .store = j->store, .source = j->config.source, .now = j->now};
@@ -237,8 +234,7 @@ static int get_ready(struct job *j, struct err *e)
     return rc;
 }
 
-// Finds topics and positions again, and what waits to be published.
-static void start_over(struct job *j)
+void job_start_over(struct job *j)
 {
     int64_t n_scouted = j->in.n_scouted;
 
@@ -333,13 +329,15 @@ static int turn_step(struct job *j, bool *stepped, int64_t *wait, struct err *e)
     if (j->mode.poll != NULL)
         rc = j->mode.poll(j, e);
     if (rc == 0 && !j->ready)
-        rc = get_ready(j, e);
+        rc = job_get_ready(j, e);
     if (rc == 0 && j->state == JOB_WAITING && j->backoff_ms == 0)
         j->state = JOB_RUNNING;
-    if (rc == 0 && rest_in_force(j) != 0)
+    if (rc == 0 && rest_in_force(j) != 0) {
+        delayed_acks_hurry(j);
         *wait = ANSWER_WAIT_MS;
-    else if (rc == 0)
+    } else if (rc == 0) {
         rc = job_step(j, wait, e);
+    }
     *stepped = step_is_taken(j->outcome);
     if (*stepped && rc == 0)
         job_pacing_stepped(j);
@@ -349,13 +347,13 @@ static int turn_step(struct job *j, bool *stepped, int64_t *wait, struct err *e)
     if (rc == 0 && j->state == JOB_WAITING && j->ran < j->retry_at)
         *wait = j->retry_at - j->ran;
     if (lost_database_end(j)) {
-        start_over(j);
+        job_start_over(j);
         j->uninformed = true;
         *wait = 0;
         return 0;
     }
     if (rc == LEAT_ESTOPPED && j->in.skips_gap) {
-        start_over(j);
+        job_start_over(j);
         *wait = 0;
         return 0;
     }
@@ -430,230 +428,9 @@ static int64_t next_wake(struct job *j, int64_t step_wait)
     return t < at ? t : at;
 }
 
-// --- status ---
-
-// Returns a counter, which is cached once the job is ready. `last` saves waiting for a sealed step.
-static int64_t number(struct job *j, struct run_number *x, int64_t last)
-{
-    int64_t v = 0;
-    struct err e;
-
-    if (x == NULL || x->known)
-        return x != NULL ? x->value : 0;
-    if (job_has_sealed_step(j))
-        return last;
-    if (j->ready)
-        return run_number_load(&j->run, x, &e) < 0 ? 0 : x->value;
-    return run_number_get(&j->run, x->name, &v, &e) < 0 ? 0 : v;
-}
+// --- turns ---
 
 enum { HOLD_LOOK_MS = 1000 }; // how often the status of a held job is renewed
-
-// Sets the status's `why`, `reason` and `topic`.
-static void set_reason(struct job *j, struct job_status *s)
-{
-    const struct relay_dest *stuck = relay_stuck(&j->relay);
-    const char *topic = NULL;
-
-    if (j->state != JOB_RUNNING) {
-        snprintf(s->why, sizeof s->why, "%s", j->why.text);
-        s->reason = j->state == JOB_STOPPED && j->in.met_gap ? JOB_REASON_INPUT_GAP
-                                                             : job_reason_of_tag(j->why.tag);
-    } else if (stuck != NULL) {
-        snprintf(s->why, sizeof s->why, "output %s/%d waits: %s", stuck->topic, stuck->partition,
-                 stuck->why);
-    } else if (j->claim.repeats > 0 && j->nothing_left && !(j->restore.flags & RESTORE_ACCEPTED)) {
-        republish_warning(j->store, j->plan->job, s->why, sizeof s->why);
-        s->reason = s->why[0] != 0 ? JOB_REASON_REPEATS_LEFT : JOB_REASON_NONE;
-    }
-    if (stuck != NULL && (j->state == JOB_RUNNING || s->reason == JOB_REASON_OUTBOX_FULL)) {
-        s->reason = JOB_REASON_OUTPUT_BLOCKED;
-        topic = stuck->topic;
-    } else if (s->reason == JOB_REASON_TOPIC_MISSING) {
-        topic = j->in.missing;
-    } else if (s->reason == JOB_REASON_OUTPUT_CONFLICT || s->reason == JOB_REASON_OUTPUT_MISMATCH) {
-        topic = j->relay.conflict;
-    }
-    if (topic != NULL)
-        snprintf(s->topic, sizeof s->topic, "%s", topic);
-}
-
-static void publish_status(struct job *j)
-{
-    bool recovers = lost_database_position(j) != NULL;
-    struct job_status s = {.seen_ms = j->in.seen_ms,
-                           .state = j->state,
-                           .absent = j->state == JOB_WAITING && j->absent,
-                           .no_space = j->state == JOB_WAITING && j->why.code == LEAT_ENOSPC,
-                           .missed_ms = j->missed_ms,
-                           .records_in = j->records_in,
-                           .records_out = j->records_out,
-                           .records_scouted = j->in.n_scouted,
-                           .commits = j->commits,
-                           .parked = j->parking.count,
-                           .parked_final = j->parking.in_state[PARKED_FINAL],
-                           .parked_retry = j->parking.in_state[PARKED_RETRY],
-                           .blocker = parking_worst_blocker(&j->parking).id,
-                           .blocked_keys = parking_worst_blocker(&j->parking).keys,
-                           .claim_refused = j->state == JOB_STOPPED &&
-                                            (recovers || (j->relay.unclaimed &&
-                                                          j->why.code == LEAT_ESTOPPED)),
-                           .awaits_resume = j->state == JOB_STOPPED &&
-                                            (j->why.tag == ERR_TAG_INPUT_LOST || j->in.damaged),
-                           .unread_ms = job_counters_inputs(j),
-                           .late = number(j, j->run.late, j->status.late),
-                           .skipped = number(j, j->run.skipped, j->status.skipped),
-                           .passed_over = j->passed_over,
-                           .lag = inputs_lag(&j->in),
-                           .stable_ends = j->ready ? inputs_stable_ends(&j->in) : -1,
-                           .watermark = j->ready ? inputs_watermark(&j->in) : INT64_MIN,
-                           .outbox_waiting = j->store->ops->outbox_waiting(j->store)};
-
-    set_reason(j, &s);
-    s.paced_ms = j->pacing.hold != PACING_NONE ? j->wall : j->status.paced_ms;
-    job_entities_report(j, &s);
-    restore_decision_report(j, &s);
-    if (j->ready && j->mode.arg == NULL && !job_deadlines_await_set_back(j))
-        s.time_ahead_ms = time_ahead_ms(j);
-    if (j->ready)
-        inputs_tell_slowest(&j->in, s.watermark_by, sizeof s.watermark_by);
-    s.reordered = number(j, j->run.reordered, j->status.reordered);
-    snprintf(s.order_why, sizeof s.order_why, "%s", j->run.reordering.why);
-    run_tell_late(&j->run, s.late_why, sizeof s.late_why);
-    inputs_tell_seconds(&j->in, j->now, s.time_why, sizeof s.time_why);
-    for (int i = 0; i < j->in.n_parts; i++)
-        if (compaction_gaps_format(&j->in.parts[i].compacted, j->plan->job, s.compacted_why,
-                                   sizeof s.compacted_why))
-            break;
-    snprintf(s.schema_why, sizeof s.schema_why, "%s", schemas_warning(j->run.schemas));
-    inputs_tell_missing_columns(&j->in, s.schema_why, s.lost_columns);
-    if (j->ready)
-        source_stages_warn(&j->run, &j->in, s.lag, !job_has_sealed_step(j), s.schema_why);
-    job_hold_describe(&j->in, &s.hold);
-    s.looked = (!j->uninformed && !(recovers && j->state == JOB_RUNNING)) || s.lag > 0;
-    s.done = j->nothing_left && j->ready && !recovers && s.lag == 0 && s.hold.offsets == 0 &&
-             s.outbox_waiting == 0;
-    job_sinks_report(j, &s);
-    s.commit_p50_us = recent_samples_percentile(&j->commit_us, 50);
-    s.commit_p99_us = recent_samples_percentile(&j->commit_us, 99);
-    if (job_has_sealed_step(j)) {
-        j->sealed.status = s;
-        return;
-    }
-    pthread_mutex_lock(&j->lock);
-    j->status = s;
-    pthread_mutex_unlock(&j->lock);
-}
-
-void job_status(struct job *j, struct job_status *out)
-{
-    pthread_mutex_lock(&j->lock);
-    *out = j->status;
-    pthread_mutex_unlock(&j->lock);
-}
-
-struct input_drained *job_drained(const struct job *j, bool at_commit, int *n)
-{
-    struct input_drained *out = heap_alloc((size_t)j->in.n_parts * sizeof *out + 1);
-
-    inputs_drained(&j->in, at_commit, out);
-    *n = j->in.n_parts;
-    return out;
-}
-
-// --- what a person decides ---
-
-// A job that cannot get ready can be told why not to mind.
-static bool are_rulings(const struct decision *d, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        if (d[i].kind != DECISION_RULING)
-            return false;
-    return n > 0;
-}
-
-// A ruling about an input that the job does not have would never be carried out.
-static int check_input(const struct job *j, const struct decision *d, struct err *e)
-{
-    if (d->kind != DECISION_RULING || d->ruling.kind != RULING_RESUME)
-        return 0;
-    for (int i = 0; i < j->in.n_sources; i++)
-        if (bytes_eq(j->in.sources[i].topic_name, d->ruling.topic))
-            return 0;
-    return err_set(e, LEAT_ENOTFOUND, "job %s has no input %.*s", j->plan->job,
-                   BYTES_FMT(d->ruling.topic));
-}
-
-// Inputs are moved before the answer, so that whoever ruled can be told what was skipped.
-static void follow_rulings(struct job *j, int64_t now)
-{
-    struct override_context about = {
-        .job = j, .plan = j->plan, .store = j->store, .source = j->config.source, .now = now};
-    struct err e = {0};
-
-    start_over(j);
-    if (override_inputs(&about, &e) != 0 && e.code != LEAT_EAGAIN)
-        trace_about(TRACE_INFO, (struct trace_subject){"engine", .job = j->plan->job},
-                    "%s: an operator action is deferred to the next turn: %s", j->plan->job,
-                    e.text);
-}
-
-struct decisions {
-    struct job *job; // NULL: the actions are not about dead letters
-    const struct decision *list;
-    size_t n;
-    bool begun; // the transaction has been open
-};
-
-static int apply_decisions(void *arg, struct store *s, struct store_commit *c, struct err *e)
-{
-    struct decisions *all = arg;
-    int rc = 0;
-
-    all->begun = true;
-    for (size_t i = 0; all->job == NULL && i < all->n && rc == 0; i++)
-        rc = decision_apply(s, &all->list[i], c->now, e);
-    return all->job == NULL ? rc : job_sinks_decide(all->job, all->list, all->n, c->now, e);
-}
-
-int job_decide(struct job *j, const struct decision *d, size_t n, int64_t now, struct err *e)
-{
-    bool rulings = are_rulings(d, n);
-    struct decisions all = {.job = rulings ? NULL : j, .list = d, .n = n};
-    struct err second;
-
-    if (job_is_at_rest(j) && j->store->ops->outbox_waiting(j->store) == 0)
-        return err_set(e, LEAT_EBUSY, "job %s is switching over to another version: try again",
-                       j->plan->job);
-    int rc = j->ready || rulings ? 0 : get_ready(j, e);
-    for (size_t i = 0; i < n && rc == 0; i++)
-        rc = check_input(j, &d[i], e);
-    rc = rc != 0 || rulings ? rc : job_sinks_prepare_action(j, e);
-    if (rc == 0)
-        rc = job_transact(
-            j, &(struct job_transaction){.now = now, .write = apply_decisions, .arg = &all}, e);
-    if (rc != 0) {
-        if (all.begun && job_abort(j, &second) != 0)
-            return err_wrap(e, rc, "%s", second.text);
-        return rc;
-    }
-    position_recorder_amend(j, DIVERGED_DEAD_LETTERS | DIVERGED_PAUSED);
-    if (rulings) {
-        follow_rulings(j, now);
-        return 0;
-    }
-    rc = job_sinks_load(j, e);
-    if (rc == 0)
-        rc = parking_load(&j->parking, e);
-    if (rc == 0 && j->state == JOB_STOPPED && (j->in.n_begun < j->in.n_parts || j->relay.unclaimed))
-        start_over(j); // the checks of its inputs or outputs have not been passed
-    else if (rc == 0 && j->state == JOB_STOPPED)
-        j->state = JOB_RUNNING; // the next turn finds out whether that helped
-    DEBUG_ASSERT(is_between_calls(j));
-    return rc;
-}
-
-// --- turns ---
 
 static int stop(struct job *j, int rc, const struct err *e)
 {
@@ -666,8 +443,8 @@ static int stop(struct job *j, int rc, const struct err *e)
     j->state = JOB_STOPPED;
     j->why = *e;
     j->why.code = rc;
-    publish_status(j);
-    DEBUG_ASSERT(is_between_calls(j));
+    job_publish_status(j);
+    DEBUG_ASSERT(job_is_between_calls(j));
     return rc;
 }
 
@@ -706,7 +483,7 @@ static void rest_stopped(struct job *j)
         relays = turn_relay(j, false, &worked, &e) == 0;
         worked = worked || j->relay.settling; // a job that has stopped has no timer to look again
     }
-    publish_status(j);
+    job_publish_status(j);
     come_to_rest(j, relays);
 }
 
@@ -798,9 +575,9 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     wake = min_i64(wake, position_recorder_turn(j));
     wake = min_i64(wake, job_pacing_wait_ms(j));
     t->wait_ms = max_i64(min_i64(wake, expect_ms > 0 ? expect_ms : JOB_WAIT_MS_MAX), 0);
-    publish_status(j);
+    job_publish_status(j);
     come_to_rest(j, true);
-    DEBUG_ASSERT(is_between_calls(j));
+    DEBUG_ASSERT(job_is_between_calls(j));
     rc = restore_decision_turn(j, &t->wait_ms, e);
     return rc == 0 || class_is_passing(rc) ? 0 : stop(j, rc, e);
 }

@@ -33,7 +33,7 @@
 #include "runtime/log/producer_state.h"
 #include "runtime/log/segment.h"
 
-enum { READ_PLACES = 8 };
+enum { READ_PLACES = 64 }; // paced jobs that read one partition each stop at another place
 
 // The place where a read ended. Most reads are sequential and start there, without the index.
 struct read_place {

@@ -59,8 +59,11 @@ static bool find_place(const struct partition *p, int64_t base, int64_t offset,
 
 static void keep_place(struct partition *p, const struct glimpse *g, struct read_place place)
 {
+    struct index_entry known;
+
     pthread_mutex_lock(&p->lock);
-    if (!g->segment->replaced && g->swaps == p->swaps && g->swaps % 2 == 0)
+    if (!g->segment->replaced && g->swaps == p->swaps && g->swaps % 2 == 0 &&
+        !find_place(p, place.base, place.offset, &known))
         p->places[p->place_next++ % READ_PLACES] = place;
     pthread_mutex_unlock(&p->lock);
 }

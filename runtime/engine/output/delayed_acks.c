@@ -5,7 +5,6 @@
 #include "runtime/base/minmax.h"
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/job_parts.h"
-#include "runtime/engine/sinks/job_sinks.h"
 
 enum { STEADY_STEPS = 8 };
 
@@ -27,21 +26,23 @@ void delayed_acks_stepped(struct job *j)
     j->steady_steps = keeps_up ? j->steady_steps + 1 : 0;
 }
 
-int64_t delayed_acks_ms(const struct job *j)
+void delayed_acks_hurry(struct job *j)
 {
-    return is_steady(j) ? max_i64(j->last_commit + delay_ms() - j->ran, 0) : 0;
+    j->steady_steps = 0;
 }
 
 int64_t delayed_acks_relay_ms(const struct job *j)
 {
-    return max_i64(job_entities_expect_ms(j), relay_has_marks(&j->relay) ? delayed_acks_ms(j) : 0);
+    if (is_steady(j) && relay_has_marks(&j->relay))
+        return max_i64(j->last_commit + delay_ms() - j->ran, 0);
+    return job_entities_expect_ms(j);
 }
 
 void delayed_acks_flush(struct job *j)
 {
     struct err e = {0};
 
-    if (!is_steady(j) || job_has_sealed_step(j) || job_sinks_flush(j, &e) != 0)
+    if (!is_steady(j) || job_has_sealed_step(j))
         return;
     if (relay_has_marks(&j->relay) && relay_mark(&j->relay, &e) == 0)
         relay_marked(&j->relay);

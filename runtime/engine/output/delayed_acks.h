@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Delayed acknowledgements, as in TCP. Published outputs and accepted deliveries leave the store
-// with the next step if one is expected soon, which saves a transaction and a sync for each step.
-// Replies and failures never wait, and neither does sending.
+// Delayed acknowledgements, as in TCP. Published outputs leave the outbox with the next step if one
+// is expected soon, which saves a transaction and a sync for each step. The results of sinks are
+// not delayed, because a sink can be removed or get another key only while its queue is empty.
 //
 //   state    event                                     effect                 next
 //   prompt   8 steps in a row, at most 50 ms apart                            steady
@@ -10,6 +10,7 @@
 //   steady   an acknowledgement                        it waits               steady
 //   steady   a step that leaves no input unread        stores what waits      steady
 //   steady   another step, 50 ms without one, a stop   stores what waits      prompt
+//   steady   a waiter, a switch, a recovery            stores what waits      prompt
 #ifndef LEAT_ENGINE_OUTPUT_DELAYED_ACKS_H
 #define LEAT_ENGINE_OUTPUT_DELAYED_ACKS_H
 
@@ -19,9 +20,10 @@ struct job;
 
 // Counts a step. Call it before j->last_commit is updated.
 void delayed_acks_stepped(struct job *j);
-// Returns for how many more ms the results of deliveries may wait for a step, or 0.
-int64_t delayed_acks_ms(const struct job *j);
-// Returns the same for the relay's marks, which also wait while entities expect commands.
+// Ends the delay, because something may wait for an empty outbox.
+void delayed_acks_hurry(struct job *j);
+// Returns for how many more ms the relay's marks may wait for a step, or 0. They also wait while
+// entities expect commands.
 int64_t delayed_acks_relay_ms(const struct job *j);
 // Stores what waits, before the job is closed. After a failure it is sent again.
 void delayed_acks_flush(struct job *j);

@@ -5,6 +5,7 @@
 #include "runtime/base/minmax.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/job_parts.h"
+#include "runtime/engine/output/delayed_acks.h"
 #include "runtime/engine/progress/job_progress.h"
 
 // A step of this size may have emptied a source's buffer, beyond which more records wait.
@@ -30,12 +31,15 @@ bool job_pacing_decide(struct job *j, const struct step_wish *w)
 {
     struct job_pacing *p = &j->pacing;
 
-    if (p->pacer.delay_ms == 0 || j->config.progress == NULL || j->mode.arg != NULL)
+    if (j->config.progress == NULL || j->mode.arg != NULL)
         return false;
-    if (j->restore.flags != 0 || j->claim.repeats > 0) // a recovery ends in a turn without input
-        return false;
-    if (job_progress_take_hurry(j->config.progress) && !fail_switch("pacing_ignores_waiters"))
+
+    bool recovers = j->restore.flags != 0 || j->claim.repeats > 0; // that ends in an idle turn
+    if (recovers ||
+        (job_progress_take_hurry(j->config.progress) && !fail_switch("pacing_ignores_waiters"))) {
         pacer_step(&p->pacer, PACER_ON_WAITER, j->ran);
+        delayed_acks_hurry(j);
+    }
 
     bool is_due = w->retry || w->tick || w->closing || w->released || job_deadlines_are_waiting(j);
     if (!is_due && j->ran < p->pacer.holds_until)

@@ -12,7 +12,6 @@
 #include "runtime/engine/errors/dead_letter.h"
 #include "runtime/engine/errors/decision.h"
 #include "runtime/engine/job_transact.h"
-#include "runtime/engine/output/delayed_acks.h"
 #include "runtime/engine/sinks/backfill.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/sinks/delivery_id.h"
@@ -572,18 +571,6 @@ static int serve_pull(struct job *j, struct sink_queue *q, struct err *e)
     return 0;
 }
 
-// Returns how long the sink's results may wait for a step, which only plain successes do.
-static int64_t ack_delay_ms(const struct job *j, const struct sink_queue *q)
-{
-    const struct scheduler *s = &q->scheduler;
-    bool may_wait = !q->pulls && !q->stale && list_empty(&s->window.outdated) &&
-                    s->result_bytes < RESULT_BYTES_MAX / 2;
-
-    for (size_t i = 0; i < s->n_results && may_wait; i++)
-        may_wait = s->results[i].kind == RESULT_DONE && s->results[i].text.n == 0;
-    return may_wait ? delayed_acks_ms(j) : 0;
-}
-
 // Moves store_at forward for the sink's results: at once if no more are about to come.
 static void plan_commit(struct job *j, struct sink_queue *q)
 {
@@ -599,13 +586,7 @@ static void plan_commit(struct job *j, struct sink_queue *q)
         expects_more = status.expects_more;
     }
     if (all->backoff_ms == 0 && sink_has_results(q))
-        all->store_at =
-            min_i64(all->store_at, j->ran + (expects_more ? RESULTS_WAIT_MS : ack_delay_ms(j, q)));
-}
-
-int job_sinks_flush(struct job *j, struct err *e)
-{
-    return is_active(j) && j->sinks->store_at != INT64_MAX ? commit_results(j, e) : 0;
+        all->store_at = min_i64(all->store_at, j->ran + (expects_more ? RESULTS_WAIT_MS : 0));
 }
 
 int job_sinks_turn(struct job *j, bool *worked, struct err *e)

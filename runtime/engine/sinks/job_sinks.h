@@ -22,8 +22,6 @@
 
 int job_sinks_open(struct job *j, struct err *e) LEAT_CHECKED;
 void job_sinks_close(struct job *j);
-// Commits the results that wait for a step (output/delayed_acks.h).
-int job_sinks_flush(struct job *j, struct err *e) LEAT_CHECKED;
 
 // Writes the step's deliveries, and the results that have arrived, into the open transaction.
 // Replies and dead letters are added to the step's outputs.
