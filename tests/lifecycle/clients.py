@@ -102,8 +102,7 @@ class Kafka:
         return self.call(lambda c: [r for p in range(partitions) for r in committed(c, topic, p)])
 
 
-def committed(c: Connection, topic: str, partition: int) -> Iterator[Record]:
-    offset = 0
+def committed(c: Connection, topic: str, partition: int, offset: int = 0) -> Iterator[Record]:
     while True:
         got = c.fetch(topic, partition, offset, max_wait_ms=0, committed=True)
         if got.error:
