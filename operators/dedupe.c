@@ -6,11 +6,11 @@
 //
 // Each remembered id has a state row (bucket, id) -> time of the first record. A bucket is a span
 // of event time at least as long as `within`, so a lookup only has to try the few buckets that have
-// not expired. Expired buckets are deleted in slices of a few hundred rows per step. Results do not
+// not expired. Expired buckets are deleted in slices, faster than rows are written. Results do not
 // depend on that, because a row's time is always compared with the watermark.
 //
 //   record     the id in memory, else in the rows of each bucket; noted, undone if the record fails
-//   flush      what is new is written once, in key order; a slice of what is over is deleted
+//   flush      what is new is written once, in key order; some expired rows are deleted
 //   abort      everything is forgotten and found again in state
 #include "operators/cache/groupkey.h"
 #include "operators/cache/key_spellings.h"
@@ -374,7 +374,8 @@ static int slice_row(void *arg, const struct state_key *k, struct bytes blob)
     return s->n == SLICE_ROWS;
 }
 
-// Deletes some rows of the first bucket if it has expired.
+// Deletes some rows of the first bucket if it has expired. Returns their number, but at least 1
+// for an expired bucket.
 static int delete_slice(struct dedupe *d, struct err *e)
 {
     const struct states_ops *ops = run_states(d->op.run)->ops;
@@ -396,16 +397,19 @@ static int delete_slice(struct dedupe *d, struct err *e)
         rc = del(d, start, &s.parts[i], e);
     if (rc == 0 && s.n > 0)
         forget_ids(d); // their rows are gone
-    return rc;
+    return rc < 0 ? rc : (int)max_i64(s.n, 1);
 }
 
 static int dedupe_flush(struct operator *o, struct err *e)
 {
     struct dedupe *d = (struct dedupe *)o;
+    int64_t left = 1 + 2 * (int64_t)d->cache.n_dirty;
     int rc = d->known ? put_dirty(d, e) : 0;
 
     rc = rc < 0 ? rc : key_spellings_flush(&d->spellings, e);
-    return rc < 0 || !d->known ? rc : delete_slice(d, e);
+    while (rc >= 0 && d->known && left > 0 && (rc = delete_slice(d, e)) > 0)
+        left -= rc;
+    return rc < 0 ? rc : 0;
 }
 
 static size_t dedupe_held(struct operator *o)

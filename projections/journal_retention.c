@@ -15,17 +15,18 @@
 // store_commit.starts, and ?4 says that a position needs no gap.
 // clang-format off
 #define STARTS                                                                                     \
-    "WITH starts(input, part, start, input_id, is_captured) AS MATERIALIZED (SELECT value ->> 0,"  \
-    " value ->> 1, value ->> 2, value ->> 3, value ->> 4 FROM json_each(?3)) "
+    "WITH starts(input, part, start, input_id, is_captured, node) AS MATERIALIZED (SELECT"         \
+    " value ->> 0, value ->> 1, value ->> 2, value ->> 3, value ->> 4, value ->> 5"                \
+    " FROM json_each(?3)) "
 // By how many offsets a partition starts after the position `p`, aggregated by `f`. An unreported
 // partition counts as retained, and one of a recreated topic as deleted.
-#define DISTANCE(f)                                                                                \
+#define DISTANCE(f, where)                                                                         \
     "(SELECT " f "(CASE WHEN start IS NULL THEN -1 WHEN input_id <> o.value ->> 6 AND"             \
     " trim(input_id, '0') <> '' AND trim(o.value ->> 6, '0') <> '' THEN 1"                         \
     " ELSE start - (o.value ->> 2) END) FROM json_each(p.content) o"                               \
-    " LEFT JOIN starts ON input = o.value ->> 0 AND part = o.value ->> 1)"
-#define HAS_GAP DISTANCE("max") " > 0"
-#define IS_GONE DISTANCE("min") " >= 0"
+    " LEFT JOIN starts ON input = o.value ->> 0 AND part = o.value ->> 1" where ")"
+#define HAS_GAP DISTANCE("max", "") " > 0"
+#define IS_GONE DISTANCE("min", "") " >= 0"
 #define HORIZON(column)                                                                            \
     "(SELECT coalesce(max(" column "), 0) FROM _leat_journal WHERE kind = 'trimmed')"
 #define NEXT_POSITIONS(n)                                                                          \
@@ -35,10 +36,16 @@
     "iif(EXISTS (SELECT 1 FROM _leat_journal WHERE kind = 'deadlines'), " HAS_GAP " AND " IS_GONE  \
     ", ?4 OR " HAS_GAP ")"
 #define ACTIONS "'retry', 'overwrite', 'skip', 'edit', 'crash', 'budget'"
+// An hour's limit grows with the rows of the last 720 hours, so that it exceeds any steady rate.
+#define HOURLY(least, rows) "(SELECT " least " + count(*) / 256 FROM " rows ")"
+#define ALL_ACTIONS "_leat_journal WHERE kind IN (" ACTIONS ")"
 #define OF_COMMAND "subject GLOB '" COMMANDS_ENTRY " *'"
-// The action `a` precedes a position that is gone. A failure's row precedes its own commit.
+#define OWN_PARTITION " WHERE instr(a.subject, node || ' ' || part || '@') = 1"
+// The action `a` precedes a position that is gone: in its record's partition, or in all of them if
+// an operator emitted the record. A failure's row precedes its own commit.
 #define ACTION_IS_GONE                                                                             \
-    "(SELECT " IS_GONE " FROM _leat_journal p WHERE kind = 'position' AND commit_id >="            \
+    "(SELECT coalesce(" DISTANCE("min", OWN_PARTITION) " >= 0, " IS_GONE ")"                       \
+    " FROM _leat_journal p WHERE kind = 'position' AND commit_id >="                               \
     " a.commit_id + (a.kind IN ('crash', 'budget')) ORDER BY commit_id LIMIT 1)"
 #define ACTION_IS_OLD "at < ?2 AND (commit_id < " HORIZON("commit_id") " OR " OF_COMMAND ")"
 #define SUBJECTS(condition)                                                                        \
@@ -54,7 +61,7 @@
     " AND " JOURNAL_PARKED_NAME " NOT IN " SUBJECTS("NOT (" ACTION_IS_OLD ")")                     \
     " AND (entry = '" COMMANDS_ENTRY "' OR NOT " JF_IS_RECORD " OR parked_at < " HORIZON("at")     \
     " AND (offset BETWEEN 0 AND start - 1 OR " IS_COMPACTED " OR " JOURNAL_PARKED_NAME " IN "      \
-    SUBJECTS("kind = 'skip' AND " ACTION_IS_GONE) ")) LIMIT 10000"
+    SUBJECTS("kind = 'skip' AND " ACTION_IS_GONE) ")) LIMIT " HOURLY("10000", "_leat_parked")
 
 static const char *const by_age[] = {
     "DELETE FROM _leat_commits WHERE wall < ?1 AND id < (SELECT min(id) FROM _leat_commits) + 512",
@@ -68,8 +75,8 @@ static const char *const by_age[] = {
 static const char *const by_starts[] = {
     // While the oldest position must stay, the later ones are not even parsed.
     STARTS JOURNAL_INSERT "SELECT 'trimmed', commit_id, at, NULL, NULL, NULL FROM"
-    NEXT_POSITIONS("(SELECT 512 * count(*) FROM" NEXT_POSITIONS("1") " WHERE " IS_OBSOLETE
-                   " IS NOT 0)") " WHERE at < ?1 AND " IS_OBSOLETE
+    NEXT_POSITIONS(HOURLY("512", ALL_ACTIONS) " * (SELECT count(*) FROM" NEXT_POSITIONS("1")
+                   " WHERE " IS_OBSOLETE " IS NOT 0)") " WHERE at < ?1 AND " IS_OBSOLETE
     " ORDER BY commit_id DESC LIMIT 1",
 
     "DELETE FROM _leat_journal WHERE kind = 'trimmed' AND commit_id < " HORIZON("commit_id"),
@@ -86,7 +93,8 @@ static const char *const by_starts[] = {
 
     STARTS "DELETE FROM _leat_journal WHERE id IN (SELECT id FROM _leat_journal a WHERE kind IN ("
     ACTIONS ") AND " ACTION_IS_OLD " AND number NOT IN (SELECT id FROM _leat_parked)"
-    " AND (" OF_COMMAND " OR " ACTION_IS_GONE ") ORDER BY id LIMIT 50000)",
+    " AND (" OF_COMMAND " OR " ACTION_IS_GONE ") ORDER BY id LIMIT " HOURLY("50000", ALL_ACTIONS)
+    ")",
 
     "DELETE FROM _leat_journal AS p WHERE kind = 'position' AND commit_id < " HORIZON("commit_id")
     " AND commit_id > (SELECT min(commit_id) FROM _leat_journal WHERE kind = 'position')"

@@ -9,6 +9,7 @@
 //
 // The horizon is the newest position that is a day old and has a gap. In a job with rounds of
 // deadlines it must be gone too. Without them, a job that cannot be replayed needs no gap.
+// Compaction is no gap: a replay is exact across any period in which it has removed nothing.
 //
 //   rows                       are deleted
 //   commits, silence           after a day

@@ -479,7 +479,7 @@ static const struct system_column windows[] = {
 
 static const struct system_table tables[] = {
     {TABLE("_leat_meta", meta, BOUND_PLAN,
-           "A few entries, and one for each schema version and sink.",
+           "A few entries, and one for each schema version, sink and row of `_leat_upgrades`.",
            "Metadata of the job database, with one entry in each row. `vanished_fields` lists the "
            "fields that the job uses although they have left their schemas: it is a JSON object "
            "that maps `TOPIC:FIELD` to the last version of the job that had the field. "
@@ -495,7 +495,8 @@ static const struct system_table tables[] = {
            "together with the results."),
      .key = "topic, partition"},
     {TABLE("_leat_commits", commits, BOUND_TIME,
-           "The last 24 hours, and at most 66,000 rows unless outputs are unpublished.",
+           "The last 24 hours, and at most 66,000 rows unless outputs are unpublished. Every "
+           "256th commit deletes up to 512 older rows.",
            "The job's recent commits, one in each row. Older ones are packed into `_leat_journal` "
            "or deleted.")},
     {TABLE("_leat_timers", timers, BOUND_PLAN, "No rows.",
@@ -612,7 +613,9 @@ static const struct system_table tables[] = {
            "The job changes that have been applied to this database, one in each row."),
      .created = CREATED_IF_MISSING},
     {TABLE("_leat_journal", journal, BOUND_INPUT,
-           "The rows that a rebuild or replay can need, a day of commits, and each reload's code.",
+           "The rows that a rebuild or replay can need, a day of commits, and each reload's code. "
+           "Compaction frees none: if no input has a retention, a position stays for each hour "
+           "with commits and two for each start.",
            "What `leat why`, `leat replay` and `leat query --at` need to replay the job."),
      .indexes = "CREATE INDEX IF NOT EXISTS _leat_journal_kind ON _leat_journal (kind, commit_id);"
                 "CREATE INDEX IF NOT EXISTS _leat_journal_deadlines ON _leat_journal (kind, number)"

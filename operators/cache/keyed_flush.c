@@ -96,9 +96,15 @@ static bool is_kept_for_parked(const struct keyed *k, const struct keyed_entry *
            operator_defers(k->op, &x->k.parts, b->touched + k->ttl_ms + 1, INT64_MAX);
 }
 
+struct ttl_sweep {
+    struct keyed *keyed;
+    int64_t keys_left;
+};
+
 static int take_ttl(void *arg, const struct due_row *row, struct err *e)
 {
-    struct keyed *k = arg;
+    struct ttl_sweep *s = arg;
+    struct keyed *k = s->keyed;
     struct keyed_entry *x;
     struct keyed_body b;
     int rc = keyed_find_parts(k, row->parts, &x, e);
@@ -106,6 +112,7 @@ static int take_ttl(void *arg, const struct due_row *row, struct err *e)
     if (rc < 0)
         return rc;
     run_undo_bytes(k->op->run, &x->rows, sizeof(x->rows));
+    s->keys_left--;
     x->rows.ttl_at = KEYED_NEVER;
     keyed_list_dirty(k, x);
     arena_reset(&k->arena);
@@ -119,16 +126,26 @@ static int take_ttl(void *arg, const struct due_row *row, struct err *e)
     return 0;
 }
 
-// Deletes some of the expired states. Readers ignore an expired state, deleted or not.
+// Deletes expired states, about twice as many as are written, so that they cannot pile up. Readers
+// ignore an expired state, deleted or not.
 static int sweep(struct keyed *k, struct err *e)
 {
+    struct ttl_sweep s = {.keyed = k, .keys_left = 1};
+    size_t bytes_max = 2 * k->cache.bytes + BATCH_BYTES; // each visited key is loaded
     int64_t w = k->op->watermark, first;
-    int rc;
+    int rc = 0;
 
     if (k->ttl_ms <= 0)
         return 0;
-    rc = dueindex_first(&k->ttl, &first, e);
-    return rc < 0 || first >= w ? rc : dueindex_take(&k->ttl, w - 1, take_ttl, k, e);
+    for (size_t i = 0; i < k->cache.n_dirty; i++)
+        s.keys_left += 2 * entry_of(k->cache.dirty[i])->rows.dirty;
+    while (rc == 0 && s.keys_left > 0 && k->cache.bytes < bytes_max) {
+        rc = dueindex_first(&k->ttl, &first, e);
+        if (rc < 0 || first >= w)
+            break;
+        rc = dueindex_take(&k->ttl, w - 1, take_ttl, &s, e);
+    }
+    return rc;
 }
 
 static int write_timer(struct keyed *k, struct keyed_entry *x, struct index_rows *to, struct err *e)

@@ -17,11 +17,12 @@
 #include "operators/windows/aggregate.h"
 
 #include "runtime/base/datetime.h"
+#include "runtime/base/minmax.h"
 
 #if LEAT_TESTING
 #define SWEEP_ROWS 3
 #else
-#define SWEEP_ROWS 500 // forgotten per commit
+#define SWEEP_ROWS 500 // deleted per commit, plus two for each record
 #endif
 
 int64_t *group_touched(const struct aggregate *g, struct group *group)
@@ -124,7 +125,8 @@ int lives_sweep(struct aggregate *g, struct err *e)
 
     if (rc < 0 || w > operator_purges_by(&g->op) || lives_emits(g))
         return rc;
-    return ops->sweep(g->r.state, operator_purges_by(&g->op), SWEEP_ROWS, e);
+    int most = (int)min_i64(SWEEP_ROWS + 2 * (int64_t)g->n_counted, INT32_MAX);
+    return ops->sweep(g->r.state, operator_purges_by(&g->op), most, e);
 }
 
 // --- deletions for changes() ---

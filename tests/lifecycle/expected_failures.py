@@ -8,11 +8,4 @@ with the fix.
 EXPECTED: list[tuple[str, str]] = []
 
 # The same for the faults that year.py finds at the end of a year.
-EXPECTED_GROWTH: list[tuple[str, str]] = [
-    (r"_leat_writes exceeds", "a skip of the last parked record leaves the tracked writes"),
-    (r"listings: _leat_journal position", "a compacted input keeps every position"),
-    (
-        r"reviews: _leat_journal (edit|retry|position)",
-        "a compacted input keeps the actions on the records of the other inputs",
-    ),
-]
+EXPECTED_GROWTH: list[tuple[str, str]] = []

@@ -16,6 +16,7 @@ class Steady(Service):
     patches: dict[str, dict[str, str]] = {}  # replacements in each job's file
     compacted: tuple[str, ...] = ()  # all other topics have a retention
     replays_events: tuple[str, ...] = ()  # the jobs whose rebuild reads an entity's events
+    only_compacted: tuple[str, ...] = ()  # the jobs that have no input with a retention
     # The edits that come and go, and keep the tables' names. A switch renews a job's file, so the
     # other jobs never get one.
     reloaded: str
@@ -56,6 +57,7 @@ class SteadyShop(Steady, Shop):
     }
     LONG_TIMEOUT_S = 3 * DAY_S
     compacted, replays_events = ("products", "ratings", "offers"), ("orders", "auctions", "billing")
+    only_compacted = ("listings",)
     edits = Shop.edits | {"fee": Edit("billing", {'"300ms"': '"200ms"'}, has_effects=True)}
     reloaded, switched = "view", "fee"
 

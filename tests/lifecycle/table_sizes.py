@@ -96,7 +96,7 @@ def unfinished(data: Path) -> Iterator[Part]:
     for _, db, tables in databases(data):
         for part in tables:
             rows = "lanes where trimmed < next" if part[1:3] == ("spool", "lanes") else None
-            if part.bound == "backlog" and part.table != "_leat_writes":  # no task drains that
+            if part.bound == "backlog":
                 rows = part.table
             if rows and db.execute(f"select 1 from {rows} limit 1").fetchall():
                 yield part

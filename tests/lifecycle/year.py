@@ -43,6 +43,7 @@ RETENTION_S = 10 * DAY_S
 OFFSET_OUT_OF_RANGE = 1
 SLACK = Size(rows=2, bytes=256)  # for tables so small that one row exceeds the ratio
 ROWS_PER_ACTION, INDEX_BYTES_PER_EVENT = 3, 6
+POSITIONS_PER_WEEK = 4  # two for the start, one for a full hour, and one for an action
 OLD_COMMITS_MAX = 1024  # the commit log is trimmed once in some hundred commits
 TIMELINES_BYTES = 113 * 24  # the most that a row of _leat_sink_progress gains with restarts
 
@@ -222,6 +223,8 @@ class Year(Life):
         grows_with_input = part.kind in ("position", "deadlines", "free pages")
         if grows_with_input and part.job in self.service.replays_events:
             return "rebuilds"
+        if part.kind == "position" and part.job in self.service.only_compacted:
+            return "replays"
         return None
 
     def base(self, part: Part) -> Size:
@@ -234,6 +237,8 @@ class Year(Life):
             return size.rows <= base.rows + ROWS_PER_ACTION * self.actions[part.job]
         if self.exemption(part) == "events":
             return size.bytes <= INDEX_BYTES_PER_EVENT * self.events[part.job]
+        if self.exemption(part) == "replays":
+            return size.rows <= base.rows + POSITIONS_PER_WEEK * (self.week - BASE_WEEK)
         if self.exemption(part):
             return True
         if part.bound == "backlog":

@@ -28,13 +28,32 @@ static int retry(struct store *s, struct parked_row *row, const struct decision 
     return rc == 0 ? s->ops->park_update(s, row, e) : rc;
 }
 
+// Stops park_keys at a row that parking_load gives a holder, or that cannot be read.
+static int has_holder(void *arg, const struct parked_row *keys)
+{
+    struct store *s = arg;
+    struct parked_row row;
+    struct arena a = {0};
+    bool is_request = bytes_eq_str(keys->entry, COMMANDS_ENTRY) &&
+                      s->ops->park_get(s, keys->id, &a, &row, NULL) == 1 &&
+                      parked_is_failed_request(&row);
+
+    arena_deinit(&a);
+    return !is_request;
+}
+
 static int skip(struct store *s, struct parked_row *row, const struct decision *d, struct err *e)
 {
     if (d->reason.n == 0)
         return err_set(e, LEAT_EINVAL, "a reason is required to skip a record");
     row->state = PARKED_SKIPPED;
     row->reason = d->reason;
-    return s->ops->park_update(s, row, e);
+    int rc = s->ops->park_update(s, row, e);
+    if (rc != 0 || row->class == LEAT_ESINK || s->ops->writes_clear == NULL)
+        return rc;
+    // The job clears the tracked writes with its last holder, which a row without holds never gets.
+    rc = s->ops->park_keys(s, has_holder, s, e);
+    return rc == 0 ? s->ops->writes_clear(s, e) : rc < 0 ? rc : 0;
 }
 
 int decision_may_retry(const struct parked_row *row, struct err *e)

@@ -31,6 +31,7 @@ struct bytes input_starts_report(struct job *j)
         json_put_text(out, NULL, id);
         json_put_bool(out, NULL,
                       s->plan->postgres.address != NULL && s->plan->outbox.table == NULL);
+        json_put_text(out, NULL, j->plan->nodes[s->node].id);
         json_put_close(out, ']');
     }
     json_put_close(out, ']');

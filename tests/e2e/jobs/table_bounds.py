@@ -39,8 +39,10 @@ RACES = """from "a" :merge(from "b") :by "k" :process {
 
 
 class Case(unittest.TestCase):
+    settings = SETTINGS
+
     def start(self, job: str, fail: str = "", **env: str) -> None:
-        self.server = Server(settings=SETTINGS, env={"LEAT_FAIL": fail, **env})
+        self.server = Server(settings=self.settings, env={"LEAT_FAIL": fail, **env})
         self.addCleanup(self.server.close)
         self.days, self.version = 0, 1
         self.files = Path(self.server.data, "jobs/j")
@@ -179,12 +181,83 @@ class Journal(Case):
         self.switch(PLAIN.replace("not v.bad", "v.bad == nil"), "--accept")
         self.assertEqual(self.sql("select state from _leat_parked"), [("skipped",)])
 
+    def test_actions_go_with_their_own_input(self) -> None:
+        self.start(PLAIN)
+        for n, topic in enumerate("ba", 1):
+            self.send(topic, k=-n, bad=True)
+            self.leat("dlq", "edit", "j", n, "--find", "true", "--replace", "null")
+            self.leat("dlq", "retry", "j", n)
+            until("the retry", lambda: self.count("t") == n)
+        for k in range(3):
+            self.pass_days(16)
+            remove_before(self.server, "a", self.send("a", k=k))
+            self.assertEqual(self.journalled("edit"), self.journalled("retry"))
+        self.pass_days(2)
+        self.send("a", k=9)
+        self.assertEqual(self.journalled("edit"), 1)
+        self.switch(PLAIN.replace("not v.bad", "v.bad == nil"), "--accept")
+        self.assertEqual(self.sql("select k from t order by k"), [(-1,), (9,)])
+
+    def test_old_positions_of_a_compacted_input_are_still_used(self) -> None:
+        self.settings = SETTINGS.replace("retention = 'forever'", "compact = true")
+        self.start(PLAIN, "small_journal_blocks")
+        commits = []
+        for k in range(3):
+            self.send("a", k=k)
+            commits += self.sql("select max(id) from _leat_commits")[0]
+            self.pass_days(20)
+        self.send("a", k=3)
+        self.assertEqual(self.count(f"_leat_commits where id = {commits[1]}"), 0)
+        self.assertIn("<2>", self.leat("query", "j", "select '<' || count(*) || '>' from t",
+                                       "--at", f"commit:{commits[1]}"))
+
     def test_control_trimming_by_age_spoils_a_replay(self) -> None:
         self.skip_and_wait("journal_trimmed_by_age")
         self.assertIn("the journal before", self.leat("replay", "j", code=4))
 
 
+class Expiry(Case):
+    def check(self, operators: str, apart_ms: int = 0) -> None:
+        """Sends batches of new keys, each of which lets the previous batch expire."""
+        n, rows = 1500, []
+        self.start(f'''local o = {{ time = "at", idle = false }}
+local a = from("a", o) :by "k" a {operators} :to "o"''')
+        for i in range(6):
+            values = [{"k": k, "at": 10**12 + i * DAY_S * 1000 + k * apart_ms}
+                      for k in range(i * n, (i + 1) * n)]
+            with self.server.connect() as c:
+                c.produce("a", 0, batch([(None, json.dumps(v).encode()) for v in values]))
+            until(self.server.trace, lambda: self.count(f"_leat_offsets where next = {i * n + n}"))
+            tables = self.sql("select name from sqlite_schema where type = 'table' and"
+                              " (name glob '_leat_state_*' or name glob '_leat_windows_*'"
+                              " or name = 't')")
+            rows.append(max(self.count(f'"{name}"') for name, in tables))
+        self.assertTrue(0 < max(rows) <= 2 * n, rows)
+
+    def test_dedupe(self) -> None:
+        self.check(':dedupe { by = "k", within = "1m" }')
+
+    def test_dedupe_with_a_bucket_for_each_id(self) -> None:
+        self.check(':dedupe { by = "k", within = "1m" }', 3600_000)
+
+    def test_process(self) -> None:
+        self.check(':process { ttl = "1m", on = function(v, ctx) ctx.state.n = 1 end }')
+
+    def test_aggregate(self) -> None:
+        self.check(':aggregate({ n = count() }, { ttl = "1m" }) :into "t" a')
+
+
 class Others(Case):
+    def test_tracked_writes_go_with_the_last_skip(self) -> None:
+        self.start(PLAIN)
+        with self.server.connect() as c:
+            c.produce("a", 0, batch([(None, b"{")] * 2))
+        self.send("a", k=1)
+        for n in 1, 2:
+            self.assertGreater(self.count("_leat_writes"), 0)
+            self.leat("dlq", "skip", "j", n, "--reason", "bad")
+        self.assertEqual(self.count("_leat_writes"), 0)
+
     def test_results_expire_behind_a_longer_one_and_skipped_commands_by_age(self) -> None:
         self.start("""local function opens(_, _, ctx) ctx:event "Opened" end
 entity "contract" { keep_results = "400d", evolve = function() end }
