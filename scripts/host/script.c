@@ -174,7 +174,10 @@ struct bytes script_source(const struct plan *p)
 
 size_t script_heap_bytes(const struct plan *p)
 {
-    return p->owner_free == script_free ? ((const struct script *)p->owner)->host.memory_used : 0;
+    const struct script *s = p->owner_free == script_free ? p->owner : NULL;
+
+    // While a switch holds the job, the main thread may describe its functions.
+    return s != NULL ? __atomic_load_n(&s->host.memory_used, __ATOMIC_RELAXED) : 0;
 }
 
 // Tags an error that was raised inside Lua with its line. Lua reports a position only as the

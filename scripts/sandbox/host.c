@@ -42,7 +42,7 @@ static void *host_alloc(void *ud, void *p, size_t was, size_t n)
     if (n == 0) {
         if (p != NULL)
             block_free(&h->blocks, p, was);
-        h->memory_used -= was;
+        __atomic_store_n(&h->memory_used, h->memory_used - was, __ATOMIC_RELAXED);
         return NULL;
     }
     if (n > was && h->memory_used - was + n > h->memory_max)
@@ -50,7 +50,7 @@ static void *host_alloc(void *ud, void *p, size_t was, size_t n)
     q = p != NULL ? block_resize(&h->blocks, p, was, n) : block_alloc(&h->blocks, n);
     if (q == NULL)
         return n <= was ? p : NULL; // Lua relies on shrinking
-    h->memory_used += n - was;
+    __atomic_store_n(&h->memory_used, h->memory_used + n - was, __ATOMIC_RELAXED);
     return q;
 }
 

@@ -27,7 +27,8 @@ SAME_AS_LEADER = [("query", "sums", "total"), ("query", "sums", "select total fr
                   ("outbox", "sums"), ("outbox",), ("inputs", "sums"), ("restore", "--finish"),
                   ("dlq", "show", "sums", "1"), ("dlq", "export", "sums")]
 # These print other details on a follower, so each has a part of the right output.
-FORWARDED = {("dlq", "list", "sums"): "negative", ("produce", "in", "--wait"): ""}
+FORWARDED = {("dlq", "list", "sums"): "negative", ("produce", "in", "--wait"): "",
+             ("storage", "sums"): "table"}
 REFUSED = [("plan", "changed.lua"), ("why", "sums", "in:0:0"), ("replay", "sums"),
            ("backup", "vault"), ("query", "sums", "total", "--live")]
 

@@ -93,8 +93,9 @@ class Repair(unittest.TestCase):
 
     @needs_test_build
     def test_control_without_the_repair_a_view_is_wrong(self):
+        fail = "no_sqlite_repair,view_rereads"  # converting its stages would recompute the view
         with self.assertRaisesRegex(AssertionError, "bands"):
-            rounded.check_views(self.golden(4, LEAT_FAIL="no_sqlite_repair").start())
+            rounded.check_views(self.golden(4, LEAT_FAIL=fail).start())
 
     @needs_test_build
     def test_a_repair_resumes_after_a_kill_at_each_step(self):

@@ -31,7 +31,7 @@ ROUTES_FOR_ONE = {
     "get_job_changes": None, "get_job_versions": None, "switch_job": {}, "roll_back_job": {},
     "decide_by_id": [], "list_job_inputs": None, "list_parked_rows": None,
     "act_on_job": {"do": "accept", "on": "topics"}, "trace_row": {"table": "orders"},
-    "plan_job": {"code": ""}, "finish_job_restore": {"dry_run": True},
+    "plan_job": {"code": ""}, "finish_job_restore": {"dry_run": True}, "get_job_storage": None,
 }
 # Routes that cover all shards or choose one, each with the test that shows it.
 ROUTES_FOR_ALL = {
@@ -65,6 +65,7 @@ COMMANDS_FOR_ALL = {
     "produce": "test_listings", "try": "test_try", "outbox": "test_outbox",
     "dlq": "test_dlq_command", "backup": "test_backup", "restore": "test_backup",
     "verify": "test_backup", "time": "../../cluster/time_ahead.py",
+    "storage": "../operate/disk_space.py",
 }
 
 # One record for each customer fails, and blocks one more.

@@ -175,7 +175,7 @@ class Space(Case):
 
     @needs_test_build
     def test_control_an_old_file_shrinks_only_with_a_new_version(self) -> None:
-        self.given(NOTES, fail="no_incremental_vacuum,no_small_pages")
+        self.given(NOTES, fail="no_incremental_vacuum")
         self.assertEqual(self.sql("pragma auto_vacuum"), 0)
         self.fill_and_delete()
         self.server.terminate()

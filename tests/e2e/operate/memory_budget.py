@@ -211,7 +211,7 @@ class Results(Case):
         return found
 
     def test_shares_that_change_at_every_turn_change_no_row(self) -> None:
-        expected = self.rows("no_memory_budget")
+        expected = self.rows("")
         for name, rows in self.rows("erratic_memory").items():
             self.assertTrue(rows, name)
             self.assertEqual(sorted(set(rows) ^ set(expected[name]))[:8], [], name)

@@ -72,6 +72,7 @@ class Walk(unittest.TestCase):
         self.expect("in:0@0", "why", "shop", "orders", "a")
         self.expect("", "replay", "shop")
         self.expect("in", "inputs", "shop")
+        self.expect("orders", "storage", "shop")
         self.expect("shop", "time", "shop")
         self.expect("job shop has no commands", "send", "shop", "pay", code=1)
         self.expect("", "outbox", "--in")
