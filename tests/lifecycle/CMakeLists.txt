@@ -20,6 +20,6 @@ endforeach()
 leat_outside_test(lifecycle_year year.py --seed 1 --services shop depot transit TIER optimised)
 leat_outside_test(lifecycle_year_control year.py --seed 1 --control TIER faults)
 foreach(service shop grid depot transit)
-    leat_outside_test(lifecycle_year_${service} year.py --seed {seed} --services ${service}
+    leat_outside_test(lifecycle_year_${service} year.py --costs --seed {seed} --services ${service}
                       ENV LEAT_LONG=1 TIER release)
 endforeach()

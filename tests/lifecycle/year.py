@@ -4,8 +4,8 @@
 
     start a week later ─► traffic ─► bad records ─► a switch or a reload ─► check ─► stop ─► measure
 
-Without LEAT_LONG the year has 12 light weeks, and only the contents of the tables are compared.
-With it, a second server lives its first 8 weeks beside the last 8, and gets its rounds in turn, so
+Without LEAT_LONG the year has 12 light weeks. The contents of the tables are compared. With
+--costs, a second server lives its first 8 weeks beside the last 8, and gets its rounds in turn, so
 that the load of the machine affects the CPU time of both alike.
 """
 
@@ -35,8 +35,8 @@ from tests.lifecycle.machines import DAY_S, Machine, Site, Unavailable
 from tests.lifecycle.oracle import Violation
 from tests.lifecycle.steady_services import SERVICES
 from tests.lifecycle.table_sizes import BOUNDS, Part, Size
+from tests.support import runner
 
-IS_LONG = bool(os.environ.get("LEAT_LONG"))
 RATIO_MAX, BASE_WEEK = 1.2, 8
 CYCLE = 4  # the weeks after which the operator's actions repeat
 RETENTION_S = 10 * DAY_S
@@ -192,7 +192,7 @@ class Year(Life):
         if self.week % CYCLE == 2:
             self.happen(Reload(service.reloaded))
         self.check_outputs()
-        if self.week == self.options.weeks or (IS_LONG and self.week % CYCLE == 0):
+        if self.week == self.options.weeks or (self.options.costs and self.week % CYCLE == 0):
             self.check_all()
         for job in (j.name for j in service.jobs if "entity" in j.features):
             read = partial(self.clients.consumer.records, f"{job}.events", 1)
@@ -315,7 +315,7 @@ def run(site: Site, service, options, filled: set) -> list[str]:
         years: list[Year] = []
         try:
             for week in range(options.weeks):
-                if week == 0 or (IS_LONG and week == options.weeks - BASE_WEEK):
+                if week == 0 or (options.costs and week == options.weeks - BASE_WEEK):
                     years.append(Year(site, service, len(years), stack, options))
                     years[-1].start()
                     years[-1].shut_down()
@@ -328,7 +328,7 @@ def run(site: Site, service, options, filled: set) -> list[str]:
         old = years[0]
         filled.update(part.declaration for part in old.filled)
         print(f"{service.name:66} {f'week {BASE_WEEK}':>12} {f'week {old.week}':>12}")
-        faults = list(cost_faults(*years)) if IS_LONG else []
+        faults = list(cost_faults(*years)) if options.costs else []
         for part, size in old.sizes[old.week].items():
             if size.bytes > old.base(part).bytes * (0 if options.verbose else 1.1):
                 print_row(f"{part}, bytes", old.base(part).bytes, size.bytes, old.exemption(part))
@@ -338,8 +338,9 @@ def run(site: Site, service, options, filled: set) -> list[str]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--services", nargs="+", choices=SERVICES, default=SERVICES)
-    parser.add_argument("--weeks", type=int, default=52 if IS_LONG else 12)
-    parser.add_argument("--rounds", type=int, default=48 if IS_LONG else 6, help="in each week")
+    parser.add_argument("--weeks", type=int, default=runner.size(12, 52))
+    parser.add_argument("--rounds", type=int, default=runner.size(6, 48), help="in each week")
+    parser.add_argument("--costs", action="store_true", help="compare files, memory, reads, CPU")
     parser.add_argument("--control", action="store_true", help="expect a disabled sweep to show")
     options = plans.parse_options(parser)
     if options.control:

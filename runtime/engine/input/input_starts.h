@@ -8,9 +8,9 @@
 
 struct job;
 
-// Returns a JSON list with [topic, partition, start, topic id, is a captured table, node id] for each
-// partition that a rebuild reads, in a running job's first step and then once an hour. Otherwise it
-// returns no bytes.
+// Returns a JSON list with [topic, partition, start, topic id, is a captured table, node id] for
+// each partition that a rebuild reads, in a running job's first step and then once an hour.
+// Otherwise it returns no bytes.
 struct bytes input_starts_report(struct job *j);
 
 #endif
