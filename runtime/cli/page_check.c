@@ -29,7 +29,8 @@ enum { UNKNOWN_TO_SERVER = 1 }; // a cached checksum; 0 is that of a page that w
 struct checked_file {
     struct arena arena;
     const char *path, *instance, *name;
-    int64_t generation; // as of the first page, when the WAL is open; 0 before that
+    struct checked_file *next_wal;
+    int64_t generation; // that of the WAL index which it is read with; 0 until that is known
     bool is_unchecked;  // whether a request has failed
     struct page_checksums cache;
 };
@@ -44,10 +45,11 @@ struct opened_copy {
 // SQLite's VFS belongs to the process, and so does this state.
 static struct {
     const struct args *args;
-    pthread_mutex_t opening; // held while a file is opened; it guards `arena` and `copies`
+    pthread_mutex_t opening; // held while a file is opened; it guards the next three
     struct arena arena;
     struct opened_copy *copies;
-    char data_dir[PATH_MAX]; // empty until it is set, or a replicated database is opened
+    struct checked_file *wals; // those that are open
+    char data_dir[PATH_MAX];   // empty until it is set, or a replicated database is opened
     bool only_wals;
     atomic_bool had_server, is_server_silent, has_warned, is_damaged;
     struct err damage;
@@ -183,6 +185,14 @@ static void on_close(void *file)
 {
     struct checked_file *f = file;
 
+    pthread_mutex_lock(&check.opening);
+    struct checked_file **at = &check.wals;
+
+    while (*at != NULL && *at != f)
+        at = &(*at)->next_wal;
+    if (*at != NULL)
+        *at = f->next_wal;
+    pthread_mutex_unlock(&check.opening);
     page_checksums_deinit(&f->cache);
     arena_deinit(&f->arena);
     heap_free(f);
@@ -251,7 +261,20 @@ static void check_copy(struct checked_file *f)
     compare_versions(f, copy);
 }
 
-static void *on_open(const char *database)
+// A process's connections to a database share one WAL index. One that is opened after the job has
+// left and returned reads the new WAL with the old index, so it belongs to the old generation.
+static void add_wal(struct checked_file *f)
+{
+    const struct checked_file *other = check.wals;
+
+    while (other != NULL && strcmp(other->path, f->path) != 0)
+        other = other->next_wal;
+    f->generation = other != NULL ? other->generation : replicated_directory_generation(f->path);
+    f->next_wal = check.wals;
+    check.wals = f;
+}
+
+static void *on_open(const char *database, bool is_wal)
 {
     const char *slash = strrchr(database, '/');
 
@@ -263,6 +286,8 @@ static void *on_open(const char *database)
     f->path = arena_strdup(&f->arena, database);
     f->name = strrchr(f->path, '/') + 1;
     pthread_mutex_lock(&check.opening);
+    if (is_wal)
+        add_wal(f);
     if (check.data_dir[0] == 0) // finding it may evaluate leat.lua, which most commands do not need
         page_check_set_data_dir(endpoint_data(check.args));
     f->instance = instance_of(f->path, f->name, &f->arena);

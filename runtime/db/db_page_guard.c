@@ -545,8 +545,9 @@ static void observe(sqlite3_file *file, const char *database, bool is_wal)
 {
     struct guarded_file *f = guarded(file);
 
-    *f = (struct guarded_file){
-        .methods = *file->pMethods, .system = file->pMethods, .observed = observer->open(database)};
+    *f = (struct guarded_file){.methods = *file->pMethods,
+                               .system = file->pMethods,
+                               .observed = observer->open(database, is_wal)};
     f->methods.xClose = observed_close;
     if (is_wal)
         f->methods.xRead = observed_wal_read;

@@ -7,13 +7,14 @@
 #ifndef LEAT_DB_DB_PAGE_OBSERVER_H
 #define LEAT_DB_DB_PAGE_OBSERVER_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 // The hooks may block, and run in the thread that uses the connection.
 struct page_observer {
     // Returns the state for a database or a WAL that is being opened, or NULL to leave it alone.
     // `database` is the database's absolute path in both cases.
-    void *(*open)(const char *database);
+    void *(*open)(const char *database, bool is_wal);
     // Reports a page of the database. While it runs, no checkpoint can change that page.
     void (*page_read)(void *file, uint32_t page, uint32_t checksum);
     void (*frame_damaged)(void *file, uint32_t frame);
