@@ -590,6 +590,7 @@ static void send_pending(struct replicated_shard *first, bool changed)
     struct err e = {0};
     int64_t began_ms = clock_mono_ms(clock_system());
 
+    how.condition = changed ? DEPLOY_UNLESS_LOWER : DEPLOY_IF_NEWEST; // retries inherit it
     how.version = copy_file(first, &code);
     how.code = buf_bytes(&code);
     (void)submission_poll(first);
