@@ -9,7 +9,11 @@
 #ifndef LEAT_DATADIR_COPIED_DIRECTORY_H
 #define LEAT_DATADIR_COPIED_DIRECTORY_H
 
-// Logs a warning if the directory is a copy, and makes it the original.
-void copied_directory_check(const char *data_dir);
+#include <stdbool.h>
+
+// At a start: warns if the directory is a copy or may have been rolled back, and marks it.
+void copied_directory_check(const char *data_dir, bool is_from_earlier_release);
+// Makes the directory the original.
+void copied_directory_mark(const char *data_dir);
 
 #endif

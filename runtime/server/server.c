@@ -347,12 +347,11 @@ static int open_registry_port(struct server *s, struct err *e)
     return embedded_registry_listen(s->registry, &s->config, s->http, e);
 }
 
-static void check_for_copy(const struct server *s)
+static bool delivers_by_offset(const struct server *s)
 {
     const struct sink_catalog *sinks = s->config.script.sinks;
 
-    if (s->has_started && s->backend->broker != NULL && sinks != NULL && sinks->n > 0)
-        copied_directory_check(s->config.data_dir);
+    return s->has_started && s->backend->broker != NULL && sinks != NULL && sinks->n > 0;
 }
 
 static int announce(struct server *s, struct err *e)
@@ -360,7 +359,8 @@ static int announce(struct server *s, struct err *e)
     int rc = privileges_settle(e); // every port is bound
 
     s->has_started = true;
-    check_for_copy(s);
+    if (delivers_by_offset(s))
+        copied_directory_check(s->config.data_dir, s->is_from_unnamed_release);
     last_known_time_tick(&s->known_time);
     first_start_finish(s, s->is_from_unnamed_release);
     server_log_listeners(s);
@@ -482,7 +482,8 @@ void server_stop(struct server *s)
     leader_catalog_free(s->leader_catalog);
     remote_registry_close(&s->remote_registry);
     embedded_registry_free(s->registry);
-    check_for_copy(s);
+    if (delivers_by_offset(s))
+        copied_directory_mark(s->config.data_dir);
     last_known_time_close(&s->known_time);
     if (s->backend != NULL)
         s->backend->ops->free(s->backend);

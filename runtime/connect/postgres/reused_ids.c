@@ -21,7 +21,7 @@ struct reused_ids {
     struct buf *notes;    // the table's notes
     uint32_t sequence;    // the oid of the sequence that feeds the column, or 0
     bool is_snapshot_new; // a snapshot has no row that was read before
-    bool expects_uuids;   // the ids are those of messages, and all have been UUIDs
+    bool expects_uuids;   // all ids have been UUIDs, and their column has not been warned of
     bool has_warned;
 };
 
@@ -61,6 +61,8 @@ static int check_column(struct pg_session *v, const struct pg_table *t, const ch
                   "can be used again. " DISCARDS ": name a uuid or serial column with columns = "
                   "{ id = \"NAME\" }, or set after = \"mark\"",
                   id, t->name);
+    } else {
+        t->ids->expects_uuids = true;
     }
     return 0;
 }
@@ -214,6 +216,25 @@ static bool is_uuid(struct bytes id)
     return matches;
 }
 
+static void warn_not_uuid(const struct pg_table *t, struct bytes id)
+{
+    if (pg_is_messages(t)) {
+        trace_job(
+            TRACE_WARN, t->ids->job,
+            "PostgreSQL: the id %.*s of a message identifies deliveries, but is not a UUID, so "
+            "it may be used again. " DISCARDS ": use gen_random_uuid(), or omit the id",
+            BYTES_FMT(id));
+        return;
+    }
+    trace_job(TRACE_WARN, t->ids->job,
+              "PostgreSQL: the id %.*s in %s is not a UUID, so it can come again after %s, and "
+              "leat cannot always tell. " DISCARDS ": name a uuid column with columns = "
+              "{ id = \"NAME\" }, or make sure that the body has the event's time",
+              BYTES_FMT(id), t->name,
+              t->ids->sequence != 0 ? "a restore, a failover or a restart of its sequence"
+                                    : "its row is deleted");
+}
+
 void reused_ids_check(const struct pg_table *t, const struct row_record *r)
 {
     struct reused_ids *ids = t->ids;
@@ -227,11 +248,7 @@ void reused_ids_check(const struct pg_table *t, const struct row_record *r)
 
     if (ids->expects_uuids && !is_uuid(id)) {
         ids->expects_uuids = false;
-        trace_job(
-            TRACE_WARN, ids->job,
-            "PostgreSQL: the id %.*s of a message identifies deliveries, but is not a UUID, so "
-            "it may be used again. " DISCARDS ": use gen_random_uuid(), or omit the id",
-            BYTES_FMT(id));
+        warn_not_uuid(t, id);
     }
     if (remember(t, id) && !may_be_reread && !ids->has_warned) {
         ids->has_warned = true;

@@ -7,6 +7,9 @@
 //   from an ascending sequence         remembers ranges of ids, and watches the sequence's value
 //   anything else                      warns that nothing prevents reuse, and samples the ids
 //
+// No detection is complete in bounded space, or after both sides were restored. The job therefore
+// warns of every kind of id except a UUID, at the latest when it reads the first one.
+//
 // A note of the spool has a fixed number of slots for hashes of ids. The first rows keep theirs, so
 // that a restart from the beginning is found at once. Any later row takes the slot for the number
 // of trailing zero bits of its offset. If the last N ids come again in order, one of them is

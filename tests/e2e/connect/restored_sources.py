@@ -257,7 +257,8 @@ class ReusedIds(RestoreCase):
         self.app.sql("select setval('outbox_seq_seq', 200)")
         self.insert_ids(*range(22, 120, 2), *range(119, 20, -2))
         self.await_cleaned()
-        self.assertNotIn("A receiver discards", self.server.trace())
+        self.assertNotIn("deliveries may be lost", self.server.trace())
+        self.assertEqual(self.server.trace().count("a restart of its sequence"), 1)
         self.insert_ids(101)
         until(self.server.trace, lambda: "reuses the id 101." in self.server.trace())
 
@@ -281,6 +282,16 @@ class ReusedIds(RestoreCase):
             self.stop()
             self.assertEqual(self.server.trace().count("identifies deliveries"), warnings)
             shutil.rmtree(self.server.data)
+
+    def test_a_unique_id_of_kept_rows_needs_to_be_a_uuid(self) -> None:
+        self.app.sql("create unique index on outbox (id)")
+        self.start(OUTBOX % 'table = "outbox", after = "keep"' + ' :http "web"')
+        for value in "gen_random_uuid()", "'e1'", "'e2'":
+            self.app.sql("insert into outbox (id, aggregatetype, aggregateid, type, payload)"
+                         f" values ({value}, 'a', 'k', 't', '{{}}')")
+        self.receiver.wait_accepted(3)
+        self.assertRegex(self.server.trace(), "the id e1 in .* after its row is deleted")
+        self.assertEqual(self.server.trace().count("is not a UUID"), 1)
 
     def test_a_message_needs_a_uuid(self) -> None:
         self.start(OUTBOX % 'messages = "outbox"' + ' :http "web"')

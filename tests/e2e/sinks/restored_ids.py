@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """After a restore, a repeated record has its old delivery id, and a new record has a new one."""
 import json
+import os
 import shutil
 import sys
 import unittest
@@ -108,6 +109,14 @@ class Restores(unittest.TestCase):
         self.server.start()
         self.restore("a")
         self.assertNotEqual(self.send(), lost)
+
+    def test_a_possible_rollback_to_a_snapshot_is_warned_of(self) -> None:
+        self.server.start()
+        self.server.terminate()
+        self.assertNotIn("rolled back", self.server.trace())
+        os.utime(Path(self.server.data, "inode"), (0, 0))
+        self.server.start()
+        self.assertRegex(self.server.trace(), " warn .* rolled back to a snapshot")
 
     def test_control_without_the_nonce_a_new_record_is_discarded(self) -> None:
         lost = self.lose_one()
