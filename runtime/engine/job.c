@@ -556,14 +556,14 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     if (rc != 0)
         return stop(j, rc, e);
     t->worked = progress_tracker_end_turn(j) || t->worked;
-    int64_t expect_ms = delayed_acks_relay_ms(j);
+    int64_t expect_ms = delayed_acks_relay_ms(j), store_ms = INT64_MAX;
     if (!t->worked && job_entities_expect_ms(j) == 0) {
         if (j->nothing_left)
             inputs_rest(&j->in);
         rc = j->store->ops->idle != NULL ? j->store->ops->idle(j->store, e) : 0;
         if (rc < 0 && !class_is_passing(rc))
             return stop(j, rc, e);
-        wait = rc > 0 ? min_i64(wait, rc) : wait;
+        store_ms = rc > 0 ? rc : store_ms; // not in `wait`, which overrides the job's timers
     }
     wait = inputs_held(&j->in) > 0 ? min_i64(wait, HOLD_LOOK_MS) : wait;
     if (job_has_sealed_step(j))
@@ -573,7 +573,7 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     else
         wake = next_wake(j, wait) - j->now;
     wake = min_i64(wake, position_recorder_turn(j));
-    wake = min_i64(wake, job_pacing_wait_ms(j));
+    wake = min_i64(wake, min_i64(store_ms, job_pacing_wait_ms(j)));
     t->wait_ms = max_i64(min_i64(wake, expect_ms > 0 ? expect_ms : JOB_WAIT_MS_MAX), 0);
     job_publish_status(j);
     come_to_rest(j, true);

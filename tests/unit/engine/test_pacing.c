@@ -128,6 +128,25 @@ static void test_a_quiet_source_wakes_on_time(void **state)
     failpoint_arm("");
 }
 
+static int idle_until_later(struct store *s, struct err *e)
+{
+    (void)s, (void)e;
+    return 5 * IDLE_MS;
+}
+
+static void test_housekeeping_does_not_delay_a_timer(void **state)
+{
+    struct sim s;
+
+    (void)state;
+    sim_open(&s, 0);
+    ((struct store_ops *)s.rig.store.store.ops)->idle = idle_until_later; // the driver's own copy
+    while (s.now < IDLE_MS / 2)
+        sim_tick(&s, s.now == 0 ? "rare" : NULL);
+    assert_in_range(s.wake_at, s.now, IDLE_MS + 1); // when the source becomes idle
+    sim_close(&s);
+}
+
 static void test_the_plan_decides_the_delay(void **state)
 {
     struct plan *p = plan_build("test");
@@ -152,6 +171,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_latency_and_commits_are_bounded),
         cmocka_unit_test(test_a_quiet_source_wakes_on_time),
+        cmocka_unit_test(test_housekeeping_does_not_delay_a_timer),
         cmocka_unit_test(test_the_plan_decides_the_delay),
     };
 
