@@ -45,6 +45,7 @@ SLACK = Size(rows=2, bytes=256)  # for tables so small that one row exceeds the 
 ROWS_PER_ACTION, INDEX_BYTES_PER_EVENT = 3, 6
 POSITIONS_PER_WEEK = 4  # two for the start, one for a full hour, and one for an action
 OLD_COMMITS_MAX = 1024  # the commit log is trimmed once in some hundred commits
+WATERMARK_NUMBERS = Size(8, 512)  # stored once one input has been ahead of another, in any week
 TIMELINES_BYTES = 113 * 24  # the most that a row of _leat_sink_progress gains with restarts
 
 
@@ -245,6 +246,8 @@ class Year(Life):
             return size.rows == 0
         if part.file == "spool" and part.bound == "data":  # with the deletions of two weeks
             return size.rows <= base.rows + 2 * self.options.rounds
+        if part.table == "_leat_numbers":
+            slack = WATERMARK_NUMBERS
         if part.table == "_leat_sink_progress":
             slack = Size(0, TIMELINES_BYTES * base.rows)
         if part.declaration == "_leat_state_*" and part.job in self.events:
