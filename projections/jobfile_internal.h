@@ -90,8 +90,10 @@
     X(WRITE_NOTE,                                                                                  \
       "INSERT OR ABORT INTO _leat_writes VALUES (?1, ?2, ?3, ?4) ON CONFLICT DO UPDATE"            \
       " SET entity = iif(entity = ?3, entity, NULL), rank = max(rank, ?4)")                        \
-    X(WRITE_FIND, "SELECT 1 FROM _leat_writes WHERE slot = ?1 AND columns & ?2"                    \
+    X(WRITE_FIND, "SELECT entity FROM _leat_writes WHERE slot = ?1 AND columns & ?2"               \
                   " AND coalesce(entity, ?3) = ?3 AND rank > ?4")                                  \
+    X(WRITE_SLOT_SIZE, "SELECT count(*) FROM _leat_writes WHERE slot = ?1")                        \
+    X(WRITE_SLOT_TAKE, "DELETE FROM _leat_writes WHERE slot = ?1 RETURNING columns, entity, rank") \
     X(WRITES_CLEAR, "DELETE FROM _leat_writes")                                                    \
     X(PARK_REMOVE, "DELETE FROM _leat_parked WHERE id = ?1")                                       \
     X(PARK_GET, "SELECT * FROM _leat_parked WHERE id = ?1 AND state <> 'skipped'")                 \

@@ -6,6 +6,8 @@
 
 #include "projections/jobfile_internal.h"
 #include "projections/inspect/parked_file.h"
+#include "runtime/base/failpoint.h"
+#include "runtime/base/minmax.h"
 #include "runtime/db/db_query.h"
 #include "runtime/engine/entities/failed_requests.h"
 
@@ -294,8 +296,20 @@ int park_get(struct store *store, int64_t id, struct arena *a, struct parked_row
 // A slot that two entities have written stands for all of its entities.
 #define WRITE_SLOTS (INT64_C(1) << 24)
 
-static int bind_write(struct jobfile *jf, enum jf_statement which, const struct entity_write *w,
-                      struct db_stmt **s, struct err *e)
+// A slot has a row for each set of columns, and is merged when it has more than SLOT_ROWS.
+enum { SLOT_ROWS = 8, COLUMN_BITS = 64 };
+enum { SEVERAL = 0 }; // the entity that is stored as null
+
+static int64_t slot_of(const struct entity_write *w)
+{
+    int64_t slot = fail_switch("one_write_slot") ? 0 : (int64_t)(w->entity >> 1) % WRITE_SLOTS;
+
+    return slot + (w->is_watch ? WRITE_SLOTS : 0);
+}
+
+// Prepares a statement about a slot, and about the write `w` unless that is NULL.
+static int bind_slot(struct jobfile *jf, enum jf_statement which, int64_t slot,
+                     const struct entity_write *w, struct db_stmt **s, struct err *e)
 {
     int rc = jf_inside(jf, e);
 
@@ -303,32 +317,98 @@ static int bind_write(struct jobfile *jf, enum jf_statement which, const struct 
         rc = jf_own(jf, which, s, e);
     if (rc < 0)
         return rc;
-    db_bind_int(*s, 1, (int64_t)(w->entity >> 1) % WRITE_SLOTS + (w->is_watch ? WRITE_SLOTS : 0));
+    db_bind_int(*s, 1, slot);
+    if (w == NULL)
+        return 0;
     db_bind_int(*s, 2, (int64_t)w->columns);
-    db_bind_int(*s, 3, (int64_t)w->entity);
+    if (w->entity == SEVERAL)
+        db_bind_null(*s, 3);
+    else
+        db_bind_int(*s, 3, (int64_t)w->entity);
     db_bind_int(*s, 4, w->rank);
     return 0;
+}
+
+static int add_to_slot(struct jobfile *jf, int64_t slot, const struct entity_write *w,
+                       struct err *e)
+{
+    struct db_stmt *s;
+    int rc = bind_slot(jf, JF_WRITE_NOTE, slot, w, &s, e);
+
+    return rc < 0 ? rc : jf_error(jf, db_run(s, e), e);
+}
+
+// Deletes the rows of a slot, and gives the last write of each column.
+static int take_slot(struct jobfile *jf, int64_t slot, struct entity_write last[COLUMN_BITS],
+                     struct err *e)
+{
+    struct db_stmt *s;
+    int rc = bind_slot(jf, JF_WRITE_SLOT_TAKE, slot, NULL, &s, e);
+
+    if (rc < 0)
+        return rc;
+    while ((rc = db_next(s, e)) == 1) {
+        uint64_t entity = (uint64_t)db_column_int(s, 1);
+
+        for (uint64_t left = (uint64_t)db_column_int(s, 0); left != 0; left &= left - 1) {
+            struct entity_write *w = &last[__builtin_ctzll(left)];
+
+            w->entity = w->columns == 0 || w->entity == entity ? entity : SEVERAL;
+            w->columns = left & -left;
+            w->rank = max_i64(w->rank, db_column_int(s, 2));
+        }
+    }
+    db_reset(s);
+    return jf_error(jf, rc, e);
+}
+
+// Rewrites a slot so that each column is in one row.
+static int merge_slot(struct jobfile *jf, int64_t slot, struct err *e)
+{
+    struct entity_write last[COLUMN_BITS] = {0}, *end = last + COLUMN_BITS;
+    int rc = take_slot(jf, slot, last, e);
+
+    for (struct entity_write *w = last; w < end && rc == 0; w++) {
+        if (w->columns == 0)
+            continue;
+        for (struct entity_write *other = w + 1; other < end; other++)
+            if (other->entity == w->entity && other->rank == w->rank) {
+                w->columns |= fail_switch("merged_writes_lost") ? 0 : other->columns;
+                other->columns = 0;
+            }
+        rc = add_to_slot(jf, slot, w, e);
+    }
+    return rc;
 }
 
 int park_write_note(struct store *store, const struct entity_write *w, struct err *e)
 {
     struct jobfile *jf = jobfile_of(store);
     struct db_stmt *s;
-    int rc = bind_write(jf, JF_WRITE_NOTE, w, &s, e);
+    int64_t slot = slot_of(w);
+    int rc = add_to_slot(jf, slot, w, e);
 
-    return rc < 0 ? rc : jf_error(jf, db_run(s, e), e);
+    if (rc == 0)
+        rc = bind_slot(jf, JF_WRITE_SLOT_SIZE, slot, NULL, &s, e);
+    if (rc != 0)
+        return rc;
+    rc = db_next(s, e);
+    bool is_full = rc == 1 && db_column_int(s, 0) > SLOT_ROWS;
+    db_reset(s);
+    return rc < 0 ? jf_error(jf, rc, e) : is_full ? merge_slot(jf, slot, e) : 0;
 }
 
 int park_write_find(struct store *store, const struct entity_write *w, struct err *e)
 {
     struct db_stmt *s;
-    int rc = bind_write(jobfile_of(store), JF_WRITE_FIND, w, &s, e);
+    int found = 0, rc = bind_slot(jobfile_of(store), JF_WRITE_FIND, slot_of(w), w, &s, e);
 
     if (rc < 0)
         return rc;
-    rc = db_next(s, e);
+    while (found != 1 && (rc = db_next(s, e)) == 1)
+        found = db_column_int(s, 0) == SEVERAL ? 2 : 1;
     db_reset(s);
-    return rc;
+    return rc < 0 ? rc : found;
 }
 
 int park_writes_count(struct store *store, int max, struct err *e)

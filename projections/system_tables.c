@@ -564,8 +564,8 @@ static const struct system_table tables[] = {
                 "CREATE INDEX _leat_parked_due ON _leat_parked (next_at) WHERE state = 'retry';"},
     {TABLE("_leat_writes", writes, BOUND_BACKLOG,
            "No rows unless a record is parked. Then one for each key or row written since, in 33 "
-           "million slots for each set of columns; about 4,096 if the parked records hold all "
-           "their rows.",
+           "million slots of at most 8 rows, or one for each column; about 4,096 if the parked "
+           "records hold all their rows.",
            "What the job has written since records were parked. A retry that would overwrite one "
            "of these writes gets the state `overtaken`. The table is emptied when the last parked "
            "record has been reprocessed."),

@@ -12,6 +12,7 @@
 
 #include "runtime/base/base64.h"
 #include "runtime/base/endian.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/cli/api_client.h"
 #include "runtime/cli/term/terminal.h"
@@ -286,7 +287,7 @@ static void *on_open(const char *database, bool is_wal)
     f->path = arena_strdup(&f->arena, database);
     f->name = strrchr(f->path, '/') + 1;
     pthread_mutex_lock(&check.opening);
-    if (is_wal)
+    if (is_wal && !fail_switch("wal_without_generation"))
         add_wal(f);
     if (check.data_dir[0] == 0) // finding it may evaluate leat.lua, which most commands do not need
         page_check_set_data_dir(endpoint_data(check.args));

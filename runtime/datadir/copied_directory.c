@@ -42,7 +42,7 @@ static void warn_of_rollback(const char *data_dir, const char *path)
           data_dir);
 }
 
-void copied_directory_check(const char *data_dir, bool is_from_earlier_release)
+void copied_directory_check(const char *data_dir, bool is_new)
 {
     struct arena a = {0};
     const char *path = arena_printf(&a, PATH_INODE, data_dir), *stored = marker_read(path, &a);
@@ -52,8 +52,12 @@ void copied_directory_check(const char *data_dir, bool is_from_earlier_release)
               "%s is a copy of a data directory. If the original ran on after it was "
               "copied, " CONSEQUENCE,
               data_dir);
-    else if (is_from_earlier_release || access(path, F_OK) == 0)
+    else if (!is_new) // the snapshot may be older than the file, or than the first sink
         warn_of_rollback(data_dir, path);
+    else // a machine that is reverted with its memory does not start again
+        trace(TRACE_INFO, "server",
+              "sinks reuse delivery ids if this machine is reverted to a snapshot: use `leat "
+              "backup` and `leat restore` instead");
     arena_deinit(&a);
     copied_directory_mark(data_dir);
 }

@@ -12,7 +12,7 @@
 #include <stdbool.h>
 
 // At a start: warns if the directory is a copy or may have been rolled back, and marks it.
-void copied_directory_check(const char *data_dir, bool is_from_earlier_release);
+void copied_directory_check(const char *data_dir, bool is_new);
 // Makes the directory the original.
 void copied_directory_mark(const char *data_dir);
 

@@ -273,7 +273,7 @@ struct store_ops {
     // Deletes the holds of a skipped row. May be NULL.
     int (*park_release)(struct store *s, int64_t id, struct err *e);
     // The writes since records were parked. Inside a step; the four may be NULL together.
-    // write_find returns 1 if one of the columns may have been written at a higher rank, else 0.
+    // write_find returns 1 if a column was written at a higher rank, 2 if it may have been, or 0.
     int (*write_note)(struct store *s, const struct entity_write *w, struct err *e);
     int (*write_find)(struct store *s, const struct entity_write *w, struct err *e);
     int (*writes_clear)(struct store *s, struct err *e);

@@ -8,6 +8,7 @@
 #include "runtime/server/server_hardening.h"
 
 enum { RETRY_MS = 1000, RETRY_MS_MAX = 60 * 1000 };
+enum { MIXED_MS = 10 * 1000, MIXED_REPEAT_MS = 10 * 60 * 1000 };
 
 // --- the list of jobs ---
 
@@ -188,8 +189,14 @@ static int apply_all(struct deployed_job *job, const struct submission *how, con
 {
     bool was_replicated = deployed_job_is_replicated(job), has_failed[SHARDS_MAX] = {0};
     struct buf result = BUF_EMPTY;
-    int rc = 0, ahead = -1, failed = -1;
+    int rc = 0, ahead = -1, failed = -1, bases[SHARDS_MAX] = {0};
 
+    for (int k = 0; k < n && n > 1 && was_replicated; k++) {
+        struct replicated_shard *replica = job->shards[shards[k]].replica;
+
+        (void)submission_poll(replica); // a stale stamp can only end the retries
+        bases[k] = submission_stamp(replica);
+    }
     for (int k = 0; k < n; k++) {
         struct err why = {0};
 
@@ -214,6 +221,7 @@ static int apply_all(struct deployed_job *job, const struct submission *how, con
     want(job, how, ahead);
     for (int k = 0; k < n; k++) {
         job->shards[shards[k]].is_behind = has_failed[shards[k]];
+        job->shards[shards[k]].base = bases[k];
     }
     return rc == 0 ? 0
                    : err_wrap(e, rc, "shard %d has the code, and shard %d keeps trying to take it",
@@ -242,6 +250,20 @@ static uint64_t deployed_digest(const struct deployed_job *job, int i)
     return p != NULL ? script_code_digest(p->code, false) : 0;
 }
 
+static void abandon_retries(struct deployed_job *job, int i)
+{
+    struct deployed_shard *shard = &job->shards[i];
+
+    if (shard->replica != NULL && job->wanted.condition != DEPLOY_IF_NEWEST) {
+        submission_dismiss(shard->replica, &job->wanted);
+        trace_job(TRACE_WARN, job->label,
+                  "shard %d is no longer retried, because another deployment has replaced this "
+                  "one. If that was not meant, deploy again",
+                  i);
+    }
+    shard->is_behind = false;
+}
+
 static void retry_shard(struct deployed_job *job, int i)
 {
     struct deployed_shard *shard = &job->shards[i];
@@ -249,17 +271,31 @@ static void retry_shard(struct deployed_job *job, int i)
     struct buf result = BUF_EMPTY;
     struct err e = {0};
 
-    if (deployed == 0 ||
-        (job->wanted.action == SUBMISSION_RELOAD &&
+    if (deployed == 0) {
+        return;
+    }
+    job->wanted.base = shard->base;
+    if ((job->wanted.action == SUBMISSION_RELOAD &&
          deployed != script_code_digest(job->wanted.code, false)) ||
-        job->shards[job->ahead].revision != job->ahead_revision) {
-        shard->is_behind = deployed == 0;
+        job->shards[job->ahead].revision != job->ahead_revision ||
+        (shard->replica != NULL && submission_poll(shard->replica) &&
+         submission_is_superseded(shard->replica, &job->wanted))) {
+        abandon_retries(job, i);
         return;
     }
     shard->is_behind = ask(job, i, &job->wanted, &result, &e) != 0;
     if (shard->is_behind) {
         trace_job(TRACE_WARN, job->label, "shard %d still lacks the deployed code: %s", i, e.text);
-    } else if (shard->replica == NULL && !shard->is_retired) { // else its owner reports it
+    } else if (shard->replica != NULL) { // its owner reports the effect
+        // Only a revision shows a rollback, which leaves the deployed code as it is.
+        bool is_blind = job->ahead_revision == 0 && job->wanted.condition != DEPLOY_IF_NEWEST;
+
+        trace_job(is_blind ? TRACE_WARN : TRACE_INFO, job->label,
+                  "shard %d has answered the retry%s", i,
+                  is_blind ? ". If the job was rolled back meanwhile, this shard has missed that: "
+                             "compare the versions in `leat status`"
+                           : "");
+    } else if (!shard->is_retired) {
         trace_job(TRACE_INFO, hosted_job_instance(job->server->jobs[shard->slot]), "%s",
                   submission_outcome_word(&job->wanted));
         server_audit_job(job->server, shard->slot, "ReloadJob");
@@ -267,8 +303,43 @@ static void retry_shard(struct deployed_job *job, int i)
     buf_deinit(&result);
 }
 
+// Returns a replicated shard whose deployment is known to differ from that of shard 0, or else 0.
+static int find_differing_shard(const struct deployed_job *job)
+{
+    const struct replicated_shard *first = job->shards[0].replica;
+
+    for (int i = 1; i < job->n_shards && first != NULL && first->deployed_digest != 0; i++) {
+        const struct replicated_shard *other = job->shards[i].replica;
+
+        if (other != NULL && other->deployed_digest != 0 &&
+            submission_stamp(other) != submission_stamp(first)) {
+            return i;
+        }
+    }
+    return 0;
+}
+
+static void warn_if_mixed(struct deployed_job *job)
+{
+    int64_t now = clock_mono_ms(clock_system());
+    int i = find_differing_shard(job);
+
+    if (i == 0) {
+        job->mixed_warning_ms = 0;
+    } else if (job->mixed_warning_ms == 0) {
+        job->mixed_warning_ms = now + MIXED_MS;
+    } else if (now >= job->mixed_warning_ms) {
+        job->mixed_warning_ms = now + MIXED_REPEAT_MS;
+        trace_job(TRACE_WARN, job->label,
+                  "shards 0 and %d have different deployments: unless one is still in progress, "
+                  "repeat the last `leat reload`, `leat deploy` or `leat retire`",
+                  i);
+    }
+}
+
 void deployed_job_retry(struct deployed_job *job)
 {
+    warn_if_mixed(job);
     if (clock_mono_ms(clock_system()) < job->retry_ms) {
         return;
     }

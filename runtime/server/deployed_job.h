@@ -9,7 +9,9 @@
 //   retry   of a shard that is behind    the same, with a delay that doubles up to a minute
 //
 // The code is wanted from the moment that one shard has taken it. A rollout never goes back, since
-// an applied change may have dropped a table. The retries end when that shard gets other code.
+// an applied change may have dropped a table. The retries end when that shard, or the one that is
+// behind, gets other code. Rollouts of different processes can interleave, and a process can end
+// before its retries do, so every process warns of shards whose code stays different.
 //
 // Rollouts of a job that is not replicated are for the main thread. Those of a replicated job wait
 // for other processes, so they are for any other thread, which holds failover's `submit_lock`.
@@ -23,7 +25,8 @@ struct deployed_shard {
     _Atomic(struct replicated_shard *) replica; // NULL if this process is the owner for good
     atomic_int revision; // of its deployment record, as far as this process knows; or 0
     atomic_bool is_retired;
-    bool is_behind; // whether it has yet to take the wanted code
+    atomic_bool is_behind; // whether it has yet to take the wanted code
+    int base; // if it is replicated: its submission_stamp from before that code was wanted
 };
 
 // Jobs and their shards are only added, so any thread may follow them without a lock.
@@ -45,6 +48,8 @@ struct deployed_job {
     int ahead;          // a shard that has taken the wanted code
     int ahead_revision; // its revision then
     int64_t retry_ms, delay_ms;
+
+    int64_t mixed_warning_ms; // when to warn that the shards' code differs; 0 while it does not
 };
 
 // Adds the hosted job in `slot` as the next shard of `job`, or else as a new job, and returns that.
@@ -94,7 +99,7 @@ const char *submission_outcome_word(const struct submission *how);
 // first.
 int deployed_job_roll_out(struct deployed_job *job, const struct submission *how, struct buf *json,
                           struct err *e) LEAT_CHECKED;
-// Retries the shards that are behind, if that is due.
+// Retries the shards that are behind, if that is due, and warns of shards that differ.
 void deployed_job_retry(struct deployed_job *job);
 
 #endif

@@ -12,13 +12,14 @@
 #include "runtime/io/tls.h"
 #include "runtime/jobs/stored_edition.h"
 #include "runtime/server/certificates.h"
-#include "runtime/datadir/copied_directory.h"
+#include "runtime/datadir/datadir.h"
 #include "runtime/server/deployment_record.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/io/privileges.h"
 #include "runtime/jobs/parallel_load.h"
 #include "runtime/jobs/unused_param_check.h"
 #include "runtime/server/first_start.h"
+#include "runtime/server/id_reuse.h"
 #include "runtime/server/level_control.h"
 #include "runtime/server/registry/schema_change_job_impact.h"
 #include "runtime/jobs/job_subjects.h"
@@ -347,20 +348,12 @@ static int open_registry_port(struct server *s, struct err *e)
     return embedded_registry_listen(s->registry, &s->config, s->http, e);
 }
 
-static bool delivers_by_offset(const struct server *s)
-{
-    const struct sink_catalog *sinks = s->config.script.sinks;
-
-    return s->has_started && s->backend->broker != NULL && sinks != NULL && sinks->n > 0;
-}
-
 static int announce(struct server *s, struct err *e)
 {
     int rc = privileges_settle(e); // every port is bound
 
     s->has_started = true;
-    if (delivers_by_offset(s))
-        copied_directory_check(s->config.data_dir, s->is_from_unnamed_release);
+    id_reuse_warn_at_start(s);
     last_known_time_tick(&s->known_time);
     first_start_finish(s, s->is_from_unnamed_release);
     server_log_listeners(s);
@@ -410,6 +403,7 @@ int server_start(struct server **out, const struct server_config *c, struct err 
     s->config.script.editions.stored = stored_edition_of_owner;
     s->config.script.editions.data_dir = c->data_dir;
     s->is_from_unnamed_release = first_start_begin(c->data_dir);
+    s->has_new_directory = datadir_check(fs_posix(), c->data_dir, NULL) <= 0;
     last_known_time_load(&s->known_time, c->data_dir);
     secret_generate(s->token);
     s->config.auth.admin_token = s->token;
@@ -482,8 +476,7 @@ void server_stop(struct server *s)
     leader_catalog_free(s->leader_catalog);
     remote_registry_close(&s->remote_registry);
     embedded_registry_free(s->registry);
-    if (delivers_by_offset(s))
-        copied_directory_mark(s->config.data_dir);
+    id_reuse_note_stop(s);
     last_known_time_close(&s->known_time);
     if (s->backend != NULL)
         s->backend->ops->free(s->backend);

@@ -44,6 +44,7 @@ struct server {
     pthread_mutex_t gate; // held while a job reruns a record suspected of a crash (suspect.c)
     char token[SECRET_SIZE];
     bool is_from_unnamed_release; // the result of first_start_begin
+    bool has_new_directory;       // whether this start has created the data directory
     atomic_bool has_started;      // every port is open; any thread may read it
     bool admin;                   // this server has written admin.json
     bool ready;                   // this server has written the ready file

@@ -9,6 +9,7 @@
 // once and at the same time of the clock, and the run goes on.
 #include "runtime/testkit/driver.h"
 
+#include "runtime/engine/progress/job_progress.h"
 #include "runtime/engine/view_store.h"
 #include "runtime/base/array.h"
 #include "runtime/base/failpoint.h"
@@ -42,6 +43,7 @@ struct driver {
     struct sink_opener sinks;
     struct store *store;
     struct job *job;
+    struct job_progress *progress; // NULL unless the job is paced
     int64_t wait_ms;   // what the last turn said
     int64_t cut_every; // the most records of a step; 0: any number
     bool batching;
@@ -119,6 +121,11 @@ static int open_job(struct driver *d, struct err *e)
         // in short steps, so that a few records make a backlog
         c.pipelining = PIPELINING_LAZY;
         d->cut_every = d->cut_every > 0 ? d->cut_every : 2;
+    }
+    if (fail_switch("paced_tests")) { // as in a server, so records wait for the clock
+        d->progress = d->progress != NULL ? d->progress : job_progress_new(NULL, NULL);
+        c.progress = d->progress;
+        c.gap_ms = 1;
     }
     if (d->config.primary != NULL && d->config.stores.deadlines != NULL)
         c.deadline_history = d->config.stores.deadlines(d->config.primary);
@@ -250,6 +257,7 @@ void driver_close(struct driver *d)
     simulated_postgres_deinit(&d->postgres);
     crash_points_deinit(&d->points);
     heap_free(d->drained);
+    job_progress_free(d->progress);
     heap_free(d);
 }
 

@@ -22,10 +22,11 @@ from tests.support.cluster_job_case import ClusterJobCase, job_code
 from tests.support.postgres_outbox_fixture import JOB as OUTBOX_JOB
 from tests.support.postgres_outbox_fixture import TABLE as OUTBOX_TABLE
 from tests.support.postgres_test_server import Postgres
-from tests.support.runner import size
-from tests.support.server import Answer, Server, binary, leat, main
+from tests.support.runner import needs_test_build, size
+from tests.support.server import Answer, Server, await_stop, binary, leat, main
 
 COUNT = 'query "count" { path = "/count", sql = "select count(*) as n from sums" }'
+BETWEEN_CONNECTIONS = "db_reader_opened=stop@1"
 SLOW_BELOW_THREE = """with recursive spin(n, total) as (
   select 1, sum(total) from sums union all select n + 1, total from spin where total < 3 and n < 2e7
 ) select max(total) as total from spin"""
@@ -345,7 +346,7 @@ class Requests(ClusterJobCase):
 class QueryCommand(ClusterJobCase):
     """`leat query` begins on the leader's files, and the job moves before it ends."""
 
-    def begin(self, query, records_ahead):
+    def begin(self, query, records_ahead, fail=""):
         self.old = self.create(settings="return { sql = true }").start().leader()
         self.send(self.old, 1)
         self.query(self.old)
@@ -353,7 +354,8 @@ class QueryCommand(ClusterJobCase):
         command = self.enterContext(subprocess.Popen(
             [binary(), "query", "sums", query, "--format", "ndjson", "--data", self.old.data,
              "--min-position", f"{partition}@{int(offset) + records_ahead}", "--wait", "60000"],
-            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+            env=os.environ | {"LEAT_FAIL": fail}))
         self.addCleanup(command.kill)
         self.until("the command has opened the job's file",
                    lambda: "1.db-shm" in Path(f"/proc/{command.pid}/maps").read_text())
@@ -388,6 +390,20 @@ class QueryCommand(ClusterJobCase):
     def test_a_job_that_has_returned_is_read_from_its_new_wal(self):
         command = self.begin("total", 2)
         command.send_signal(signal.SIGSTOP)
+        self.assertEqual(self.resume_after_a_return(command), (0, '{"total":3}\n'))
+
+    @needs_test_build
+    def test_so_is_one_that_returns_between_two_connections(self):
+        command = self.begin("total", 2, BETWEEN_CONNECTIONS)
+        self.assertEqual(self.resume_after_a_return(command), (0, '{"total":3}\n'))
+
+    @needs_test_build
+    def test_control_a_new_wal_is_taken_for_a_damaged_one(self):
+        command = self.begin("total", 2, BETWEEN_CONNECTIONS + ",wal_without_generation")
+        self.assertIn("the WAL's frame", self.resume_after_a_return(command)[1])
+
+    def resume_after_a_return(self, command):
+        await_stop(command)
         self.move_and_add_two()
         self.lead(self.old)
         self.query(self.old)
@@ -397,7 +413,8 @@ class QueryCommand(ClusterJobCase):
             db.executescript("begin; select * from sums")
             self.send(self.old, 0)
             command.send_signal(signal.SIGCONT)
-            self.expect_three(command)
+            out = command.communicate(timeout=300)[0]
+        return command.returncode, out
 
 
 class Deploying(ClusterJobCase):

@@ -4,6 +4,7 @@
 import json
 import signal
 import struct
+import subprocess
 import sys
 from pathlib import Path
 
@@ -11,7 +12,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.failover_case import FailoverCase, main
 from tests.support.runner import needs_test_build
-from tests.support.server import Server, leat, until
+from tests.support.server import Server, binary, leat, until
 
 MARK = "query 'mark' { sql = 'select %d as n', merge = 'select min(n) as n from rows' }"
 MARK_BY_PARAMETER = "query 'mark' { sql = 'select ' .. param('n', '1') .. ' as n' }"
@@ -46,6 +47,73 @@ class Shards(FailoverCase):
         self.reload_with_a_failing_shard(self.group.start(
             "--shards", "sums=2", jobs={"sums.lua": self.code(more=MARK % 1)},
             env={"LEAT_FAIL": "reload_start=eio@4"}))
+
+
+@needs_test_build
+class Retries(FailoverCase):
+    """The retry of one process meets the deployment of another. A first reload of the same code
+    ends the submission at startup, which would otherwise pick up the changed file."""
+
+    def start(self, fail, settings=""):
+        self.settings = settings
+        process = self.group.start("--shards", "sums=2", env={"LEAT_FAIL": fail},
+                                   jobs={"sums.lua": self.code(settings=settings, more=MARK % 1)})
+        self.until("each process owns a shard", lambda: None not in marks(process) and all(
+            p.owns("sums", 0) or p.owns("sums", 1) for p in self.group.processes))
+        return process
+
+    def reload(self, process, mark, code):
+        process.file("sums.lua", self.code(settings=self.settings, more=MARK % mark))
+        self.command(process, "reload", "sums", code=code)
+
+    def marks_after_retry(self, process):
+        self.until("the retries end", lambda: any(
+            text in process.trace() for text in ("no longer retried", "has answered the retry")))
+        return self.until("both shards answer", lambda: None not in (m := marks(process)) and m)
+
+    def overtake_a_retry(self, settings="", control=""):
+        """The first process stops just before it sends its retry."""
+        second = self.start(control[1:], settings)
+        first = self.start(f"report,submit_by_command=drop@4,submit_on_retry=stop@1{control}",
+                           settings)
+        self.reload(first, 1, code=0)
+        first.file("sums.lua", self.code(settings=settings, more=MARK % 2))
+        with subprocess.Popen([binary(), "reload", "sums", "--data", first.data],
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
+            try:
+                self.until("the first stops", lambda: "submit_on_retry acts" in first.trace())
+                self.until("the second has both shards", lambda: second.owns("sums", 0)
+                           and second.owns("sums", 1) and marks(second) == [2, 1])
+                self.reload(second, 3, code=0)
+            finally:
+                first.resume()
+        return first
+
+    def test_a_late_retry_reverts_nothing(self):
+        self.assertEqual(self.marks_after_retry(self.overtake_a_retry()), [3, 3])
+
+    def test_nor_does_it_at_feature_level_2(self):
+        self.assertEqual(self.marks_after_retry(self.overtake_a_retry("edition = 4")), [3, 3])
+
+    def test_control_an_unconditional_retry_reverts_a_shard(self):
+        first = self.overtake_a_retry(control=",retry_any_base")
+        self.assertEqual(self.marks_after_retry(first), [3, 2])
+
+    def start_during_a_reload(self, control=""):
+        """Only shard 1 has the new code when a process with the old file fails to reach it."""
+        first = self.start("submit_by_command=drop@3,submit_on_retry=drop")
+        self.reload(first, 1, code=0)
+        self.reload(first, 2, code=1)
+        return self.start(f"submit_at_start=drop{control}")
+
+    def test_the_retry_of_a_stale_file_reverts_nothing(self):
+        second = self.start_during_a_reload()
+        self.assertEqual(self.marks_after_retry(second), [1, 2])
+        self.until("it warns", lambda: "have different deployments" in second.trace())
+
+    def test_control_without_its_condition_it_reverts_a_shard(self):
+        second = self.start_during_a_reload(",retry_any_file")
+        self.assertEqual(self.marks_after_retry(second), [1, 1])
 
 
 class Remote(FailoverCase):

@@ -89,6 +89,9 @@ def build(language, recipe):
     job.use("job", "job.version")
     # Edition 2 is exempt from the laws. The choice leaves `r` alone, so seeds keep their jobs.
     job.options |= job.settings("job", {"edition": random.Random(first.seed).choice((None, 3, 4))})
+    if language.has("job.page_size"):
+        size = random.Random(f"pages {first.seed}").choice((None, None, "auto", "2KiB", "4KiB"))
+        job.options |= job.settings("job", {"page_size": size})
     if first.word == "every":
         s = generate_random_input.ticks(job, r)
     elif first.word in WHOLE_JOBS:

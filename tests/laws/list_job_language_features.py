@@ -11,8 +11,7 @@ from fnmatch import fnmatch
 from pathlib import Path
 
 NOT_GENERATED = {
-    "job.commit.delay": "only a server paces commits; tests/lifecycle has a job with it",
-    "job.page_size*": "only chooses between the sizes that generated jobs get anyway",
+    "job.commit.delay": "is added for the paced run (run_check_random_jobs.py)",
     "from.outbox.postgres": "a connection setting",
     "from.outbox.after*": "concerns the application's table, which a job's test does not have",
     "from.outbox.by*": "a connection setting",

@@ -41,6 +41,7 @@ class Totals:
         if plain := verdict.results.get("plain"):
             self.counts.update(plain=not plain.error, plain_parked=bool(plain.parked))
         self.counts.update(pipelined="pipelined" in verdict.results)
+        self.counts.update(paced="paced" in verdict.results)
         self.counts.update(entities="entity" in verdict.results)
         self.counts.update(deadlines="deadlines" in verdict.results)
         self.counts.update(respelled="respelled" in verdict.results)
@@ -77,6 +78,7 @@ class Totals:
             print(f"jobs compared with the fast paths off: {c['plain']} "
                   f"({c['plain_parked']} with parked records; "
                   f"{c['pipelined']} also with pipelined commits)")
+            print(f"jobs compared with paced commits: {c['paced']}")
         else:
             print("the fast paths were not compared with the plain paths: that needs a test build")
         if self.shards:

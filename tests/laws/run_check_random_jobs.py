@@ -12,6 +12,7 @@ import respelled_runs
 import sharded_runs
 from property_test_leat_runner import Run
 
+PACED_SHARE = 0.25
 POISON_SHARE = 0.2  # the share of jobs that compare the fast paths on a record that stays parked
 # How often the other jobs choose a schedule for that comparison. Most fast paths work on batches.
 PLAIN_WEIGHTS = {"backlog": 3, "bursts": 3}
@@ -86,6 +87,23 @@ def _compare_pipelined(engine, verdicts):
                 verdict.job, "backlog", off["backlog"], on["backlog"]))
 
 
+def _run_paced(engine, jobs):
+    """Repeats some live runs with a `commit.delay`, which needs the pacing of a server. Returns the
+    run and its result by the job's index."""
+    runs = {}
+    for i, job in enumerate(jobs):
+        r = random.Random(f"paced {job.recipe.seed}")
+        # Entities refuse a delay.
+        if (r.random() < PACED_SHARE and not job.has_stragglers
+                and job.recipe.steps[0].word != "entity"
+                and job.language.has("job.commit.delay") and engine.is_test_build):
+            commit = job.options.get("commit", {}) | {"delay": r.choice(("100ms", "5s", "1m"))}
+            script = random_job_input_schedules.live(job)
+            runs[i] = Run(job, job.text(commit=commit), {"paced": script})
+    results = engine.with_switch("paced_tests").run(list(runs.values())) if runs else []
+    return dict(zip(runs, zip(runs.values(), results)))
+
+
 def excused(job, exempt):
     """Returns the laws in `exempt`, and those that cannot hold without them."""
     laws = exempt | {job.entails[law] for law in exempt if law in job.entails}
@@ -107,9 +125,11 @@ def judge(engine, jobs):
     """Returns a Verdict for each job."""
     runs = [runs_of(job) for job in jobs]
     answers = iter(engine.run([run for some in runs for run in some]))
-    verdicts = []
+    verdicts, paced = [], _run_paced(engine, jobs)
     for job, some, exempt in zip(jobs, runs, engine.exemptions([some[0] for some in runs])):
         results = {pace: result for _ in some for pace, result in next(answers).items()}
+        if len(verdicts) in paced:
+            results |= paced[len(verdicts)][1]
         failures = list(property_test_oracles.judge(job, results))
         exempt = _with_declared_keys(engine, job, exempt, failures)
         failures = [f for f in failures if f.law not in excused(job, exempt)]
@@ -124,4 +144,6 @@ def judge(engine, jobs):
         entity_runs.compare(engine, verdicts)
         deadline_runs.compare(engine, verdicts)
     respelled_runs.compare(engine, verdicts)
+    for i, (run, _) in paced.items():  # only now, so that no other comparison repeats it
+        verdicts[i].runs["paced"] = run
     return verdicts

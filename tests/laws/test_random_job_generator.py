@@ -274,6 +274,23 @@ class FastPaths(unittest.TestCase):
         self.assertEqual({f.pace for f in found}, {"poison"})
 
 
+class Pacing(unittest.TestCase):
+    def test_a_delay_holds_records_back(self):
+        engine = Engine(LEAT, DIRECTORY)
+        if not engine.is_test_build:
+            self.skipTest("a release build paces only in a server")
+        job = """job "paced" { version = 1, commit = { delay = "%s" } }
+            from "in" { idle = false } :into(table "t" "n integer primary key")
+            test("all are there", function(t)
+              for n = 1, 9 do t:send("in", { n = n }) t:advance(10) end
+              t:rows("select count(*) n from t", { { n = 9 } })
+            end)"""
+        jobs = [{"job.lua": job % delay} for delay in ("1ms", "5s")]
+        short, long = engine.with_switch("paced_tests").run_files(jobs, [])
+        self.assertIsNone(short)
+        self.assertIn("want", long)
+
+
 class Shards(unittest.TestCase):
     def test_a_job_that_groups_by_another_key_is_refused_because_it_would_differ(self):
         engine = Engine(LEAT, DIRECTORY)

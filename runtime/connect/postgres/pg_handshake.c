@@ -377,6 +377,8 @@ static int note_repeats(struct pg_session *v, const struct pg_facts *f, struct e
     for (int i = 0; i < v->n_tables && behind && !fail_switch("pg_trust_restored"); i++)
         if (v->tables[i].table.kind->keyed)
             pg_session_set_note(&v->tables[i].notes[TABLE_REPEATS], "yes");
+    if (behind)
+        reused_ids_warn_of_offsets(v);
     return rc;
 }
 

@@ -258,3 +258,14 @@ void reused_ids_check(const struct pg_table *t, const struct row_record *r)
                   t->name, BYTES_FMT(id));
     }
 }
+
+void reused_ids_warn_of_offsets(const struct pg_session *v)
+{
+    if (plan_has_sinks(v->receiver->plan)) {
+        trace_job(TRACE_WARN, v->receiver->plan->job,
+                  "PostgreSQL: the spool is older than what the job may have delivered, so its "
+                  "offsets are reused. Unless an outbox's `id` identifies a record, a receiver "
+                  "discards it if it has the offset, key and body of a lost one: compare the "
+                  "receivers with the source");
+    }
+}

@@ -31,5 +31,7 @@ int reused_ids_check_sequence(struct pg_session *v, const struct pg_table *t,
                               struct err *e) LEAT_CHECKED;
 // Checks and samples the record that is appended next. Warns at most once in a session.
 void reused_ids_check(const struct pg_table *t, const struct row_record *r);
+// Warns that the spool has gone back, and so gives the offsets of lost records to other ones.
+void reused_ids_warn_of_offsets(const struct pg_session *v);
 
 #endif

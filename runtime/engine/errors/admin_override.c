@@ -163,6 +163,17 @@ static void warn_of_reuse(struct repositioning *p, int64_t end, const struct bou
         trace_job(TRACE_WARN, p->c->plan->job, "%s", buf_cstr(&p->result));
 }
 
+// Reports that a topic gives offsets that the job has read to other records, under the same id.
+static void warn_of_reused_offsets(struct repositioning *p)
+{
+    if (p->source->outbox.path != NULL || !plan_has_sinks(p->c->plan))
+        return;
+    buf_append_str(&p->result,
+                   "; offsets are reused, so a receiver may discard a new record that has the "
+                   "offset, key and body of a lost one, unless the sink sets `id`");
+    trace_job(TRACE_WARN, p->c->plan->job, "%s", buf_cstr(&p->result));
+}
+
 // Reports that the job, which was at `offset`, has missed deletions that its spool has purged.
 static void warn_of_purge(struct repositioning *p, struct source_partition *log, int64_t offset)
 {
@@ -213,8 +224,11 @@ static int reposition(struct repositioning *p, int32_t partition, struct source_
         return 0;
     describe_resume(&p->result, &was, &b, next);
     if (was.next > 0 && p->stored_offsets.n > 0 &&
-        (!holds || was.next > b.stable || truncated_at(log, &was, was.next) < was.next))
+        (!holds || was.next > b.stable || truncated_at(log, &was, was.next) < was.next)) {
+        if (same_id && !p->is_replaced)
+            warn_of_reused_offsets(p);
         p->is_replaced = true;
+    }
     if (p->ruling != NULL)
         warn_of_reuse(p, was.next, &b, next);
     if (holds)

@@ -21,6 +21,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/trace.h"
 #include "runtime/engine/run/run_reordering.h"
 
 enum { WRITTEN_CACHED = 1 << 15 }; // the writes that are remembered, to avoid noting them again
@@ -80,7 +81,7 @@ int parking_find_write(struct tracer *t, struct entity_write w, struct err *e)
         return rc;
     w.entity = POOL;
     rc = s->ops->write_find(s, &w, e);
-    return rc == LATER_FOUND ? LATER_POSSIBLE : rc;
+    return rc > 0 ? LATER_POSSIBLE : rc;
 }
 
 // Finds a write after `rank` to what the current record overwrites, as parking_find_write does.
@@ -132,7 +133,8 @@ int parking_admit(struct tracer *t, struct err *e)
     return err_set(e, LEAT_EKEY,
                    "overtaken: it %s overwrite what a later record has written; skip it, or "
                    "apply it with leat dlq retry %s ID --overwrite",
-                   rc == LATER_FOUND ? "would" : "now writes a key that it did not hold, so it may",
+                   rc == LATER_FOUND ? "would"
+                                     : "writes a key that is not tracked alone, so it may",
                    p->plan->job);
 }
 
@@ -140,8 +142,16 @@ int parking_is_outdated(struct parking *p, const struct holder *x, struct err *e
 {
     if (!holder_is_bypassed(x) || p->store->ops->write_find == NULL)
         return 0;
-    return p->store->ops->write_find(
+    int rc = p->store->ops->write_find(
         p->store, &(struct entity_write){x->touches.items[0].entity, 1, x->rank.major, false}, e);
+
+    if (rc == LATER_POSSIBLE)
+        trace_job(TRACE_WARN, p->plan->job,
+                  "parked record %lld is retried as an outdated version of its row, but too many "
+                  "rows were written since to be sure. If it is not outdated, tables may keep what "
+                  "it replaces. A new version of the job computes them again",
+                  (long long)x->rank.id);
+    return rc < 0 ? rc : rc != LATER_NONE;
 }
 
 static int store_note(struct parking *p, const struct entity_write *w, struct err *e)
@@ -160,7 +170,7 @@ static int note_version(struct parking *p, uint64_t row, int64_t rank, struct er
     return store_note(p, &(struct entity_write){mark, 1, rank, false}, e);
 }
 
-// Returns 1 if the write goes into the pool. That depends only on what is stored, not on restarts.
+// Returns 1 if the write goes into the pool.
 static int is_pooled(struct parking *p, const struct entity_write *w, struct err *e)
 {
     const struct holds *h = &p->holds;

@@ -19,6 +19,7 @@ enum {
     REQUEST_HEAD_BYTES = 8
 };
 enum { FLAG_FROM_NOW = 1, FLAG_DROP = 2, FLAG_ACCEPT = 4, FLAG_HOLD = 8, FLAG_REMOTE = 16 };
+enum { FLAG_BASE = 32 }; // the field of the version has `base`
 
 // A submission in progress.
 struct acceptance {
@@ -33,6 +34,29 @@ struct acceptance {
 bool submission_may_retry(int rc)
 {
     return hosted_job_passing(rc) || rc == LEAT_ECLOSED || rc == LEAT_EFENCED;
+}
+
+static int stamp_of(uint64_t digest, bool is_retired)
+{
+    return (int)(digest >> 35 << 2) | (is_retired ? 3 : 1);
+}
+
+int submission_stamp(const struct replicated_shard *shard)
+{
+    return stamp_of(shard->deployed_digest, failover_deployed(shard)->is_retired);
+}
+
+bool submission_is_superseded(const struct replicated_shard *shard, const struct submission *how)
+{
+    int stamp = submission_stamp(shard);
+
+    if (how->base == 0 || stamp == how->base || fail_switch("retry_any_base")) {
+        return false;
+    }
+    // An attempt that has failed may have had its effect.
+    return how->action == SUBMISSION_RETIRE
+               ? !failover_deployed(shard)->is_retired
+               : stamp != stamp_of(script_code_digest(how->code, false), false);
 }
 
 // --- on the main thread ---
@@ -200,6 +224,9 @@ static int apply_on_main(struct server *s, void *arg, struct err *e)
     if (!shard->here || (a->how->condition == DEPLOY_ALWAYS && failpoint("deploy_command") != 0)) {
         return err_set(e, LEAT_EFENCED, "job %s has moved to another process", shard->instance);
     }
+    if (submission_is_superseded(shard, a->how)) {
+        return err_set(e, LEAT_EINVAL, "job %s has taken another deployment", shard->instance);
+    }
     int rc = submission_check_condition(shard, a->how, e);
     if (rc <= 0) {
         return rc;
@@ -311,14 +338,16 @@ int submission_accept(struct replicated_shard *shard, const struct submission *h
 
 void submission_encode(const struct submission *how, bool has_revisions, struct buf *out)
 {
+    bool has_base = how->base != 0 && how->condition == DEPLOY_ALWAYS;
+
     buf_append_byte(out, has_revisions ? REQUEST_FORMAT : REQUEST_WITHOUT_REVISION);
     buf_append_byte(out, (uint8_t)how->action);
     buf_append_byte(out,
                     (uint8_t)((how->from_now ? FLAG_FROM_NOW : 0) | (how->drop ? FLAG_DROP : 0) |
                               (how->accept ? FLAG_ACCEPT : 0) | (how->hold ? FLAG_HOLD : 0) |
-                              (how->is_remote ? FLAG_REMOTE : 0)));
+                              (how->is_remote ? FLAG_REMOTE : 0) | (has_base ? FLAG_BASE : 0)));
     buf_append_byte(out, (uint8_t)how->condition);
-    buf_append_be32(out, (uint32_t)how->version);
+    buf_append_be32(out, (uint32_t)(has_base ? how->base : how->version));
     if (has_revisions) {
         buf_append_be32(out, (uint32_t)how->seen);
     }
@@ -354,6 +383,7 @@ static int decode_request(struct bytes request, struct submission *how, struct e
                                .accept = (flags & FLAG_ACCEPT) != 0,
                                .is_remote = (flags & FLAG_REMOTE) != 0,
                                .hold = (flags & FLAG_HOLD) != 0};
+    how->base = (flags & FLAG_BASE) != 0 ? how->version : 0;
     return 0;
 }
 

@@ -181,7 +181,7 @@ static void note_seen(struct replicated_shard *shard)
     int revision = failover_deployed(shard)->revision;
 
     if (revision != 0 && !shard->pending && (!shard->outlined || shard->deployed->file == NULL) &&
-        shard->suspect_digest == 0) {
+        shard->suspect_digest == 0 && !failover_deployed(shard)->is_behind) {
         shard->seen = revision;
     }
 }
@@ -474,12 +474,28 @@ static int send_to_next_owner(struct replicated_shard *shard, const struct submi
 
 // --- submitting to all shards ---
 
+static bool is_failed_by_test(const struct replicated_shard *shard, const struct submission *how)
+{
+    if (how->action == SUBMISSION_CHECK) {
+        return false;
+    }
+    if (how->occasion == SUBMISSION_ON_RETRY) {
+        return how->condition == DEPLOY_ALWAYS && failpoint("submit_on_retry") != 0;
+    }
+    return how->occasion == SUBMISSION_BY_COMMAND
+               ? failpoint("submit_by_command") != 0
+               : shard->shard.index > 0 && failpoint("submit_at_start") != 0;
+}
+
 int submission_ask(struct replicated_shard *shard, const struct submission *how, struct buf *out,
                    struct err *e)
 {
     bool is_automatic = how->occasion == SUBMISSION_AT_START;
     struct submission sent = *how;
 
+    if (is_failed_by_test(shard, how)) {
+        return err_set(e, LEAT_EBUSY, "the request was lost");
+    }
     sent.seen = shard->seen;
     if (is_automatic) {
         sent.condition =
@@ -499,6 +515,17 @@ int submission_ask(struct replicated_shard *shard, const struct submission *how,
     }
     store_seen(shard);
     return rc;
+}
+
+void submission_dismiss(struct replicated_shard *shard, const struct submission *how)
+{
+    struct err e = {0};
+
+    if (!how->is_remote && record(shard, how->code, &e) != 0) {
+        trace_job(TRACE_WARN, shard->instance, "the next start may deploy an older job file: %s",
+                  e.text);
+    }
+    shard->pending = shard->pending && is_due(shard);
 }
 
 struct refusal {
@@ -590,7 +617,9 @@ static void send_pending(struct replicated_shard *first, bool changed)
     struct err e = {0};
     int64_t began_ms = clock_mono_ms(clock_system());
 
-    how.condition = changed ? DEPLOY_UNLESS_LOWER : DEPLOY_IF_NEWEST; // retries inherit it
+    if (!fail_switch("retry_any_file")) {
+        how.condition = changed ? DEPLOY_UNLESS_LOWER : DEPLOY_IF_NEWEST; // retries inherit it
+    }
     how.version = copy_file(first, &code);
     how.code = buf_bytes(&code);
     (void)submission_poll(first);

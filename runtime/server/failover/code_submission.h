@@ -14,6 +14,10 @@
 // file. Otherwise the file may be older than the deployed code, and is refused unless it meets
 // DEPLOY_IF_NEWEST. It then counts as submitted, so that a later start does not deploy it either.
 //
+// A retry keeps its condition. A command's is also a compare-and-set: in place of the version,
+// which it does not need, it has the shard's stamp from before the command. An owner of release
+// 0.2.0 ignores that, so the sender compares the stamps too.
+//
 // At feature level 1 the record of the last file has no checksum. If it may differ from the job
 // file by damage alone, it counts only if it equals the deployed code. Else the file is the first.
 //
@@ -59,6 +63,7 @@ struct submission {
     bool from_now, drop; // as in struct jobfile_options
     bool accept, hold;   // for SUBMISSION_SWITCH, as in rebuild_request_switch
     bool is_remote; // whether it comes from `leat deploy` or `leat retire`, and not from a job file
+    int base;       // for a retry: the submission_stamp that it may replace; else 0
     const char *job;                   // the name, for vetting; it is not sent
     enum submission_occasion occasion; // it is not sent
 };

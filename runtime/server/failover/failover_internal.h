@@ -166,6 +166,12 @@ void submission_encode(const struct submission *how, bool has_revisions, struct 
 
 // Asks the owner for the deployed code, and returns whether it has responded.
 bool submission_poll(struct replicated_shard *shard);
+// Returns a positive hash of the shard's deployed code and of whether it is retired, as last known.
+int submission_stamp(const struct replicated_shard *shard);
+// Tests whether `how` is a retry, and the shard has taken another deployment since the first try.
+bool submission_is_superseded(const struct replicated_shard *shard, const struct submission *how);
+// Counts a superseded job file as submitted, so that a later start does not deploy it either.
+void submission_dismiss(struct replicated_shard *shard, const struct submission *how);
 // Runs the thread that submits changed job files, and fetches the owners' code for placeholders.
 void *deployment_thread_run(void *failover);
 

@@ -152,6 +152,23 @@ class Ids(RestoreCase):
         self.assertEqual([r.json["n"] for r in self.receiver.accepted()], [1, 1, 2, 2, 3, 3])
         self.assertEqual(self.ids(10)[-6:-2], sent)
 
+    def test_a_captured_row_at_a_reused_offset_is_warned_of(self) -> None:
+        self.app.sql("create table t (id int primary key, n int); insert into t values (1, 0)")
+        self.start('from.table { name = "shop", postgres = "env:SHOP", table = "t" } :http "web"')
+        self.ids(1)
+        until("the queue is empty", lambda: not any(
+            s["queued"] for s in self.server.get("/v1/outbox").json["sinks"]))
+        back_up(self.server)
+        self.app.sql("update t set n = 1; update t set n = 2")
+        lost = self.ids(3)[1]
+        self.lose_the_server()
+        self.app.sql("update t set n = 1")
+        self.assertNotIn("offsets are reused", self.server.trace())
+        self.come_back()
+        self.command("outbox", "resume", "relay")
+        self.assertEqual(self.ids(4)[3], lost)
+        self.assertIn("offsets are reused", self.server.trace())
+
     def test_only_the_id_column_identifies_a_row(self) -> None:
         self.app.sql("""alter table outbox add headers jsonb default '{"id": "same"}'""")
         self.start(OUTBOX % 'table = "outbox", columns = { id = false, type = false }'

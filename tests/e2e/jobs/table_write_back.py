@@ -100,6 +100,16 @@ class Parked(unittest.TestCase):
         leat("test", self.TESTS / "jobs/parked_pooled_writes.lua", code=1,
              env={"LEAT_FAIL": "pooled_writes_ignored"})
 
+    def test_a_merge_that_loses_columns_overwrites(self):
+        leat("test", self.TESTS / "jobs/parked_merged_writes.lua", code=1,
+             env={"LEAT_FAIL": "merged_writes_lost"})
+
+    def test_a_shared_slot_is_reported_as_a_doubt(self):
+        done = leat("test", self.TESTS / "jobs/parked_shared_slot.lua", code=1,
+                    env={"LEAT_FAIL": "one_write_slot"})
+        self.assertIn("is retried as an outdated version", done.err)
+        self.assertIn("so it may overwrite", done.out)
+
     def test_the_status_reports_many_tracked_writes(self):
         with Server("--topic", "events=1") as server:
             server.produce("events", {}, *({"first": i} for i in range(0, 50000, 1000)))

@@ -118,6 +118,27 @@ class Restores(unittest.TestCase):
         self.server.start()
         self.assertRegex(self.server.trace(), " warn .* rolled back to a snapshot")
 
+    def test_so_is_one_to_a_snapshot_from_before_the_first_sink(self) -> None:
+        self.server.start()
+        self.server.terminate()
+        Path(self.server.data, "inode").unlink()
+        self.server.start()
+        self.assertRegex(self.server.trace(), " warn .* rolled back to a snapshot")
+
+    def test_resuming_a_truncated_input_warns(self) -> None:
+        lost = self.lose_one()
+        self.server.terminate()
+        jobs, kept = Path(self.server.data, "jobs"), Path(self.server.folder, "kept")
+        shutil.move(jobs, kept)
+        shutil.rmtree(self.server.data)
+        self.command("restore", f"{self.server.folder}/a", *ACCEPT, fail="restore_reuses_ids")
+        shutil.rmtree(jobs)
+        shutil.move(kept, jobs)
+        self.server.start()
+        self.command("inputs", "resume", "j", "in", "--reason", "a test")
+        until(self.server.trace, lambda: "offsets are reused" in self.server.trace())
+        self.assertEqual(self.send(), lost)
+
     def test_control_without_the_nonce_a_new_record_is_discarded(self) -> None:
         lost = self.lose_one()
         self.restore("a", fail="restore_reuses_ids")

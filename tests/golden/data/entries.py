@@ -963,6 +963,26 @@ class PausedCommit(Entry):
         leat("replay", "j", "--exact", "--data", self.data, code=4)
 
 
+class ZeroByteKeys(Entry):
+    """A late write ends at the logged write of its key, also if that key has a zero byte."""
+    archive = "history"
+    job = """local a = from "a" { time = "ts", disorder = "1h", idle = false }
+a:into(table "t" "k text primary key, n integer" { history = "36500d" })
+a:into(table "u" "k text collate nocase primary key, n integer" { history = "36500d" })"""
+    removal = "update _leat_history_writes set key = quote('a')"
+
+    def leave(self) -> None:
+        with self.server() as s:  # the second write changes nothing, so only the log has it
+            send(s, "a", *({"k": "a\0b", "n": 1, "ts": T0 + ms} for ms in (0, 20)))
+
+    def check(self) -> None:
+        with self.server() as s:
+            send(s, "a", {"k": "a\0b", "n": 2, "ts": T0 + 10})
+        for table in "tu":
+            found = self.sql(f"select valid_from - {T0}, n from {table}__history order by 1")
+            assert found == [(0, 1), (10, 2), (20, 1)], found
+
+
 class PurgedSpool(Entry):
     """A job database from before the spool's purged deletions does not continue."""
     archive = "purged"
@@ -1000,7 +1020,7 @@ WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema,
                     LateByClock, FirstFiring, NewestRepeat, OwnRepeats, GoneRecords,
                     MigratedGoneRecords, UnreadOffsets, Senders, UnknownSenders, Refused,
                     RetriedRequest, BirthTime, UncheckedOutbox, Backfill, DuplicateKey,
-                    JournalBlocks, PausedCommit)
+                    JournalBlocks, PausedCommit, ZeroByteKeys)
 
 
 def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/server/id_reuse.h"
+
+#include "runtime/base/trace.h"
+#include "runtime/datadir/copied_directory.h"
+#include "runtime/plan/sinks/sink_settings.h"
+#include "runtime/server/server_internal.h"
+
+static bool has_sinks(const struct server *s)
+{
+    return s->config.script.sinks != NULL && s->config.script.sinks->n > 0;
+}
+
+void id_reuse_warn_at_start(const struct server *s)
+{
+    if (!has_sinks(s))
+        return;
+    if (s->backend->broker != NULL)
+        copied_directory_check(s->config.data_dir, s->has_new_directory);
+    else
+        trace(TRACE_INFO, "server",
+              "sinks can reuse delivery ids if Kafka truncates, restores or recreates an input "
+              "topic, and receivers may then discard new requests. The option `id` avoids that");
+}
+
+void id_reuse_note_stop(const struct server *s)
+{
+    if (s->has_started && s->backend->broker != NULL && has_sinks(s))
+        copied_directory_mark(s->config.data_dir);
+}
