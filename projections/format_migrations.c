@@ -7,6 +7,7 @@
 // Tables and columns are public, so a new format only adds to what can be read.
 #include "projections/jobfile_internal.h"
 
+#include "projections/pooled_format.h"
 #include "projections/system_tables.h"
 #include "projections/upgrade/file_provenance.h"
 #include "runtime/base/trace.h"
@@ -101,6 +102,8 @@ int formats_take_up(struct jobfile *jf, struct err *e)
 
     if (rc < 0)
         return rc;
+    if (format == JF_FORMAT_POOLED)
+        return 0;
     if (format > JF_FORMAT)
         return err_set(e, LEAT_EUNSUPPORTED,
                        "the job database has format %d, but this leat supports only up to %d: use "

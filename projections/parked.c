@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "projections/jobfile_internal.h"
+#include "projections/pooled_format.h"
 #include "projections/inspect/parked_file.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
@@ -292,6 +293,13 @@ int park_get(struct store *store, int64_t id, struct arena *a, struct parked_row
 
 // --- writes since records were parked ---
 
+static int set_format(struct jobfile *jf, int format, struct err *e)
+{
+    int rc = jf_inside(jf, e);
+
+    return rc < 0 ? rc : jf_error(jf, jf_meta_put_int(jf, "format", format, e), e);
+}
+
 // Entities are folded into slots, which bounds the table however long a record stays parked.
 // A slot that two entities have written stands for all of its entities.
 #define WRITE_SLOTS (INT64_C(1) << 24)
@@ -383,6 +391,12 @@ static int merge_slot(struct jobfile *jf, int64_t slot, struct err *e)
 
 int park_write_note(struct store *store, const struct entity_write *w, struct err *e)
 {
+    int marked =
+        w->entity == JF_POOL_ENTITY ? set_format(jobfile_of(store), JF_FORMAT_POOLED, e) : 0;
+
+    if (marked < 0)
+        return marked;
+
     struct jobfile *jf = jobfile_of(store);
     struct db_stmt *s;
     int64_t slot = slot_of(w);
@@ -425,7 +439,7 @@ int park_writes_clear(struct store *store, struct err *e)
 {
     struct jobfile *jf = jobfile_of(store);
     struct db_stmt *s;
-    int rc = jf_inside(jf, e);
+    int rc = set_format(jf, JF_FORMAT, e);
 
     if (rc == 0)
         rc = jf_own(jf, JF_WRITES_CLEAR, &s, e);

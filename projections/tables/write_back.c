@@ -140,6 +140,11 @@ const char *write_back_obstacle(struct store *s, int table, int *cause)
     return own_obstacle(jf, *cause);
 }
 
+const char *write_back_merge_obstacle(struct store *s, int table)
+{
+    return jobfile_of(s)->write_back->tables[table].unmerged;
+}
+
 static void start(struct jobfile *jf)
 {
     struct buffered_table *tables = jf->write_back->tables;

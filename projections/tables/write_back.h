@@ -44,6 +44,8 @@ int write_back_flush_group(struct jobfile *jf, int table, struct err *e) LEAT_CH
 bool write_back_concerns(const struct jobfile *jf, int table, const struct value *key);
 // Returns why the table's writes are never buffered, as a clause about table *cause, or else NULL.
 const char *write_back_obstacle(struct store *s, int table, int *cause);
+// Likewise returns why its buffered writes are not merged. Call write_back_obstacle first.
+const char *write_back_merge_obstacle(struct store *s, int table);
 
 // Begins a record. Sets *mark for write_back_rollback, or to WRITE_BACK_REAL_SAVEPOINT.
 int write_back_savepoint(struct jobfile *jf, int64_t *mark, struct err *e) LEAT_CHECKED;

@@ -67,6 +67,7 @@ struct buffered_table {
     const struct jobtable *table;
     int group; // the lowest index among the tables that foreign keys connect with this one
     const char *obstacle;   // why writes to different rows may not change places, or NULL
+    const char *unmerged;   // why buffered writes are not merged, or NULL
     bool merges;            // writes to one row may be merged
     bool buffers;           // no table of the group has an obstacle in this step
     bool is_parent;         // a foreign key references the table

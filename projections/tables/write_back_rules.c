@@ -61,26 +61,27 @@ static const char *find_obstacle(const struct plan_table *plan, const struct job
     return NULL;
 }
 
-static bool may_merge(struct jobfile *jf, const struct plan_table *plan, struct buffered_table *b)
+static const char *find_merge_obstacle(struct jobfile *jf, const struct plan_table *plan,
+                                       struct buffered_table *b)
 {
     static const char *const checking[] = {"check", NULL};
     const struct jobtable *t = b->table;
 
     if (has_word(plan->body, checking))
-        return false;
+        return "has a `check`";
     for (int i = 0; i < plan->n_indexes; i++)
         if (index_may_fail(&plan->indexes[i]))
-            return false;
+            return "has an index on an expression";
     b->defaults = arena_zalloc(&jf->arena, (size_t)t->n_columns * sizeof *b->defaults);
     for (int i = 0; i < t->n_columns; i++) {
         const struct column *c = &t->columns[i];
 
         if (c->generated || !rows_constant_default(jf, c, &b->defaults[i]))
-            return false;
+            return "has a computed column or default";
         if (c->type == LOGICAL_JSON || c->type == LOGICAL_WIDE)
             b->opaque |= column_bit(i);
     }
-    return true;
+    return NULL;
 }
 
 static const struct column *column_named(const struct jobtable *t, const char *name)
@@ -168,7 +169,8 @@ void write_back_find_rules(struct jobfile *jf, struct buffered_table *tables)
         *b = (struct buffered_table){
             .table = &jf->ddl.tables[i], .group = i, .seed = random_entropy_u64(), .new_rows = 1};
         b->obstacle = find_obstacle(&jf->plan->tables[i], b->table);
-        b->merges = b->obstacle == NULL && may_merge(jf, &jf->plan->tables[i], b);
+        b->unmerged = b->obstacle == NULL ? find_merge_obstacle(jf, &jf->plan->tables[i], b) : NULL;
+        b->merges = b->obstacle == NULL && b->unmerged == NULL;
         for (int k = 0; k < b->table->n_pk && b->obstacle == NULL; k++)
             b->key |= column_bit(b->table->pk[k]);
     }

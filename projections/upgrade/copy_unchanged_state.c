@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "projections/upgrade/copy_unchanged_state.h"
 
+#include "projections/pooled_format.h"
 #include <sqlite3.h>
 
 #include "projections/upgrade/missing_state.h"
@@ -157,6 +158,10 @@ static void copy_parked(struct pair *p, const struct lineage *l)
     pair_run(p, "UPDATE main._leat_parked SET id = -id");
     pair_run(p, "UPDATE main._leat_parked SET id = %lld - id, waits_for = waits_for + %lld", last,
              last);
+    pair_run(p,
+             "REPLACE INTO main._leat_meta SELECT * FROM old._leat_meta"
+             " WHERE name = 'format' AND value = %d",
+             JF_FORMAT_POOLED);
     pair_run(p, "UPDATE main._leat_writes SET rank = rank + %lld", 2 * last);
     pair_run(p, "INSERT INTO main._leat_writes SELECT * FROM old._leat_writes WHERE true"
                 " ON CONFLICT DO UPDATE SET entity = iif(entity = excluded.entity, entity, NULL)");

@@ -3,6 +3,7 @@
 // The repair of a job database that another version of SQLite has computed.
 #include "projections/upgrade/sqlite_repair.h"
 
+#include "projections/pooled_format.h"
 #include "projections/upgrade/view_upgrade.h"
 #include "projections/views/compile/view_compile.h"
 #include "projections/views/view_stage.h"
@@ -90,7 +91,7 @@ int sqlite_repair_indexes(struct jobfile *jf, struct err *e)
         return 0;
 
     int rc = jf_meta_int(jf, "format", 0, &format, e);
-    if (rc == 0 && format <= JF_FORMAT)
+    if (rc == 0 && (format <= JF_FORMAT || format == JF_FORMAT_POOLED))
         rc = is_unstamped(jf->db, e);
     if (rc <= 0 || fail_switch("no_sqlite_repair"))
         return rc < 0 ? rc : 0;

@@ -9,6 +9,8 @@
 #include "projections/inspect/job_report.h"
 #include "projections/views/view_report.h"
 #include "runtime/api/route_helpers.h"
+#include "runtime/http/query_route.h"
+#include "runtime/http/shard_routing.h"
 #include "runtime/browse/deserializer.h"
 #include "runtime/engine/job_counters.h"
 #include "runtime/http/pagination_cursor.h"
@@ -278,13 +280,30 @@ static void respond(struct http_call *c)
 
     if (j == NULL)
         return;
-    report_open(&r, j->db, &c->arena);
     buf_append_byte(&c->answer.body, '{');
+    if (http_bool(c, "flush"))
+        json_put_int(&c->answer.body, "lag", api_job_flush(c, j));
+    report_open(&r, j->db, &c->arena);
     handler->put(c, j, &r);
     json_put_close(&c->answer.body, '}');
     if (report_close(&r, &e) != 0)
         http_answer_failed(&c->answer, &e);
     hosted_job_release(j);
+}
+
+// With `upstream`, a job that serves no queries must not seem to have reached the position.
+static void list_steps(struct http_call *c)
+{
+    bool reached = true;
+
+    if (http_bool(c, "upstream")) {
+        struct http_job *j = shard_route_find(c, http_text(c, "job"));
+
+        reached = j != NULL && query_route_reached(c, j);
+        http_job_release(j);
+    }
+    if (reached)
+        respond(c);
 }
 
 static void get_storage(struct http_call *c)
@@ -364,8 +383,15 @@ const struct http_route route_job_steps = {
     .scope = SCOPE_READ,
     .permission = PERMIT_READ_JOB,
     .summary = "The job's recent steps, newest first.",
+    .params = {{"flush", HTTP_BOOL,
+                "first commits the records that wait for `commit.delay`, and adds the job's `lag`",
+                HTTP_OPTIONAL},
+               {"upstream", HTTP_BOOL,
+                "accepts a minimum position in a topic that reaches the job through other jobs",
+                HTTP_OPTIONAL}},
     .list = true,
-    REPORT_HANDLER(put_steps),
+    .handle = list_steps,
+    .arg = &(const struct report_handler){put_steps},
 };
 
 const struct http_route route_job_source = {

@@ -203,6 +203,7 @@ const struct http_route route_sql = {
     .summary = "Runs one `select` and returns its result like a named query: as JSON, NDJSON, CSV "
                "or live. Enabled in `leat run`, and in `leat serve` with `sql = true`.",
     .shards = HTTP_SHARDS_EACH,
+    .awaits_upstream = true,
     .params = {PARTIAL_PARAM},
     .members = {{"sql", HTTP_TEXT, "the statement", HTTP_REQUIRED},
                 {"merge", HTTP_TEXT, "a statement over `rows`, the results of `sql` in all shards",

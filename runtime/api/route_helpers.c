@@ -86,6 +86,27 @@ void api_job_status(struct http_call *c, struct hosted_job *j, struct job_status
     server_jobs_unlock(api_server(c));
 }
 
+static int read_status(struct job *job, void *out, struct err *e)
+{
+    (void)e;
+    job_status(job, out);
+    return 0;
+}
+
+// A question ends the hold. The first may follow a step that began before this request did.
+int64_t api_job_flush(struct http_call *c, struct hosted_job *j)
+{
+    struct job_status status;
+    struct err e = {0};
+    int rc = hosted_job_ask(j, read_status, &status, &e);
+
+    if (rc == 0)
+        rc = hosted_job_ask(j, read_status, &status, &e);
+    if (rc != 0 || status.state != JOB_RUNNING)
+        api_job_status(c, j, &status);
+    return status.lag;
+}
+
 const char **api_text_list(struct http_call *c, const char *name, size_t *n)
 {
     struct value list = http_member(c, name), item;

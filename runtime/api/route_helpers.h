@@ -24,6 +24,8 @@ struct hosted_job *api_job(struct http_call *c);
 struct hosted_job *api_job_with_db(struct http_call *c);
 // Reads a job's status under the lock of the server's jobs.
 void api_job_status(struct http_call *c, struct hosted_job *j, struct job_status *out);
+// Has the job commit the records that pacing holds back, and returns the lag that remains.
+int64_t api_job_flush(struct http_call *c, struct hosted_job *j);
 // Copies the names of the jobs that the caller may read into its arena, and returns their number.
 size_t api_job_names(struct http_call *c, const char ***out);
 // Calls `each` for the job named by the parameter "job", or else for those of api_job_names in name

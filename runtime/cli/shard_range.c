@@ -8,7 +8,9 @@
 #include "projections/jobfile.h"
 #include "projections/query/sharded_reader.h"
 #include "runtime/base/array.h"
+#include "runtime/base/clock.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/limits.h"
 #include "runtime/base/number.h"
 #include "runtime/cli/api_client.h"
 #include "runtime/cli/term/terminal.h"
@@ -161,6 +163,31 @@ void shard_range_hurry(const struct shard_range *r, struct bytes position)
                                   &(struct err){0});
     }
     api_client_close(&q);
+}
+
+int64_t shard_range_flush(const struct shard_range *r)
+{
+    struct api_client q;
+    struct err e = {0};
+    int64_t lag = 0;
+
+    if (r->remote == NULL && admin_is_stale(r->data_dir))
+        return 0;
+    int rc = shard_range_connect(r, &q, &e);
+
+    q.timeout_ms = MIN_POSITION_WAIT_MS;
+    for (int i = r->first; rc == 0 && lag >= 0 && i < r->end; i++) {
+        const char *path =
+            arena_printf(&q.arena, "%s&limit=1&flush=true", shard_range_route(r, i, &q, "steps"));
+        int64_t deadline_ms = clock_mono_ms(clock_system()) + q.timeout_ms;
+
+        if (api_client_request(&q, path, BYTES_NULL, &e) == 0)
+            lag += json_get_int(&q.root, "lag", 0, &q.arena);
+        else if (clock_mono_ms(clock_system()) >= deadline_ms)
+            lag = -1;
+    }
+    api_client_close(&q);
+    return lag;
 }
 
 int shard_range_require_one(const struct shard_range *r, const char *what, struct err *e)

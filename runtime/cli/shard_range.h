@@ -46,6 +46,9 @@ const char *shard_range_route(const struct shard_range *r, int shard, struct api
 // Tells the server, if there is one, that a reader of the files waits for `position`, so that paced
 // shards commit at once.
 void shard_range_hurry(const struct shard_range *r, struct bytes position);
+// Has the server, if there is one, commit the records that pacing holds back. Returns the lag that
+// it reports, or -1 after a timeout.
+int64_t shard_range_flush(const struct shard_range *r);
 // Returns LEAT_EUSAGE if the range has more than one shard. `what` is the thing that needs one.
 int shard_range_require_one(const struct shard_range *r, const char *what,
                             struct err *e) LEAT_CHECKED;

@@ -79,7 +79,9 @@ static bool await_position(struct http_call *c, struct http_job *j, bool through
 
 bool query_route_await(struct http_call *c, struct http_job *j)
 {
-    return await_position(c, j, false);
+    bool upstream = c->route != NULL && (c->route->awaits_upstream || http_bool(c, "upstream"));
+
+    return await_position(c, j, upstream);
 }
 
 bool query_route_reached(struct http_call *c, struct http_job *j)

@@ -9,6 +9,7 @@
 
 // Whether the job has reached c->min_position. If not, the handler must return at once: either the
 // call has been answered, or it waits without a thread and is handled anew after the next commit.
+// It follows other jobs only for a route with `awaits_upstream`, or the parameter `upstream`.
 bool query_route_await(struct http_call *c, struct http_job *j);
 // Like query_route_await, and names the job and its version in the header Leat-Job. The position
 // may also be in a topic that reaches the job through other jobs.

@@ -74,11 +74,12 @@ struct http_route {
     // Whether the route predates the /v1 API. Such a route ignores unknown parameters, sends errors
     // as application/json, and takes precedence over a job's query with the same path.
     bool unversioned;
-    bool confirmed;     // the response shows only confirmed commits (confirmed_responses.h)
-    bool audits_itself; // the server writes no audit record for the route's changes
-    bool local;         // the route is not forwarded to an owner or a leader (forwarding.h)
-    bool per_node;      // the route is forwarded to the owner of its "job", but not to a leader
-    bool peers_only;    // the route exists only on the peer port, and /openapi.json omits it
+    bool awaits_upstream; // a minimum position may reach the job through other jobs
+    bool confirmed;       // the response shows only confirmed commits (confirmed_responses.h)
+    bool audits_itself;   // the server writes no audit record for the route's changes
+    bool local;           // the route is not forwarded to an owner or a leader (forwarding.h)
+    bool per_node;        // the route is forwarded to the owner of its "job", but not to a leader
+    bool peers_only;      // the route exists only on the peer port, and /openapi.json omits it
     void (*handle)(struct http_call *c);
     // An optional asynchronous handler, which is tried first for a small request. It runs on the
     // I/O thread and must not block. It either calls http_call_suspend successfully and returns

@@ -13,4 +13,10 @@ test("the mark and the pool", function(t)
     { { mark = "0000000000000001100000000000000000" } })
   t:rows("select * from _leat_writes where slot = 0",
     { { slot = 0, columns = 2, entity = 1, rank = 3 } })
+
+  local format = "select value from _leat_meta where name = 'format'"
+  t:restart()
+  t:rows(format, { { value = 1007 } }) -- which 0.2.0 refuses
+  t:retry { value = { id = 0, n = 1 } }
+  t:rows(format, { { value = 7 } })
 end)

@@ -120,7 +120,7 @@ static int prepare(struct replays *r, const char *db, struct err *e)
     return rc == 0 && stat(db, &st) == 0 && 2 * st.st_size > left / 2 ? lacks_space(e) : rc;
 }
 
-static int trace_row(struct http_call *c, struct replays *r, const struct hosted_job *j,
+static int trace_row(struct http_call *c, struct replays *r, struct hosted_job *j,
                      const struct row_lineage_request *q, struct err *e)
 {
     static const atomic_bool never;
@@ -131,6 +131,7 @@ static int trace_row(struct http_call *c, struct replays *r, const struct hosted
                                .arg = c,
                                .scratch_dir = r->scratch_dir};
     struct replay_session p = {.scratch_dir = r->scratch_dir};
+    int64_t lag = api_job_flush(c, j);
     int rc = job_path(o.data, hosted_job_instance(j), JOB_ANSWERS, &c->arena, &o.db, e);
 
     if (rc == 0) {
@@ -144,6 +145,7 @@ static int trace_row(struct http_call *c, struct replays *r, const struct hosted
         trace_job(TRACE_INFO, hosted_job_instance(j),
                   "replaying for `leat why`, as %s has asked; this may repeat earlier warnings",
                   api_operator_name(c));
+        replay_note_lag(&p, lag);
         rc = row_lineage_trace(&p, q, &c->answer.body, e);
     }
     replay_close(&p);

@@ -52,9 +52,15 @@ static void add_write_back(struct report *r, const char *why_none)
         else if (clause != NULL)
             why = arena_printf(&r->arena, "foreign keys connect it with %s, which %s",
                                p->tables[cause].name, clause);
-        if (why != NULL && t->aggregate < 0 && t->select == NULL) // those have their own buffers
+        if (t->aggregate >= 0 || t->select != NULL) // those have their own buffers
+            continue;
+        if (why != NULL)
             add(r, "write-back", t->name,
                 arena_printf(&r->arena, "writes to table %s are not buffered", t->name), why);
+        else if ((clause = write_back_merge_obstacle(s, i)) != NULL)
+            add(r, "merged-writes", t->name,
+                arena_printf(&r->arena, "writes to table %s are not merged", t->name),
+                arena_printf(&r->arena, "it %s", clause));
     }
     jobfile_close(s);
 }

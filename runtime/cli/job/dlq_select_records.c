@@ -90,7 +90,10 @@ int dlq_init(struct dlq *d, struct args *a, size_t ids_end, struct err *e)
                       .job = a->positional[1],
                       .ids_end = ids_end,
                       .now = clock_wall_ms(clock_system())};
-    return shard_range_locate(a, d->job, &d->shards, e);
+    int rc = shard_range_locate(a, d->job, &d->shards, e);
+    if (rc == 0)
+        (void)shard_range_flush(&d->shards);
+    return rc;
 }
 
 static int fetch_page(struct parked_remote *r, int shard, int64_t first, bool whole,

@@ -157,7 +157,7 @@ static bool server_can_do_more(const struct query_run *in, const struct query_sp
                                const struct err *why)
 {
     if (why->tag == ERR_TAG_TOPIC_NOT_READ)
-        return query_can_use_server(in, q);
+        return q->name != NULL && query_can_use_server(in, q);
     return why->code != LEAT_ETIMEDOUT && why->code != LEAT_EUSAGE && query_needs_server(in, q);
 }
 
@@ -192,6 +192,8 @@ static int query_run(struct args *a)
         rc = query_run_open(&in, &e);
     if (rc == 0)
         rc = query_run_wait(&in, &e);
+    if (rc != 0 && e.tag == ERR_TAG_TOPIC_NOT_READ && !server_can_do_more(&in, &q, &e))
+        rc = query_await_upstream(&in, &e);
     int code = rc == 0 ? query_at(&in, &q, &e) : rc;
     rc = code < 0 ? code : 0;
     if (code == EXIT_OK || (code == EXIT_DECIDE && args_has(a, "--anyway")))
@@ -217,7 +219,7 @@ const struct command command_query = {
         "A query reads the job database in one transaction, whether or not the server is running. "
         "Times are shown as ISO 8601 strings. With --min-position the query waits until the job "
         "has committed that position; `leat produce` prints positions. For a position in a topic "
-        "that reaches the job through other jobs, the query is sent to the running server.\n\n"
+        "that reaches the job through other jobs, the server must be running.\n\n"
         "With --at the query is a time travel query: it reads the tables' history, or else replays "
         "the job in a scratch database. Standard error reports which. A MOMENT is " POINT_FORMS
         ".\n\n"

@@ -54,6 +54,34 @@ bool query_needs_server(const struct query_run *in, const struct query_spec *q)
     return query_can_use_server(in, q) && shard_range_is_elsewhere(&in->shards);
 }
 
+int query_await_upstream(struct query_run *in, struct err *e)
+{
+    struct bytes position = bytes_str(args_get(in->args, "--min-position", ""));
+    struct api_client q;
+    struct err why = {0};
+    int64_t wait_ms = 0;
+    int status = 0, rc = shard_range_connect(&in->shards, &q, &why);
+
+    q.status = &status;
+    if (rc == 0)
+        rc = query_run_wait_ms(in, &wait_ms, &why);
+    for (int i = in->shards.first; rc == 0 && i < in->shards.end; i++) {
+        const char *route = arena_printf(&q.arena, "%s&limit=1&upstream=true&min_position=",
+                                         shard_range_route(&in->shards, i, &q, "steps"));
+
+        do {
+            status = 0;
+            rc = api_client_request(&q, api_client_path(&q, route, position, ""), BYTES_NULL, &why);
+        } while (status == STATUS_POSITION_NOT_REACHED &&
+                 clock_mono_ms(clock_system()) - in->began_ms < wait_ms);
+    }
+    api_client_close(&q);
+    if (rc != 0 && (status == 0 || status == STATUS_INVALID))
+        return e->code;
+    *e = why;
+    return rc != 0 ? rc : query_run_open(in, e);
+}
+
 // --- the request ---
 
 static void add_parameter(struct buf *target, struct bytes name, struct bytes value)

@@ -14,5 +14,8 @@ bool query_can_use_server(const struct query_run *in, const struct query_spec *q
 // Runs the query once, with --shard, --min-position and --wait, and prints its result.
 int query_via_server(const struct query_run *in, const struct query_spec *q,
                      struct err *e) LEAT_CHECKED;
+// Lets the server follow --min-position through other jobs, and then reopens the job's files. `e`
+// has the error of query_run_wait, which stays if no server can do that.
+int query_await_upstream(struct query_run *in, struct err *e) LEAT_CHECKED;
 
 #endif

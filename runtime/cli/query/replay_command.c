@@ -45,8 +45,11 @@ int replay_begin(struct replay_session *p, const struct args *a, const struct sh
     *p = (struct replay_session){0};
     if (rc == 0)
         rc = shard_range_require_one(shards, "a replay", e);
+    int64_t lag = rc == 0 ? shard_range_flush(shards) : 0;
     if (rc == 0)
         rc = replay_open(p, &o, shard_range_instance(shards, shards->first, &arena), e);
+    if (rc == 0)
+        replay_note_lag(p, lag);
     arena_deinit(&arena);
     return rc;
 }

@@ -10,6 +10,7 @@
 #include "runtime/datadir/job_path.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/number.h"
+#include "runtime/base/plural.h"
 #include "runtime/datadir/datadir.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/record/json_put.h"
@@ -134,6 +135,17 @@ void replay_note(struct replay_session *p, enum replay_kind kind, const char *fm
     buf_vprintf(&p->notes[kind], fmt, ap);
     va_end(ap);
     buf_append_byte(&p->notes[kind], 0);
+}
+
+void replay_note_lag(struct replay_session *p, int64_t lag)
+{
+    if (lag > 0)
+        replay_note(p, REPLAY_BASIS, "Left out: %lld record%s that the job has not read yet.",
+                    COUNTED(lag));
+    else if (lag < 0)
+        replay_note(
+            p, REPLAY_BASIS,
+            "The job has not responded in time: records since its last commit are left out.");
 }
 
 const char *replay_next_note(const struct replay_session *p, enum replay_kind kind, size_t *pos)

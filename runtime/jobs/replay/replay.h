@@ -55,6 +55,8 @@ int replay_check_cancel(const struct replay_session *p, struct err *e) LEAT_CHEC
 
 void replay_note(struct replay_session *p, enum replay_kind kind, const char *fmt, ...)
     LEAT_PRINTF(3, 4);
+// Notes that the job has not read `lag` records, if there are any. Negative: the number is unknown.
+void replay_note_lag(struct replay_session *p, int64_t lag);
 // Iterates over the session's notes of one kind; *pos starts at 0. Returns NULL after the last.
 const char *replay_next_note(const struct replay_session *p, enum replay_kind kind, size_t *pos);
 void replay_put_json(const struct replay_session *p, struct buf *out);

@@ -44,6 +44,8 @@ class Trees(unittest.TestCase):
         table = 'local t = table "t" "id integer primary key, at time%s" { ttl = "1h after at" }\n'
         cases = {
             table % "" + 'from "a" :into(t) t:changes():to "b"': [],
+            table % " check (id > 0)" + 'from "a" :into(t)': ["merged-writes"],
+            table % ", n integer as (id + 1)" + 'from "a" :into(t)': ["merged-writes"],
             table % " unique" + 'from "a" :into(t)': ["write-back"],
             table % " check (id > 0)" + 'from "a" :into(t) t:changes():to "b"': ["write-back"],
             'from "a" { time = function(v) return v.at end } :to "b"': ["decode-ahead"],

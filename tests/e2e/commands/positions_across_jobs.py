@@ -109,6 +109,13 @@ class Positions(Case):
                                 "--min-position", position)
         self.assertEqual(json.loads(done.out), [{"side": "right", "n": 1}])
 
+    def test_sql(self):
+        sql = {"sql": "select count(*) as n from seen where id = 'sql'",
+               "merge": "select sum(n) as n from rows"}
+        with self.server.connect() as c:
+            path = f"/v1/jobs/view/sql?min_position={self.write(c, 'sql', 1)}"
+        self.assertEqual(self.server.request("POST", path, sql).json, [{"n": 2}])
+
     def test_positions_that_cannot_be_reached_are_refused(self):
         for position, why in (("elsewhere:0@0", "job view does not read elsewhere"),
                               ("a:0@0;elsewhere:0@0", "job view does not read elsewhere"),

@@ -168,6 +168,41 @@ class Waiters(Case):
                         stdin='{"n": -1, "k": "a"}')
             self.assertEqual(self.count(), self.sent + 1)
 
+    def ask(self, job: str, *options: str) -> int:
+        r = self.s.leat("query", job, "select count(*) as n from t", "--json", *options)
+        self.assertNotIn("Left out", r.err)
+        return int(json.loads(r.out)[0]["n"])
+
+    def test_time_travel(self) -> None:
+        self.start()
+        self.assertEqual(self.ask("a", "--at", self.hold()), self.sent)
+        self.hold()
+        self.assertEqual(self.ask("a", "--at", "2200-01-01"), self.sent)
+        position = self.hold()
+        self.assertIn(position, leat("why", "a", "t", str(self.sent - 1), "-d", self.s.data).out)
+        position = self.hold()
+        why = self.s.request("POST", "/v1/jobs/a/why",
+                             {"table": "t", "key": [str(self.sent - 1)], "text": True})
+        self.assertIn(position, str(why.json))
+
+    def test_control_without_the_hurry_time_travel_reports_the_lag(self) -> None:
+        self.start(fail="pacing_ignores_waiters")
+        until("the allowance is used up", lambda: self.send() and
+              self.s.job("a")["commits"] >= BURST)
+        self.send(2)
+        r = self.s.leat("query", "a", "select n from t", "--at", "2200-01-01")
+        self.assertIn(f"Left out: {self.sent - self.count()} records", r.err)
+
+    def test_a_list_of_dead_letters(self) -> None:
+        self.start()
+        self.hold()
+        self.kafka.produce("in", 0, batch([(b"bad", b"{")]))
+        self.assertIn(f"in/0@{self.sent}", leat("dlq", "list", "a", "--data", self.s.data).out)
+
+    def test_sql_with_a_position_of_an_upstream_job(self) -> None:
+        self.start(code=COUNT + 'input:to "out"', second=COUNT.replace('"in"', '"out"'))
+        self.assertEqual(self.ask("b", "--min-position", self.hold()), self.sent)
+
     def test_a_live_query(self) -> None:
         self.start()
         self.hold()
