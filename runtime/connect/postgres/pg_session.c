@@ -353,12 +353,17 @@ static int purge(struct pg_session *v, struct pg_session_table *t, bool *changed
         trace_job(TRACE_WARN, v->receiver->plan->job, "the spool keeps its deletions: %s", e->text);
         return 0;
     }
+    bool is_first = l->purged == 0;
     // A wrong clock needs no hold here: only a stale copy of a job database misses them, and stops.
     int rc = spool_purge(l, to, now - TOMBSTONE_KEEP_MS, e);
     if (rc < 0 || l->swept == from)
         return rc;
     if (rc == 1)
         t->purged_at_ms = 0;
+    if (is_first && l->purged > 0)
+        trace_job(TRACE_WARN, v->receiver->plan->job,
+                  "the spool now purges old deletions. If you go back to leat 0.2.0, never put an "
+                  "older job database beside it: that release would keep the deleted rows");
     pg_session_set_note(
         &t->notes[TABLE_PURGED],
         arena_printf(&v->scratch, "%lld %lld", (long long)l->swept, (long long)l->purged));
