@@ -97,6 +97,10 @@ static struct value in_block(struct value v, uint8_t *block)
 
 int kept_set(struct agg_env *env, struct value *slot, const struct value *v, struct err *e)
 {
+    if (v->type < VALUE_TEXT && !owns_block(slot)) {
+        *slot = *v;
+        return 0;
+    }
     struct value flat = *v;
 
     if (v->type == VALUE_OBJECT || v->type == VALUE_ARRAY) {

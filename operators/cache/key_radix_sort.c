@@ -6,7 +6,7 @@
 #include "operators/cache/prefetch.h"
 #include "runtime/base/endian.h"
 
-enum { DIGITS = 256, FEW_MAX = 40, SAMPLE_ITEMS = 64 };
+enum { DIGITS = 256, FEW_MAX = 40, SAMPLE_ITEMS = 64, ROUNDS_MAX = 3 };
 
 // Returns how many of the first `most` bytes the keys share. `first` has at least that many.
 static size_t shared_bytes(struct bytes first, struct bytes key, size_t most)
@@ -126,8 +126,11 @@ static int first_difference(const struct keysort_item *items, size_t n)
     return bits == 0 ? -1 : (63 - __builtin_clzll(bits)) / 8 * 8;
 }
 
+static void sort_keys(struct keysort_item *items, size_t n, keysort_key key_of, int round);
+
 // Sorts by prefix. The recursion is at most one level deep for each byte of the prefix.
-static void sort_by_prefix(struct keysort_item *items, size_t n, keysort_key key_of)
+// Items with equal prefixes, such as keys that differ only in a later part, get another round.
+static void sort_by_prefix(struct keysort_item *items, size_t n, keysort_key key_of, int round)
 {
     size_t ends[DIGITS], from = 0;
     int shift;
@@ -138,16 +141,19 @@ static void sort_by_prefix(struct keysort_item *items, size_t n, keysort_key key
     }
     shift = first_difference(items, n);
     if (shift < 0) {
-        qsort_r(items, n, sizeof(*items), item_cmp, (void *)&key_of);
+        if (round < ROUNDS_MAX)
+            sort_keys(items, n, key_of, round + 1);
+        else
+            qsort_r(items, n, sizeof(*items), item_cmp, (void *)&key_of);
         return;
     }
     distribute(items, n, shift, ends);
     for (int d = 0; d < DIGITS; from = ends[d++])
         if (ends[d] - from > 1)
-            sort_by_prefix(items + from, ends[d] - from, key_of);
+            sort_by_prefix(items + from, ends[d] - from, key_of, round);
 }
 
-void keysort(struct keysort_item *items, size_t n, keysort_key key_of)
+static void sort_keys(struct keysort_item *items, size_t n, keysort_key key_of, int round)
 {
     size_t guess, common;
 
@@ -157,5 +163,10 @@ void keysort(struct keysort_item *items, size_t n, keysort_key key_of)
     common = load_prefixes(items, n, key_of, guess);
     if (common < guess)
         (void)load_prefixes(items, n, key_of, common);
-    sort_by_prefix(items, n, key_of);
+    sort_by_prefix(items, n, key_of, round);
+}
+
+void keysort(struct keysort_item *items, size_t n, keysort_key key_of)
+{
+    sort_keys(items, n, key_of, 1);
 }

@@ -2,7 +2,7 @@
 //
 // An in-place radix sort of items by byte keys, in memcmp order. Keys of one stream look alike
 // ("sensor-0000017"), so their common prefix is skipped and the next eight bytes are sorted as a
-// number. Whole keys are compared only where these numbers are equal.
+// number. Where many of these numbers are equal, the sort repeats with the bytes that follow.
 #ifndef LEAT_OPERATORS_CACHE_KEY_RADIX_SORT_H
 #define LEAT_OPERATORS_CACHE_KEY_RADIX_SORT_H
 

@@ -224,6 +224,7 @@ static size_t entry_bytes(const struct keyed_entry *x)
 
 static void entry_free(struct keyed *k, struct keyed_entry *x)
 {
+    k->fired = NULL;
     copy_body(x, BYTES_NULL);
     slab_free(&k->slabs, x, keyblock_size(sizeof(*x), x->k.key, x->k.array.items, k->n_key));
 }
@@ -378,6 +379,21 @@ static bool is_storable(const struct value *parts, int n)
     return true;
 }
 
+// A timer runs as a record, and so looks up the entry that keyed_next has just returned.
+static struct cached *find_cached(struct keyed *k, struct bytes key)
+{
+    struct cached *c = k->fired != NULL ? &k->fired->cached : rowcache_guess(&k->cache, key);
+
+    k->fired = NULL;
+    if (c == NULL)
+        return NULL;
+    prefetch_entry(entry_of(c));
+    if (!bytes_eq_short(entry_of(c)->k.key, key))
+        return rowcache_find(&k->cache, key);
+    c->recent = true;
+    return c;
+}
+
 int keyed_find_parts(struct keyed *k, const struct value *parts, struct keyed_entry **out,
                      struct err *e)
 {
@@ -389,11 +405,7 @@ int keyed_find_parts(struct keyed *k, const struct value *parts, struct keyed_en
         rc = keyed_encode(&k->scratch, parts, k->n_key, e);
     if (rc < 0)
         return rc;
-    c = rowcache_guess(&k->cache, buf_bytes(&k->scratch));
-    if (c != NULL) {
-        prefetch_entry(entry_of(c));
-        c = rowcache_find(&k->cache, buf_bytes(&k->scratch));
-    }
+    c = find_cached(k, buf_bytes(&k->scratch));
     if (c != NULL) {
         *out = entry_of(c);
         return (*out)->deferred ? undefer(k, *out, e) : 0;
@@ -468,8 +480,10 @@ int keyed_next(struct keyed *k, int64_t w, struct keyed_entry **out, struct err 
         if (first > w && (x == NULL || x->next > w))
             return 0;
         rc = x == NULL ? 0 : dueindex_is_next(&k->timers, x->next, x->k.key, e);
-        if (rc == 1)
+        if (rc == 1) {
             *out = x;
+            k->fired = k->fast ? x : NULL;
+        }
         if (rc == 0)
             rc = dueindex_take(&k->timers, w, take_timer, k, e);
         if (rc != 0)

@@ -75,6 +75,7 @@ struct keyed {
     int64_t ttl_ms; // how long unused state is kept, in event time; 0: forever
     int n_key;      // number of parts of a key
     struct state *state;
+    struct keyed_entry *fired; // the result of keyed_next, until the next lookup; or NULL
     struct dueindex timers, ttl;
     struct rowcache cache;  // holds struct keyed_entry
     struct due_queue queue; // the cached entries that have timers

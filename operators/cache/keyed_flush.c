@@ -13,7 +13,6 @@
 #include "runtime/base/limits.h"
 #include "runtime/engine/state_blocks.h"
 
-#include <limits.h>
 #include <stdlib.h>
 
 #if LEAT_TESTING
@@ -267,7 +266,7 @@ static int write_marker(struct keyed *k, size_t live, struct err *e)
 // an update or a deletion for each.
 static int rewrite_table(struct keyed *k, struct err *e)
 {
-    int rc = run_states(k->op->run)->ops->purge(k->state, 1, INT_MAX, e);
+    int rc = run_states(k->op->run)->ops->clear(k->state, 0, e);
     void *c;
 
     for (size_t i = 0; rc >= 0 && hashmap_next(&k->cache.entries, &i, NULL, &c);) {
@@ -293,7 +292,8 @@ static int prepare_whole(struct keyed *k, struct err *e)
     }
     rc = write_marker(k, live, e);
     if (rc == 0 && k->fast && changed >= REWRITE_ROWS && changed > 2 * clean &&
-        !run_is_careful(k->op->run) && !operator_may_defer(k->op))
+        !run_is_careful(k->op->run) && !operator_may_defer(k->op) &&
+        run_states(k->op->run)->ops->clear != NULL)
         rc = rewrite_table(k, e);
     return rc;
 }

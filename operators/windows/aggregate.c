@@ -295,8 +295,8 @@ static int put_new(struct aggregate *g, const struct group_window *w,
     return rc;
 }
 
-// The rows that are there, then the new ones, each in key order. Rows of a closed window that only
-// lose their state lose it in one go.
+// The rows that are there, then the new ones, each in key order, in pieces that fit into the CPU's
+// cache. Rows of a closed window that only lose their state lose it in one go.
 int aggregate_put_all(struct aggregate *g, const struct group_window *w,
                       const struct keysort_item *items, size_t n, bool closed, struct err *e)
 {
@@ -306,17 +306,19 @@ int aggregate_put_all(struct aggregate *g, const struct group_window *w,
     size_t n_clear = 0;
     int rc = 0;
 
+    const struct keysort_item *at = items;
     for (size_t i = 0; i < n && rc == 0; i++) {
         struct group *group = items[i].what;
+        bool ends_piece = i + 1 == n || (i + 1) % FLUSH_TOGETHER == 0;
 
         groups_prefetch_ahead(&g->groups, items + i, items + n);
         if (clears && group->flags == (GROUP_PRESENT | GROUP_STORED))
             n_clear++;
         else if (!together || g->of_rows || (group->flags & GROUP_STORED))
             rc = aggregate_put(g, w, group, closed, e);
+        while (together && ends_piece && at <= items + i && rc == 0)
+            rc = put_new(g, w, &at, items + i + 1, closed, e);
     }
-    for (const struct keysort_item *at = items; together && at < items + n && rc == 0;)
-        rc = put_new(g, w, &at, items + n, closed, e);
     return n_clear == 0 || rc < 0 ? rc : ops->clear(g->r.state, w->start, e);
 }
 

@@ -216,7 +216,8 @@ static void state_free(struct state *st)
     db_stmt_free(st->get);
     row_update_free(st->update);
     db_stmt_free(st->insert);
-    db_stmt_free(st->insert_many);
+    for (size_t i = 0; i < ARRAY_LEN(st->insert_many); i++)
+        db_stmt_free(st->insert_many[i]);
     db_stmt_free(st->clear);
     db_stmt_free(st->purge_to);
     db_stmt_free(st->purge);
@@ -558,29 +559,32 @@ static int state_put(struct state *st, const struct state_key *k, const struct v
     return fail(st, write_row(st, &row, e), e);
 }
 
-static int write_together(struct state *st, const struct state_row *rows, struct err *e)
+static int write_together(struct state *st, struct db_stmt **s, const struct state_row *rows, int n,
+                          struct err *e)
 {
     int rc = 0;
 
-    if (st->insert_many == NULL)
-        rc = state_prepare_insert(st, ROWS_TOGETHER, &st->insert_many, e);
-    for (int i = 0; i < ROWS_TOGETHER && rc == 0; i++)
-        rc = bind_written(st, st->insert_many, 1 + i * state_n_inserted(st), &rows[i], e);
-    return rc < 0 ? rc : run_write(st, st->insert_many, e);
+    if (*s == NULL)
+        rc = state_prepare_insert(st, n, s, e);
+    for (int i = 0; i < n && rc == 0; i++)
+        rc = bind_written(st, *s, 1 + i * state_n_inserted(st), &rows[i], e);
+    return rc < 0 ? rc : run_write(st, *s, e);
 }
 
 // Rows in one statement keep the place in the tree from one to the next, which halves their cost.
 // When one is refused, none is in, and one by one tells which it was.
 static int state_put_rows(struct state *st, const struct state_row *rows, int n, struct err *e)
 {
+    static const int sizes[ARRAY_LEN(st->insert_many)] = {128, 32};
     int rc = jf_inside(st->jf, e), left = n;
 
-    while (rc == 0 && left >= ROWS_TOGETHER && state_n_inserted(st) <= PARAMS_MAX / ROWS_TOGETHER) {
-        arena_reset(&st->jf->scratch);
-        rc = write_together(st, rows + n - left, e);
-        if (rc == 0)
-            left -= ROWS_TOGETHER;
-    }
+    for (size_t i = 0; i < ARRAY_LEN(sizes); i++)
+        while (rc == 0 && left >= sizes[i] && state_n_inserted(st) <= PARAMS_MAX / sizes[i]) {
+            arena_reset(&st->jf->scratch);
+            rc = write_together(st, &st->insert_many[i], rows + n - left, sizes[i], e);
+            if (rc == 0)
+                left -= sizes[i];
+        }
     if (rc < 0 && rc != LEAT_ECONSTRAINT)
         return fail(st, rc, e);
     for (rc = 0; rc == 0 && left > 0; left--)
@@ -592,12 +596,13 @@ static int state_clear(struct state *st, int64_t window, struct err *e)
 {
     int rc = jf_inside(st->jf, e);
 
-    ASSERT(st->fused != NULL && st->win != NULL);
+    ASSERT(st->win != NULL && (st->fused != NULL || window == 0));
     if (rc == 0 && st->clear == NULL)
         rc = state_prepare_clear(st, e);
     if (rc < 0)
         return fail(st, rc, e);
-    db_bind_int(st->clear, 1, window);
+    if (st->fused != NULL)
+        db_bind_int(st->clear, 1, window);
     return fail(st, run_write(st, st->clear, e), e);
 }
 

@@ -9,7 +9,7 @@
 #include "projections/jobfile_internal.h"
 #include "projections/tables/row_update.h"
 
-enum { ROWS_TOGETHER = 32, PARAMS_MAX = 4096, KEY_PARTS_MAX = 32 };
+enum { PARAMS_MAX = 4096, KEY_PARTS_MAX = 32 };
 
 struct state {
     struct jobfile *jf;
@@ -24,8 +24,8 @@ struct state {
     const struct column **keys, **columns; // the key and result columns of the fused table
     struct row_update *update;
     struct db_stmt *get, *insert, *touch, *del, *scan, *scan_key, *first;
-    // Made when first needed; insert_many inserts ROWS_TOGETHER rows.
-    struct db_stmt *insert_many, *clear, *scan_all;
+    // Made when first needed; insert_many has a statement for each size of batch.
+    struct db_stmt *insert_many[2], *clear, *scan_all;
     struct db_stmt *purge_to, *purge; // made when first needed
     struct state_ttl {                // state_ttl.c
         int64_t ms;                   // the ttl; 0: rows do not expire

@@ -130,10 +130,11 @@ int state_prepare_clear(struct state *st, struct err *e)
     struct buf sql = BUF_EMPTY;
     int rc;
 
-    buf_append_str(&sql, "UPDATE OR ABORT ");
+    buf_append_str(&sql, st->fused != NULL ? "UPDATE OR ABORT " : "DELETE FROM ");
     sql_append_name(&sql, st->table);
-    buf_printf(&sql, " SET %s = NULL WHERE %s = ?1 AND %s IS NOT NULL", st->blob, st->win,
-               st->blob);
+    if (st->fused != NULL) // without a WHERE, SQLite frees whole pages
+        buf_printf(&sql, " SET %s = NULL WHERE %s = ?1 AND %s IS NOT NULL", st->blob, st->win,
+                   st->blob);
     rc = db_prepare(st->jf->db, buf_cstr(&sql), &st->clear, e);
     buf_deinit(&sql);
     return rc;

@@ -93,7 +93,7 @@ static bool is_decimal(const struct column *c)
 
 static struct value stored_string(enum value_type type, struct bytes s)
 {
-    return bytes_is_null(s) ? VALUE_OF_NULL : (struct value){.type = (uint8_t)type, .s = s};
+    return bytes_is_null(s) ? VALUE_OF_NULL : value_of_words(type, (uintptr_t)s.p, s.n);
 }
 
 static int convert_decimal(struct value *to, const struct column *c, const struct value *v,

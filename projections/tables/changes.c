@@ -88,7 +88,7 @@ struct value changes_row_value(const struct jobtable *t, const struct value *sto
         struct value v = stored[i];
 
         if (v.type == VALUE_TEXT || v.type == VALUE_BYTES)
-            v = (struct value){.type = v.type, .s = arena_copy(a, v.s)};
+            v = value_of_words(v.type, (uintptr_t)arena_copy(a, v.s).p, v.s.n);
         o->names[i] = bytes_str(t->columns[i].name);
         o->values[i] = changes_cell_value(v, &t->columns[i], a);
     }

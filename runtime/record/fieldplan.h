@@ -63,16 +63,10 @@ struct slots {
     struct members *members; // receives the members of the root; NULL if they are not wanted
 };
 
-// Fills in a token field by field: a struct built aside and copied would be read back in wider
-// pieces than it was written, which stalls the processor at every token.
 static inline void token_set(struct value *out, enum value_type type, uint8_t format,
                              const uint8_t *p, const uint8_t *end)
 {
-    out->type = (uint8_t)type;
-    out->format = format;
-    out->scale = out->flags = 0;
-    out->s.p = p;
-    out->s.n = (size_t)(end - p);
+    *out = value_of_words((uint64_t)format << 8 | type, (uintptr_t)p, (uint64_t)(end - p));
 }
 
 // One of 64 bits, by which most names that a plan lacks are told without a search.

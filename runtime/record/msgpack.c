@@ -121,7 +121,8 @@ static void read_scalar(enum format f, const uint8_t *p, const struct head *h, s
 }
 
 // The head at p, or KIND_BAD when it is none or cut.
-static inline struct head head_read(const uint8_t *p, const uint8_t *end)
+static inline __attribute__((always_inline)) struct head head_read(const uint8_t *p,
+                                                                   const uint8_t *end)
 {
     struct head h = {KIND_BAD, 1, 0};
     uint32_t width;

@@ -442,7 +442,8 @@ static struct value copy_object(const struct value_object *from, struct arena *a
 
 struct value value_copy(const struct value *v, struct arena *a)
 {
-    struct value copy = *v;
+    struct value copy;
+    uint64_t header;
 
     switch ((enum value_type)v->type) {
     case VALUE_TEXT:
@@ -450,17 +451,18 @@ struct value value_copy(const struct value *v, struct arena *a)
     case VALUE_DOC_ARRAY:
     case VALUE_DOC_OBJECT:
     case VALUE_LAZY:
-        copy.s = arena_copy(a, v->s);
-        return copy;
+        memcpy(&header, v, sizeof header);
+        return value_of_words(le64toh(header), (uintptr_t)arena_copy(a, v->s).p, v->s.n);
     case VALUE_MISSING:
-        return value_is_hidden(v) ? value_hidden(arena_copy(a, v->s)) : copy;
+        return value_is_hidden(v) ? value_hidden(arena_copy(a, v->s)) : *v;
     case VALUE_ARRAY:
         return copy_array(v->array, a);
     case VALUE_OBJECT:
+        copy = *v;
         copy.object = copy_object(v->object, a).object;
         return copy;
     default:
-        return copy;
+        return *v;
     }
 }
 

@@ -11,6 +11,8 @@
 #ifndef LEAT_RECORD_VALUE_H
 #define LEAT_RECORD_VALUE_H
 
+#include <endian.h>
+
 #include "runtime/base/arena.h"
 #include "runtime/base/buf.h"
 #include "runtime/base/bytes.h"
@@ -110,24 +112,41 @@ struct value_object {
 #define VALUE_OF_NULL ((struct value){.type = VALUE_NULL})
 #define VALUE_OF_MISSING ((struct value){.type = VALUE_MISSING})
 
+// Builds a value with one store for its first 16 bytes. Values are copied with a load of that size,
+// and a CPU cannot forward several narrow stores to one load: it stalls until they are done.
+// `header` has the type in its lowest byte, and the format in the next.
+static inline struct value value_of_words(uint64_t header, uint64_t first, uint64_t second)
+{
+    uint64_t __attribute__((vector_size(16))) head = {htole64(header), first};
+    struct value v;
+
+    _Static_assert(offsetof(struct value, s.n) == sizeof head, "a value has three words");
+    memcpy(&v, &head, sizeof head);
+    v.high = (int64_t)second;
+    return v;
+}
+
 static inline struct value value_bool(bool b)
 {
-    return (struct value){.type = VALUE_BOOL, .b = b};
+    return value_of_words(VALUE_BOOL, htole64(b), 0);
 }
 
 static inline struct value value_int(int64_t i)
 {
-    return (struct value){.type = VALUE_INT, .i = i};
+    return value_of_words(VALUE_INT, (uint64_t)i, 0);
 }
 
 static inline struct value value_float(double f)
 {
-    return (struct value){.type = VALUE_FLOAT, .f = f};
+    uint64_t bits;
+
+    memcpy(&bits, &f, sizeof bits);
+    return value_of_words(VALUE_FLOAT, bits, 0);
 }
 
 static inline struct value value_text(struct bytes s)
 {
-    return (struct value){.type = VALUE_TEXT, .s = s};
+    return value_of_words(VALUE_TEXT, (uintptr_t)s.p, s.n);
 }
 
 // Stands for a part of a record that cannot be had. Whoever forces or writes it gets the error

@@ -71,7 +71,7 @@ struct frame {
 
 static struct value handle_of(enum handle type, int64_t i)
 {
-    return (struct value){.type = (uint8_t)type, .i = i};
+    return value_of_words(type, (uint64_t)i, 0);
 }
 
 // --- values that enter ---
@@ -146,7 +146,7 @@ static bool get_verb(struct instruction *x, struct bytes name, struct value *out
 static struct value literal_field(const struct literal *t, struct bytes name)
 {
     for (size_t i = 0; i < t->n; i++)
-        if (bytes_eq(t->names[i], name))
+        if (bytes_eq_short(t->names[i], name))
             return t->values[i];
     return VALUE_OF_MISSING;
 }
@@ -191,7 +191,9 @@ static bool new_literal(struct frame *f, struct value *out)
 // Compares two constants, which end with a NUL. Most differ in their first byte.
 static int compare_names(struct bytes a, struct bytes b)
 {
-    return a.p[0] != b.p[0] ? a.p[0] - b.p[0] : bytes_cmp(a, b);
+    if (a.p[0] != b.p[0])
+        return a.p[0] - b.p[0];
+    return bytes_eq_short(a, b) ? 0 : bytes_cmp(a, b);
 }
 
 static bool set_field(struct frame *f, const struct value *of, struct bytes name,
@@ -285,7 +287,7 @@ static bool take_literal(struct frame *f, const struct literal *t, bool moved, s
         if (moved && f->origins.any)
             origins_restore(&f->origins, &(struct origin_site){t, t->names[i], 0}, v);
     }
-    *out = (struct value){.type = VALUE_OBJECT, .object = o};
+    *out = value_of_words(VALUE_OBJECT, (uintptr_t)o, 0);
     f->depth--;
     return a->used <= f->arena_max;
 }

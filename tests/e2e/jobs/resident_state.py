@@ -48,6 +48,10 @@ from "events" :by "k" :process {
   end,
   timer = function() end }
 """
+WINDOWS = """job "j" { version = 1, errors = { retry = {} }, commit = { every = "1h" } }
+from "events" { time = "at", disorder = "1s", idle = false } :by "k" :window { size = "1m" }
+  :aggregate { n = count(), total = sum "x", most = max "y" } :into "minutes"
+"""
 START_MS = 1_700_000_000_000
 KEYS = [3, 10, 30, 8, 150, 150, 20, 4, 12, 150, 6, 3]  # how many keys each stage draws from
 
@@ -119,6 +123,31 @@ def outcome(seed, switches):
             found[name] = (server.consume(name) if seed % 2 == 1
                            else select(server, f"select * from {name}"))
         return found
+
+
+def large_windows(switches):
+    """Returns the rows and the number of commits. In every third minute the groups own memory."""
+    rng = random.Random(1)
+    records = [{"k": rng.randrange(5000), "at": i * 100 - rng.randrange(900), "x": i}
+               for i in range(10, 5400)]
+    for r in records:
+        r["y"] = str(r["x"]) if r["at"] // 60_000 % 3 == 2 else r["x"]
+    records[4000]["x"] = "no number"
+    with server_of(WINDOWS, f"release_memory_limits,steps_half_full,{switches}") as server:
+        send(server, records[:2700])
+        commits = select(server, "select count(*) from _leat_commits where records > 0")[0][0]
+        server.kill()
+        server.start()
+        send(server, records[2700:])
+        skip_parked(server)
+        return select(server, "select * from minutes"), commits
+
+
+class LargeWindows(unittest.TestCase):
+    def test_a_step_ends_where_a_window_closes(self):
+        rows, commits = large_windows("plain_commit_at_close,plain_group_sweep")
+        self.assertEqual(large_windows("force_pipeline"), (rows, commits + 4))
+        self.assertEqual(large_windows("force_pipeline,before_sealed_commit=drop@2")[0], rows)
 
 
 class ResidentState(unittest.TestCase):

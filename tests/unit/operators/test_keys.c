@@ -139,7 +139,7 @@ static void test_keysort(void **state)
 {
     enum { N = 3000 };
     struct keysort_item *items = heap_alloc(N * sizeof(*items));
-    static char keys[N][24];
+    static char keys[N][48];
     struct random r;
 
     (void)state;
@@ -151,6 +151,9 @@ static void test_keysort(void **state)
         for (size_t i = 0; i < n; i++) {
             snprintf(keys[i], sizeof(keys[i]), "%s%0*d", round % 3 ? "sensor-" : "",
                      (int)random_below(&r, 12) + 1, (int)random_below(&r, 5000));
+            if (round % 5 == 0) // several parts, each longer than a prefix
+                snprintf(keys[i], sizeof(keys[i]), "%09d%09d%09d%09d", (int)i % 2, (int)i % 3,
+                         (int)i % 5, (int)random_below(&r, 50));
             items[i] = (struct keysort_item){.what = keys[i]};
         }
         keysort(items, n, text_key);
