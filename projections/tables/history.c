@@ -105,11 +105,10 @@ void history_unload(struct jobfile *jf)
         db_stmt_free(hs->tables[i].open);
         db_stmt_free(hs->tables[i].at);
         db_stmt_free(hs->tables[i].later);
-        for (int k = 0; k < 2; k++) {
-            db_stmt_free(hs->tables[i].inserts[BATCH_VERSIONS][k]);
-            db_stmt_free(hs->tables[i].inserts[BATCH_LOG][k]);
+        bulk_insert_free(hs->tables[i].new_versions);
+        bulk_insert_free(hs->tables[i].new_writes);
+        for (int k = 0; k < 2; k++)
             db_stmt_free(hs->tables[i].sweeps[k]);
-        }
         arena_deinit(&hs->tables[i].swept_arena);
         for (int k = 0; k < LATE_STATEMENTS; k++)
             db_stmt_free(hs->tables[i].late[k]);

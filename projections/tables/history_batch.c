@@ -17,24 +17,15 @@
 #include "runtime/base/heap.h"
 #include "runtime/db/db_query.h"
 
-enum { INSERT_ROWS = LEAT_TESTING ? 3 : 32, INSERT_BYTES = 256 * 1024 };
-enum { LOG_KEY, LOG_AT, LOG_COLUMNS, LOG_WIDTH };
+enum { LOG_TABLE, LOG_KEY, LOG_AT, LOG_COLUMNS, LOG_WIDTH };
 
 struct stamp {
     int64_t at, reach;
 };
 
-// The rows that wait for a multi-row INSERT.
-struct pending {
-    struct value values[INSERT_ROWS * (BUFFERED_COLUMNS_MAX + 2)];
-    int n;
-    struct arena strings;
-};
-
 struct history_batch {
     struct stamp *stamps; // by buffered_write.sequence
     size_t cap_stamps;
-    struct pending pending[BATCH_TARGETS];
 
     // The row that is being flushed.
     struct value key[BUFFERED_COLUMNS_MAX];
@@ -60,11 +51,8 @@ void history_batch_stamp(const struct buffered_write *w)
     struct history_batch *b = jf->history->batch;
     int table = table_of(w->action);
 
-    if (b == NULL) {
+    if (b == NULL)
         b = jf->history->batch = heap_zalloc(sizeof *b);
-        for (int i = 0; i < BATCH_TARGETS; i++)
-            arena_init(&b->pending[i].strings);
-    }
     if (w->sequence >= b->cap_stamps) {
         b->cap_stamps = 2 * ((size_t)w->sequence + 1);
         b->stamps = heap_realloc(b->stamps, b->cap_stamps * sizeof *b->stamps);
@@ -78,90 +66,10 @@ void history_batch_free(struct history_batch *b)
 {
     if (b == NULL)
         return;
-    for (int i = 0; i < BATCH_TARGETS; i++)
-        arena_deinit(&b->pending[i].strings);
     buf_deinit(&b->log_key);
     buf_deinit(&b->columns);
     heap_free(b->stamps);
     heap_free(b);
-}
-
-// --- multi-row inserts ---
-
-static int width_of(const struct jobtable *t, enum batch_target target)
-{
-    return target == BATCH_LOG ? LOG_WIDTH : t->n_columns + 2;
-}
-
-// OR FAIL and OR IGNORE need no statement journal. After an error, the step is rolled back.
-static int prepare_insert(struct jobfile *jf, struct history_table *x, enum batch_target target,
-                          int n_rows, struct err *e)
-{
-    struct buf sql = BUF_EMPTY;
-    int width = width_of(x->t, target);
-
-    if (target == BATCH_LOG) {
-        buf_append_str(&sql, "INSERT OR IGNORE INTO _leat_history_writes");
-    } else {
-        history_append_table(&sql, "INSERT OR FAIL INTO ", x->t->history->name);
-        buf_append_str(&sql, " (");
-        history_append_columns(x->t->history, &sql);
-        buf_append_str(&sql, ")");
-    }
-    for (int row = 0; row < n_rows; row++) {
-        buf_printf(&sql, "%s (%s", row ? "," : " VALUES", target == BATCH_LOG ? "?1, " : "");
-        for (int i = 0; i < width; i++)
-            buf_append_str(&sql, i < width - 1 ? "?, " : "?)");
-    }
-    int rc = history_prepare(jf, &sql, &x->inserts[target][n_rows > 1], e);
-    buf_deinit(&sql);
-    return rc;
-}
-
-static void discard(struct pending *p)
-{
-    p->n = 0;
-    arena_reset(&p->strings);
-}
-
-static int drain(struct jobfile *jf, struct history_table *x, enum batch_target target,
-                 struct err *e)
-{
-    struct pending *p = &jf->history->batch->pending[target];
-    int n_rows = p->n == INSERT_ROWS ? INSERT_ROWS : 1, width = width_of(x->t, target);
-    struct db_stmt **s = &x->inserts[target][n_rows > 1];
-    int rc = *s == NULL ? prepare_insert(jf, x, target, n_rows, e) : 0;
-
-    for (int row = 0; row < p->n && rc == 0; row += n_rows) {
-        int parameter = 1;
-
-        if (target == BATCH_LOG)
-            db_bind_str(*s, parameter++, x->t->name);
-        for (int i = 0; i < n_rows * width; i++)
-            cell_bind_stored(*s, parameter++, &p->values[row * width + i]);
-        rc = db_run(*s, e);
-    }
-    discard(p);
-    return rc;
-}
-
-static bool is_string(const struct value *v)
-{
-    return v->type == VALUE_TEXT || v->type == VALUE_BYTES;
-}
-
-static int insert(struct jobfile *jf, struct history_table *x, enum batch_target target,
-                  const struct value *row, struct err *e)
-{
-    struct pending *p = &jf->history->batch->pending[target];
-    int width = width_of(x->t, target), first = p->n++ * width;
-
-    for (int i = 0; i < width; i++) {
-        p->values[first + i] = row[i];
-        if (is_string(&row[i]))
-            p->values[first + i].s = arena_copy(&p->strings, row[i].s);
-    }
-    return p->n == INSERT_ROWS || p->strings.used > INSERT_BYTES ? drain(jf, x, target, e) : 0;
 }
 
 // --- one row ---
@@ -192,7 +100,7 @@ static bool is_same(const struct value *x, const struct value *y)
 {
     if (x->type != y->type || x->type == VALUE_NULL)
         return x->type == y->type;
-    if (is_string(x))
+    if (x->type == VALUE_TEXT || x->type == VALUE_BYTES)
         return bytes_eq(x->s, y->s);
     return x->type == VALUE_FLOAT ? x->f == y->f : x->i == y->i;
 }
@@ -241,6 +149,11 @@ int history_batch_begin(const struct buffered_row *r, const struct value *row, b
     *exists = newest.to == HISTORY_FOREVER;
     if (rc != 0 || first <= (*exists ? newest.from : newest.to))
         return rc;
+    if (x->new_versions == NULL) {
+        x->new_versions = bulk_insert_into(jf->db, x->t->history);
+        x->new_writes =
+            bulk_insert_new(jf->db, "INSERT OR IGNORE INTO _leat_history_writes", LOG_WIDTH);
+    }
     b->from = newest.from;
     b->state = *exists ? VERSION_STORED : VERSION_NONE;
     jf->history->is_muted = true;
@@ -275,7 +188,7 @@ static int end_version(struct jobfile *jf, struct history_table *x, int64_t to, 
         return 0;
     b->version[x->t->n_columns] = value_int(b->from);
     b->version[x->t->n_columns + 1] = value_int(to);
-    return insert(jf, x, BATCH_VERSIONS, b->version, e);
+    return bulk_insert_add(x->new_versions, b->version, e);
 }
 
 static struct bytes logged_columns(struct history_batch *b, const struct buffered_write *w)
@@ -302,11 +215,12 @@ int history_batch_add(const struct buffered_write *w, const struct value *row, s
     struct history_table *x = &jf->history->tables[table_of(w->action)];
     struct history_batch *b = jf->history->batch;
     int64_t at = b->stamps[w->sequence].at;
-    const struct value entry[] = {[LOG_KEY] = value_text(buf_bytes(&b->log_key)),
+    const struct value entry[] = {[LOG_TABLE] = value_text(bytes_str(x->t->name)),
+                                  [LOG_KEY] = value_text(buf_bytes(&b->log_key)),
                                   [LOG_AT] = value_int(at),
                                   [LOG_COLUMNS] = value_text(logged_columns(b, w))};
     bool changes = b->state == VERSION_NONE;
-    int rc = insert(jf, x, BATCH_LOG, entry, e);
+    int rc = bulk_insert_add(x->new_writes, entry, e);
 
     for (int i = 0; i < x->t->n_columns && !changes; i++)
         changes = !is_same(&b->version[i], &row[i]);
@@ -346,10 +260,7 @@ int history_batch_end(struct jobfile *jf, const struct jobtable *t, int rc, stru
 
     jf->history->is_muted = false;
     jf->history->tables[table].logged_until = jf->history->tables[table].written_until;
-    for (enum batch_target i = 0; i < BATCH_TARGETS; i++)
-        if (rc == 0)
-            rc = drain(jf, &jf->history->tables[table], i, e);
-        else
-            discard(&jf->history->batch->pending[i]);
+    rc = bulk_insert_drain(jf->history->tables[table].new_versions, rc, e);
+    rc = bulk_insert_drain(jf->history->tables[table].new_writes, rc, e);
     return rc == 0 ? history_sweep(jf, table, e) : rc;
 }

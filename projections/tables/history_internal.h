@@ -4,6 +4,7 @@
 #ifndef LEAT_PROJECTIONS_TABLES_HISTORY_INTERNAL_H
 #define LEAT_PROJECTIONS_TABLES_HISTORY_INTERNAL_H
 
+#include "projections/tables/bulk_insert.h"
 #include "projections/tables/history.h"
 
 enum late_statement {
@@ -32,14 +33,12 @@ enum writes_statement {
     WRITES_STATEMENTS
 };
 
-enum batch_target { BATCH_VERSIONS, BATCH_LOG, BATCH_TARGETS };
-
 struct history_table {
     const struct jobtable *t; // the table; NULL if it has no history
     int n_stored;             // the number of columns before the first computed column
     int64_t since;            // the event time at which the history begins
     struct db_stmt *drop, *open, *at, *seek, *later;
-    struct db_stmt *inserts[BATCH_TARGETS][2]; // of one row, and of many
+    struct bulk_insert *new_versions, *new_writes;
     struct db_stmt *late[LATE_STATEMENTS];
     struct db_stmt *writes[WRITES_STATEMENTS];
     // Upper bounds of the times in the write log, without and with the running flush. They are

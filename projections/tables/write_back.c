@@ -21,8 +21,9 @@
 enum {
     // The first records of a step are plain, so that a small step is never run twice.
     PLAIN_RECORDS = LEAT_TESTING ? 0 : 8,
-    CELL_BYTES_MAX = 64 * 1024, // a larger value is not worth copying
-    ROW_OVERHEAD_BYTES = 64,    // a row's share of the hash table, and of the arrays for sorting
+    BULK_ROWS_MIN = LEAT_TESTING ? 2 : 256, // from this many rows on, a table's max_key is read
+    CELL_BYTES_MAX = 64 * 1024,             // a larger value is not worth copying
+    ROW_OVERHEAD_BYTES = 64, // a row's share of the hash table, and of the arrays for sorting
     ALL_GROUPS = -1,
 };
 
@@ -325,15 +326,6 @@ static bool names_its_parents(const struct buffered_table *t, enum table_verb ve
     return true;
 }
 
-static bool parents_are_buffered(const struct buffered_table *t, const struct value *row,
-                                 uint64_t known)
-{
-    for (int i = 0; i < t->n_references; i++)
-        if (buffered_row_parent(&t->references[i], row, known) == NULL)
-            return false;
-    return true;
-}
-
 // Returns 1, or 0 if the write cannot be buffered.
 static int buffer(struct buffered_table *t, struct table_action *a, const struct value *key,
                   const struct value *cells, struct err *e)
@@ -353,6 +345,7 @@ static int buffer(struct buffered_table *t, struct table_action *a, const struct
     struct bytes encoded = row_key_encode(row, a->t->pk, a->t->n_pk, key_bytes);
     if (encoded.n == 0)
         return 0;
+    uint32_t hash = buffered_key_hash(t, encoded);
     int is_live = expire_is_near(a->jf, table) ? expire_spares(a->jf, table, row, e) : 1;
     if (is_live != 1)
         return is_live;
@@ -363,7 +356,7 @@ static int buffer(struct buffered_table *t, struct table_action *a, const struct
         history_batch_stamp(w);
         report(b, "history");
     }
-    w->parents_known = parents_are_buffered(t, row, given | t->key);
+    w->parents_known = buffered_row_has_parents(t, row, given | t->key);
     if (changes_is_watched(a->jf, table)) {
         struct buffered_read read = {t, buffered_row_find(t, encoded), row, &b->scratch, &b->arena};
         int rc = buffered_row_change(a->jf, &read, w, &merged, e);
@@ -380,7 +373,7 @@ static int buffer(struct buffered_table *t, struct table_action *a, const struct
         report(b, "ttl");
     }
     b->n_rows -= t->n_rows;
-    struct buffered_row *r = buffered_row_append(t, encoded, w, &b->arena);
+    struct buffered_row *r = buffered_row_append(t, encoded, hash, w, &b->arena);
     if (merged != NULL)
         r->merged = merged;
     b->n_rows += t->n_rows;
@@ -423,6 +416,9 @@ int write_back_add(struct table_action *a, const struct value *key, const struct
         return rc < 0 ? rc : flush(jf, t->group, e);
     if (jf->tables.trace != NULL && !trace_write(a, key, cells))
         return redo(b, e);
+    if (t->n_rows == BULK_ROWS_MIN && t->max_key.type == VALUE_MISSING && fast_path("bulk_rows") &&
+        (rc = buffered_table_read_max(jf, t, &b->arena, e)) != 0)
+        return jf_error(jf, rc, e);
     return check_size(jf, e);
 }
 
@@ -446,8 +442,10 @@ int write_back_get(struct jobfile *jf, const struct table_moment *m, struct aren
     struct buffered_read read = {
         .table = &b->tables[m->table], .key = row, .scratch = &b->scratch, .buffer = &b->arena};
     read.row = buffered_row_find(read.table, encoded);
-    if (read.row == NULL)
-        return 0;
+    if (read.row == NULL) {
+        *out = VALUE_OF_MISSING;
+        return t->history == NULL && encoded.n > 0 && buffered_key_is_beyond(read.table, row);
+    }
     int rc = buffered_row_read(jf, &read, a, out, e);
     if (rc != 1)
         return rc < 0 ? jf_error(jf, rc, e) : flush(jf, read.table->group, e);
@@ -513,7 +511,9 @@ void write_back_unload(struct jobfile *jf)
     clear(jf, ALL_GROUPS);
     for (struct buffered_table *t = b->tables; t < b->tables + jf->ddl.n_tables; t++) {
         db_stmt_free(t->select);
+        db_stmt_free(t->select_max);
         db_stmt_free(t->insert);
+        bulk_insert_free(t->bulk);
         for (int i = 0; i < t->n_updates; i++)
             row_update_free(t->updates[i].statement);
     }

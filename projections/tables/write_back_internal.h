@@ -5,6 +5,7 @@
 #ifndef LEAT_PROJECTIONS_TABLES_WRITE_BACK_INTERNAL_H
 #define LEAT_PROJECTIONS_TABLES_WRITE_BACK_INTERNAL_H
 
+#include "projections/tables/bulk_insert.h"
 #include "projections/tables/row_update.h"
 #include "projections/tables/rows.h"
 
@@ -83,8 +84,13 @@ struct buffered_table {
     uint32_t n_rows, n_slots;
     uint64_t seed;
 
+    // The greatest stored value of the key's first column: null in an empty table, and missing if
+    // it is not known. It lasts as long as the rows, since any direct write flushes them first.
+    struct value max_key;
+
     int new_rows; // a saturating counter, positive while most flushed rows are new
-    struct db_stmt *select, *insert;
+    struct db_stmt *select, *select_max, *insert;
+    struct bulk_insert *bulk;
     struct merged_update updates[MERGED_UPDATES_MAX];
     int n_updates;
 };
@@ -113,12 +119,17 @@ struct buffered_write *buffered_write_pack(struct arena *a, uint64_t given,
                                            const struct value *row);
 void buffered_write_unpack(const struct buffered_write *w, struct value *row);
 struct buffered_row *buffered_row_find(const struct buffered_table *t, struct bytes key);
+// Hashes a key, and begins to load its slot.
+uint32_t buffered_key_hash(const struct buffered_table *t, struct bytes key);
 // Appends the write to the row with this key, which is added if it is new.
-struct buffered_row *buffered_row_append(struct buffered_table *t, struct bytes key,
+struct buffered_row *buffered_row_append(struct buffered_table *t, struct bytes key, uint32_t hash,
                                          struct buffered_write *w, struct arena *a);
 // Returns the buffered parent of a row whose `known` columns are set, or NULL.
 struct buffered_row *buffered_row_parent(const struct buffered_reference *ref,
                                          const struct value *row, uint64_t known);
+// Tests whether all of its parents are buffered.
+bool buffered_row_has_parents(const struct buffered_table *t, const struct value *row,
+                              uint64_t known);
 // Sorts the rows by key, and returns them in an array that the caller frees.
 struct sorted_row {
     uint64_t prefix;
@@ -132,6 +143,12 @@ void buffered_rows_clear(struct buffered_table *t);
 // would have failed.
 int buffered_table_write(struct jobfile *jf, struct buffered_table *t, struct arena *scratch,
                          struct err *e) LEAT_CHECKED;
+
+// Sets t->max_key, with memory from `a`.
+int buffered_table_read_max(struct jobfile *jf, struct buffered_table *t, struct arena *a,
+                            struct err *e) LEAT_CHECKED;
+// Tests whether a row's key is known to be greater than all stored keys.
+bool buffered_key_is_beyond(const struct buffered_table *t, const struct value *row);
 
 struct buffered_read {
     struct buffered_table *table;

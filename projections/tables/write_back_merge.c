@@ -4,6 +4,7 @@
 // stored with one statement. Whenever an intermediate row might violate a constraint, or SQLite
 // might compute another value, the writes run one by one with their verbs' own statements instead.
 #include <math.h>
+#include <sqlite3.h>
 #include <string.h>
 
 #include "projections/tables/changes.h"
@@ -16,12 +17,16 @@
 
 enum { NEW_ROWS_MAX = 4, PREFETCH_ROWS = 8 };
 
+// The rows that repay suspending foreign keys, after which SQLite prepares all statements again.
+enum { UNCHECKED_ROWS_MIN = LEAT_TESTING ? 2 : 8192 };
+
 // The row that is being flushed or read.
 struct merge {
     struct jobfile *jf;
     struct buffered_table *t;
     struct buffered_row *r;
     struct arena *scratch;
+    bool is_bulk; // the flush inserts many rows per statement
     struct row_state state;
     struct value row[BUFFERED_COLUMNS_MAX];   // the merged row, with its key
     struct value given[BUFFERED_COLUMNS_MAX]; // the values of one write, with the key
@@ -155,12 +160,46 @@ static void bind_columns(struct db_stmt *s, const struct value *row, uint64_t co
         cell_bind_stored(s, first_column(left) + 1, &row[first_column(left)]);
 }
 
+int buffered_table_read_max(struct jobfile *jf, struct buffered_table *t, struct arena *a,
+                            struct err *e)
+{
+    int rc = 0;
+
+    if (t->select_max == NULL) {
+        struct buf sql = BUF_EMPTY;
+
+        buf_append_str(&sql, "SELECT max(");
+        sql_append_name(&sql, t->table->pk_names[0]);
+        buf_append_str(&sql, ") FROM ");
+        sql_append_name(&sql, t->table->name);
+        rc = db_prepare(jf->db, buf_cstr(&sql), &t->select_max, e);
+        buf_deinit(&sql);
+    }
+    if (rc != 0 || (rc = db_next(t->select_max, e)) < 0)
+        return rc;
+    rc = cell_read(t->select_max, 0, NULL, a, &t->max_key, e);
+    db_reset(t->select_max);
+    return rc;
+}
+
+bool buffered_key_is_beyond(const struct buffered_table *t, const struct value *row)
+{
+    int first = t->table->pk[0], order;
+
+    if (t->max_key.type != row[first].type || t->table->columns[first].type == LOGICAL_WIDE)
+        return t->max_key.type == VALUE_NULL;
+    return value_cmp(&row[first], &t->max_key, &order, NULL) == 0 &&
+           (order > 0 || (order == 0 && fail_switch("tables_beyond_max")));
+}
+
 // Reads the stored row. Returns 1, or 0 if there is none.
 static int select_row(struct merge *m, struct err *e)
 {
     const struct jobtable *t = m->t->table;
     int rc = 0;
 
+    if (buffered_key_is_beyond(m->t, m->row))
+        return 0;
     if (m->t->select == NULL) {
         struct buf sql = BUF_EMPTY;
 
@@ -184,11 +223,18 @@ static int select_row(struct merge *m, struct err *e)
 }
 
 // Inserts the merged row. Returns 1, or 0 if a row with its key exists.
-static int insert_row(struct merge *m, struct err *e)
+static int insert_row(struct merge *m, bool is_new, struct err *e)
 {
     const struct jobtable *t = m->t->table;
     int rc = 0;
 
+    if (m->is_bulk && (is_new || buffered_key_is_beyond(m->t, m->row))) {
+        if (m->t->bulk == NULL)
+            m->t->bulk = bulk_insert_into(m->jf->db, t);
+        m->r->created = true;
+        rc = bulk_insert_add(m->t->bulk, m->row, e);
+        return rc < 0 ? rc : 1;
+    }
     if (m->t->insert == NULL) {
         struct buf sql = BUF_EMPTY;
 
@@ -360,7 +406,7 @@ static int write_merged(struct merge *m, struct err *e)
     if (m->r->merged == NULL) {
         m->state = (struct row_state){0};
         if (m->t->new_rows > 0 && apply_from(m, m->r->first) && !m->state.needs_each_write)
-            rc = insert_row(m, e);
+            rc = insert_row(m, false, e);
         if (rc != 0 || m->r->first->next == NULL)
             return rc;
         arena_reset(m->scratch);
@@ -368,7 +414,7 @@ static int write_merged(struct merge *m, struct err *e)
     rc = merge_row(m, e);
     if (rc != 1 || m->state.needs_each_write)
         return rc < 0 ? rc : 0;
-    return m->state.was_stored ? update_row(m, e) : insert_row(m, e);
+    return m->state.was_stored ? update_row(m, e) : insert_row(m, true, e);
 }
 
 // Does the same for a table with a history, and then merges again to get each version.
@@ -388,7 +434,7 @@ static int write_versions(struct merge *m, struct err *e)
     memcpy(stored, m->row, size);
     if (rc != 1 || !apply_from(m, m->r->first) || m->state.needs_each_write)
         return rc < 0 ? rc : 0;
-    rc = exists ? update_row(m, e) : insert_row(m, e);
+    rc = exists ? update_row(m, e) : insert_row(m, false, e);
     if (rc != 1)
         return rc;
     memcpy(m->row, stored, size);
@@ -452,6 +498,8 @@ static int write_row(struct merge *m, struct err *e)
         if (precedes_parent(m, w))
             return err_set(e, LEAT_EMISSING, "a row was written before its parent");
     int rc = !t->merges ? 0 : t->table->history != NULL ? write_versions(m, e) : write_merged(m, e);
+    if (rc == 0 && t->table->history != NULL) // a replay makes versions of all rows that it sees
+        rc = bulk_insert_drain(t->bulk, 0, e);
     for (w = m->r->first; w != NULL && rc == 0; w = w->next)
         rc = write_one(m, w, e);
     if (m->r->created)
@@ -476,6 +524,44 @@ static void prefetch(const struct sorted_row *rows)
     __asm__ volatile(""); // without an effect, the compiler would delete the call
 }
 
+// Tests whether this flush has written each row that the table's writes reference. Those rows then
+// exist, unless a history has taken the write.
+static bool parents_are_written(struct merge *m)
+{
+    const struct buffered_table *t = m->t;
+
+    for (int k = 0; k < t->n_references; k++)
+        if (t->references[k].parent->table->history != NULL)
+            return false;
+    for (uint32_t i = 0; i < t->n_rows && !fail_switch("tables_assume_parents"); i++)
+        for (const struct buffered_write *w = t->rows[i]->first; w != NULL; w = w->next) {
+            if (w->parents_known || w->action->verb == VERB_DELETE)
+                continue;
+            row_key_decode(t->table, t->rows[i], m->given);
+            buffered_write_unpack(w, m->given);
+            if (!buffered_row_has_parents(t, m->given, w->given | t->key))
+                return false;
+        }
+    return true;
+}
+
+// Turns SQLite's checks off if they can have no effect. That would abort a running statement, and
+// would leave a deferred violation counted that a write resolves.
+static bool suspend_foreign_keys(struct merge *m)
+{
+    sqlite3 *h = db_handle(m->jf->db);
+    int violations = 1, highest;
+
+    if (m->t->n_rows < UNCHECKED_ROWS_MIN || m->t->table->history != NULL)
+        return false;
+    for (sqlite3_stmt *s = NULL; (s = sqlite3_next_stmt(h, s)) != NULL;)
+        if (sqlite3_stmt_busy(s))
+            return false;
+    (void)sqlite3_db_status(h, SQLITE_DBSTATUS_DEFERRED_FKS, &violations, &highest, 0);
+    return violations == 0 && parents_are_written(m) &&
+           sqlite3_db_config(h, SQLITE_DBCONFIG_ENABLE_FKEY, 0, NULL) == SQLITE_OK;
+}
+
 int buffered_table_write(struct jobfile *jf, struct buffered_table *t, struct arena *scratch,
                          struct err *e)
 {
@@ -486,12 +572,17 @@ int buffered_table_write(struct jobfile *jf, struct buffered_table *t, struct ar
     m.jf = jf;
     m.t = t;
     m.scratch = scratch;
+    m.is_bulk = t->max_key.type != VALUE_MISSING && t->merges &&
+                (t->n_references == 0 || suspend_foreign_keys(&m));
     for (size_t i = 0; i < t->n_rows && rc == 0; i++) {
         if (i + PREFETCH_ROWS < t->n_rows)
             prefetch(&rows[i]);
         m.r = rows[i].row;
         rc = write_row(&m, e);
     }
+    rc = bulk_insert_drain(t->bulk, rc, e);
+    if (m.is_bulk && t->n_references > 0)
+        (void)sqlite3_db_config(db_handle(jf->db), SQLITE_DBCONFIG_ENABLE_FKEY, 1, NULL);
     heap_free(rows);
     return t->table->history != NULL ? history_batch_end(jf, t->table, rc, e) : rc;
 }

@@ -170,10 +170,18 @@ struct buffered_row *buffered_row_find(const struct buffered_table *t, struct by
     return slot->row != 0 ? t->rows[slot->row - 1] : NULL;
 }
 
-struct buffered_row *buffered_row_append(struct buffered_table *t, struct bytes key,
-                                         struct buffered_write *w, struct arena *a)
+uint32_t buffered_key_hash(const struct buffered_table *t, struct bytes key)
 {
     uint32_t hash = (uint32_t)bytes_hash(key, t->seed);
+
+    if (t->n_slots > 0)
+        __builtin_prefetch(&t->slots[hash & (t->n_slots - 1)]);
+    return hash;
+}
+
+struct buffered_row *buffered_row_append(struct buffered_table *t, struct bytes key, uint32_t hash,
+                                         struct buffered_write *w, struct arena *a)
+{
     struct buffered_row *r;
 
     if (t->n_rows == t->n_slots / 2)
@@ -207,6 +215,15 @@ struct buffered_row *buffered_row_parent(const struct buffered_reference *ref,
                              row_key_encode(row, ref->from, ref->parent->table->n_pk, key));
 }
 
+bool buffered_row_has_parents(const struct buffered_table *t, const struct value *row,
+                              uint64_t known)
+{
+    for (int i = 0; i < t->n_references; i++)
+        if (buffered_row_parent(&t->references[i], row, known) == NULL)
+            return false;
+    return true;
+}
+
 void buffered_rows_clear(struct buffered_table *t)
 {
     heap_free((void *)t->rows);
@@ -214,6 +231,7 @@ void buffered_rows_clear(struct buffered_table *t)
     t->rows = NULL;
     t->slots = NULL;
     t->n_rows = t->n_slots = 0;
+    t->max_key = VALUE_OF_MISSING;
 }
 
 // --- sorting ---

@@ -21,6 +21,7 @@
 #include "runtime/db/db_library_probe.h"
 #include "runtime/db/db_limits.h"
 #include "runtime/db/db_page_guard.h"
+#include "runtime/db/db_page_prefetch.h"
 #include "runtime/db/db_query.h"
 #include "runtime/db/db_reader_admission.h"
 
@@ -35,6 +36,7 @@ static void sqlite_configure(void)
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
     (void)sqlite3_config(SQLITE_CONFIG_MULTITHREAD);
     db_limits_configure();
+    page_prefetch_configure();
     (void)sqlite3_initialize();
     page_guard_install();
 }
@@ -429,9 +431,10 @@ int db_open(struct db **out, const char *path, const struct db_options *o, struc
 {
     int rc = db_open_uncaptured(out, path, o, e);
 
-    if (rc != 0 || o->mode != DB_WRITER || o->disk != NULL)
+    if (rc != 0 || o->mode != DB_WRITER)
         return rc;
-    rc = db_capture_attach(*out, path, e);
+    rc = o->disk == NULL ? db_capture_attach(*out, path, e) : 0;
+    (*out)->vfs->is_local = rc == 0 && (*out)->vfs->captured == NULL;
     if (rc != 0) {
         db_close(*out);
         *out = NULL;

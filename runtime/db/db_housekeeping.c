@@ -38,6 +38,7 @@ enum {
     QUIET_MS = 2000,
     DELAY_MS_MAX = 5 * 60 * 1000,
     STEADY_WAL_FACTOR = 6,
+    HURRIED_COMMITS = 20, // between two measurements
 };
 
 bool db_is_bloated(int64_t file_bytes, int64_t free_bytes)
@@ -86,6 +87,8 @@ static void watch_free_pages(struct db *db, int64_t now)
 {
     struct housekeeping *h = &db->housekeeping;
 
+    h->is_hurried = db->commits - h->measured_commits > HURRIED_COMMITS;
+    h->measured_commits = db->commits;
     h->measured_ms = now;
     if (!measure(db)) {
         h->space = SPACE_IN_USE;
@@ -141,11 +144,20 @@ static int return_pages(struct db *db, int64_t checkpoint_bytes, struct err *e)
 
 // A checkpoint writes each changed page once, however often it has changed. With a small file, a
 // longer WAL therefore saves writes. With a large one it would mostly lengthen the pause.
-static int64_t steady_checkpoint_bytes(const struct housekeeping *h, int64_t least)
+// A commit that extends the WAL syncs more slowly, so for a hurried writer it grows gradually.
+static int checkpoint_steadily(struct db *db, int64_t least, struct err *e)
 {
-    int64_t most = STEADY_WAL_FACTOR * least;
+    struct housekeeping *h = &db->housekeeping;
+    int64_t most = STEADY_WAL_FACTOR * least, size = db_wal_bytes(db);
+    int64_t limit = h->file_bytes > most ? least : min_i64(8 * h->file_bytes, most);
 
-    return h->file_bytes > most ? least : max_i64(least, min_i64(8 * h->file_bytes, most));
+    if (h->is_hurried || db->commits - h->measured_commits > HURRIED_COMMITS)
+        limit = min_i64(limit, h->checkpointed_bytes + least / 8);
+    int rc = db_checkpoint(db, max_i64(limit, least), e);
+
+    if (db_wal_bytes(db) < size)
+        h->checkpointed_bytes = size;
+    return rc;
 }
 
 // Cuts the files of a writer that has gone quiet. A short WAL stays, because overwriting a file is
@@ -159,6 +171,7 @@ static int finish(struct db *db, int64_t checkpoint_bytes, struct err *e)
                         (h->delay_ms > 0 && stat(path, &st) == 0 && st.st_size > h->file_bytes);
     int rc = is_oversized ? db_try_empty_wal(db, e) : db_checkpoint(db, checkpoint_bytes, e);
 
+    h->checkpointed_bytes = is_oversized ? 0 : h->checkpointed_bytes;
     h->is_finished = rc == 0 && h->space == SPACE_IN_USE && db_wal_bytes(db) < checkpoint_bytes;
     return rc;
 }
@@ -185,7 +198,7 @@ int db_housekeeping(struct db *db, int64_t checkpoint_bytes, struct err *e)
     else if (is_due && now - h->active_ms >= QUIET_MS)
         rc = finish(db, checkpoint_bytes, e);
     else
-        rc = db_checkpoint(db, steady_checkpoint_bytes(h, checkpoint_bytes), e);
+        rc = checkpoint_steadily(db, checkpoint_bytes, e);
     if (rc != 0 && rc != LEAT_EBUSY)
         return rc;
     if (h->space == SPACE_RETURNING)

@@ -65,6 +65,7 @@ struct db_vfs {
     bool fixed; // time comes from now_ms
     int64_t now_ms;
     bool holds_wal, hints_disk;
+    bool is_local;               // the database is known not to be replicated
     struct db_file *holding_wal; // the WAL whose writes are held back; NULL: none
     bool may_hold;               // the connection has the WAL's write lock, and pads no commits
     // The first piece of the WAL index, which all connections share; NULL: none yet.
@@ -86,6 +87,9 @@ struct housekeeping {
     int64_t measured_ms, file_bytes, free_bytes;
     int64_t active_ms; // when a new commit was last seen
     uint32_t commits;  // the connection's count at that time
+    uint32_t measured_commits;  // its count at `measured_ms`
+    bool is_hurried;            // it has committed more often before that than pacing allows
+    int64_t checkpointed_bytes; // the WAL's size at the last checkpoint; 0 after it was cut
     bool is_finished;  // nothing is left to do until the next commit
     bool has_advised;  // the log has said that the file cannot shrink
 };

@@ -224,12 +224,12 @@ int64_t db_wal_bytes(struct db *db)
     return db->wal_pages * db->page_bytes;
 }
 
-static int cut_wal(struct db *db, int *in_wal, int *done)
+static int try_checkpoint(struct db *db, int mode, int *in_wal, int *done)
 {
     int rc;
 
     (void)sqlite3_busy_timeout(db->h, 0); // nobody waits for a reader here
-    rc = sqlite3_wal_checkpoint_v2(db->h, NULL, SQLITE_CHECKPOINT_TRUNCATE, in_wal, done);
+    rc = sqlite3_wal_checkpoint_v2(db->h, NULL, mode, in_wal, done);
     (void)sqlite3_busy_timeout(db->h, db->busy_ms);
     return rc;
 }
@@ -239,9 +239,12 @@ static int cut_wal(struct db *db, int *in_wal, int *done)
 // reader is in the way; small commits go on over the old bytes, whose place on the disk is settled.
 static int checkpoint(struct db *db, int *in_wal, int *done)
 {
-    if (db->commit_pages * db->page_bytes < WAL_CUT_BYTES)
-        return sqlite3_wal_checkpoint_v2(db->h, NULL, SQLITE_CHECKPOINT_PASSIVE, in_wal, done);
-    return cut_wal(db, in_wal, done);
+    // FULL takes the write lock, under which db_vfs.c writes adjacent pages together.
+    int mode = is_captured(db) ? SQLITE_CHECKPOINT_PASSIVE : SQLITE_CHECKPOINT_FULL;
+
+    if (db->commit_pages * db->page_bytes >= WAL_CUT_BYTES)
+        mode = SQLITE_CHECKPOINT_TRUNCATE;
+    return try_checkpoint(db, mode, in_wal, done);
 }
 
 int db_empty_wal(struct db *db, struct err *e)
@@ -257,7 +260,7 @@ int db_empty_wal(struct db *db, struct err *e)
 
 int db_try_empty_wal(struct db *db, struct err *e)
 {
-    int rc = cut_wal(db, NULL, NULL);
+    int rc = try_checkpoint(db, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
 
     if (rc != SQLITE_OK)
         return db_error(db, rc, e);

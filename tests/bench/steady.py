@@ -155,12 +155,16 @@ def written(table: Table, args: argparse.Namespace) -> None:
                   *(runs[i::n] for i in range(n)), less=True, gate=gate, gate_on="leat")
 
 
+def settled_cpu_us(service: Service) -> float:
+    with producing([service], 4000, 4.5):  # the WALs reach their full size, which a pause cuts
+        pass
+    return cost_per_record(service, 100).cpu_us
+
+
 def jobs(table: Table, args: argparse.Namespace) -> None:
     with on_leat(table, [PLAIN] * 10, name="steady-ten") as ten, on_leat(table, [PLAIN]) as one:
-        warm_up([ten, one])
         table.row("CPU per record of ten jobs at 100/s / one job", "us",
-                  *alternate(args.pairs, lambda s: cost_per_record(s, 100).cpu_us, [ten, one]),
-                  less=True, gate=2)
+                  *alternate(args.pairs, settled_cpu_us, [ten, one]), less=True, gate=2)
 
 
 def median_wait_ms(service: Service, waiter: str, rate: int) -> float:

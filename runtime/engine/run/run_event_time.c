@@ -218,6 +218,8 @@ int64_t run_time_next_due(const struct run_time *rt, int64_t now)
 
 // --- in a step ---
 
+enum { EXPIRE_ROWS_PER_RECORD = 4 }; // see run_expire.c
+
 static int move(struct run_time *rt, int source, int64_t w, struct err *e)
 {
     return rt->expires ? run_expire_to(rt, source, w, e) : run_pass(rt, source, w, e);
@@ -264,6 +266,7 @@ inline int run_time_record(struct run_time *rt, int source, bool moved, struct e
 
     DEBUG_ASSERT(w >= rt->run->ops[source]->watermark);
     rt->bounds[source] = (struct source_bound){.lets = w};
+    rt->expire_left = (int)min_i64(rt->expire_left + EXPIRE_ROWS_PER_RECORD, EXPIRE_ROWS_MAX);
     if (!moved)
         return 0;
     rc = move(rt, source, w, e);

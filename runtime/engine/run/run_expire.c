@@ -13,7 +13,8 @@
 // go on. So a deletion has its place among everything else that event time does, and what it tells
 // (changes() of the table, each deletion a record of its own) is not late for later windows.
 //
-// A step deletes no more than EXPIRE_ROWS_MAX rows. When that is not enough the watermark is held
+// Deletions draw on a token bucket of EXPIRE_ROWS_MAX rows. Each step fills it and each record adds
+// a few, so that steady expiry causes no commits. When that is not enough the watermark is held
 // where it is and the step ends; no record is read before the rest has gone, in the steps that
 // follow. So the job itself never sees a row that is due, and where steps end makes no difference.
 // How far the watermark had come is kept with such a step, for a job that is restarted in between.

@@ -84,6 +84,19 @@ class Sharing(Case):
         self.s.start()
         self.await_all()
 
+    def test_steady_expiry_adds_no_commits_and_a_burst_of_it_does_not_wait(self) -> None:
+        self.start('commit = { delay = "1m", every = "1m" }',
+                   'local t = table "t" "n integer primary key, at time" { ttl = "1s after at" }\n'
+                   'from "one" { time = "at", disorder = "0s", idle = false } :into(t)')
+        self.s.leat("topics", "create", "one", "--partitions", 1)
+        start = 1_700_000_000_000
+        rows = [json.dumps({"n": n, "at": start + 10 * n}).encode() for n in range(500)]
+        self.kafka.produce("one", 0, batch([(KEY, row) for row in rows]))
+        until("400 rows have expired", lambda: 0 < self.count() <= 102, SOON_S)
+        self.assertEqual(self.rows("select max(records) from _leat_commits"), [(500,)])
+        self.send(topic="one", at=start + 60000)
+        until("the others have expired", lambda: self.count() == 1, SOON_S)
+
     def test_records_do_not_wake_a_job_that_waits(self) -> None:
         def wakeups() -> int:
             threads = [p.read_text() for p in Path(f"/proc/{pid}/task").glob("*/status")]

@@ -115,6 +115,37 @@ static void an_old_file_shrinks_once_it_is_converted(void **state)
     assert_true(run_for(60000) == 0 && has_shrunk());
 }
 
+// Returns how many of 300 commits, `ms` apart, extend the WAL's file.
+static int count_extensions(int ms)
+{
+    const char *wal = arena_printf(&rig.arena, "%s-wal", rig.path);
+    struct stat was = {0}, is;
+    int n = 0;
+
+    assert_int_equal(db_empty_wal(rig.db, NULL), 0);
+    for (int i = 0; i < 300; i++, was = is) {
+        assert_int_equal(db_exec(rig.db, "UPDATE t SET n = n + 1", NULL), 0);
+        assert_true(db_housekeeping(rig.db, MIB / 8, NULL) >= 0);
+        clock_fake_advance(&rig.clock, ms);
+        assert_int_equal(stat(wal, &is), 0);
+        n += is.st_size > was.st_size;
+    }
+    return n;
+}
+
+static void frequent_commits_mostly_reuse_the_wal(void **state)
+{
+    (void)state;
+    open_database(true);
+    assert_int_equal(db_exec(rig.db,
+                             "CREATE TABLE t AS SELECT 2 n; CREATE TABLE u AS SELECT zeroblob(2e5)",
+                             NULL),
+                     0);
+    clock_fake_advance(&rig.clock, 1000);
+    assert_int_equal(count_extensions(100), 300);
+    assert_in_range(count_extensions(10), 70, 100);
+}
+
 static int set_up(void **state)
 {
     int rc = tmpdir_create(&rig.arena, &rig.dir, NULL);
@@ -140,6 +171,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(pages_must_stay_free_longer_the_second_time),
+        RIG_TEST(frequent_commits_mostly_reuse_the_wal),
         RIG_TEST(a_reader_delays_the_cut),
         RIG_TEST(a_full_disk_only_interrupts_it),
         RIG_TEST(an_old_file_shrinks_once_it_is_converted),

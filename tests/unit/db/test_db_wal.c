@@ -102,6 +102,73 @@ static void stale_buffered_bytes_are_detected(void **state)
     failpoint_arm(NULL);
 }
 
+static void copy_file(const char *from, const char *to, const char *suffix)
+{
+    char name[80], block[4096];
+
+    (void)snprintf(name, sizeof name, "%s%s", from, suffix);
+    FILE *in = fopen(name, "r");
+    (void)snprintf(name, sizeof name, "%s%s", to, suffix);
+    FILE *out = fopen(name, "w");
+
+    for (size_t n; (n = fread(block, 1, sizeof block, in)) > 0;)
+        assert_int_equal(fwrite(block, 1, n, out), n);
+    assert_int_equal(fclose(in) | fclose(out), 0);
+}
+
+// Commits rows whose pages spill twice, and checkpoints them, at first behind a reader if
+// `is_partial`. The n-th write or sync fails, and its call is repeated. Returns whether the rows
+// survived, also in a copy that has to recover the WAL.
+static bool spilled_commit_survives(int n, bool is_partial, bool *fired)
+{
+    static const char spill[] =
+        "BEGIN; " INSERT_ROWS(200, "w") "; UPDATE t SET a = printf('%.900c', 'o'); COMMIT";
+    char dir[] = "/tmp/leat-wal-XXXXXX", path[64], copy[64];
+    struct db_options o = {.mode = DB_WRITER, .create = true, .page_bytes = 2048};
+    struct db *db;
+    sqlite3 *reader;
+
+    assert_non_null(mkdtemp(dir));
+    (void)snprintf(path, sizeof path, "%s/a.db", dir);
+    (void)snprintf(copy, sizeof copy, "%s/b.db", dir);
+    assert_int_equal(db_open(&db, path, &o, NULL), 0);
+    assert_int_equal(db_exec(db, "PRAGMA cache_size=10; CREATE TABLE t (a)", NULL), 0);
+    db_fault_arm(db, n, LEAT_ENOSPC, false);
+    while (db_exec(db, spill, NULL) != 0)
+        db_rollback(db);
+    copy_file(path, copy, "");
+    copy_file(path, copy, "-wal");
+    assert_int_equal(sqlite3_open(path, &reader), SQLITE_OK);
+    assert_true(!is_partial || run(reader, "BEGIN; SELECT count(*) FROM t"));
+    (void)!db_exec(db, "CREATE TABLE later (a)", NULL);
+    (void)!db_empty_wal(db, NULL);
+    (void)sqlite3_close(reader);
+    (void)!db_empty_wal(db, NULL);
+    *fired = db_fault_fired(db);
+    db_close(db);
+    bool survived = has_other_commit(copy) && has_other_commit(path);
+
+    assert_int_equal(unlink(path) | unlink(copy) | rmdir(dir), 0);
+    return survived;
+}
+
+static void rewritten_frames_and_checkpoints_are_batched(void **state)
+{
+    bool fired = true;
+    int n = 0;
+
+    (void)state;
+    for (; fired; n += 7)
+        assert_true(spilled_commit_survives(n, false, &fired));
+    assert_true(spilled_commit_survives(-1, true, &fired));
+    failpoint_arm("plain_page_batches");
+    assert_true(spilled_commit_survives(n + 30, false, &fired) && fired); // it needs more writes
+    failpoint_arm(NULL);
+    failpoint_arm("db_holds_any_checkpoint");
+    assert_false(spilled_commit_survives(-1, true, &fired));
+    failpoint_arm(NULL);
+}
+
 // SQLite returns the new journal mode before it commits the change. Here, only that commit fails.
 static void a_new_database_that_cannot_enter_wal_mode_is_not_opened(void **state)
 {
@@ -135,6 +202,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(buffered_bytes_end_with_their_transaction),
         cmocka_unit_test(stale_buffered_bytes_are_detected),
+        cmocka_unit_test(rewritten_frames_and_checkpoints_are_batched),
         cmocka_unit_test(a_new_database_that_cannot_enter_wal_mode_is_not_opened),
     };
 

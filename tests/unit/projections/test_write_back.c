@@ -303,7 +303,8 @@ static void optimistic_steps_equal_plain_steps(void **state)
 static void negative_controls_are_caught(void **state)
 {
     static const char *const switches[] = {"tables_any_order", "tables_no_redo",
-                                           "tables_merge_unchecked"};
+                                           "tables_merge_unchecked", "tables_assume_parents",
+                                           "tables_beyond_max"};
 
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(switches); i++) {

@@ -196,6 +196,39 @@ static void buffered_versions_share_statements(void **state)
     finish(&s);
 }
 
+// Returns the statements that 600 new rows take, each of which is looked up first.
+static int statements_of_appends(const char *switches)
+{
+    struct subject s;
+
+    failpoint_arm(switches);
+    given(&s, simple, NULL, NULL);
+    put(&s, "a", 1, value_int(1), 1);
+    s.t->ops->defer(s.t);
+    assert_int_equal(s.store->ops->savepoint(s.store, NULL), 0);
+    for (int i = 0; i < 600; i++) {
+        const char *id = arena_printf(&s.arena, "k%d", i);
+        struct value key = value_text(bytes_str(id)), row;
+
+        assert_int_equal(s.t->ops->get(s.t, 0, &key, 1, &s.arena, &row, NULL), 0);
+        put(&s, id, 1, value_int(1), i);
+    }
+    assert_int_equal(s.store->ops->release(s.store, NULL), 0);
+    assert_int_equal(s.t->ops->flush(s.t, NULL), 0);
+    int n = take(&s, SQLITE_STMTSTATUS_RUN);
+    assert_int_equal(number(&s, "SELECT count(*) FROM t"), 601);
+    finish(&s);
+    failpoint_arm(NULL);
+    return n;
+}
+
+static void appended_rows_share_statements(void **state)
+{
+    (void)state;
+    assert_in_range(statements_of_appends(NULL), 1, 300);
+    assert_in_range(statements_of_appends("plain_bulk_rows"), 1200, 1300);
+}
+
 // Each of 20 keys repeats its row for a while, and is then never written again.
 static int64_t entries_after_repeats(const char *switches)
 {
@@ -499,6 +532,7 @@ int main(void)
         cmocka_unit_test(nothing_costs_more_with_more_versions),
         cmocka_unit_test(expiry_seeks_by_the_whole_key),
         cmocka_unit_test(buffered_versions_share_statements),
+        cmocka_unit_test(appended_rows_share_statements),
         cmocka_unit_test(the_write_log_is_bounded),
         cmocka_unit_test(an_expired_write_ends_at_the_next_write),
         cmocka_unit_test(a_deletion_at_the_time_of_creation_lasts_as_long_as_the_history),
