@@ -19,6 +19,7 @@
 
 #include "operators/join_key_forms.h"
 #include "operators/support/cells.h"
+#include "operators/support/object_builder.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/heap.h"
 #include "runtime/record/cleared_fields.h"
@@ -28,12 +29,25 @@
 
 #include <strings.h>
 
+enum { USUAL_FIELDS = 16 };
+
+static struct value_object *grow_object(const struct value_object *obj, size_t cap, struct arena *a)
+{
+    struct value_object *grown = object_builder_new(cap, a);
+
+    grown->n = obj->n;
+    memcpy(grown->names, obj->names, obj->n * sizeof *obj->names);
+    memcpy(grown->values, obj->values, obj->n * sizeof *obj->values);
+    return grown;
+}
+
 int join_values(const struct join *j, const struct value *left, const struct value *right,
                 struct arena *a, struct value *out, struct err *e)
 {
     struct bytes as = join_settings(j->op.node)->as;
-    size_t cap = value_count(left) + 2;
-    struct value_object *obj = arena_alloc(a, sizeof(*obj));
+    // Counting the fields of a document would take a pass of its own.
+    size_t cap = left->type == VALUE_DOC_OBJECT ? USUAL_FIELDS : value_count(left) + 2;
+    struct value_object *obj = object_builder_new(cap, a);
     struct value_iter it;
     struct bytes name;
     struct value v;
@@ -41,8 +55,6 @@ int join_values(const struct join *j, const struct value *left, const struct val
 
     if (!value_is_nil(left) && !value_is_object(left))
         return err_set(e, LEAT_ETYPE, "the value is not an object but %s", value_type_name(left));
-    *obj = (struct value_object){.names = arena_alloc(a, cap * sizeof(*obj->names)),
-                                 .values = arena_alloc(a, cap * sizeof(*obj->values))};
     if (!value_is_nil(left)) {
         value_iter_init(&it, left, a);
         while ((rc = value_iter_token(&it, &name, &v, e)) == 1) {
@@ -50,6 +62,8 @@ int join_values(const struct join *j, const struct value *left, const struct val
                 continue;
             obj->names[obj->n] = name;
             obj->values[obj->n++] = v;
+            if (obj->n == cap)
+                obj = grow_object(obj, cap *= 2, a);
         }
     } else if (value_is_cleared(left) && plan_follows(run_plan(j->op.run), RULE_NULLS)) {
         obj->names[obj->n] = BYTES_LIT("");

@@ -24,7 +24,7 @@ void object_builder_put(struct value_object *obj, struct bytes name, struct valu
     bool found = false;
 
     for (size_t i = obj->n; i-- > 0;) {
-        if (!bytes_eq(obj->names[i], name))
+        if (!bytes_eq_short(obj->names[i], name))
             continue;
         obj->values[i] = found ? VALUE_OF_MISSING : v;
         found = true;
@@ -40,8 +40,11 @@ static void object_drop_missing(struct value_object *obj)
     for (size_t i = 0; i < obj->n; i++) {
         if (obj->values[i].type == VALUE_MISSING && !value_is_cleared(&obj->values[i]))
             continue;
-        obj->names[n] = obj->names[i];
-        obj->values[n++] = obj->values[i];
+        if (n < i) {
+            obj->names[n] = obj->names[i];
+            obj->values[n] = obj->values[i];
+        }
+        n++;
     }
     obj->n = n;
 }

@@ -8,7 +8,7 @@
 //   NONE     any other step ends                 commit, and announce it                  NONE
 //   NONE     a step begins with a large lag      defer its writes until it reads          NONE
 //   SEALED   a step begins                       defer its writes until it reads          SEALED
-//   SEALED   the commit is durable               announce it                              NONE
+//   SEALED   the commit is durable               announce it, and send its outputs        NONE
 //   SEALED   the commit has failed               move the inputs back                     LOST
 //   SEALED   a step ends, or a turn has none;    wait for one of the two events above,
 //            an abort, a request, the close      and continue from there
@@ -17,6 +17,7 @@
 //
 // To announce a commit is to tell the sources and to count it in the status. A step is sealed only
 // if more records are waiting, so a job that keeps up commits directly and gains no latency.
+// The relay is paused while a step is SEALED, so a step is sealed only if the relay is caught up.
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/heap_trim.h"
@@ -34,6 +35,8 @@
 
 // The lag from which a step defers its writes even if no step is sealed.
 enum { DEFER_LAG = LEAT_TESTING ? 8 : 10000 };
+// The output bytes, in all and for each output partition, that make up for the syncs of a commit.
+enum { DUE_BYTES = 4 << 20, DUE_PARTITION_BYTES = 1 << 20 };
 enum { TRIM_BYTES = 8 << 20 }; // less memory than this is not worth a walk through the heap
 
 void job_commit_init(struct job *j)
@@ -44,7 +47,7 @@ void job_commit_init(struct job *j)
     if (c->pipelining == PIPELINING_OFF || !pipeline_suits(j->plan, NULL) || !fast_path("pipeline"))
         return;
     ASSERT(c->mode.arg == NULL); // the hooks of a mode use the real store
-    j->pipeline = pipeline_new(c->store, c->clock, c->pipelining == PIPELINING_THREAD);
+    j->pipeline = pipeline_new(j->plan, c->store, c->clock, c->pipelining == PIPELINING_THREAD);
     j->store = pipeline_store(j->pipeline);
     j->sealed.meters = heap_zalloc((size_t)j->plan->n_nodes * sizeof *j->sealed.meters);
 }
@@ -125,6 +128,14 @@ static bool is_disk_bound(const struct job *j)
     return j->store->spare_bytes > 0 || (j->store->rewrites_pages && j->sealed.was_full);
 }
 
+// Tests whether outputs may be published as soon as their commit is durable, and whether nothing in
+// memory counts on that commit.
+static bool can_seal_outputs(const struct job *j)
+{
+    return j->config.commit_gate == NULL && j->run.out.routed == NULL && j->lost == NULL &&
+           j->claim.repeats == 0 && !j->run.has_corrections && !position_recorder_must_amend(j);
+}
+
 bool job_may(const struct job *j, enum step_shortcut shortcut)
 {
     const struct deadline_round *rounds;
@@ -138,13 +149,13 @@ bool job_may(const struct job *j, enum step_shortcut shortcut)
                                .just_promoted = j->just_promoted,
                                .has_overrun = j->run.overrun.known,
                                .disk_bound = is_disk_bound(j),
-                               .relay_busy = !relay_is_idle(&j->relay),
+                               .relay_busy = !relay_is_caught_up(&j->relay),
                                .careful = j->run.careful,
                                .stops = j->stop_after,
                                .inputs_refuse = !inputs_can_seal(&j->in) || j->mode.arg != NULL,
                                .spills = j->whole.spills || j->whole.n_spills > 0,
                                .has_rounds = job_deadlines_rounds(j, &rounds) > 0,
-                               .has_outputs = j->run.out.n > 0};
+                               .outputs_refuse = j->run.out.n > 0 && !can_seal_outputs(j)};
 
     return step_may(&facts, shortcut);
 }
@@ -164,6 +175,22 @@ void job_commit_begin(struct job *j)
     if (lent / TRIM_BYTES != j->run.memory.lent / TRIM_BYTES)
         heap_trim_now();
     j->run.memory.lent = lent;
+}
+
+// Without tables or state, larger steps save no writes. Smaller ones reuse the outbox's pages
+// between checkpoints, and need less memory. On a slow disk they grow, because the writer is busy.
+bool job_commit_is_due(const struct job *j)
+{
+    const struct outputs *out = &j->run.out;
+    size_t partitions = 0;
+
+    if (out->bytes.n < DUE_BYTES || j->pipeline == NULL || job_has_sealed_step(j) ||
+        j->plan->n_tables > 0 || j->plan->commit.records > 0 || j->mode.arg != NULL)
+        return false;
+    for (int i = 0; i < out->n_dests; i++)
+        partitions += (size_t)out->dests[i].n_partitions;
+    return out->bytes.n >= partitions * DUE_PARTITION_BYTES && run_held(&j->run) == 0 &&
+           (!j->committed_once || job_may(j, STEP_SEAL));
 }
 
 void job_commit_flush(struct job *j)
@@ -194,6 +221,20 @@ static void announce(struct job *j, const struct job_sealed *step, int64_t commi
         j->plain_factor /= 2;
 }
 
+static void resume_relay(struct job *j, bool durable)
+{
+    j->relay.paused = false;
+    if (durable) {
+        relay_marked(&j->relay);
+        if (j->sealed.outputs > 0)
+            relay_committed(&j->relay);
+        relay_send_fresh(&j->relay, j->ran);
+    } else {
+        j->records_out -= j->sealed.outputs;
+    }
+    j->run.out.n_sealed = 0;
+}
+
 void job_confirm(struct job *j)
 {
     struct job_sealed *s = &j->sealed;
@@ -204,6 +245,7 @@ void job_confirm(struct job *j)
 
     bool durable = pipeline_confirm(j->pipeline, &times);
     s->stage = next_stage(s->stage, durable ? STEP_ON_COMMIT : STEP_ON_LOSE);
+    resume_relay(j, durable);
     if (!durable) {
         if (!fail_switch("keep_failed_seal")) // negative control: the step's records are lost
             inputs_unseal(&j->in);
@@ -314,6 +356,9 @@ static void seal(struct job *j, const struct store_commit *c)
     end_step(j, STEP_SEALED);
     s->was_optimistic = true;
     s->records = j->step_records;
+    s->outputs = (int64_t)j->run.out.n;
+    j->run.out.n_sealed = j->run.out.n_batches;
+    j->relay.paused = true;
     s->started = j->timing.started;
     s->busy_ns = clock_mono_ns(j->config.clock) - s->started;
     s->status = j->status; // until the end of the turn
@@ -321,6 +366,8 @@ static void seal(struct job *j, const struct store_commit *c)
     operator_stats_end_step(&j->run, s->meters);
     if (fail_switch("announce_early")) // negative control: a source may drop what is not durable
         inputs_announce(&j->in);
+    if (fail_switch("publish_sealed")) // negative control: a crash discards published rows
+        resume_relay(j, true);
     (void)failpoint("after_seal");
 }
 
@@ -360,7 +407,7 @@ int job_commit(struct job *j, struct err *e)
     int rc = prepare(j, &c, e);
     if (rc != 0)
         return rc;
-    if (j->pipeline == NULL || !pipeline_can_seal(j->pipeline))
+    if (j->pipeline == NULL || !pipeline_can_seal(j->pipeline) || !job_may(j, STEP_SEAL))
         return commit_directly(j, &c, e);
     seal(j, &c);
     return 0;

@@ -57,7 +57,7 @@ struct job_sealed {
     enum step_stage stage; // NONE, SEALED or LOST
     bool was_optimistic;
     bool was_full; // whether the last step was ended by the memory budget
-    int64_t records, started, busy_ns;
+    int64_t records, outputs, started, busy_ns;
     struct job_status status;
     struct meter *meters; // the totals by node, including this step
 };
@@ -242,6 +242,8 @@ int job_commit_offsets(struct job *j, struct err *e) LEAT_CHECKED;
 // Waits until no step is sealed. If one fails, the store returns errors until the job aborts.
 void job_confirm(struct job *j);
 void job_confirm_if_ready(struct job *j);
+// Tests whether the open step should end before its caps, to keep the writer thread busy.
+bool job_commit_is_due(const struct job *j);
 // Waits for all deferred writes, and returns the first error among them.
 int job_deferred_error(struct job *j, struct err *e) LEAT_CHECKED;
 

@@ -273,7 +273,7 @@ static bool full(struct job *j)
                                fail_switch("steps_half_full"));
     }
     if (j->step_records % MEMORY_EVERY_RECORDS == 0 && j->step_records > 0)
-        s.memory = run_is_full(&j->run);
+        s.memory = run_is_full(&j->run) || job_commit_is_due(j);
     return j->run.overrun.met || delivery_buffer_is_full(j->run.deliveries) || step_full(&s, &c);
 }
 
@@ -456,11 +456,12 @@ int job_maintain_views(struct job *j, struct err *e)
     }
 }
 
-// Old outbox rows leave before new ones come.
+// Old outbox rows leave before new ones come, which replace a sealed step's batches in memory.
 static int write_all(struct job *j, struct err *e)
 {
-    int rc = job_deadlines_write(j, e);
+    job_confirm(j);
 
+    int rc = job_deadlines_write(j, e);
     if (rc == 0)
         rc = run_time_save(j->time, e);
     if (rc == 0 && j->whole.n_spills == 0)

@@ -85,7 +85,7 @@ static const struct {
     {FACT(inputs_refuse), STEP_SEAL},
     {FACT(spills), STEP_SEAL},
     {FACT(has_rounds), STEP_SEAL},
-    {FACT(has_outputs), STEP_SEAL},
+    {FACT(outputs_refuse), STEP_SEAL},
 };
 
 _Static_assert(ARRAY_LEN(obstacles) == sizeof(struct step_facts), "each fact needs a row");

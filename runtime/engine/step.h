@@ -109,13 +109,13 @@ struct step_facts {
     bool just_promoted; // the outputs of shadow mode are yet to be released
     bool has_overrun;   // a record is known to overrun
     bool disk_bound;    // the queue's memory is better spent on the step
-    bool relay_busy;    // the relay needs the store
+    bool relay_busy;    // the relay has rows to send
     bool careful;       // the last record was followed by a flush
     bool stops;         // the job stops after this step
     bool inputs_refuse; // no more records wait, or the positions could not be moved back
     bool spills;        // the step has several parts
     bool has_rounds;    // the step has fired a round of deadlines
-    bool has_outputs;
+    bool outputs_refuse; // the step has outputs that need more than a durable commit
 };
 
 bool step_may(const struct step_facts *f, enum step_shortcut shortcut);

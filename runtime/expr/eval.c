@@ -338,7 +338,8 @@ static int run(const struct machine *m, struct value *out)
     }
 }
 
-int expr_eval(const struct expr *x, const struct expr_env *env, struct value *out, struct err *e)
+static __attribute__((noinline)) int interpret(const struct expr *x, const struct expr_env *env,
+                                               struct value *out, struct err *e)
 {
     struct value few[REGISTERS_ON_STACK];
     struct machine m = {x, env, few, e};
@@ -349,4 +350,20 @@ int expr_eval(const struct expr *x, const struct expr_env *env, struct value *ou
             return err_set(e, LEAT_ENOMEM, "out of memory for an expression");
     }
     return run(&m, out);
+}
+
+// Most expressions are one field, which needs no machine unless there is an error to report.
+int expr_eval(const struct expr *x, const struct expr_env *env, struct value *out, struct err *e)
+{
+    const struct insn *i = x->code;
+
+    if (i->code == CODE_SLOT && i[1].code == CODE_RETURN && i[1].a == i->dst) {
+        struct view *v = &env->event->view;
+
+        if (i->result && env->tokens
+                ? view_slot_token(v, i->a, out, NULL) == 0 && !value_is_fault(out)
+                : i->b == DIGITS_NO && view_slot(v, i->a, out, NULL) == 0)
+            return 0;
+    }
+    return interpret(x, env, out, e);
 }

@@ -89,8 +89,11 @@ int fn_substr(const struct call *c, struct value *out)
 // Returns the offset of the first `part` at or after `from`, or s.n.
 static size_t find(struct bytes s, size_t from, struct bytes part)
 {
-    const uint8_t *at = from < s.n ? memmem(s.p + from, s.n - from, part.p, part.n) : NULL;
+    if (from >= s.n)
+        return s.n;
 
+    const uint8_t *at = part.n == 1 ? memchr(s.p + from, part.p[0], s.n - from)
+                                    : memmem(s.p + from, s.n - from, part.p, part.n);
     return at != NULL ? (size_t)(at - s.p) : s.n;
 }
 

@@ -28,31 +28,80 @@ static void write_escape(uint8_t c, struct buf *out)
         buf_printf(out, "u%04x", c);
 }
 
+static bool is_plain(uint8_t c)
+{
+    return c >= 0x20 && c < 0x80 && c != '"' && c != '\\';
+}
+
 // Whether all of eight bytes are ASCII that needs no escape. A subtraction sets the high bit of the
 // first byte that is smaller than what is taken from it.
-static bool are_plain(const uint8_t *p)
+static bool are_plain(uint64_t w)
 {
     const uint64_t ones = UINT64_C(0x0101010101010101);
-    uint64_t w;
 
-    memcpy(&w, p, sizeof w);
     w |= (w - ones * 0x20) | ((w ^ ones * '"') - ones) | ((w ^ ones * '\\') - ones);
     return (w & ones * 0x80) == 0;
 }
 
-void json_write_text(struct bytes text, struct buf *out)
+// Returns up to eight bytes as a word, whose other bytes are 0.
+static inline uint64_t load_word(const uint8_t *p, size_t n)
+{
+    uint64_t w = 0;
+
+    memcpy(&w, p, n);
+    return w;
+}
+
+// Copies and tests the bytes by words, of which the last overlaps the one before it.
+static inline bool copy_plain(uint8_t *to, const uint8_t *p, size_t n)
+{
+    if (n >= 8) {
+        for (size_t i = 0; i < n - 8; i += 8) {
+            if (!are_plain(load_word(p + i, 8)))
+                return false;
+            memcpy(to + i, p + i, 8);
+        }
+        memcpy(to + n - 8, p + n - 8, 8);
+        return are_plain(load_word(p + n - 8, 8));
+    }
+    if (n >= 4) {
+        memcpy(to, p, 4);
+        memcpy(to + n - 4, p + n - 4, 4);
+        return are_plain(load_word(p, 4) | load_word(p + n - 4, 4) << 32);
+    }
+    for (size_t i = 0; i < n; i++) {
+        if (!is_plain(p[i]))
+            return false;
+        to[i] = p[i];
+    }
+    return true;
+}
+
+// Writes ASCII text that needs no escape. For other text it writes nothing, and returns false.
+static inline bool write_plain_text(struct bytes text, struct buf *out)
+{
+    buf_reserve(out, text.n + 2);
+
+    uint8_t *to = out->p + out->n;
+    if (!copy_plain(to + 1, text.p, text.n))
+        return false;
+    to[0] = to[text.n + 1] = '"';
+    out->n += text.n + 2;
+    return true;
+}
+
+static void write_escaped_text(struct bytes text, struct buf *out)
 {
     size_t first = 0, i = 0;
 
-    buf_reserve(out, text.n + 2);
     buf_append_byte(out, '"');
     while (i < text.n) {
         uint8_t c = text.p[i];
-        if (text.n - i >= 8 && are_plain(text.p + i)) {
+        if (text.n - i >= 8 && are_plain(load_word(text.p + i, 8))) {
             i += 8;
             continue;
         }
-        if (c >= 0x20 && c < 0x80 && c != '"' && c != '\\') {
+        if (is_plain(c)) {
             i++;
             continue;
         }
@@ -72,6 +121,12 @@ void json_write_text(struct bytes text, struct buf *out)
     }
     buf_append(out, text.p + first, text.n - first);
     buf_append_byte(out, '"');
+}
+
+void json_write_text(struct bytes text, struct buf *out)
+{
+    if (!write_plain_text(text, out))
+        write_escaped_text(text, out);
 }
 
 static void write_base64(struct bytes b, struct buf *out)
@@ -97,6 +152,27 @@ static void write_name(const struct writer *w, const struct value *name)
     buf_append_byte(w->out, ':');
 }
 
+static int write_built_object(const struct writer *w, const struct value_object *o, int depth)
+{
+    bool any = false;
+    int rc = 0;
+
+    buf_append_byte(w->out, '{');
+    for (size_t i = 0; i < o->n && rc == 0; i++) {
+        if (o->values[i].type == VALUE_MISSING)
+            continue;
+        if (any)
+            buf_append_byte(w->out, ',');
+        any = true;
+        json_write_text(o->names[i], w->out);
+        buf_append_byte(w->out, ':');
+        rc = write_value(w, &o->values[i], depth + 1);
+    }
+    if (rc == 0)
+        buf_append_byte(w->out, '}');
+    return rc;
+}
+
 static int write_container(const struct writer *w, const struct value *v, int depth)
 {
     bool object = value_is_object(v), any = false;
@@ -106,6 +182,8 @@ static int write_container(const struct writer *w, const struct value *v, int de
 
     if (depth >= VALUE_DEPTH_MAX)
         return err_set(w->e, LEAT_ETYPE, "a value nested deeper than %d", VALUE_DEPTH_MAX);
+    if (v->type == VALUE_OBJECT)
+        return write_built_object(w, v->object, depth);
     buf_append_byte(w->out, object ? '{' : '[');
     value_iter_init(&it, v, NULL);
     while ((rc = value_iter_raw(&it, &name, &value)) == 1) {
@@ -179,11 +257,13 @@ static int write_value(const struct writer *w, const struct value *v, int depth)
         return write_number(w, v);
     case VALUE_DECIMAL:
         decimal_format(value_as_decimal(v), text);
-        buf_printf(w->out, "\"%s\"", text);
+        json_write_text(bytes_str(text), w->out);
         return 0;
     case VALUE_TEXT:
+        if (write_plain_text(v->s, w->out))
+            return 0;
         if (bytes_is_utf8(v->s))
-            json_write_text(v->s, w->out);
+            write_escaped_text(v->s, w->out);
         else
             write_base64(v->s, w->out);
         return 0;

@@ -106,7 +106,8 @@ int value_iter_raw(struct value_iter *it, struct value *name, struct value *out)
 {
     const struct value *of = it->of;
 
-    *name = value_text(BYTES_NULL);
+    memset(name, 0, sizeof *name); // in place, for the reason given at token_set
+    name->type = VALUE_TEXT;
     if (of->type == VALUE_DOC_OBJECT || of->type == VALUE_DOC_ARRAY)
         return of->format == FORMAT_JSON
                    ? json_next(&it->rest, of->type == VALUE_DOC_OBJECT, name, out)
@@ -131,7 +132,7 @@ int value_iter_token(struct value_iter *it, struct bytes *name, struct value *ou
     *name = BYTES_NULL;
     if (rc != 1)
         return rc < 0 ? err_set(e, rc, "a damaged document") : 0;
-    forced = value_force(&key, it->arena, e);
+    forced = key.type == VALUE_LAZY ? value_force(&key, it->arena, e) : 0;
     *name = key.s;
     return forced != 0 ? forced : 1;
 }

@@ -253,6 +253,36 @@ void view_place_members(struct view *v, const int *slots)
     }
 }
 
+static bool is_unresolved_member(const struct view *v, const struct field_node *node)
+{
+    return node->slot >= 0 && v->known[node->slot] == SLOT_UNRESOLVED &&
+           !bytes_is_null(node->step.name);
+}
+
+// Fills the unresolved slots of the members of `node`, whose value is the JSON object `doc`. One
+// member would take a whole pass too, because a later duplicate wins.
+static int resolve_members(struct view *v, const struct field_node *node, const struct value *doc,
+                           struct err *e)
+{
+    const struct field_node *c;
+    struct value_iter it;
+    struct value token;
+    struct bytes name;
+    int rc;
+
+    for (c = node->child; c != NULL; c = c->sibling)
+        if (is_unresolved_member(v, c))
+            v->slots[c->slot] = VALUE_OF_MISSING;
+    value_iter_init(&it, doc, v->arena);
+    while ((rc = value_iter_token(&it, &name, &token, e)) == 1)
+        if ((c = plan_member(node, name)) != NULL && is_unresolved_member(v, c))
+            v->slots[c->slot] = token;
+    for (c = node->child; c != NULL && rc == 0; c = c->sibling)
+        if (is_unresolved_member(v, c))
+            v->known[c->slot] = SLOT_TOKEN;
+    return rc;
+}
+
 // Walks from the root to the node, and gives its token.
 static int resolve(struct view *v, const struct field_node *node, struct value *out, struct err *e)
 {
@@ -268,6 +298,12 @@ static int resolve(struct view *v, const struct field_node *node, struct value *
         rc = value_force(&parent, v->arena, e);
     if (rc != 0)
         return rc;
+    if (parent.type == VALUE_DOC_OBJECT && parent.format == FORMAT_JSON &&
+        is_unresolved_member(v, node)) {
+        rc = resolve_members(v, node->parent, &parent, e);
+        *out = v->slots[node->slot];
+        return rc;
+    }
     return bytes_is_null(node->step.name)
                ? value_element_token(&parent, node->step.index, v->arena, out, e)
                : value_member_token(&parent, node->step.name, v->arena, out, e);

@@ -5,6 +5,7 @@
     pipelined_commit.py kill   N [--seed S]   N crashes, at each failpoint of a sealed step in turn
     pipelined_commit.py power  N [--seed S]   the same, with a power cut after each
     pipelined_commit.py errors N [--seed S]   N failed commits or shutdowns, and no crash
+    pipelined_commit.py publish N [--seed S]  N rounds of both, in a job that publishes each record
     pipelined_commit.py control NAME          disables one safeguard; the run must fail
 
 `errors` also breaks a constraint in a sealed step, and makes requests while the jobs run.
@@ -139,9 +140,10 @@ MODELS: dict[str, tuple[str, Callable[[Prefix], Rows]]] = {
     "sessions": ("k, window_start, n, total", sessions),
     "checked": ("v, n", lambda p: [(r.v, 1) for r in p.records if r.v % BAD_EVERY]),
     "expiring": ("k, n, total", expiring),
+    "enriched": ("v, n", lambda p: [(0, r.v) for r in p.records if r.v % OUTPUT_EVERY == 1][-1:]),
     "outputs": ("k, n, total", lambda p: sums(p.records)),
 }
-JOBS = list(MODELS)
+JOBS = [job for job in MODELS if job != "enriched"]  # that one has the mode `publish`
 
 
 # --- one job and its backlog ---
@@ -157,6 +159,9 @@ class Backlog:
                        for name, rs in (("in", records), ("refs", refs))}
         self.outbox = records
         with Server(*TOPICS, data=self.data) as server:
+            # A step has more batches for this topic than the relay keeps in memory.
+            server.leat("topics", "create", "narrow", "--partitions", "1",
+                        "--config", "max.message.bytes=300")
             for name, partitions in self.topics.items():
                 body = [{"partition": p, "value": {"type": "sale", **r._asdict()}}
                         for p, rs in enumerate(partitions) for r in rs]
@@ -298,6 +303,12 @@ class Run:
                 raise Violation(f"outbox: {where}: {RECORDS - self.stored - left} later rows are "
                                 "deleted")
 
+    def check_enriched(self, count: int) -> None:
+        """Checks that the outputs are those of the first records, in order."""
+        got = [(r["v"], r["n"]) for r in self.server.consume("narrow")]
+        if got != [(v + 1, v + 1 - v % OUTPUT_EVERY) for v in range(count)]:
+            raise Violation(f"once: {len(got)} outputs for {count} committed records")
+
     def request(self) -> None:
         """Asks for an outbox's backlog and skips parked records, which the job's thread does."""
         if self.watch().get("records_in", 0) == 0:
@@ -324,6 +335,8 @@ class Run:
             got = sorted(r["v"] for r in self.server.consume("out"))
             if got != list(range(OUTPUT_EVERY, RECORDS + 1, OUTPUT_EVERY)):
                 raise Violation(f"once: the outputs are {got}")
+        if self.job == "enriched":
+            self.check_enriched(RECORDS)
         self.server.terminate()
         self.check()
         self.restore()
@@ -403,6 +416,28 @@ class Campaign:
         run.finish(requests=True)
         self.hits[error] += 1
 
+    def hang_outputs(self) -> None:
+        """Checks that a hanging commit has published nothing, and those before it everything."""
+        run = self.hit("enriched", "before_sealed_commit", "sleep")
+        run.wait("the server responds", run.watch)
+        count = len(run.prefix().records)
+        run.wait("the outputs are durable", lambda: len(run.server.consume("narrow")) >= count)
+        run.check_enriched(count)
+        run.server.kill()
+        run.check()
+
+    def publish(self, n: int) -> str:
+        points = [*POINTS[1:], "after_publish", "before_mark"]
+        for i in range(n):
+            self.hang_outputs()
+            for point in self.rng.sample(points, 3):
+                self.crash("enriched", point, hangs=False)
+            self.error("enriched", ERRORS[i % len(ERRORS)])
+        run = self.run_of("enriched")
+        run.launch("plain_lookup_cache")
+        run.finish()
+        return f"{self.hits.total()} faults: each output is published once"
+
     def break_constraint(self) -> None:
         run = self.run_of("checked")
         for _ in range(ATTEMPTS):
@@ -429,6 +464,11 @@ def hang_commits(c: Campaign, job: str) -> None:
         c.crash(job, "before_sealed_commit", hangs=True)
 
 
+def publish_sealed(c: Campaign) -> None:
+    for _ in range(5):  # the early outputs may not be durable yet
+        c.hang_outputs()
+
+
 def announce_early(c: Campaign) -> None:
     hang_commits(c, "outbox")
     c.error("outbox", "enospc")  # unlike a kill, this cannot come before the cleanup
@@ -438,6 +478,7 @@ def announce_early(c: Campaign) -> None:
 CONTROLS: dict[str, Callable[[Campaign], None]] = {
     "announce_early": announce_early,
     "keep_failed_seal": lambda c: c.error("totals", "drop"),
+    "publish_sealed": publish_sealed,
     "db_nosync": lambda c: hang_commits(c, "totals"),
 }
 
@@ -455,12 +496,14 @@ def control(campaign: Campaign, name: str) -> int:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("mode", choices=["kill", "power", "errors", "control"])
+    parser.add_argument("mode", choices=["kill", "power", "errors", "publish", "control"])
     parser.add_argument("what", help=f"a number, or one of {', '.join(CONTROLS)}")
     parser.add_argument("--seed", type=int, default=time.time_ns() % 10**9)
+    parser.add_argument("--power", action="store_true", help="with publish: cut the power too")
     args = parser.parse_args()
     switch = args.what if args.mode == "control" else ""
     cuts = args.mode == "power" or switch == "db_nosync"
+    cuts = cuts or (args.mode == "publish" and args.power)
     if cuts and (why := no_disk_here()):
         print(f"skipped: {why}")
         return 77
@@ -472,7 +515,8 @@ def main() -> int:
         if switch:
             return control(campaign, args.what)
         try:
-            print((campaign.errors if args.mode == "errors" else campaign.crashes)(int(args.what)))
+            modes = {"errors": campaign.errors, "publish": campaign.publish}
+            print(modes.get(args.mode, campaign.crashes)(int(args.what)))
         except Violation as e:
             print(f"FAILED, seed {args.seed}: {e}")
             return 1

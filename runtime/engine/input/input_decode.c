@@ -246,7 +246,7 @@ int input_decode(const struct input_source *s, const struct input_raw *raw, stru
         .offset = r->offset,
         .timestamp = timestamp,
         .time = timestamp,
-        .key = value_of_key(r->key),
+        .key = {.type = value_of_key(r->key).type, .s = r->key}, // a copy would stall (token_set)
         .key_raw = r->key,
     };
     rc = decode(s, raw, ev, e);

@@ -15,7 +15,7 @@
 // than packing them. So they are first listed batch by batch, and fetched some rows ahead.
 //
 // After the commit the batches stay until the next step begins: the relay, which sends what is in
-// the store, need not read them back from there.
+// the store, need not read them back from there. Those of a sealed step stay until it is confirmed.
 #include "runtime/engine/output/outputs.h"
 
 #include "runtime/base/heap.h"
@@ -121,7 +121,7 @@ void outputs_release(struct outputs *o)
     o->rows = NULL;
     o->batch_of = o->order = NULL;
     o->batches = NULL;
-    o->n = o->cap = o->n_batches = o->cap_batches = 0;
+    o->n = o->cap = o->n_batches = o->n_sealed = o->cap_batches = 0;
 }
 
 void outputs_deinit(struct outputs *o)
@@ -409,22 +409,43 @@ static struct outbox_row ordered_row(const struct outputs *o, size_t k)
     return outputs_row(o, &o->rows[o->order[k]]);
 }
 
+// Gives the batches their sequences before any is written, so that no read waits for a deferred
+// write. Also resets all slots for the next step, even after an error.
+static int number_batches(struct outputs *o, struct store *s, struct err *e)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < o->n_batches; i++) {
+        struct outbox_batch *b = &o->batches[i].stored;
+        const struct output_row *row = &o->rows[o->order[o->batches[i].first]];
+        struct output_slot *slot = &o->dests[row->dest].slots[b->partition];
+
+        if (slot->rows == 0) { // an earlier batch has reset it
+            const struct output_batch *earlier = &o->batches[slot->batch];
+
+            b->seq = earlier->stored.seq + (int64_t)(earlier->end - earlier->first) - 1;
+            b->batch_no = earlier->stored.batch_no;
+        } else if (rc == 0) {
+            rc = s->ops->outbox_last(s, b->topic_id, b->partition, &b->seq, &b->batch_no, e);
+        }
+        b->seq++;
+        b->batch_no++;
+        *slot = (struct output_slot){.batch = i};
+    }
+    return rc;
+}
+
 static int write_batch(struct outputs *o, struct output_batch *batch, struct store *s,
                        struct err *e)
 {
     struct outbox_batch *b = &batch->stored;
-    int rc = s->ops->outbox_last(s, b->topic_id, b->partition, &b->seq, &b->batch_no, e);
 
-    if (rc != 0)
-        return rc;
-    b->seq++;
-    b->batch_no++;
     packer_reset(&o->packer);
     for (size_t k = batch->first; k < batch->end; k++) {
         struct outbox_row row = ordered_row(o, k);
         packer_add(&o->packer, &row);
     }
-    rc = packer_finish(&o->packer, s->producer_id, b, e);
+    int rc = packer_finish(&o->packer, s->producer_id, b, e);
     if (rc == 0)
         rc = s->ops->outbox_add(s, b, e);
     if (rc != 0)
@@ -438,30 +459,31 @@ static int write_batch(struct outputs *o, struct output_batch *batch, struct sto
 
 int outputs_write(struct outputs *o, struct store *s, struct err *e)
 {
-    int rc = 0;
-
-    ASSERT(o->n_batches == 0);
+    ASSERT(o->n_batches == 0 && o->n_sealed == 0);
     for (size_t i = 0; i < o->n; i++)
         place_row(o, i);
     order_rows(o);
-    for (size_t i = 0; i < o->n_batches; i++) { // the next step starts batches of its own
-        const struct output_batch *b = &o->batches[i];
-        o->dests[o->rows[o->order[b->first]].dest].slots[b->stored.partition].rows = 0;
-    }
+
+    int rc = number_batches(o, s, e);
     for (size_t i = 0; i < o->n_batches && rc == 0; i++)
         rc = write_batch(o, &o->batches[i], s, e);
     DEBUG_ASSERT(outputs_are_sound(o));
     return rc;
 }
 
+static size_t held_batches(const struct outputs *o)
+{
+    return o->committed ? o->n_batches : o->n_sealed;
+}
+
 bool outputs_hold(const struct outputs *o, int64_t after)
 {
-    return o->committed && o->n_batches > 0 && after >= o->batches[0].stored.id - 1;
+    return held_batches(o) > 0 && after >= o->batches[0].stored.id - 1;
 }
 
 static size_t first_batch_after(const struct outputs *o, int64_t id)
 {
-    size_t low = 0, high = o->n_batches;
+    size_t low = 0, high = held_batches(o);
 
     while (low < high) {
         size_t middle = low + (high - low) / 2;
@@ -478,7 +500,7 @@ int outputs_scan(const struct outputs *o, int64_t after, int max,
 {
     int rc = 0;
 
-    for (size_t i = first_batch_after(o, after); i < o->n_batches && max > 0 && rc == 0; i++) {
+    for (size_t i = first_batch_after(o, after); i < held_batches(o) && max > 0 && rc == 0; i++) {
         struct outbox_batch b = o->batches[i].stored;
 
         b.bytes.p = o->packed.p + o->batches[i].pos;

@@ -62,6 +62,7 @@ struct outputs {
     struct buf bytes;
     struct output_batch *batches; // the rows as they were written, in the order of their ids
     size_t n_batches, cap_batches;
+    size_t n_sealed; // the batches of a sealed step, which stay while the next step adds rows
     struct buf packed;
     struct packer packer;
     int64_t n_spilled;     // the rows of this step that outputs_spilled has dropped from memory

@@ -191,16 +191,26 @@ static void record(struct job *j)
     amend(j);
 }
 
+static int64_t suspected_kinds(const struct job *j)
+{
+    return j->recorder.suspected | (j->run.late->value > j->recorder.late ? DIVERGED_LATE : 0);
+}
+
+bool position_recorder_must_amend(const struct job *j)
+{
+    return may_record(j) && (suspected_kinds(j) & ~j->recorder.divergence) != 0;
+}
+
 void position_recorder_amend(struct job *j, int64_t suspected)
 {
     struct position_recorder *r = &j->recorder;
 
     if (!may_record(j))
         return;
-    r->suspected |= suspected | (j->run.late->value > r->late ? DIVERGED_LATE : 0);
+    r->suspected = suspected | suspected_kinds(j);
     r->late = j->run.late->value;
-    // A sealed step has no outputs, so it can wait for a later turn.
-    if ((r->suspected & ~r->divergence) != 0 && j->sealed.stage == STAGE_NONE && !job_is_at_rest(j))
+    // A sealed step that diverges has no outputs, so it can wait for a later turn.
+    if (position_recorder_must_amend(j) && j->sealed.stage == STAGE_NONE && !job_is_at_rest(j))
         amend(j);
 }
 

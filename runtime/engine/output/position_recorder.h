@@ -43,6 +43,8 @@ void position_recorder_start(struct job *j);
 // Amends the position if the job may have diverged, also by a cause in `suspected`. Call it after a
 // step or an operator action, before anything is published.
 void position_recorder_amend(struct job *j, int64_t suspected);
+// Tests whether the position may need an amendment before the open step's outputs are published.
+bool position_recorder_must_amend(const struct job *j);
 // Call it at the end of each turn. Returns after how many ms it is due again, or INT64_MAX.
 int64_t position_recorder_turn(struct job *j);
 void position_recorder_close(struct job *j);

@@ -470,8 +470,13 @@ int relay_turn(struct relay *r, int64_t now, bool *moved, struct err *e)
 {
     int rc, scans = 0;
 
-    if (r->unclaimed)
+    if (r->unclaimed || r->paused)
         return 0;
+    if ((rc = r->failure.code) != 0) {
+        *e = r->failure;
+        r->failure.code = 0;
+        return rc;
+    }
     release_confirmed_rows(r);
     do {
         rc = scan(r, e);
@@ -484,6 +489,28 @@ int relay_turn(struct relay *r, int64_t now, bool *moved, struct err *e)
         *moved = true;
     DEBUG_ASSERT(relay_is_sound(r));
     return rc;
+}
+
+bool relay_is_caught_up(const struct relay *r)
+{
+    for (int i = 0; i < r->n_dests; i++)
+        if (r->dests[i]->n_sent < r->dests[i]->n || r->dests[i]->behind)
+            return false;
+    return !r->unscanned && r->n_holds == 0 && r->failure.code == 0 && relay_stuck(r) == NULL;
+}
+
+void relay_send_fresh(struct relay *r, int64_t now)
+{
+    struct err e = {0};
+    bool moved = !r->unscanned || outputs_hold(r->fresh, r->seen);
+    int rc = 0;
+
+    while (rc == 0 && moved) {
+        moved = false;
+        rc = relay_turn(r, now, &moved, &e);
+    }
+    if (rc != 0)
+        (void)err_forward(&r->failure, rc, &e);
 }
 
 bool relay_has_marks(const struct relay *r)

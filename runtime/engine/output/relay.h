@@ -63,10 +63,12 @@ struct relay {
     int n_catching_up;
     const char *conflict; // the topic whose rejection of a sequence number stopped the job, or NULL
     bool unclaimed; // nothing is read or sent until the job has claimed its outputs (fencing.h)
+    bool paused;    // a step is sealed: its rows and its marks are not durable yet
     bool unscanned; // there may be rows beyond `seen`
     bool deferring; // batches are appended without asking for a sync
     int64_t deferring_since;
     bool settling; // the last turn saw batches become durable, and many more are about to
+    struct err failure; // the error of relay_send_fresh, until a turn has reported it
     struct commit_gate *gate;                 // NULL unless the job is replicated
     struct relay_hold holds[RELAY_HOLDS_MAX]; // ids and tickets ascend
     int n_holds;
@@ -92,14 +94,13 @@ void relay_pace(struct relay *r, int64_t lag, int64_t now);
 // Sends what can be sent. *moved: something was appended or became durable. An error stops the job.
 // While the relay is `settling`, what became durable does not count, and marks should wait.
 int relay_turn(struct relay *r, int64_t now, bool *moved, struct err *e) LEAT_CHECKED;
+// Tests whether all committed rows have been sent, and no destination has a problem.
+bool relay_is_caught_up(const struct relay *r);
+// Sends the rows of a confirmed step if they are in memory, so it may be called inside the next
+// step. After an error the relay is not caught up, and its next turn reports the error.
+void relay_send_fresh(struct relay *r, int64_t now);
 // Whether rows are durable that the store has not marked yet. relay_mark asks the log once more
 // what is durable and marks those rows, in the open step or in a transaction of their own.
-// Tests whether the relay has nothing to read, send or mark.
-static inline bool relay_is_idle(const struct relay *r)
-{
-    return r->n_dests == 0 && !r->unscanned && r->n_holds == 0;
-}
-
 bool relay_has_marks(const struct relay *r);
 int relay_mark(struct relay *r, struct err *e) LEAT_CHECKED;
 void relay_marked(struct relay *r); // the marks were committed

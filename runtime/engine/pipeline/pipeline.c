@@ -45,13 +45,17 @@ const struct plan_table *pipeline_constrained_table(const struct plan *p)
     return NULL;
 }
 
-struct pipeline *pipeline_new(struct store *inner, struct clock *clock, bool threaded)
+struct pipeline *pipeline_new(const struct plan *plan, struct store *inner, struct clock *clock,
+                              bool threaded)
 {
     struct pipeline *p = heap_zalloc(sizeof *p);
 
     p->inner = inner;
     p->clock = clock;
     p->queue = write_queue_new(threaded);
+    p->caches_lookups = fast_path("lookup_cache");
+    for (int i = 0; i < plan->n_tables; i++)
+        p->caches_lookups = p->caches_lookups && plan->tables[i].aggregate < 0;
     arena_init(&p->handles);
     pipeline_wrap_store(p);
     if (inner->tables != NULL)
@@ -68,6 +72,7 @@ void pipeline_free(struct pipeline *p)
     write_queue_free(p->queue);
     if (p->inner->tables != NULL)
         p->inner->tables->trace = NULL; // it belonged to the job
+    lookup_cache_clear(&p->lookups);
     arena_deinit(&p->handles);
     heap_free(p);
 }
@@ -99,6 +104,8 @@ int pipeline_leave(struct pipeline *p, int rc)
 {
     ASSERT(p->depth > 0);
     p->depth--;
+    p->next_batch_id = 0;
+    p->outbox_waiting = p->inner->ops->outbox_waiting(p->inner);
     return rc;
 }
 

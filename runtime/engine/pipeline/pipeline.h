@@ -8,12 +8,14 @@
 //
 //   1. The real store gets the same calls in the same order as without a pipeline, from one thread
 //      at a time. So a read sees all earlier writes, and a step is still one transaction.
+//      Only repeated lookups are left out (lookup_cache.h).
 //   2. At most one step is sealed. The next step may be open meanwhile.
 //   3. A sealed step has no effect outside the job's memory until it is confirmed as durable: its
-//      sources are not told, and the status does not count it. Readers see it through SQLite, which
-//      shows a commit only after its sync.
-//   4. A step that has written directly (outputs, parked records, schemas) is never sealed. So all
-//      that must be undone for a failed sealed step is the inputs' positions and operators' caches.
+//      sources are not told, its outputs are not sent, and the status does not count it. Readers
+//      see it through SQLite, which shows a commit only after its sync.
+//   4. A step that has written directly (parked records, schemas) is never sealed. So all that
+//      must be undone for a failed sealed step is the inputs' positions and operators' caches.
+//      The outbox is an exception: the relay counts on its writes only after the commit.
 //   5. After a queued call fails, no later call reaches the real store until the abort. The job
 //      returns to its last durable commit, and repeats the records without deferring, so that an
 //      error is attributed to the same record as without a pipeline.
@@ -45,7 +47,8 @@ bool pipeline_suits(const struct plan *p, struct buf *why);
 // Returns an aggregate's table with constraints, or NULL. It rules out every shortcut of step.h.
 const struct plan_table *pipeline_constrained_table(const struct plan *p);
 // Wraps a store, which must outlive the pipeline. For `threaded` see write_queue_new.
-struct pipeline *pipeline_new(struct store *inner, struct clock *clock, bool threaded);
+struct pipeline *pipeline_new(const struct plan *plan, struct store *inner, struct clock *clock,
+                              bool threaded);
 void pipeline_free(struct pipeline *p);
 struct store *pipeline_store(struct pipeline *p);
 

@@ -4,6 +4,7 @@
 #ifndef LEAT_ENGINE_PIPELINE_PIPELINE_INTERNAL_H
 #define LEAT_ENGINE_PIPELINE_PIPELINE_INTERNAL_H
 
+#include "runtime/engine/pipeline/lookup_cache.h"
 #include "runtime/engine/pipeline/pipeline.h"
 #include "runtime/engine/pipeline/write_queue.h"
 
@@ -18,12 +19,16 @@ struct pipeline {
     struct arena handles; // the wrappers of actions and states
     struct clock *clock;
     struct write_queue *queue;
+    struct lookup_cache lookups;
+    bool caches_lookups; // false if an aggregate has a table, which it writes through its state
 
     enum pipeline_mode mode;
     int depth;           // the direct calls in progress; their callbacks defer nothing
     bool wrote_directly; // whether the open step has made a write that cannot be deferred
     int64_t ticket;      // the sealed step's place in the queue; 0: no step is sealed
-    int64_t outbox_waiting, parked; // the real store's counts, which no deferred call changes
+    int64_t outbox_waiting, parked; // the real store's counts, as of the end of the queue
+    // The ids of the next outbox batch and of its commit. 0: only the real store knows them.
+    int64_t next_batch_id, commit_id;
 
     // Written by queued calls. The job reads `sealed` and what follows it only after the ticket.
     int64_t begin_ns, flush_started;

@@ -52,6 +52,9 @@ static int wrap_begin(struct store *s, int64_t now, struct err *e)
     struct pipeline *p = pipeline_of(s);
 
     p->wrote_directly = false;
+    p->next_batch_id = 0;
+    if (p->ticket == 0) // others may have used the real store since the last step
+        lookup_cache_clear(&p->lookups);
     if (pipeline_defers(p))
         return defer(p, run_begin, NULL, now, e);
     return PIPELINE_DIRECTLY(p, timed_begin(p, now, e), e);
@@ -135,6 +138,50 @@ static int wrap_late_add(struct store *s, const struct late_row *r, struct err *
     return pipeline_check(p, e);
 }
 
+struct queued_batch {
+    struct queued_write write;
+    struct store *inner;
+    struct outbox_batch batch;
+};
+
+static int run_outbox_add(struct queued_write *w, struct err *e)
+{
+    struct queued_batch *q = container_of(w, struct queued_batch, write);
+    int64_t id = q->batch.id;
+    int rc = q->inner->ops->outbox_add(q->inner, &q->batch, e);
+
+    ASSERT(rc != 0 || q->batch.id == id);
+    return rc;
+}
+
+static int defer_batch(struct pipeline *p, struct outbox_batch *b, struct err *e)
+{
+    struct queued_batch *q = write_queue_add(p->queue, sizeof *q, run_outbox_add);
+
+    b->id = p->next_batch_id;
+    b->commit_id = p->commit_id;
+    q->inner = p->inner;
+    q->batch = *b;
+    q->batch.topic = pipeline_copy_bytes(p, b->topic);
+    q->batch.places = pipeline_copy_bytes(p, b->places);
+    q->batch.bytes = pipeline_copy_bytes(p, b->bytes);
+    p->outbox_waiting += b->n;
+    return pipeline_check(p, e);
+}
+
+// A step's first batch is added directly. Ids count records, so the later ones follow from its id.
+static int wrap_outbox_add(struct store *s, struct outbox_batch *b, struct err *e)
+{
+    struct pipeline *p = pipeline_of(s);
+    int rc = pipeline_defers(p) && p->next_batch_id != 0
+                 ? defer_batch(p, b, e)
+                 : PIPELINE_DIRECTLY(p, p->inner->ops->outbox_add(p->inner, b, e), e);
+
+    p->next_batch_id = rc == 0 ? b->id + b->n : 0;
+    p->commit_id = b->commit_id;
+    return rc;
+}
+
 // --- the ends of a step ---
 
 static int wrap_commit(struct store *s, const struct store_commit *c, int64_t *id, struct err *e)
@@ -143,6 +190,7 @@ static int wrap_commit(struct store *s, const struct store_commit *c, int64_t *i
     int rc = PIPELINE_DIRECTLY(p, p->inner->ops->commit(p->inner, c, id, e), e);
 
     p->mode = PIPELINE_DIRECT;
+    lookup_cache_clear(&p->lookups);
     s->spare_bytes = p->inner->spare_bytes;
     s->rewrites_pages = p->inner->rewrites_pages;
     return rc;
@@ -155,6 +203,7 @@ static void wrap_abort(struct store *s)
     ASSERT(p->ticket == 0); // the abort would hide whether the sealed step is durable
     (void)write_queue_drain(p->queue, NULL);
     write_queue_clear(p->queue);
+    lookup_cache_clear(&p->lookups);
     p->mode = PIPELINE_DIRECT;
     p->inner->ops->abort(p->inner);
 }
@@ -207,11 +256,18 @@ static bool wrap_outbox_earlier(struct store *s, const char *topic, struct uuid 
 
 // --- direct calls ---
 
+static int wrap_rollback_to(struct store *s, struct err *e)
+{
+    struct pipeline *p = pipeline_of(s);
+
+    lookup_cache_clear(&p->lookups);
+    return PIPELINE_DIRECTLY(p, p->inner->ops->rollback_to(p->inner, e), e);
+}
+
 // Ends a direct write, after which the step cannot be sealed.
 static int wrote(struct store *s, int rc)
 {
     pipeline_of(s)->wrote_directly = true;
-    (void)wrap_outbox_waiting(s);
     (void)wrap_park_count(s);
     return rc;
 }
@@ -230,11 +286,12 @@ static int wrote(struct store *s, int rc)
         return wrote(s, PIPELINE_DIRECTLY(p, p->inner->ops->name(p->inner, ARGS args), e));        \
     }
 
-DIRECT(rollback_to, (e), struct err *e)
 DIRECT(offsets, (each, arg, e), int (*each)(void *arg, const struct store_offset *o), void *arg,
        struct err *e)
 DIRECT(outbox_last, (topic_id, partition, seq, batch_no, e), struct uuid topic_id,
        int32_t partition, int64_t *seq, int64_t *batch_no, struct err *e)
+DIRECT(outbox_mark, (topic_id, partition, seq, e), struct uuid topic_id, int32_t partition,
+       int64_t seq, struct err *e)
 DIRECT(outbox_scan, (after, max, each, arg, e), int64_t after, int max,
        int (*each)(void *arg, const struct outbox_batch *b), void *arg, struct err *e)
 DIRECT(outbox_marking, (marks, arg, e), int (*marks)(void *arg, struct err *e), void *arg,
@@ -254,9 +311,6 @@ DIRECT(number_get, (name, v, e), const char *name, int64_t *v, struct err *e)
 DIRECT(ruling_get, (output, topic, out, e), bool output, const char *topic, struct ruling *out,
        struct err *e)
 
-DIRECT_WRITE(outbox_add, (b, e), struct outbox_batch *b, struct err *e)
-DIRECT_WRITE(outbox_mark, (topic_id, partition, seq, e), struct uuid topic_id, int32_t partition,
-             int64_t seq, struct err *e)
 DIRECT_WRITE(unmute, (each, arg, e), int (*each)(void *arg, const struct outbox_row *r), void *arg,
              struct err *e)
 DIRECT_WRITE(park_add, (r, e), struct parked_row *r, struct err *e)

@@ -55,6 +55,7 @@ static int wrap_run(struct table_action *action, const struct value *key, const 
     const struct wrapped_action *a = (const struct wrapped_action *)action;
     struct pipeline *p = a->pipeline;
 
+    lookup_cache_clear(&p->lookups);
     if (!pipeline_defers(p) || changed != NULL)
         return PIPELINE_DIRECTLY(p, p->inner->tables->ops->run(a->inner, key, cells, changed, e),
                                  e);
@@ -158,6 +159,34 @@ static int wrap_prepare(struct tables *t, const struct table_shape *shape,
     return 0;
 }
 
+static int wrap_get(struct tables *t, int table, const struct value *key, int n_key,
+                    struct arena *a, struct value *row, struct err *e)
+{
+    struct pipeline *p = pipeline_of(t);
+    struct tables *inner = inner_of(t);
+    bool caches = p->caches_lookups && p->depth == 0 && t->trace == NULL && t->tap == NULL;
+    const struct value *cached = caches ? lookup_cache_get(&p->lookups, table, key, n_key) : NULL;
+
+    if (cached != NULL) {
+        *row = value_copy(cached, a);
+        return 0;
+    }
+
+    int rc = PIPELINE_DIRECTLY(p, inner->ops->get(inner, table, key, n_key, a, row, e), e);
+    if (rc == 0 && caches) // a job that writes no tables leaves much of the queue's memory unused
+        lookup_cache_put(&p->lookups, row, write_queue_limit(p->queue) / 4);
+    return rc;
+}
+
+static int wrap_sql(struct tables *t, struct bytes sql, const struct value *params, struct arena *a,
+                    struct value *rows, struct err *e)
+{
+    struct pipeline *p = pipeline_of(t);
+
+    lookup_cache_clear(&p->lookups);
+    return PIPELINE_DIRECTLY(p, inner_of(t)->ops->sql(inner_of(t), sql, params, a, rows, e), e);
+}
+
 #define ARGS(...) __VA_ARGS__
 #define DIRECT(name, args, ...)                                                                    \
     static int wrap_##name(struct tables *t, __VA_ARGS__)                                          \
@@ -166,12 +195,8 @@ static int wrap_prepare(struct tables *t, const struct table_shape *shape,
         return PIPELINE_DIRECTLY(pipeline_of(t), inner->ops->name(inner, ARGS args), e);           \
     }
 
-DIRECT(get, (table, key, n_key, a, row, e), int table, const struct value *key, int n_key,
-       struct arena *a, struct value *row, struct err *e)
 DIRECT(get_at, (m, a, row, e), const struct table_moment *m, struct arena *a, struct value *row,
        struct err *e)
-DIRECT(sql, (sql, params, a, rows, e), struct bytes sql, const struct value *params,
-       struct arena *a, struct value *rows, struct err *e)
 DIRECT(collation, (table, column, a, out, e), int table, const char *column, struct arena *a,
        const char **out, struct err *e)
 DIRECT(required_default, (table, column, out, e), int table, struct bytes column, struct value *out,
@@ -194,7 +219,7 @@ void pipeline_wrap_tables(struct pipeline *p)
     _Static_assert(sizeof(struct tables_ops) == 18 * sizeof(void *), "wrap every function");
     WRAP(prepare);
     WRAP(run);
-    WRAP(get);
+    p->tables_ops.get = wrap_get;
     WRAP(get_at);
     WRAP(sql);
     WRAP(columns);

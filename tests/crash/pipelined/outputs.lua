@@ -1,4 +1,4 @@
--- An aggregate, and an output for every 500th record. Sealed and direct commits alternate.
+-- An aggregate, and an output for every 500th record.
 job "outputs" { version = 1, commit = { records = 40 } }
 
 local input = from "in" { idle = false }

@@ -272,6 +272,32 @@ static void test_write_depth(void **state)
     arena_deinit(&a);
 }
 
+static void test_write_escape_at_each_position(void **state)
+{
+    static const char *const cases[][2] = {
+        {"\"", "\\\""},           {"\\", "\\\\"}, {"\x1f", "\\u001f"},
+        {"\xff", "\xef\xbf\xbd"}, {"é", "é"},     {"", ""},
+    };
+    static const char letters[] = "abcdefghijklmnopq";
+    struct buf text = BUF_EMPTY, want = BUF_EMPTY, got = BUF_EMPTY;
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        for (int before = 0; before < (int)sizeof letters; before++) {
+            for (int after = 0; after < (int)sizeof letters; after++) {
+                buf_clear(&text);
+                buf_printf(&text, "%.*s%s%.*s", before, letters, cases[i][0], after, letters);
+                buf_printf(&want, "\"%.*s%s%.*s\"", before, letters, cases[i][1], after, letters);
+                json_write_text(buf_bytes(&text), &got);
+            }
+        }
+    }
+    assert_true(bytes_eq(buf_bytes(&got), buf_bytes(&want)));
+    buf_deinit(&text);
+    buf_deinit(&want);
+    buf_deinit(&got);
+}
+
 // MessagePack of others: every head is understood, and cut or wrong ones are refused.
 static void test_msgpack_heads(void **state)
 {
@@ -386,7 +412,8 @@ static int run_value_tests(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_compare),     cmocka_unit_test(test_equal_documents),
         cmocka_unit_test(test_keys),        cmocka_unit_test(test_write_json),
-        cmocka_unit_test(test_write_depth), cmocka_unit_test(test_msgpack_heads),
+        cmocka_unit_test(test_write_depth),
+        cmocka_unit_test(test_write_escape_at_each_position), cmocka_unit_test(test_msgpack_heads),
         cmocka_unit_test(test_copy),
     };
 

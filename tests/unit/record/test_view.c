@@ -125,7 +125,7 @@ static void test_same_over_all_forms(void **state)
     random_seed(&r, test_seed);
     for (int round = 0; round < 3000; round++) {
         struct value root = random_value(&r, &f->arena, 4), array;
-        struct view built, json, msgpack;
+        struct view built, json, msgpack, unscanned;
 
         while (root.type != VALUE_OBJECT)
             root = random_value(&r, &f->arena, 4);
@@ -143,8 +143,10 @@ static void test_same_over_all_forms(void **state)
         assert_int_equal(view_scan(&msgpack, f->plan, FORMAT_MSGPACK, msgpack_of(&root, &f->arena),
                                    &f->arena, NULL),
                          0);
+        view_of(&unscanned, f->plan, json.root, &f->arena);
         for (int slot = 0; slot < 5; slot++) {
             const char *want = slot_text(f, &built, slot);
+            assert_string_equal(slot_text(f, &unscanned, slot), want);
             assert_string_equal(slot_text(f, &json, slot), want);
             assert_string_equal(slot_text(f, &msgpack, slot), want);
         }
