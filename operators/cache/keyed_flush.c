@@ -262,7 +262,7 @@ static int write_marker(struct keyed *k, size_t live, struct err *e)
     return ops->del(k->timers.rows, &marker, e);
 }
 
-// Empties the table and lists every key as new. Where most rows have changed, that is cheaper than
+// Deletes all keys and lists every one as new. Where most rows have changed, that is cheaper than
 // an update or a deletion for each.
 static int rewrite_table(struct keyed *k, struct err *e)
 {

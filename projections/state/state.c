@@ -8,6 +8,7 @@
 //
 // In a table of its own a key part keeps its type: what SQL has no type for (booleans, decimals)
 // and bytes are blobs with a tag in front. In a fused table the columns' logical types do that.
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -592,20 +593,6 @@ static int state_put_rows(struct state *st, const struct state_row *rows, int n,
     return rc;
 }
 
-static int state_clear(struct state *st, int64_t window, struct err *e)
-{
-    int rc = jf_inside(st->jf, e);
-
-    ASSERT(st->win != NULL && (st->fused != NULL || window == 0));
-    if (rc == 0 && st->clear == NULL)
-        rc = state_prepare_clear(st, e);
-    if (rc < 0)
-        return fail(st, rc, e);
-    if (st->fused != NULL)
-        db_bind_int(st->clear, 1, window);
-    return fail(st, run_write(st, st->clear, e), e);
-}
-
 static int state_first(struct state *st, int64_t from, int64_t to, int64_t *window, struct err *e)
 {
     int rc;
@@ -657,6 +644,24 @@ static int state_purge(struct state *st, int64_t before, int most, struct err *e
     db_bind_int(st->purge, 1, to);
     rc = db_run(st->purge, e);
     return rc < 0 ? fail(st, rc, e) : more;
+}
+
+static int state_clear(struct state *st, int64_t window, struct err *e)
+{
+    int64_t other;
+    int rc = jf_inside(st->jf, e);
+
+    ASSERT(st->win != NULL && (st->fused != NULL || window == 0));
+    // A truncation would also delete rows with other numbers, such as an entity's event index.
+    if (rc == 0 && st->fused == NULL && (rc = state_first(st, 1, INT64_MAX, &other, e)) != 0)
+        return rc < 0 ? rc : state_purge(st, 1, INT_MAX, e);
+    if (rc == 0 && st->clear == NULL)
+        rc = state_prepare_clear(st, e);
+    if (rc < 0)
+        return fail(st, rc, e);
+    if (st->fused != NULL)
+        db_bind_int(st->clear, 1, window);
+    return fail(st, run_write(st, st->clear, e), e);
 }
 
 struct scan {

@@ -70,7 +70,7 @@ struct states_ops {
     // What a put of each row, fresh, in this order would do. NULL: a store that has only put.
     int (*put_rows)(struct state *st, const struct state_row *rows, int n, struct err *e);
     // Fused: the state of every row of this window is done with, the rows stay. NULL: only put.
-    // Any other table must have no windows, and is emptied.
+    // Not fused: deletes the rows of window 0, which must be the lowest.
     int (*clear)(struct state *st, int64_t window, struct err *e);
     int (*del)(struct state *st, const struct state_key *k, struct err *e);
     // Not fused: deletes rows with window < before, the smallest windows first; stops, but not

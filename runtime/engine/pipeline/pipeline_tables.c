@@ -168,7 +168,7 @@ static int wrap_get(struct tables *t, int table, const struct value *key, int n_
     const struct value *cached = caches ? lookup_cache_get(&p->lookups, table, key, n_key) : NULL;
 
     if (cached != NULL) {
-        *row = value_copy(cached, a);
+        *row = lookup_cache_copy_row(cached, a);
         return 0;
     }
 

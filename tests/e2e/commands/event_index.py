@@ -75,6 +75,13 @@ class Index(unittest.TestCase):
     def all_events(self, limit):
         return [self.events(entity, limit) for entity in ("a/x", "b/x", "a/y")]
 
+    def stored_rows(self, version):
+        with contextlib.closing(sqlite3.connect(f"{self.server.data}/jobs/j/{version}.db")) as db:
+            tables = db.execute("select name from sqlite_schema where name glob '_leat_state_*'")
+            rows = [f"{row[0]} {row[2]} {row[3][-140:].hex()}\n" for name, in tables.fetchall()
+                    for row in db.execute(f'select * from "{name}"')]
+        return "".join(rows)
+
     def scans(self):
         def bytes_read():
             return int(Path(f"/proc/{self.server.process.pid}/io").read_text().split()[1])
@@ -145,6 +152,17 @@ class Index(unittest.TestCase):
         self.add("a/old", 1)
         self.assertEqual((self.scans(), self.events("a/old", 9)[1:]), (False, expected))
 
+    def test_a_step_that_rewrites_all_states_keeps_the_index(self):
+        self.start(fail="roomy_cache")
+        for entity, n in ("a/x", 40), ("a/y", 90), ("a/x", 1):
+            self.add(entity, n)
+        # The last step of the rebuild changes both entities.
+        self.server.file("j.lua", JOB.replace("%d", '2, commit = { records = 50, every = "1h" }'))
+        for command in "reload", "switch":
+            leat(command, "j", "--data", self.server.data)
+        self.server.terminate()
+        self.assertEqual(self.stored_rows(2), self.stored_rows(1))
+
     def test_on_an_external_cluster_offsets_are_not_sequence_numbers(self):
         cluster = self.enterContext(kafka_test_cluster.cluster(OPTIONS))
         self.start("--kafka", cluster.address, fail="entity_refuses_scans")
@@ -160,11 +178,7 @@ class Index(unittest.TestCase):
         for entity, n in ("a/x", 30), ("a/y", 64), ("a/x", 5), ("b/z", 2):
             self.add(entity, n)
         self.server.terminate()
-        with contextlib.closing(sqlite3.connect(self.server.data + "/jobs/j/1.db")) as db:
-            tables = db.execute("select name from sqlite_schema where name glob '_leat_state_*'")
-            rows = [f"{row[0]} {row[2]} {row[3][-140:].hex()}\n" for name, in tables.fetchall()
-                    for row in db.execute(f'select * from "{name}"')]
-        self.assertEqual("".join(rows), GOLDEN.read_text())
+        self.assertEqual(self.stored_rows(1), GOLDEN.read_text())
 
 
 if __name__ == "__main__":
