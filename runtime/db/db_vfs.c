@@ -384,7 +384,8 @@ static int file_shm_map(sqlite3_file *f, int i, int n, int extend, void volatile
         (void)end_call(self(f), disk_call_begin(), rc);
     if (i != 0 || rc != SQLITE_OK)
         return rc;
-    self(f)->vfs->wal_index = *out;
+    if (self(f) == self(f)->vfs->main) // and not an attached database
+        self(f)->vfs->wal_index = *out;
     if (guest(f) != NULL) {
         guest(f)->wal = *out != NULL;
         guest(f)->index = *out;
@@ -426,7 +427,8 @@ static void file_shm_barrier(sqlite3_file *f)
 
 static int file_shm_unmap(sqlite3_file *f, int erase)
 {
-    self(f)->vfs->wal_index = NULL;
+    if (self(f) == self(f)->vfs->main)
+        self(f)->vfs->wal_index = NULL;
     self(f)->vfs->may_hold = false;
     drop_held(self(f));
     if (guest(f) != NULL)

@@ -565,13 +565,13 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
             return stop(j, rc, e);
         store_ms = rc > 0 ? rc : store_ms; // not in `wait`, which overrides the job's timers
     }
-    wait = inputs_held(&j->in) > 0 ? min_i64(wait, HOLD_LOOK_MS) : wait;
     if (job_has_sealed_step(j))
         wake = 0;
     else if (j->mode.poll_ms > 0)
         wake = wait < j->mode.poll_ms ? wait : j->mode.poll_ms;
     else
         wake = next_wake(j, wait) - j->now;
+    wake = inputs_held(&j->in) > 0 ? min_i64(wake, HOLD_LOOK_MS) : wake;
     wake = min_i64(wake, position_recorder_turn(j));
     wake = min_i64(wake, min_i64(store_ms, job_pacing_wait_ms(j)));
     t->wait_ms = max_i64(min_i64(wake, expect_ms > 0 ? expect_ms : JOB_WAIT_MS_MAX), 0);

@@ -133,6 +133,7 @@ ELSEWHERE = {"captured-decimals": "tests/e2e/connect/cdc_types.py",
              "complete-results": "tests/e2e/api/complete_results.py",
              "exact-targets": "tests/e2e/sinks/postgres_tables.py",
              "money-amounts": "tests/upgrade/stored_editions.py",
+             "steady-expiry": "tests/e2e/jobs/commit_pacing.py",
              "string-arithmetic": "tests/upgrade/edition_rules.py",
              "free-constant-keys": "tests/upgrade/constant_keys.py"}
 SINCE = {name: int(since) for name, since in re.findall(

@@ -49,12 +49,15 @@ static bool has_expiring_rows(const struct run *r)
     return false;
 }
 
+enum { EXPIRE_ROWS_PER_RECORD = 4 }; // see run_expire.c
+
 struct run_time *run_time_new(struct run *r)
 {
     struct run_time *rt = heap_alloc(sizeof *rt);
     size_t n = (size_t)r->plan->n_nodes;
 
     *rt = (struct run_time){.run = r, .expires = has_expiring_rows(r)};
+    rt->expire_refill = plan_follows(r->plan, RULE_STEADY_EXPIRY) ? EXPIRE_ROWS_PER_RECORD : 0;
     rt->sources = heap_zalloc(n * sizeof *rt->sources);
     rt->bounds = heap_zalloc(n * sizeof *rt->bounds);
     rt->stored = heap_zalloc(n * sizeof *rt->stored);
@@ -218,8 +221,6 @@ int64_t run_time_next_due(const struct run_time *rt, int64_t now)
 
 // --- in a step ---
 
-enum { EXPIRE_ROWS_PER_RECORD = 4 }; // see run_expire.c
-
 static int move(struct run_time *rt, int source, int64_t w, struct err *e)
 {
     return rt->expires ? run_expire_to(rt, source, w, e) : run_pass(rt, source, w, e);
@@ -266,7 +267,7 @@ inline int run_time_record(struct run_time *rt, int source, bool moved, struct e
 
     DEBUG_ASSERT(w >= rt->run->ops[source]->watermark);
     rt->bounds[source] = (struct source_bound){.lets = w};
-    rt->expire_left = (int)min_i64(rt->expire_left + EXPIRE_ROWS_PER_RECORD, EXPIRE_ROWS_MAX);
+    rt->expire_left = (int)min_i64(rt->expire_left + rt->expire_refill, EXPIRE_ROWS_MAX);
     if (!moved)
         return 0;
     rc = move(rt, source, w, e);

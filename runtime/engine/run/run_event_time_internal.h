@@ -50,6 +50,7 @@ struct run_time {
     bool was_paused;      // whether the last committed batch ended because memory was full
     unsigned pause_calls; // counts the calls of operator_pause
     int expire_left;      // the number of rows that this step may still delete
+    int expire_refill;    // what each record adds to that
     struct arena expire_arena; // memory for expired rows while changes() emits them
 
     // Scratch space for run_time_is_due: the watermark and bound that each node would reach.

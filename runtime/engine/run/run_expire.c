@@ -18,6 +18,8 @@
 // where it is and the step ends; no record is read before the rest has gone, in the steps that
 // follow. So the job itself never sees a row that is due, and where steps end makes no difference.
 // How far the watermark had come is kept with such a step, for a job that is restarted in between.
+// The journal does not say where a step stopped deleting. A replay computes that, so the bucket's
+// size and rate can change only with an edition (RULE_STEADY_EXPIRY).
 #include "runtime/engine/run/run_event_time_internal.h"
 
 #include "runtime/base/heap.h"

@@ -425,6 +425,9 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
                             "a PostgreSQL table that may lose or rewrite rows gets a warning",
                             "it is refused, or those rows are parked", false,
                             line_of_postgres_target},
+    // It only moves the ends of commits, which a replay must find again, so no job gets a note.
+    [RULE_STEADY_EXPIRY] = {"steady-expiry", 4, "a commit ends after 500 expired rows",
+                            "each record lets it delete more", false, line_unknown},
 };
 
 bool edition_has(int edition, enum language_rule rule)

@@ -41,6 +41,7 @@ enum language_rule {
     RULE_SINK_CHANGES,
     RULE_UNPACKED_ANY,
     RULE_EXACT_TARGETS,
+    RULE_STEADY_EXPIRY,
     EDITION_RULES
 };
 

@@ -105,9 +105,11 @@ class FullDisk(unittest.TestCase):
     def test_commands_name_the_full_disk(self):
         """Commands that wait for the server end with the cause, and work once there is space."""
         self.prepare(64)
-        source = 'job "notes" { version = %d }\nfrom "in" :into(table "t" "id text primary key")'
+        source = """job "notes" { version = %d }
+            from "in" :map(function(v) return { id = v.id, pad = string.rep("x", %d) } end)
+              :into(table "t" "id text primary key, pad text")"""
         server = Server("--topic", "in=1", data=f"{self.disk.mount}/data")
-        server.args.append(server.file("notes.lua", source % 1))
+        server.args.append(server.file("notes.lua", source % (1, 0)))
         self.enterContext(server)
         # Records that come over HTTP need no producer id, so `leat produce` must request the first.
         records = "".join(f'{{"id":"{i:01000}"}}\n' for i in range(1000))
@@ -128,7 +130,8 @@ class FullDisk(unittest.TestCase):
             refused = server.leat("produce", "in", "--timeout", 2, stdin='{"id":"a"}\n', code=1)
             self.assertRegex(refused.err, "assigns no producer id.*disk is full")
             rest.truncate(MIB)
-        server.file("notes.lua", source % 2)
+        # About 4 MB are free. These rows alone have 10 MB, however they are split into steps.
+        server.file("notes.lua", source % (2, 9000))
         self.assertRegex(leat("switch", "notes", "--data", server.data, code=1).out,
                          "cannot take over yet.*(full|space)")
         ballast.drop()

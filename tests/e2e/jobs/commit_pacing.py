@@ -84,18 +84,26 @@ class Sharing(Case):
         self.s.start()
         self.await_all()
 
-    def test_steady_expiry_adds_no_commits_and_a_burst_of_it_does_not_wait(self) -> None:
-        self.start('commit = { delay = "1m", every = "1m" }',
+    def expire_steadily(self, edition: int) -> int:
+        """Tests the rule steady-expiry. Returns the records of the largest commit."""
+        self.start(f'edition = {edition}, commit = {{ delay = "1m", every = "1m" }}',
                    'local t = table "t" "n integer primary key, at time" { ttl = "1s after at" }\n'
                    'from "one" { time = "at", disorder = "0s", idle = false } :into(t)')
         self.s.leat("topics", "create", "one", "--partitions", 1)
         start = 1_700_000_000_000
-        rows = [json.dumps({"n": n, "at": start + 10 * n}).encode() for n in range(500)]
+        rows = [json.dumps({"n": n, "at": start + 10 * n}).encode() for n in range(700)]
         self.kafka.produce("one", 0, batch([(KEY, row) for row in rows]))
-        until("400 rows have expired", lambda: 0 < self.count() <= 102, SOON_S)
-        self.assertEqual(self.rows("select max(records) from _leat_commits"), [(500,)])
+        until("600 rows have expired",
+              lambda: self.rows("select min(n) > 595 from t") == [(1,)], SOON_S)
         self.send(topic="one", at=start + 60000)
         until("the others have expired", lambda: self.count() == 1, SOON_S)
+        return int(self.rows("select max(records) from _leat_commits")[0][0])
+
+    def test_steady_expiry_adds_no_commits_and_a_burst_of_it_does_not_wait(self) -> None:
+        self.assertEqual(self.expire_steadily(4), 700)
+
+    def test_expiry_ends_the_commits_of_edition_3_as_their_replay_expects(self) -> None:
+        self.assertIn(self.expire_steadily(3), (101 + 5, 101 + 500))  # EXPIRE_ROWS_MAX
 
     def test_records_do_not_wake_a_job_that_waits(self) -> None:
         def wakeups() -> int:

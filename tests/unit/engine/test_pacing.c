@@ -147,6 +147,30 @@ static void test_housekeeping_does_not_delay_a_timer(void **state)
     sim_close(&s);
 }
 
+static struct source_hold open_transaction(struct source_partition *p)
+{
+    (void)p;
+    return (struct source_hold){.offsets = 1, .producer_id = 1};
+}
+
+static void test_a_held_input_does_not_delay_a_timer(void **state)
+{
+    struct sim s;
+
+    (void)state;
+    sim_open(&s, 0);
+    while (s.now < IDLE_MS / 2)
+        sim_tick(&s, s.now == 0 ? "rare" : NULL);
+
+    struct source_partition_ops ops = *s.job->in.parts[0].log->ops;
+    ops.hold = open_transaction;
+    s.job->in.parts[0].log->ops = &ops;
+    wake(&s);
+    sim_tick(&s, NULL);
+    assert_in_range(s.wake_at, s.now, IDLE_MS + 1); // when the other source becomes idle
+    sim_close(&s);
+}
+
 static void test_the_plan_decides_the_delay(void **state)
 {
     struct plan *p = plan_build("test");
@@ -172,6 +196,7 @@ int main(void)
         cmocka_unit_test(test_latency_and_commits_are_bounded),
         cmocka_unit_test(test_a_quiet_source_wakes_on_time),
         cmocka_unit_test(test_housekeeping_does_not_delay_a_timer),
+        cmocka_unit_test(test_a_held_input_does_not_delay_a_timer),
         cmocka_unit_test(test_the_plan_decides_the_delay),
     };
 
