@@ -25,6 +25,7 @@ struct deployed_shard {
     _Atomic(struct replicated_shard *) replica; // NULL if this process is the owner for good
     atomic_int revision; // of its deployment record, as far as this process knows; or 0
     atomic_bool is_retired;
+    atomic_bool is_remote; // whether `leat deploy` or `leat retire` has changed it last
     atomic_bool is_behind; // whether it has yet to take the wanted code
     int base; // if it is replicated: its submission_stamp from before that code was wanted
 };
@@ -34,7 +35,6 @@ struct deployed_job {
     struct server *server;
     char *label;                // the file with which the job was added, or else "deployed:NAME"
     _Atomic(const char *) file; // NULL while this process has none for the job
-    atomic_bool is_remote;      // whether `leat deploy` or `leat retire` has changed it last
     atomic_bool is_merged;      // its file has turned out to be that of another job
     atomic_bool is_refused;     // it was added for `leat deploy`, which has only failed so far
     bool is_hidden;             // its slots come after those of server_jobs; for the main thread

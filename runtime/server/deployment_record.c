@@ -44,7 +44,7 @@ static bool update(struct job_roles *roles, const struct plan *p, bool retired, 
 
 void deployment_record_publish(struct deployed_job *job, int shard, const struct job_roles *roles)
 {
-    job->is_remote = roles->overrides != 0;
+    job->shards[shard].is_remote = roles->overrides != 0;
     job->shards[shard].is_retired = roles->retired != 0;
     job->shards[shard].revision = roles->revision;
 }

@@ -316,7 +316,8 @@ void job_roster_report(const struct server *s, struct buf *json)
     for (const struct deployed_job *job = s->deployed; job != NULL; job = job->next) {
         const struct replicated_shard *first = job->shards[0].replica;
 
-        if (first != NULL && job->shards[0].revision != 0 && (is_cluster(s) || job->is_remote)) {
+        if (first != NULL && job->shards[0].revision != 0 &&
+            (is_cluster(s) || job->shards[0].is_remote)) {
             json_put_open(json, NULL, '{');
             json_put_text(json, "job", first->job);
             json_put_close(json, '}');

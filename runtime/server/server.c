@@ -19,7 +19,7 @@
 #include "runtime/jobs/parallel_load.h"
 #include "runtime/jobs/unused_param_check.h"
 #include "runtime/server/first_start.h"
-#include "runtime/server/id_reuse.h"
+#include "runtime/server/monitor/id_reuse.h"
 #include "runtime/server/level_control.h"
 #include "runtime/server/registry/schema_change_job_impact.h"
 #include "runtime/jobs/job_subjects.h"

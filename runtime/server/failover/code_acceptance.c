@@ -406,7 +406,7 @@ static void encode_record(const struct replicated_shard *shard, struct buf *out)
     buf_append_be32(out, is_owner ? (uint32_t)failover_deployed(shard)->revision : 0);
     buf_append_byte(
         out, (uint8_t)((is_owner && failover_deployed(shard)->is_retired ? RECORD_RETIRED : 0) |
-                       (is_owner && shard->deployed->is_remote ? RECORD_REMOTE : 0)));
+                       (is_owner && failover_deployed(shard)->is_remote ? RECORD_REMOTE : 0)));
 }
 
 int server_answer_submission(struct server *s, const char *job, int shard, struct bytes request,

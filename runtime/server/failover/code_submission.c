@@ -366,7 +366,7 @@ static void decode_record(struct replicated_shard *shard, const uint8_t *record)
 
     if (revision > 0 && !shard->here) {
         failover_deployed(shard)->is_retired = (record[sizeof(uint32_t)] & RECORD_RETIRED) != 0;
-        shard->deployed->is_remote = (record[sizeof(uint32_t)] & RECORD_REMOTE) != 0;
+        failover_deployed(shard)->is_remote = (record[sizeof(uint32_t)] & RECORD_REMOTE) != 0;
         failover_deployed(shard)->revision = revision;
     }
 }

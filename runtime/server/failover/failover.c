@@ -175,7 +175,7 @@ bool server_replication_status(struct server *s, const struct hosted_job *j,
     }
     out->file = shard->deployed->file;
     bool has_file = out->file != NULL;
-    out->is_sent = shard->deployed->is_remote;
+    out->is_sent = failover_deployed(shard)->is_remote;
     out->lacks_file = !has_file && deployed != 0 && !out->is_sent;
     out->is_unfit = shard->is_unfit;
     out->file_differs =

@@ -78,7 +78,7 @@ int failover_reload_deployed(struct server *s, size_t i, struct err *e)
     }
     return takeover_apply(shard,
                           &(struct submission){.code = buf_bytes(&shard->wanted),
-                                               .is_remote = shard->deployed->is_remote},
+                                               .is_remote = failover_deployed(shard)->is_remote},
                           e);
 }
 

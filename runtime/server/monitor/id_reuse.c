@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/server/id_reuse.h"
+#include "runtime/server/monitor/id_reuse.h"
 
 #include "runtime/base/trace.h"
 #include "runtime/datadir/copied_directory.h"

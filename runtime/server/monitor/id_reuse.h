@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Logs the ways in which offsets, and so the ids of deliveries, can be reused unnoticed.
-#ifndef LEAT_SERVER_ID_REUSE_H
-#define LEAT_SERVER_ID_REUSE_H
+#ifndef LEAT_SERVER_MONITOR_ID_REUSE_H
+#define LEAT_SERVER_MONITOR_ID_REUSE_H
 
 struct server;
 
