@@ -60,6 +60,7 @@ FAILED_SEAL = "after_failed_seal"  # only reported: like after_seal, it ignores 
 # At its usual pace, the outbox's cleanup would lag too far behind to delete a row too early.
 SWITCHES = "force_pipeline,report,outbox_eager"
 PASSAGES_MAX = 8
+UNPUBLISHED = 80  # the first records of `enriched`
 ATTEMPTS = 20  # how often a fault is tried again because the backlog has ended first
 OUTBOX = """pragma journal_mode = wal;
 create table outbox (seq integer primary key autoincrement, id text, aggregatetype text,
@@ -306,7 +307,7 @@ class Run:
     def check_enriched(self, count: int) -> None:
         """Checks that the outputs are those of the first records, in order."""
         got = [(r["v"], r["n"]) for r in self.server.consume("narrow")]
-        if got != [(v + 1, v + 1 - v % OUTPUT_EVERY) for v in range(count)]:
+        if got != [(v + 1, v + 1 - v % OUTPUT_EVERY) for v in range(UNPUBLISHED, count)]:
             raise Violation(f"once: {len(got)} outputs for {count} committed records")
 
     def request(self) -> None:
@@ -361,8 +362,8 @@ class Campaign:
     def hit(self, job: str, point: str, action: str) -> Run:
         """Starts the job, and returns when the failpoint has acted."""
         run = self.run_of(job)
-        for _ in range(ATTEMPTS):
-            fault = f"{point}={action}@{self.rng.randint(1, PASSAGES_MAX)}"
+        for left in range(ATTEMPTS, 0, -1):
+            fault = f"{point}={action}@{self.rng.randint(1, min(PASSAGES_MAX, (left + 1) // 2))}"
             # With the usual gap between steps, a short step is confirmed before the next begins.
             overlaps = point == POINTS[0] or self.rng.random() < 0.8
             if run.reach(point, fault, self.switch, "no_step_gap" if overlaps else ""):
@@ -421,7 +422,8 @@ class Campaign:
         run = self.hit("enriched", "before_sealed_commit", "sleep")
         run.wait("the server responds", run.watch)
         count = len(run.prefix().records)
-        run.wait("the outputs are durable", lambda: len(run.server.consume("narrow")) >= count)
+        run.wait("the outputs are durable",
+                 lambda: len(run.server.consume("narrow")) >= count - UNPUBLISHED)
         run.check_enriched(count)
         run.server.kill()
         run.check()

@@ -23,6 +23,9 @@ class FailingKeys(Event):
     how: str
     needs, weight = frozenset({"key-isolation"}), 2
     ROUNDS, RUN = 40, range(6, 30)  # the run is long enough to open a circuit breaker
+    # Keys are numbered as they arrive, so a run of dropped requests is an outage to the sink. It
+    # must end before the probes have backed off.
+    DROPPED_RUN = range(6, 12)
 
     @classmethod
     def draw(cls, rng, hosting):
@@ -33,12 +36,13 @@ class FailingKeys(Event):
         logs = (o for o in life.service.outputs if isinstance(o, Log))
         self.outputs = [log for log in logs if log.place == "receiver"]
         self.failing, numbers = set(), {}
+        run = self.DROPPED_RUN if self.how == "drops" else self.RUN
 
         def respond(request):
             if request.path != path:
                 return None
             number = numbers.setdefault(key := request.json[field], len(numbers))
-            if number % 2 and number not in self.RUN:
+            if number % 2 and number not in run:
                 return None
             self.failing.add(key)
             return DROP if self.how == "drops" else int(self.how)
