@@ -304,21 +304,6 @@ static struct value key_of(const struct jobtable *t, const struct value *row, st
     return (struct value){.type = VALUE_ARRAY, .array = array};
 }
 
-// Copies a row, without the text of its names, which belongs to the table.
-static struct value copy_row(const struct value_object *from, struct arena *a)
-{
-    struct value_object *o = arena_alloc(a, sizeof *o);
-
-    *o = (struct value_object){.n = from->n,
-                               .names = arena_alloc(a, from->n * sizeof *o->names),
-                               .values = arena_alloc(a, from->n * sizeof *o->values)};
-    for (size_t i = 0; i < from->n; i++) {
-        o->names[i] = from->names[i];
-        o->values[i] = value_copy(&from->values[i], a);
-    }
-    return (struct value){.type = VALUE_OBJECT, .object = o};
-}
-
 int changes_next(struct tables *tables, struct arena *a, struct table_change *out, struct err *e)
 {
     struct jobfile *jf = container_of(tables, struct jobfile, tables);
@@ -347,9 +332,9 @@ int changes_next(struct tables *tables, struct arena *a, struct table_change *ou
     *out = (struct table_change){
         .table = c->table, .old = c->old, .row = c->row, .stamped = c->stamped, .time = c->time};
     if (c->old.type == VALUE_OBJECT)
-        out->old = copy_row(c->old.object, a);
+        out->old = value_copy_row(&c->old, a);
     if (c->row.type == VALUE_OBJECT)
-        out->row = copy_row(c->row.object, a);
+        out->row = value_copy_row(&c->row, a);
     if (computed_fill(jf, c->table, &out->old, a, e) < 0 ||
         computed_fill(jf, c->table, &out->row, a, e) < 0)
         return err_wrap(e, LEAT_EIO, "computed columns of table %s", jf->ddl.tables[c->table].name);

@@ -441,6 +441,24 @@ static struct value copy_object(const struct value_object *from, struct arena *a
     return (struct value){.type = VALUE_OBJECT, .object = to};
 }
 
+struct value value_copy_row(const struct value *row, struct arena *a)
+{
+    if (row->type != VALUE_OBJECT)
+        return *row;
+
+    size_t n = row->object->n;
+    struct value_object *o = arena_alloc(a, sizeof *o);
+
+    *o = (struct value_object){.n = n,
+                               .names = arena_alloc(a, n * sizeof *o->names),
+                               .values = arena_alloc(a, n * sizeof *o->values)};
+    for (size_t i = 0; i < n; i++) {
+        o->names[i] = row->object->names[i];
+        o->values[i] = value_copy(&row->object->values[i], a);
+    }
+    return (struct value){.type = VALUE_OBJECT, .object = o};
+}
+
 struct value value_copy(const struct value *v, struct arena *a)
 {
     struct value copy;

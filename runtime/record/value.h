@@ -236,6 +236,8 @@ size_t value_count_present(const struct value *v);
 
 // Deep copy into the arena; a lazy token is copied as it is.
 struct value value_copy(const struct value *v, struct arena *a);
+// Copies a table's row, or its absence. The copy shares the names of the columns with the table.
+struct value value_copy_row(const struct value *row, struct arena *a);
 
 // Gives the decimal that a number or its text is, exactly; a float is the one that it is written
 // as. v is forced, or an undecoded JSON number. LEAT_ETYPE for what is neither number nor text,

@@ -23,24 +23,6 @@ static bool append_part(struct buf *out, const struct value *v)
     return true;
 }
 
-struct value lookup_cache_copy_row(const struct value *row, struct arena *a)
-{
-    if (row->type != VALUE_OBJECT)
-        return *row;
-
-    size_t n = row->object->n;
-    struct value_object *o = arena_alloc(a, sizeof *o);
-
-    *o = (struct value_object){.n = n,
-                               .names = arena_alloc(a, n * sizeof *o->names),
-                               .values = arena_alloc(a, n * sizeof *o->values)};
-    for (size_t i = 0; i < n; i++) {
-        o->names[i] = row->object->names[i];
-        o->values[i] = value_copy(&row->object->values[i], a);
-    }
-    return (struct value){.type = VALUE_OBJECT, .object = o};
-}
-
 const struct value *lookup_cache_get(struct lookup_cache *c, int table, const struct value *key,
                                      int n_key)
 {
@@ -67,7 +49,7 @@ void lookup_cache_put(struct lookup_cache *c, const struct value *row, size_t by
         return;
 
     struct value *copy = arena_alloc(&c->arena, sizeof *copy);
-    *copy = lookup_cache_copy_row(row, &c->arena);
+    *copy = value_copy_row(row, &c->arena);
     hashmap_put(&c->rows, buf_bytes(&c->key), copy);
     c->key_bytes += c->key.n + MALLOC_OVERHEAD;
 }

@@ -18,9 +18,6 @@ struct lookup_cache {
     int64_t n_lookups;  // since the cache was cleared
 };
 
-// Copies a row, but shares the column names with its table. The copy takes no more of a function's
-// memory limit than a row that is read from the table.
-struct value lookup_cache_copy_row(const struct value *row, struct arena *a);
 // Returns the cached row, which is MISSING for an absent one, or NULL.
 const struct value *lookup_cache_get(struct lookup_cache *c, int table, const struct value *key,
                                      int n_key);

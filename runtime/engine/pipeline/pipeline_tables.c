@@ -168,7 +168,7 @@ static int wrap_get(struct tables *t, int table, const struct value *key, int n_
     const struct value *cached = caches ? lookup_cache_get(&p->lookups, table, key, n_key) : NULL;
 
     if (cached != NULL) {
-        *row = lookup_cache_copy_row(cached, a);
+        *row = value_copy_row(cached, a); // takes no more of a function's memory than a read
         return 0;
     }
 
