@@ -101,13 +101,13 @@ class Retries(FailoverCase):
 
     def test_a_shard_that_is_behind_does_not_hide_how_the_other_was_deployed(self):
         second = self.start("", "edition = 4")
-        first = self.start("submit_by_command=drop@4,submit_on_retry=drop", "edition = 4")
+        first = self.start("submit_by_command=drop@6,submit_on_retry=drop", "edition = 4")
         self.reload(first, 1, code=0)
-        file = first.file("sent.lua", self.code(settings=self.settings, more=MARK % 2))
+        self.reload(first, 2, code=0)  # the second's file now differs from both shards
+        file = first.file("sent.lua", self.code(settings=self.settings, more=MARK % 3))
         self.command(first, "deploy", file, code=1)
-        for process in first, second:
-            self.until("it knows both", lambda: "have different deployments" in process.trace())
-            self.assertNotIn("runs other code", str(process.get("/v1/status").json["problems"]))
+        self.until("only the shard that is behind is reported", lambda: marks(second) == [3, 2] and
+                   str(second.get("/v1/status").json["problems"]).count("runs other code") == 1)
 
     def start_during_a_reload(self, control=""):
         """Only shard 1 has the new code when a process with the old file fails to reach it."""
