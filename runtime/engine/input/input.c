@@ -178,6 +178,8 @@ static void part_add(struct inputs *in, int source, int32_t partition)
 
     ASSERT(partition < 65536);
     in->parts = heap_realloc(in->parts, all * sizeof *in->parts);
+    for (int i = 0; i < in->n_parts; i++) // a decoded head points into its part, which has moved
+        in->parts[i].event.view.arena = &in->parts[i].arena;
     in->merge.heads = heap_realloc(in->merge.heads, all * sizeof *in->merge.heads);
     s->wm.parts = heap_realloc(s->wm.parts, n * sizeof *s->wm.parts);
     s->drained = heap_realloc(s->drained, n * sizeof *s->drained);

@@ -128,6 +128,26 @@ static void test_a_quiet_source_wakes_on_time(void **state)
     failpoint_arm("");
 }
 
+static void test_a_waiting_record_survives_new_partitions(void **state)
+{
+    struct sim s;
+
+    (void)state;
+    sim_open(&s, DELAY_MS);
+    while (s.now < DELAY_MS / 2) {
+        wake(&s);
+        sim_tick(&s, "busy");
+    }
+    rig_send(&s.rig, "busy", 63, NULL, "{\"t\":1767225600000}");
+    wake(&s);
+    sim_tick(&s, NULL);
+
+    const struct input_part *p = &s.job->in.parts[0];
+    assert_true(s.job->in.n_parts > 63 && p->has_head);
+    assert_ptr_equal(p->event.view.arena, &p->arena);
+    sim_close(&s);
+}
+
 static int idle_until_later(struct store *s, struct err *e)
 {
     (void)s, (void)e;
@@ -195,6 +215,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_latency_and_commits_are_bounded),
         cmocka_unit_test(test_a_quiet_source_wakes_on_time),
+        cmocka_unit_test(test_a_waiting_record_survives_new_partitions),
         cmocka_unit_test(test_housekeeping_does_not_delay_a_timer),
         cmocka_unit_test(test_a_held_input_does_not_delay_a_timer),
         cmocka_unit_test(test_the_plan_decides_the_delay),
