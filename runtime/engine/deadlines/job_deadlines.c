@@ -439,12 +439,16 @@ int job_deadlines_prepare(struct job *j, struct err *e)
     expire_request(j);
     if (rc == 0 && (d->enabled || d->switch_comes || d->machine.forced || d->last_set_back > 0 ||
                     d->request.state == REQUEST_PENDING)) {
+        int n_parts = j->in.n_parts;
+
         arena_reset(&d->step_arena);
         rc = d->loaded ? 0 : load_numbers(j, e);
         if (rc == 0)
             rc = load_next_round(j, e);
         if (rc == 0 && is_live(j))
             rc = step_machine(j, e);
+        if (rc == 0 && d->has_next && j->in.n_parts != n_parts) // new partitions need limits too
+            rc = load_next_round(j, e);
     }
     d->before = d->machine;
     return rc;
