@@ -93,7 +93,8 @@ def run_leat(bench: Table, source: Input, job: str, binary: str = LEAT) -> Run:
     if not totals:
         raise SystemExit(f"bench: {job}: there is no database in {jobs}")
     shutil.rmtree(jobs)
-    shutil.rmtree(jobs.with_name("published"), ignore_errors=True)
+    for folder in "published", "editions":
+        shutil.rmtree(jobs.with_name(folder), ignore_errors=True)
     return run._replace(totals=dict(totals))
 
 
