@@ -125,14 +125,15 @@ def rates(table: Table, args: argparse.Namespace) -> None:
                       less=True, gate=120, gate_on="leat")
 
 
-def bytes_until_exit(service: Service) -> int:
+def bytes_until_exit(service: Service, must_checkpoint: bool) -> int:
     """Stops the server. Linux adds a child's counts to those of the parent that has reaped it."""
     service.http.close()
     service.request(f"/q/j0/one?id=x&min_position=in:0@{service.end() - 1}")
     before = bytes_written("self")
     service.server.process.terminate()
     service.server.process.wait()
-    if any(wal.stat().st_size > 0 for wal in Path(service.data).glob("jobs/*/*.db-wal")):
+    wals = Path(service.data).glob("jobs/*/*.db-wal")
+    if must_checkpoint and any(wal.stat().st_size > 0 for wal in wals):
         raise SystemExit("bench: the server has stopped without a checkpoint")
     return bytes_written("self") - before
 
@@ -143,7 +144,9 @@ def bytes_per_record(table: Table, binaries: list[str], rate: int, records: int)
                     for i, binary in enumerate(binaries)]
         with producing(services, rate, records / rate):
             before = [bytes_written(s.server.pid) for s in services]
-        return [(bytes_until_exit(s) - b) / records for s, b in zip(services, before, strict=True)]
+        # 0.2.0 can stop without a checkpoint, which counts in its favour.
+        return [(bytes_until_exit(s, binary == LEAT) - b) / records
+                for s, binary, b in zip(services, binaries, before, strict=True)]
 
 
 def written(table: Table, args: argparse.Namespace) -> None:
