@@ -13,7 +13,8 @@
 #   make docs        docs/reference, from the tables in the code
 #   make site        the manual as a static site with search, in build/site
 #   make bench       benchmarks on this machine, beside baselines and (with Java) Kafka and Flink;
-#                    with BEFORE=LEAT the jobs run beside that build too
+#                    PART=broker (streams, flink, nexmark, jobs, services, cluster) runs one part, of
+#                    at most 30 minutes; with BEFORE=LEAT the jobs run beside that build too
 #   make check-long  the checks before a release; PART=clients (kafka, faults, sanitizers, release,
 #                    platforms) runs one part
 #   make soak        generators, simulators, campaigns and fuzzers with new seeds, for MINUTES (30)
@@ -24,13 +25,11 @@
 PREFIX ?= /usr/local
 MINUTES ?= 30
 PARTS = clients kafka faults sanitizers release platforms
-PART ?= $(PARTS)
 # Most tests of a server wait for longer than they compute.
 JOBS ?= $(shell echo $$((3 * $$(nproc))))
 CTEST = ctest --output-on-failure --no-tests=error
 # $(call tier,TIER,PRESET) runs a tier of cmake/tests.cmake.
 tier = $(CTEST) --test-dir build/$(2) -j $(JOBS) -L '^tier:$(1)$$'
-BESIDE = $(if $(BEFORE),--before $(BEFORE))
 
 all: release
 
@@ -111,32 +110,12 @@ test-all: packages-test-all dev release crash tsan
 	@$(call tier,tsan,tsan)
 
 bench: release
-	@tests/bench/run; broker=$$?; \
-	LEAT=build/leat tests/bench/topic_record_search.py --records 10000000 --check || broker=1; \
-	tests/bench/tls_and_acls.py || broker=1; \
-	tests/bench/avro_vs_json.py || broker=1; \
-	tests/bench/sinks.py || broker=1; \
-	tests/bench/postgres_sink.py || broker=1; \
-	tests/bench/debezium_capture.py || broker=1; \
-	tests/bench/commands.py || broker=1; \
-	tests/bench/purge.py || broker=1; \
-	tests/bench/queries.py || broker=1; \
-	tests/bench/views/costs.py || broker=1; \
-	tests/bench/views/foreign_key_join.py || broker=1; \
-	tests/bench/steady.py $(BESIDE) || broker=1; \
-	tests/bench/http_produce.py $(BESIDE) || broker=1; \
-	tests/bench/publish_partition_fanout.py $(BESIDE) || broker=1; \
-	tests/bench/large_table.py $(BESIDE) || broker=1; \
-	LEAT=build/leat tests/bench/scaling.py || broker=1; \
-	tests/bench/nexmark/run $(BESIDE) || broker=1; \
-	LEAT=build/leat /usr/bin/python3 tests/bench/schema_validation_cost.py || broker=1; \
-	tests/bench/flink/run $(BESIDE) || broker=1; \
-	tests/bench/peers $(BESIDE) && exit $$broker
+	@tests/bench/parts.py $(PART) $(if $(BEFORE),--before $(BEFORE))
 
 # A part continues after a failure, and so do the parts after it. A skipped test fails.
 check-long:
 	$(if $(filter-out $(PARTS),$(PART)),$(error unknown PART "$(PART)"; the parts are: $(PARTS)))
-	@LEAT_STRICT=1 $(MAKE) --no-print-directory -k -j 1 $(PART:%=part-%)
+	@LEAT_STRICT=1 $(MAKE) --no-print-directory -k -j 1 $(addprefix part-,$(or $(PART),$(PARTS)))
 
 part-%: crash
 	@$(call tier,$*,crash)
