@@ -112,6 +112,15 @@ void sql_check_modifier(struct typer *t, struct sql_item *x)
                   "of day' (month, year) or 'weekday 1'");
 }
 
+void sql_require_fixed(struct typer *t, struct sql_item *x, bool is_modifier)
+{
+    bool is_literal = x->constant && x->to == x->from + 1; // view_refusals.c checks those
+
+    if (t->stored && !is_literal && (sql_is_string(x) || x->kind == KIND_ANY) &&
+        x->date_format == DATE_FORMAT_OTHER)
+        typer_wrap(t, x, "_leat_fixed(", is_modifier ? ", 1)" : ", 0)");
+}
+
 void sql_format_date(int64_t ms, enum sql_date_format date_format, char out[DATETIME_TEXT_SIZE])
 {
     size_t day = strlen("2026-03-05"), second = strlen("2026-03-05 10:00:00");

@@ -223,6 +223,8 @@ static struct bytes as_date(struct typer *t, struct call *c, int i)
         return BYTES_NULL;
     sql_apply_inferred_time(&c->args[i]);
     sql_check_date(t, &c->args[i]);
+    for (int k = i; k < c->n; k++)
+        sql_require_fixed(t, &c->args[k], k > i);
     sql_millis(t, &c->args[i]);
     if (c->args[i].unit == UNIT_SECONDS && !has_seconds_modifier(t, c))
         typer_wrap(t, &c->args[i], "", ", 'unixepoch'");

@@ -14,6 +14,8 @@
 //   _leat_show(x, type)           the displayed form: 't' a time, 'u' a time(6), 'b' a bool, else
 //                                 a decimal's scale
 //   _leat_checked(x, probe, what) x, or the error "x is not a `what`" if `probe` is null
+//   _leat_fixed(x, is_modifier)   x, or an error if a date function that gets it would read the
+//                                 clock or the machine's time zone
 //   _leat_json(x)                 x for a JSON function, with all digits of a float
 //   collate _leat_decimal         orders strings by their decimal value
 //
@@ -308,6 +310,28 @@ static void checked(sqlite3_context *c, int n, sqlite3_value **v)
         sqlite3_result_value(c, v[0]);
 }
 
+static void fixed(sqlite3_context *c, int n, sqlite3_value **v)
+{
+    static const char *const words[2][4] = {{"now", "subsec", "subsecond"}, {"localtime", "utc"}};
+    int type = sqlite3_value_type(v[0]);
+
+    (void)n;
+    sqlite3_result_value(c, v[0]); // first, because reading a blob as text converts it
+    if (type != SQLITE_TEXT && type != SQLITE_BLOB)
+        return;
+    const char *text = (const char *)sqlite3_value_text(v[0]);
+    for (const char *const *word = words[sqlite3_value_int(v[1]) != 0]; *word != NULL; word++)
+        if (sqlite3_stricmp(text, *word) == 0) {
+            char message[120];
+
+            snprintf(message, sizeof message,
+                     "'%s' in a date function is not deterministic. Exclude it with nullif(), or "
+                     "use a plain view",
+                     *word);
+            sqlite3_result_error(c, message, -1);
+        }
+}
+
 static void json_argument(sqlite3_context *c, int n, sqlite3_value **v)
 {
     char text[NUMBER_TEXT_SIZE];
@@ -357,6 +381,7 @@ int sql_functions_install(struct db *db, struct err *e)
         {"_leat_round", 3, rounded},    {"_leat_show", 2, show},
         {"_leat_lower", 1, lower},      {"_leat_upper", 1, upper},
         {"_leat_checked", 3, checked},  {"_leat_micros", 1, as_micros},
+        {"_leat_fixed", 2, fixed},
     };
     int rc = sqlite3_create_collation(db_handle(db), "_leat_decimal", SQLITE_UTF8, NULL,
                                       compare_decimals);

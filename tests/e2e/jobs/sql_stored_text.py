@@ -1,0 +1,71 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests SQL over dates and decimals that are stored as strings."""
+import json
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.server import Server, leat, main
+
+JOB = """
+job "j" { edition = 4 }
+local input = from "in"
+input :into(table "t" [[
+  id integer primary key, at time, day text, shift text, amount decimal(30,2) ]])
+input :by "id" :aggregate { total = sum "dec(price)" } :into "sums"
+local function stored(name, sql) view(name, sql, { materialized = true }) end
+stored("dates", "select id, date(day) as d from t")
+stored("shifted", "select id, date(at, shift) as d from t")
+stored("local_dates", "select id, strftime('%d', day, 'Asia/Tokyo') as d from t")
+view "doubled" "select id, amount * 2 as twice, lower(shift) as shift from t"
+view "summed" "select sum(twice) as total from doubled"
+view "large" "select id from t where amount > 10"
+"""
+AT = "2026-03-05T10:00:00Z"
+RECORDS = [
+    {"id": 1, "at": AT, "day": "2026-03-05", "shift": "+1 day", "price": "9.5", "amount": "12.5"},
+    {"id": 2, "at": AT, "day": "2026-03-05T00:00Z", "shift": "localtime", "price": "9.50"},
+    {"id": 3, "at": AT, "day": "NOW", "price": "10"},
+]
+
+
+class StoredText(unittest.TestCase):
+    server: Server
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.server = Server("--topic", "in=1")
+        cls.addClassCleanup(cls.server.close)
+        cls.server.args.insert(0, cls.server.file("job.lua", JOB))
+        cls.server.start()
+        position = cls.server.produce("in", *RECORDS)
+        cls.server.leat("query", "j", "select 1", "--min-position", position, "--wait", "60s")
+
+    def cells(self, sql: str) -> list:
+        rows = json.loads(self.server.leat("query", "j", sql, "--json").out)
+        return [cell for row in rows for cell in row.values()]
+
+    def remarks(self, sql: str) -> str:
+        return self.server.leat("query", "j", sql).err
+
+    def check(self, text: str) -> str:
+        done = leat("check", self.server.file("other.lua", JOB + text))
+        return " ".join((done.out + done.err).split())
+
+    def test_a_materialized_view_does_not_read_the_clock(self) -> None:
+        self.assertEqual(self.cells("select id from dates order by id"), [1, 2])
+        self.assertEqual(self.cells("select d from local_dates"), ["05", "05"])
+        self.assertEqual(self.cells("select * from shifted order by id"),
+                         [1, "2026-03-06", 3, None])
+        self.assertEqual(
+            self.cells("select view from _leat_view_errors"
+                       " where message like '%not deterministic%' order by view"),
+            ["dates", "local_dates", "shifted"])
+        self.assertEqual(self.cells("select count(date(day)) from t"), [3])
+
+
+if __name__ == "__main__":
+    main()
