@@ -121,6 +121,14 @@ void sql_require_fixed(struct typer *t, struct sql_item *x, bool is_modifier)
         typer_wrap(t, x, "_leat_fixed(", is_modifier ? ", 1)" : ", 0)");
 }
 
+void sql_warn_of_date_as_number(struct typer *t, const struct sql_item *x)
+{
+    if (x->kind == KIND_TEXT && x->unit == UNIT_DATE)
+        t->warning = "arithmetic on a date string uses only its year, or the hour of time(). Write "
+                     "julianday(a) - julianday(b) for days, date(a, '+7 days') for another date, "
+                     "or strftime('%Y', a) for the year";
+}
+
 void sql_format_date(int64_t ms, enum sql_date_format date_format, char out[DATETIME_TEXT_SIZE])
 {
     size_t day = strlen("2026-03-05"), second = strlen("2026-03-05 10:00:00");

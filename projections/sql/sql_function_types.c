@@ -500,6 +500,8 @@ struct sql_item sql_call(struct typer *t, const char *name, size_t from)
         typer_reject(t, "iif takes one condition: for more, write case when ... then ... end");
     if (rule == COMMON_LAST && c->n > 0)
         sql_truth(t, &c->args[0]);
+    if ((rule == SUM || rule == MEAN) && c->n > 0)
+        sql_warn_of_date_as_number(t, &c->args[0]);
     plain_arguments(t, c, rule);
     if (!sql_wide_call(t, from, c->args, c->n, &out))
         out = result(t, c, rule);

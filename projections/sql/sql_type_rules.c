@@ -735,6 +735,8 @@ static struct sql_item arithmetic(struct typer *t, char sign, struct sql_item a,
 
     if (a.kind == KIND_TIME || b.kind == KIND_TIME)
         return times(t, sign, a, b);
+    sql_warn_of_date_as_number(t, &a);
+    sql_warn_of_date_as_number(t, &b);
     if (sql_wide_arithmetic(t, sign, &a, &b, &out))
         return out;
     out = of_kind(KIND_INTEGER, 0);

@@ -66,6 +66,17 @@ class StoredText(unittest.TestCase):
             ["dates", "local_dates", "shifted"])
         self.assertEqual(self.cells("select count(date(day)) from t"), [3])
 
+    def test_arithmetic_on_a_date_string_gets_a_warning(self) -> None:
+        warning = "uses only its year"
+        for result in ("date(at) - date(day)", "day - current_date", "date(at) + 1",
+                       "max(time(at)) - min(time(at))", "avg(date(at))"):
+            self.assertIn(warning, self.remarks(f"select {result} from t"), result)
+        for result in ("julianday(date(at)) - julianday(day)", "strftime('%Y', at) - 1",
+                       "strftime('%s', at) - 1", "at - date(at)"):
+            self.assertNotIn(warning, self.remarks(f"select {result} from t"), result)
+        for form in 'query "q" { sql = "%s" }', 'view "v" "%s"', 'stored("v", "%s")':
+            self.assertIn(warning, self.check(form % "select id, date(at) - day as n from t"))
+
 
 if __name__ == "__main__":
     main()
