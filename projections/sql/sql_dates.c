@@ -179,13 +179,31 @@ static void format_like(struct typer *t, struct sql_item *x, const struct sql_it
     x->kind = KIND_TEXT;
 }
 
+// Returns whether `a` and `b` read different columns of one row. date(day) = day does not: it is
+// the usual test of a string's format.
+static bool read_one_row(const struct typer *t, const struct sql_item *a, const struct sql_item *b)
+{
+    bool found = false;
+
+    for (size_t i = a->from; i < a->to && i < t->n; i++)
+        for (size_t k = b->from; k < b->to && k < t->n && t->tokens[i].relation != NULL; k++) {
+            if (t->tokens[i].relation != t->tokens[k].relation)
+                continue;
+            if (t->tokens[i].position == t->tokens[k].position)
+                return false;
+            found = true;
+        }
+    return found;
+}
+
 static bool needs_formatting(const struct typer *t, const struct sql_item *x,
                              const struct sql_item *date, enum sql_coercion how)
 {
     if (x->constant && x->to == x->from + 1)
         return !sql_is_typed(x);
     // Leave `x` alone in a join such as date(at) = days.day, so that its index is still used.
-    if (t->file || (how == COERCE_EQUAL && date->date_format == DATE_FORMAT_DAY))
+    if (t->file ||
+        (how == COERCE_EQUAL && date->date_format == DATE_FORMAT_DAY && !read_one_row(t, x, date)))
         return false;
     return (x->kind == KIND_TEXT || x->kind == KIND_ANY) && x->date_format == DATE_FORMAT_OTHER;
 }

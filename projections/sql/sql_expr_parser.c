@@ -482,6 +482,8 @@ static struct sql_item name(struct typer *t)
         if (table != NULL && x.numbered == x.name)
             t->features |= SQL_USES_NUMBERED_NAME;
         x.numbered = NULL;
+        t->tokens[from].relation = x.relation;
+        t->tokens[from].position = x.position;
         tree_name(t, table, &x);
         return x;
     }

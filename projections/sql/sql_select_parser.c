@@ -363,6 +363,8 @@ static bool find_in(const struct sql_scope *s, const char *table, const char *na
         k = field_of(&s->relations[i], name);
         if (k >= 0) {
             *out = s->relations[i].fields[k];
+            out->relation = &s->relations[i];
+            out->position = k;
             return true;
         }
     }

@@ -58,6 +58,8 @@ struct sql_item {
     bool computed;               // the value is a column that a subquery or view has computed
     bool marked;                 // SQLite knows that the value is JSON, since a function made it
     enum sql_subtype subtype;
+    const struct sql_relation *relation;   // where sql_find has found the column, or NULL
+    int position;                          // the column's index there
     const struct sql_relation *element_of; // the json_each or json_tree whose `value` this is
     enum sql_unit unit;
     enum sql_date_format date_format;
@@ -80,6 +82,9 @@ struct sql_edit_token {
     struct sql_token t;
     const char *before, *after; // text to put around the token, or NULL
     const char *replacement;    // text to put in the token's place, or NULL
+    // If the token begins a column reference: these fields of its sql_item.
+    const struct sql_relation *relation;
+    int position;
     size_t star; // the number of tokens up to here that were replaced to hide columns, or 0
 };
 

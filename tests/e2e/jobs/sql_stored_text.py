@@ -77,6 +77,15 @@ class StoredText(unittest.TestCase):
         for form in 'query "q" { sql = "%s" }', 'view "v" "%s"', 'stored("v", "%s")':
             self.assertIn(warning, self.check(form % "select id, date(at) - day as n from t"))
 
+    def test_a_date_equals_a_text_column_of_its_row_in_any_format(self) -> None:
+        for condition, ids in (("date(at) = day", [1, 2]), ("t.day <> date(t.at)", [3]),
+                               ("date(at) in (trim(day), shift)", [1, 2]),
+                               ("date(day) is day", [1])):
+            self.assertEqual(self.cells(f"select id from t where {condition} order by id"), ids)
+        self.assertEqual(
+            self.cells("select id from (select *, date(at) as d from t) where d = day order by 1"),
+            [1, 2])
+
 
 if __name__ == "__main__":
     main()
