@@ -154,10 +154,41 @@ void sql_inferred_order(struct typer *t, struct sql_item *term, const struct sql
     }
 }
 
+void sql_inferred_warn_of_scales(struct typer *t, const struct sql_item *x, const char *clause)
+{
+    if (sql_holds_exact(t, x))
+        t->warning = arena_printf(
+            t->arena,
+            "%s compares the decimals of %.60s as strings, so 9.5 differs from 9.50. Cast them, "
+            "as in cast(x as decimal(18,2)), or declare the aggregate's table",
+            clause, x->name != NULL ? x->name : "an expression");
+}
+
 void sql_inferred_distinct(struct typer *t, struct sql_item *x)
 {
-    if (sql_holds(x, HELD_DECIMAL))
+    if (sql_holds(x, HELD_DECIMAL) && x->from < x->to)
         collate(t, x);
+    else
+        sql_inferred_warn_of_scales(t, x, "distinct");
+}
+
+void sql_inferred_compound(struct typer *t, struct sql_results *r, int i)
+{
+    // A materialized view needs one spelling of each row, and a collation applies only to strings.
+    bool can_collate = !t->stored;
+    const struct sql_item *decimal = NULL;
+
+    for (int k = 0; k < r->n_parts; k++) {
+        const struct sql_item *x = &r->parts[k][i];
+
+        decimal = sql_holds_exact(t, x) ? x : decimal;
+        can_collate &= x->from < x->to &&
+                       (sql_holds(x, HELD_DECIMAL) || x->kind == KIND_TEXT || x->kind == KIND_NULL);
+    }
+    if (decimal != NULL && !can_collate)
+        sql_inferred_warn_of_scales(t, decimal, "union, intersect or except");
+    for (int k = 0; k < r->n_parts && decimal != NULL && can_collate; k++)
+        collate(t, &r->parts[k][i]);
 }
 
 void sql_inferred_group(struct typer *t, struct sql_item *term)
@@ -168,4 +199,6 @@ void sql_inferred_group(struct typer *t, struct sql_item *term)
     sql_subtype_group(t, result != NULL ? result : term);
     if (sql_holds(result != NULL ? result : term, HELD_DECIMAL))
         collate(t, term);
+    else
+        sql_inferred_warn_of_scales(t, result != NULL ? result : term, "group by");
 }

@@ -255,10 +255,7 @@ static void merge(struct typer *t, struct sql_scope *s, const char *name)
             continue;
         last->merged |= UINT64_C(1) << mine;
         tree_using(t, &s->relations[i].fields[other], &last->fields[mine]);
-        if ((sql_is_typed(&last->fields[mine]) || sql_is_typed(&s->relations[i].fields[other])) &&
-            (last->fields[mine].kind != s->relations[i].fields[other].kind ||
-             (last->fields[mine].kind != KIND_WIDE &&
-              last->fields[mine].scale != s->relations[i].fields[other].scale)))
+        if (!sql_check_using(t, &last->fields[mine], &s->relations[i].fields[other]))
             typer_reject(t, "column %s has a different type in %s than in %s: join them with ON",
                          name, last->name, s->relations[i].name);
         return;
@@ -674,6 +671,8 @@ static void unify_columns(struct typer *t, struct sql_results *r, const struct s
             check_recursive(t, self, i, &r->parts[0][i], common);
         common.name = r->parts[0][i].name;
         sql_convert_result(t, r, i, common, COERCE_MIX);
+        if (r->compares_rows)
+            sql_inferred_compound(t, r, i);
         fields[i] = common;
     }
     r->fields = fields;
@@ -741,9 +740,11 @@ static void parts(struct typer *t, struct sql_results *r, struct sql_cte *self)
     struct sql_scope *outer = t->scope->outer;
     struct sql_select *select = t->scope->select;
     enum sql_set_op op = SET_UNION_ALL;
+    bool is_operand_of_in = t->at >= 2 && t->at <= t->n && sql_is(t->tokens[t->at - 2].t, "in");
 
     do {
         *t->scope = (struct sql_scope){.outer = outer, .select = select};
+        r->compares_rows |= op != SET_UNION_ALL && !(op == SET_UNION && is_operand_of_in);
         tree_begin_core(t, op);
         if (typer_take(t, "values")) {
             values(t, r, op);

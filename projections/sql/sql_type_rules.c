@@ -286,6 +286,14 @@ struct sql_item sql_common(struct typer *t, struct sql_item a, struct sql_item b
     return out;
 }
 
+bool sql_check_using(struct typer *t, const struct sql_item *a, const struct sql_item *b)
+{
+    sql_inferred_warn_of_scales(t, a, "a join without on");
+    sql_inferred_warn_of_scales(t, b, "a join without on");
+    return (!sql_is_typed(a) && !sql_is_typed(b)) ||
+           (a->kind == b->kind && (a->kind == KIND_WIDE || a->scale == b->scale));
+}
+
 // --- conversions ---
 
 void sql_to_display(struct typer *t, struct sql_item *x)

@@ -142,6 +142,7 @@ struct sql_results {
     int n;
     struct sql_item **parts;
     int n_parts;
+    bool compares_rows; // the result depends on which rows of the parts are equal
 };
 
 struct typer {
@@ -212,6 +213,8 @@ enum sql_coercion {
 // Returns the type that both `a` and `b` can be converted to.
 struct sql_item sql_common(struct typer *t, struct sql_item a, struct sql_item b,
                            enum sql_coercion how);
+// Returns whether USING, which converts nothing, can join these columns. May set t->warning.
+bool sql_check_using(struct typer *t, const struct sql_item *a, const struct sql_item *b);
 void sql_convert(struct typer *t, struct sql_item *x, struct sql_item to, enum sql_coercion how);
 // Converts the `n` expressions in `x` to their common type, and returns that type.
 struct sql_item sql_coerce(struct typer *t, struct sql_item **x, int n, enum sql_coercion how);
@@ -257,6 +260,10 @@ void sql_inferred_min_max(struct typer *t, struct sql_item *args, int n);
 void sql_inferred_order(struct typer *t, struct sql_item *term, const struct sql_results *r);
 void sql_inferred_distinct(struct typer *t, struct sql_item *x);
 void sql_inferred_group(struct typer *t, struct sql_item *term);
+// Does the same for column `i` of a UNION, INTERSECT or EXCEPT, or else sets t->warning.
+void sql_inferred_compound(struct typer *t, struct sql_results *r, int i);
+// Sets t->warning if `x`, which `clause` compares as it is stored, may be a decimal in a string.
+void sql_inferred_warn_of_scales(struct typer *t, const struct sql_item *x, const char *clause);
 
 // --- decimals of more than 18 digits: sql_wide_decimal.c ---
 

@@ -86,6 +86,28 @@ class StoredText(unittest.TestCase):
             self.cells("select id from (select *, date(at) as d from t) where d = day order by 1"),
             [1, 2])
 
+    def test_compound_selects_compare_decimals_by_value(self) -> None:
+        one, two = (f"select total from sums where id = {n}" for n in (1, 2))
+        for sql, count in ((f"{one} intersect {two}", 1), (f"{one} except {two}", 0),
+                           (f"{one} union {two} order by total", 1), (f"{one} union all {two}", 2),
+                           (f"select '9.500' intersect {two}", 1),
+                           (f"select cast(9.5 as decimal(5,3)) except {two}", 0),
+                           (f"select total from ({one} union {two}) where total > 9", 1)):
+            self.assertEqual(len(self.cells(sql)), count, sql)
+            self.assertNotIn("as strings", self.remarks(sql), sql)
+        self.assertEqual(self.cells(f"{two} union select total from sums where id = 3 order by 1"),
+                         ["9.50", "10"])
+
+    def test_decimals_that_compare_as_strings_get_a_warning(self) -> None:
+        for sql in ("select a.id from sums a join sums b using (total)",
+                    "select * from sums union select * from sums",
+                    "select distinct * from (select total from sums)",
+                    "select count(*) from sums group by coalesce(total, 0)",
+                    "select total from sums intersect select 9.5"):
+            self.assertIn("as strings", self.remarks(sql), sql)
+        union = "select total from sums union select total from sums"
+        self.assertIn("as strings", self.check(f'stored("v", "{union}")'))
+
 
 if __name__ == "__main__":
     main()
