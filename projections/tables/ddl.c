@@ -509,7 +509,7 @@ static int check_foreign_keys(struct db *db, const struct ddl *d, const struct j
         bool found = false;
         for (int j = 0; j < d->n_tables; j++)
             found = found || (d->tables[j].create != NULL && // NULL: a materialized view
- strcasecmp(d->tables[j].name, t->fks[i].parent) == 0);
+                              strcasecmp(d->tables[j].name, t->fks[i].parent) == 0);
         if (!found)
             return err_set(e, LEAT_ELOAD,
                            "it references the table %s, which this job does not have",
@@ -581,12 +581,14 @@ static void convert_view(struct db *db, const struct ddl *d, struct arena *a, st
         return; // check.c tells what is wrong
     out->queries_only =
         memmem(typed.sql.p, typed.sql.n, "_leat_wide", strlen("_leat_wide")) != NULL;
-    if (!typed.portable)
+    if (!typed.portable && !out->queries_only)
         return;
-    buf_append_str(&sql, "CREATE VIEW ");
-    sql_append_name(&sql, out->name);
-    buf_append_str(&sql, " AS");
-    buf_append_bytes(&sql, sql_fence(typed.sql, true, a));
+    buf_printf(&sql, "CREATE VIEW %s AS", db_quoted(out->name, a));
+    if (out->queries_only) // other programs lack this function, and would compute with sort keys
+        buf_printf(&sql, " SELECT * FROM (%.*s) WHERE _leat_wide(0) IS NOT NULL",
+                   BYTES_FMT(sql_without_end(bytes_str(out->create + sql.n))));
+    else
+        buf_append_bytes(&sql, sql_fence(typed.sql, true, a));
     out->create = arena_strdup(a, buf_cstr(&sql));
     buf_deinit(&sql);
 }

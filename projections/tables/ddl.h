@@ -60,7 +60,7 @@ struct jobindex {
 struct jobview {
     const char *name, *create;
     const char *sql;   // the SELECT
-    bool queries_only; // it computes with wide decimals, so the stored view has wrong rows
+    bool queries_only; // it computes with wide decimals, so only leat's queries can read it
 };
 
 struct ddl {

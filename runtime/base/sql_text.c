@@ -155,3 +155,16 @@ void sql_append_name(struct buf *out, const char *name)
     }
     buf_append_byte(out, '"');
 }
+
+struct bytes sql_without_end(struct bytes sql)
+{
+    struct sql_lexer l;
+    struct sql_token t;
+    size_t n = 0;
+
+    sql_lexer_init(&l, sql);
+    while ((t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD)
+        if (!sql_is_punct(t, ';'))
+            n = (size_t)(t.text.p + t.text.n - sql.p);
+    return bytes_of(sql.p, n);
+}

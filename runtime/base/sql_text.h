@@ -40,4 +40,7 @@ void sql_append(struct buf *out, struct sql_token t);
 // Appends a name in double quotes.
 void sql_append_name(struct buf *out, const char *name);
 
+// Returns a statement without the semicolons and comments at its end.
+struct bytes sql_without_end(struct bytes sql);
+
 #endif

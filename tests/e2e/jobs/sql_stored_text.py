@@ -2,8 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests SQL over dates and decimals that are stored as strings."""
 import json
+import sqlite3
 import sys
 import unittest
+from contextlib import closing
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
@@ -21,7 +23,7 @@ stored("dates", "select id, date(day) as d from t")
 stored("shifted", "select id, date(at, shift) as d from t")
 stored("local_dates", "select id, strftime('%d', day, 'Asia/Tokyo') as d from t")
 view "doubled" "select id, amount * 2 as twice, lower(shift) as shift from t"
-view "summed" "select sum(twice) as total from doubled"
+view "summed" "select sum(twice) as total from doubled -- all rows"
 view "large" "select id from t where amount > 10"
 """
 AT = "2026-03-05T10:00:00Z"
@@ -107,6 +109,16 @@ class StoredText(unittest.TestCase):
             self.assertIn("as strings", self.remarks(sql), sql)
         union = "select total from sums union select total from sums"
         self.assertIn("as strings", self.check(f'stored("v", "{union}")'))
+
+    def test_another_program_cannot_compute_with_sort_keys(self) -> None:
+        self.assertEqual(self.cells("select twice from doubled where id = 1"), ["25.00"])
+        self.assertEqual(self.cells("select * from summed"), ["25.00"])
+        path = Path(self.server.data, "jobs", "j", "1.db")
+        with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as db:
+            self.assertEqual(db.execute("select * from large").fetchall(), [(1,)])
+            for view in "doubled", "summed":
+                with self.assertRaisesRegex(sqlite3.OperationalError, "no such function"):
+                    db.execute(f"select * from {view}")
 
 
 if __name__ == "__main__":
