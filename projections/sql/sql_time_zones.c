@@ -9,6 +9,7 @@
 // date(at, 'Europe/Berlin') becomes date(_leat_local(strftime(..., at), 'Europe/Berlin'), ...). If
 // such a local date is compared with a time, it is converted back using the same zone. Whether a
 // parameter is a zone or another modifier is decided at run time.
+#include <pthread.h>
 #include <sqlite3.h>
 #include <string.h>
 #include <strings.h>
@@ -18,13 +19,42 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/zone.h"
 
-static const struct zone *zone_of(struct bytes name, struct arena *a, struct err *e)
-{
-    const struct zone *z = NULL;
+struct loaded_zone {
+    struct arena arena;
+    struct bytes name;
+    const struct zone *zone;
+    struct loaded_zone *next;
+};
 
-    if (zone_load((const char *)arena_copy(a, name).p, a, &z, e) < 0)
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; // guards `loaded`
+static struct loaded_zone *loaded;
+
+static struct loaded_zone *add_zone(struct bytes name, struct err *e)
+{
+    struct loaded_zone *l = heap_zalloc(sizeof *l);
+
+    l->name = arena_copy(&l->arena, name);
+    if (zone_load((const char *)l->name.p, &l->arena, &l->zone, e) < 0) {
+        arena_deinit(&l->arena);
+        heap_free(l);
         return NULL;
-    return z;
+    }
+    l->next = loaded;
+    loaded = l;
+    return l;
+}
+
+const struct zone *sql_zone(struct bytes name, struct err *e)
+{
+    name.n = name.n > 0 ? strnlen((const char *)name.p, name.n) : 0; // as zone_load reads it
+    pthread_mutex_lock(&lock);
+    const struct loaded_zone *l = loaded;
+    while (l != NULL && !bytes_eq(l->name, name))
+        l = l->next;
+    if (l == NULL)
+        l = add_zone(name, e);
+    pthread_mutex_unlock(&lock);
+    return l != NULL ? l->zone : NULL;
 }
 
 // --- time literals with a zone ---
@@ -48,52 +78,34 @@ bool sql_time_in_zone(struct bytes text, int64_t *ms)
     const uint8_t *blank = text.n > 0 ? memrchr(text.p, ' ', text.n) : NULL;
     const struct zone *z = NULL;
     bool has_zone = false;
-    struct arena a;
 
     if (blank == NULL || parse_lost_plus(text, ms))
         return blank != NULL;
     struct bytes time = bytes_of(text.p, (size_t)(blank - text.p));
     if (datetime_parse_clock(time, ms, &has_zone) != 0)
         return false;
-    arena_init(&a);
-    z = zone_of(bytes_of(blank + 1, text.n - time.n - 1), &a, NULL);
+    z = sql_zone(bytes_of(blank + 1, text.n - time.n - 1), NULL);
     if (z != NULL && !has_zone)
         *ms = zone_reaches(z, *ms);
-    arena_deinit(&a);
     return z != NULL;
 }
 
 // --- at run time ---
 
-struct cached_zone {
-    struct arena arena;
-    const struct zone *zone;
-};
-
-static void cached_zone_free(void *p)
+// Finds a zone. If the name is a constant, SQLite caches the result for the statement.
+static const struct zone *load(sqlite3_context *c, sqlite3_value *name)
 {
-    struct cached_zone *l = p;
-
-    arena_deinit(&l->arena);
-    heap_free(l);
-}
-
-// Loads a zone. If the name is a constant, SQLite caches the result for the statement.
-static const struct cached_zone *load(sqlite3_context *c, sqlite3_value *name)
-{
-    struct cached_zone *l = sqlite3_get_auxdata(c, 1);
+    const struct zone *z = sqlite3_get_auxdata(c, 1);
     struct err e = {0};
 
-    if (l != NULL)
-        return l;
-    l = heap_zalloc(sizeof *l);
-    arena_init(&l->arena);
-    l->zone = zone_of(sql_value_text(name), &l->arena, &e);
-    if (l->zone == NULL)
+    if (z != NULL)
+        return z;
+    z = sql_zone(sql_value_text(name), &e);
+    if (z == NULL)
         sqlite3_result_error(c, e.text, -1);
-    sqlite3_set_auxdata(c, 1, l, cached_zone_free);
-    l = sqlite3_get_auxdata(c, 1); // NULL if SQLite has freed the zone instead of caching it
-    return l != NULL && l->zone != NULL ? l : NULL;
+    else
+        sqlite3_set_auxdata(c, 1, (void *)(uintptr_t)z, NULL);
+    return z;
 }
 
 static bool is_modifier(struct bytes s)
@@ -125,10 +137,10 @@ static void local(sqlite3_context *c, int n, sqlite3_value **v)
         sqlite3_result_value(c, v[0]);
         return;
     }
-    const struct cached_zone *l = load(c, v[1]);
-    if (l == NULL)
+    const struct zone *z = load(c, v[1]);
+    if (z == NULL)
         return;
-    ms += zone_offset(l->zone, ms);
+    ms += zone_offset(z, ms);
     if (ms < DATETIME_MIN || ms > DATETIME_MAX)
         return;
     datetime_format(ms, text);
@@ -138,7 +150,7 @@ static void local(sqlite3_context *c, int n, sqlite3_value **v)
 // _leat_time(text, zone): converts a local time in `zone` to milliseconds since 1970.
 static void local_to_utc(sqlite3_context *c, int n, sqlite3_value **v)
 {
-    const struct cached_zone *l;
+    const struct zone *z;
     bool has_zone;
     int64_t ms;
 
@@ -147,10 +159,10 @@ static void local_to_utc(sqlite3_context *c, int n, sqlite3_value **v)
         datetime_parse_clock(sql_value_text(v[0]), &ms, &has_zone) != 0)
         return;
     if (sqlite3_value_type(v[1]) == SQLITE_TEXT && !is_modifier(sql_value_text(v[1]))) {
-        l = load(c, v[1]);
-        if (l == NULL)
+        z = load(c, v[1]);
+        if (z == NULL)
             return;
-        ms = zone_reaches(l->zone, ms);
+        ms = zone_reaches(z, ms);
     }
     sqlite3_result_int64(c, ms);
 }
@@ -172,10 +184,10 @@ static void format_date(sqlite3_context *c, int n, sqlite3_value **v)
         return;
     }
     if (has_zone && sqlite3_value_type(v[1]) == SQLITE_TEXT && !is_modifier(sql_value_text(v[1]))) {
-        const struct cached_zone *l = load(c, v[1]);
-        if (l == NULL)
+        const struct zone *z = load(c, v[1]);
+        if (z == NULL)
             return;
-        ms += zone_offset(l->zone, ms);
+        ms += zone_offset(z, ms);
         ms = ms < DATETIME_MIN ? DATETIME_MIN : ms > DATETIME_MAX ? DATETIME_MAX : ms;
     }
     sql_format_date(ms, (enum sql_date_format)sqlite3_value_int(v[2]), formatted);
@@ -217,7 +229,7 @@ static bool may_be_zone(struct typer *t, const struct sql_item *x)
     struct bytes name = bytes_str(sql_name(token, t->arena));
     if (is_modifier(name))
         return false;
-    if (zone_of(name, t->arena, &e) == NULL)
+    if (sql_zone(name, &e) == NULL)
         typer_reject(t, "%s", e.text);
     return true;
 }

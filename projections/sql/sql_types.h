@@ -56,6 +56,12 @@ int sql_functions_install(struct db *db, struct err *e) LEAT_CHECKED;
 
 int sql_zones_install(struct db *db, struct err *e) LEAT_CHECKED;
 
+struct zone;
+
+// Returns a time zone, or NULL and an error. A process reads each zone once, so that all rows of a
+// materialized view follow the rules that are in the hash of its definition.
+const struct zone *sql_zone(struct bytes name, struct err *e);
+
 // Parses a string as a bool. Returns 1 or 0, or -1 if it is invalid.
 int sql_bool_of(struct bytes text);
 // Parses a string as a time. Returns NULL, or the reason why it is invalid.

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "projections/sql/sql_types.h"
 #include "projections/upgrade/view_diff.h"
 #include "projections/upgrade/view_outputs.h"
 #include "projections/views/compile/view_compile.h"
@@ -66,13 +67,11 @@ static uint64_t mix_zones(uint64_t hash, const char *sql)
     arena_init(&a);
     sql_lexer_init(&l, bytes_str(sql));
     for (; (t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD; before = t) {
-        const struct zone *z;
-        struct err ignored = {0};
-
         if (before.kind != SQL_STRING || !sql_is_punct(t, ')'))
             continue;
         const char *text = sql_name(before, &a), *blank = strrchr(text, ' ');
-        if (zone_load(blank != NULL ? blank + 1 : text, &a, &z, &ignored) == 0)
+        const struct zone *z = sql_zone(bytes_str(blank != NULL ? blank + 1 : text), NULL);
+        if (z != NULL)
             hash = mix_rules(hash, z);
     }
     arena_deinit(&a);

@@ -41,6 +41,13 @@ class TimeZones(unittest.TestCase):
         until("the difference is emitted",
               lambda: "2026-01-02" in server.leat("consume", "days").out)
 
+        # A running server keeps the rules with which it has built the view.
+        shutil.copy("/usr/share/zoneinfo/Europe/London", zone)
+        position = server.produce("visits", {"id": "b", "at": "2026-01-01T23:30:00Z"})
+        done = leat("query", "visits", "select * from days", "--json", "--data", server.data,
+                    "--min-position", position, "--wait", "60s", env=server.env)
+        self.assertEqual(json.loads(done.out), [{"day": "2026-01-02", "n": 2}])
+
 
 if __name__ == "__main__":
     main()
