@@ -310,6 +310,13 @@ static int read_stored_plan(struct reader *r, struct err *e)
     int rc;
 
     db_set_policy(r->db, NULL);
+    rc = db_query_exists(r->db, "SELECT 1 FROM sqlite_schema", NULL, e);
+    if (rc == 0) // the first start creates the file, and commits its tables later
+        return err_set(e, LEAT_ENOTFOUND,
+                       "the job database is still empty, because the job has not finished its "
+                       "first start: try again when `leat status` shows that it is running");
+    if (rc < 0)
+        return rc;
     rc = db_query_first(r->db, "SELECT value FROM _leat_meta WHERE name = 'plan'", NULL, &s, e);
     if (rc == 0)
         rc = err_set(e, LEAT_ENOTFOUND, "the job database has no plan: has the job ever started?");

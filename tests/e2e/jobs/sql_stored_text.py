@@ -2,8 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests SQL over dates and decimals that are stored as strings."""
 import json
+import shutil
 import sqlite3
 import sys
+import tempfile
 import unittest
 from contextlib import closing
 from pathlib import Path
@@ -119,6 +121,16 @@ class StoredText(unittest.TestCase):
             for view in "doubled", "summed":
                 with self.assertRaisesRegex(sqlite3.OperationalError, "no such function"):
                     db.execute(f"select * from {view}")
+
+    def test_a_query_during_the_first_start_says_so(self) -> None:
+        kept = {"VERSION", "jobs", "j", "versions"}
+        with tempfile.TemporaryDirectory() as data:
+            shutil.copytree(self.server.data, data, dirs_exist_ok=True,
+                            ignore=lambda _, names: set(names) - kept)
+            with closing(sqlite3.connect(Path(data, "jobs", "j", "1.db"))) as db:
+                db.execute("pragma journal_mode = wal")
+                done = leat("query", "j", "select 1", "--data", data, code=None)
+        self.assertIn("has not finished its first start", " ".join(done.err.split()))
 
 
 if __name__ == "__main__":
