@@ -139,14 +139,21 @@ static bool takes_default(const struct pairing *field, size_t v)
 static void check_default(struct check *c, const struct pairing *field)
 {
     struct bytes was = BYTES_NULL, now = field->now->fallback;
-    bool is_used = false;
+    bool is_used = false, may_be_omitted = false;
 
     for (size_t v = 0; v < field->n; v++) {
         if (bytes_is_null(was) && field->was[v] != NULL)
             was = field->was[v]->fallback;
         is_used = is_used || takes_default(field, v);
+        may_be_omitted |= c->versions[v]->source.kind == SCHEMA_JSON && field->was[v] != NULL &&
+                          !field->was[v]->required;
     }
-    if (!is_used || bytes_is_null(was) || bytes_is_null(now) || json_text_eq(was, now))
+    if (bytes_is_null(was) || bytes_is_null(now) || json_text_eq(was, now))
+        return;
+    if (!is_used && may_be_omitted)
+        findings_add(c->findings, FINDING_REPORTED, "default", field->path,
+                     "old records that omit the property would be read as a different value");
+    if (!is_used)
         return;
     pairing_put_change("default", was, now, &c->change);
     report(c, "default", field, "records older than the field would be read as a different value");

@@ -62,7 +62,7 @@ struct collection {
 struct reading {
     const struct pb_plan *plan;
     struct value *values;
-    uint32_t *chosen; // for each oneof, 1 + the index of the field that is set; 0: none
+    uint32_t *chosen; // see pb_oneof_choose
     size_t *caps;     // by field: the `cap` of merged content; NULL until there is any
     struct pieces unknown, unset;
 };
@@ -458,15 +458,6 @@ static bool merge(struct scan *x, struct reading *r, uint32_t index, struct byte
     return true;
 }
 
-static void choose(struct reading *r, const struct pb_field *f)
-{
-    uint32_t *chosen = &r->chosen[f->oneof - r->plan->reader->oneofs];
-
-    if (*chosen != 0 && *chosen != f->index + 1)
-        r->values[*chosen - 1] = VALUE_OF_MISSING;
-    *chosen = f->index + 1;
-}
-
 static bool wrong_wire(struct scan *x, const struct pb_step *s, enum pb_wire found)
 {
     static const char *const names[] = {"a varint", "8 bytes", "a string or message",
@@ -485,15 +476,12 @@ static bool read_entry(struct scan *x, struct reading *r, const struct pb_step *
     struct value *v = &r->values[s->index];
     bool is_packed = entry.wire == WIRE_LEN && pb_is_packable(s->wire);
 
-    if (is_packed && !f->repeated) {
-        const struct pb_field *written = pb_field_numbered(r->plan->writer, f->number);
-
-        is_packed = written != NULL && written->repeated;
-    }
+    if (is_packed && !f->repeated)
+        is_packed = s->written != NULL && s->written->repeated;
     if (entry.wire != s->wire && !is_packed)
         return wrong_wire(x, s, entry.wire);
     if (f->oneof != NULL)
-        choose(r, f);
+        pb_oneof_choose(r->plan, s, r->chosen, r->values);
     if (s->op == PB_OP_FAULT) {
         if (value_is_fault(v))
             return true;
@@ -549,10 +537,10 @@ static bool bad_entry(struct scan *x, const struct pb_plan *p, uint32_t number, 
 
 // --- the second phase ---
 
-// Gives an unset field its declared default, and notes that the writer should leave it unset.
-static bool read_default(struct scan *x, struct reading *r, const struct pb_step *s)
+// Gives an absent field the default of `f`, and notes that the encoder should leave it unset.
+static bool read_default(struct scan *x, struct reading *r, const struct pb_step *s,
+                         const struct pb_field *f)
 {
-    const struct pb_field *f = s->field;
     uint8_t *number = try_alloc(x, VARINT32_MAX);
 
     // A long default costs time in each message, though the record has no bytes for it.
@@ -560,6 +548,24 @@ static bool read_default(struct scan *x, struct reading *r, const struct pb_step
            spend(x, f->fallback.text.n / DEFAULT_BYTES_PER_VALUE) &&
            pieces_add(x, &r->unset, bytes_of(number, varint_put_u32(number, f->number))) &&
            read_scalar(x, s, f->type, pb_datum_default(f), &r->values[s->index]);
+}
+
+// Gives an absent field the value that it had for its writer. In the reader's oneof it does not
+// displace another member: it stays nil beside one that the writer has only passed on, and is not
+// encoded beside one that the writer declares.
+static bool read_implied(struct scan *x, struct reading *r, const struct pb_step *s)
+{
+    const struct pb_field *f = s->field, *from = s->written;
+    uint32_t other = f->oneof != NULL ? r->chosen[f->oneof - r->plan->reader->oneofs] : 0;
+
+    if (other != 0 && r->plan->steps[other - 1].written == NULL)
+        return true;
+    if (other != 0 || (f->oneof == NULL && f->fallback.declared))
+        return read_default(x, r, s, from);
+    if (f->oneof != NULL)
+        pb_oneof_choose(r->plan, s, r->chosen, r->values);
+    return spend(x, from->fallback.text.n / DEFAULT_BYTES_PER_VALUE) &&
+           read_scalar(x, s, from->type, pb_datum_default(from), &r->values[s->index]);
 }
 
 static bool complete_field(struct scan *x, struct reading *r, const struct pb_step *s)
@@ -574,13 +580,15 @@ static bool complete_field(struct scan *x, struct reading *r, const struct pb_st
     }
     if (v->type != VALUE_MISSING)
         return s->op != PB_OP_MESSAGE || read_message(x, s->message, v->s, v);
+    if (s->is_implied)
+        return read_implied(x, r, s);
     if (f->required)
         return fail(x, LEAT_EDECODE, "the field is required, but missing");
     if (s->op == PB_OP_MESSAGE && r->plan->reader->map_entry)
         return read_message(x, s->message, BYTES_NULL, v);
     if (!f->fallback.declared || f->oneof != NULL || s->op == PB_OP_FAULT || x->for_display)
         return true;
-    return read_default(x, r, s);
+    return read_default(x, r, s, f);
 }
 
 // --- messages ---
@@ -642,62 +650,29 @@ static bool keep_leftovers(struct scan *x, const struct reading *r, struct value
     return true;
 }
 
-// Marks the oneofs in which the record has set a member that only its writer's schema declares.
-static void choose_newer_members(const struct reading *r)
-{
-    const struct pb_plan *p = r->plan;
-    struct pb_input in = pb_input_of(r->unknown.all);
-    struct pb_entry entry;
-
-    while (in.p != in.end && pb_take_entry(&in, 0, &entry)) {
-        const struct pb_field *f = pb_field_numbered(p->writer, entry.number);
-        uint32_t same =
-            f != NULL && f->oneof != NULL ? p->same_oneof[f->oneof - p->writer->oneofs] : 0;
-
-        if (same != 0)
-            r->chosen[same - 1] = UINT32_MAX;
-    }
-}
-
-// Setting a member of a oneof clears the others, so that a row does not keep an earlier one.
-static void clear_other_members(const struct reading *r)
-{
-    const struct pb_message *m = r->plan->reader;
-
-    if (r->plan->same_oneof != NULL)
-        choose_newer_members(r);
-    for (size_t i = 0; i < m->n_fields; i++) {
-        const struct pb_oneof *oneof = m->fields[i].oneof;
-
-        if (oneof != NULL && r->chosen[oneof - m->oneofs] != 0 &&
-            r->values[i].type == VALUE_MISSING)
-            r->values[i] = VALUE_OF_CLEARED;
-    }
-}
-
 // Reads a message as an object of its fields. Only the maps and lists of a JSON value add depth.
 static bool read_object(struct scan *x, const struct pb_plan *p, struct bytes content,
                         struct value *out)
 {
     const struct pb_message *m = p->reader;
-    size_t n = m->n_fields;
+    size_t n = m->n_fields, n_oneofs = m->n_oneofs + p->n_split_oneofs;
     int levels = !pb_is_json_value(m);
     struct value_object *o;
 
-    if (!spend(x, 1) || !spend_slots(x, n) || !has_depth(x, levels) ||
-        (o = try_alloc(x, sizeof *o + (n + 1) * sizeof *o->values +
-                              m->n_oneofs * sizeof(uint32_t))) == NULL)
+    if (!spend(x, 1) || !spend_slots(x, n + p->n_split_oneofs) || !has_depth(x, levels) ||
+        (o = try_alloc(x, sizeof *o + (n + 1) * sizeof *o->values + n_oneofs * sizeof(uint32_t))) ==
+            NULL)
         return false;
     *o = (struct value_object){n, (struct bytes *)m->field_names, (struct value *)(o + 1)};
 
     struct reading r = {.plan = p, .values = o->values, .chosen = (uint32_t *)(o->values + n + 1)};
-    for (size_t i = 0; i < m->n_oneofs; i++)
+    for (size_t i = 0; i < n_oneofs; i++)
         r.chosen[i] = 0;
     x->depth += levels;
     bool ok = (!p->has_collections || has_depth(x, 1)) && read_fields(x, &r, content);
     x->depth -= levels;
-    if (m->n_oneofs > 0 && ok && m->well_known == PB_PLAIN)
-        clear_other_members(&r);
+    if (n_oneofs > 0 && ok && m->well_known == PB_PLAIN)
+        pb_oneofs_clear_others(p, content, r.unknown.all, r.chosen, r.values);
     *out = (struct value){.type = VALUE_OBJECT, .object = o};
 
     bool is_named = x->depth == 0 && levels > 0 && x->program->keeps_name;

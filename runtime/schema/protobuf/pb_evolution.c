@@ -90,6 +90,25 @@ static void remember_fields(struct history *h, const struct pb_message *m, bool 
     }
 }
 
+// Reports a change after which one version cannot represent what the other has written.
+static void check_label(struct history *h, const struct pb_message *m, const struct pb_field *was,
+                        const struct pb_field *f)
+{
+    const char *why = NULL;
+
+    if (was->repeated && !f->repeated)
+        why = "of a list in an old record, only the last element would be read";
+    else if (was->repeated || f->repeated || was->message != NULL || f->message != NULL)
+        return;
+    else if (was->has_presence && !was->required && !was->fallback.declared && !f->has_presence)
+        why = "where old records leave it unset, it would be read as zero or empty, not as nil";
+    else if (!was->has_presence && f->has_presence && !f->required && !f->fallback.declared)
+        why = "until a job is reloaded, it reads an unset field as zero or empty, not as nil";
+    if (why != NULL && !m->map_entry)
+        findings_add(h->findings, FINDING_REPORTED, "presence",
+                     pb_place(h->next, m, f->name, &h->arena), "%s", why);
+}
+
 static void check_fields(struct history *h, const struct pb_message *m)
 {
     for (const struct pb_field *f = m->fields; f < m->fields + m->n_fields; f++) {
@@ -112,6 +131,8 @@ static void check_fields(struct history *h, const struct pb_message *m)
                          "number %u belonged to the removed field %s, whose values in old records "
                          "would be read as this field: use a new number",
                          f->number, use->field->name.p);
+        else if (use != NULL)
+            check_label(h, m, use->field, f);
     }
 }
 

@@ -17,7 +17,8 @@ const char *pb_place(const struct pb_schema *s, const struct pb_message *m, stru
                      struct arena *a);
 
 // Adds a finding for each field or enum value of the file whose number has changed, and for each
-// field that reuses the number of a removed one. Ignores schemas of other kinds.
+// field that reuses the number of a removed one. A field that gains or loses presence, or is no
+// longer repeated, is only reported. Ignores schemas of other kinds.
 void pb_check_numbers(const struct schema *const *newest_first, size_t n, const struct schema *next,
                       enum finding_verdict verdict, struct findings *f);
 

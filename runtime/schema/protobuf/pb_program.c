@@ -74,12 +74,24 @@ static const char *type_name(const struct pb_field *f)
     return f->message != NULL ? f->message->full_name : pb_type_names[f->type];
 }
 
+// Returns whether the scalar field `from` has a value when it is absent, and the reader's field `f`
+// may have another one or none. An unset field has no value, and takes the reader's default.
+static bool is_implied(const struct pb_field *from, const struct pb_field *f)
+{
+    if (from->repeated || f->repeated || from->message != NULL || f->message != NULL)
+        return false;
+    if (!from->has_presence)
+        return f->has_presence;
+    return from->fallback.declared && !from->required && from->oneof == NULL;
+}
+
 static struct pb_step step_of(struct compiler *c, const struct pb_plan *p, const struct pb_field *f)
 {
     const struct pb_field *from = pb_field_numbered(p->writer, f->number);
     struct pb_step s = {
         .op = (uint8_t)op_of(f->type, p->reader->file->proto3), .index = f->index, .field = f};
 
+    s.written = from;
     if (from == NULL)
         from = f;
     s.type = (uint8_t)from->type;
@@ -92,6 +104,8 @@ static struct pb_step step_of(struct compiler *c, const struct pb_plan *p, const
             BYTES_FMT(f->name), f->number, p->reader->full_name, type_name(from), type_name(f));
     } else if (s.op == PB_OP_MESSAGE) {
         s.message = plan_for(c, from->message != NULL ? from->message : f->message, f->message);
+    } else if (s.written != NULL && p->reader->well_known == PB_PLAIN && !p->reader->map_entry) {
+        s.is_implied = from != f && is_implied(from, f);
     }
     s.is_simple = s.op < PB_OP_MESSAGE && !f->repeated && f->oneof == NULL;
     return s;
@@ -177,6 +191,20 @@ static void match_oneofs(struct compiler *c, struct pb_plan *p)
     c->steps += from->n_oneofs;
 }
 
+static void find_split_oneofs(struct pb_plan *p)
+{
+    const struct pb_message *from = p->writer, *to = p->reader;
+
+    for (size_t i = 0; from != to && i < to->n_fields; i++) {
+        const struct pb_field *written = p->steps[i].written;
+        const struct pb_oneof *own = to->fields[i].oneof;
+
+        if (written != NULL && written->oneof != NULL &&
+            (own == NULL || p->same_oneof[written->oneof - from->oneofs] != own - to->oneofs + 1))
+            p->n_split_oneofs = from->n_oneofs;
+    }
+}
+
 static void fill(struct compiler *c, struct pb_plan *p)
 {
     const struct pb_message *m = p->reader;
@@ -191,15 +219,17 @@ static void fill(struct compiler *c, struct pb_plan *p)
         const struct pb_field *f = &m->fields[i];
 
         p->steps[i] = step_of(c, p, f);
-        p->blank[i] = blank_of(m, f);
+        p->blank[i] = p->steps[i].is_implied ? VALUE_OF_MISSING : blank_of(m, f);
         p->has_collections |= f->repeated;
         if (f->number < p->n_dense)
             p->dense[f->number] = &p->steps[i];
-        if (f->map || f->required || f->fallback.declared || (f->message != NULL && !f->repeated))
+        if (f->map || f->required || f->fallback.declared || p->steps[i].is_implied ||
+            (f->message != NULL && !f->repeated))
             p->late[p->n_late++] = &p->steps[i];
     }
     add_shortcuts(c, p);
     match_oneofs(c, p);
+    find_split_oneofs(p);
     c->steps += 8 * (n + DENSE_MIN / DENSE_PER_FIELD);
 }
 

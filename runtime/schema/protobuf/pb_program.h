@@ -2,7 +2,8 @@
 //
 // A writer schema resolved against a reader schema, as tables for pb_decode.c. Fields are matched
 // by number. The writer's field says how the bytes are encoded, and the reader's field gives the
-// name and the kind of value, so a change from int32 to sint64 loses nothing. Private to the codec.
+// name and the kind of value, so a change from int32 to sint64 loses nothing. The writer also says
+// what an absent field means, and which fields exclude each other. Private to the codec.
 #ifndef LEAT_SCHEMA_PROTOBUF_PB_PROGRAM_H
 #define LEAT_SCHEMA_PROTOBUF_PB_PROGRAM_H
 
@@ -27,11 +28,14 @@ struct pb_step {
     uint8_t type;   // enum pb_type: the writer's, or the reader's if the writer lacks the field
     uint8_t wire;   // the enum pb_wire of `type`
     bool is_simple; // a singular scalar outside a oneof, so a value only replaces the last one
+    bool
+        is_implied; // if absent, it has the default of `written`, which the reader would not give it
     uint32_t index; // field->index
     const struct pb_field *field;
-    const struct pb_enum *symbols; // the writer's enum; NULL: it has none
-    const struct pb_plan *message; // PB_OP_MESSAGE
-    const char *fault;             // PB_OP_FAULT
+    const struct pb_field *written; // the writer's field of that number; NULL: it has none
+    const struct pb_enum *symbols;  // the writer's enum; NULL: it has none
+    const struct pb_plan *message;  // PB_OP_MESSAGE
+    const char *fault;              // PB_OP_FAULT
 };
 
 enum pb_fast {
@@ -58,13 +62,15 @@ struct pb_plan {
     uint32_t n_dense;
     struct pb_shortcut *shortcuts; // by tag; every tag of one byte has an element
     size_t n_shortcuts;
-    // The fields that need work after the last entry: singular messages, maps, required fields and
-    // those with a declared default.
+    // The fields that need work after the last entry: singular messages, maps, required fields, and
+    // those with a declared or implied default.
     const struct pb_step **late;
     size_t n_late;
     // By oneof of the writer: 1 + the index of the reader's oneof of that name, or 0. NULL if the
     // writer is the reader, or if either has no oneof.
     const uint32_t *same_oneof;
+    // The number of the writer's oneofs, if the reader has moved a member out of one; otherwise 0.
+    size_t n_split_oneofs;
     bool has_collections; // a field is a list or a map, even if the record has no entry for it
     struct pb_plan *same_reader, *next; // lists of pb_compile
 };
@@ -85,5 +91,17 @@ struct pb_program {
 // Stores the entries from `p` on in `values` while they have a shortcut. Returns where it stopped.
 const uint8_t *pb_decode_fast(const struct pb_plan *plan, const uint8_t *p, const uint8_t *end,
                               struct value *values);
+
+// These keep track of the oneofs of a message (pb_oneofs.c). `chosen` starts as zeros. It has
+// 1 + the index of the member that is set for each of the reader's oneofs, and then room for
+// n_split_oneofs.
+//
+// Notes that the record has an entry for the member `s`, which replaces an earlier member.
+void pb_oneof_choose(const struct pb_plan *p, const struct pb_step *s, uint32_t *chosen,
+                     struct value *values);
+// Clears the other members of each oneof that is set, so that a row does not keep an earlier one.
+// `unknown` has the entries of `content` that the reader does not declare.
+void pb_oneofs_clear_others(const struct pb_plan *p, struct bytes content, struct bytes unknown,
+                            uint32_t *chosen, struct value *values);
 
 #endif

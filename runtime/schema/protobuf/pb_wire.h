@@ -162,7 +162,7 @@ struct pb_datum pb_datum_default(const struct pb_field *f);
 // field (cleared_fields.h), and so in job files: the name, a NUL, `unset`, a 0, and `unknown`.
 struct pb_leftovers {
     struct bytes message; // the full name
-    struct bytes unset;   // as varints, the numbers of unset fields that read as a declared default
+    struct bytes unset;   // as varints, the numbers of absent fields that read as a default
     struct bytes unknown; // the entries that are no fields of the message, including extensions
 };
 

@@ -333,7 +333,8 @@ static bool is_omitted(const struct message *m, const struct pb_field *f, struct
         return false;
     if (!f->has_presence)
         return raw.bits == 0 && raw.run.n == 0;
-    if (!f->fallback.declared || m->was_unset == NULL || !m->was_unset[f->index])
+    if ((!f->fallback.declared && f->oneof == NULL) || m->was_unset == NULL ||
+        !m->was_unset[f->index])
         return false;
 
     struct pb_datum fallback = pb_datum_default(f);
@@ -567,8 +568,12 @@ static int check_oneofs(struct writer *w, const struct message *m, const struct 
 
     for (size_t i = 0; m->type->n_oneofs > 0 && i < m->type->n_fields; i++) {
         const struct pb_field *f = &m->type->fields[i];
+        struct pb_datum raw = {0};
 
         if (f->oneof == NULL || !is_set(f, &m->fields[i]))
+            continue;
+        if (m->was_unset != NULL && f->message == NULL &&
+            raw_of(w, m->type, f, &m->fields[i], &raw) && is_omitted(m, f, raw))
             continue;
         if (chosen != NULL && chosen->oneof == f->oneof)
             return refuse(w, LEAT_ESCHEMA, at,

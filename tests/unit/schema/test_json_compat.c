@@ -212,6 +212,18 @@ static void test_compatible_changes_of_meaning_are_refused(void **state)
     }
 }
 
+static void test_a_new_default_of_an_optional_property_is_reported(void **state)
+{
+    struct fixture *f = *state;
+    const struct schema *old = given(f, "{'properties':{'v':{'type':'number','default':1}}}");
+    const struct schema *new = given(f, "{'properties':{'v':{'type':'number','default':2}}}");
+
+    assert_int_equal(when_changed(f, old, new, SCHEMA_STRICT), 0);
+    meaning_check(&old, 1, new, MEANING_REFUSE, &f->findings);
+    assert_int_equal(f->findings.n[FINDING_REFUSED], 0);
+    assert_int_equal(f->findings.n[FINDING_REPORTED], 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -224,6 +236,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(test_compatible_changes_of_meaning_are_refused, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_a_new_default_of_an_optional_property_is_reported,
+                                        setup, teardown),
     };
 
     return cmocka_run_group_tests_name("json_compat", tests, NULL, NULL);

@@ -411,6 +411,10 @@ static void test_semantic_rules(void **state)
         {M3("int32 a = 1;"), M3("int32 a = 2;"), "number"},
         {M3("int32 a = 1;"), M3("int32 b = 9;"), "number"}, // 9 belonged to `gone`
         {M3("int32 a = 1;"), M3("int32 gone = 9;"), ""},
+        {M3("int32 a = 1;"), M3("optional int32 a = 1;"), "presence"},
+        {M3("oneof o { int32 a = 1; }"), M3("int32 a = 1;"), "presence"},
+        {M3("repeated string a = 1;"), M3("string a = 1;"), "presence"},
+        {M3("optional int32 a = 1;"), M3("oneof o { int32 a = 1; }"), ""},
         {P3 "message M {} enum E { A = 0; B = 1; }", P3 "message M {} enum E { A = 0; B = 2; }",
          "symbol"},
         {M3("int32 a = 1 [(confluent.field_meta).params = {key: 'unit', value: 's'}];"),

@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "runtime/base/limits.h"
+#include "runtime/record/cleared_fields.h"
 #include "runtime/schema/protobuf/pb_wire.h"
 #include "runtime/schema/protobuf/protobuf_codec.h"
 #include "tests/unit/schema/protobuf_samples.h"
@@ -274,6 +275,149 @@ static void fields_are_matched_by_number(void **state)
         "field y (number 2) of M was written as string, which cannot be read as double");
 }
 
+// Ways to declare the fields a and b. A % stands for their type, and $ and ^ for two defaults.
+static const char *const declarations[][2] = {
+    {PROTO3, "% a = 1; % b = 2;"},
+    {PROTO3, "optional % a = 1; optional % b = 2;"},
+    {PROTO3, "oneof o { % a = 1; } % b = 2;"},
+    {PROTO3, "oneof o { % a = 1; % b = 2; }"},
+    {PROTO2, "optional % a = 1; optional % b = 2;"},
+    {PROTO2, "optional % a = 1 [default = $]; optional % b = 2;"},
+    {PROTO2, "optional % a = 1 [default = ^]; optional % b = 2 [default = $];"},
+    {PROTO2, "oneof o { % a = 1 [default = $]; % b = 2; }"},
+};
+
+// A type, two defaults, and two values, of which the first is the type's zero.
+static const char *const scalars[][5] = {
+    {"int32", "5", "-7", "0", "3"},        {"sint64", "-5", "0", "0", "-3"},
+    {"double", "1.5", "2", "0.0", "2.5"},  {"bool", "true", "false", "false", "true"},
+    {"string", "'x'", "'y'", "''", "'z'"}, {"E", "B", "C", "'A'", "'C'"},
+};
+
+// The message N alone, in a field, in a list and in a map: the schema, and the JSON around it.
+static const char *const places[][3] = {
+    {"", "", ""},
+    {"message M { optional N n = 1; }", "{'n':", "}"},
+    {"message M { repeated N n = 1; }", "{'n':[", "]}"},
+    {"message M { map<string, N> n = 1; }", "{'n':{'k':", "}}"},
+};
+
+static const struct schema *declared(struct rig *r, size_t how, size_t type, size_t place)
+{
+    static const char marks[] = "%$^";
+    struct buf b = BUF_EMPTY;
+
+    buf_printf(&b, "%s%s message N { ", declarations[how][0], places[place][0]);
+    for (const char *p = declarations[how][1]; *p != 0; p++)
+        if (strchr(marks, *p) != NULL)
+            buf_append_str(&b, scalars[type][strchr(marks, *p) - marks]);
+        else
+            buf_append_byte(&b, (uint8_t)*p);
+    buf_append_str(&b, " } enum E { A = 0; B = 1; C = 2; }");
+    return proto(r, arena_move_str(&r->arena, &b));
+}
+
+// Returns field `i` of the message N in a record as JSON, or "unset" or "cleared".
+static const char *inner_field(struct rig *r, struct value v, size_t place, size_t i)
+{
+    if (place > 0)
+        v = v.object->values[0];
+    if (place > 1)
+        v = v.type == VALUE_ARRAY ? v.array->items[0] : v.object->values[0];
+    v = v.object->values[i];
+    return value_is_cleared(&v) ? "cleared" : v.type == VALUE_MISSING ? "unset" : json_of(r, 0, &v);
+}
+
+// Counts the fields that `reader` reads differently from `writer`. A field that has no value may
+// take the reader's default, and be cleared by another member of the reader's oneof.
+static int differences(struct rig *r, const struct schema *writer, const struct schema *reader,
+                       size_t place, const char *record)
+{
+    const char *hex = encoded(r, writer, json(r, record));
+    const char *empty = arena_printf(&r->arena, "%s{}%s", places[place][1], places[place][2]);
+    int n = 0;
+
+    if (strstr(hex, "has both") != NULL)
+        return 0;
+    r->how.reader = NULL;
+    struct value own = decoded(r, writer, hex);
+    struct value blank = decoded(r, reader, encoded(r, reader, json(r, empty)));
+    r->how.reader = reader;
+    struct value read = decoded(r, writer, hex);
+
+    for (size_t i = 0; i < 2; i++) {
+        const char *want = inner_field(r, own, place, i), *got = inner_field(r, read, place, i);
+        const char *fallback = inner_field(r, blank, place, i);
+        bool is_unset = strcmp(want, "unset") == 0;
+
+        if ((is_unset || strcmp(want, "cleared") == 0) && strcmp(fallback, "unset") != 0)
+            want = fallback;
+        if (strcmp(got, want) == 0 || (strcmp(want, "unset") == 0 && strcmp(got, "cleared") == 0))
+            continue;
+        n++;
+        print_message("%s: field %zu is %s, not %s\n  writer: %.*s\n  reader: %.*s\n", record,
+                      i + 1, got, want, BYTES_FMT(writer->source.text),
+                      BYTES_FMT(reader->source.text));
+    }
+    return n;
+}
+
+// Tries each record in which a and b are absent, zero or another value.
+static int differences_in_records(struct rig *r, size_t writer, size_t reader, size_t type,
+                                  size_t place)
+{
+    const struct schema *from = declared(r, writer, type, place);
+    const struct schema *to = declared(r, reader, type, place);
+    const char *values[] = {"null", scalars[type][3], scalars[type][4]};
+    int n = 0;
+
+    for (size_t i = 0; i < 9; i++)
+        n += differences(r, from, to, place,
+                         arena_printf(&r->arena, "%s{'a':%s,'b':%s}%s", places[place][1],
+                                      values[i / 3], values[i % 3], places[place][2]));
+    return n;
+}
+
+static void a_value_does_not_depend_on_the_readers_declaration(void **state)
+{
+    size_t n = ARRAY_LEN(declarations);
+    int found = 0;
+
+    for (size_t pair = 0; pair < n * n; pair++)
+        for (size_t type = 0; type < ARRAY_LEN(scalars); type++)
+            found += differences_in_records(*state, pair / n, pair % n, type,
+                                            (pair + type) % ARRAY_LEN(places));
+    assert_int_equal(found, 0);
+}
+
+static void an_absent_value_is_written_as_the_reader_needs_it(void **state)
+{
+    static const char plain[] = PROTO3 "message M { int32 a = 1; int32 b = 2; }";
+    static const char only_a[] = PROTO3 "message M { int32 a = 1; }";
+    static const char oneof[] = PROTO3 "message M { oneof o { int32 a = 1; int32 b = 2; } }";
+    static const char five[] = PROTO2 "message M { optional int32 a = 1 [default = 5]; }";
+    static const char *const cases[][4] = {
+        {only_a, PROTO3 "message M { optional int32 a = 1; }", "", "0800"},
+        {only_a, PROTO2 "message M { required sint64 a = 1; }", "", "0800"},
+        {only_a, oneof, "", "0800"},
+        {only_a, oneof, "1003", "1003"}, // the writer has passed on a newer member
+        {plain, oneof, "0803", "0803"},
+        {plain, oneof, "1003", "1003"},
+        {five, five, "", ""},
+        {five, PROTO2 "message M { optional int32 a = 1 [default = 7]; }", "", "0805"},
+        {five, only_a, "", "0805"},
+    };
+    struct rig *r = *state;
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        r->how.reader = proto(r, cases[i][1]);
+        assert_string_equal(
+            encoded(r, r->how.reader, decoded(r, proto(r, cases[i][0]), cases[i][2])), cases[i][3]);
+    }
+    r->how.reader = proto(r, oneof);
+    expect_part(encoded(r, r->how.reader, decoded(r, proto(r, plain), "0801 1002")), "has both");
+}
+
 static void unknown_fields_return_only_to_their_message(void **state)
 {
     struct rig *r = *state;
@@ -399,6 +543,8 @@ int main(void)
         RIG_TEST(inexact_values_are_refused),
         RIG_TEST(depth_and_size_are_limited),
         RIG_TEST(fields_are_matched_by_number),
+        RIG_TEST(a_value_does_not_depend_on_the_readers_declaration),
+        RIG_TEST(an_absent_value_is_written_as_the_reader_needs_it),
         RIG_TEST(unknown_fields_return_only_to_their_message),
         RIG_TEST(message_indexes_select_the_message),
         RIG_TEST(long_lists_of_names_are_searched_by_hash),
