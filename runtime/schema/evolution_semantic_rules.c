@@ -80,6 +80,28 @@ static void check_logical(struct check *c, const struct pairing *field,
     report(c, "logical", field, "existing records would be read as different values");
 }
 
+static enum type_kind element_kind(const struct type *t)
+{
+    while (t->element != NULL)
+        t = t->element;
+    return t->kind;
+}
+
+// Avro lets a string be read as bytes, so the change is compatible, but text is no decimal.
+static void check_text_as_decimal(struct check *c, const struct pairing *field)
+{
+    if (c->next->source.kind != SCHEMA_AVRO || element_kind(field->now->type) != TYPE_DECIMAL)
+        return;
+    for (size_t v = 0; v < field->n; v++) {
+        if (field->was[v] == NULL || element_kind(field->was[v]->type) != TYPE_TEXT)
+            continue;
+        findings_add(c->findings, FINDING_REPORTED, "logical", field->path,
+                     "old records have a string, which is no decimal: a job would park them. Add "
+                     "a new field instead");
+        return;
+    }
+}
+
 static void check_traits(struct check *c, const struct pairing *field, const struct field_tree *was)
 {
     static const char *const names[] = {FIELD_TRAIT_NAMES};
@@ -191,6 +213,7 @@ static void check_field(void *arg, const struct pairing *field)
     // Avro and JSON Schema name logical types differently, so compare them only within one kind.
     if (c->versions[v]->source.kind == c->next->source.kind)
         check_logical(c, field, field->was[v]);
+    check_text_as_decimal(c, field);
     check_traits(c, field, field->was[v]);
     check_time_unit(c, field, field->was[v]);
     check_default(c, field);
