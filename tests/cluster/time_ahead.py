@@ -178,6 +178,7 @@ class OneServer(Case):
         self.server.kill()
         self.server.start()
         [problem] = self.until("the problem is reported", self.problems)
+        self.assertIn("next: leat time carts", self.leat("status").out)
         self.assertIn("--move all|none|DURATION", self.repeat(*problem["next"].split()[1:]))
         self.assertIn("--reason", self.leat("time", "set-back", "carts", code=2).err)
         self.assertIn("--move", self.leat("time", "set-back", "carts", "-r", "x", code=2).err)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // leat status: what a running server is doing, asked over HTTP. On a terminal the problems come
-// first. A pipe gets the table and all remarks, which scripts read; --check gives it the problems.
+// first. A pipe gets the table and all remarks, which scripts read, then the other problems.
 #include "runtime/cli/api_client.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/server/status_overview.h"
@@ -48,22 +48,6 @@ static void append_certificates(struct overview *o, struct buf *text)
                     overview_text(o, &c, "file"), overview_text(o, &c, "expires"));
 }
 
-// Appends a cluster's stopped jobs, because the table lacks those whose file this node lacks.
-static void append_stopped_jobs(struct overview *o, struct buf *text)
-{
-    struct value nodes = json_get(&o->status, "nodes", &o->arena);
-    struct value problems = json_get(&o->status, "problems", &o->arena), p;
-    struct value_iter it;
-    struct bytes name;
-
-    if (!value_is_object(&nodes) || !value_is_array(&problems))
-        return;
-    value_iter_init(&it, &problems, &o->arena);
-    while (value_iter_next(&it, &name, &p, NULL) == 1)
-        if (strcmp(overview_text(o, &p, "code"), problem_codes[PROBLEM_JOB_STOPPED]) == 0)
-            overview_problem(o, &p, text);
-}
-
 static void print_status(const struct args *a, struct overview *o)
 {
     struct table_style style = {.width = terminal_width(stdout), .color = o->color};
@@ -83,8 +67,6 @@ static void print_status(const struct args *a, struct overview *o)
     }
     table_print_append(job_table(o), &style, &text);
     overview_notes(o, NULL, !person, &remarks);
-    if (!person)
-        append_stopped_jobs(o, &remarks);
     buf_printf(&text, "%s%s", person && remarks.n > 0 ? "\n" : "", buf_cstr(&remarks));
     output_page(a, buf_bytes(&text));
     buf_deinit(&text);

@@ -6,6 +6,7 @@
 #include "runtime/cli/term/terminal.h"
 #include "runtime/base/array.h"
 #include "runtime/record/json_get.h"
+#include "runtime/server/monitor/problem_detection.h"
 
 const char *overview_text(struct overview *o, const struct value *of, const char *name)
 {
@@ -191,6 +192,8 @@ struct note_writer {
     struct overview *overview;
     bool all;
     struct buf shown; // text of the problems already shown
+    struct value_array problems;
+    bool *is_noted; // by problem: a note has given its explanation
     struct buf *out;
 };
 
@@ -201,6 +204,9 @@ static void append_note(struct note_writer *r, const char *mark, const char *sub
 {
     if (why[0] == 0 || strstr(buf_cstr(&r->shown), why) != NULL)
         return;
+    for (size_t i = 0; i < r->problems.n; i++)
+        if (strstr(overview_text(r->overview, &r->problems.items[i], "sentence"), why) != NULL)
+            r->is_noted[i] = true;
     buf_append_str(r->out, r->all ? "\n" : "");
     wrap_append(r->out, stdout, 1, "%c%s %s: %s%s", r->all ? mark[0] : '-', mark + 1, subject,
                 label, why);
@@ -302,11 +308,34 @@ static void append_security_notes(struct note_writer *r)
                     arena_printf(&o->arena, "%lld event%s lost since the start", COUNTED(lost)));
 }
 
+// Appends the problems that no note has explained, and in a cluster each stopped job, because the
+// table lacks those whose file this node lacks.
+static void append_other_problems(struct note_writer *r)
+{
+    struct overview *o = r->overview;
+    struct value nodes = json_get(&o->status, "nodes", &o->arena);
+
+    for (size_t i = 0; i < r->problems.n; i++) {
+        const struct value *p = &r->problems.items[i];
+        const char *code = overview_text(o, p, "code");
+
+        if (r->is_noted[i] &&
+            !(value_is_object(&nodes) && strcmp(code, problem_codes[PROBLEM_JOB_STOPPED]) == 0))
+            continue;
+        buf_append_byte(r->out, '\n');
+        overview_problem(o, p, r->out);
+    }
+}
+
 void overview_notes(struct overview *o, const char *job, bool all, struct buf *out)
 {
     struct value_array problems = list_of(o, &o->status, "problems");
     struct value cluster = json_get(&o->status, "cluster", &o->arena);
-    struct note_writer r = {.overview = o, .all = all, .out = out};
+    struct note_writer r = {.overview = o,
+                            .all = all,
+                            .problems = problems,
+                            .is_noted = arena_zalloc(&o->arena, problems.n + 1),
+                            .out = out};
 
     for (size_t i = 0; !all && i < problems.n; i++)
         if (job == NULL || strcmp(overview_text(o, &problems.items[i], "job"), job) == 0)
@@ -321,6 +350,8 @@ void overview_notes(struct overview *o, const char *job, bool all, struct buf *o
             append_job_notes(&r, i);
     if (job == NULL)
         append_note(&r, "-", "cluster", "", overview_text(o, &cluster, "lacks"));
+    if (all)
+        append_other_problems(&r);
     buf_deinit(&r.shown);
 }
 

@@ -46,7 +46,8 @@ void overview_problem(struct overview *o, const struct value *problem, struct bu
 // Appends the problems of one job, or all problems if `job` is NULL.
 void overview_problems(struct overview *o, const char *job, struct buf *out);
 // Appends the explanations from /status, such as why a job waits, for `job` (NULL: all jobs).
-// Unless `all` is set, omits explanations that were already shown as problems.
+// Unless `all` is set, omits explanations that were already shown as problems. If it is
+// set, the problems that no note explains follow.
 void overview_notes(struct overview *o, const char *job, bool all, struct buf *out);
 void overview_cluster(struct overview *o, int indent, struct buf *out);
 
