@@ -240,8 +240,10 @@ static void values_are_converted_exactly(void **state)
     assert_int_equal(set_order(fx, "lines", text("5")), LEAT_ETYPE);
     assert_string_equal(
         fx->e.text,
-        "table orders: column lines expects integer and got text that it cannot hold exactly: "
- "declare the column as a decimal (the value is \"5\")");
+        "table orders: column lines expects integer and got text: "
+        "convert it with int(), or with tonumber() in Lua (the value is \"5\")");
+    assert_int_equal(set_order(fx, "lines", text("5.25")), LEAT_ETYPE);
+    assert_non_null(strstr(fx->e.text, "declare the column as a decimal"));
     assert_int_equal(set_order(fx, "lines", value_float(1.5)), LEAT_ETYPE);
     ok(fx, set_order(fx, "lines", value_float(4.0)));
     assert_int_equal(set_order(fx, "customer", value_int(5)), LEAT_ETYPE);
