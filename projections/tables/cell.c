@@ -352,7 +352,8 @@ static const char *misfit(const struct column *c, const struct value *v)
                      "value";
     if (c->type == LOGICAL_TIME && v->type == VALUE_TEXT)
         return datetime_why(v->s);
-    if (c->type == LOGICAL_INTEGER && v->type == VALUE_TEXT && value_decimal(v, &d) == 0 && d.scale == 0)
+    if (c->type == LOGICAL_INTEGER && v->type == VALUE_TEXT && value_decimal(v, &d) == 0 &&
+        d.scale == 0)
         return "convert it with int(), or with tonumber() in Lua";
     if (!is_decimal(c))
         return NULL;

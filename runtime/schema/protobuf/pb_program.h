@@ -24,13 +24,12 @@ enum pb_op {
 
 // How to decode one field of the reader.
 struct pb_step {
-    uint8_t op;     // enum pb_op
-    uint8_t type;   // enum pb_type: the writer's, or the reader's if the writer lacks the field
-    uint8_t wire;   // the enum pb_wire of `type`
-    bool is_simple; // a singular scalar outside a oneof, so a value only replaces the last one
-    bool
-        is_implied; // if absent, it has the default of `written`, which the reader would not give it
-    uint32_t index; // field->index
+    uint8_t op;      // enum pb_op
+    uint8_t type;    // enum pb_type: the writer's, or the reader's if the writer lacks the field
+    uint8_t wire;    // the enum pb_wire of `type`
+    bool is_simple;  // a singular scalar outside a oneof, so a value only replaces the last one
+    bool is_implied; // if absent, it has the default of `written`
+    uint32_t index;  // field->index
     const struct pb_field *field;
     const struct pb_field *written; // the writer's field of that number; NULL: it has none
     const struct pb_enum *symbols;  // the writer's enum; NULL: it has none
