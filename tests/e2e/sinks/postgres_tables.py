@@ -128,6 +128,15 @@ class Tables(TableCase):
         self.assertIn("rounds nanoseconds", self.server.trace())
         self.expect("select bool_and(localtimestamp - at < '1 hour') from t", "t")
 
+    def test_a_null_that_is_appended_in_place_of_a_default_is_reported(self) -> None:
+        self.start(APPEND, "create table t (id int default 0, v text default 'new')")
+        self.send(put(1))
+        self.expect("select id from t", 1)
+        self.assertNotIn("not its default", self.server.trace())
+        self.send({"id": 2}, {"id": 3})
+        self.expect("select count(*) from t where v is null", 2)
+        self.assertEqual(re.findall(r"column (\w+) .* not its default", self.server.trace()), ["v"])
+
     def test_control_without_conversion_a_value_is_cut(self) -> None:
         self.start(APPEND, "create table t (id int, v varchar(2))", "postgres_trusts_types")
         self.send(put(1, "ab "))

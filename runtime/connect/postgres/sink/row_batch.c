@@ -65,6 +65,24 @@ static int convert_cells(struct row_batch *b, const struct target_table *t, stru
     return 0;
 }
 
+// Warns of an appended NULL in a column with a default. A job cannot tell a missing field from a
+// null, so the sink cannot choose between the two.
+static void warn_of_defaults(struct row_batch *b, const struct target_table *t,
+                             const struct feed_row *row)
+{
+    for (int i = 0; i < t->target->n_columns; i++) {
+        if (!t->has_default[i] || !bytes_is_null(row->cells[i].text))
+            continue;
+        t->has_default[i] = false;
+        sink_session_warn(b->session,
+                          arena_printf(&b->cells,
+                                       "column %s of table %s gets NULL, not its default, from "
+                                       "records without a value: set the field in the job, or "
+                                       "leave the column out of `columns`",
+                                       t->target->columns[i].name, t->target->table));
+    }
+}
+
 int row_batch_fit(struct row_batch *b, struct feed_row *row, struct err *e)
 {
     const struct target_table *t = &b->session->tables[row->target];
@@ -81,6 +99,8 @@ int row_batch_fit(struct row_batch *b, struct feed_row *row, struct err *e)
     if (rc == 1)
         row->invalid = "the job has this key both as a number and as a string, which would share a "
                        "row: convert the key to one type in the job, or make its column jsonb";
+    if (t->target->kind == FEED_APPEND && row->invalid == NULL)
+        warn_of_defaults(b, t, row);
     return t->converts ? convert_cells(b, t, row, e) : 0;
 }
 

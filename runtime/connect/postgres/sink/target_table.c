@@ -295,6 +295,7 @@ enum {
     REQUIRED,
     LOOSE,
     ALWAYS_IDENTITY,
+    HAS_DEFAULT,
     SCALAR,
     SCALAR_SHOWN,
     SCALAR_MODIFIER,
@@ -317,7 +318,8 @@ enum {
     " and (select typdefault is null from pg_type where oid = atttypid)"                           \
     " and not exists (select from pg_trigger where tgrelid = attrelid and tgtype & 7 = 7),"        \
     " exists (select from pg_collation where oid = attcollation and not collisdeterministic),"     \
-    " attidentity = 'a', s.*"                                                                      \
+    " attidentity = 'a', not attnotnull"                                                           \
+    " and (atthasdef or (select typdefault is not null from pg_type where oid = atttypid)), s.*"   \
     " from pg_attribute a join base using (attnum) join pg_type t on t.oid = base.type,"           \
     " lateral (with recursive r(id, m, ranged, depth) as (select type, modifier, false, 0"         \
     "  union all select case when typtype = 'd' then typbasetype when typcategory = 'A'"           \
@@ -382,6 +384,7 @@ static int note_column(void *arg, const struct bytes *cells, int n, struct err *
             .modifier = (int)strtol((const char *)cells[MODIFIER].p, NULL, 10)};
         x->table->spellings[i] = spelling_of(&t->columns[i], &x->columns[i]);
         x->table->is_json[i] = is_json(&x->columns[i]);
+        x->table->has_default[i] = bytes_eq_str(cells[HAS_DEFAULT], "t");
         note_type(x, i, cells);
         x->table->identity = bytes_hash(cells[IDENTITY], x->table->identity);
         return 0;
@@ -527,6 +530,7 @@ int target_table_open(struct target_table *t, const struct feed_target *target,
                                .name = pg_conn_identifier(a, target->name.name),
                                .spellings = arena_zalloc(a, n * sizeof *t->spellings),
                                .types = arena_zalloc(a, n * sizeof *t->types),
+                               .has_default = arena_zalloc(a, n * sizeof *t->has_default),
                                .is_json = arena_zalloc(a, n * sizeof *t->is_json)};
     if (target->name.schema != NULL)
         t->name = arena_printf(a, "%s.%s", pg_conn_identifier(a, target->name.schema), t->name);

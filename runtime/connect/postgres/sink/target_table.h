@@ -60,9 +60,10 @@ enum key_spelling { SPELLING_ANY, SPELLING_UUID, SPELLING_DATE, SPELLING_NUMBER 
 
 struct target_table {
     const struct feed_target *target;
-    const char *name;             // the quoted name
-    const char *full_name;        // the name with the schema in which it was found
-    bool *is_json;                // for each of the target's columns, whether it is json or jsonb
+    const char *name;      // the quoted name
+    const char *full_name; // the name with the schema in which it was found
+    bool *is_json;         // for each of the target's columns, whether it is json or jsonb
+    bool *has_default;     // for each of them, whether a NULL would hide a default, unreported
     enum key_spelling *spellings; // for each of the target's columns
     struct column_type *types;    // for each of the target's columns
     bool converts;                // whether any of them needs cell_conversion_apply
