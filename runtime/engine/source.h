@@ -92,8 +92,8 @@ struct source_partition_ops {
     // aborted ones. *next is where to go on. LEAT_ERANGE: the offset is gone or beyond the end.
     int (*fetch)(struct source_partition *p, int64_t offset, size_t bytes_max, struct buf *out,
                  int64_t *next, struct err *e);
-    // The first offset from `offset` on that is not damaged, missing or purged. NULL, as `cleaned`
-    // is, unless the partition is a log.
+    // The first offset from `offset` on that is not damaged, missing or purged. NULL unless the
+    // partition is a local log.
     int64_t (*past_damage)(struct source_partition *p, int64_t offset);
     // Whether other nodes have copies, from which damage is repaired. May be NULL.
     bool (*is_replica)(struct source_partition *p);
@@ -103,7 +103,8 @@ struct source_partition_ops {
     // The current leader epoch, which no record exceeds, and whether the partition accepts records.
     // NULL if `forked_at` is.
     int32_t (*epoch)(struct source_partition *p, bool *is_writable);
-    // The offset up to which compaction has cleaned the partition, or 0.
+    // The offset up to which compaction has cleaned the partition, or 0. A remote log knows only
+    // the end of a gap that includes the record given to `resume`. NULL unless it is a log.
     int64_t (*cleaned)(struct source_partition *p);
     // Set if records come in transactions that the job must apply whole (job_whole_transactions.h).
     // Gives the offset below which compaction may have removed parts of them.

@@ -182,6 +182,36 @@ def compaction_took_the_last_record(r: Rig) -> None:
     until("offset 4 is compacted away", cleaned, WAIT_S)
     r.server.start()
     r.expect(range(5), later)
+    assert not r.wait(lambda _: True).get("compacted_why")
+
+
+@among(SHARED)
+def compaction_took_unread_records(r: Rig) -> None:
+    r.create(1, {"cleanup.policy": "compact", "segment.ms": 100, "min.cleanable.dirty.ratio": 0})
+    r.send(range(5))
+    r.start()
+    r.expect(range(5))
+    r.server.kill()
+    later = [4, 5]
+    r.send([5, *later])
+
+    def cleaned() -> bool:
+        later.append(later[-1] + 1)
+        r.send(later[-1:])
+        with r.cluster.leader(r.topic, 0).connect() as c:
+            return c.records(r.topic, 0)[4].offset > 5
+
+    until("offsets 4 and 5 are compacted away", cleaned, WAIT_S)
+    for _ in range(2):  # the warning outlasts a restart
+        r.server.kill()
+        r.server.start()
+        r.expect(range(5), later)
+        job = r.wait(lambda _: True)
+        assert "the last at offset 5." in (job.get("compacted_why") or ""), job
+    r.resume()
+    r.wait(lambda j: not j.get("compacted_why"))
+    r.send([1000])
+    r.expect(range(5), later, [1000])
 
 
 # --- retention ---

@@ -97,6 +97,8 @@ static void close_check(struct external_partition *f, bool same)
 void partition_state_found(struct external_partition *f, struct source_mark found)
 {
     ASSERT(f->check.open);
+    if (!f->reading && found.offset > f->check.mark.offset)
+        f->cleaned = found.offset;
     close_check(f, found.offset > f->check.mark.offset || found.sign == f->check.mark.sign);
 }
 

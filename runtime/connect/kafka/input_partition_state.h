@@ -58,6 +58,7 @@ struct external_partition {
     enum partition_state_trust trust;
     struct source_mark anchor; // a verified record, refetched to detect a replaced log
     struct partition_state_check check;
+    int64_t cleaned; // if compaction had removed the job's last record: the next one's offset
     int64_t out_of_range_ms; // when a fetch got OFFSET_OUT_OF_RANGE; 0: none is pending
     int64_t short_ms;        // since when the log has ended below our position; 0: it does not
     int64_t starved_ms;      // since when fetches have lagged behind the job; 0: they do not

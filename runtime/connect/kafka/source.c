@@ -218,6 +218,15 @@ static int part_resume(struct source_partition *handle, struct source_mark m, st
     return rc;
 }
 
+static int64_t part_cleaned(struct source_partition *handle)
+{
+    struct kafka_source_part *p = lock_part(handle);
+    int64_t offset = p->state.cleaned;
+
+    unlock_part(p);
+    return offset;
+}
+
 // Does nothing, so that the buffered records survive when the job reopens the partition.
 static void part_close(struct source_partition *handle)
 {
@@ -293,6 +302,7 @@ static const struct source_remote_ops remote_ops = {
 static const struct source_partition_ops part_ops = {
     .bounds = part_bounds,
     .fetch = part_fetch,
+    .cleaned = part_cleaned,
     .hold = part_hold,
     .committed = part_committed,
     .confirmed = part_confirmed,

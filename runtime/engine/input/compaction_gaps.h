@@ -6,6 +6,9 @@
 // at the time the job started. Any other gap means that the cleaner did not wait for the job. The
 // warning is committed with the offsets, so it survives a restart, and it remains until an
 // administrator resumes the input.
+//
+// In a remote log, markers and aborted records leave the same gaps. A gap counts there only if it
+// includes the last record that the job had read before it started.
 #ifndef LEAT_ENGINE_INPUT_COMPACTION_GAPS_H
 #define LEAT_ENGINE_INPUT_COMPACTION_GAPS_H
 

@@ -270,9 +270,12 @@ static int start_compacted(struct inputs *in, struct input_part *p, struct err *
         return 0;
     }
     int rc = compaction_gaps_load(&p->compacted, in->store, e);
-    if (rc == 0)
-        compaction_gaps_stored(&p->compacted, in->plan->job);
-    return rc;
+    if (rc != 0)
+        return rc;
+    compaction_gaps_stored(&p->compacted, in->plan->job);
+    if (p->log->ops->remote != NULL)
+        compaction_gaps_note(&p->compacted, p->next, p->log->ops->cleaned(p->log));
+    return 0;
 }
 
 static int check_end(struct inputs *in, const struct input_part *p, int64_t stable, struct err *e)

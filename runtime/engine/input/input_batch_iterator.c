@@ -40,7 +40,7 @@ static void note_removed(struct input_part *p, int64_t end)
 {
     int64_t base = p->iter.header.base_offset;
 
-    if (end > p->next && p->log->ops->cleaned != NULL)
+    if (end > p->next && p->log->ops->cleaned != NULL && p->log->ops->remote == NULL)
         compaction_gaps_note(&p->compacted, p->next > base ? p->next : base, end);
 }
 
