@@ -239,6 +239,7 @@ static int try_append(struct journal *j, struct journal_write *w, struct err *e)
     if (rc == 0)
         rc = partition_try_append((*s)->partition, w->batch.p, &h, &result, e);
     w->end = rc == 0 ? result.end_offset : -1;
+    w->synced = j->always_synced || (rc == 0 && (h.attributes & BATCH_TRANSACTIONAL));
     return rc;
 }
 
@@ -257,7 +258,7 @@ static bool finish_first(struct journal *j)
         int64_t replicated = fail_switch("journal_unreplicated") ? partition_flushed(p)
                                                                  : partition_hw(p);
 
-        durable = replicated >= w->end && (!j->always_synced || partition_flushed(p) >= w->end);
+        durable = replicated >= w->end && (!w->synced || partition_flushed(p) >= w->end);
         if (!durable && !failed)
             return false;
     }

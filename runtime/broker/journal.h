@@ -46,6 +46,7 @@ struct journal_write {
     struct buf batch;
     int32_t partition;
     int64_t end; // the offset after the batch; -1: the append has failed
+    bool synced; // the write waits for the disk, as those of a transaction always do
 };
 
 // Opens the partitions if the topic exists, which waits for the disk.

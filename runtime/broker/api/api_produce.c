@@ -359,11 +359,15 @@ static void produce_reply(struct request *r)
         request_reply_nothing(r);
 }
 
-// Returns the offset below which records satisfy the request's acks.
-static int64_t acked_end(const struct request *r, const struct partition *p)
+// Returns the offset below which records satisfy the request's acks. A transaction's records always
+// wait for the disk, since it can be committed after a power cut, with whatever is left of it.
+static int64_t acked_end(const struct request *r, const struct produce_part *part)
 {
     const struct produce_request *q = r->body;
+    const struct partition *p = part->slot->partition;
 
+    if (!r->broker->config.durable && (part->header.attributes & BATCH_TRANSACTIONAL))
+        return partition_flushed(p);
     if (q->acks != 1)
         return partition_hw(p);
     return r->broker->config.durable ? partition_flushed(p) : partition_end(p);
@@ -377,7 +381,7 @@ static bool is_settled(struct request *r, struct produce_part *part, bool expire
     if (is_deposed(r)) {
         part->out->error_code = KAFKA_NOT_LEADER;
         note_deferred(r, part->records);
-    } else if (acked_end(r, part->slot->partition) >= part->end_offset) {
+    } else if (acked_end(r, part) >= part->end_offset) {
         if (!lacks_replicas(r, part->min_in_sync))
             return true;
         part->out->error_code = KAFKA_NOT_ENOUGH_REPLICAS_AFTER_APPEND;

@@ -148,6 +148,17 @@ class Transactions(unittest.TestCase):
             restart(s)
             self.assertEqual((seen(s), p.epoch), (ALL, 2 if raises else 0))
 
+    @needs_test_build
+    def test_page_cache_acks_do_not_apply_to_a_transaction(self) -> None:
+        s = self.serve("--page-cache-acks")
+        p = Producer(s)
+        p.fill(b"a", 7)
+        self.assertEqual(p.end(True), 0)
+        p.fill(b"b", 8)
+        restart(s, "before_log_fsync=eio")
+        until("the coordinator is loaded", lambda: state(s) == "Ongoing")
+        self.assertNotIn(0, (p.produce(0, b"c", 7), p.offset(9)))
+
     def test_a_new_producer_fences_the_old(self) -> None:
         s = self.serve()
         for raises in (False, True):
