@@ -207,6 +207,13 @@ static void add_finding(struct subject_check *h, const struct plan_use *use,
 static void check_symbols(struct subject_check *h, const struct plan_use *use,
                           const struct field_tree *current, const struct field_tree *proposed)
 {
+    if (current->n_enums > 1 || proposed->n_enums > 1) {
+        for (size_t i = 0; i < proposed->n_enums; i++)
+            for (size_t k = 0; k < current->n_enums; k++)
+                if (bytes_eq(current->enums[k]->name, proposed->enums[i]->name))
+                    check_symbols(h, use, current->enums[k], proposed->enums[i]);
+        return;
+    }
     for (size_t i = 0; i < proposed->n_symbols && current->n_symbols > 0; i++) {
         size_t k = 0;
 

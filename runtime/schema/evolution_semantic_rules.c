@@ -12,7 +12,8 @@ struct check {
     const struct schema *next;
     enum finding_verdict verdict;
     struct findings *findings;
-    struct buf change; // description of the current change
+    const struct pairing *field; // the field whose enums are being checked
+    struct buf change;           // description of the current change
 };
 
 static void report(struct check *c, const char *rule, const struct pairing *field,
@@ -181,17 +182,18 @@ static void check_default(struct check *c, const struct pairing *field)
     report(c, "default", field, "records older than the field would be read as a different value");
 }
 
-static void check_symbols(struct check *c, const struct pairing *field,
-                          const struct field_tree *was)
+static void check_symbols(void *arg, const struct field_tree *was, const struct field_tree *now)
 {
-    if (bytes_is_null(field->now->symbol_fallback))
+    struct check *c = arg;
+
+    if (bytes_is_null(now->symbol_fallback))
         return;
 
-    struct bytes lost = pairing_lost(field, was, field->now);
+    struct bytes lost = pairing_lost(c->field, was, now);
     if (bytes_is_null(lost))
         return;
     buf_printf(&c->change, "loses %.*s", BYTES_FMT(lost));
-    report(c, "symbol", field, "old records would be read as the enum's default");
+    report(c, "symbol", c->field, "old records would be read as the enum's default");
 }
 
 static void check_field(void *arg, const struct pairing *field)
@@ -217,7 +219,8 @@ static void check_field(void *arg, const struct pairing *field)
     check_traits(c, field, field->was[v]);
     check_time_unit(c, field, field->was[v]);
     check_default(c, field);
-    check_symbols(c, field, field->was[v]);
+    c->field = field;
+    pairing_enums(field->was[v], field->now, check_symbols, c);
 }
 
 void meaning_check(const struct schema *const *newest_first, size_t n, const struct schema *next,

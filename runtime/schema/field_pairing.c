@@ -169,6 +169,38 @@ void pairing_walk(const struct schema *const *newest_first, size_t n, const stru
 
 // --- comparing two field tree nodes ---
 
+void pairing_enums(const struct field_tree *was, const struct field_tree *now,
+                   pairing_enum_cb *visit, void *arg)
+{
+    struct hashmap full, plain; // from a name to the first enum of `now` that reads it
+
+    if (was->n_enums == 0 || now->n_enums == 0 || was->n_enums + now->n_enums == 2) {
+        visit(arg, was, now);
+        return;
+    }
+    hashmap_init(&full, random_entropy_u64());
+    hashmap_init(&plain, random_entropy_u64());
+    for (size_t i = now->n_enums; i-- > 0;) {
+        void *e = (void *)(uintptr_t)now->enums[i];
+
+        hashmap_put(&full, bytes_str(now->enums[i]->form), e);
+        hashmap_put(&plain, now->enums[i]->name, e);
+        for (size_t k = 0; k < now->enums[i]->n_aliases; k++)
+            hashmap_put(&plain, now->enums[i]->aliases[k], e);
+    }
+    for (size_t i = 0; i < was->n_enums; i++) {
+        const struct field_tree *old = was->enums[i];
+        const struct field_tree *e = hashmap_get(&full, bytes_str(old->form));
+
+        e = e != NULL ? e : hashmap_get(&plain, bytes_str(old->form));
+        e = e != NULL ? e : hashmap_get(&plain, old->name);
+        if (e != NULL)
+            visit(arg, old, e);
+    }
+    hashmap_deinit(&full);
+    hashmap_deinit(&plain);
+}
+
 void pairing_put_change(const char *what, struct bytes was, struct bytes now, struct buf *out)
 {
     buf_printf(out, "%s ", what);

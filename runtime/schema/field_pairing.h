@@ -29,6 +29,13 @@ void pairing_walk(const struct schema *const *newest_first, size_t n, const stru
 
 // --- comparing two field tree nodes ---
 
+typedef void pairing_enum_cb(void *arg, const struct field_tree *was, const struct field_tree *now);
+
+// Visits each enum of the field `was` with the enum of `now` that reads it. If neither field has
+// several enums, it visits the fields themselves.
+void pairing_enums(const struct field_tree *was, const struct field_tree *now,
+                   pairing_enum_cb *visit, void *arg);
+
 // Appends "what OLD → NEW", with "none" for BYTES_NULL. Long values are truncated.
 void pairing_put_change(const char *what, struct bytes was, struct bytes now, struct buf *out);
 // Lists the first few symbols that `from` has and `to` lacks, or returns BYTES_NULL if there are

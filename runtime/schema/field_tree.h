@@ -30,6 +30,10 @@ struct field_tree {
     struct bytes doc;                  // the description; BYTES_NULL if there is none
     const struct bytes *symbols;       // the values of an enum
     size_t n_symbols;
+    // Avro: the field's enums, as trees of names and symbols, with the full name as `form`.
+    // `symbols` and `symbol_fallback` are those of the first.
+    const struct field_tree *const *enums;
+    size_t n_enums;
     struct bytes symbol_fallback;    // enum default for unknown symbols; BYTES_NULL: none
     const struct field_tree *fields; // the child fields, in the schema's order
     size_t n_fields;

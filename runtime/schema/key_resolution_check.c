@@ -65,6 +65,14 @@ static int lost(const char *what, struct bytes name, struct err *e)
                    what, BYTES_FMT(name));
 }
 
+static bool has_default_symbol(const struct field_tree *f)
+{
+    for (size_t i = 0; i < f->n_enums; i++)
+        if (!bytes_is_null(f->enums[i]->symbol_fallback))
+            return true;
+    return false;
+}
+
 // Fails if `r`, the key as the reader decodes it, lacks a part of `w`, the key as it was written.
 // If `listed_only` is set, a field that the reader schema does not list counts as lacking.
 static int compare(const struct side *w, const struct side *r, bool listed_only, struct arena *a,
@@ -76,7 +84,7 @@ static int compare(const struct side *w, const struct side *r, bool listed_only,
     struct value x, y;
     int rc;
 
-    if (!bytes_is_null(r->tree->symbol_fallback) && is_text(w, a, &x) && is_text(r, a, &y) &&
+    if (has_default_symbol(r->tree) && is_text(w, a, &x) && is_text(r, a, &y) &&
         !bytes_eq(x.s, y.s))
         return lost("enum symbol", x.s, e);
     if (object ? !value_is_object(&r->value)

@@ -52,6 +52,21 @@ static void report_lost(struct listing *l, const char *verb, const struct field_
     report(l, FINDING_FINE, "symbol");
 }
 
+static void compare_symbols(void *arg, const struct field_tree *was, const struct field_tree *now)
+{
+    struct listing *l = arg;
+
+    if (was->n_symbols > 0 && now->n_symbols > 0) {
+        report_lost(l, "gains ", now, was);
+        report_lost(l, "loses ", was, now);
+        report_change(l, "symbol", "default symbol", was->symbol_fallback, now->symbol_fallback);
+    } else if (was->n_symbols > 0) {
+        report_lost(l, "no longer limited to ", was, now);
+    } else {
+        report_lost(l, "limited to ", now, was);
+    }
+}
+
 static void compare(struct listing *l, const struct field_tree *was, const struct field_tree *now)
 {
     static const char *const traits[] = {FIELD_TRAIT_NAMES};
@@ -71,15 +86,7 @@ static void compare(struct listing *l, const struct field_tree *was, const struc
         !(default_toggled && now->required == bytes_is_null(now->fallback)))
         report_text(l, "required", now->required ? "now required" : "no longer required",
                     BYTES_LIT(""));
-    if (was->n_symbols > 0 && now->n_symbols > 0) {
-        report_lost(l, "gains ", now, was);
-        report_lost(l, "loses ", was, now);
-        report_change(l, "symbol", "default symbol", was->symbol_fallback, now->symbol_fallback);
-    } else if (was->n_symbols > 0) {
-        report_lost(l, "no longer limited to ", was, now);
-    } else {
-        report_lost(l, "limited to ", now, was);
-    }
+    pairing_enums(was, now, compare_symbols, l);
     report_change(l, "doc", "doc", was->doc, now->doc);
 }
 

@@ -21,9 +21,10 @@ def long(n: int) -> bytes:
 
 
 def encode(schema: Any, value: Any) -> bytes:
-    """Encodes a value. The only unions supported are those of one type with null."""
+    """Encodes a value. A union must be of one type with null, or of enums."""
     if isinstance(schema, list):
-        branch = next(i for i, s in enumerate(schema) if (s == "null") == (value is None))
+        branch = next(i for i, s in enumerate(schema) if (
+            value in s["symbols"] if "symbols" in s else (s == "null") == (value is None)))
         return long(branch) + encode(schema[branch], value)
     kind = schema if isinstance(schema, str) else schema["type"]
     if kind == "record":

@@ -17,6 +17,7 @@ enum { BYTES_PER_STEP = 16 };
 struct declared {
     struct bytes traits[FIELD_TRAITS];
     struct bytes logical, connect_name;
+    struct field_tree *as_enum; // an element of field_tree.enums; NULL for other types
 };
 
 struct walk {
@@ -33,6 +34,8 @@ struct gathered {
     struct field_tree *tree;
     struct field_tree *fields;
     size_t n, cap;
+    const struct field_tree **enums;
+    size_t n_enums, cap_enums;
 };
 
 static const struct type *visit(struct walk *w, const struct avro *t, struct gathered *g);
@@ -116,6 +119,16 @@ static const struct declared *declared_by(struct walk *w, const struct avro *t)
         d->logical = bytes_str(arena_printf(w->arena, "decimal(%d,%d)", t->precision, t->scale));
     if (d->logical.n > LOGICAL_BYTES_MAX)
         d->logical.n = bytes_utf8_prefix(bytes_of(d->logical.p, LOGICAL_BYTES_MAX));
+    if (t->kind == AVRO_ENUM) {
+        d->as_enum = arena_alloc(w->arena, sizeof *d->as_enum);
+        *d->as_enum = (struct field_tree){.name = t->name,
+                                          .form = (const char *)arena_copy(w->arena, t->full).p,
+                                          .aliases = t->aliases,
+                                          .n_aliases = t->n_aliases,
+                                          .symbols = t->names,
+                                          .n_symbols = t->n,
+                                          .symbol_fallback = t->symbol_fallback};
+    }
     w->declared[t->number] = d;
     return d;
 }
@@ -156,6 +169,11 @@ static void fill_from_type(struct walk *w, const struct avro *t, struct field_tr
     o->fields = fields;
     o->n_fields = g.n;
     heap_free(g.fields);
+    if (g.n_enums > 0)
+        o->enums = memcpy(arena_alloc(w->arena, g.n_enums * sizeof(void *)), g.enums,
+                          g.n_enums * sizeof(void *));
+    o->n_enums = g.n_enums;
+    heap_free(g.enums);
 }
 
 // Returns whether the size limits allow listing the fields of a record type that is used again.
@@ -236,6 +254,10 @@ static const struct type *visit(struct walk *w, const struct avro *t, struct gat
     case AVRO_ARRAY:
     case AVRO_MAP:
         return visit_collection(w, t, g);
+    case AVRO_ENUM:
+        w->steps += t->n_aliases;
+        ARRAY_PUSH(g->enums, g->n_enums, g->cap_enums, declared_by(w, t)->as_enum);
+        return scalar_type(w, t);
     default:
         return scalar_type(w, t);
     }

@@ -217,6 +217,14 @@ class NewerWriters(unittest.TestCase):
         self.avro(kinds("A"), {"kind": "A"}, kinds("A", "B"), {"kind": "A"}, {"kind": "B"})
         self.check((1, 10), 'enum symbol "B"')
 
+    def test_a_new_symbol_of_a_second_enum_is_not_read_as_the_default(self):
+        def kinds(*symbols):
+            return record(kind=[{"type": "enum", "name": "J", "symbols": ["X"]},
+                                {"type": "enum", "name": "K", "symbols": symbols, "default": "A"}])
+
+        self.avro(kinds("A"), {"kind": "A"}, kinds("A", "B"), {"kind": "A"}, {"kind": "B"})
+        self.check((1, 10), 'enum symbol "B"')
+
     def test_a_field_that_is_read_by_its_alias_is_not_lost(self):
         self.avro(record(number=field("int", aliases=["id"])), {"number": 7}, NARROW,
                   {"id": 7}, {"id": 8})

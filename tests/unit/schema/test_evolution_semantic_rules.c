@@ -112,6 +112,9 @@ static void symbols_and_required_fields_do_not_vanish(void **state)
         {"", {"R{a:E(A,B)}", "R{a:E(A)}"}}, // no finding: the compatibility check rejects this
         {"symbol a, symbol b", {"R{a:E(A,B),b:E,c:F(A)}", "R{a:E(*A),b:E,c:F(*A)}"}},
         {"", {"R{a:E(A,B)}", "R{a:E(C,B,*A)}"}},
+        {"symbol a", {"R{a:[E(A),F(B,C)]}", "R{a:[E(A),F(*B)]}"}},
+        {"symbol a", {"R{a:F(B,C)}", "R{a:[E(A),array<G(A)>,F(*B)]}"}},
+        {"", {"R{a:[E(*A),F(*B)]}", "R{a:[F(*B),E(*A)]}"}},
         {"required a", {"R{a:int,b:int=0}", "R{}"}},
         {"required s", {"R{s:S{a:int}}", "R{}"}},
         {"required s.a", {"R{s:map<S{a:int}>}", "R{s:map<S{}>}"}},
