@@ -27,27 +27,6 @@ static int usage_exit(const struct args *a)
     return a->command->usage_exit != 0 ? a->command->usage_exit : EXIT_USAGE;
 }
 
-// If the message quotes a first argument that is nearly one of the command's verbs, adds that verb.
-static void suggest_verb(const struct args *a, struct buf *message)
-{
-    struct candidates verbs;
-    bool known = false;
-
-    if (a->n_positional == 0 || strstr(buf_cstr(message), a->positional[0]) == NULL ||
-        strstr(buf_cstr(message), "did you mean") != NULL)
-        return;
-    struct suggestion near = {.name = a->positional[0]};
-    candidates_init(&verbs, BYTES_NULL);
-    synopsis_next(a->command->arguments, a->positional, 0, &verbs);
-    for (size_t i = 0; i < verbs.n; i++) {
-        known = known || strcmp(verbs.words[i], near.name) == 0;
-        if (synopsis_is_verb(bytes_str(verbs.words[i])))
-            suggest(&near, verbs.words[i]);
-    }
-    buf_append_str(message, known ? "" : suggest_text(&near));
-    candidates_deinit(&verbs);
-}
-
 int usage_error(const struct args *a, const char *fmt, ...)
 {
     struct buf text = BUF_EMPTY;
@@ -56,11 +35,35 @@ int usage_error(const struct args *a, const char *fmt, ...)
     va_start(ap, fmt);
     buf_vprintf(&text, fmt, ap);
     va_end(ap);
-    suggest_verb(a, &text);
     terminal_printf(stderr, "leat %s: %s", a->command->name, buf_cstr(&text));
     buf_deinit(&text);
     fprintf(stderr, "\nTry `leat %s --help`.\n", a->command->name);
     return usage_exit(a);
+}
+
+const char *suggest_verb(const struct args *a, struct suggestion *near)
+{
+    struct candidates verbs;
+    bool known = false;
+
+    if (a->n_positional == 0)
+        return "";
+    *near = (struct suggestion){.name = a->positional[0]};
+    candidates_init(&verbs, BYTES_NULL);
+    synopsis_next(a->command->arguments, a->positional, 0, &verbs);
+    for (size_t i = 0; i < verbs.n; i++) {
+        known = known || strcmp(verbs.words[i], near->name) == 0;
+        if (synopsis_is_verb(bytes_str(verbs.words[i])))
+            suggest(near, verbs.words[i]);
+    }
+    candidates_deinit(&verbs);
+    return known ? "" : suggest_text(near);
+}
+
+int unknown_verb(const struct args *a, const char *verbs)
+{
+    return usage_error(a, "\"%s\" is not %s%s", a->positional[0], verbs,
+                       suggest_verb(a, &(struct suggestion){0}));
 }
 
 int exit_code_of(const struct args *a, const struct err *e)
@@ -102,7 +105,8 @@ int command_failed(const struct args *a, const struct err *e)
     } else { // it may quote what a file or record holds
         buf_printf(&out, "leat %s: ", a->command->name);
         escape_append(&out, bytes_str(e->text), ESCAPE_LINES);
-        suggest_verb(a, &out);
+        if (e->code == LEAT_ENOTFOUND) // a misspelt verb is taken for a name
+            buf_append_str(&out, suggest_verb(a, &(struct suggestion){0}));
         if (e->code == LEAT_ECONNECT)
             name_own_server(a, &out);
     }

@@ -37,6 +37,7 @@ struct verb {
 #define VERB_ACTION(...) (&(const struct action){__VA_ARGS__})
 
 struct args;
+struct suggestion;
 
 struct command {
     const char *name;
@@ -116,6 +117,10 @@ int args_add(struct args *a, const char *option, const char *value, struct err *
 
 // Prints "leat produce: <text>" and how to get help; returns the exit code of wrong usage.
 int usage_error(const struct args *a, const char *fmt, ...) LEAT_PRINTF(2, 3);
+// Returns the suggestion of a verb that the first argument nearly is, in `near`, or else "".
+const char *suggest_verb(const struct args *a, struct suggestion *near);
+// Reports as wrong usage that the first argument is not one of `verbs`.
+int unknown_verb(const struct args *a, const char *verbs);
 // Prints "leat produce: <text of the error>"; returns EXIT_UNREACHABLE for LEAT_ECONNECT,
 // EXIT_USAGE for LEAT_EUSAGE, else EXIT_FAILED.
 int command_failed(const struct args *a, const struct err *e);

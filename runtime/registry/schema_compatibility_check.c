@@ -28,8 +28,13 @@ struct compat {
 
 static void copy_findings(struct findings *to, const struct findings *from, const char *prefix)
 {
-    for (const struct finding *f = from->first; f != NULL; f = f->next)
+    for (const struct finding *f = from->first; f != NULL; f = f->next) {
         findings_add(to, f->verdict, f->rule, f->place, "%s%s", prefix, f->text);
+        if (f->field != NULL && to->n[f->verdict] <= FINDINGS_MAX) {
+            to->last->field = arena_strdup(to->arena, f->field);
+            to->last->reason = arena_printf(to->arena, "%s%s", prefix, f->reason);
+        }
+    }
 }
 
 static bool check_reads(struct compat *j, const struct schema *reader, const struct schema *writer,
@@ -151,6 +156,10 @@ void compatibility_put(struct registry_call *c)
         json_put_text(&c->out, "rule", f->rule);
         json_put_text(&c->out, "place", f->place);
         json_put_text(&c->out, "text", f->text);
+        if (f->field != NULL) {
+            json_put_text(&c->out, "field", f->field);
+            json_put_text(&c->out, "reason", f->reason);
+        }
         json_put_close(&c->out, '}');
     }
     json_put_close(&c->out, ']');

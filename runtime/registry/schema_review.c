@@ -125,18 +125,13 @@ void review_add_readers(struct review *r, const struct findings *f)
 
 // --- compatibility mode ---
 
-// Replaces a finding's JSON pointer with the field path from the "field PATH: " in its message.
-static struct finding at_field(struct review *r, struct finding x)
+// Replaces a finding's JSON pointer with its field.
+static struct finding at_field(struct finding x)
 {
-    static const char needle[] = "field ";
-    const char *named = strstr(x.text, needle), *end = named != NULL ? strstr(named, ": ") : NULL;
+    bool has_field = x.field != NULL && x.reason != NULL;
 
-    x.place = "";
-    if (end == NULL || (named > x.text + 1 && named[-2] != ':'))
-        return x;
-    x.place = arena_printf(r->arena, "%.*s", (int)(end - named) - (int)strlen(needle),
-                           named + strlen(needle));
-    x.text = arena_printf(r->arena, "%.*s%s", (int)(named - x.text), x.text, end + 2);
+    x.place = has_field ? x.field : "";
+    x.text = has_field ? x.reason : x.text;
     return x;
 }
 
@@ -147,7 +142,7 @@ static int compare(struct review *r, const struct schema *reader, const struct s
     int rc = schema_reads(reader, writer, SCHEMA_LENIENT, &f, e);
 
     for (const struct finding *x = f.first; x != NULL; x = x->next)
-        add_finding(r, reader->source.kind == SCHEMA_PROTOBUF ? *x : at_field(r, *x), context);
+        add_finding(r, reader->source.kind == SCHEMA_PROTOBUF ? *x : at_field(*x), context);
     note_overflow(r, &f);
     return rc;
 }
@@ -247,14 +242,16 @@ static void take_findings(struct review *r, struct rest_client *c, const struct 
         struct finding x = {.verdict = FINDING_REFUSED,
                             .rule = json_get_text(f, "rule", NULL, c->arena),
                             .place = json_get_text(f, "place", NULL, c->arena),
-                            .text = json_get_text(f, "text", NULL, c->arena)};
+                            .text = json_get_text(f, "text", NULL, c->arena),
+                            .field = json_get_text(f, "field", NULL, c->arena),
+                            .reason = json_get_text(f, "reason", NULL, c->arena)};
         struct bytes verdict = bytes_str(json_get_text(f, "verdict", NULL, c->arena));
 
         if (x.rule == NULL || x.place == NULL || x.text == NULL)
             continue;
         while (x.verdict > FINDING_FINE && !bytes_eq_str(verdict, verdict_names[x.verdict]))
             x.verdict--;
-        add_finding(r, x.place[0] == '/' ? at_field(r, x) : x, "");
+        add_finding(r, x.place[0] == '/' ? at_field(x) : x, "");
         r->messages.n = 0; // the registry's plain messages only repeat these findings
     }
 }

@@ -24,3 +24,19 @@ void findings_add(struct findings *f, enum finding_verdict verdict, const char *
     f->last = x;
     buf_deinit(&text);
 }
+
+void findings_add_at_pointer(struct findings *f, const char *rule, const char *pointer,
+                             const char *field, const char *reason)
+{
+    const struct finding *before = f->last;
+
+    if (*field == 0) {
+        findings_add(f, FINDING_REFUSED, rule, pointer, "%s", reason);
+        return;
+    }
+    findings_add(f, FINDING_REFUSED, rule, pointer, "field %s: %s", field, reason);
+    if (f->last != before) {
+        f->last->field = arena_strdup(f->arena, field);
+        f->last->reason = arena_strdup(f->arena, reason);
+    }
+}

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "runtime/base/http_escape.h"
+#include "runtime/base/suggest.h"
 #include "runtime/broker/metadata/metadata.h"
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/cli/output.h"
@@ -199,7 +200,8 @@ int access_command_run(struct args *a)
     struct err e = {0};
 
     if (a->verb == NULL)
-        return usage_error(a, "\"%s\" is not one of %s", a->positional[0], a->command->arguments);
+        return usage_error(a, "\"%s\" is not one of %s%s", a->positional[0], a->command->arguments,
+                           suggest_verb(a, &(struct suggestion){0}));
     const struct access_verb *verb = a->verb->action;
     int rc = verb->run(&q, &e);
 

@@ -143,9 +143,7 @@ static int dlq_run(struct args *a)
     struct dlq d;
 
     if (v == NULL)
-        return usage_error(
-            a, "\"%s\" is not one of list, show, causes, retry, edit, undo, skip, export",
-            a->positional[0]);
+        return unknown_verb(a, "one of list, show, causes, retry, edit, undo, skip, export");
     if (twice != NULL)
         return usage_error(a, "%s is given twice, but takes one value", twice);
     ids = n_extra < v->ids_max ? n_extra : v->ids_max;

@@ -152,7 +152,7 @@ static int time_run(struct args *a)
     struct err e = {0};
 
     if (sets_back && strcmp(a->positional[0], "set-back") != 0)
-        return usage_error(a, "expected JOB or set-back JOB, not \"%s\"", a->positional[0]);
+        return unknown_verb(a, "set-back: expected JOB or set-back JOB");
     if (sets_back && args_get(a, "--reason", "")[0] == 0)
         return usage_error(a, "set-back needs --reason TEXT, which is stored in the job database");
     int rc = api_client_open(&c.client, a, &e);

@@ -345,8 +345,7 @@ static int nodes_run(struct args *a)
     struct err e = {0};
 
     if (a->verb == NULL) {
-        return usage_error(a, "\"%s\" is not status, add, remove, lead, raise, recover or secret",
-                           a->positional[0]);
+        return unknown_verb(a, "status, add, remove, lead, raise, recover or secret");
     }
     const struct action *action = a->verb->action;
     if (action->offline != NULL) {

@@ -378,8 +378,7 @@ static int tls_run(struct args *a)
     struct err e = {0};
 
     if (v == NULL)
-        return usage_error(a, "\"%s\" is not one of init, client, renew and revoke",
-                           a->positional[0]);
+        return unknown_verb(a, "one of init, client, renew and revoke");
     if (ca.dir[0] == 0)
         return usage_error(a, "--dir needs a directory");
     int rc = args_int(a, "--days", 1, AUTHORITY_DAYS, &days, &e);

@@ -494,8 +494,8 @@ static int run_on_cluster(struct args *a, const struct action *v)
         return usage_error(
             a,
             "unexpected argument \"%s\": only create, describe, readers, settings, set "
-            "and delete take a topic",
-            a->positional[1]);
+            "and delete take a topic%s",
+            a->positional[1], suggest_verb(a, &(struct suggestion){0}));
     arena_init(&arena);
     rc = args_int(a, "--timeout", 1, 86400, &seconds, &e);
     if (rc == 0)

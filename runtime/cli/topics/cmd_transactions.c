@@ -264,7 +264,7 @@ static int transactions_run(struct args *a)
     struct err e = {0};
 
     if (v == NULL)
-        return usage_error(a, "\"%s\" is not one of list, describe and abort", a->positional[0]);
+        return unknown_verb(a, "one of list, describe and abort");
     if (v->run != list && args_has(a, "--all"))
         return usage_error(a, "%s %s", a->verb->name, a->verb->missing);
     int rc = client_access(a, &arena, &access, &e);

@@ -48,12 +48,10 @@ static bool refuse(struct comparison *c, const char *rule, const char *member, c
     va_start(ap, fmt);
     buf_vprintf(&why, fmt, ap);
     va_end(ap);
-    if (c->field.n > 0)
-        buf_printf(&text, "field %s: ", buf_cstr(&c->field));
     buf_append_cut(&text, buf_bytes(&why), (size_t)4 * SHOWN_BYTES_MAX);
     buf_append_str(&c->place, member);
-    findings_add(c->findings, FINDING_REFUSED, rule, c->place.n > 0 ? buf_cstr(&c->place) : "/",
-                 "%s", buf_cstr(&text));
+    findings_add_at_pointer(c->findings, rule, c->place.n > 0 ? buf_cstr(&c->place) : "/",
+                            buf_cstr(&c->field), buf_cstr(&text));
     c->place.n = length;
     c->steps_left -= (int64_t)why.n / SHOWN_BYTES_MAX;
     buf_deinit(&why);

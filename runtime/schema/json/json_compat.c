@@ -29,14 +29,13 @@ bool json_compat_refuse(struct json_comparison *c, const char *rule, const char 
 
     if (c->trying > 0 || !json_compat_spend(c, c->place.n + c->field.n))
         return false;
-    if (c->field.n > 0)
-        buf_printf(&text, "field %s: ", buf_cstr(&c->field));
     va_start(ap, fmt);
     buf_vprintf(&text, fmt, ap);
     va_end(ap);
     if (keyword != NULL || length == 0)
         buf_printf(&c->place, "/%s", keyword != NULL ? keyword : "");
-    findings_add(c->findings, FINDING_REFUSED, rule, buf_cstr(&c->place), "%s", buf_cstr(&text));
+    findings_add_at_pointer(c->findings, rule, buf_cstr(&c->place), buf_cstr(&c->field),
+                            buf_cstr(&text));
     c->place.n = length;
     buf_deinit(&text);
     return false;

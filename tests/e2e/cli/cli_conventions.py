@@ -85,8 +85,13 @@ class Tables(unittest.TestCase):
     def test_did_you_mean(self) -> None:
         for line, meant in (("query --format cvs", "csv"), ("query --color nevr", "never"),
                             ("status --check --ignore parkd", "parked"),
-                            ("transactions descibe x", "describe"), ("completion bsh", "bash")):
+                            ("transactions descibe x", "describe"), ("completion bsh", "bash"),
+                            ("dlq rety j", "retry"), ("time setback j", "set-back"),
+                            ("user pasword x", "password"), ("nodes statsu", "status")):
             self.assertIn(f"(did you mean '{meant}'?)", leat(*line.split(), code=2).err)
+        # The job's name is near a verb, and happens to occur in the message.
+        done = leat("outbox", "need", "--shard", "0", "--in", "x", code=2)
+        self.assertNotIn("did you mean", done.err)
 
 
 class InADirectory(unittest.TestCase):
