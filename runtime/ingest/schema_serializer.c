@@ -63,6 +63,7 @@ int serializer_find(struct catalog *c, const char *name, struct message_choice m
     if (rc != 0)
         return err_wrap(e, rc, "schema %s", name);
     out->id = entry.id;
+    out->condition = entry.write_condition;
     out->name = arena_printf(a, "%s@%d", subject, entry.version);
     return 0;
 }

@@ -13,7 +13,8 @@
 struct serializer_schema {
     const struct json_encoding *encoding; // NULL: no schema, so the bytes are sent unchanged
     int32_t id;
-    const char *name; // subject and version, for messages: "orders-value@3"
+    const char *name;      // subject and version, for messages: "orders-value@3"
+    const char *condition; // a rule of the schema that is not checked, or NULL
 };
 
 // A zeroed serializer leaves records unchanged.

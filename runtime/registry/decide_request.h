@@ -34,6 +34,7 @@ struct registry_decision {
     bool verbose;        // the request has verbose=true
     bool registers;      // the schema `next` is to be registered, not just tested
     bool forced;         // the request skipped a check with force=true
+    int32_t redefined;   // a hard-deleted id that the request gives to another schema, or 0
 };
 
 void registry_decide(const struct registry_context *s, const struct registry_request *q,

@@ -203,6 +203,10 @@ static void entry_copy(const struct catalog_entry *from, struct arena *a, struct
         to->read_rule = arena_strdup(a, from->read_rule);
     if (from->write_rule != NULL)
         to->write_rule = arena_strdup(a, from->write_rule);
+    if (from->read_condition != NULL)
+        to->read_condition = arena_strdup(a, from->read_condition);
+    if (from->write_condition != NULL)
+        to->write_condition = arena_strdup(a, from->write_condition);
     if (from->n_ids > 0)
         to->ids = memcpy(arena_alloc(a, from->n_ids * sizeof *to->ids), from->ids,
                          from->n_ids * sizeof *to->ids);

@@ -311,6 +311,7 @@ static void import(struct registry_call *c, const struct submission *o)
 {
     const struct image_schema *s = image_schema(c->image, o->id);
     const struct image_version *v = image_version(c->known, o->version, true);
+    const struct uuid *deleted = image_deleted_guid(c->image, o->id);
 
     if (s != NULL && !contents_eq(&s->contents, &o->contents) &&
         !(contents_attachments_eq(&s->contents, &o->contents) && is_equivalent(c, o, s))) {
@@ -332,6 +333,8 @@ static void import(struct registry_call *c, const struct submission *o)
     for (size_t i = 0; s != NULL && o->version == 0 && i < s->users.n; i++)
         if (s->users.items[i]->subject == c->known && !s->users.items[i]->deleted)
             v = s->users.items[i];
+    if (deleted != NULL && !uuid_eq(*deleted, contents_guid(&o->contents)))
+        c->decision->redefined = o->id;
     if (v != NULL && !v->deleted)
         respond_version(c, v);
     else if (call_may_add(c, contents_bytes(&o->contents)))

@@ -62,6 +62,12 @@ static void commit(struct registry *r, const struct registry_request *q, struct 
         ASSERT(rc == 0);
     }
     pthread_rwlock_unlock(&r->lock);
+    if (d->redefined != 0)
+        trace(TRACE_WARN, "registry",
+              "%s %s gave the id %d of a deleted schema to another one. Old records with that id "
+              "are now read with the wrong schema, and new ones by whoever has cached the id: "
+              "delete the old records, and restart leat and the clients",
+              q->method, q->path, d->redefined);
     if (d->forced)
         trace(TRACE_WARN, "registry", "force=true skipped the checks of %s %s: %.*s", q->method,
               q->path, (int)(d->reply.body.n < 80 ? d->reply.body.n : 80), d->reply.body.p);

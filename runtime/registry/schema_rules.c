@@ -16,8 +16,7 @@ static bool is_required(const struct value_object *rule, bool writes, struct are
 
         action = writes ? bytes_of(action.p, first) : bytes_of(comma + 1, action.n - first - 1);
     }
-    return bytes_eq_str(json_object_text(rule, "kind"), "TRANSFORM") &&
-           (bytes_eq_str(mode, "WRITEREAD") || bytes_eq_str(mode, writes ? "WRITE" : "READ")) &&
+    return (bytes_eq_str(mode, "WRITEREAD") || bytes_eq_str(mode, writes ? "WRITE" : "READ")) &&
            !bytes_eq_str(action, "NONE") &&
            !bytes_eq_str(json_canonical(json_object_find(rule, "disabled"), a), "true");
 }
@@ -35,11 +34,14 @@ void schema_rules_find(const struct value *rule_set, struct arena *a, struct cat
             struct bytes name = arena_copy(a, json_object_text(&rule, "name"));
             struct bytes type = arena_copy(a, json_object_text(&rule, "type"));
             const char *label = arena_printf(a, "%.*s (%.*s)", BYTES_FMT(name), BYTES_FMT(type));
+            bool transforms = bytes_eq_str(json_object_text(&rule, "kind"), "TRANSFORM");
 
+            if (!transforms && !bytes_eq_str(json_object_text(&rule, "kind"), "CONDITION"))
+                continue;
             if (is_required(&rule, false, a))
-                entry->read_rule = label;
+                *(transforms ? &entry->read_rule : &entry->read_condition) = label;
             if (is_required(&rule, true, a))
-                entry->write_rule = label;
+                *(transforms ? &entry->write_rule : &entry->write_condition) = label;
         }
     }
 }

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Finds the rules of a schema (Confluent's `ruleSet`) that change values, such as field encryption.
-// leat executes no rules, so it must not read or write records to which such a rule applies.
+// leat executes no rules, so it must not read or write records to which such a rule applies. Of a
+// rule that only checks values, it warns.
 #ifndef LEAT_REGISTRY_SCHEMA_RULES_H
 #define LEAT_REGISTRY_SCHEMA_RULES_H
 
 #include "runtime/record/value.h"
 #include "runtime/schema/schema_lookup_catalog.h"
 
-// Sets entry->read_rule and entry->write_rule, in the arena. `rule_set` may be VALUE_MISSING.
+// Sets the entry's rules and conditions, in the arena. `rule_set` may be VALUE_MISSING.
 void schema_rules_find(const struct value *rule_set, struct arena *a, struct catalog_entry *entry);
 
 #endif

@@ -28,6 +28,7 @@ void image_init(struct image *m)
     hashmap_init(&m->subjects, seed);
     hashmap_init(&m->by_id, seed);
     hashmap_init(&m->by_guid, seed);
+    hashmap_init(&m->deleted, seed);
     hashmap_init(&m->key_variants, seed);
 }
 
@@ -50,6 +51,9 @@ void image_deinit(struct image *m)
         buf_deinit(value);
         heap_free(value);
     }
+    for (size_t i = 0; hashmap_next(&m->deleted, &i, NULL, &value);)
+        heap_free(value);
+    hashmap_deinit(&m->deleted);
     hashmap_deinit(&m->subjects);
     hashmap_deinit(&m->by_id);
     hashmap_deinit(&m->by_guid);
@@ -71,6 +75,11 @@ struct image_schema *image_schema(const struct image *m, int32_t id)
 struct image_schema *image_by_guid(const struct image *m, struct uuid guid)
 {
     return hashmap_get(&m->by_guid, guid_key(&guid));
+}
+
+const struct uuid *image_deleted_guid(const struct image *m, int32_t id)
+{
+    return hashmap_get(&m->deleted, id_key(&id));
 }
 
 static size_t count_up_to(const struct image_versions *list, int32_t number)
@@ -257,6 +266,7 @@ static struct image_schema *schema_create(struct image *m, const struct image_en
     *at = s;
     hashmap_put(&m->by_guid, guid_key(&s->guid), first);
     hashmap_put(&m->by_id, id_key(&s->id), s);
+    heap_free(hashmap_remove(&m->deleted, id_key(&s->id)));
     m->bytes += OVERHEAD_BYTES + bytes;
     return s;
 }
@@ -271,6 +281,8 @@ static void schema_drop(struct image *m, struct image_schema *s)
     if (first != NULL)
         hashmap_put(&m->by_guid, guid_key(&s->guid), first);
     hashmap_remove(&m->by_id, id_key(&s->id));
+    hashmap_put(&m->deleted, id_key(&s->id),
+                memcpy(heap_alloc(sizeof s->guid), &s->guid, sizeof s->guid));
     m->bytes -= OVERHEAD_BYTES + contents_bytes(&s->contents);
     heap_free(s->users.items);
     heap_free(s);

@@ -45,6 +45,9 @@ struct image_subject {
 
 struct image {
     struct hashmap subjects, by_id, by_guid;
+    // Maps the id of a hard-deleted schema to its struct uuid. After a restart it has only those
+    // deletions that compaction has not yet applied to the log.
+    struct hashmap deleted;
     struct registry_rules rules;
     int32_t highest_id; // the highest id ever assigned
     size_t bytes;       // approximate memory usage
@@ -61,6 +64,7 @@ void image_deinit(struct image *m);
 struct image_subject *image_subject(const struct image *m, struct bytes name);
 struct image_schema *image_schema(const struct image *m, int32_t id);
 struct image_schema *image_by_guid(const struct image *m, struct uuid guid);
+const struct uuid *image_deleted_guid(const struct image *m, int32_t id);
 // Finds a subject's version. `number` may be IMAGE_LATEST.
 struct image_version *image_version(const struct image_subject *s, int32_t number,
                                     bool deleted_too);

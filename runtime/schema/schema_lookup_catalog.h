@@ -28,7 +28,12 @@ struct catalog_entry {
     // A rule that transforms values, such as "hide (ENCRYPT)", and that a reader or a writer would
     // have to execute; NULL: there is none.
     const char *read_rule, *write_rule;
+    const char *read_condition, *write_condition; // likewise, a rule that only checks values
 };
+
+// A warning, which takes the name of a condition.
+#define CATALOG_UNCHECKED_RULE                                                                     \
+    "leat does not check its rule %s, so records that violate the rule are accepted"
 
 // Fails with LEAT_EINVAL if reading, or writing, with the schema requires executing a rule.
 static inline int catalog_check_rules(const struct catalog_entry *entry, bool writes, struct err *e)

@@ -13,6 +13,7 @@
 // job file's directory, and then in the two schemas/ directories.
 //
 // No file is read for stored code, since a client may have chosen its paths.
+#include "runtime/base/trace.h"
 #include "runtime/plan/schemas/plan_protobuf.h"
 #include "runtime/plan/plan_errors.h"
 #include "scripts/host/script_host.h"
@@ -138,6 +139,18 @@ static int bind_proto(struct resolver *x, struct plan_schema *schema, bool is_ke
     return plan_subject_bind(x->plan, schema, &(*at)->entry, is_key, e);
 }
 
+static void warn_of_condition(const struct plan *p, const struct plan_node *n,
+                              const struct plan_schema *schema)
+{
+    const struct catalog_entry *entry = &schema->subject->entry;
+    const char *rule = n->kind == NODE_SOURCE ? entry->read_condition : entry->write_condition;
+
+    if (rule != NULL)
+        trace_job(TRACE_WARN, p->job,
+                  "%s:%d: in %s: subject %s: " CATALOG_UNCHECKED_RULE ": check it in the job",
+                  p->file, n->line, plan_node_word(n), schema->written, rule);
+}
+
 int subjects_find(struct script *s, const struct script_options *o, struct plan *p, struct err *e)
 {
     struct resolver x = {.script = s, .options = o, .plan = p};
@@ -166,6 +179,8 @@ int subjects_find(struct script *s, const struct script_options *o, struct plan 
                 !(o->outline && why.code == LEAT_ENOTFOUND))
                 return plan_reject(p, n->line, e, "in %s: subject %s: %s", plan_node_word(n),
                                    schema->written, why.text);
+            if (schema->written != NULL && schema->subject != NULL)
+                warn_of_condition(p, n, schema);
         }
     }
     return 0;

@@ -448,7 +448,12 @@ static int find_schema(struct produce *p, struct registry_endpoint *reach, bool 
         return serializer_unframed(proto, &p->arena, out, e);
     if (rc == 0 && subject != NULL && reach->catalog == NULL)
         rc = registry_endpoint_open(reach, p->args, e);
-    return rc != 0 ? rc : serializer_find(reach->catalog, subject, message, &p->arena, out, e);
+    if (rc == 0)
+        rc = serializer_find(reach->catalog, subject, message, &p->arena, out, e);
+    if (rc == 0 && out->condition != NULL)
+        terminal_printf(stderr, "leat produce: schema %s: " CATALOG_UNCHECKED_RULE "\n", out->name,
+                        out->condition);
+    return rc;
 }
 
 static int find_schemas(struct produce *p, struct err *e)

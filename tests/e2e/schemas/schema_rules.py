@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that jobs and `leat produce` refuse a subject with a rule that transforms values."""
+"""Tests how jobs and `leat produce` treat a subject's rules, and the reuse of a deleted id."""
 import sys
 import unittest
 from pathlib import Path
@@ -57,6 +57,34 @@ class Rules(unittest.TestCase):
             done = leat("produce", "in", server.file("in.json", '{"n":1}'), "--schema", "s",
                         "--create", "1", "-b", server.address, "--registry", other.url, code=1)
             self.assertIn("leat cannot execute rules", done.err)
+
+    def test_a_condition_gets_a_warning_in_its_direction(self):
+        rule = {"name": "small", "kind": "CONDITION", "type": "CEL", "mode": "WRITE"}
+        warning = "does not check its rule small (CEL)"
+        server = Server("--topic", "in=1")
+        for k, text in enumerate(JOBS):
+            server.args.append(server.file(
+                f"j{k}.lua", f'job "j{k}" {{ version = 1 }}\n' + text.replace("SUBJECT", "s")))
+        with server:
+            ask(server, "POST", "/subjects/s/versions", version(rule))
+            until("both jobs are loaded", lambda: [
+                job["version"] for job in server.get("/status").json["jobs"]] == [1, 1])
+            done = leat("produce", "other", server.file("in.json", '{"n":1}'), "--schema", "s",
+                        "--create", "1", "-b", server.address,
+                        "--registry", f"http://{server.registry}")
+            self.assertIn(warning, done.err)
+            self.assertIn("in to: subject s: leat " + warning, server.trace())
+            self.assertNotIn("in from: subject s: leat", server.trace())
+
+    def test_an_import_that_gives_a_deleted_id_to_another_schema_is_logged(self):
+        with Server() as server:
+            ask(server, "PUT", "/mode", {"mode": "IMPORT"})
+            for name, warnings in (("P", 0), ("P", 0), ("Q", 1)):
+                body = {"schema": record_schema(name), "id": 7}
+                ask(server, "POST", "/subjects/s/versions", body)
+                self.assertEqual(server.trace().count("the id 7 of a deleted schema"), warnings)
+                ask(server, "DELETE", "/subjects/s")
+                ask(server, "DELETE", "/subjects/s?permanent=true")
 
 
 if __name__ == "__main__":
