@@ -76,6 +76,8 @@ int jobfile_used(const char *path, bool *used, struct err *e) LEAT_CHECKED;
 #define JOBFILE_MUTED MUTED_NUMBER // the number that a file has if it has ever muted an output
 // Whether the file's job has ever published a record, is about to, or has muted one.
 int jobfile_published(const char *path, bool *published, struct err *e) LEAT_CHECKED;
+// Tests whether it has written to a topic of this name. A file that cannot be read has not.
+bool jobfile_has_written(const char *path, const char *topic);
 
 // Where a file's offsets are from.
 struct jobfile_origin {

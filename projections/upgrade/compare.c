@@ -269,6 +269,19 @@ int jobfile_used(const char *path, bool *used, struct err *e)
     return rc == LEAT_ENOTFOUND ? 0 : err_wrap(e, rc, "%s", path);
 }
 
+bool jobfile_has_written(const char *path, const char *topic)
+{
+    struct db *db;
+    struct err ignored = {0};
+
+    if (file_open_made(path, &db, &ignored) != 0)
+        return false;
+    int rc = db_query_exists(db, "SELECT 1 FROM _leat_relay WHERE topic = ?1 AND next_seq > 0",
+                             DB_ARGS(db_str(topic)), &ignored);
+    db_close(db);
+    return rc == 1;
+}
+
 int jobfile_published(const char *path, bool *published, struct err *e)
 {
     struct db *db;

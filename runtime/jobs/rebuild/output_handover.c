@@ -10,14 +10,10 @@
 
 #include <string.h>
 
-#include "operators/operator_registry.h"
-#include "projections/inspect/primary_version_reader.h"
 #include "projections/jobfile_internal.h"
 #include "projections/shadow_version_outputs.h"
 #include "projections/upgrade/current_rows.h"
-#include "projections/upgrade/file_provenance.h"
 #include "projections/views/version_sorter.h"
-#include "projections/views/view_row_types.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/err_tag.h"
@@ -29,7 +25,9 @@
 #include "runtime/engine/output/corrections.h"
 #include "runtime/engine/output/output_listing.h"
 #include "runtime/jobs/rebuild/output_groups.h"
+#include "runtime/jobs/rebuild/resumed_topics.h"
 #include "runtime/jobs/rebuild/sink_gaps.h"
+#include "runtime/jobs/stored_plan.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/backfill_plan.h"
@@ -37,7 +35,6 @@
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/record/json_put.h"
 #include "runtime/schema/schema_lookup_blocking.h"
-#include "scripts/script.h"
 
 enum { PREVIEW_OUTPUTS_MAX = 200000, SUMMARY_TEXT_BYTES = 400 };
 
@@ -62,6 +59,7 @@ struct differ {
     struct version_sorter *sorter;
     struct buf key;
     struct buf missing; // as from sink_gaps_explain
+    struct buf resumed; // as from resumed_topics_explain
     struct arena arena;
 
     // While one side is listed.
@@ -101,8 +99,8 @@ void corrections_summary_deinit(struct corrections_summary *s)
 
 static void differ_deinit(struct differ *d)
 {
-    struct buf *all[] = {&d->key,        &d->destination, &d->racing,
-                         &d->discarding, &d->passing,     &d->missing};
+    struct buf *all[] = {&d->key,     &d->destination, &d->racing, &d->discarding,
+                         &d->passing, &d->missing,     &d->resumed};
 
     group_deinit(&d->group);
     group_deinit(&d->shared.visible);
@@ -454,6 +452,8 @@ static void report(struct differ *d)
     add_risks(d, &d->change.stale);
     if (d->change.stale.n > 0)
         trace_job(TRACE_WARN, job, "%s", buf_cstr(&d->change.stale));
+    if (d->resumed.n > 0)
+        trace_job(TRACE_WARN, job, "%s", buf_cstr(&d->resumed));
     if (d->missing.n > 0)
         trace_job(TRACE_INFO, job, "%s", buf_cstr(&d->missing));
     if (d->dropped > 0)
@@ -466,32 +466,6 @@ static void report(struct differ *d)
 
 // --- the old code ---
 
-// Loads the code in a job database. Leaves *out NULL if `skips_same` and it is the code of `like`.
-static int load_stored(struct plan **out, const struct plan *like, const char *path,
-                       bool skips_same, struct err *e)
-{
-    struct buf code = BUF_EMPTY;
-    struct provenance file;
-    int rc = primary_file_code(path, &code, e);
-
-    *out = NULL;
-    if (rc == 0 && !(skips_same && bytes_eq(buf_bytes(&code), like->code)) &&
-        (rc = provenance_of_file(path, &file, e)) == 0) {
-        struct script_options o = {.code = buf_bytes(&code),
-                                   .editions.fallback = file.edition,
-                                   .language = &job_language,
-                                   .type_views = view_row_types_find,
-                                   .shard_index = like->shard.index,
-                                   .shard_count = like->shard.count};
-
-        rc = script_load(out, &o, e);
-    }
-    buf_deinit(&code);
-    if (rc != 0)
-        *out = NULL;
-    return rc;
-}
-
 // Returns the old plan, or NULL. The caller frees *loaded.
 static const struct plan *old_plan_of(const struct output_handover *h, bool skips_same,
                                       struct plan **loaded, struct err *why)
@@ -499,7 +473,7 @@ static const struct plan *old_plan_of(const struct output_handover *h, bool skip
     *loaded = NULL;
     if (h->old_plan != NULL)
         return h->old_plan;
-    why->code = load_stored(loaded, h->plan, h->old_path, skips_same, why);
+    why->code = stored_plan_load_like(loaded, h->plan, h->old_path, skips_same, why);
     return *loaded;
 }
 
@@ -520,6 +494,8 @@ static int list_stored(struct differ *d, struct err *e)
 
     if (old != NULL)
         keyed_change_find(&d->change, old, h->plan, d->in_place);
+    if (old != NULL && !d->is_preview)
+        resumed_topics_explain(old, h->plan, h->old_path, &d->resumed);
     if (d->change.any && (rc = jobfile_open_snapshot(&snapshot, old, h->old_path, &why)) == 0)
         rc = d->in_place ? 0
                          : sink_gaps_explain(snapshot, old, h->plan, &d->change, &d->missing, &why);
@@ -540,11 +516,14 @@ static int list_stored(struct differ *d, struct err *e)
 void output_handover_advise(const struct output_handover *h, bool in_place, struct buf *out)
 {
     struct plan *loaded = NULL;
-    const struct plan *old =
-        plan_has_sinks(h->plan) ? old_plan_of(h, true, &loaded, &(struct err){0}) : NULL;
+    const struct plan *old = plan_has_sinks(h->plan) || corrects(h->plan)
+                                 ? old_plan_of(h, true, &loaded, &(struct err){0})
+                                 : NULL;
 
-    if (old != NULL)
+    if (old != NULL && plan_has_sinks(h->plan))
         backfill_plan_advise(old, h->plan, in_place, out);
+    if (old != NULL)
+        resumed_topics_explain(old, h->plan, h->old_path, out);
     plan_free(loaded);
 }
 
@@ -560,7 +539,7 @@ static int rehearse(struct differ *d, const char *new_path)
     int rc = corrects(h->plan) ? list_stored(d, &e) : 0;
 
     if (rc == 0 && d->change.any) { // the functions of h->plan belong to the job's thread
-        rc = load_stored(&copy, h->plan, new_path, false, &e);
+        rc = stored_plan_load_like(&copy, h->plan, new_path, false, &e);
         if (rc == 0)
             rc = jobfile_open_snapshot(&snapshot, copy, new_path, &e);
         if (rc == 0 && copy->n_nodes == h->plan->n_nodes)
@@ -663,8 +642,8 @@ static struct keyed_change change_of_file(const struct plan *p, const char *path
     struct keyed_change c = {0};
     struct plan *old = NULL;
 
-    if (corrects(p) && is_used(path) && load_stored(&old, p, path, true, &(struct err){0}) == 0 &&
-        old != NULL)
+    if (corrects(p) && is_used(path) &&
+        stored_plan_load_like(&old, p, path, true, &(struct err){0}) == 0 && old != NULL)
         keyed_change_find(&c, old, p, true);
     plan_free(old);
     return c;

@@ -35,7 +35,8 @@ struct output_handover {
 // versions on their rows; those of the new one are at `new_path`.
 void output_handover_find_stale(const struct output_handover *h, const char *new_path,
                                 struct buf *out);
-// Appends the backfill commands for the new outputs that do not get the existing rows, if any.
+// Appends the backfill commands for the new outputs that do not get the existing rows, and a
+// warning for the topics that are written again and may keep stale keys.
 void output_handover_advise(const struct output_handover *h, bool in_place, struct buf *out);
 // Replaces the queue of the new version's store with the difference. Call it between two steps.
 int output_handover_queue(const struct output_handover *h, struct store *s,

@@ -137,6 +137,27 @@ class WithServer(unittest.TestCase):
         events = json.loads(self.command("why", "shop", "cities", "Oslo", "--json"))["events"]
         self.assertEqual([e["row"]["qty"] for e in events][-3:], [5, 6, 15])
 
+    def test_a_topic_that_is_written_again_is_warned_of(self) -> None:
+        warning = "gets no tombstones for the rows that have gone"
+        self.given("")
+        self.reload(HEAD + TABLES + CITIES)
+        until("the row is published", lambda: self.server.consume("cities"))
+        self.reload(HEAD + TABLES)
+        self.send("shops", {"id": "s", "city": "Bergen"})
+        self.assertNotIn(warning, self.server.trace())
+        file = self.server.file("shop.lua", HEAD + TABLES + CITIES)
+        self.assertIn(warning, self.command("plan", file))
+        self.command("reload", "shop")
+        self.assertEqual(self.server.trace().count(warning), 1)
+
+    def test_a_topic_that_a_version_has_left_out_is_warned_of(self) -> None:
+        self.given(CITIES)
+        for version, views in ((2, ""), (3, CITIES)):
+            self.assertNotIn("gets no tombstones", self.server.trace())
+            self.reload(HEAD.replace("1", str(version)) + TABLES + views)
+            self.command("switch", "shop", "--accept")
+        self.assertRegex(self.server.trace(), r"topic cities \(line \d+\) gets no tombstones")
+
     def test_a_view_that_is_killed_while_it_is_built_emits_its_rows_once(self) -> None:
         self.given("")
         self.server.terminate()
