@@ -12,7 +12,7 @@
 
 struct parked_file {
     struct db *db;
-    struct db_stmt *get, *late, *request; // prepared on first use
+    struct db_stmt *get, *late, *count_late, *request; // prepared on first use
 };
 
 int parked_file_open(struct parked_file **out, const char *path, struct err *e)
@@ -36,6 +36,7 @@ void parked_file_close(struct parked_file *f)
         return;
     db_stmt_free(f->get);
     db_stmt_free(f->late);
+    db_stmt_free(f->count_late);
     db_stmt_free(f->request);
     db_close(f->db);
     heap_free(f);
@@ -60,6 +61,20 @@ int parked_file_get(struct parked_file *f, int64_t id, struct parked_row *out, s
     if (rc == 1)
         *out = parked_read(f->get);
     return rc;
+}
+
+int parked_file_count_late(struct parked_file *f, int64_t *n, struct err *e)
+{
+    int rc = ready(
+        f, &f->count_late,
+        "SELECT coalesce(sum(n), 0) FROM (SELECT max(n) + 1 AS n FROM _leat_late GROUP BY op)", e);
+
+    if (rc < 0)
+        return rc;
+    rc = db_next(f->count_late, e);
+    *n = rc == 1 ? db_column_int(f->count_late, 0) : 0;
+    db_reset(f->count_late);
+    return rc < 0 ? rc : 0;
 }
 
 int parked_file_is_late(struct parked_file *f, const struct parked_row *row, struct err *e)

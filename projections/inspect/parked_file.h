@@ -15,6 +15,8 @@ void parked_file_close(struct parked_file *f); // accepts NULL
 // Returns 1 and the row, which is valid until the next call, or 0 if no row has that id.
 int parked_file_get(struct parked_file *f, int64_t id, struct parked_row *out,
                     struct err *e) LEAT_CHECKED;
+// Counts the late records of all operators, also those that _leat_late no longer lists.
+int parked_file_count_late(struct parked_file *f, int64_t *n, struct err *e) LEAT_CHECKED;
 // Returns 1 if the parked record is also listed as a late record in _leat_late, else 0.
 int parked_file_is_late(struct parked_file *f, const struct parked_row *row,
                         struct err *e) LEAT_CHECKED;

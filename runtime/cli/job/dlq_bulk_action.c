@@ -173,6 +173,11 @@ static void append_text(const struct action *x, struct buf *out)
         append_totals(x->dlq->job, t->outcomes, out);
     else if (x->bulk.retry)
         append_each(&x->dlq->all, out);
+    if (t->may_be_late > 0)
+        buf_printf(out,
+                   " %lld of the reprocessed records may have been too late for their windows: "
+                   "the job lists only its newest late records, and `leat status` counts all\n",
+                   (long long)t->may_be_late);
     if (t->blocked_ran + t->blocked_failed > 0 && terminal_width(stdout) > 0)
         buf_printf(out, " of the records blocked by %s, %lld ran and %lld failed\n",
                    t->done == 1 ? "it" : "them", (long long)t->blocked_ran,

@@ -91,7 +91,7 @@ export async function bulkAction(page, { rate = 500, selection, ...body }) {
 }
 
 export function progress(page, t) {
-    const labels = { ...OUTCOMES,
+    const labels = { ...OUTCOMES, may_be_late: "possibly late",
         behind_ran: "unblocked and processed", behind_failed: "unblocked but failed" };
     function toggle() {
         page.set({ task: t.task });

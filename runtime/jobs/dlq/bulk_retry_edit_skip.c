@@ -28,6 +28,7 @@
 
 #include "runtime/base/clock.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/limits.h"
 #include "runtime/record/json_put.h"
 
 static const char *const outcome_names[DLQ_OUTCOMES] = {
@@ -74,7 +75,8 @@ static int refresh_one(struct parked_record *r, struct parked_reader *f, struct 
     }
     r->row.state = now.state;
     r->row.tries = now.tries;
-    return 1;
+    rc = parked_reader_count_late(f, r->row.id, &r->n_late_before, e);
+    return rc < 0 ? rc : 1;
 }
 
 static bool is_undecided(const struct parked_record *r)
@@ -206,6 +208,19 @@ static int poll_blocked(struct parked_record *head, struct parked_reader *f, str
     return 0;
 }
 
+// The job lists only its newest late records, so more than those may have displaced this one.
+static int judge_reprocessed(struct parked_record *r, struct parked_reader *f, struct err *e)
+{
+    int64_t n_late = 0;
+    int rc = parked_reader_is_late(f, &r->row, e);
+
+    r->outcome = rc == 1 ? DLQ_LATE : DLQ_REPROCESSED;
+    if (rc == 0)
+        rc = parked_reader_count_late(f, r->row.id, &n_late, e);
+    r->may_be_late = n_late - r->n_late_before > LATE_SAMPLE_ROWS;
+    return rc;
+}
+
 // Updates the outcome of `r`. Returns 1 if the job has yet to run `r` or a record that `r` blocked.
 static int poll_record(struct bulk *s, struct parked_record *r, struct parked_reader *f,
                        struct err *e)
@@ -218,8 +233,7 @@ static int poll_record(struct bulk *s, struct parked_record *r, struct parked_re
     if (rc < 0)
         return rc;
     if (rc == 0) {
-        rc = parked_reader_is_late(f, &r->row, e);
-        r->outcome = rc == 1 ? DLQ_LATE : DLQ_REPROCESSED;
+        rc = judge_reprocessed(r, f, e);
     } else if (now.state == PARKED_SKIPPED) {
         r->outcome = DLQ_SKIPPED;
     } else if (now.tries == r->row.tries) {
@@ -250,6 +264,7 @@ static void settle(struct bulk *s)
             continue;
         s->counters.done++;
         s->counters.outcomes[r->outcome]++;
+        s->counters.may_be_late += r->may_be_late;
         s->counters.blocked_ran += r->ran;
         s->counters.blocked_failed += r->held_by != 0;
     }
@@ -307,6 +322,8 @@ void bulk_counters_json(const struct bulk_counters *t, struct buf *out)
     json_put_int(out, "done", t->done);
     for (int i = DLQ_LEFT + 1; i < DLQ_OUTCOMES; i++)
         json_put_int(out, outcome_names[i], t->outcomes[i]);
+    if (t->may_be_late > 0)
+        json_put_int(out, "may_be_late", t->may_be_late);
     json_put_int(out, "behind_ran", t->blocked_ran);
     json_put_int(out, "behind_failed", t->blocked_failed);
 }
@@ -320,6 +337,8 @@ void bulk_outcome_json(const struct parked_record *r, struct buf *out)
         json_put_text(out, "class", err_name(r->row.class));
         json_put_bytes(out, "message", r->row.message);
     }
+    if (r->may_be_late)
+        json_put_bool(out, "may_be_late", true);
     if (r->ran > 0)
         json_put_int(out, "behind", r->ran);
     if (r->held_by != 0)

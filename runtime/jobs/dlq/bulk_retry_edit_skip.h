@@ -14,6 +14,7 @@ enum { BULK_TIMEOUT_MS = 60000 };
 struct bulk_counters {
     int64_t done; // failed records that the bulk action has handled
     int64_t outcomes[DLQ_OUTCOMES];
+    int64_t may_be_late;                 // how many of the reprocessed records have that flag
     int64_t blocked_ran, blocked_failed; // formerly blocked records that ran, and that failed
 };
 

@@ -339,6 +339,16 @@ int parked_reader_is_late(struct parked_reader *r, const struct parked_row *row,
     return page != NULL && parked_transfer_is_late(page, row, &r->arena);
 }
 
+int parked_reader_count_late(struct parked_reader *r, int64_t id, int64_t *n, struct err *e)
+{
+    if (r->set->remote == NULL)
+        return parked_file_count_late(r->file, n, e);
+    const struct parked_transfer *page = page_of(r, id);
+
+    *n = page != NULL ? page->n_late : 0;
+    return 0;
+}
+
 void parked_reader_close(struct parked_reader *r)
 {
     arena_deinit(&r->arena);

@@ -40,6 +40,8 @@ struct parked_record {
     enum dlq_outcome outcome;
     int64_t ran;     // how many records that were blocked by this record have since run
     int64_t held_by; // the id of a record that was blocked by this record and then failed, or 0
+    int64_t n_late_before; // the job's count of late records before the action
+    bool may_be_late;      // it was reprocessed, and the list of late records has overflowed since
 };
 
 // A server that has the job's databases (parked_transfer.h).
@@ -98,6 +100,9 @@ int parked_reader_get(struct parked_reader *r, int64_t id, struct parked_row *ou
 // Like parked_file_is_late, for the row that parked_reader_get has just found to be gone.
 int parked_reader_is_late(struct parked_reader *r, const struct parked_row *row,
                           struct err *e) LEAT_CHECKED;
+// Like parked_file_count_late, for the database in which parked_reader_get has just sought `id`.
+int parked_reader_count_late(struct parked_reader *r, int64_t id, int64_t *n,
+                             struct err *e) LEAT_CHECKED;
 void parked_reader_close(struct parked_reader *r);
 
 // A filter on dead-letter records. A record must match every field that is not NULL. If `state` is

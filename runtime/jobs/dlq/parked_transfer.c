@@ -152,6 +152,13 @@ int parked_transfer_write(struct parked_set *l, int64_t first, struct buf *out, 
         rc = parked_file_each_late(s.file, put_late, out, e);
     }
     json_put_close(out, ']');
+    int64_t n_late = 0;
+    if (rc == 0 && !l->whole) {
+        rc = parked_file_count_late(s.file, &n_late, e);
+    }
+    if (n_late > 0) {
+        json_put_int(out, "late_total", n_late);
+    }
     json_put_open(out, "rows", '[');
     for (size_t i = 0; i < l->n && rc == 0; i++) {
         put_record(l, &l->rows[i], out);
@@ -260,6 +267,7 @@ static bool read_page(struct bytes json, struct arena *a, struct parked_transfer
         struct value late = json_get(&root, "late", &tmp);
 
         page->late = value_copy(&late, a);
+        page->n_late = json_get_int(&root, "late_total", 0, &tmp);
         page->next = json_get_int(&root, "next", INT64_MAX, &tmp);
         page->rows = arena_zalloc(a, (value_count(&rows) + 1) * sizeof *page->rows);
         value_iter_init(&it, &rows, &tmp);

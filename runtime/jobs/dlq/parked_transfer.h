@@ -24,6 +24,7 @@ struct parked_transfer {
     struct parked_record *rows;
     size_t n;
     struct value late;
+    int64_t n_late; // as from parked_file_count_late
 };
 
 // Fetches the page of page->shard that starts at page->first, into the arena.

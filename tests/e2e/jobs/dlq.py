@@ -405,6 +405,24 @@ class Late(unittest.TestCase):
             rows = server.leat("query", "days", "select total from days", "--csv").out.split()
             self.assertEqual(rows, ["total", "8"])
 
+    def test_more_late_records_than_the_job_lists(self):
+        sales = [{"shop": f"s{i}", "price": "x", "at": "2026-03-01T10:00:00Z"} for i in range(150)]
+        for remote in (False, True):
+            server = Server(command="run")
+            server.args.append(server.file("days.lua", DAYS))
+            with self.subTest(remote=remote), server:
+                position = server.produce("sales", *sales,
+                                          {"shop": "a", "price": 1, "at": "2026-03-03T10:00:00Z"})
+                server.leat("query", "days", "select 1", "--min-position", position)
+                place = (("--http", server.http, "--token-file", server.file("token", server.token))
+                         if remote else ("--data", server.data))
+                said = leat("dlq", "edit", "days", "--all", "--find", '"x"', "--replace", "5",
+                            "--retry", "--json", *place).out
+                outcomes = json.loads(said)["outcomes"]
+                self.assertEqual(len(outcomes), 150)
+                self.assertEqual([r for r in outcomes
+                                  if r["outcome"] != "late" and not r.get("may_be_late")], [])
+
 
 PARCELS = """
 job "parcels" { version = 1 }
