@@ -9,6 +9,7 @@
 
 #include "operators/cache/keyed.h"
 #include "operators/support/object_builder.h"
+#include "runtime/base/trace.h"
 #include "runtime/engine/entities/decider.h"
 #include "runtime/plan/entities/erasure.h"
 #include "runtime/plan/entities/fn_entity.h"
@@ -28,6 +29,7 @@ struct entity {
     struct event_index index;
     int slots[EVENT_FIELDS];
     bool is_first; // whether this is the job's first entity, which counts events of unknown ones
+    bool has_warned_of_null;
 };
 
 static const struct plan_entity *settings_of(const struct operator *o)
@@ -183,6 +185,45 @@ static int name_event(const struct value *fields, int rc, struct err *e)
                     BYTES_FMT(fields[FIELD_ID].s), (long long)fields[FIELD_VERSION].i);
 }
 
+// Returns an assumed field that is null in the object or in those below it, or NULL.
+static const struct assumed_field *find_null(const struct assumed_field *assumed,
+                                             const struct value *object, struct arena *a)
+{
+    const struct assumed_field *found = NULL;
+    struct value_iter it;
+    struct value member;
+    struct bytes name;
+
+    if (!value_is_object(object))
+        return NULL;
+    value_iter_init(&it, object, a);
+    while (found == NULL && value_iter_next(&it, &name, &member, NULL) == 1) {
+        found = find_null(assumed, &member, a);
+        for (const struct assumed_field *f = assumed; f != NULL && found == NULL; f = f->next)
+            found = value_is_nil(&member) && bytes_eq(f->name, name) ? f : NULL;
+    }
+    return found;
+}
+
+// `leat check` warns only of the nulls that commands can produce.
+static void check_imported_nulls(struct entity *x, struct event *ev)
+{
+    const struct assumed_field *f = settings_of(&x->op)->assumed;
+    struct value data;
+
+    if (f == NULL || x->has_warned_of_null || event_sequence(run_plan(x->op.run), ev) >= 0 ||
+        view_slot(&ev->view, x->slots[FIELD_DATA], &data, NULL) != 0 ||
+        (f = find_null(f, &data, run_arena(x->op.run))) == NULL)
+        return;
+    x->has_warned_of_null = true;
+    trace_job(TRACE_WARN, run_plan(x->op.run)->job,
+              "the imported event at offset %lld has a null in %.*s, which is dropped when it is "
+              "copied from the state of entity %s, so the column %s.%.*s may keep an old value. "
+              "Append `or null` where a function copies it from the state (law 1)",
+              (long long)ev->offset, BYTES_FMT(f->name), settings_of(&x->op)->name, f->table,
+              BYTES_FMT(f->column));
+}
+
 static int entity_process(struct operator *o, struct event *ev, int input, struct err *e)
 {
     struct entity *x = (struct entity *)o;
@@ -206,6 +247,8 @@ static int entity_process(struct operator *o, struct event *ev, int input, struc
         rc = evolve(x, &own, fields[FIELD_VERSION].i, e);
     if (rc != 0)
         return name_event(fields, rc, e);
+    if (fields[FIELD_VERSION].i > 1) // a new entity has no old values
+        check_imported_nulls(x, ev);
     if (!bytes_is_null(event_header(ev, EVENT_HEADER_ERASE)) && event_sequence(p, ev) >= 0)
         decider_note_erasing(o->run, ev);
     return operator_emit(o, OUT_MAIN, &own, e);

@@ -16,6 +16,13 @@
 #define COMMANDS_ENTRY "entity:commands"
 #define EVENTS_ENTRY "entity:events"
 
+// A field of events that no command leaves null, and whose null would not reach a column.
+struct assumed_field {
+    const struct assumed_field *next;
+    struct bytes name, column;
+    const char *table;
+};
+
 // The settings of an entity node.
 struct plan_entity {
     const char *name;
@@ -25,6 +32,7 @@ struct plan_entity {
     // The types of its events' data, as an object with a field for each declared kind of event.
     struct plan_schema events;
     const char *personal; // a sorted JSON array of paths in its events' data, or NULL
+    const struct assumed_field *assumed; // set by plan_lint_nulls
 };
 
 struct plan_command {

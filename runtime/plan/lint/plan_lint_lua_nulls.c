@@ -174,6 +174,17 @@ static bool gives_event_null(const struct column_search *s, const struct plan_co
     return facts->has_other_null_moves && has_optional(c->params.type, field, 0);
 }
 
+// Has the running job check the field in imported events, which no command has produced.
+static void assume_not_null(const struct column_search *s, struct bytes field)
+{
+    struct plan_entity *entity = s->node->settings;
+    struct assumed_field *f = arena_alloc(&s->plan->arena, sizeof *f);
+
+    *f = (struct assumed_field){entity->assumed, arena_copy(&s->plan->arena, field), s->fate.column,
+                                s->fate.table};
+    entity->assumed = f;
+}
+
 // With `is_nested`, the field is inside an object that is passed on as a whole.
 static bool may_be_null_in_event(const struct column_search *s, struct bytes field, bool is_nested)
 {
@@ -183,6 +194,8 @@ static bool may_be_null_in_event(const struct column_search *s, struct bytes fie
         if (changes_entity(s, c) &&
             (is_nested ? has_optional(c->params.type, field, 1) : gives_event_null(s, c, field)))
             return true;
+    if (!is_nested)
+        assume_not_null(s, field);
     return false;
 }
 
