@@ -16,6 +16,7 @@
 #include "projections/query/query_part.h"
 #include "projections/command_results.h"
 #include "projections/query/query_result_options.h"
+#include "projections/query/repeated_rows.h"
 #include "projections/query/result_bounds.h"
 #include "projections/tables/rows.h"
 #include "projections/sql/sql_types.h"
@@ -90,6 +91,10 @@ static int put_part(struct reader *r, const struct query_request *q, const struc
     const enum part_collation *collations = result_collations(r, q, asked, c);
     const char *remark = c->out->warning;
 
+    // A named query gets this warning once, when its job is checked.
+    if (remark == NULL && plan_is_sharded(r->plan) && asked->partitioned &&
+        (q->named == NULL || q->only_columns))
+        remark = repeated_rows_warning(r, q, c->arena);
     if (remark == NULL && asked->remark != NULL)
         remark = arena_printf(c->arena, "types may be lost: %s", asked->remark);
     if (c->out->truncated && !fail_switch("merge_takes_truncated_rows"))

@@ -66,6 +66,13 @@ class Queries(unittest.TestCase):
         self.assertEqual(answer.status, status, answer.body)
         self.assertIn(text, answer.json["error"])
 
+    def test_ad_hoc_rows_that_every_shard_returns_are_warned_of(self):
+        statement = "select t.id from towns t left join orders o on o.town = t.id and o.id < 0"
+        for server, n in (self.one, 1), (self.sharded, SHARDS):
+            answer = sql(server, statement, merge="select * from rows")
+            self.assertEqual(answer.body.count('"t0"'), n)
+            self.assertEqual("comes from each shard" in str(answer.headers), n > 1)
+
     def test_results_equal_those_without_shards_in_every_format(self):
         for query in MERGED + [f"of?who={who}" for who in CUSTOMERS]:
             for accept in "application/json", "text/csv", "application/x-ndjson":
@@ -263,6 +270,32 @@ class Loading(unittest.TestCase):
         warned = self.check('sql = "select 1"', "--shards", "2", code=0)
         self.assertEqual(warned.count("has neither `shard` nor `merge`"), 1)
         self.assertIn("query plain has neither", warned)
+
+    def test_rows_that_every_shard_returns_are_warned_of(self):
+        left = "from towns t left join orders o on o.town = t.id"
+        has_orders = "exists (select 1 from orders where town = t.id)"
+        rows, sums = "select * from rows", "select name, sum(n) from rows group by name"
+        for statement, merge, is_wrong in [
+            (f"select t.name, o.id {left}", rows, True),
+            (f"select t.name {left} where o.id is null", "select distinct * from rows", True),
+            (f"select t.name {left}", "select count(*) from rows", True),
+            (f"select t.name, count(*) as n {left} group by 1", sums, True),
+            ("select t.name from orders o right join towns t on o.town = t.id", rows, True),
+            (f"select name from towns t where not {has_orders}", rows, True),
+            ("select id from towns union all select town from orders", rows, True),
+            ("select id from towns union select town from orders",
+             "select distinct * from rows", False),
+            (f"select t.name, count(o.id) as n {left} group by 1", sums, False),
+            (f"select t.name, o.id {left} where o.price > 1", rows, False),
+            (f"select name from towns t where {has_orders}", "select distinct * from rows", False),
+            ("select o.id, t.name from orders o left join towns t on o.town = t.id", rows, False),
+            ("select a.name from towns a left join towns b using (id)", rows, False),
+        ]:
+            with self.subTest(statement=statement):
+                query = f'sql = "{statement}", merge = "{merge}"'
+                warned = self.check(query, "--shards", "2", code=0)
+                self.assertEqual(warned.count("comes from each shard"), int(is_wrong))
+                self.assertNotIn("comes from each shard", self.check(query, code=0))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "projections/query/repeated_rows.h"
+
+#include <strings.h>
+#include <sys/param.h>
+
+#include "projections/query/query_tables.h"
+#include "projections/sql/sql_prepare.h"
+#include "projections/sql/sql_tree.h"
+
+// What a row needs in order to exist. An inner join needs the greater of its sides.
+enum origin { NO_TABLE, WHOLE_TABLES, SPLIT_TABLE };
+
+struct search {
+    struct reader *reader;
+    const struct sql_select *rows; // the query's `sql`
+    bool is_grouped, is_distinct;  // whether a SELECT of the merge is
+    bool counts_rows;              // whether one has count(*) among its results
+};
+
+static enum origin origin_of_select(const struct search *s, const struct sql_select *select);
+
+static enum origin either(enum origin x, enum origin y)
+{
+    return x == WHOLE_TABLES || y == WHOLE_TABLES ? WHOLE_TABLES : MAX(x, y);
+}
+
+static enum origin origin_of_item(const struct search *s, const struct sql_from *f)
+{
+    if (f->kind != FROM_TABLE)
+        return f->kind == FROM_SELECT ? origin_of_select(s, f->select) : NO_TABLE;
+    return query_tables_is_partitioned(s->reader->ddl, s->reader->plan, f->name) ? SPLIT_TABLE
+                                                                                 : WHOLE_TABLES;
+}
+
+// Tests whether the condition is true only with a row of a split table.
+static bool needs_split_row(const struct search *s, const struct sql_expr *x)
+{
+    if (x == NULL)
+        return false;
+    if (x->kind == EXPR_COLUMN)
+        return origin_of_item(s, x->from) == SPLIT_TABLE;
+    if (x->kind == EXPR_EXISTS || x->kind == EXPR_IN_SELECT)
+        return !x->negated && origin_of_select(s, x->select) == SPLIT_TABLE;
+    if (x->kind == EXPR_BINARY && strcmp(x->op, "or") == 0)
+        return needs_split_row(s, x->args[0]) && needs_split_row(s, x->args[1]);
+    if (x->kind == EXPR_BINARY)
+        return strcmp(x->op, "is") != 0 &&
+               (needs_split_row(s, x->args[0]) || needs_split_row(s, x->args[1]));
+    return (x->kind == EXPR_LIKE || x->kind == EXPR_BETWEEN || x->kind == EXPR_IN_LIST) &&
+           needs_split_row(s, x->args[0]);
+}
+
+static enum origin origin_of_core(const struct search *s, const struct sql_core *c)
+{
+    enum origin all = NO_TABLE;
+
+    for (int i = 0; i < c->n_from; i++) {
+        const struct sql_from *f = c->from[i];
+        enum origin item = origin_of_item(s, f);
+
+        if (f->join == JOIN_INNER)
+            all = needs_split_row(s, f->on) ? SPLIT_TABLE : MAX(all, item);
+        else if (f->join != JOIN_LEFT)
+            all = f->join == JOIN_RIGHT ? item : either(all, item);
+    }
+    // HAVING usually removes the groups without a match.
+    return needs_split_row(s, c->where) || c->having != NULL ? SPLIT_TABLE : all;
+}
+
+static enum origin origin_of_select(const struct search *s, const struct sql_select *select)
+{
+    enum origin all = origin_of_core(s, select->parts[0]);
+
+    for (int i = 1; i < select->n_parts; i++) {
+        const struct sql_core *c = select->parts[i];
+        enum origin part = origin_of_core(s, c);
+
+        if (c->op == SET_INTERSECT)
+            all = MAX(all, part);
+        else if (c->op != SET_EXCEPT) // DISTINCT in the merge undoes what a union repeats
+            all = s->is_distinct ? MAX(all, part) : either(all, part);
+    }
+    return all;
+}
+
+static bool counts_rows(const struct sql_core *c)
+{
+    for (int i = 0; i < c->n_results; i++) {
+        const struct sql_expr *x = c->results[i].expr;
+
+        if (x->aggregate && x->n_args == 0 && x->filter == NULL)
+            return true;
+    }
+    return false;
+}
+
+static bool visit_item(struct sql_visitor *v, struct sql_from *f)
+{
+    if (f->kind != FROM_SELECT || f->name == NULL || strcasecmp(f->name, "rows") != 0)
+        return true;
+    ((struct search *)v->ctx)->rows = f->select;
+    return false;
+}
+
+static bool visit_merge(struct sql_visitor *v, struct sql_select *select)
+{
+    struct search *s = v->ctx;
+
+    for (int i = 0; i < select->n_parts; i++) {
+        s->is_grouped |= select->parts[i]->aggregated;
+        s->is_distinct |= select->parts[i]->distinct;
+        s->counts_rows |= counts_rows(select->parts[i]);
+    }
+    return true;
+}
+
+const char *repeated_rows_warning(struct reader *r, const struct query_request *q, struct arena *a)
+{
+    struct plan_query ad_hoc = {.sql = arena_printf(a, "%.*s", BYTES_FMT(q->sql)),
+                                .merge = arena_printf(a, "%.*s", BYTES_FMT(q->merge))};
+    struct sql_request request = {
+        .db = r->db, .ddl = r->ddl, .sql = sql_of_merge(q->named != NULL ? q->named : &ad_hoc, a)};
+    struct search s = {.reader = r};
+    struct sql_select *both;
+
+    db_set_policy(r->db, NULL);
+    if (sql_tree_parse(&request, NULL, 0, a, &both, NULL) != 0)
+        return NULL;
+    sql_walk_select(&(struct sql_visitor){.from = visit_item, .select = visit_merge, .ctx = &s},
+                    both);
+    if (s.rows == NULL || origin_of_select(&s, s.rows) != WHOLE_TABLES)
+        return NULL;
+    // A merge that groups can add up what the shards have found for each such row.
+    if (s.is_grouped && !s.counts_rows && !counts_rows(s.rows->parts[0]))
+        return NULL;
+    return "a row of a table that every shard holds whole comes from each shard, even without a "
+           "match in its split tables: start from the split table, or group by that row in merge "
+           "and count a column of the split table";
+}
