@@ -25,6 +25,7 @@
 #include <unistd.h>
 
 #include "projections/jobfile.h"
+#include "runtime/engine/restore_state.h"
 #include "runtime/io/lease.h"
 #include "runtime/server/failover/process_announcement.h"
 #include "runtime/server/monitor/prometheus.h"
@@ -133,6 +134,14 @@ static void io_detach(struct job_io *io)
     heap_free(container_of(io, struct external_io, io));
 }
 
+static bool is_restored(struct store *s)
+{
+    int64_t flags = 0;
+
+    return s != NULL && s->ops->number_get(s, RESTORE_NUMBER, &flags, &(struct err){0}) == 1 &&
+           (flags & RESTORE_MARKED);
+}
+
 static struct job_io *backend_attach(struct backend *h, const struct job_io_owner *job)
 {
     static const struct job_io_ops ops = {.admit = io_admit, .detach = io_detach};
@@ -145,6 +154,7 @@ static struct job_io *backend_attach(struct backend *h, const struct job_io_owne
                                    .shard = job->plan->shard.index,
                                    .n_shards = job->plan->shard.count,
                                    .host = own->host.text,
+                                   .is_restored = is_restored(job->store),
                                    .wake = job->wake,
                                    .arg = job->arg};
     pthread_mutex_lock(&own->lock);

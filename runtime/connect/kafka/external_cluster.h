@@ -54,6 +54,7 @@ struct external_job {
     int shard, n_shards;         // a job without shards is shard 0 of 1
     struct candidate *candidate; // the shard's election; NULL if the job is not replicated
     const char *host;
+    bool is_restored; // its database is from a backup, and has not caught up
     // Wakes the job's worker. Any thread may call it until the source or publisher is freed.
     void (*wake)(void *arg);
     void *arg;

@@ -2,8 +2,11 @@
 //
 // The sender's topic handling: finding and creating output topics, and detecting their deletion.
 #include "runtime/base/clock.h"
+#include "runtime/base/heap.h"
+#include "runtime/base/number.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/trace.h"
+#include "runtime/connect/kafka/job_resource_names.h"
 #include "runtime/connect/kafka/topic_admin.h"
 #include "runtime/connect/kafka/sender_thread.h"
 
@@ -122,6 +125,38 @@ int sender_ensure_progress_topic(struct sender *s, struct err *e)
         rc = create(s, &w, e);
     }
     return rc == 0 ? await_topic(s, w.name, &t, e) : rc;
+}
+
+void sender_check_versions(struct sender *s)
+{
+    const struct rdk *rdk = s->producer.rdk;
+    const struct rd_kafka_metadata *all = NULL;
+    int64_t newest = 0;
+
+    if (!s->job->is_restored || s->versions_checked ||
+        rdk->rd_kafka_metadata(s->producer.rk, 1, NULL, &all, REQUEST_LAST_MS) !=
+            RD_KAFKA_RESP_ERR_NO_ERROR)
+        return;
+    s->versions_checked = true;
+
+    char *prefix =
+        heap_printf(NAME_OF_JOB_TOPICS, external_config_of(s->external)->prefix, s->job->name);
+    for (int i = 0; i < all->topic_cnt; i++) {
+        const char *name = all->topics[i].topic;
+        int64_t version;
+
+        if (bytes_starts(bytes_str(name), bytes_str(prefix)) &&
+            number_parse_int(bytes_str(name + strlen(prefix)), &version) == 0 && version > newest)
+            newest = version;
+    }
+    if (newest > s->job->version)
+        trace_job(TRACE_WARN, s->job->name,
+                  "version %d is restored, but version %lld has published too (see topic %s%lld). "
+                  "If that was after the backup, its records are published again: stop the server "
+                  "and restore a later backup, or expect duplicates",
+                  s->job->version, (long long)newest, prefix, (long long)newest);
+    heap_free(prefix);
+    rdk->rd_kafka_metadata_destroy(all);
 }
 
 bool sender_lacks_progress_topic(struct sender *s)

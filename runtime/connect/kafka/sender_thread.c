@@ -193,6 +193,8 @@ static int take_ownership(struct sender *s, struct err *e)
     int rc = sender_ensure_progress_topic(s, e);
 
     if (rc == 0)
+        sender_check_versions(s);
+    if (rc == 0)
         rc = reconcile(s, &reader, false, e);
     if (rc == 0)
         rc = job_producer_fence(&s->producer, e);

@@ -60,6 +60,7 @@ struct sender {
     struct buf record;
     bool small_batches;
     bool progress_checked; // the progress topic's settings have been checked
+    bool versions_checked; // the progress topics of later versions have been looked for
     int latency_ms;        // latency of the last topic metadata request
     bool fenced;           // the last producer was fenced, by another process or a timeout
     int failures;          // number of errors since the last successful transaction
@@ -76,6 +77,8 @@ void sender_end(struct sender *s);
 // --- sender_output_topics.c: on the sender thread, with an open producer ---
 
 int sender_ensure_progress_topic(struct sender *s, struct err *e) LEAT_CHECKED;
+// Warns once if the job is restored, and a later version of it has a progress topic.
+void sender_check_versions(struct sender *s);
 // Returns whether the job needs a progress topic and the cluster reports that there is none.
 bool sender_lacks_progress_topic(struct sender *s);
 // Looks up the metadata of the job's output topics, and creates those that are missing.

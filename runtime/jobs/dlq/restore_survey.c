@@ -145,7 +145,8 @@ static void describe_restored(const struct walk *w, struct step *step)
             "published one that the job does not produce again",
             records,
             w->s->external ? ". If others have written to their topic since, their timestamps must "
-                             "be equal too"
+                             "be equal too. Those of another version of the job, after a switch or "
+                             "rollback since the backup, are published again"
                            : "");
     else
         step->message = arena_printf(w->arena,

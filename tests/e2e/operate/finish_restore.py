@@ -466,6 +466,24 @@ class OnKafka(Service):
         self.finish(*ACCEPT)
         self.expect(twice=["split"])
 
+    def test_a_switch_since_the_backup_is_warned_of(self) -> None:
+        self.jobs = ("copy",)
+        self.settings = self.settings.replace("split = 2", "")
+        self.serve("--kafka", self.kafka.address)
+        self.back_up()
+        code = files(self.jobs)["copy.lua"]
+        self.server.file("copy.lua", code.replace("version = 1", "version = 2"))
+        self.command("reload", "copy")
+        self.command("switch", "copy", "--accept")
+        self.write(LATER)
+        self.server.terminate()
+        self.server.file("copy.lua", code)
+        self.assertIn("another version of the job", self.restore_all()["steps"][0]["message"])
+        self.assertNotIn("is restored, but", self.server.trace())
+        self.server.start()
+        until(self.server.trace,
+              lambda: "version 1 is restored, but version 2 has published" in self.server.trace())
+
     def share_a_command_topic(self) -> None:
         self.jobs = ("saga",)
         self.settings = self.settings.replace("split = 2", "")
