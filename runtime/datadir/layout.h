@@ -39,6 +39,9 @@
 #define JOB_ERASURES "erasures"
 #define PATH_JOB_ERASURES PATH_JOB "/" JOB_ERASURES // takes the job's name
 #define PATH_JOB_ERASING PATH_JOB "/erasing"        // takes the job's name
+// Exists while a job is held for a list of erasures. It outlasts the list, to show its loss.
+#define DATADIR_UNAPPLIED "unapplied-erasures." // is followed by the job's name
+#define PATH_UNAPPLIED_ERASURES "%s/" DATADIR_UNAPPLIED "%s"
 // The number of erasures that only the job's files have. It outlasts them, to show their loss.
 #define PATH_APPLIED_ERASURES "%s/applied-erasures.%s" // takes the job's name
 #define PATH_JOB_FILE PATH_JOB "/%d.%s" // takes the job's name, its version and a file extension

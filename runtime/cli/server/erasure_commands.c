@@ -67,13 +67,24 @@ int erasure_command_export(const struct args *a)
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
 }
 
+static bool job_is_held(const char *dir, const char *job)
+{
+    struct arena a = {0};
+    const char *lost = NULL;
+    bool is_held = restore_hold_is_set(dir, job) ||
+                   (restore_hold_find_lost(dir, job, &a, &lost, NULL) == 0 && lost != NULL);
+
+    arena_deinit(&a);
+    return is_held;
+}
+
 int erasure_command_release(const struct args *a)
 {
     const char *dir = endpoint_data(a), *job = args_get(a, "--job", NULL);
     char *path = heap_printf(PATH_LOCK, dir);
     struct db_lock lock = {.fd = -1};
     struct err e = {0};
-    int rc = datadir_is_held(fs_posix(), dir) && (job == NULL || restore_hold_is_set(dir, job))
+    int rc = datadir_is_held(fs_posix(), dir) && (job == NULL || job_is_held(dir, job))
                  ? db_lock_acquire(&lock, path, &e)
                  : err_set(&e, LEAT_ENOTFOUND, "%s has no restored erasures that wait",
                            job != NULL ? job : dir);

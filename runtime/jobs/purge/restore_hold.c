@@ -242,6 +242,10 @@ static int hold_job(struct restore_hold *h, const char *dir, struct erasure_list
     if (rc == 0)
         rc = io_file_store(arena_printf(&all->arena, PATH_JOB_ERASING, dir, all->job), BYTES_NULL,
                            e);
+    if (rc == 0 && all->n > 0)
+        rc =
+            io_file_store(arena_printf(&all->arena, PATH_UNAPPLIED_ERASURES, r->data_dir, all->job),
+                          BYTES_NULL, e);
     (void)failpoint("purge_restore_stored");
     return rc;
 }
@@ -294,12 +298,51 @@ bool restore_hold_is_set(const char *data_dir, const char *job)
     return is_set;
 }
 
+int restore_hold_find_lost(const char *data_dir, const char *job, struct arena *a,
+                           const char **lost, struct err *e)
+{
+    const char **names;
+    int rc = io_file_list(data_dir, a, &names, e);
+
+    *lost = NULL;
+    for (; rc == 0 && *names != NULL && *lost == NULL; names++) {
+        if (!bytes_starts(bytes_str(*names), BYTES_LIT(DATADIR_UNAPPLIED)))
+            continue;
+        const char *name = *names + strlen(DATADIR_UNAPPLIED);
+        if ((job == NULL || strcmp(job, name) == 0) &&
+            (!restore_hold_is_set(data_dir, name) ||
+             access(arena_printf(a, PATH_JOB_ERASURES, data_dir, name), F_OK) != 0))
+            *lost = name;
+    }
+    return rc;
+}
+
+// Removes the job's marker in the data directory, or with NULL all. Reports whether others stay.
+static int remove_markers(const char *data_dir, const char *job, struct arena *a, bool *has_others,
+                          struct err *e)
+{
+    const char **names;
+    int rc = io_file_list(data_dir, a, &names, e);
+
+    for (; rc == 0 && *names != NULL; names++) {
+        const char *path = arena_printf(a, "%s/%s", data_dir, *names);
+
+        if (!bytes_starts(bytes_str(*names), BYTES_LIT(DATADIR_UNAPPLIED)))
+            continue;
+        if (job != NULL && strcmp(job, *names + strlen(DATADIR_UNAPPLIED)) != 0)
+            *has_others = true;
+        else
+            rc = unlink(path) == 0 ? io_file_sync(data_dir, e) : err_errno(e, errno, "%s", path);
+    }
+    return rc;
+}
+
 int restore_hold_end(const char *data_dir, const char *job, struct err *e)
 {
     struct arena a = {0};
     const char *version = arena_printf(&a, PATH_VERSION, data_dir);
     bool has_others = false;
-    int rc = 0;
+    int rc = remove_markers(data_dir, job, &a, &has_others, e);
 
     for (const char **name = job_names(data_dir, &a); *name != NULL && rc == 0; name++) {
         const char *path = arena_printf(&a, PATH_JOB_ERASING, data_dir, *name);

@@ -22,6 +22,10 @@ int restore_hold_jobs(struct restore *r, const char *dir, struct err *e) LEAT_CH
 void restore_hold_deinit(struct restore_hold *h);
 
 bool restore_hold_is_set(const char *data_dir, const char *job);
+// Sets `lost` to a job whose list has disappeared before it was applied, or to NULL. Only `job` is
+// considered, unless that is NULL.
+int restore_hold_find_lost(const char *data_dir, const char *job, struct arena *a,
+                           const char **lost, struct err *e) LEAT_CHECKED;
 // Ends the hold of a job, or with NULL of all, and after the last job that of the directory.
 int restore_hold_end(const char *data_dir, const char *job, struct err *e) LEAT_CHECKED;
 

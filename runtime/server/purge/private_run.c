@@ -386,9 +386,15 @@ static int update_downstream(struct private_run *r, struct err *e)
 static int run_jobs(struct private_run *r, struct err *e)
 {
     const char *data_dir = r->server->config.data_dir;
-    const char **jobs = job_names(data_dir, &r->arena);
-    int rc = 0;
+    const char **jobs = job_names(data_dir, &r->arena), *lost;
+    int rc = restore_hold_find_lost(data_dir, NULL, &r->arena, &lost, e);
 
+    if (rc == 0 && lost != NULL)
+        return err_set(e, LEAT_ESTOPPED,
+                       "nothing is served, because the restored list of erasures of job %s has "
+                       "been deleted. Restore again with --erasures FILE. To serve the data as it "
+                       "is, run `leat restore --serve-unerased --job %s`",
+                       lost, lost);
     for (const char *job = NULL; rc == 0 && (job = next_held(r, jobs)) != NULL;)
         rc = erase_job(r, job, e);
     if (rc == 0)

@@ -373,6 +373,19 @@ class Restores(Case):
         register(self.server, "cat")
         self.assertEqual((self.ids(), self.listed()), (["ann", "bob", "cat"], [("ann", False)]))
 
+    def test_the_hold_outlives_the_directory_of_its_job(self) -> None:
+        self.begin()
+        forget(self.server, "ann")
+        erasures = self.export()
+        for remedy in (("--serve-unerased",), (self.backups, "--erasures", erasures)):
+            self.restore("--erasures", erasures)
+            shutil.rmtree(f"{self.server.data}/jobs/people")
+            self.assertIn("erasures of job people has been deleted", self.server.refused())
+            self.leat("restore", *remedy, "--job", "people")
+            self.server.start()
+        self.expect_erased()
+        self.assertEqual(list(Path(self.server.data).glob("unapplied-*")), [])
+
     def test_one_job_beside_redacted_topics_is_purged_without_a_list(self) -> None:
         self.begin()
         for fail, status in ((None, 200), ("reject", 409), ("error", 500)):
