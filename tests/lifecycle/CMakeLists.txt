@@ -6,7 +6,7 @@ add_library(lifecycle_faults OBJECT machine_faults.c)
 target_link_libraries(lifecycle_faults PRIVATE leat_flags)
 
 leat_outside_test(lifecycle lives.py --fixed hostings --no-shrink TIER optimised release)
-foreach(name bad_machines timeouts keyed_outputs deployments erasure)
+foreach(name bad_machines timeouts keyed_outputs deployments erasure source_partitions)
     leat_outside_test(lifecycle_${name} lives.py --fixed ${name} --no-shrink TIER optimised release)
 endforeach()
 leat_outside_test(lifecycle_upgrade lives.py --fixed upgrade --no-shrink TIER platforms

@@ -33,6 +33,10 @@ FIXED = {
         "seed 6, grid on single: LostDatabase('fleet', queued=True)",
         "seed 2, depot on single: SourceDdl('retype') + TargetDdl('truncate'); FailingKeys('422')",
     ],
+    "source_partitions": [
+        "seed 4, depot on single: SourcePartitions('create fill drop', 'down'); "
+        "SourcePartitions('create-detached fill attach fill detach', 'at-once', nested=True)",
+    ],
     "erasure": [
         "seed 50, shop on cluster: Purge('first') + Kill('leader')",
         "seed 52, shop on single: RestoreErased('all', purged=True); PurgeJob('first', 'reviews')",

@@ -670,6 +670,14 @@ class Depot(Service):
             self.derive()
             self.derive_labels()
 
+    def replace_bins(self, ids: range, rows: dict):
+        """Follows DDL or a write after which the partition for `ids` contributes these rows."""
+        self.expect_snapshot(is_empty=False)
+        self.stock = {n: row for n, row in self.stock.items() if n not in ids} | rows
+        self.bins.replace(self.stock)
+        self.derive()
+        self.derive_labels()
+
     def change_bin(self) -> str:
         number = self.rng.randint(1, 8)
         if number in self.stock and self.rng.random() < 0.25:

@@ -41,6 +41,7 @@ EVENTS = [
     sink_events.ReceiverLosesRows,
     sink_events.SilentConnections,
     sink_events.SourceDdl,
+    sink_events.SourcePartitions,
     sink_events.TargetDdl,
     sink_events.ForeignWrite,
     events.RotateWebhookSecret,

@@ -205,6 +205,93 @@ class SourceDdl(Migration):
             life.traffic(2)
 
 
+@dataclass
+class SourcePartitions(Event):
+    """A partition of the captured table goes through some steps. They have writes between them
+    (`slow`), share one transaction (`at-once`), or all happen while leat is `down`."""
+
+    steps: str
+    pace: str
+    nested: bool = False  # the partition has a partition of its own
+    needs, weight, turn = frozenset({"cdc"}), 3, 2
+    # The steps that each state of the partition allows, and the states after them.
+    NEXT = {
+        "absent": {"create": "attached", "create-detached": "detached"},
+        "attached": {"fill": None, "truncate": None, "detach": "detached", "drop": "absent"},
+        "detached": {"fill": None, "attach": "attached", "drop": "absent"},
+    }
+    BOUNDS = "for values from ({first}) to ({first} + 10)"
+    SQL = {
+        "create": f"create table {{p}} partition of bins {BOUNDS} {{nesting}}",
+        "create-detached": "create table {p} (like bins including all) {nesting}",
+        "fill": "insert into {p} values {row} on conflict (id) do update set units = {row[3]}",
+        "truncate": "truncate {p}",
+        "attach": f"alter table bins attach partition {{p}} {BOUNDS}",
+        "detach": "alter table bins detach partition {p}",
+        "drop": "drop table {p}",
+    }
+    PARTITION_BINS = """create table {p}_root (like bins including all) partition by range (id);
+        create table {p}_rest partition of {p}_root for values from (0) to (100);
+        insert into {p}_root table bins; drop table bins; alter table {p}_root rename to bins"""
+
+    @classmethod
+    def draw(cls, rng, hosting):
+        state, steps, length = "absent", [], rng.randint(3, 7)
+        ends_absent = rng.random() < 0.5  # the catalog then shows no trace of the partition
+        while len(steps) < length:
+            allowed = list(cls.NEXT[state])
+            steps += rng.choices(allowed, [3 if step == "fill" else 1 for step in allowed])
+            state = cls.NEXT[state][steps[-1]] or state
+        steps += ["drop"] * (ends_absent and state != "absent")
+        return cls(" ".join(steps), rng.choice(("slow", "at-once", "down")), rng.random() < 0.3)
+
+    @property
+    def subject(self) -> str:
+        return "everything" if self.pace == "down" else "source"
+
+    def prepare(self, life):
+        self.first = 100 * life.service.round  # an id above those of the load and earlier events
+        self.name, self.state, self.rows = f"bins{self.first}", "absent", {}
+        if life.app.one("select relkind from pg_class where oid = 'bins'::regclass") != "p":
+            life.service.expect_snapshot(is_empty=False)
+            sql = self.PARTITION_BINS.format(p=self.name)
+            life.wait("progress", lambda: execute(life.app, sql))
+        life.traffic(4)
+        life.check_outputs()
+
+    def take_step(self, life, step: str) -> str:
+        """Applies a step to the model, and returns its SQL."""
+        number = self.first + life.rng.randrange(3)
+        row = (number, "bolt", 1, life.rng.randrange(100))
+        if step == "fill":
+            self.rows[number] = row[1:]
+        elif step in ("truncate", "drop"):
+            self.rows = {}
+        self.state = self.NEXT[self.state][step] or self.state
+        ids = range(self.first, self.first + 10)
+        life.service.replace_bins(ids, self.rows if self.state == "attached" else {})
+        nesting = f"partition by range (id); create table {self.name}_leaf partition of "
+        nesting = f"{nesting}{self.name} default" if self.nested else ""
+        return self.SQL[step].format(p=self.name, first=self.first, row=row, nesting=nesting)
+
+    def begin(self, life):
+        steps = self.steps.split()
+        if self.pace == "down":
+            life.rest()
+            leader = life.choose("leader")
+            for m in life.hosting.machines:
+                m.kill()
+            for sql in [self.take_step(life, step) for step in steps]:
+                life.wait("progress", lambda: execute(life.app, sql))
+            life.hosting.start_all(leader)
+            return
+        for group in [[step] for step in steps] if self.pace == "slow" else [steps]:
+            with life.model() as depot:
+                sql = "; ".join([self.take_step(life, step) for step in group])
+                depot.unsent.append(lambda sql=sql: execute(life.app, sql))
+            life.traffic(2)
+
+
 class TargetDdl(Migration):
     """The owner of a mirror's table migrates it. leat restores what that removes."""
 
