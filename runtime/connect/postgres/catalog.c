@@ -296,26 +296,28 @@ static int check_publishable(struct pg_session *v, struct pg_session_table *t, s
 static int read_publication(struct pg_session *v, struct err *e)
 {
     bool partitioned = false;
-    const char *c[5];
+    const char *c[6];
 
     for (int i = 0; i < v->n_tables; i++)
         partitioned = partitioned || v->tables[i].partitioned;
     const char *sql =
         arena_printf(&v->arena,
-                     "select oid, xmin, pubinsert%s%s, pubupdate or pubdelete, puballtables"
+                     "select oid, xmin, pubinsert%s, %s, pubupdate or pubdelete, puballtables"
                      " from pg_publication where pubname = '%s'",
                      v->n_keyed > 0 ? " and pubupdate and pubdelete and pubtruncate" : "",
-                     v->by_partition ? " and not pubviaroot"
-                     : partitioned   ? " and pubviaroot"
-                                     : "",
+                     v->by_partition ? "not pubviaroot"
+                     : partitioned   ? "pubviaroot"
+                                     : "true",
                      publication_name(v));
     int rc = pg_conn_row(v->conn, sql, &v->arena, c, ARRAY_LEN(c), e);
     catalog_add_to_hash(v, c, ARRAY_LEN(c));
     v->publication = (struct pg_session_publication){.oid = c[0],
                                                      .version = c[1],
-                                                     .fits = *c[2] == 't',
-                                                     .has_changes = *c[3] == 't',
-                                                     .has_all_tables = *c[4] == 't'};
+                                                     .fits = *c[2] == 't' && *c[3] == 't',
+                                                     .has_operations = *c[2] == 't',
+                                                     .has_names = *c[3] == 't',
+                                                     .has_changes = *c[4] == 't',
+                                                     .has_all_tables = *c[5] == 't'};
     return rc < 0 ? rc : 0;
 }
 
@@ -430,18 +432,22 @@ static const char *altering(struct pg_session *v, const char *action, const char
     return arena_printf(&v->scratch, "alter publication \"%s\" %s %s", v->plan->slot, action, what);
 }
 
-static const char *options_sql(struct pg_session *v, bool via_root)
+static const char *publish_option(struct pg_session *v)
 {
-    return arena_printf(&v->scratch, "(publish = 'insert%s', publish_via_partition_root = %s)",
-                        v->n_keyed > 0 ? ", update, delete, truncate" : "",
-                        via_root ? "true" : "false");
+    return v->n_keyed > 0 ? "publish = 'insert, update, delete, truncate'" : "publish = 'insert'";
+}
+
+static const char *root_option(struct pg_session *v)
+{
+    return v->by_partition ? "publish_via_partition_root = false"
+                           : "publish_via_partition_root = true";
 }
 
 static const char *publishing_sql(struct pg_session *v)
 {
     const char *all = list_entries(v, ALL), *dropped = list_entries(v, DROPPED);
     const char *add = altering(v, "add table", list_entries(v, ADDED));
-    const char *options = options_sql(v, !v->by_partition);
+    const char *options = arena_printf(&v->scratch, "(%s, %s)", publish_option(v), root_option(v));
     const char *set_tables = altering(v, "set table", all), *set = altering(v, "set", options);
 
     if (v->publication.oid[0] == 0)
@@ -460,14 +466,15 @@ static const char *publishing_sql(struct pg_session *v)
     return arena_printf(&v->scratch, "%s; %s", set_tables, set);
 }
 
-// A publication FOR ALL TABLES takes no list of tables. leat leaves its options to the owner, since
-// they also apply to tables that the job does not read.
+// A publication FOR ALL TABLES takes no list of tables. leat leaves its options to the owner, and
+// names only those that must change, since they also apply to tables that the job does not read.
 static int reject_options(struct pg_session *v, struct err *e)
 {
-    bool via_root = false;
+    const struct pg_session_publication *p = &v->publication;
+    const char *options = arena_printf(
+        &v->scratch, "(%s%s%s)", p->has_operations ? "" : publish_option(v),
+        p->has_operations || p->has_names ? "" : ", ", p->has_names ? "" : root_option(v));
 
-    for (int i = 0; i < v->n_tables; i++)
-        via_root = via_root || (v->tables[i].partitioned && !v->by_partition);
     return err_set(e, LEAT_EINVAL,
                    "publication %s is FOR ALL TABLES and needs other options%s; its owner can run: "
                    "%s",
@@ -475,7 +482,7 @@ static int reject_options(struct pg_session *v, struct err *e)
                    v->n_keyed > 0 && !v->publication.has_changes
                        ? ", with which updates and deletions fail in tables without a primary key"
                        : "",
-                   altering(v, "set", options_sql(v, via_root)));
+                   altering(v, "set", options));
 }
 
 // Raises lock_timeout for one transaction. PostgreSQL cancels an autovacuum only for a session that

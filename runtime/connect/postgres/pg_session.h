@@ -106,7 +106,9 @@ struct pg_session_table {
 struct pg_session_publication {
     const char *oid;     // "": the publication does not exist
     const char *version; // xmin of its catalog row, which changes when it is altered
-    bool fits;           // the publication includes all operations that the job needs
+    bool fits;           // both of the following hold
+    bool has_operations; // the publication includes all operations that the job needs
+    bool has_names;      // it sends the changes of partitions under the names that the job needs
     bool has_changes;    // the publication includes updates or deletes
     bool has_all_tables; // FOR ALL TABLES
 };
@@ -193,6 +195,10 @@ const char *catalog_table_oid(struct arena *a, const char *given);
 // --- table_members.c ---
 
 int members_read(struct pg_session *v, struct pg_session_table *t, struct err *e) LEAT_CHECKED;
+// Returns LEAT_EAGAIN if the replication connection's snapshot has a partition that is no member.
+// The stream may describe it only before the snapshot's LSN, and it may be gone at the next check.
+int members_check_snapshot(struct pg_session *v, const struct pg_session_table *t,
+                           struct err *e) LEAT_CHECKED;
 // Checks the sources that have rows in common, and sets pg_session.by_partition.
 int members_check_overlaps(struct pg_session *v, struct err *e) LEAT_CHECKED;
 

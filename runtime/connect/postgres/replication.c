@@ -117,8 +117,10 @@ static int snapshot_table(struct pg_session *v, struct pg_session_table *t, cons
 {
     struct spool_stream *l = &t->table.stream;
     bool has_new_key = l->keyed && !has_same_key(t);
-    int rc = has_new_key ? spool_delete_older(l, l->end, l, v->time_ms, e) : 0;
+    int rc = members_check_snapshot(v, t, e);
 
+    if (rc == 0 && has_new_key)
+        rc = spool_delete_older(l, l->end, l, v->time_ms, e);
     if (t->notes[TABLE_REPEATS].n > 0)
         pg_session_set_note(&t->notes[TABLE_MISSED],
                             arena_printf(&v->scratch, "%s %lld", lsn, (long long)l->end));

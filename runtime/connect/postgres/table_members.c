@@ -119,6 +119,23 @@ int members_read(struct pg_session *v, struct pg_session_table *t, struct err *e
     return rc;
 }
 
+int members_check_snapshot(struct pg_session *v, const struct pg_session_table *t, struct err *e)
+{
+    struct buf oids = BUF_EMPTY;
+
+    if (!t->partitioned || !t->table.kind->keyed)
+        return 0;
+    for (int i = 0; i < t->table.n_members; i++)
+        buf_printf(&oids, "%s%u", i > 0 ? "," : "", t->table.members[i].oid);
+    const char *sql = arena_printf(
+        &v->scratch,
+        "select from pg_inherits where inhparent = any('{%s}') and inhrelid <> all('{%s}')",
+        buf_cstr(&oids), buf_cstr(&oids));
+    buf_deinit(&oids);
+    int rc = pg_conn_row(v->stream, sql, &v->scratch, NULL, 0, e);
+    return rc == 1 ? LEAT_EAGAIN : rc;
+}
+
 static bool has_member(const struct pg_table *t, uint32_t oid)
 {
     for (int i = 0; i < t->n_members; i++)

@@ -3,15 +3,17 @@
 """Tests which columns, rows and relations from.table reads, and by which key."""
 import os
 import shutil
+import signal
 import sys
 from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.capture_case import LARGE, CaptureCase
+from tests.support.capture_case import JOB, LARGE, CaptureCase
 from tests.support.postgres_test_server import Postgres
-from tests.support.server import leat, main, until
+from tests.support.runner import needs_test_build
+from tests.support.server import await_stop, leat, main, until
 
 LOGINS = """create table t (id int primary key, secret text, name text);
             insert into t values (1, 'hunter2', 'ida')"""
@@ -365,6 +367,25 @@ class Options(CaptureCase):
     def test_a_partition_that_comes_and_goes_beside_a_captured_one(self) -> None:
         self.come_and_go('copy "t" copy "one"')
 
+    @needs_test_build
+    def test_a_partition_that_comes_and_goes_during_a_snapshot(self) -> None:
+        """The stream describes it only for a change that the snapshot's LSN has passed."""
+        def while_stopped(*statements: str) -> None:
+            await_stop(self.server.process)
+            for statement in statements:
+                self.app.sql(statement)
+            self.server.process.send_signal(signal.SIGCONT)
+
+        self.app.sql(f"{NESTED}; create table a (id int primary key); insert into a values (1)")
+        self.server.env["LEAT_FAIL"] = "pg_slot_made=stop@1,pg_first_row=stop@1"
+        self.server.file("copy.lua", JOB % (1, self.slot) + 'copy "a" copy "t"')
+        self.server.launch()
+        while_stopped("create table x partition of t for values in (8, 9)",
+                      "insert into t values (8)")
+        while_stopped("insert into t values (9)", "drop table x", "update t set n = 5")
+        until(self.server.trace, Path(self.server.folder, "ready").exists)
+        self.expect_copies("t")
+
     def test_a_child_that_comes_and_goes_leaves_no_rows(self) -> None:
         self.app.sql(f"""create table t (id int primary key, n int); insert into t values (1, 0);
                          create publication {self.slot} for all tables""")
@@ -385,6 +406,13 @@ class Options(CaptureCase):
         self.app.sql(advice)
         self.expect_copies("t")
         self.expect_after("update t set n = n + 1")
+
+    def test_that_advice_keeps_the_options_that_suit_the_job(self) -> None:
+        self.app.sql(f"""{OUTBOX.replace(" primary key", "")} partition by list (id);
+                         create publication {self.slot} for all tables""")
+        self.start(f"""from.outbox {{ name = "o", postgres = "env:APP", table = "outbox",
+                                      slot = "{self.slot}", after = "keep" }} :to "out" """)
+        self.expect_log(f'publication "{self.slot}" set (publish_via_partition_root = true)')
 
     def test_a_partitioned_table_with_some_columns(self) -> None:
         self.app.sql(f"""create table t (id int primary key, secret text) partition by list (id);
