@@ -68,6 +68,8 @@ void outbox_children_store(struct pg_session *v, struct pg_session_table *t, uin
     uint32_t oid;
     uint64_t until;
 
+    if (t->partitioned) // outbox_partitions.c keeps the note
+        return;
     buf_clear(note);
     if (!is_tracked(&t->table))
         return;

@@ -625,6 +625,8 @@ int pg_handshake(struct pg_session *v, struct err *e)
         rc = note_lost_rows(v, &v->tables[i], &f, verdict, e);
         if (rc == 0)
             rc = reused_ids_begin(v, &v->tables[i], is_same_history(verdict), e);
+        if (rc == 0)
+            rc = outbox_partitions_begin(v, &v->tables[i], e);
     }
     if (rc == 0 && v->plan->polls)
         mark_original(v);

@@ -445,8 +445,11 @@ static int run_periodic(struct pg_session *v, struct err *e)
             rc = pg_find_slot(v, &slot, e);
         if (rc == 0)
             rc = pg_time_repair(v, e);
-        for (int i = 0; i < v->n_tables && rc == 0; i++)
+        for (int i = 0; i < v->n_tables && rc == 0; i++) {
             rc = reused_ids_check_sequence(v, &v->tables[i].table, e);
+            if (rc == 0)
+                rc = outbox_partitions_check(v, &v->tables[i], e);
+        }
         v->check_at_ms = clock_mono_ms(v->receiver->host.clock) + CHECK_MS;
     }
     return rc == 0 && now >= v->trim_at_ms ? trim(v, e) : rc;

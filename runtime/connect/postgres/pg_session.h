@@ -69,7 +69,7 @@ enum table_note {
     TABLE_HANDLES,    // the table oid and key column by which outbox rows are deleted
     TABLE_STUCK,      // set if a replicated change of this table could not be converted
     TABLE_COLUMNS,    // the columns that the spool may hold (column_selection.c)
-    TABLE_CHILDREN,   // the child tables of an outbox that are read (outbox_children.c)
+    TABLE_CHILDREN,   // an outbox's children (outbox_children.c) or partitions
     TABLE_REPEATS,    // set if the next snapshot must publish unchanged rows too
     TABLE_MISSED,     // "LSN OFFSET" of the last such snapshot; deletions before it are still taken
     TABLE_IDENTIFIED, // the stored value of spool_stream.identified_from
@@ -231,6 +231,15 @@ int outbox_children_gap(struct pg_session *v, struct pg_session_table *t, const 
 void outbox_children_store(struct pg_session *v, struct pg_session_table *t, uint64_t server_lsn);
 // Parses the next child of the note TABLE_CHILDREN. *until is UINT64_MAX for a current child.
 bool outbox_children_next(const char **note, uint32_t *oid, uint64_t *until);
+
+// --- outbox_partitions.c ---
+
+// Warns of the partitions that have been attached with rows since the last call.
+int outbox_partitions_check(struct pg_session *v, struct pg_session_table *t,
+                            struct err *e) LEAT_CHECKED;
+// Does the same, and warns if the partition key makes updates move rows.
+int outbox_partitions_begin(struct pg_session *v, struct pg_session_table *t,
+                            struct err *e) LEAT_CHECKED;
 
 // --- pg_handshake.c ---
 

@@ -124,6 +124,67 @@ class Setup(RelayTest):
         self.insert(2)
         self.expect(1, 2)
 
+    def attach_partitions(self, options: str) -> None:
+        def bounds(n: int) -> str:
+            return f"for values in ('e{n}')"
+
+        def attaching(name: str, n: int) -> str:
+            return f"alter table outbox attach partition {name} {bounds(n)}"
+
+        def warned() -> list[str]:
+            return sorted(set(re.findall(r"(\w+) had rows when", self.server.trace())))
+
+        like = "(like model including defaults)"
+        self.app.sql(f"""alter table outbox rename to model;
+            create table outbox {like} partition by list (id); create table first {like};
+            insert into first (id, payload) values ('e1', '{{"n": 1}}'); {attaching("first", 1)}""")
+        self.define(f'{options} after = "keep"').start()
+        self.expect(1)
+        self.stop()
+        self.app.sql(f"create table made partition of outbox {bounds(2)}")
+        self.app.sql(f"begin; create table empty {like}; {attaching('empty', 3)}")
+        self.insert(2, 3)
+        self.app.sql("commit")
+        self.app.sql(f"create table loaded {like}; insert into loaded (id) values ('e8')")
+        self.app.sql("update loaded set xid = '3'")
+        self.app.sql(attaching("loaded", 8))
+        self.server.start()
+        self.expect(1, 2, 3)
+        self.assertEqual(warned(), ["loaded"])
+        self.app.sql(f"""create table late {like}; insert into late (id, xid) values ('e9', '3');
+                         {attaching("late", 9)}""")
+        until(self.server.trace, lambda: warned() == ["late", "loaded"])
+        self.assertNotIn("repeats its event", self.server.trace())
+
+    def test_a_partition_that_is_attached_with_rows_is_warned_of(self) -> None:
+        self.attach_partitions("")
+        self.stop()
+        self.app.sql("create table brief partition of outbox default")
+        self.insert(4)
+        self.app.sql("drop table brief")
+        self.server.start()
+        self.expect(1, 2, 3, 4)
+
+    def test_a_partition_that_is_attached_with_rows_when_polling(self) -> None:
+        self.attach_partitions(POLLING + ",")
+
+    def test_partitions_by_a_flag_are_warned_of_unless_the_job_reads_it(self) -> None:
+        self.app.sql("""alter table outbox rename to model;
+            create table outbox (like model including defaults, relayed bool default false)
+              partition by list (relayed);
+            create table fresh partition of outbox for values in (false);
+            create table done partition of outbox default""")
+        self.insert(1)
+        self.define('after = "keep"', ':where "not relayed" :select { n = "payload.n" }').start()
+        self.expect(1)
+        self.app.sql("update outbox set relayed = true")
+        self.insert(2)
+        self.expect(1, 2)
+        self.assertNotIn("repeats its event", self.server.trace())
+        self.server = self.new_server()
+        self.define('after = "keep", slot = "other"').start()
+        until(self.server.trace, lambda: "by LIST (relayed), and an update" in self.server.trace())
+
     def test_on_an_external_cluster(self) -> None:
         cluster = self.enterContext(Server("--topic", "out=1"))
         self.server = self.new_server("--kafka", cluster.address)

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Warns where the partitions of an outbox can lose or repeat events. Replication reports only the
+// rows that are inserted into a partition. It has nothing for the rows that a table brings along
+// when it is attached, and shows a row that moves to another partition as a new one.
+//
+// The note TABLE_CHILDREN lists the partitions that have been checked, as "[oid:xmin]" with the
+// transaction that has attached each.
+#include "runtime/connect/postgres/pg_session.h"
+
+#include "runtime/base/trace.h"
+
+// The outbox and its partitions at all levels. Unlike pg_partition_tree, this takes no locks.
+#define FAMILY_SQL                                                                                 \
+    "with recursive root(top) as (select %u::oid), family(id) as (select top from root"            \
+    " union select inhrelid from family, pg_inherits where inhparent = id) "
+
+// Selects the list for the note, and a query for the partitions that the given list lacks and that
+// have a row from before they were attached. It goes through the outbox, since the role may have no
+// privilege on a partition. A table that the attaching transaction has created has no earlier rows
+// of other transactions, whatever their ids.
+#define ATTACHED_SQL                                                                               \
+    FAMILY_SQL                                                                                     \
+    "select concat('+', string_agg(tag, '' order by id)), string_agg(case when strpos(%s, tag) = " \
+    "0"                                                                                            \
+    " and not row_security_active(top) then format('(select %%L from %%s where %%s and"            \
+    " (%%L and age(xmin) > age(%%L::xid) or xmin = %%5$L::xid and cmin::text::bigint < %%s)"       \
+    " limit 1)', id::regclass, top::regclass, coalesce(pg_get_partition_constraintdef(id), "       \
+    "'true'),"                                                                                     \
+    " not t.xmin = i.xmin, i.xmin, i.cmin) end, ' union all ')"                                    \
+    " from root, family join pg_inherits i on inhrelid = id join pg_class c on c.oid = id"         \
+    " join pg_type t on t.oid = reltype, format('[%%s:%%s]', id, i.xmin) tag where id <> top"
+
+// Selects a partition key that is a flag, or a time that is null or not, unless its column is
+// in the given list.
+#define FLAG_SQL                                                                                   \
+    FAMILY_SQL                                                                                     \
+    "select pg_get_partkeydef(id) from family join pg_partitioned_table on partrelid = id"         \
+    " join pg_opclass c on c.oid = partclass[0]"                                                   \
+    " left join pg_attribute on attrelid = id and attnum = partattrs[0] where partstrat = 'l'"     \
+    " and opcintype = any('{bool,timestamp,timestamptz}'::regtype[])"                              \
+    " and (attname in (%s)) is not true"
+
+static bool is_partitioned_outbox(const struct pg_session_table *t)
+{
+    return t->partitioned && !t->table.kind->keyed;
+}
+
+static int warn_of_attached(void *arg, const struct bytes *cells, int n, struct err *e)
+{
+    const struct pg_session *v = arg;
+
+    if (n != 1)
+        return err_set(e, LEAT_EPROTO, "a row of the catalog has %d columns", n);
+    trace_job(TRACE_WARN, v->receiver->plan->job,
+              "PostgreSQL: %.*s had rows when it was attached to the outbox, and the job may not "
+              "read them. If they are new events, insert them again through the outbox",
+              BYTES_FMT(cells[0]));
+    return 0;
+}
+
+int outbox_partitions_check(struct pg_session *v, struct pg_session_table *t, struct err *e)
+{
+    struct buf *note = &t->notes[TABLE_CHILDREN];
+    const char *c[2];
+
+    if (!is_partitioned_outbox(t))
+        return 0;
+    const char *sql = arena_printf(&v->scratch, ATTACHED_SQL, t->table.oid,
+                                   pg_conn_literal(&v->scratch, buf_cstr(note)));
+    int rc = pg_conn_row(v->conn, sql, &v->scratch, c, ARRAY_LEN(c), e);
+    if (rc >= 0 && *c[1] != 0 && note->n > 0 && t->notes[TABLE_READ].n > 0)
+        rc = pg_conn_rows(v->conn, c[1], warn_of_attached, v, e);
+    if (rc >= 0)
+        pg_session_set_note(note, c[0]);
+    return rc >= 0 || rc == LEAT_ESQL ? 0 : rc; // after a lock timeout, the next check tries again
+}
+
+int outbox_partitions_begin(struct pg_session *v, struct pg_session_table *t, struct err *e)
+{
+    const char *read = "null", *key;
+
+    if (!is_partitioned_outbox(t))
+        return 0;
+    for (int i = 0; i < t->table.plan->outbox.n_wanted; i++)
+        read = arena_printf(&v->scratch, "%s, %s", read,
+                            pg_conn_literal(&v->scratch, t->table.plan->outbox.wanted[i]));
+    const char *sql = arena_printf(&v->scratch, FLAG_SQL, t->table.oid, read);
+    int rc = v->plan->polls ? 0 : pg_conn_row(v->conn, sql, &v->scratch, &key, 1, e);
+    if (rc == 1)
+        trace_job(TRACE_WARN, v->receiver->plan->job,
+                  "PostgreSQL: %s is partitioned by %s, and an update that moves a row to another "
+                  "partition repeats its event. Leave such rows out with :where, or set by = "
+                  "\"polling\"",
+                  t->table.name, key);
+    return rc >= 0 || rc == LEAT_ESQL ? outbox_partitions_check(v, t, e) : rc;
+}
