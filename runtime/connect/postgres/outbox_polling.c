@@ -16,6 +16,10 @@
 // commits. After a server crash their ids would be reused, and new rows taken as already read. So a
 // poll that finds rows ends with a synchronous commit, which flushes the WAL. That commit writes an
 // empty logical message, which needs no permission and no table.
+//
+// A server that is restored from a copy of its files reuses transaction ids too, and its WAL may
+// have passed the job's LSN again. So that commit also has a subtransaction that it rolls back. If
+// the server later lacks that id, or has committed it, then it has another history.
 #include "runtime/connect/postgres/pg_session.h"
 
 #include <stdlib.h>
@@ -95,20 +99,59 @@ static int check_unaltered(struct pg_session *v, const struct pg_table *t, struc
     return rc == 1 ? LEAT_EAGAIN : rc;
 }
 
+#define EMIT_SQL "select pg_logical_emit_message(true, 'leat', '')"
+#define NEXT_XID_SQL "pg_snapshot_xmax(pg_current_snapshot())"
+
+// Notes the first id after the poll's own that was rolled back. It is at most that of the poll's
+// subtransaction, so no crash lets the server assign it again.
+static int note_rolled_back(struct pg_session *v, const char *xid, struct err *e)
+{
+    const char *found;
+    const char *sql = arena_printf(&v->scratch,
+                                   "select x from generate_series(%s::bigint + 1, " NEXT_XID_SQL
+                                   "::text::bigint - 1) x"
+                                   " where pg_xact_status(x::text::xid8) = 'aborted' limit 1",
+                                   pg_conn_literal(&v->scratch, xid));
+    int rc = pg_conn_row(v->conn, sql, &v->scratch, &found, 1, e);
+
+    if (rc == 1)
+        pg_session_set_note(&v->notes[NOTE_ROLLED_BACK],
+                            arena_printf(&v->scratch, "%X/%X %s", LSN_FMT(v->lsn), found));
+    return rc < 0 ? rc : 0;
+}
+
+int polling_finds_restore(struct pg_session *v, struct err *e)
+{
+    const char *note = buf_cstr(&v->notes[NOTE_ROLLED_BACK]), *xid = strchr(note, ' ');
+
+    if (xid == NULL || continuity_lsn(note) != v->lsn)
+        return 0;
+    const char *sql =
+        arena_printf(&v->scratch,
+                     "select from cast(%s as xid8) x where case when x < " NEXT_XID_SQL
+                     " then pg_xact_status(x) <> 'aborted' else true end",
+                     pg_conn_literal(&v->scratch, xid + 1));
+    return pg_conn_row(v->conn, sql, &v->scratch, NULL, 0, e);
+}
+
 static int store_round(struct pg_session *v, struct err *e)
 {
-    const char *lsn = "";
+    const char *c[2];
     int rc = 0;
 
     for (int i = 0; i < v->n_tables && rc == 0; i++)
         rc = check_unaltered(v, &v->tables[i].table, e);
-    if (rc == 0)
-        rc = pg_conn_row(v->conn, "select pg_logical_emit_message(true, 'leat', ''); commit",
-                         &v->scratch, &lsn, 1, e);
+    if (rc != 0)
+        return rc;
+    rc = pg_conn_row(v->conn,
+                     "savepoint s; " EMIT_SQL ", 0; rollback to s; release s; " EMIT_SQL
+                     ", pg_current_xact_id(); commit",
+                     &v->scratch, c, ARRAY_LEN(c), e);
     if (rc < 0)
         return rc;
-    v->lsn = continuity_lsn(lsn);
-    return pg_session_commit(v, e);
+    v->lsn = continuity_lsn(c[0]);
+    rc = note_rolled_back(v, c[1], e);
+    return rc == 0 ? pg_session_commit(v, e) : rc;
 }
 
 // Returns the SQL that begins a poll's transaction. It locks the tables before taking the snapshot,

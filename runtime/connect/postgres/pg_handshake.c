@@ -142,6 +142,10 @@ static int find_facts(struct pg_session *v, struct pg_facts *f, struct err *e)
     }
     if (rc == 0)
         rc = find_server(v, f, e);
+    if (rc == 0 && (rc = polling_finds_restore(v, e)) == 1) {
+        f->went_back = true;
+        rc = 0;
+    }
     return rc == 0 && !v->plan->polls ? pg_find_slot(v, &f->slot, e) : rc;
 }
 

@@ -30,8 +30,8 @@ enum {
 };
 
 static const char *const session_note_names[PG_SESSION_NOTES] = {
-    "database", "slot",    "timeline", "lsn",     "time",  "went back", "publication",
-    "options",  "sources", "stuck",    "redated", "shown", "waived",    "spent"};
+    "database", "slot",  "timeline", "lsn",   "time",   "went back", "publication", "options",
+    "sources",  "stuck", "redated",  "shown", "waived", "spent",     "rolled back"};
 static const char *const table_note_names[TABLE_NOTES] = {
     "read",    "tie",    "shape",    "handles",   "stuck",     "columns", "children",
     "repeats", "missed", "ids from", "lost rows", "id sample", "purged"};

@@ -411,9 +411,9 @@ class Losses(RelayTest):
         self.insert(2)
         self.expect(1, 2)
 
-    def test_a_server_from_a_copy_of_its_files_that_has_passed_the_job_again(self) -> None:
+    def restore_files(self, options: str, transactions: int = 0) -> None:
         self.use(self.enterContext(Postgres()))
-        self.relay_one()
+        self.relay_one(options)
         self.await_cleaned()
         self.pg.stop()
         subprocess.run(["cp", "-a", self.pg.data, self.pg.folder / "copy"], check=True)
@@ -428,9 +428,28 @@ class Losses(RelayTest):
         self.pg.start()
         self.insert(3)
         self.app.sql(filler % 3_000_000)
+        for _ in range(transactions):
+            self.app.sql("select pg_current_xact_id()")
         self.server.start()
         self.resume("has gone back")
         self.expect(1, 2, 3)
+
+    def test_a_server_from_a_copy_of_its_files_that_has_passed_the_job_again(self) -> None:
+        self.restore_files("")
+
+    def test_such_a_server_with_fewer_transactions_when_polling(self) -> None:
+        self.restore_files(POLLING)
+
+    def test_such_a_server_with_more_transactions_when_polling(self) -> None:
+        self.restore_files(POLLING, transactions=100)
+
+    def test_a_crash_is_no_restore_when_polling(self) -> None:
+        self.use(self.enterContext(Postgres()))
+        self.relay_one(POLLING + ', after = "keep"')
+        self.pg.kill()
+        self.pg.start()
+        self.insert(2)
+        self.expect(1, 2)
 
 
 if __name__ == "__main__":
