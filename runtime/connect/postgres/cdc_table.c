@@ -21,10 +21,10 @@
 // new key's columns.
 //
 // Some statements change rows without appearing in the replication stream: adding a column with a
-// default, changing a type, renaming an enum label, and attaching, detaching or truncating a
-// partition. They are detected by a fingerprint of the table's catalog entries, and trigger a new
-// snapshot. So does a change that contradicts the rows already read, which can arrive before the
-// next catalog check.
+// default, changing a type, renaming an enum label, altering a composite type, and attaching,
+// detaching or truncating a partition. They are detected by a fingerprint of the table's catalog
+// entries, and trigger a new snapshot. So does a change that contradicts the rows already read,
+// which can arrive before the next catalog check.
 #include "runtime/connect/postgres/source_table.h"
 
 #include "runtime/base/endian.h"
@@ -33,7 +33,14 @@
 #include "runtime/connect/postgres/type_conversion.h"
 #include "runtime/record/json_null.h"
 
-enum { FACT_UNLOGGED, FACT_COLUMNS, FACT_LABELS, FACT_PARTITIONS, FACTS };
+// A subquery for the types of which the type `y` (a pg_type row) is made.
+#define PARTS_SQL                                                                                  \
+    "(select greatest(y.typbasetype, y.typelem)"                                                   \
+    " union select atttypid from pg_attribute where attrelid = y.typrelid and attnum > 0"          \
+    " union select rngsubtype from pg_range where rngtypid = y.oid"                                \
+    " union select rngtypid from pg_range r where to_jsonb(r) ->> 'rngmultitypid' = y.oid::text)"
+
+enum { FACT_UNLOGGED, FACT_COLUMNS, FACT_TYPES, FACT_PARTITIONS, FACTS };
 
 // Selects the FACT_* values for a table. A column's xmin is included because every ALTER COLUMN
 // changes it, even an ALTER that rewrites the values and keeps the type.
@@ -42,15 +49,18 @@ enum { FACT_UNLOGGED, FACT_COLUMNS, FACT_LABELS, FACT_PARTITIONS, FACTS };
     " cols as (select a.*, a.xmin as altered"                                                      \
     "  from pg_attribute a, t where attrelid = id and attnum > 0 and not attisdropped),"           \
     " types(id) as (select atttypid from cols"                                                     \
-    "  union select greatest(typbasetype, typelem) from pg_type, types where oid = id),"           \
+    "  union select part from types join pg_type y on y.oid = id, lateral " PARTS_SQL " p(part))," \
     " family(id) as (select id from t union select inhrelid from family, pg_inherits, pg_class"    \
     "  where inhparent = id and oid = inhrelid and relispartition),"                               \
     " leaves as (select c.* from pg_class c, family where oid = id and relkind <> 'p') "           \
     "select"                                                                                       \
     " (select min(oid::regclass::text) from leaves where relpersistence <> 'p'),"                  \
     " (select md5(string_agg(attnum || ' ' || altered, ',' order by attnum)) from cols),"          \
-    " (select md5(string_agg(enumlabel, ',' order by oid)) from pg_enum, types"                    \
+    " concat((select md5(string_agg(enumlabel, ',' order by oid)) from pg_enum, types"             \
     "  where enumtypid = id),"                                                                     \
+    "  (select md5(string_agg(attrelid || ' ' || attisdropped, ',' order by attrelid, attnum))"    \
+    "  from types, pg_type y, pg_attribute where y.oid = id and attrelid = typrelid"               \
+    "  and attnum > 0)),"                                                                          \
     " (select md5(string_agg(relfilenode || ' ' || i.xmin, ',' order by oid))"                     \
     "  from family, pg_class, pg_inherits i where oid = id and inhrelid = id)"
 
@@ -60,12 +70,7 @@ enum { FACT_UNLOGGED, FACT_COLUMNS, FACT_LABELS, FACT_PARTITIONS, FACTS };
     " select attname, atttypid, false from pg_attribute"                                           \
     "  where attrelid = %u and attnum > 0 and not attisdropped"                                    \
     " union select name, part, nested or y.typtype in ('c', 'r')"                                  \
-    "  from parts join pg_type y on y.oid = id, lateral ("                                         \
-    "   select greatest(y.typbasetype, y.typelem)"                                                 \
-    "   union select atttypid from pg_attribute where attrelid = y.typrelid and attnum > 0"        \
-    "   union select rngsubtype from pg_range where rngtypid = y.oid"                              \
-    "   union select rngtypid from pg_range r"                                                     \
-    "    where to_jsonb(r) ->> 'rngmultitypid' = y.oid::text) p(part)) "                           \
+    "  from parts join pg_type y on y.oid = id, lateral " PARTS_SQL " p(part)) "                   \
     "select name from parts where nested and id = 'money'::regtype"
 
 struct nested_money {
@@ -117,7 +122,7 @@ static int captured_check(const struct pg_table *t, struct buf *shape, struct er
     rc = pg_conn_row(t->conn, arena_printf(t->arena, FACTS_SQL, t->oid), t->arena, facts, FACTS, e);
     if (rc <= 0)
         return rc < 0 ? rc : err_set(e, LEAT_EPROTO, "the catalog has no entry for %s", t->name);
-    buf_printf(shape, "%s %s %s", facts[FACT_COLUMNS], facts[FACT_LABELS], facts[FACT_PARTITIONS]);
+    buf_printf(shape, "%s %s %s", facts[FACT_COLUMNS], facts[FACT_TYPES], facts[FACT_PARTITIONS]);
     for (int i = 0; i < t->n_columns; i++) // another lc_monetary changes every amount
         if (pg_type_is_money(t->columns[i].type) && pg_table_money_scale(t) != MONEY_AS_DOLLARS)
             buf_printf(shape, " money %d", pg_conn_money_scale(t->conn));

@@ -136,6 +136,22 @@ class Capture(CaptureCase):
         self.app.sql(";".join(migrations.values()))
         self.expect_copies(*migrations)
 
+    def test_changes_of_nested_types_reach_existing_rows(self) -> None:
+        self.app.sql("""create type mood as enum ('calm'); create type pair as (m mood, n int);
+            create domain checked as pair; create type box3 as (p checked[]);
+            create type span as range (subtype = mood);
+            create table t (id int primary key, v box3); create table u (id int primary key, v span);
+            insert into t values (1, row(array[row('calm', 1)::pair::checked]));
+            insert into u values (1, '[calm,]')""")
+        self.start('copy "t" copy "u"')
+        for change in ("select", "alter type pair add attribute more int",
+                       "alter type pair drop attribute n",
+                       "alter type mood rename value 'calm' to 'still'"):
+            self.app.sql(change)
+            for name in "tu":
+                want = {"id": 1, "v": self.app.one(f"select v from {name}")}
+                self.expect(f"select row from {name}", [want])
+
     def test_a_table_that_cannot_be_captured_can_still_be_updated(self) -> None:
         self.app.sql("""create table t (id int not null) partition by list (id);
                         create table part partition of t default; insert into t values (1)""")
