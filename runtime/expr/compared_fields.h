@@ -6,10 +6,14 @@
 
 #include "runtime/expr/expr.h"
 
+enum comparison { COMPARISON_NONE, COMPARISON_ORDER, COMPARISON_WITH_NUMBER };
+
+typedef void compared_field_cb(void *arg, struct bytes field, enum comparison how);
+
 // Calls `each` with the top-level fields of unknown type that the expression orders, or tests for
 // equality with a number. A comparison with a string constant does not count. With `is_ordered`,
 // the caller orders the expression's result too.
-void expr_compared_fields(const struct expr *x, bool is_ordered,
-                          void (*each)(void *arg, struct bytes field), void *arg);
+void expr_compared_fields(const struct expr *x, bool is_ordered, compared_field_cb *each,
+                          void *arg);
 
 #endif

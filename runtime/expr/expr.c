@@ -185,17 +185,18 @@ bool expr_orders_untyped(const struct expr *x)
     return orders_untyped(x->tree);
 }
 
-static bool compares_operands(const struct node *n)
+static enum comparison comparison_of(const struct node *n)
 {
     bool is_equality = n->kind == EXPR_BINARY && (n->op == OP_EQ || n->op == OP_NE);
-    bool compares = orders(n);
+    enum comparison how = orders(n) ? COMPARISON_ORDER : COMPARISON_NONE;
 
     for (int i = 0; i < n->n_args; i++) {
         if (n->args[i]->kind == EXPR_CONST && n->args[i]->value.type == VALUE_TEXT)
-            return false;
-        compares = compares || (is_equality && type_is_number(n->args[i]->type));
+            return COMPARISON_NONE;
+        if (is_equality && type_is_number(n->args[i]->type))
+            how = COMPARISON_WITH_NUMBER;
     }
-    return compares;
+    return how;
 }
 
 // Tests whether the node's value can be that of its argument i.
@@ -206,21 +207,21 @@ static bool forwards(const struct node *n, int i)
     return n->kind == EXPR_BINARY && (n->op == OP_OR || (n->op == OP_AND && i == 1));
 }
 
-static void find_compared(const struct node *n, bool is_compared,
-                          void (*each)(void *arg, struct bytes field), void *arg)
+static void find_compared(const struct node *n, enum comparison how, compared_field_cb *each,
+                          void *arg)
 {
-    if (is_compared && n->kind == EXPR_PATH && n->n_steps == 1 && !type_is_known(n->type) &&
-        !bytes_is_null(n->steps[0].name))
-        each(arg, n->steps[0].name);
+    enum comparison own = comparison_of(n);
+
+    if (how != COMPARISON_NONE && n->kind == EXPR_PATH && n->n_steps == 1 &&
+        !type_is_known(n->type) && !bytes_is_null(n->steps[0].name))
+        each(arg, n->steps[0].name, how);
     for (int i = 0; i < n->n_args; i++)
-        find_compared(n->args[i], compares_operands(n) || (is_compared && forwards(n, i)), each,
-                      arg);
+        find_compared(n->args[i], own == COMPARISON_NONE && forwards(n, i) ? how : own, each, arg);
 }
 
-void expr_compared_fields(const struct expr *x, bool is_ordered,
-                          void (*each)(void *arg, struct bytes field), void *arg)
+void expr_compared_fields(const struct expr *x, bool is_ordered, compared_field_cb *each, void *arg)
 {
-    find_compared(x->tree, is_ordered, each, arg);
+    find_compared(x->tree, is_ordered ? COMPARISON_ORDER : COMPARISON_NONE, each, arg);
 }
 
 static bool reads(const struct expr *x, enum meta meta)

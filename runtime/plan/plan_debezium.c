@@ -108,17 +108,21 @@ struct comparing {
     struct plan *plan;
     const struct plan_node *node;     // the node whose expressions are being searched
     const struct name_list **columns; // for each node
+    const struct name_list **equated; // those of them that are tested for equality with a number
 };
 
-static void note_field(void *arg, struct bytes field)
+static void note_field(void *arg, struct bytes field, enum comparison how)
 {
     struct comparing *c = arg;
     struct arena *a = &c->plan->arena;
 
     for (const struct lineage_origin *x = lineage_of_field(c->plan, c->node, field, a); x != NULL;
          x = x->next)
-        if (x->node->kind == NODE_SOURCE && x->node != c->node && x->derivation == DERIVED_COPY)
+        if (x->node->kind == NODE_SOURCE && x->node != c->node && x->derivation == DERIVED_COPY) {
             name_list_add(&c->columns[x->node - c->plan->nodes], x->field, a);
+            if (how == COMPARISON_WITH_NUMBER)
+                name_list_add(&c->equated[x->node - c->plan->nodes], x->field, a);
+        }
 }
 
 static int search_expr(void *arg, struct plan_expr *x)
@@ -129,11 +133,12 @@ static int search_expr(void *arg, struct plan_expr *x)
 }
 
 // Returns each source's columns that reach a comparison, or an aggregate of numbers, as they came.
-static const struct name_list **compared_columns(struct plan *p)
+static struct comparing compared_columns(struct plan *p)
 {
     struct comparing c = {.plan = p};
 
     c.columns = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof(const struct name_list *));
+    c.equated = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof(const struct name_list *));
     for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
         c.node = n;
         (void)plan_node_exprs(n, search_expr, &c);
@@ -146,7 +151,7 @@ static const struct name_list **compared_columns(struct plan *p)
                 expr_compared_fields(a->arg.compiled, true, note_field, &c);
         }
     }
-    return c.columns;
+    return c;
 }
 
 // The fields that the job uses as one kind. They are found once, for all sources.
@@ -182,7 +187,7 @@ int plan_pass_debezium(struct plan *p, struct err *e)
 {
     struct destinations times = {.kind = TYPE_TIME}, decimals = {.kind = TYPE_DECIMAL},
                         blobs = {.kind = TYPE_BYTES};
-    const struct name_list **compared = NULL;
+    struct comparing compared = {0};
     struct avro_times avro = {0};
 
     for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
@@ -205,8 +210,9 @@ int plan_pass_debezium(struct plan *p, struct err *e)
             o->times = columns_used_as(p, n, &times);
             o->decimals = columns_used_as(p, n, &decimals);
             o->blobs = columns_used_as(p, n, &blobs);
-            compared = compared != NULL ? compared : compared_columns(p);
-            o->compared = (struct schema_names){name_list_has, compared[n - p->nodes]};
+            compared = compared.plan != NULL ? compared : compared_columns(p);
+            o->compared = (struct schema_names){name_list_has, compared.columns[n - p->nodes]};
+            o->equated = (struct schema_names){name_list_has, compared.equated[n - p->nodes]};
             continue;
         }
         if (s->format == FORMAT_AVRO)

@@ -45,3 +45,18 @@ test("dec, time and a schema compare by value", function(t)
   t:rows("select hi, id from converted", { { hi = "100.00", id = 2 } })
   t:rows("select hi from declared", { { hi = "100.00" } })
 end)
+
+-- With decimal.handling.mode=string, nothing marks a decimal.
+source "plain-equal" :where "price == 100" :select { "id" } :into(table "equal" "id integer primary key")
+source "plain-converted" :where "dec(price) == 100 and code ~= '100'" :select { "id" }
+  :into(table "kept" "id integer primary key")
+
+test("a decimal in a string is not silently unequal to a number", function(t)
+  for _, topic in ipairs { "plain-equal", "plain-converted" } do
+    t:send(topic, { op = "c", after = { id = 1, price = "100.00", code = "7" } }, { key = 1 })
+  end
+  t:send("plain-equal", { op = "c", after = { id = 2, price = 100 } }, { key = 2 })
+  t:parked { { class = "schema" } }
+  t:rows("select id from equal", { { id = 2 } })
+  t:rows("select id from kept", { { id = 1 } })
+end)

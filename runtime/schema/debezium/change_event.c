@@ -318,7 +318,11 @@ static int check_compared(struct reading *x, const struct connect_type *t, struc
     enum connect_kind kind = t != NULL ? t->kind : CONNECT_PLAIN;
     bool is_decimal = kind == CONNECT_DECIMAL || kind == CONNECT_VARIABLE_DECIMAL;
     bool is_time = kind == CONNECT_ZONED_TIMESTAMP || kind == CONNECT_INSTANT;
+    struct decimal d;
 
+    if (kind == CONNECT_PLAIN && v->type == VALUE_TEXT)
+        is_decimal =
+            schema_names_have(x->reader->options->equated, name) && decimal_parse(v->s, &d) == 0;
     if ((!is_decimal && !is_time) || v->type != VALUE_TEXT ||
         !schema_names_have(x->reader->options->compared, name))
         return 0;

@@ -31,6 +31,9 @@ struct debezium_options {
     // The columns that the job compares or sums as they are. Decimals and zoned timestamps are
     // refused there, because they are strings that do not sort by value.
     struct schema_names compared;
+    // Those that it tests for equality with a number. A string of digits is refused there: it is
+    // never equal, and decimal.handling.mode=string sends decimals so.
+    struct schema_names equated;
     bool refuses_truncates; // a changelog in another format parks Debezium's truncate events
 };
 
