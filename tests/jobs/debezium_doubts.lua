@@ -112,3 +112,10 @@ test("a null is counted if PostgreSQL could have stored the value out of line", 
   end
   has(t, "1", 0)
 end)
+
+test("an array of several nulls may have been multidimensional", function(t)
+  for i, case in ipairs { { { null, null }, 1 }, { { null }, 1 }, { { null, 1 }, 1 } } do
+    send(t, i, i, nil, { grid = case[1] })
+    counted(t, "doubtful-nulls", case[2])
+  end
+end)

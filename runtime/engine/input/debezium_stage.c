@@ -12,7 +12,7 @@
 // Where the events do not tell the right result, the job warns, and counts in _leat_numbers:
 //
 //   stale-rows:ID       rows that the last snapshot of their table lacks
-//   doubtful-nulls:ID   updates with a null that may stand for an unchanged value
+//   doubtful-nulls:ID   changes whose nulls may stand for an unchanged value or an array's rows
 //   shared-keys:ID      changes that may have lost or revived a row under a deferrable key
 //
 // It also warns of a key that is not unique. One such key is tracked, in duplicate-*:ID:
@@ -220,6 +220,16 @@ static int note_outcome(struct run *r, const struct input_source *s, const struc
                       BYTES_FMT(o->doubtful_null));
         log_warning(r, d->null_warning.text);
     }
+    bool has_null_array = ev->change->null_array.n > 0 && !o->is_ignored;
+    if (has_null_array && d->null_warning.code == 0) {
+        (void)err_set(&d->null_warning, LEAT_ESCHEMA,
+                      "%.90s/%d@%lld has only nulls in the array %.*s, which is also what Debezium "
+                      "sends for a multidimensional array, so the job may lack its values. Store "
+                      "such an array as jsonb, or read the table with from.table",
+                      s->plan->topic, ev->partition, (long long)ev->offset,
+                      BYTES_FMT(ev->change->null_array));
+        log_warning(r, d->null_warning.text);
+    }
     if (o->may_lose_row && d->key_warning.code == 0) {
         (void)err_set(&d->key_warning, LEAT_ESCHEMA,
                       "%.90s/%d@%lld changes a key that had several rows, and the job cannot tell "
@@ -236,7 +246,7 @@ static int note_outcome(struct run *r, const struct input_source *s, const struc
                       s->plan->topic, ev->partition, (long long)ev->offset);
         log_warning(r, d->key_warning.text);
     }
-    if (o->doubtful_null.n > 0)
+    if (o->doubtful_null.n > 0 || has_null_array)
         rc = count(r, s, "doubtful-nulls", 1, e);
     if (rc == 0 && (o->may_lose_row || o->may_revive_row))
         rc = count(r, s, "shared-keys", 1, e);

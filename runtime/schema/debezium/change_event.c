@@ -333,6 +333,24 @@ static int check_compared(struct reading *x, const struct connect_type *t, struc
                    is_decimal ? "dec" : "time", BYTES_FMT(name));
 }
 
+// Tests for several nulls and nothing else. The PostgreSQL connector sends a null in place of each
+// row of a multidimensional array. A single null is too common to suggest that.
+static bool is_null_array(const struct value *v, struct arena *a)
+{
+    struct value_iter it;
+    struct value element;
+    struct bytes name;
+    int n = 0;
+
+    if (!value_is_array(v))
+        return false;
+    value_iter_init(&it, v, a);
+    for (; value_iter_token(&it, &name, &element, NULL) == 1; n++)
+        if (element.type != VALUE_NULL)
+            return false;
+    return n > 1;
+}
+
 static void note_binary(struct reading *x, const struct connect_type *t, struct bytes name)
 {
     if (t == NULL || !connect_is_binary(t))
@@ -382,6 +400,8 @@ static int read_row(struct reading *x, const struct datum *row)
             continue;
         }
         note_binary(x, t, name);
+        if (c->position.log == DEBEZIUM_LOG_POSTGRES && is_null_array(v, x->arena))
+            c->null_array = arena_copy(x->arena, name);
         if (v->type == VALUE_NULL && x->omits_unchanged &&
             (t == NULL || connect_lacks_placeholder(t)))
             c->doubtful[c->n_doubtful++] = (struct debezium_gap){

@@ -117,6 +117,7 @@ struct debezium_change {
     // The null columns that may be unchanged, if their previous value could be stored out of line.
     struct debezium_gap *doubtful;
     size_t n_doubtful;
+    struct bytes null_array; // a column that may be a multidimensional array, or BYTES_NULL
     enum debezium_scope scope;
     bool ends_snapshot; // the row is the last of its table in a snapshot
     bool is_create;
