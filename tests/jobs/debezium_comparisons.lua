@@ -47,7 +47,8 @@ test("dec, time and a schema compare by value", function(t)
 end)
 
 -- With decimal.handling.mode=string, nothing marks a decimal.
-source "plain-equal" :where "price == 100" :select { "id" } :into(table "equal" "id integer primary key")
+source "plain-equal" :where "price == 100" :select { "id" }
+  :into(table "equal" "id integer primary key")
 source "plain-converted" :where "dec(price) == 100 and code ~= '100'" :select { "id" }
   :into(table "kept" "id integer primary key")
 

@@ -21,13 +21,12 @@
 // of other transactions, whatever their ids.
 #define ATTACHED_SQL                                                                               \
     FAMILY_SQL                                                                                     \
-    "select concat('+', string_agg(tag, '' order by id)), string_agg(case when strpos(%s, tag) = " \
-    "0"                                                                                            \
-    " and not row_security_active(top) then format('(select %%L from %%s where %%s and"            \
-    " (%%L and age(xmin) > age(%%L::xid) or xmin = %%5$L::xid and cmin::text::bigint < %%s)"       \
-    " limit 1)', id::regclass, top::regclass, coalesce(pg_get_partition_constraintdef(id), "       \
-    "'true'),"                                                                                     \
-    " not t.xmin = i.xmin, i.xmin, i.cmin) end, ' union all ')"                                    \
+    "select concat('+', string_agg(tag, '' order by id)),"                                         \
+    " string_agg(case when strpos(%s, tag) = 0 and not row_security_active(top) then format("      \
+    "  '(select %%L from %%s where %%s and (%%L and age(xmin) > age(%%L::xid)"                     \
+    " or xmin = %%5$L::xid and cmin::text::bigint < %%s) limit 1)',"                               \
+    "  id::regclass, top::regclass, coalesce(pg_get_partition_constraintdef(id), 'true'),"         \
+    "  not t.xmin = i.xmin, i.xmin, i.cmin) end, ' union all ')"                                   \
     " from root, family join pg_inherits i on inhrelid = id join pg_class c on c.oid = id"         \
     " join pg_type t on t.oid = reltype, format('[%%s:%%s]', id, i.xmin) tag where id <> top"
 

@@ -9,6 +9,7 @@
 //   table_members.c  finds the partitions and inheritance children of the tables
 //   column_selection.c   decides which columns are read and published, and erases the others
 //   outbox_children.c    checks that no event of an outbox's child table is missed
+//   outbox_partitions.c  warns where the partitions of an outbox can lose or repeat events
 //   pg_handshake.c   compares the server with the spool's notes, and creates the slot
 //   replication.c    snapshots new tables at a known LSN, then reads the replication stream
 //   stream_recovery.c        gives up a slot whose stream always fails at the same position

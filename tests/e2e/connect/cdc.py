@@ -140,7 +140,8 @@ class Capture(CaptureCase):
         self.app.sql("""create type mood as enum ('calm'); create type pair as (m mood, n int);
             create domain checked as pair; create type box3 as (p checked[]);
             create type span as range (subtype = mood);
-            create table t (id int primary key, v box3); create table u (id int primary key, v span);
+            create table t (id int primary key, v box3);
+            create table u (id int primary key, v span);
             insert into t values (1, row(array[row('calm', 1)::pair::checked]));
             insert into u values (1, '[calm,]')""")
         self.start('copy "t" copy "u"')

@@ -408,7 +408,7 @@ class Options(CaptureCase):
         self.expect_after("update t set n = n + 1")
 
     def test_that_advice_keeps_the_options_that_suit_the_job(self) -> None:
-        self.app.sql(f"""{OUTBOX.replace(" primary key", "")} partition by list (id);
+        self.app.sql(f"""{OUTBOX} partition by range (seq);
                          create publication {self.slot} for all tables""")
         self.start(f"""from.outbox {{ name = "o", postgres = "env:APP", table = "outbox",
                                       slot = "{self.slot}", after = "keep" }} :to "out" """)
