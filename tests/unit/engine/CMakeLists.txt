@@ -12,6 +12,8 @@ leat_test(engine_job SOURCES test_job.c ${rig} USES operators testkit engine)
 leat_test(engine_real SOURCES test_real.c ${CMAKE_SOURCE_DIR}/tests/support/plan_build.c
     USES operators projections testkit engine)
 leat_test(engine_modes SOURCES test_job_mode_hooks.c ${rig} USES operators testkit engine)
+leat_test(engine_deadline_rounds SOURCES test_deadline_rounds.c ${rig}
+    USES operators testkit engine)
 leat_test(engine_pacing SOURCES test_pacing.c ${rig} USES operators testkit engine)
 leat_test(engine_relay SOURCES test_relay.c ${rig} USES operators testkit engine)
 leat_test(engine_job_gate SOURCES test_job_gate.c ${rig} USES operators testkit engine)
