@@ -499,6 +499,13 @@ int pending_begin(struct operator *o, const struct pending_item *x, struct pendi
     }
     own.drops = rc == 1 && x->kind != PENDING_RECORD;
     own.spends = rc == 1 && x->kind == PENDING_RECORD;
+    if (own.spends) { // a record is muted beyond the horizon only if its time has changed
+        struct store *s = o->run->store;
+        int64_t horizon = INT64_MAX;
+
+        rc = s->ops->number_get(s, pending_horizon_name(o->node->id, 0, &l->scratch), &horizon, e);
+        own.retimes = x->at > horizon;
+    }
     change_scope(o->run, own);
     return rc < 0 ? rc : 0;
 }

@@ -72,3 +72,12 @@ test("a window that has waited in a join for its partner holds the switch", func
   t:send("clicks", { id = "a", at = "2026-01-01T00:00:15Z" })
   t:switch("shorter.lua", { held = "their pairs with records that have arrived since" })
 end)
+
+test("a timer that is not repeated stays so through two sorts", function(t)
+  t:send("quiet", { id = "a", at = "2026-01-01T00:00:00Z" })
+  t:send("quiet", { id = "b", at = "2026-01-01T00:00:30Z" })
+  t:expect("sorted", { { at = 1767225601000 } })
+  t:switch("shorter.lua", { accept = true })
+  t:send("quiet", { id = "c", at = "2026-01-01T00:05:00Z" })
+  t:expect("sorted", { { at = 1767225690000 } })
+end)

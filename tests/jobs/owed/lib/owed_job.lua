@@ -19,6 +19,9 @@ return function(seconds)
   remind(from "rows" { time = "at", idle = false, changelog = true }, seconds * 1000)
     :postgres("pg", { table = "log", columns = "at integer" })
 
+  remind(from "quiet" { time = "at", idle = false } :by "id", 61000 - seconds * 1000)
+    :sort() :sort() :to "sorted"
+
   local both = from "both" { time = "at", idle = false }
   if seconds == 1 then both = both:sort() end
   both:sort():merge(both):to "merged"
