@@ -28,6 +28,7 @@ EXPECTED_FAILURES = []
 # For each difference, the objection that announces it. "Outputs would differ" announces none of
 # them: it speaks of the past, and does not say that anything stays wrong.
 _GONE = r"\d+ {0}s? of version \d+ would be lost|pending {0}s? that version .* publish and deliver"
+_RESET = "an earlier firing has taken from them may be lost or repeated"
 ANNOUNCEMENTS = {
     TABLE: "no change of the job explains that",
     STALE: r"readers of \w+ {output}\S* \(line \d+\) keep the old keys and values",
@@ -36,6 +37,8 @@ ANNOUNCEMENTS = {
        for noun in ("buffered record", "timer", "deadline")},
     REPEATED.format("record"): "may have fired and set again",
     LOST.format("window"): "to drop its data",
+    LOST.format("summand"): _GONE.format("(timer|deadline|window)") + "|to drop its data|" + _RESET,
+    REPEATED.format("summand"): r"whose first records version \d+ may have published|" + _RESET,
     LOST.format("record"): _GONE.format("(timer|buffered record)"),
 }
 # This one announces that what follows from changes() or a changelog source is published again.
@@ -116,6 +119,17 @@ def _timeouts(edit, output, runs):
     yield from _compare(output, edit.kind, owed, old | new, got)
 
 
+def _summands(result, output):
+    sums = [(x.key, int(x.value["bits"])) for x in result.outputs[output.name]]
+    return Counter((key, i) for key, n in sums for i in range(n.bit_length()) if n >> i & 1)
+
+
+def _totals(output, runs):
+    """Each input is in exactly one published result, however the versions group them."""
+    old, new, got = (_summands(x, output) for x in (runs.old[-1], runs.new[-1], runs.got))
+    yield from _compare(output, "summand", old & new, old | new, got)
+
+
 def _spans_reload(edit, start, end):
     """Tests whether a window's time has inputs from both before and after the reload."""
     start, end = (int(x) if x.isdigit() else datetime.fromisoformat(x.strip('"')).timestamp() * 1000
@@ -182,10 +196,13 @@ def _differences(edit, exempt, runs):
     running = (runs.old if edit.way == "rollback" else runs.new)[-1]
     for o in edit.job.outputs:
         path = generate_job_edits.path_to(edit.new, o)
+        is_branch = o.name == generate_job_edits.BRANCH_OUTPUT
         if o.format == "table" or _is_keyed(edit, o):
             if not runs.from_now and (o.format == "table" or 4 not in exempt):
                 yield from _rows(o, running, runs.got)
-        elif edit.timed_inputs and o.name == generate_job_edits.BRANCH_OUTPUT:
+        elif edit.kind in generate_job_edits.REGROUPS and is_branch:
+            yield from _totals(o, runs)
+        elif edit.timed_inputs and is_branch:
             yield from _timeouts(edit, o, runs)
         elif "final" in path and set(path[1 : path.index("final")]) <= {"set", "map", "name"}:
             yield from _windows(edit, o, runs)

@@ -15,9 +15,12 @@ from random_job_builder import SECOND, START, Output
 
 # How often each kind of edit is chosen, if the job has a place for it.
 WEIGHTS = {"version": 2, "filter": 2, "projection": 2, "key": 1, "view": 8, "timer": 1,
-           "deadline": 1, "grace": 2, "sort": 1.5, "source": 0.5}
+           "deadline": 1, "grace": 2, "sort": 1.5, "source": 0.5, "gap": 1, "size": 0.5,
+           "timeout": 1.5}
+# These edits change which inputs share a result. They always get a branch that adds its inputs up.
+REGROUPS = ("gap", "size", "timeout")
 # These edits change when a result is due. The others change what it is.
-MOVES_TIME = ("timer", "deadline", "grace", "sort", "source")
+MOVES_TIME = ("timer", "deadline", "grace", "sort", "source", *REGROUPS)
 WAYS = {"switch": 5, "rollback": 3, "reload": 2}
 
 # For each kind of edit, the patterns that it finds in a line, with their replacements.
@@ -32,6 +35,9 @@ REWRITES = {
               (r"(:window\(\{)(?!.*grace)", r'\1 grace = "30s",')],
     "sort": [(r":sort\(\)", "")],
     "source": [(r"(local gained = \w+)$", r'\1:merge(from("added"):by "k")')],
+    "gap": [(r'(local totals = .*gap = )"\w+"', r'\1"60s"')],
+    "size": [(r'(local totals = .*size = )"\w+"', r'\1"60s"')],
+    "timeout": [(r"local span = \d+", "local span = 60000")],
 }
 
 KEYED = ("local keyed = %s:map(function(v, ctx) "
@@ -46,6 +52,25 @@ LATEST = ['local latest = table "latest" [[ k text primary key, n integer ]]',
 WINDOWS = ["local gained = keyed",
            'local closed = gained:window({ size = "10s" }):aggregate({ n = count() })'
            ':name("windows"):final()']
+# Each input of a key has a bit of its own, so a sum shows which inputs a result covers.
+BITS = ("local bits = %s:map(function(v, ctx) "
+        'return { k = tostring(ctx.key), bit = 1 << ctx.offset } end):by "k"')
+WINDOW_TOTALS = ('local totals = bits:window({ %s = "%ds" }):aggregate({ bits = sum "bit" })'
+                 ':name("totals"):final()')
+TIMER_TOTALS = ("local totals = %(source)s:process({ ordered = %(ordered)s, on = function(v, ctx) "
+                "local span = %(span)d local had = %(get)s local sum = had + (1 << ctx.offset) "
+                "%(put)s %(set)s end, timer = function(name, ctx) local sum = %(get)s %(reset)s "
+                "return { bits = sum } end })")
+TALLY = 'local tally = table "tally" [[ k text primary key, bits integer ]]'
+# Where the sum is kept until a timer emits it.
+IN_STATE = {"get": "(ctx.state.bits or 0)", "put": "ctx.state.bits = sum",
+            "reset": "ctx.state.bits = 0"}
+IN_TABLE = {"get": "(ctx.db.tally:get(ctx.key) or { bits = 0 }).bits",
+            "put": "ctx.db.tally:put { k = ctx.key, bits = sum }",
+            "reset": "ctx.db.tally:delete(ctx.key)"}
+# The timer follows the last record, the first one, or the end of a period.
+SETS = ['ctx:%s("due", ctx.time + span)', 'if had == 0 then ctx:%s("due", ctx.time + span) end',
+        'ctx:%s("due", ctx.time // span * span + span)']
 BRANCH_OUTPUT = "branch"
 
 
@@ -114,15 +139,28 @@ def _sink(stream, is_receiver):
     return f'local _ = {stream}:to("{BRANCH_OUTPUT}", {{ format = "json" }})', "json"
 
 
+def _totals(kind, var, is_disordered, r):
+    """Returns lines whose stream `totals` has each input of a source in exactly one result."""
+    seconds = r.choice((2, 5, 20))
+    if kind != "timeout":
+        return [BITS % var, WINDOW_TOTALS % (kind, seconds)]
+    word, kept = r.choice(("timer", "timer", "deadline")), r.choice((IN_STATE, IN_STATE, IN_TABLE))
+    parts = {"source": var, "span": seconds * SECOND, "set": r.choice(SETS) % word,
+             "ordered": "true" if word == "timer" and is_disordered else "nil"}
+    return [TALLY] * (kept is IN_TABLE) + [TIMER_TOTALS % (parts | kept)]
+
+
 def _branch(job, kind):
     """Returns the lines and the output of a branch that has a place for the edit, or None."""
     source, r = deadline_runs.find_source(job), _random(job, "branch")
     if not source or job.has_stragglers or kind in ("version", "view", "sort"):
         return None
     var, by_key = source[0], kind not in MOVES_TIME
-    if kind in ("timer", "deadline"):
-        line = next(x for x in job.lines if var in _declared(x))
-        ordered = "true" if kind == "timer" and "disorder" in line else "nil"
+    is_disordered = "disorder" in next(x for x in job.lines if var in _declared(x))
+    if kind in REGROUPS:
+        lines, stream = _totals(kind, var, is_disordered, r), "totals"
+    elif kind in ("timer", "deadline"):
+        ordered = "true" if kind == "timer" and is_disordered else "nil"
         lines, stream = [TIMEOUT % (var, ordered, kind, r.choice((1250, 3250, 10250)))], "due"
     elif by_key:
         retracts = kind != "projection" or r.random() < 0.5

@@ -6,6 +6,7 @@ import re
 import subprocess
 import tempfile
 import unittest
+from itertools import product
 from pathlib import Path
 from unittest import mock
 
@@ -409,6 +410,14 @@ class Edits(unittest.TestCase):
             for fault, step in (("lost", ':where "false"'), ("repeated", self.TWICE)):
                 found = self.caught("= due:", f"= due{step}:", ["set"], kind)
                 self.assertIn(f"a {kind} is {fault}", found)
+
+    def test_totals(self):
+        for kind, (fault, step) in product(("gap", "size", "timeout"),
+                                           (("lost", ':where "false"'), ("repeated", self.TWICE))):
+            engine = WrongEdit("= totals:", f"= totals{step}:")
+            engine.objections = []
+            found = {what for _, what in self.failures(engine, ["set"], kind)}
+            self.assertIn(f"a summand is {fault}", found)
 
     def test_records_and_windows(self):
         for noun, words, kind in (("record", ["set"], "projection"),
