@@ -615,6 +615,14 @@ bool process_timers_change_state(const struct plan_node *n)
     return timer != NULL && !fn_facts(timer)->keeps_state;
 }
 
+bool process_timers_change_table(const struct plan_node *n, const char *table)
+{
+    struct fn *timer = n->word->runs == &operator_process ? settings_of(n)->timer : NULL;
+
+    return timer != NULL && name_set_may_have(&fn_facts(timer)->tables_read, bytes_str(table)) &&
+           name_set_may_have(&fn_facts(timer)->tables_written, bytes_str(table));
+}
+
 static void process_refine(const struct plan_node *n, struct plan_traits *traits)
 {
     const struct process_settings *s = settings_of(n);

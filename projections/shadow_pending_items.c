@@ -15,7 +15,8 @@
 #define OF_KEY " WHERE op = ?1 AND key = ?2"
 #define START "CAST(CAST(name AS TEXT) AS INTEGER)" // of a window
 #define GIVEN_START "CAST(CAST(?3 AS TEXT) AS INTEGER)"
-// A row for the state of a key lasts only for one match. Its kind is PENDING_KINDS.
+// A row for the state of a key lasts only for one match. Its kind is PENDING_KINDS, `in_new` is an
+// enum state_match, and `at` has a hash of the names of its fields in the low 16 bits.
 #define STATE_NAME BYTES_LIT("\0state")
 
 enum statement {
@@ -33,7 +34,7 @@ enum statement {
     DISCARD,
     COUNTERPART,
     PARTS,
-    SAME_STATE,
+    MATCH_STATE,
     OTHER_STATE,
     MAY_HAVE_CLOSED,
     STATEMENTS
@@ -71,8 +72,8 @@ static const char *const statements[STATEMENTS] = {
                     " AND (in_new > 0) = ?3 AND (in_old = 1) <> ?3",
     [PARTS] = UPDATE "in_old = 1" OF_KEY " AND firing NOT NULL"
                      " AND " START " BETWEEN " GIVEN_START " AND ?5 - 1",
-    [SAME_STATE] = "DELETE FROM _leat_pending" ITEM " AND kind = ?4 AND at = ?5",
-    [OTHER_STATE] = "SELECT 1 FROM _leat_pending" ITEM,
+    [MATCH_STATE] = UPDATE "in_new = (at & 65535 = ?5 & 65535) + (at = ?5)" ITEM " AND kind = ?4",
+    [OTHER_STATE] = "SELECT 1 FROM _leat_pending" ITEM " AND in_new >= ?4 AND in_new < ?5",
     [MAY_HAVE_CLOSED] = "SELECT 1 WHERE " GIVEN_START " <= ?4 AND (?5 OR NOT EXISTS ("
                         "SELECT 1 FROM _leat_pending" OF_KEY " AND in_old = 1"
                         " AND " START " <= " GIVEN_START "))",
@@ -218,14 +219,30 @@ int pending_table_put_parts(struct pending_table *t, const char *op, const struc
     return run(t, PARTS, DB_ARGS(ITEM_ARGS(op, x)), NULL, e);
 }
 
+static int64_t hash_state(struct bytes state)
+{
+    struct arena a = {0};
+    struct value all, field;
+    struct value_iter it;
+    struct bytes name;
+    uint64_t names = 0;
+
+    if (state.n == 0)
+        return 0;
+    if (value_decode(FORMAT_STATE, state, &a, &all, NULL) == 0 && value_is_object(&all))
+        for (value_iter_init(&it, &all, &a); value_iter_token(&it, &name, &field, NULL) == 1;)
+            names += bytes_hash(name, 0);
+    arena_deinit(&a);
+    return (int64_t)((bytes_hash(state, 0) >> 17 << 16) | (uint16_t)names);
+}
+
 int pending_table_put_state(struct pending_table *t, const char *op, struct bytes key,
                             struct bytes state, bool is_old, struct err *e)
 {
-    struct pending_item x = {PENDING_KINDS, key, STATE_NAME,
-                             state.n > 0 ? (int64_t)(bytes_hash(state, 0) >> 1) : 0};
+    struct pending_item x = {PENDING_KINDS, key, STATE_NAME, hash_state(state)};
 
     return is_old ? pending_table_put_old(t, op, &x, ITEM_ABSENT, true, e)
-                  : run(t, SAME_STATE, DB_ARGS(ITEM_ARGS(op, &x)), NULL, e);
+                  : run(t, MATCH_STATE, DB_ARGS(ITEM_ARGS(op, &x)), NULL, e);
 }
 
 int pending_table_inherit(struct pending_table *t, struct err *e)
@@ -293,10 +310,37 @@ int pending_table_has_counterpart(struct pending_table *t, const struct pending_
 }
 
 int pending_table_has_other_state(struct pending_table *t, const struct pending_row *r,
-                                  struct err *e)
+                                  enum state_match least, struct err *e)
 {
-    return run(t, OTHER_STATE, DB_ARGS(db_text(r->op), db_blob(r->item.key), db_blob(STATE_NAME)),
+    return run(t, OTHER_STATE,
+               DB_ARGS(db_text(r->op), db_blob(r->item.key), db_blob(STATE_NAME), db_int(least),
+                       db_int(STATE_SAME)),
                NULL, e);
+}
+
+// The sum does not depend on the order of the rows.
+static int add_row_hash(void *arg, struct db_stmt *s)
+{
+    uint64_t hash = 0;
+
+    for (int i = 0; i < db_column_count(s); i++)
+        hash = bytes_hash(db_column_blob(s, i), hash + 1);
+    *(uint64_t *)arg += hash;
+    return 0;
+}
+
+int pending_table_has_other_rows(struct pending_table *t, struct db *old, const char *table,
+                                 struct err *e)
+{
+    struct arena a = {0};
+    const char *sql = arena_printf(&a, "SELECT * FROM %s", db_quoted(table, &a));
+    uint64_t was = 0, is = 0;
+    int rc = db_each(old, sql, NULL, add_row_hash, &was, e);
+
+    if (rc == 0)
+        rc = db_each(t->jf->db, sql, NULL, add_row_hash, &is, e);
+    arena_deinit(&a);
+    return rc != 0 ? rc : was != is;
 }
 
 int pending_table_may_have_closed(struct pending_table *t, const struct pending_row *r,
@@ -306,14 +350,6 @@ int pending_table_may_have_closed(struct pending_table *t, const struct pending_
                DB_ARGS(db_text(r->op), db_blob(r->item.key), db_blob(r->item.name), db_int(latest),
                        db_int(!r->in_new)),
                NULL, e);
-}
-
-int pending_table_owes_fewer(struct pending_table *t, int64_t n, struct err *e)
-{
-    return db_query_exists(t->jf->db,
-                           "SELECT 1 WHERE ?1 > (SELECT count(*) FROM _leat_pending"
-                           " WHERE firing NOT NULL AND " IS_OWED ")",
-                           DB_ARGS(db_int(n)), e);
 }
 
 int pending_table_end(struct pending_table *t, struct err *e)

@@ -25,6 +25,9 @@ struct pending_row {
     bool has_moved; // both versions have this timer or deadline, at different times
 };
 
+// How the state of a key in the new version compares with that in the old one.
+enum state_match { STATE_OTHER_FIELDS, STATE_OTHER_VALUES, STATE_SAME };
+
 struct pending_table *pending_table_new(struct store *s);
 void pending_table_free(struct pending_table *t); // accepts NULL
 struct db *pending_table_db(const struct pending_table *t);
@@ -78,15 +81,17 @@ int pending_table_each(struct pending_table *t, int (*each)(void *arg, const str
 // For a row that only one version has: returns 1 if only the other has a row with the same key.
 int pending_table_has_counterpart(struct pending_table *t, const struct pending_row *r,
                                   struct err *e) LEAT_CHECKED;
-// Returns 1 if the row's key has a noted state in the old version that it lacks in the new one.
+// Returns 1 if the old version has a noted state for the row's key that matches worse than
+// STATE_SAME, but no worse than `least`.
 int pending_table_has_other_state(struct pending_table *t, const struct pending_row *r,
-                                  struct err *e) LEAT_CHECKED;
+                                  enum state_match least, struct err *e) LEAT_CHECKED;
+// Returns 1 if a table that both versions have with the same columns has other rows in `old`.
+int pending_table_has_other_rows(struct pending_table *t, struct db *old, const char *table,
+                                 struct err *e) LEAT_CHECKED;
 // Returns 1 if the row's session starts by `latest`, and either has fired, or starts before all of
 // its key that the old version has pending.
 int pending_table_may_have_closed(struct pending_table *t, const struct pending_row *r,
                                   int64_t latest, struct err *e) LEAT_CHECKED;
-// Returns 1 if fewer than `n` firings are owed, and otherwise 0.
-int pending_table_owes_fewer(struct pending_table *t, int64_t n, struct err *e) LEAT_CHECKED;
 // Deletes the rows that no later match needs.
 int pending_table_end(struct pending_table *t, struct err *e) LEAT_CHECKED;
 

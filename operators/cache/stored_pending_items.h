@@ -48,5 +48,7 @@ int pending_list(struct stored_state *s, const struct stored_operator *op, struc
 bool process_timers_set_timers(const struct plan_node *n);
 // Likewise, for a timer function that may change ctx.state.
 bool process_timers_change_state(const struct plan_node *n);
+// Likewise, for a timer function that may both read and write the table.
+bool process_timers_change_table(const struct plan_node *n, const char *table);
 
 #endif

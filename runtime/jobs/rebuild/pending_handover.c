@@ -24,6 +24,7 @@ enum { MATCH_ROWS_MIN = LEAT_TESTING ? 50 : 20000 }; // the fewest new rows that
 struct subject {
     const char *old_id, *id; // the second is its id in the new plan, if it is there
     struct horizons horizons;
+    struct splits splits;
     int node;         // in the new plan; -1: it is gone
     bool has_changed; // so the versions may disagree even without parked records
     bool is_certain;  // an item that only the new version has cannot be ahead of the old one
@@ -611,7 +612,6 @@ static enum pending_fate fate_of(const struct pending_handover *h, const struct 
 struct settling {
     struct pending_handover *h;
     struct pending_report *report;
-    bool drops_firings;
     struct err *err;
 };
 
@@ -623,7 +623,7 @@ static int apply_fate(const struct settling *x, struct subject *s, const struct 
 
     pending_report_add(x->report, fate, r);
     int rc = s->has_changed
-                 ? splits_is_uncertain(&s->horizons, h->table, r, fate, x->drops_firings, x->err)
+                 ? splits_is_uncertain(&s->horizons, &s->splits, h->table, r, fate, x->err)
                  : 0;
 
     if (rc < 0)
@@ -758,19 +758,18 @@ static bool depends_on_spent(const struct subject *s)
 static int settle(struct pending_handover *h, struct pending_report *out, struct err *e)
 {
     struct store *store = h->config.store;
-    int64_t n_firings = 0;
     int rc = pending_table_unmute_all(h->table, e);
 
     for (struct subject *s = h->subjects; s < h->subjects + h->n_subjects; s++) {
         s->n_muted = 0;
         s->has_settled = s->gains_muted = s->is_ahead = false;
+        if (rc == 0 && s->node < 0)
+            rc = splits_report_resized(&s->horizons, h->table, out, e);
+        else if (rc == 0 && h->config.changes->may_differ[s->node])
+            rc = splits_examine(&s->horizons, &h->config, h->table, &s->splits, e);
     }
     if (rc == 0)
-        rc = store->ops->number_get(store, LAST_FIRING_NUMBER, &n_firings, e);
-    if (rc >= 0)
-        rc = pending_table_owes_fewer(h->table, n_firings, e);
-    if (rc >= 0)
-        rc = pending_table_each(h->table, settle_row, &(struct settling){h, out, rc == 1, e}, e);
+        rc = pending_table_each(h->table, settle_row, &(struct settling){h, out, e}, e);
     if (rc == 0)
         rc = store_horizons(h, e);
     for (const struct subject *s = h->subjects; s < h->subjects + h->n_subjects && rc == 0; s++)

@@ -38,7 +38,7 @@ struct db;
 struct pending_handover;
 struct pending_row;
 
-// An UNCERTAIN item is also counted as one that CONTINUES or is PUBLISHED.
+// An UNCERTAIN item is also counted as one that CONTINUES, is PUBLISHED or is MUTED.
 enum pending_fate { FATE_CONTINUES, FATE_PUBLISHED, FATE_MUTED, FATE_LOST, FATE_UNCERTAIN, FATES };
 enum { FATE_EXAMPLES_MAX = 3, EXAMPLE_TEXT_BYTES = 80 };
 

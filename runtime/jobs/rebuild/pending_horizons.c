@@ -104,6 +104,7 @@ struct horizons horizons_of(const struct lineage *l, int old_node, int node, str
 {
     struct horizons z = {.was = side_of(&l->was, old_node, a),
                          .is = side_of(&l->is, node, a),
+                         .resized = side_of(&l->is, -1, a),
                          .old_muted_until = {INT64_MIN, INT64_MIN}};
 
     if (old_node < 0 || node < 0)
@@ -114,11 +115,15 @@ struct horizons horizons_of(const struct lineage *l, int old_node, int node, str
     z.follows_other_filter = removed >= 0 && added >= 0 && removed + added > 0;
     bool is_fixed = z.was.stored.holds == HOLDS_WINDOWS;
 
+    if (z.is.stored.holds == HOLDS_WINDOWS)
+        z.is.stored.window = &l->plan->nodes[node].aggregate.window;
     if (z.was.stored.holds != z.is.stored.holds ||
-        (is_fixed && !have_same_windows(&l->was.nodes[old_node], &l->is.nodes[node], a)))
+        (is_fixed && !have_same_windows(&l->was.nodes[old_node], &l->is.nodes[node], a))) {
+        if (z.was.stored.holds >= HOLDS_WINDOWS && z.is.stored.holds >= HOLDS_WINDOWS)
+            z.resized = z.is;
         z.is = side_of(&l->is, -1, a);
-    else if (is_fixed)
-        z.was.stored.window = z.is.stored.window = &l->plan->nodes[node].aggregate.window;
+    }
+    z.was.stored.window = z.is.stored.window;
     return z;
 }
 
@@ -176,6 +181,8 @@ int horizons_read(struct horizons *z, struct db *old, struct db *own, int64_t ol
 
     if (rc == 0)
         rc = read_side(&z->is, own, e);
+    if (rc == 0)
+        rc = read_side(&z->resized, own, e);
     if (z->was.stored.holds == HOLDS_TIMERS)
         z->was.horizon[1] = old_now;
     for (int lane = 0; lane < PENDING_LANES && rc >= 0 && z->was.node >= 0; lane++) {

@@ -42,6 +42,7 @@ static inline bool horizon_side_is_buffer(const struct horizon_side *s)
 
 struct horizons {
     struct horizon_side was, is;
+    struct horizon_side resized; // the successor, if it has other windows and so is not `is`
     int64_t old_muted_until[PENDING_LANES]; // the horizon that the old version has inherited
     bool follows_added_buffer;              // the new version has a further buffer upstream
     bool follows_removed_buffer;            // the old version has

@@ -44,13 +44,13 @@ static void object_to_uncertain(long long n, int kind, int from, struct buf *out
 {
     if (n > 0 && kind == PENDING_WINDOW)
         buf_printf(out,
-                   "%sit has %lld session%s whose first records version %d may have published, "
+                   "%sit has %lld window%s whose first records version %d may have published, "
                    "and those would be repeated",
                    out->n > 0 ? "; " : "", COUNTED(n), from);
     else if (n > 0)
         buf_printf(out,
-                   "%sit has %lld %s%s with another time and state than in version %d, so what "
-                   "an earlier firing has taken from that state may be lost or repeated",
+                   "%sit has %lld %s%s whose state or tables differ from version %d, so what "
+                   "an earlier firing has taken from them may be lost or repeated",
                    out->n > 0 ? "; " : "", n, kinds[kind].noun, plural(n), from);
 }
 

@@ -337,10 +337,17 @@ class Splits(Case):
       on = function(v, ctx) if v.id ~= "clock" then
         ctx.state.n = (ctx.state.n or 0) + 1 ctx:timer("due", ctx.time + %d * 60000) end end,
       timer = function(name, ctx) local n = ctx.state.n ctx.state.n = 0 return { n = n } end }"""
+    TALLY = 'table "tally" "id text primary key, n integer"\nlocal s = ' + SOURCE + """ :process {
+      on = function(v, ctx) if v.id ~= "clock" then
+        ctx.db.tally:put { id = ctx.key, n = (ctx.db.tally:get(ctx.key) or { n = 0 }).n + 1 }
+        ctx:timer("due", ctx.time + %d * 60000) end end,
+      timer = function(name, ctx)
+        local row = ctx.db.tally:get(ctx.key) ctx.db.tally:delete(ctx.key) return row end }"""
+    RESET = "1 timer whose state or tables differ from version 2"
 
     def run_second_version(self, stream, first, second, *minutes, clock=None):
         self.start(stream % first)
-        self.t = ago(6000)
+        self.t = ago(6000) // (60 * MINUTE_MS) * 60 * MINUTE_MS
         self.switch(2, stream % second)
         self.send(*(self.at("b", m) for m in minutes), self.at("clock", clock or minutes[-1]))
 
@@ -370,14 +377,53 @@ class Splits(Case):
             with self.subTest(minutes):
                 self.run_second_version(self.SESSIONS, 60, 30, *minutes, clock=40)
                 self.assert_uncertain(self.leat("rollback", "j", code=4), "window",
-                                      "1 session whose first records version 2 may have published")
+                                      "1 window whose first records version 2 may have published")
 
     def test_a_timer_that_has_fired_in_between_in_one_version_holds_the_change(self):
         for first, second, clock in (60, 30, 40), (30, 60, 40), (30, 60, 80):
             with self.subTest(first=first, clock=clock):
                 self.run_second_version(self.COUNTS, first, second, 0, 40, clock=clock)
                 self.assert_uncertain(self.leat("rollback", "j", code=4), "timer",
-                                      "1 timer with another time and state than in version 2")
+                                      self.RESET)
+
+    def test_a_timer_at_the_same_time_may_have_fired_in_between(self):
+        periods = self.COUNTS.replace("ctx.time + %d * 60000", "(ctx.time // p + 1) * p").replace(
+            "ctx:timer", "local p = %d * 60000 ctx:timer")
+        for first, second in (30, 60), (60, 30):
+            with self.subTest(first=first):
+                self.run_second_version(periods, first, second, 0, 40)
+                self.assert_uncertain(self.leat("rollback", "j", code=4), "timer", self.RESET)
+
+    def test_the_only_firing_of_a_version_may_cover_two_of_the_other(self):
+        batches = self.COUNTS.replace('ctx:timer("due", ctx.time + %d * 60000)', """
+          if ctx.state.n == 1 then ctx:timer("due", ctx.time + %d * 60000) end""")
+        self.run_second_version(batches, 20, 10, 0, 15, clock=22)
+        self.assert_uncertain(self.leat("rollback", "j", code=4), "timer", self.RESET)
+
+    def test_a_new_field_of_the_state_does_not_hold_a_timer_at_the_same_time(self):
+        stream = (self.COUNTS % 60).replace("ctx:timer", "%s ctx:timer")
+        self.run_second_version(stream, "", "ctx.state.last = ctx.time", 0, 40)
+        self.leat("rollback", "j")
+        self.finish(2)
+
+    def test_a_timer_that_is_not_repeated_keeps_what_has_been_published(self):
+        self.run_second_version(self.COUNTS, 60, 30, 0, clock=40)
+        self.assert_uncertain(self.leat("rollback", "j", code=4), "timer", self.RESET)
+
+    def test_a_count_in_a_table_is_checked_like_one_in_the_state(self):
+        for first, second in (30, 60), (60, 30):
+            with self.subTest(first=first):
+                self.run_second_version(self.TALLY, first, second, 0, 40)
+                self.assert_uncertain(self.leat("rollback", "j", code=4), "timer", self.RESET)
+
+    def test_a_window_of_another_size_that_covers_published_ones_holds_the_change(self):
+        for second in "size = '30m'", "gap = '30m'":
+            with self.subTest(second):
+                stream = self.SESSIONS.replace('gap = "%dm"', "%s").replace(
+                    ":window", """:where "id ~= 'clock'" :window""")
+                self.run_second_version(stream, "size = '1h'", second, 0, clock=40)
+                self.assert_uncertain(self.leat("rollback", "j", code=4), "window",
+                                      "1 window whose first records version 2 may have published")
 
     def test_only_a_timer_that_changes_the_state_is_uncertain(self):
         for reset, code in ("ctx.state = nil", 4), ("", 0):
@@ -388,8 +434,8 @@ class Splits(Case):
                 self.leat("rollback", "j", code=code)
 
     def test_items_with_the_same_records_are_not_held(self):
-        for stream, (first, second, clock) in product(
-                (self.SESSIONS, self.COUNTS), [(60, 30, 45), (30, 60, 45), (30, 60, 75)]):
+        cases = product((self.SESSIONS, self.COUNTS, self.TALLY), [(60, 30, 45), (30, 60, 45)])
+        for stream, (first, second, clock) in *cases, (self.SESSIONS, (30, 60, 75)):
             with self.subTest(stream=stream, first=first, clock=clock):
                 self.run_second_version(stream, first, second, 0, 20, 40, clock=clock)
                 self.leat("rollback", "j")
