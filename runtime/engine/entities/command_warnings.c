@@ -74,8 +74,8 @@ void command_warnings_accepted(struct command_warnings *w, const struct job *j,
         trace_job(
             TRACE_WARN, j->plan->job,
             "the command at offset %lld is accepted now, but if the job database was restored "
-            "or lost, its caller may have been told of a failure or refusal: check its row "
-            "in _leat_results",
+            "or lost, its caller may have been told of a failure, a refusal, or a success "
+            "without events: check its row in _leat_results",
             (long long)r->offset);
     }
 }

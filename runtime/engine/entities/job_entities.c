@@ -569,8 +569,8 @@ static int restore(struct job *j, struct input_part *p, struct err *e)
     if (offset >= 0 && !x->has_warned)
         trace_job(TRACE_WARN, j->plan->job,
                   "the job database lacks the events from %s:0@%lld on: they are applied again%s. "
-                  "Commands that were rejected or parked between them are "
-                  "forgotten",
+                  "Commands between them that were rejected, parked, or accepted without events "
+                  "are forgotten, so a retry with the same idempotency key is decided again",
                   source_of(j, p)->plan->topic, (long long)p->record.offset, outputs_note(j));
     x->has_warned = x->has_warned || offset >= 0;
     if (log->ops->remote == NULL && log->ops->bounds(log, &start, &end, &(struct err){0}) == 0)

@@ -174,6 +174,13 @@ static void survey_outputs(struct walk *w)
                                     "%s. If changes of rows come out differently, their topics can "
                                     "keep outdated or deleted rows",
                                     step.message);
+    if (plan_commands(p) != NULL)
+        step.message = arena_printf(
+            w->arena,
+            "%s. Commands%s that were rejected, parked, or accepted without events lose their "
+            "results and idempotency keys. They or their retries are decided again, and may then "
+            "produce events",
+            step.message, w->job.is_lost ? "" : " since the backup");
     const char *views = view_outputs_warning_at(w->s->db, w->arena);
     if (views != NULL)
         step.message = arena_printf(w->arena, "%s. Warning: %s", step.message, views);

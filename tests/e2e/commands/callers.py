@@ -205,6 +205,17 @@ class Warnings(Case):
             self.assertEqual(send(s, "/users", {"name": "bob"}).status, 200)
             self.assertIn("u0", self.sql("select id from users"), loss)
             self.assertEqual(s.trace().count("is accepted now"), 1, loss)
+            self.assertIn("or a success without events", s.trace())
+
+    def test_a_restore_announces_that_results_without_events_are_lost(self) -> None:
+        s = self.start()
+        self.leat("backup", s.folder + "/backups")
+        send(s, "/users", {"name": "ann"})
+        s.terminate()
+        done = leat("restore", s.folder + "/backups", "--job", "site", "--data", s.data)
+        self.assertIn("accepted without events lose their results and idempotency keys", done.out)
+        s.start()
+        until("the warning", lambda: "accepted without events are forgotten" in self.s.trace())
 
     def test_a_command_that_may_be_a_request_of_the_previous_release(self) -> None:
         s = self.start()
