@@ -132,6 +132,10 @@ static void print_comparison(struct api_client *r, struct value rebuild)
                         api_client_text(r, &x, "time"), key[0] != 0 ? ", key " : "", key);
         print_side(r, x, "old", from, "(no such record)");
         print_side(r, x, "new", to, "(no such record)");
+
+        long long old_id = number(r, x, "old_schema_id"), new_id = number(r, x, "new_schema_id");
+        if (old_id != 0 && new_id != 0 && old_id != new_id)
+            printf("    the schema id changes from %lld to %lld\n", old_id, new_id);
     }
     for (size_t i = 0; i < tables.n; i++)
         print_table(r, tables.items[i], from, to);

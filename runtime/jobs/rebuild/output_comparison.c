@@ -6,7 +6,9 @@
 #include "projections/shadow_version_outputs.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/hex.h"
 #include "runtime/base/limits.h"
+#include "runtime/browse/deserializer.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/input/input.h"
 #include "runtime/engine/output/routed_topics.h"
@@ -539,9 +541,53 @@ bool comparison_covers(const struct comparison *c, const struct plan_node *n)
     return true;
 }
 
+// Tests for text, whose last character may have been cut off.
+static bool is_text(struct bytes b)
+{
+    for (size_t i = 0; i < b.n; i++)
+        if (b.p[i] < ' ' && (b.p[i] < '\t' || b.p[i] > '\r'))
+            return false;
+    for (size_t cut = 0; cut < 4 && cut <= b.n; cut++)
+        if (bytes_is_utf8(bytes_of(b.p, b.n - cut)))
+            return cut == 0 || b.p[b.n - cut] >= 0xc2;
+    return false;
+}
+
+// Appends a key or a value as JSON text if its schema decodes it, and other binary data in
+// hexadecimal. Only the start of a long value is stored, and that cannot be decoded.
+static void put_part(struct buf *json, const char *name, struct catalog *catalog,
+                     struct bytes topic, struct deserializer_part part)
+{
+    if (part.raw.n == 0 || is_text(part.raw)) {
+        json_put_bytes(json, name, part.raw);
+        return;
+    }
+
+    struct deserializer *l = deserializer_for_topic(deserializer_new(catalog, NULL), topic);
+    struct buf hex = BUF_EMPTY;
+    struct decoded_part decoded;
+    struct arena a = {0};
+
+    (void)deserializer_read(l, part, &a, &decoded, &(struct err){0});
+    buf_append_str(&hex, "0x");
+    hex_append(part.raw, &hex);
+    json_put_bytes(json, name, decoded_part_or(&decoded, buf_bytes(&hex)));
+    if (decoded.id != 0)
+        json_put_int(json, arena_printf(&a, "%s_schema_id", name), decoded.id);
+    buf_deinit(&hex);
+    arena_deinit(&a);
+    deserializer_free(l);
+}
+
+struct counting {
+    struct comparison_result *out;
+    struct catalog *catalog;
+};
+
 static void count_difference(void *arg, const struct shadow_outputs_difference *d)
 {
-    struct comparison_result *out = arg;
+    struct catalog *catalog = ((struct counting *)arg)->catalog;
+    struct comparison_result *out = ((struct counting *)arg)->out;
     int64_t both = d->n_old < d->n_new ? d->n_old : d->n_new;
     int64_t of_its_kind = both > 0 ? out->changed : d->n_old > 0 ? out->only_old : out->only_new;
     struct buf *json = &out->examples;
@@ -553,12 +599,12 @@ static void count_difference(void *arg, const struct shadow_outputs_difference *
         return;
     json_put_open(json, NULL, '{');
     json_put_bytes(json, "topic", d->topic);
-    json_put_bytes(json, "key", d->key);
+    put_part(json, "key", catalog, d->topic, deserializer_key(d->key, NULL, 0));
     json_put_time(json, "time", d->time);
     if (d->n_old > 0)
-        json_put_bytes(json, "old", d->old_value);
+        put_part(json, "old", catalog, d->topic, deserializer_value(d->old_value, NULL, 0));
     if (d->n_new > 0)
-        json_put_bytes(json, "new", d->new_value);
+        put_part(json, "new", catalog, d->topic, deserializer_value(d->new_value, NULL, 0));
     json_put_close(json, '}');
 }
 
@@ -568,7 +614,8 @@ static bool is_excused(const struct comparison *c, const struct comparison_resul
            (r->estimated || r->only_old <= c->totals[OTHERS]);
 }
 
-int comparison_result(struct comparison *c, struct comparison_result *out, struct err *e)
+int comparison_result(struct comparison *c, struct catalog *catalog, struct comparison_result *out,
+                      struct err *e)
 {
     int64_t scale = c->totals[MASK] + 1;
 
@@ -578,7 +625,8 @@ int comparison_result(struct comparison *c, struct comparison_result *out, struc
                                       .estimated = c->totals[SUM] != 0 && scale > 1,
                                       .unread = c->unread};
     buf_append_byte(&out->examples, '[');
-    int rc = shadow_outputs_differences(c->store, count_difference, out, e);
+    int rc =
+        shadow_outputs_differences(c->store, count_difference, &(struct counting){out, catalog}, e);
     json_put_close(&out->examples, ']');
     out->changed = out->changed * scale < out->outputs ? out->changed * scale : out->outputs;
     out->only_old *= scale;

@@ -18,6 +18,7 @@
 
 #include "runtime/engine/output/outputs.h"
 
+struct catalog;
 struct comparison;
 
 struct comparison_result {
@@ -66,7 +67,8 @@ int comparison_is_published(struct comparison *c, int dest, const struct outbox_
                             struct err *e) LEAT_CHECKED;
 // Tests whether all outputs of the node, which is a `to` or a sink, are compared.
 bool comparison_covers(const struct comparison *c, const struct plan_node *n);
-int comparison_result(struct comparison *c, struct comparison_result *out,
+// The examples are decoded with the schemas of `catalog`, which may be NULL.
+int comparison_result(struct comparison *c, struct catalog *catalog, struct comparison_result *out,
                       struct err *e) LEAT_CHECKED;
 
 #endif

@@ -39,6 +39,7 @@ struct shadow_host {
     struct primary_file *file;
     struct store *store;
     struct clock *clock;
+    struct catalog *catalog;
     const struct plan *plan;
     struct outputs outputs; // used only to look up the job's output topics
     struct comparison *comparison;
@@ -444,7 +445,7 @@ static int build_report(struct shadow_host *u, struct err *e)
     if (rc >= 0 && (u->is_unchanged || u->plan->version < u->changes.lineage.was.version))
         rc = primary_file_count_unskipped(u->file, u->store, &u->draft.unskipped, e);
     if (rc >= 0)
-        rc = comparison_result(u->comparison, &u->draft.compared, e);
+        rc = comparison_result(u->comparison, u->catalog, &u->draft.compared, e);
     if (rc >= 0 && u->is_from_start)
         rc = missing_state_inherit(u->plan, u->store, u->primary_path, e);
     return rc < 0 ? rc : note_other_outputs(u, e);
@@ -675,6 +676,7 @@ int shadow_host_open(struct shadow_host *u, struct job_config *c, struct source 
     u->store = c->store;
     u->plan = c->plan;
     u->clock = c->clock;
+    u->catalog = c->catalog;
     u->niced = c->clock != clock_system(); // in a test, the job has no thread of its own
     outputs_init(&u->outputs, c->plan);
     int from = transact(u, mark_following, e);
