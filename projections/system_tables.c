@@ -612,6 +612,8 @@ static const struct system_table tables[] = {
         "at which the job has found no record. "
         "`lacks-deleted <topic>:<id>` and `lacks-skipped <topic>:<id>` mark an operator or table "
         "that had missed records of the topic when its version was migrated. "
+        "`altered <topic>` counts the records in which the job's schema has replaced or rounded a "
+        "value. "
         "`replaced <topic>` says that the job has resumed a recreated or truncated input. "
         "`gone <topic>` says that the topic has lost records which an earlier version or a lost "
         "database had read; after a migration, `lacks-gone <topic>:<id>` marks what lacks them. "

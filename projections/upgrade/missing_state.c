@@ -13,6 +13,7 @@
 #include "projections/jobfile_internal.h"
 #include "runtime/base/trace.h"
 #include "runtime/db/db_query.h"
+#include "runtime/engine/input/job_schemas.h"
 #include "runtime/engine/output/divergence.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_shard.h"
@@ -127,6 +128,7 @@ static bool reads_outbox_by_offset(const struct plan_node *n)
 #define MISSING_COLUMNS                                                                            \
     DELETED("main") ", " HAS_SKIPPED("main") ", " MARKS(LACKS_DELETED) ", " MARKS(LACKS_SKIPPED)
 #define GONE_COLUMNS IS_GONE_FROM_ALL("main") ", " MARKS(LACKS_GONE)
+#define ALTERED_COLUMN "(SELECT value FROM _leat_numbers WHERE name = '" ALTERED_NUMBER "' || ?1)"
 
 static struct missing_input missing_input_of(const struct plan_node *n, struct db_stmt *s)
 {
@@ -140,14 +142,15 @@ static struct missing_input missing_input_of(const struct plan_node *n, struct d
                                   .skipped = has_skipped || inherits_skip,
                                   .gone = is_gone || inherits_gone,
                                   .is_marked = !has_skipped &&
-                                               (marked > 0 || inherits_skip || inherits_gone)};
+                                               (marked > 0 || inherits_skip || inherits_gone),
+                                  .altered = db_column_int(s, 6)};
 }
 
 int missing_state_input(const struct plan *p, const char *path, struct missing_input *out,
                         struct err *e)
 {
-    static const char sql[] =
-        "SELECT " MISSING_COLUMNS ", " GONE_COLUMNS " FROM _leat_offsets o WHERE topic = ?1";
+    static const char sql[] = "SELECT " MISSING_COLUMNS ", " GONE_COLUMNS ", " ALTERED_COLUMN
+                              " FROM _leat_offsets o WHERE topic = ?1";
     struct db *db;
     int rc = file_open_made(path, &db, e);
 
@@ -274,6 +277,7 @@ static void mark_downstream(struct pair *p, const struct lineage *l, int node)
     bool has_skipped = pair_int(
         p, "SELECT " HAS_SKIPPED("old") " FROM old._leat_offsets o WHERE topic = %Q", topic);
     bool is_gone = are_records_gone(p, n);
+    bool has_copies = false;
     bool was_gone = is_gone && any_partition(p, topic, IS_GONE_FROM_ALL("old"));
 
     if (is_gone)
@@ -293,7 +297,14 @@ static void mark_downstream(struct pair *p, const struct lineage *l, int node)
         put_mark(p, LACKS_DELETED, topic, lineage_name(l, i), l->changed[i] ? own : inherited);
         put_mark(p, LACKS_SKIPPED, topic, lineage_name(l, i), !l->changed[i] && has_skipped);
         put_mark(p, LACKS_GONE, topic, lineage_name(l, i), l->changed[i] ? is_gone : was_gone);
+        has_copies = has_copies || !l->changed[i];
     }
+    if (has_copies)
+        pair_run(p,
+                 "INSERT INTO main._leat_numbers SELECT * FROM old._leat_numbers"
+                 " WHERE name = '" ALTERED_NUMBER "%q'"
+                 " ON CONFLICT DO UPDATE SET value = max(value, excluded.value)",
+                 topic);
 }
 
 void missing_state_mark(struct pair *p, const struct lineage *l)

@@ -28,6 +28,7 @@ struct missing_input {
     bool skipped;    // it has continued after a gap
     bool gone;       // an earlier database of the job may have read records that are now deleted
     bool is_marked;  // they are missing only from the parts of missing_state_marked
+    int64_t altered; // records that it has read, but with a value that its schema has changed
 };
 
 // Returns whether a node is a source that reads its topic from the first record ever written.

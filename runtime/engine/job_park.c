@@ -327,8 +327,14 @@ static int source_again(struct job *j, int node, const struct parked_row *row, s
                   "computed from it wait that much longer, and a set-back does not move them",
                   BYTES_FMT(row->topic), row->partition, (long long)row->offset,
                   (long long)((ev.time - j->now) / 1000));
-    if (rc == 0)
-        return enter_again(j, (struct plan_input){node, OUT_MAIN}, &ev, e);
+    if (rc == 0) {
+        bool is_altered = ev.view.is_altered;
+
+        rc = enter_again(j, (struct plan_input){node, OUT_MAIN}, &ev, e);
+        if (is_altered && rc == 0)
+            schemas_count_altered(j->run.schemas, node);
+        return rc;
+    }
     probed = class_of(rc) != 0 ? probe_raw(j, s, &raw, rc, e) : 0;
     return probed != 0 ? probed : rc;
 }

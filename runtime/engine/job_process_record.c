@@ -75,12 +75,16 @@ static int enter_source(struct job *j, struct input_part *p, struct err *e)
     j->run.source = &j->in.sources[p->source].wm;
     rc = p->class;
     if (rc == 0) {
+        bool is_altered = p->event.view.is_altered;
+
         flight_set(flight, FLIGHT_RECORD, inputs_flight(&j->in, p));
         flight->alone = j->suspect.alone;
         j->run.known = inputs_leads(&j->in, p);
         rc = run_enter(&j->run, node, OUT_MAIN, &p->event, &why);
         j->run.known.n = 0;
         flight_phase(flight, FLIGHT_STEP);
+        if (is_altered && rc == 0)
+            schemas_count_altered(j->run.schemas, node);
     }
     if (rc == 0 || (rc == LEAT_ECONSTRAINT && job_entities_refuse(j, node, &why)))
         return j->entities != NULL ? job_entities_succeeded(j, e) : 0;

@@ -51,6 +51,7 @@ int job_abort(struct job *j, struct err *e)
     run_aborted(&j->run);
     job_sinks_aborted(j);
     job_counters_aborted(j);
+    schemas_aborted(j->run.schemas);
     if (j->mode.step_ended != NULL)
         j->mode.step_ended(j, false);
     inputs_rewind(&j->in);

@@ -26,6 +26,8 @@ struct plan_uses {
         bool forwarded; // the field is used only because an output's schema requires it
     } *uses;
     size_t n;
+    // For each name: the job reads or publishes the field's whole value, not only fields inside it.
+    bool *taken;
 };
 
 struct plan_subject {
@@ -62,6 +64,8 @@ const char *plan_schema_label(const struct plan_schema *s, struct arena *a);
 
 // Returns the fields of a source's subject that the job uses.
 struct schema_names plan_subject_needed(const struct plan_subject *s);
+// Returns the fields of a source's subject whose whole values the job reads or encodes again.
+struct schema_names plan_subject_taken(const struct plan_subject *s);
 // Returns the fields that the job's sources declare. Outputs may drop these fields without error.
 struct schema_names plan_source_fields(const struct plan *p);
 

@@ -37,6 +37,7 @@ struct view {
     struct value root;            // MISSING for a tombstone
     struct bytes raw;    // the original bytes while the value is untouched, else BYTES_NULL
     enum format format;  // the format of `raw`
+    bool is_altered;     // schema resolution has replaced or rounded a value that the job reads
     struct value *slots; // one value for each slot of the plan, then their tokens (fieldplan.h)
     uint8_t *known;      // per slot: how far it is decoded (fieldplan.h)
     // The members of an encoded root, as tokens; made by the first view_member.

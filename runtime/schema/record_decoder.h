@@ -23,6 +23,9 @@ struct decoding {
     // The fields that the job uses. A record fails if the writer schema cannot supply one of these.
     // Any other field that the writer schema lacks just reads as missing.
     struct schema_names needed;
+    // The fields whose values the job reads, with everything inside them. If the reader schema
+    // changes such a value, the view has `is_altered`.
+    struct schema_names taken;
     // The fields that the job uses as times. Avro reads them in the unit of their connect.name.
     struct schema_names times;
     bool types_only;  // JSON Schema: check only the types

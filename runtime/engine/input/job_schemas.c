@@ -4,6 +4,8 @@
 // database, caches guids, and maps the catalog's errors to those of job_schemas.h.
 #include "runtime/engine/input/job_schemas.h"
 
+#include <stdio.h>
+
 #include "runtime/base/array.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/base/random.h"
@@ -25,6 +27,7 @@ struct side {
     struct decoder *decoder;
     struct debezium_reader *debezium;     // reads values and keys with format = "debezium"
     const struct json_encoding *encoding; // converts plain JSON input; created on first use
+    int64_t n_altered;                    // see schemas_count_altered; since the last commit
     int32_t id;
     bool settled; // whether `id`, an output's schema id, has been determined
 };
@@ -181,6 +184,7 @@ static void open_source(struct schemas *s, int node)
             how.version = subject->entry.version;
             how.context = subject_context(how.subject);
             how.needed = plan_subject_needed(subject);
+            how.taken = plan_subject_taken(subject);
         }
         if (subject != NULL || (k == 0 && format_has_id(n->source.format)))
             s->sides[node][k].decoder = decoder_new(&s->recording, &how);
@@ -533,17 +537,47 @@ struct debezium_reader *schemas_debezium(struct schemas *s, int node)
 
 // --- with the commit ---
 
+void schemas_count_altered(struct schemas *s, int node)
+{
+    s->sides[node][0].n_altered++;
+}
+
+static int write_altered(const struct schemas *s, int node, struct store *store, struct err *e)
+{
+    char name[sizeof ALTERED_NUMBER + 255];
+    int64_t n = 0;
+
+    snprintf(name, sizeof name, ALTERED_NUMBER "%.255s", s->plan->nodes[node].source.topic);
+    int rc = store->ops->number_get(store, name, &n, e);
+    return rc < 0 ? rc : store->ops->number_put(store, name, n + s->sides[node][0].n_altered, e);
+}
+
 int schemas_write(struct schemas *s, struct store *store, struct err *e)
 {
     int rc = 0;
 
     for (size_t i = 0; s != NULL && i < s->n_seen && rc == 0; i++)
         rc = store->ops->schema_keep(store, &s->seen[i], e);
+    for (int i = 0; s != NULL && i < s->plan->n_nodes && rc == 0; i++)
+        if (s->sides[i][0].n_altered > 0)
+            rc = write_altered(s, i, store, e);
     return rc;
+}
+
+static void reset_counts(struct schemas *s)
+{
+    for (int i = 0; s != NULL && i < s->plan->n_nodes; i++)
+        s->sides[i][0].n_altered = 0;
+}
+
+void schemas_aborted(struct schemas *s)
+{
+    reset_counts(s);
 }
 
 void schemas_committed(struct schemas *s)
 {
+    reset_counts(s);
     if (s == NULL || s->n_seen == 0)
         return;
     s->n_seen = 0;

@@ -13,6 +13,9 @@
 #include "runtime/record/event.h"
 #include "runtime/schema/confluent_wire_framing.h"
 
+// The prefix in _leat_numbers of a topic's count from schemas_count_altered.
+#define ALTERED_NUMBER "altered "
+
 struct catalog;
 struct debezium_reader;
 struct field_tree;
@@ -54,9 +57,13 @@ int schemas_key_parts(const struct field_tree *o, struct view *v, struct value *
 // Returns the deserializer of a source with format = "debezium".
 struct debezium_reader *schemas_debezium(struct schemas *s, int node);
 
-// Stores the schemas seen since the last schemas_committed. Call it inside a step.
+// Counts a processed record of the source `node` whose view had `is_altered`.
+void schemas_count_altered(struct schemas *s, int node);
+
+// Stores the schemas and counts that are new since the last schemas_committed, inside a step.
 int schemas_write(struct schemas *s, struct store *store, struct err *e) LEAT_CHECKED;
 void schemas_committed(struct schemas *s);
+void schemas_aborted(struct schemas *s);
 // Returns a message about a writer's schema that cannot be read, or "".
 const char *schemas_warning(const struct schemas *s);
 

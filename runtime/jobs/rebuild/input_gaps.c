@@ -7,6 +7,7 @@
 #include "runtime/base/plural.h"
 #include "runtime/record/json_put.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/plan/sinks/plan_sinks.h"
 
 #define CARRY_SETTING "rebuild = { carry = true }"
 
@@ -242,8 +243,8 @@ static void name_results(struct partial_results *r, const struct lineage *l, con
     }
 }
 
-int partial_results_find(struct partial_results *out, const struct plan *p, const char *path,
-                         const struct missing_input *missing, struct arena *a, struct err *e)
+static int find_lacking(struct partial_results *out, const struct plan *p, const char *path,
+                        const struct missing_input *missing, struct arena *a, struct err *e)
 {
     enum input_loss *losses = arena_zalloc(a, (size_t)p->n_nodes * sizeof *losses);
     struct buf causes = BUF_EMPTY, names = BUF_EMPTY;
@@ -271,6 +272,68 @@ int partial_results_find(struct partial_results *out, const struct plan *p, cons
     buf_deinit(&causes);
     buf_deinit(&names);
     return rc;
+}
+
+static bool has_table(const struct partial_results *r, const char *name)
+{
+    for (int i = 0; i < r->n_tables; i++)
+        if (strcmp(r->tables[i], name) == 0)
+            return true;
+    return false;
+}
+
+// Adds the results that are computed from values which schema resolution has changed.
+static int add_altered(struct partial_results *out, const struct plan *p,
+                       const struct missing_input *missing, struct arena *a, struct err *e)
+{
+    enum input_loss *losses = arena_zalloc(a, (size_t)p->n_nodes * sizeof *losses);
+    struct buf causes = BUF_EMPTY, names = BUF_EMPTY;
+    struct partial_results all = {0};
+    struct lineage l;
+
+    for (int i = 0; i < p->n_nodes; i++) {
+        if (missing[i].altered == 0)
+            continue;
+        losses[i] = LOSS_RECORDS;
+        buf_printf(&causes, "%s%lld record%s of topic %s", causes.n > 0 ? " and " : "",
+                   COUNTED(missing[i].altered), p->nodes[i].source.topic);
+    }
+    int rc = causes.n > 0 ? missing_state_lineage(&l, p, NULL, a, e) : 0;
+    if (rc == 0 && causes.n > 0) {
+        const bool *wrong = lineage_incomplete(&l, losses);
+        bool is_published = false;
+
+        name_results(&all, &l, wrong, &names);
+        for (int i = 0; i < p->n_nodes; i++)
+            is_published =
+                is_published ||
+                (wrong[i] && (p->nodes[i].kind == NODE_TO || plan_node_sink(&p->nodes[i]) != NULL));
+        if (is_published || names.n == 0)
+            buf_printf(&names, "%sthe job's outputs", names.n > 0 ? " and " : "");
+        for (int i = 0; i < out->n_tables; i++)
+            if (!has_table(&all, out->tables[i]))
+                all.tables[all.n_tables++] = out->tables[i];
+        all.why = arena_printf(
+            a,
+            "%s%sthe job's schema has replaced or rounded a value, such as an unknown enum symbol, "
+            "in %s, so %s may be wrong. To rebuild the job, increase its `version` and use a "
+            "schema "
+            "that can hold these values; a reload corrects only later records",
+            out->why != NULL ? out->why : "", out->why != NULL ? "; " : "", buf_cstr(&causes),
+            buf_cstr(&names));
+        *out = all;
+    }
+    buf_deinit(&causes);
+    buf_deinit(&names);
+    return rc;
+}
+
+int partial_results_find(struct partial_results *out, const struct plan *p, const char *path,
+                         const struct missing_input *missing, struct arena *a, struct err *e)
+{
+    int rc = find_lacking(out, p, path, missing, a, e);
+
+    return rc != 0 ? rc : add_altered(out, p, missing, a, e);
 }
 
 void partial_results_json(const struct partial_results *r, struct buf *out)

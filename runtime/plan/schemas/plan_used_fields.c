@@ -14,6 +14,8 @@
 #include "runtime/plan/schemas/plan_protobuf.h"
 
 enum reach { UNREACHED, NESTED_ONLY, WHOLE_RECORD };
+// Whether all fields of the source's record are in a node's value, even those that nothing names.
+enum copy { COPY_NONE, COPY_ORIGINAL, COPY_DECODED };
 
 struct search {
     struct plan *plan;
@@ -22,6 +24,9 @@ struct search {
     struct plan_node *node; // the node that is being searched
     enum reach reach;       // the part of the record that reaches the node
     bool forwards_record;   // the node may forward the whole record in its new value
+    enum copy copy;         // of the node's input
+    bool copies_record;     // a function of the node returns or emits the record
+    struct bytes path;      // the path of an expression, while it is being searched
     bool is_for_fingerprint;
     struct buf text;
 };
@@ -57,17 +62,50 @@ static void uses_init(struct plan *p, struct plan_subject *s)
     name_index_init(&s->uses.index, n, &p->arena);
     s->uses.names = arena_alloc(&p->arena, (n + 1) * sizeof *s->uses.names);
     s->uses.uses = arena_zalloc(&p->arena, (n + 1) * sizeof *s->uses.uses);
+    s->uses.taken = arena_zalloc(&p->arena, (n + 1) * sizeof *s->uses.taken);
     list_fields(&s->schema->tree, &s->uses);
 }
 
 // --- uses ---
 
+// Returns 1 + the index of the name, or 0 if no such field reaches the node.
+static uint32_t number_of(const struct search *x, struct bytes name)
+{
+    if (x->reach == NESTED_ONLY && type_member(x->record, name) != NULL)
+        return 0;
+    return *name_index_slot(&x->uses->index, x->uses->names, name);
+}
+
+static void mark_taken(struct search *x, struct bytes name)
+{
+    uint32_t number = number_of(x, name);
+
+    if (number > 0 && !x->is_for_fingerprint)
+        x->uses->taken[number - 1] = true;
+}
+
+static void mark_all_taken(struct search *x)
+{
+    for (size_t i = 0; x->copy != COPY_NONE && i < x->uses->n; i++)
+        mark_taken(x, x->uses->names[i]);
+}
+
+// Returns whether the path only passes through the field, as `a.b` does through `a`.
+static bool passes_through(struct bytes path, struct bytes name)
+{
+    const uint8_t *dot = path.n > 0 ? memrchr(path.p, '.', path.n) : NULL;
+
+    return dot != NULL && memmem(dot, (size_t)(path.p + path.n - dot), name.p, name.n) == NULL;
+}
+
 static void mark_used(struct search *x, struct bytes name, int line, bool forwarded)
 {
-    uint32_t number = *name_index_slot(&x->uses->index, x->uses->names, name);
+    uint32_t number = number_of(x, name);
 
-    if (number == 0 || (x->reach == NESTED_ONLY && type_member(x->record, name) != NULL))
+    if (number == 0)
         return;
+    if (!passes_through(x->path, name))
+        mark_taken(x, name);
 
     struct plan_use *use = &x->uses->uses[number - 1];
     if (use->node == NULL || (use->forwarded && !forwarded))
@@ -125,6 +163,9 @@ static void search_fn(void *arg, struct fn *f)
         search_description(x, f);
         return;
     }
+    x->copies_record = x->copies_record || fact_may(fn_facts(f)->forwards_record);
+    if (fn_facts(f)->fields_read.is_open)
+        mark_all_taken(x);
     for (size_t i = 0; i < constants->n; i++)
         mark_names_in(x, constants->names[i], x->node->line, false);
     for (size_t i = 0; constants->is_open && i < x->uses->n; i++)
@@ -141,8 +182,13 @@ static int search_expr(void *arg, struct plan_expr *expr)
         search_fn(x, expr->fn);
     if (expr->compiled == NULL)
         return 0;
-    for (int i = 0; i < expr_paths(expr->compiled); i++)
-        mark_names_in(x, expr_path(expr->compiled, i), expr->line, false);
+    for (int i = 0; i < expr_paths(expr->compiled); i++) {
+        x->path = expr_path(expr->compiled, i);
+        mark_names_in(x, x->path, expr->line, false);
+    }
+    x->path = BYTES_NULL;
+    if (expr_names_meta(expr->compiled, "$value"))
+        mark_all_taken(x);
     if (expr_names_meta(expr->compiled, "$value") || expr_reads_old(expr->compiled)) {
         mark_names_in(x, bytes_str(expr->text), expr->line, false);
         x->forwards_record = true;
@@ -157,6 +203,19 @@ static void mark_fields(struct search *x, const struct type *t, bool required_on
             mark_used(x, t->fields[i].name, x->node->line, required_only);
 }
 
+// An output publishes fields that nothing names. Only a plain `to` can keep the original bytes.
+static void search_output(struct search *x)
+{
+    const struct plan_node *n = x->node;
+    const struct type *t = plan_node_schema(n, 0)->type;
+
+    mark_fields(x, t, true);
+    for (size_t i = 0; t != NULL && i < t->n_fields; i++)
+        mark_taken(x, t->fields[i].name);
+    if (t == NULL && (x->copy == COPY_DECODED || n->kind != NODE_TO || n->to.has_format))
+        mark_all_taken(x);
+}
+
 static void search_node(struct search *x)
 {
     struct plan_node *n = x->node;
@@ -164,7 +223,7 @@ static void search_node(struct search *x)
     (void)plan_node_exprs(n, search_expr, x);
     plan_node_fns(n, search_fn, x);
     if (n->kind != NODE_SOURCE && plan_node_schema(n, 0) != NULL)
-        mark_fields(x, plan_node_schema(n, 0)->type, true);
+        search_output(x);
     if (n->kind == NODE_INTO && n->into.n == 0 && n->into.table >= 0)
         mark_fields(x, x->plan->tables[n->into.table].row, false);
     if (plan_postgres_append(n) != NULL)
@@ -180,20 +239,31 @@ static void search_from(struct search *x, int source)
     struct plan *p = x->plan;
     enum reach *gets = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof *gets);
     enum reach *gives = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof *gives);
+    enum copy *copies = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof *copies);
 
     gets[source] = WHOLE_RECORD;
     for (int i = source; i < p->n_nodes; i++) {
         struct plan_node *n = x->node = &p->nodes[i];
 
+        x->copy = i == source ? COPY_ORIGINAL : COPY_NONE;
         for (const struct plan_input *in = n->inputs; in < n->inputs + n->n_inputs; in++) {
             enum reach r = in->port == OUT_LATE ? gets[in->node] : gives[in->node];
+            enum copy c =
+                in->port == OUT_LATE && r == WHOLE_RECORD ? COPY_DECODED : copies[in->node];
+
             gets[i] = r > gets[i] ? r : gets[i];
+            x->copy = c > x->copy ? c : x->copy;
         }
         if (gets[i] == UNREACHED)
             continue;
         x->reach = gets[i];
         x->forwards_record = plan_node_has(n, TRAIT_SAME_VALUE | TRAIT_KEEPS_FIELDS);
+        x->copies_record = plan_node_has(n, TRAIT_KEEPS_FIELDS);
         search_node(x);
+        if (i == source || plan_node_has(n, TRAIT_SAME_VALUE))
+            copies[i] = x->copy;
+        else if (x->copies_record && x->copy != COPY_NONE)
+            copies[i] = COPY_DECODED;
         gives[i] = x->forwards_record ? gets[i] : NESTED_ONLY;
     }
 }

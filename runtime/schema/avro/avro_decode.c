@@ -29,6 +29,8 @@ struct scan {
     int64_t values_left, empty_left, token_bytes_left;
     const char *damage; // the decoding error, set when a function returns false
     bool no_memory;
+    bool is_taken;   // the job reads the current value
+    bool is_altered; // such a value has been replaced or rounded
 };
 
 static bool read_value(struct scan *x, const struct avro_step *s, struct value *out);
@@ -104,6 +106,7 @@ static bool take_real(struct scan *x, const struct avro *t, double *v)
         if (!take_integer(x, t, &i))
             return false;
         *v = (double)i;
+        x->is_altered |= x->is_taken && (*v >= 0x1p63 || (int64_t)*v != i);
         return true;
     }
     if (!take_run(x, t->kind == AVRO_DOUBLE ? sizeof wide : sizeof narrow, &b))
@@ -335,6 +338,7 @@ static bool read_symbol(struct scan *x, const struct avro_step *s, struct value 
         return false;
     if (s->symbols[i] >= 0) {
         *out = value_text(s->reader->names[s->symbols[i]]);
+        x->is_altered |= x->is_taken && !bytes_eq(out->s, s->writer->names[i]);
         return true;
     }
     return fault(x, LEAT_ESCHEMA,
@@ -483,6 +487,7 @@ static bool read_default(struct scan *x, const struct avro_move *m, struct value
     struct bytes after = x->rest;
 
     x->rest = m->fallback;
+    x->is_altered |= x->is_taken && m->is_renamed;
     bool ok =
         spend(x, (int64_t)(x->rest.n / DEFAULT_BYTES_PER_VALUE)) && read_value(x, m->step, out);
     x->rest = after;
@@ -571,7 +576,7 @@ static bool read_record(struct scan *x, const struct avro_step *s, struct value 
 {
     size_t n = s->reader->n + (s->tagged != NULL);
     struct value_object *o;
-    bool ok = true;
+    bool ok = true, is_taken = x->is_taken;
 
     if (!spend(x, (int64_t)(n > s->n_moves ? n : s->n_moves) + 1) ||
         (o = try_alloc(x, sizeof *o + n * sizeof *o->values)) == NULL)
@@ -586,6 +591,7 @@ static bool read_record(struct scan *x, const struct avro_step *s, struct value 
     for (size_t i = 0; ok && (i = read_fast(x, s, i, o->values)) < s->n_moves; i++) {
         const struct avro_move *m = &s->moves[i];
 
+        x->is_taken = is_taken || m->is_taken;
         if (m->step == NULL)
             ok = skip(x, s->writer->fields[i].type);
         else if (bytes_is_null(m->fallback))
@@ -593,6 +599,7 @@ static bool read_record(struct scan *x, const struct avro_step *s, struct value 
         else
             ok = read_default(x, m, &o->values[m->to]);
     }
+    x->is_taken = is_taken;
     *out = (struct value){.type = VALUE_OBJECT, .object = o};
     return ok;
 }
@@ -722,6 +729,7 @@ int avro_scan(const void *program, struct bytes payload, struct arena *a, struct
     struct scan x = {.rest = payload,
                      .arena = a,
                      .for_display = p->for_display,
+                     .is_taken = p->is_taken,
                      .values_left = AVRO_VALUES_MAX,
                      .token_bytes_left =
                          (int64_t)payload.n + TOKEN_BYTES_PER_VALUE * (int64_t)AVRO_VALUES_MAX,
@@ -737,6 +745,7 @@ int avro_scan(const void *program, struct bytes payload, struct arena *a, struct
     if (value_is_fault(&root))
         return value_force(&root, a, e);
     view_of(v, p->fields, root, a);
+    v->is_altered = x.is_altered;
     if (p->slots != NULL)
         view_place_members(v, p->slots);
     return 0;

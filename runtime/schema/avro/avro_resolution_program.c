@@ -136,6 +136,19 @@ static int source_of(const struct avro *writer, const struct avro *reader, size_
     return at;
 }
 
+// Returns whether a field of the writer has `name` as an alias. Resolution ignores such an alias.
+static bool has_alias(struct compiler *c, const struct avro *writer, struct bytes name)
+{
+    size_t n = writer->n;
+
+    for (const struct avro_field *f = writer->fields; f < writer->fields + writer->n; f++)
+        for (size_t k = 0; k < f->n_aliases; k++, n++)
+            if (bytes_eq(f->aliases[k], name))
+                return true;
+    c->work += (int64_t)n / 1024;
+    return false;
+}
+
 static enum avro_fast_path fast_path_of(const struct avro_step *s)
 {
     if (s->op == AVRO_OP_TEXT)
@@ -151,20 +164,24 @@ static const char *move_field(struct compiler *c, struct avro_step *s, size_t i)
     const struct avro *w = s->writer, *r = s->reader;
     const struct avro_field *f = &r->fields[i];
     bool needed = schema_names_have(c->how->needed, r->names[i]);
+    bool is_taken = schema_names_have(c->how->taken, r->names[i]);
     int at = source_of(w, r, i);
 
     c->work += (int64_t)f->n_aliases;
     if (at >= 0 && s->moves[at].step == NULL) {
         const struct avro_step *step = step_for(c, w->fields[at].type, f->type, r->names[i]);
 
-        s->moves[at] = (struct avro_move){.step = step, .to = i, .fast_path = fast_path_of(step)};
+        s->moves[at] = (struct avro_move){
+            .step = step, .to = i, .fast_path = fast_path_of(step), .is_taken = is_taken};
         return needed ? step->fault : NULL;
     }
     if (!bytes_is_null(f->fallback_raw)) {
         s->moves[s->n_moves++] =
             (struct avro_move){.step = step_for(c, f->type, f->type, r->names[i]),
                                .to = i,
-                               .fallback = f->fallback_raw};
+                               .fallback = f->fallback_raw,
+                               .is_taken = is_taken,
+                               .is_renamed = has_alias(c, w, r->names[i])};
         return NULL;
     }
     s->has_gaps = true;
@@ -368,6 +385,7 @@ int avro_compile(const struct schema *writer, const struct decoding *how, struct
         return err_set(e, LEAT_ESCHEMA, "%s", p->root->fault);
     p->fields = how->fields;
     p->is_bytes = avro_of(writer)->root->kind == AVRO_BYTES;
+    p->is_taken = reader->tree.n_fields == 0;
     p->for_display = how->for_display;
     if (p->root->op == AVRO_OP_RECORD && how->fields != NULL)
         p->slots = slots_of(p->root->reader, how->fields, a);

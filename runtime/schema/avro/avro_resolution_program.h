@@ -38,6 +38,8 @@ struct avro_move {
     size_t to;                    // the field's index in the reader's record
     struct bytes fallback;        // the Avro-encoded default; BYTES_NULL: read the payload
     enum avro_fast_path fast_path;
+    bool is_taken;   // the job reads the field's value (decoding.taken)
+    bool is_renamed; // the default stands for a field that the writer has under a new name
 };
 
 struct avro_step {
@@ -64,6 +66,7 @@ struct avro_program {
     const struct fieldplan *fields;
     const int *slots; // each top-level field's slot in the record view; may be NULL
     bool for_display;
+    bool is_taken; // the value has no fields, so the job reads all of it
     bool is_bytes; // the whole writer schema has the type "bytes"
 };
 

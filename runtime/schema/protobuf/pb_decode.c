@@ -768,6 +768,7 @@ int pb_scan(const void *program, struct bytes payload, struct arena *a, struct v
                        x.class == LEAT_EDECODE ? "bad Protobuf in " : "", plan->reader->full_name,
                        x.path != NULL ? ", field " : "", x.path != NULL ? x.path : "", x.problem);
     view_of(v, p->fields, root, a);
+    v->is_altered = p->may_alter && pb_record_is_altered(p, plan, payload);
     if (p->slots != NULL)
         view_place_members(v, p->slots);
     return 0;

@@ -16,6 +16,7 @@ struct compiler {
     struct pb_plan **by_reader; // lists of plans, by the id of the reader's message
     struct pb_plan *pending;
     size_t steps;
+    bool may_alter;
 };
 
 static const struct pb_plan *plan_for(struct compiler *c, const struct pb_message *writer,
@@ -107,6 +108,7 @@ static struct pb_step step_of(struct compiler *c, const struct pb_plan *p, const
     } else if (s.written != NULL && p->reader->well_known == PB_PLAIN && !p->reader->map_entry) {
         s.is_implied = from != f && is_implied(from, f);
     }
+    c->may_alter = c->may_alter || pb_field_may_alter(from, f);
     s.is_simple = s.op < PB_OP_MESSAGE && !f->repeated && f->oneof == NULL;
     return s;
 }
@@ -317,6 +319,9 @@ int pb_compile(const struct schema *writer, const struct decoding *how, struct a
             return err_set(e, LEAT_ESCHEMA, "matching its messages takes more than %d steps",
                            SCHEMA_STEPS_MAX);
     }
+    p->may_alter = c.may_alter;
+    p->needed = how->needed;
+    p->taken = how->taken;
     *program = p;
     return 0;
 }

@@ -85,7 +85,15 @@ struct pb_program {
     const struct fieldplan *fields;
     const int *slots; // for view_place_members of a message of `root`; may be NULL
     bool unframed, is_key, for_display, keeps_name;
+    bool may_alter;                    // pb_field_may_alter holds for some field
+    struct schema_names needed, taken; // as in struct decoding
 };
+
+// Returns whether some values that are written as the field `from` are lost when read as `to`.
+bool pb_field_may_alter(const struct pb_field *from, const struct pb_field *to);
+// Returns whether decoding a valid message with `p` loses a value that the job takes.
+bool pb_record_is_altered(const struct pb_program *program, const struct pb_plan *p,
+                          struct bytes content);
 
 // Stores the entries from `p` on in `values` while they have a shortcut. Returns where it stopped.
 const uint8_t *pb_decode_fast(const struct pb_plan *plan, const uint8_t *p, const uint8_t *end,

@@ -101,15 +101,26 @@ static void list_views(struct job_sample *j, const struct hosted_job *job, struc
     j->views_db = j->views != NULL ? arena_strdup(a, job->db) : NULL;
 }
 
-static bool misses_the_same(const struct job_sample *a, const struct job_sample *b)
+// With `is_exact` unset, it does not matter how many records of a topic were altered.
+static bool misses_the_same(const struct job_sample *a, const struct job_sample *b, bool is_exact)
 {
     for (int i = 0; i < a->n_nodes; i++)
         if (a->missing[i].deleted != b->missing[i].deleted ||
             a->missing[i].skipped != b->missing[i].skipped ||
             a->missing[i].gone != b->missing[i].gone ||
-            a->missing[i].is_marked != b->missing[i].is_marked)
+            a->missing[i].is_marked != b->missing[i].is_marked ||
+            (a->missing[i].altered != b->missing[i].altered &&
+             (is_exact || a->missing[i].altered == 0 || b->missing[i].altered == 0)))
             return false;
     return true;
+}
+
+static bool has_altered(const struct job_sample *j)
+{
+    for (int i = 0; j->missing != NULL && i < j->n_nodes; i++)
+        if (j->missing[i].altered > 0)
+            return true;
+    return false;
 }
 
 static struct partial_results copy_results(struct partial_results r, struct arena *a)
@@ -140,15 +151,17 @@ static void read_missing_input(struct job_sample *j, const struct job_sample *wa
     int rc = is_known && was->commits == j->commits
                  ? 0
                  : missing_state_input(p, j->version_db, j->missing, &e);
-    if (is_known && misses_the_same(j, was))
+    if (is_known && misses_the_same(j, was, true))
         j->partial = copy_results(was->partial, a);
     else if (rc != 0 || partial_results_find(&j->partial, p, j->version_db, j->missing, a, &e) != 0)
         j->missing = NULL;
     if (rc != 0)
         j->commits = -1; // the next sample reads again
-    if (j->partial.why != NULL &&
+    bool is_logged = is_known && j->missing != NULL && misses_the_same(j, was, false);
+    if (j->partial.why != NULL && !is_logged &&
         (was == NULL || was->partial.why == NULL || strcmp(was->partial.why, j->partial.why) != 0))
-        trace_job(TRACE_INFO, plan_instance(p), "incomplete input: %s", j->partial.why);
+        trace_job(has_altered(j) ? TRACE_WARN : TRACE_INFO, plan_instance(p),
+                  "incomplete input: %s", j->partial.why);
 }
 
 static void find_held_wal(struct job_sample *j, const struct job_sample *was, struct arena *a)

@@ -146,6 +146,108 @@ class Changes(Case):
         self.assertEqual(self.sql("select id from rows"), [(2,)])
 
 
+def orders(*symbols: str) -> Schema:
+    def enum(name: str) -> Schema:
+        return {"type": "enum", "name": name, "symbols": ["NEW", *symbols], "default": "NEW"}
+
+    inner = record(city="string", kind=enum("Kind")) | {"name": "Address"}
+    return record(id="int", st=enum("State"), address=inner)
+
+
+def order(number: int, st: str = "NEW", kind: str = "NEW") -> dict[str, Any]:
+    return {"id": number, "st": st, "address": {"city": "Oslo", "kind": kind}}
+
+
+ORDERS = """job "scale" { version = %d, edition = 4 %s }
+local s = from "weights" { schema = "weights-value" }
+"""
+TOTALS = 's:by "st" :aggregate { n = count() } :into "totals"\n'
+
+
+class AlteredValues(Case):
+    def altered(self, version: int = 1) -> int:
+        rows = self.sql("select value from _leat_numbers where name = 'altered weights'", version)
+        return sum(n for n, in rows)
+
+    def note(self, count: int) -> dict[str, Any]:
+        job = self.server.wait_job("scale", lambda j: f"in {count} record" in
+                                   j.get("incomplete", {}).get("why", ""))
+        return dict(job["incomplete"])
+
+    def test_a_default_symbol_is_reported_until_the_job_is_rebuilt(self) -> None:
+        self.start(ORDERS % (1, "") + TOTALS, orders("PAID"))
+        newer = orders("REFUNDED", "PAID")
+        self.write(newer, order(1, "PAID"), order(2, "REFUNDED"), order(3, kind="REFUNDED"))
+        self.assertEqual(self.note(1)["tables"], ["totals"])
+        self.write(newer, order(4, "REFUNDED"))
+        self.assertRegex(self.note(2)["why"], "weights, so table totals may be wrong.*version")
+        self.reload()
+        self.write(newer, order(5, "REFUNDED"))
+        self.assertEqual(self.altered(), 2)
+        self.assertEqual(dict(self.sql("select st, n from totals")),
+                         {"NEW": 3, "PAID": 1, "REFUNDED": 1})
+        self.note(2)
+        self.assertIn("in 2 records of topic weights", self.plan(0))
+        self.assertIn("in 1 record of topic weights", self.server.trace())
+
+        # A migrated table stays wrong, and a recomputed one is right.
+        self.switch(2, ", rebuild = { carry = true }")
+        self.note(2)
+        self.switch(3, "")
+        self.assertEqual(self.altered(3), 0)
+        self.assertEqual(dict(self.sql("select st, n from totals", 3)),
+                         {"NEW": 1, "PAID": 1, "REFUNDED": 3})
+        self.server.wait_job("scale", lambda j: "incomplete" not in j)
+
+    def switch(self, version: int, settings: str) -> None:
+        self.server.file("job.lua", ORDERS % (version, settings) + TOTALS)
+        leat("switch", "scale", "--accept", "--data", self.server.data)
+        self.server.wait_job("scale", lambda j: j["version"] == version and "answers" not in j)
+
+    def test_only_values_that_the_job_reads_or_encodes_again_count(self) -> None:
+        # The first record has a new `st`, and the other two have a new `address.kind`.
+        for steps, count in (
+                (':to "out"', 0),
+                (':where "id > 0" :to "out"', 0),
+                (':select { "id", city = "address.city" } :to "out"', 0),
+                (':map(function(r) return { id = r.id } end) :to "out"', 0),
+                (':where "st == \'NEW\'" :to "out"', 1),
+                (':select { "id", k = "address.kind" } :to "out"', 2),
+                (':select { "id", "address" } :to "out"', 2),
+                (':set { seen = true } :to "out"', 3),
+                (':map(function(r) return { all = r } end) :to "out"', 3),
+                (':map(function(r) return with(r, { id = 0 }) end) :to "out"', 3),
+                (':to("out", { format = "json" })', 3)):
+            with self.subTest(steps):
+                self.start(ORDERS % (1, "") + "s" + steps, orders())
+                status = self.write(orders("X"), order(1, "X"), order(2, kind="X"),
+                                    order(3, kind="X"))
+                self.assertEqual((status["parked"], self.altered()), (0, count))
+                self.doCleanups()
+
+    def test_a_retried_record_counts_once(self) -> None:
+        job = ORDERS.replace("-value", "-value@1") % (1, "")
+        job += 's:where(function(r) return r.st ~= %s end) :to "out"'
+        self.start(job.replace("@1", "") % 'error("no")', orders())
+        self.assertEqual(self.write(orders("X"), order(1, "X"))["parked"], 1)
+        self.assertEqual(self.altered(), 0)
+        self.server.file("job.lua", job % '""')
+        self.reload()
+        leat("dlq", "retry", "scale", "--all", "--data", self.server.data)
+        self.server.wait_job("scale", lambda j: j["parked"] == 0)
+        self.assertEqual(self.altered(), 1)
+
+    def test_a_switch_shows_the_avro_outputs_that_differ(self) -> None:
+        job = 's:select { "id", n = "id * %d" } :to("out", { schema = out, format = "avro" })'
+        job = 'local out = schema "Out" { id = "integer", n = "integer" }\n' + job
+        self.start(ORDERS % (1, "") + job % 2, orders())
+        self.write(orders(), order(7))
+        self.server.file("job.lua", ORDERS % (2, "") + job % 3)
+        done = leat("switch", "scale", "--data", self.server.data, code=4)
+        self.assertIn('version 1: {"id":7,"n":14}', done.out)
+        self.assertIn('version 2: {"id":7,"n":21}', done.out)
+
+
 class Records(Case):
     def test_bad_records_are_parked_and_can_be_edited_as_json(self) -> None:
         lists = record(**FIELDS, opens=field(logical("int", "time-millis"), default=0),

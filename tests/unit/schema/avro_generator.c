@@ -400,16 +400,23 @@ static bool every_name(const void *arg, struct bytes name)
     return true;
 }
 
+int scan_generated(const struct schema *writer, const struct schema *reader, struct bytes payload,
+                   struct arena *a, struct view *out, struct err *e)
+{
+    struct decoding how = {
+        .reader = reader, .needed = {.has = every_name}, .taken = {.has = every_name}};
+    const void *program = NULL;
+    int rc = avro_ops.compile(writer, &how, a, &program, e);
+
+    return rc != 0 ? rc : avro_ops.scan(program, payload, a, out, e);
+}
+
 int read_generated(const struct schema *writer, const struct schema *reader, struct bytes payload,
                    struct arena *a, struct value *out, struct err *e)
 {
-    struct decoding how = {.reader = reader, .needed = {.has = every_name}};
-    const void *program = NULL;
     struct view v;
-    int rc = avro_ops.compile(writer, &how, a, &program, e);
+    int rc = scan_generated(writer, reader, payload, a, &v, e);
 
-    if (rc == 0)
-        rc = avro_ops.scan(program, payload, a, &v, e);
     if (rc == 0)
         *out = v.root;
     return rc;

@@ -6,6 +6,7 @@
 #define LEAT_TESTS_UNIT_SCHEMA_AVRO_GENERATOR_H
 
 #include "runtime/base/random.h"
+#include "runtime/record/view.h"
 #include "runtime/schema/schema.h"
 
 // Generates a valid schema. For a given seed, every other variant differs from variant 0 in a few
@@ -19,5 +20,8 @@ struct value generate_value(const struct schema *s, struct random *r, bool tame,
 // Decodes a payload that has no schema id. `reader` may be NULL; all its fields count as needed.
 int read_generated(const struct schema *writer, const struct schema *reader, struct bytes payload,
                    struct arena *a, struct value *out, struct err *e) LEAT_CHECKED;
+// Like read_generated, but returns the whole view.
+int scan_generated(const struct schema *writer, const struct schema *reader, struct bytes payload,
+                   struct arena *a, struct view *out, struct err *e) LEAT_CHECKED;
 
 #endif

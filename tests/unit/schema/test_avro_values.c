@@ -381,15 +381,17 @@ static void values_round_trip_and_truncated_ones_fail(void **state)
     }
 }
 
-// Returns whether the parts that both values have are equal. An enum's default is "A".
-static bool agree(struct rig *r, const struct value *was, const struct value *now)
+// Returns whether the parts that both values have are equal. Any text may become `fallback`.
+static bool agree(struct rig *r, const struct value *was, const struct value *now,
+                  const char *fallback)
 {
     struct value_iter it;
     struct value member, other;
     struct bytes name;
 
     if (now->type == VALUE_TEXT || now->type == VALUE_BYTES)
-        return bytes_eq_str(now->s, "A") || (was->type >= VALUE_TEXT && bytes_eq(was->s, now->s));
+        return (fallback != NULL && bytes_eq_str(now->s, fallback)) ||
+               (was->type >= VALUE_TEXT && bytes_eq(was->s, now->s));
     if (!value_is_object(now) && !value_is_array(now))
         return value_eq(was, now, &r->arena);
     if (value_is_array(now) && value_count(was) != value_count(now))
@@ -399,7 +401,7 @@ static bool agree(struct rig *r, const struct value *was, const struct value *no
         int rc = value_is_array(now) ? value_element(was, i, &r->arena, &other, NULL)
                                      : value_member(was, name, &r->arena, &other, NULL);
 
-        if (rc != 0 || (other.type != VALUE_MISSING && !agree(r, &other, &member)))
+        if (rc != 0 || (other.type != VALUE_MISSING && !agree(r, &other, &member, fallback)))
             return false;
     }
     return true;
@@ -424,7 +426,7 @@ static void a_compatible_reader_reads_every_value_and_keeps_what_it_shares(void 
         if (!findings_refuse(&f)) {
             const char *json = rig_show(r, rc, &now);
 
-            if (strncmp(json, "schema:", 7) == 0 || !agree(r, &v, &now))
+            if (strncmp(json, "schema:", 7) == 0 || !agree(r, &v, &now, "A"))
                 fail_msg("seed %llu: %s is read as %s", (unsigned long long)seed,
                          rig_show(r, 0, &v), json);
             n_compatible++;
@@ -432,6 +434,87 @@ static void a_compatible_reader_reads_every_value_and_keeps_what_it_shares(void 
         arena_reset(&r->arena);
     }
     assert_in_range(n_compatible, SEEDS / 4, SEEDS * 9 / 10);
+}
+
+// `agree` compares fields by name, so it does not see what becomes of a renamed one.
+static bool has_renamed_field(const struct schema *s)
+{
+    static const char alias[] = "\"aliases\":[\"f";
+
+    return memmem(s->source.text.p, s->source.text.n, alias, strlen(alias)) != NULL;
+}
+
+static void a_record_is_marked_exactly_if_its_reader_changes_a_value(void **state)
+{
+    struct rig *r = *state;
+    int n_altered = 0;
+
+    for (uint64_t seed = first_seed(), end = seed + 10 * SEEDS; seed < end; seed++) {
+        arena_reset(&r->arena);
+
+        const struct schema *writer = generate_schema(seed, seed % 2, &r->arena);
+        const struct schema *reader = generate_schema(seed, 1 - seed % 2, &r->arena);
+        struct random dice = {seed};
+        struct value v = generate_value(writer, &dice, false, &r->arena);
+        struct view now;
+
+        if (scan_generated(writer, reader, written(r, writer, &v, seed), &r->arena, &now, NULL) !=
+            0)
+            continue;
+
+        const char *json = rig_show(r, 0, &now.root);
+        if (strncmp(json, "schema:", 7) == 0)
+            continue;
+
+        bool differs = !agree(r, &v, &now.root, NULL);
+        if (differs != now.is_altered &&
+            (differs || !(has_renamed_field(writer) || has_renamed_field(reader))))
+            fail_msg("seed %llu: %s is read as %s, and is %smarked", (unsigned long long)seed,
+                     rig_show(r, 0, &v), json, differs ? "not " : "");
+        n_altered += differs;
+    }
+    assert_true(n_altered > 0);
+}
+
+static bool is_named_a(const void *arg, struct bytes name)
+{
+    (void)arg;
+    return bytes_eq_str(name, "a");
+}
+
+static void only_a_field_that_the_job_takes_marks_its_record(void **state)
+{
+    static const struct {
+        const char *writer, *reader, *hex;
+        bool is_altered;
+    } cases[] = {
+        {"R{a:E(A,B)}", "R{a:E(*A)}", "02", true},
+        {"R{a:E(A,B)}", "R{a:E(*A)}", "00", false},
+        {"R{a:E(A,B),b:E}", "R{a:E(*A),b:E}", "00 02", false},
+        {"R{a:S{b:array<E(A,B)>}}", "R{a:S{b:array<E(*A)>}}", "02 02 00", true},
+        {"R{b:S{a:E(A,B)}}", "R{b:S{a:E(*A)}}", "02", true},
+        {"E(A,B)", "E(*A)", "02", true},
+        {"R{a:long}", "R{a:double}", "8080808080808020", false}, // 2^53
+        {"R{a:long}", "R{a:double}", "8280808080808020", true},
+        {"R{a:long}", "R{a:double}", "feffffffffffffffff01", true},
+        {"R{c~a:int}", "R{a:int=0}", "02", true},
+        {"R{c:int}", "R{a:int=0}", "02", false},
+    };
+    struct rig *r = *state;
+
+    r->how.taken.has = is_named_a;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const void *program;
+        struct view v;
+
+        r->how.reader = rig_schema(r, cases[i].reader);
+        assert_int_equal(
+            avro_ops.compile(rig_schema(r, cases[i].writer), &r->how, &r->arena, &program, NULL),
+            0);
+        assert_int_equal(avro_ops.scan(program, rig_hex(r, cases[i].hex), &r->arena, &v, NULL), 0);
+        if (v.is_altered != cases[i].is_altered)
+            fail_msg("%s as %s: %s", cases[i].writer, cases[i].reader, cases[i].hex);
+    }
 }
 
 int main(void)
@@ -449,6 +532,8 @@ int main(void)
         RIG_TEST(a_value_fails_alone_when_its_arena_is_full),
         RIG_TEST(values_round_trip_and_truncated_ones_fail),
         RIG_TEST(a_compatible_reader_reads_every_value_and_keeps_what_it_shares),
+        RIG_TEST(a_record_is_marked_exactly_if_its_reader_changes_a_value),
+        RIG_TEST(only_a_field_that_the_job_takes_marks_its_record),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -533,6 +533,49 @@ static void many_oneofs_and_unknown_fields_take_linear_time(void **state)
     assert_true(clock() - start < 2 * CLOCKS_PER_SEC);
 }
 
+static bool is_named_a(const void *arg, struct bytes name)
+{
+    (void)arg;
+    return bytes_eq_str(name, "a");
+}
+
+static void a_value_that_the_reader_cannot_hold_marks_its_record(void **state)
+{
+    static const struct {
+        const char *writer, *reader, *hex;
+        bool is_altered;
+    } cases[] = {
+        {"int32 a = 1;", "bool a = 1;", "0801", false},
+        {"int32 a = 1;", "bool a = 1;", "0802", true},
+        {"int32 b = 1;", "bool b = 1;", "0802", false},
+        {"sint32 a = 1;", "bool a = 1;", "0802", false},
+        {"repeated int32 a = 1;", "repeated bool a = 1;", "0a02 0107", true},
+        {"repeated int32 a = 1;", "int32 a = 1;", "0a01 07", false},
+        {"repeated int32 a = 1;", "int32 a = 1;", "0a02 0708", true},
+        {"repeated string a = 1;", "string a = 1;", "0a0178", false},
+        {"repeated string a = 1;", "string a = 1;", "0a0178 0a0179", true},
+        {"repeated string b = 1;", "string b = 1;", "0a0178 0a0179", false},
+        {"int32 a = 1; int32 b = 2;", "oneof o { int32 a = 1; int32 b = 2; }", "0801", false},
+        {"int32 a = 1; int32 b = 2;", "oneof o { int32 a = 1; int32 b = 2; }", "0801 1001", true},
+        {"M a = 1; int32 b = 2;", "M a = 1; bool b = 2;", "0a02 1005", true},
+        {"M a = 1; int32 b = 2;", "M a = 1; bool b = 2;", "1005", false},
+    };
+    static const char *const before = "syntax = \"proto3\"; message M {";
+    struct rig *r = *state;
+
+    r->how.taken.has = is_named_a;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct schema *w =
+            proto(r, arena_printf(&r->arena, "%s%s}", before, cases[i].writer));
+        struct view v;
+
+        r->how.reader = proto(r, arena_printf(&r->arena, "%s%s}", before, cases[i].reader));
+        assert_int_equal(scan(r, w, rig_hex(r, cases[i].hex), &v), 0);
+        if (v.is_altered != cases[i].is_altered)
+            fail_msg("%s as %s: %s", cases[i].writer, cases[i].reader, cases[i].hex);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -545,6 +588,7 @@ int main(void)
         RIG_TEST(fields_are_matched_by_number),
         RIG_TEST(a_value_does_not_depend_on_the_readers_declaration),
         RIG_TEST(an_absent_value_is_written_as_the_reader_needs_it),
+        RIG_TEST(a_value_that_the_reader_cannot_hold_marks_its_record),
         RIG_TEST(unknown_fields_return_only_to_their_message),
         RIG_TEST(message_indexes_select_the_message),
         RIG_TEST(long_lists_of_names_are_searched_by_hash),
