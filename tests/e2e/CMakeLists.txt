@@ -68,8 +68,10 @@ leat_outside_test(e2e_owned_topics@kafka commands/owned_topics.py --cluster kafk
 leat_outside_test(e2e_time_travel_model@soak jobs/time_travel_model.py --seed {seed} --seeds 2
                   --acts 60 TIER soak)
 leat_outside_tests(e2e jobs/decimal_differential.py jobs/decode_ahead_thread.py
-                   jobs/sql_differential.py VARIANT soak WITH ENV LEAT_SEED={seed} TIER soak)
+                   jobs/sql_differential.py connect/postgres_histories.py
+                   VARIANT soak WITH ENV LEAT_SEED={seed} TIER soak)
 leat_outside_tests(e2e connect/cdc.py connect/cdc_options.py connect/postgres_troubleshooting.py
-                   sinks/postgres_ownership.py sinks/postgres_tables.py
+                   connect/postgres_histories.py sinks/postgres_ownership.py
+                   sinks/postgres_tables.py
                    VARIANT newest_postgres WITH TIER platforms
                    LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-newest-postgres)

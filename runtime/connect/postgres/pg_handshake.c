@@ -564,6 +564,7 @@ static int create_slot(struct pg_session *v, bool exists, struct err *e)
     if (rc < 0)
         return err_wrap(e, rc, "creating slot %s", slot);
     v->lsn = continuity_lsn(c[1]);
+    v->landmark = (struct pg_landmark){.kind = LANDMARK_SLOT, .lsn = v->lsn};
     trace_job(TRACE_WARN, v->receiver->plan->job,
               "PostgreSQL now keeps WAL for slot %s, even while the job is not running. When you "
               "remove the job: select pg_drop_replication_slot('%s')",
@@ -638,6 +639,7 @@ int pg_handshake(struct pg_session *v, struct err *e)
         rc = note_repeats(v, &f, e);
     if (verdict != PG_CONTINUE) {
         v->lsn = verdict == PG_SLOT_AHEAD && !f.other_publication ? f.slot.confirmed : 0;
+        v->landmark = (struct pg_landmark){.kind = LANDMARK_POSITION, .lsn = v->lsn};
         buf_clear(&v->notes[NOTE_REDATED]);
     }
     for (int i = 0; i < v->n_tables && v->plan->polls; i++)

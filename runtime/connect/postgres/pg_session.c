@@ -74,6 +74,36 @@ static int store_notes(struct pg_session *v, struct pg_session_table *t, struct 
     return rc;
 }
 
+// The note "landmark" is "STORED LSN KIND XID TIME MESSAGES". It is valid only while STORED is the
+// spool's LSN, since an older release reads on without updating it.
+static int store_landmark(struct pg_session *v, struct err *e)
+{
+    const struct pg_landmark *l = &v->landmark;
+    const char *text =
+        arena_printf(&v->scratch, "%X/%X %X/%X %d %u %lld %d", LSN_FMT(v->lsn), LSN_FMT(l->lsn),
+                     (int)l->kind, l->xid, (long long)l->time_ms, l->with_messages);
+
+    return v->plan->polls ? 0 : spool_put_note(v->spool, "landmark", text, e);
+}
+
+static int load_landmark(struct pg_session *v, struct err *e)
+{
+    struct pg_landmark *l = &v->landmark;
+    const char *text;
+    int rc = spool_note(v->spool, "landmark", &v->scratch, &text, e);
+    char *rest = strchr(text, ' ');
+
+    *l = (struct pg_landmark){.kind = LANDMARK_POSITION, .lsn = v->lsn};
+    if (rest == NULL || continuity_lsn(text) != v->lsn)
+        return rc;
+    l->lsn = continuity_lsn(++rest);
+    l->kind = strtoul(rest + strcspn(rest, " "), &rest, 10);
+    l->xid = (uint32_t)strtoul(rest, &rest, 10);
+    l->time_ms = strtoll(rest, &rest, 10);
+    l->with_messages = strtoul(rest, NULL, 10) != 0;
+    return rc;
+}
+
 static void publish_streams(struct pg_session *v)
 {
     struct pg_receiver *f = v->receiver;
@@ -101,6 +131,8 @@ int pg_session_commit(struct pg_session *v, struct err *e)
     pg_session_set_note(&v->notes[NOTE_TIME],
                         arena_printf(&v->scratch, "%lld", (long long)v->time_ms));
     int rc = store_notes(v, NULL, e);
+    if (rc == 0)
+        rc = store_landmark(v, e);
     for (int i = 0; i < v->n_tables && rc == 0; i++)
         rc = store_notes(v, &v->tables[i], e);
     if (rc == 0)
@@ -507,6 +539,8 @@ static int open_spool(struct pg_session *v, struct err *e)
     waivers_begin(v);
     v->lsn = continuity_lsn(buf_cstr(&v->notes[NOTE_LSN]));
     v->time_ms = strtoll(buf_cstr(&v->notes[NOTE_TIME]), NULL, 10);
+    if (rc == 0)
+        rc = load_landmark(v, e);
     for (int i = 0; i < v->n_tables && rc == 0; i++) {
         struct pg_session_table *t = &v->tables[i];
         const struct plan_source *s = v->receiver->sources[i].plan;

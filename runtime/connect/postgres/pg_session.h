@@ -133,8 +133,9 @@ struct pg_session {
     uint64_t catalog; // hash of everything read from the catalog
     uint64_t altered; // hash of the row versions that catalog_recheck_quickly has last accepted
     struct buf notes[PG_SESSION_NOTES];
-    uint64_t lsn;    // all transactions that committed below this LSN have been read
-    int64_t time_ms; // time of the newest record; never decreases
+    uint64_t lsn;                // all transactions that committed below this LSN have been read
+    int64_t time_ms;             // time of the newest record; never decreases
+    struct pg_landmark landmark; // stored with `lsn`; not used when polling
     // The LSN of an uncommitted snapshot, which the stream has to reach first; 0: there is none.
     uint64_t snapshot_lsn;
     int64_t ticket;                  // the ticket of the spool's last commit

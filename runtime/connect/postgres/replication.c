@@ -18,9 +18,11 @@
 // slot is ahead of the local queue, another client must have read from the slot. In a replicated
 // job the commit must also be confirmed, which the stream does not wait for.
 //
-// After a crash the server repeats transactions that are already stored, and they are skipped. If
-// such a transaction's commit time is later than that of every stored record, it is no repeat: the
-// server was restored from a backup and has reused the LSNs.
+// After a crash, and before version 17 after any restart, the slot is back where the server last
+// saved it. The server then repeats transactions that are already stored, and they are skipped. A
+// restore from a copy of its files sets the slot back too, but then the LSNs are reused. So the
+// repeats must include the last stored transaction and no later one (struct pg_landmark), and none
+// may have a commit time later than that of every stored record.
 //
 // Synchronous replication. leat must not be taken for a synchronous standby. The server does that
 // if a client's name matches synchronous_standby_names and it reports a flush position. So the
@@ -259,12 +261,39 @@ static int give_up(struct pg_session *v, struct pg_session_table *t, int why, st
     return rc != 0 ? rc : stops ? pg_session_stop(v, t, e->text, e) : why;
 }
 
+// Ends the session, so that the next handshake acts on the restore.
+static int went_back(struct stream *s, struct err *e)
+{
+    int rc = pg_session_abort(s->session, NULL, NOTE_WENT_BACK, "yes", e);
+
+    return rc != 0 ? rc : LEAT_EAGAIN;
+}
+
 static int skip_repeat(struct stream *s, struct err *e)
 {
-    if (!pg_time_rules_out_repeat(s->session, s->commit_lsn, s->commit_time_ms))
-        return 0;
-    int rc = pg_session_abort(s->session, NULL, NOTE_WENT_BACK, "yes", e);
-    return rc != 0 ? rc : LEAT_EAGAIN;
+    bool is_new = pg_time_rules_out_repeat(s->session, s->commit_lsn, s->commit_time_ms);
+
+    return is_new ? went_back(s, e) : 0;
+}
+
+// Checks that the landmark is not among the LSNs that the stream has left out before `lsn`.
+static int check_gap(struct stream *s, uint64_t lsn, struct err *e)
+{
+    return continuity_lacks(&s->session->landmark, s->seen, lsn) ? went_back(s, e) : 0;
+}
+
+// Checks a transaction that is not empty, and makes it the landmark if it is new.
+static int on_commit(struct stream *s, struct err *e)
+{
+    struct pg_session *v = s->session;
+    struct pg_landmark commit = {LANDMARK_COMMIT, s->commit_lsn, s->xid, s->commit_time_ms,
+                                 v->landmark.with_messages};
+
+    if (continuity_contradicts(&v->landmark, v->lsn, &commit))
+        return went_back(s, e);
+    if (commit.lsn >= v->lsn)
+        v->landmark = commit;
+    return 0;
 }
 
 // Takes a change that the table's snapshot already reflects, if the spool may have missed its row.
@@ -393,6 +422,15 @@ static void reach(struct stream *s, uint64_t lsn)
         s->session->lsn = lsn;
 }
 
+// Reaches an LSN that the server has sent between transactions.
+static int pass(struct stream *s, uint64_t lsn, struct err *e)
+{
+    int rc = s->in_transaction ? 0 : check_gap(s, lsn, e);
+
+    reach(s, lsn);
+    return rc;
+}
+
 static int store(struct stream *s, struct err *e);
 static int await_visible(struct stream *s, struct err *e);
 
@@ -407,7 +445,10 @@ static int on_begin(struct stream *s, const struct pgoutput_message *m, struct b
 {
     struct pg_session *v = s->session;
     int64_t sent_ms = (int64_t)load_be64(frame.p + SENT_AT) / 1000 + PG_EPOCH_MS;
+    int rc = check_gap(s, m->commit_lsn, e);
 
+    if (rc != 0)
+        return rc;
     s->in_transaction = s->unchecked = true;
     s->xid = m->xid;
     s->commit_lsn = m->commit_lsn;
@@ -423,9 +464,8 @@ static int on_frame(struct stream *s, struct bytes frame, struct err *e)
 
     s->received = true;
     if (frame.p[0] == 'k' && frame.n >= KEEPALIVE_BYTES) {
-        reach(s, load_be64(frame.p + 1));
         s->reply_requested = s->reply_requested || frame.p[KEEPALIVE_BYTES - 1] != 0;
-        return 0;
+        return pass(s, load_be64(frame.p + 1), e);
     }
     if (frame.p[0] != 'w' || frame.n < DATA_HEADER_BYTES)
         return err_set(e, LEAT_EPROTO, "the stream has a frame of the unknown kind %d", frame.p[0]);
@@ -435,6 +475,7 @@ static int on_frame(struct stream *s, struct bytes frame, struct err *e)
     if (rc == 0 && m.kind == PGOUTPUT_BEGIN) {
         rc = on_begin(s, &m, frame, e);
     } else if (rc == 0 && m.kind == PGOUTPUT_COMMIT) {
+        rc = s->unchecked ? check_gap(s, m.end_lsn, e) : on_commit(s, e);
         s->in_transaction = s->unchecked = false;
         reach(s, m.end_lsn);
     } else if (rc == 0 && s->unchecked) {
@@ -446,9 +487,7 @@ static int on_frame(struct stream *s, struct bytes frame, struct err *e)
     for (int i = 0; i < s->session->n_tables && rc == 0; i++)
         rc = dispatch_to_table(s, i, &m, e);
     s->described = m.kind == PGOUTPUT_RELATION ? m.oid : 0;
-    if (rc == 0 && m.kind == PGOUTPUT_MESSAGE)
-        reach(s, m.end_lsn);
-    return rc;
+    return rc == 0 && m.kind == PGOUTPUT_MESSAGE ? pass(s, m.end_lsn, e) : rc;
 }
 
 // --- streaming ---
@@ -696,6 +735,8 @@ static int start(struct stream *s, struct err *e)
         rc = check_same_server(v, pid, e);
     s->seen = s->slot_lsn = slot.confirmed;
     if (rc == 0)
+        rc = check_gap(s, s->seen, e);
+    if (rc == 0)
         pg_session_streaming(v, true);
     return rc;
 }
@@ -767,6 +808,10 @@ int replication_run(struct pg_session *v, struct err *e)
         relations_init(&s.relations[i], v, &v->tables[i]);
     bool streams = rc == 0;
     s.has_records = v->snapshot_lsn != 0;
+    // With another setting for messages, the server would not repeat the same transactions.
+    if (v->landmark.with_messages != reads_messages(v) && v->landmark.lsn != v->lsn)
+        v->landmark = (struct pg_landmark){.kind = LANDMARK_POSITION, .lsn = v->lsn};
+    v->landmark.with_messages = reads_messages(v);
     if (streams)
         rc = start(&s, e);
     s.advance_at_ms = clock_mono_ms(v->receiver->host.clock) + ADVANCE_MS;

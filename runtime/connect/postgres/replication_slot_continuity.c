@@ -42,6 +42,22 @@ enum pg_verdict continuity_check(const struct pg_facts *f)
     return f->restored ? PG_RESTORED : PG_CONTINUE;
 }
 
+// A slot is on disk when its creation returns, so no crash takes it back to before that.
+bool continuity_lacks(const struct pg_landmark *known, uint64_t from, uint64_t to)
+{
+    if (known->kind == LANDMARK_SLOT)
+        return from < known->lsn;
+    return known->kind == LANDMARK_COMMIT && from <= known->lsn && known->lsn < to;
+}
+
+bool continuity_contradicts(const struct pg_landmark *known, uint64_t read,
+                            const struct pg_landmark *commit)
+{
+    if (known->kind == LANDMARK_COMMIT && commit->lsn == known->lsn)
+        return commit->xid != known->xid || commit->time_ms != known->time_ms;
+    return known->lsn <= commit->lsn && commit->lsn < read;
+}
+
 uint64_t continuity_lsn(const char *text)
 {
     char *end;

@@ -60,7 +60,22 @@ enum pg_verdict {
     PG_SLOT_STUCK,
 };
 
+// The last thing that is known to be in the server's WAL. The stream has had no transaction between
+// this and the stored LSN.
+struct pg_landmark {
+    enum { LANDMARK_POSITION, LANDMARK_SLOT, LANDMARK_COMMIT } kind; // SLOT: it was created there
+    uint64_t lsn;
+    uint32_t xid; // xid and time_ms are those of the commit
+    int64_t time_ms;
+    bool with_messages; // the stream has included logical decoding messages
+};
+
 enum pg_verdict continuity_check(const struct pg_facts *f);
+// Tests whether a stream that has sent nothing from `from` up to `to` lacks the landmark.
+bool continuity_lacks(const struct pg_landmark *known, uint64_t from, uint64_t to);
+// Tests whether the stream's next commit contradicts what has been read up to the LSN `read`.
+bool continuity_contradicts(const struct pg_landmark *known, uint64_t read,
+                            const struct pg_landmark *commit);
 // Parses an LSN such as "16/B374D848". Returns 0 for anything else.
 uint64_t continuity_lsn(const char *text);
 // Returns the LSN at which `timeline` ended according to a history file; 0 if it is not listed.
