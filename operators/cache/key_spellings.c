@@ -95,10 +95,10 @@ static uint64_t case_notation(struct bytes s)
     return has_lower ? NOTATION_PLAIN : 0;
 }
 
-static uint64_t notation_of(struct key_spelling *x, const struct value *v)
+static uint64_t notation_of(struct key_spelling *x, const struct value *v, bool merges_scales)
 {
     if (v->type == VALUE_DECIMAL) {
-        if (x->column == LOGICAL_ANY)
+        if (x->column == LOGICAL_ANY && !merges_scales)
             note_scale(x, value_as_decimal(v));
         return NOTATION_DECIMAL;
     }
@@ -171,7 +171,7 @@ void key_spellings_note_part(struct key_spellings *s, int part, const struct val
     const struct key_spelling *x = &s->parts[part];
     struct key_spelling next = *x;
 
-    next.notation = LOW_BITS(notation_of(&next, v), NOTATION_BITS);
+    next.notation = LOW_BITS(notation_of(&next, v, s->merges_scales), NOTATION_BITS);
     if ((next.notation == 0 || next.notation == x->notation) && next.scale_min == x->scale_min &&
         next.padded_max == x->padded_max)
         return;

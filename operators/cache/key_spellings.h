@@ -37,8 +37,9 @@ struct key_spellings {
     const struct operator *op;
     struct key_spelling *parts; // NULL if no part is watched
     int n_parts;
-    uint64_t bits; // four for each part: whether it was 0, 1, false or true
-    bool has_news; // something was noted that the job file may lack
+    uint64_t bits;      // four for each part: whether it was 0, 1, false or true
+    bool merges_scales; // the operator makes one key of decimals that differ only in scale
+    bool has_news;      // something was noted that the job file may lack
     struct err warning;
 };
 

@@ -27,6 +27,7 @@
 #include "operators/windows/aggregate.h"
 
 #include "operators/windows/awaited.h"
+#include "operators/windows/key_scales.h"
 #include "operators/cache/groupkey.h"
 #include "operators/cache/pack.h"
 #include "operators/windows/window.h"
@@ -439,6 +440,8 @@ int aggregate_read_group(struct aggregate *g, const struct group_window *w, stru
     if (!g->r.fused)
         k.parts = results_row_parts(&g->r, buf_bytes(&g->r.key), BYTES_NULL);
     rc = states->ops->get(g->r.state, &k, &g->r.arena, &blob, e);
+    if (rc == 0 && g->r.key_scales != NULL)
+        rc = key_scales_find(&g->r, parts, &blob, e);
     return rc > 0 ? aggregate_unpack(g, group, blob, e) : rc;
 }
 

@@ -11,10 +11,15 @@
 //              their result. Otherwise the group is marked, and recomputed from its remaining rows
 //              before it is written or its change is emitted
 //
+// If the table's columns convert keys, a group can have rows with several spellings. Their items
+// are all stored under the unconverted key with which the group began, so that recompute finds them.
+//
 // A group stores its row count after its accumulators. Older releases stored neither the count nor
 // the rows, so groups written by them are never deleted or recomputed.
 #include "operators/windows/aggregate.h"
+#include "operators/cache/groupkey.h"
 #include "operators/cache/pack.h"
+#include "operators/windows/key_scales.h"
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
 
@@ -101,6 +106,32 @@ int aggregate_rows_process(struct aggregate *g, struct event *ev, struct err *e)
     return rc;
 }
 
+// Encodes a key as items are stored under it, into the record's arena.
+static int item_key(struct aggregate *g, const struct value *parts, struct bytes *out,
+                    struct err *e)
+{
+    struct buf key = BUF_EMPTY;
+    int rc = group_key_encode(&key, parts, g->r.n_key, e);
+
+    *out = arena_move(run_arena(g->op.run), &key);
+    return rc;
+}
+
+static int item_key_of_group(struct aggregate *g, const struct group *group, struct bytes *out,
+                             struct err *e)
+{
+    struct arena *a = run_arena(g->op.run);
+
+    *out = group_key(group);
+    if (g->r.key_columns == NULL)
+        return 0;
+
+    struct value *parts = arena_alloc(a, (size_t)g->r.n_key * sizeof(*parts));
+
+    results_parts(&g->r, group_key(group), group_exact(group), parts, a);
+    return item_key(g, parts, out, e);
+}
+
 // --- recomputing ---
 
 struct recomputation {
@@ -127,6 +158,7 @@ static int recompute(struct aggregate *g, struct group *group, struct err *e)
     struct recomputation n = {.g = g, .group = group, .err = e};
     uint32_t flags = group->flags & ~(uint32_t)GROUP_RECOMPUTE;
     int64_t touched = g->ttl_ms > 0 ? *group_touched(g, group) : 0;
+    struct bytes key;
     int rc;
 
     if (!(group->flags & GROUP_RECOMPUTE))
@@ -136,7 +168,9 @@ static int recompute(struct aggregate *g, struct group *group, struct err *e)
     group->flags = flags;
     if (g->ttl_ms > 0)
         *group_touched(g, group) = touched;
-    rc = retraction_each(&g->standing, group_key(group), count_again, &n, e);
+    rc = item_key_of_group(g, group, &key, e);
+    if (rc == 0)
+        rc = retraction_each(&g->standing, key, count_again, &n, e);
     return rc < 0 ? rc : 0;
 }
 
@@ -161,19 +195,67 @@ static void touch(struct aggregate *g, struct group *group)
         .group = group, .old = has_readers ? aggregate_row_now(g, group, 0) : VALUE_OF_MISSING};
 }
 
-// Finds or loads the group that item x belongs to, marks it dirty, and saves it for rollback.
-static int find_group(struct aggregate *g, const struct retraction_item *x,
-                      const struct value *parts, struct group **out, struct err *e)
+static struct group_window *only_window(struct aggregate *g)
 {
     struct group_window *w = groups_window_find(&g->groups, 0);
-    struct group *group;
-    int rc;
 
-    if (w == NULL)
-        w = groups_window_add(&g->groups, 0, true);
-    buf_clear(&g->r.key);
-    buf_append_bytes(&g->r.key, x->key);
-    rc = aggregate_fetch(g, w, aggregate_hash(x->key), parts, out, e);
+    return w != NULL ? w : groups_window_add(&g->groups, 0, true);
+}
+
+static int fetch(struct aggregate *g, const struct value *parts, struct group **out, struct err *e)
+{
+    int rc = results_encode(&g->r, parts, e);
+
+    key_scales_note(&g->r, parts);
+    if (rc < 0)
+        return rc;
+    return aggregate_fetch(g, only_window(g), aggregate_hash(buf_bytes(&g->r.key)), parts, out, e);
+}
+
+// An emptied group whose row is still stored must keep the spelling under which that row is found.
+static bool has_spelling(const struct aggregate *g, const struct group *group)
+{
+    return (group->flags & GROUP_PRESENT) ||
+           ((group->flags & GROUP_STORED) && group_exact(group).n > 0 && key_scales_any(&g->r));
+}
+
+// Gives each new item the key of its group's other items.
+static int respell_items(struct aggregate *g, struct err *e)
+{
+    struct retraction *s = &g->standing;
+    struct arena *a = run_arena(g->op.run);
+    struct value *parts = arena_alloc(a, (size_t)g->r.n_key * sizeof(*parts));
+    struct value *args = arena_alloc(a, ((size_t)g->r.f.n_args + 1) * sizeof(*args));
+    struct group **groups = arena_alloc(a, (s->n_now + 1) * sizeof(*groups));
+    int rc = 0;
+
+    for (size_t i = 0; i < s->n_now && rc >= 0; i++) {
+        size_t first = 0;
+
+        rc = unpack_row(g, s->now[i].content, parts, args, e);
+        if (rc == 0)
+            rc = fetch(g, parts, &groups[i], e);
+        if (rc < 0)
+            break;
+        while (groups[first] != groups[i])
+            first++;
+        if (first < i)
+            s->now[i].key = s->now[first].key;
+        else if (has_spelling(g, groups[i]))
+            rc = item_key_of_group(g, groups[i], &s->now[i].key, e);
+        else
+            rc = item_key(g, parts, &s->now[i].key, e);
+    }
+    return rc < 0 ? rc : 0;
+}
+
+// Finds or loads the group of a key, marks it dirty, and saves it for rollback.
+static int find_group(struct aggregate *g, const struct value *parts, struct group **out,
+                      struct err *e)
+{
+    struct group *group;
+    int rc = fetch(g, parts, out, e);
+
     if (rc < 0)
         return rc;
     group = *out;
@@ -182,10 +264,10 @@ static int find_group(struct aggregate *g, const struct retraction_item *x,
     if (rc < 0)
         return rc;
     touch(g, group);
-    if (!(group->flags & GROUP_PRESENT))
+    if (!has_spelling(g, group))
         rc = aggregate_begin(g, group, parts, e);
     run_undo_bytes(g->op.run, &group->flags, groups_undo_bytes(&g->groups));
-    group_list(&g->groups, w, group);
+    group_list(&g->groups, only_window(g), group);
     return rc;
 }
 
@@ -200,7 +282,7 @@ static int apply(struct aggregate *g, const struct retraction_item *x, const str
     int rc = unpack_row(g, x->content, parts, own, e);
 
     if (rc == 0)
-        rc = find_group(g, x, parts, &group, e);
+        rc = find_group(g, parts, &group, e);
     if (rc < 0)
         return rc;
     first = !(group->flags & GROUP_PRESENT);
@@ -284,6 +366,8 @@ int aggregate_row(struct operator *o, const struct event *row, struct err *e)
 
     g->n_touched = 0;
     g->row_time = row->time;
+    if (rc == 0 && g->r.key_columns != NULL)
+        rc = respell_items(g, e);
     if (rc == 0)
         rc = retraction_begin(s, row, e);
     if (rc == 0)

@@ -155,10 +155,11 @@ static void lint_key_columns(struct plan *p, const struct plan_node *n)
         bool converts =
             column != NULL && (column->kind == TYPE_DECIMAL || column->kind == TYPE_TIME);
 
-        if (!converts || n->retracts || n->aggregate.window.kind == WINDOW_SESSION)
+        if (!converts || (n->retracts && n->aggregate.ttl_ms > 0) ||
+            n->aggregate.window.kind == WINDOW_SESSION)
             lint_mixed_key_part(p, n, i);
         if (column != NULL && column->kind == TYPE_ANY && key->kind == TYPE_DECIMAL &&
-            key->precision == 0 && key->encoded_digits == 0)
+            key->precision == 0 && key->encoded_digits == 0 && !n->retracts)
             plan_warn(p, n->line,
                       "in aggregate: %s.%s has the type any and gets decimals of any scale, so 1.5 "
                       "and 1.50 can get two rows after a restart. Declare the table, with a type "

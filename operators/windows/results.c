@@ -54,6 +54,14 @@ static enum logical converting_type(const char *type)
     return strcasecmp(type, "blob") == 0 ? LOGICAL_BLOB : LOGICAL_ANY;
 }
 
+static void keep_scales(struct results *r, int part)
+{
+    if (r->key_scales == NULL)
+        r->key_scales = arena_zalloc(&r->names_arena, (size_t)r->n_key * sizeof *r->key_scales);
+    r->key_scales[part] = KEY_KEEPS_SCALE;
+    r->spellings.merges_scales = true;
+}
+
 static void open_key_columns(struct results *r)
 {
     struct tables *t = run_tables(r->op->run);
@@ -61,7 +69,8 @@ static void open_key_columns(struct results *r)
     const char *const *names, *const *types;
     int n = t->ops->columns(t, node->aggregate.table, &names, &types);
     enum logical *columns = arena_alloc(&r->names_arena, (size_t)r->n_key * sizeof *columns);
-    bool may_convert = node->aggregate.window.kind != WINDOW_SESSION && !node->retracts;
+    bool may_convert = node->aggregate.window.kind != WINDOW_SESSION &&
+                       !(node->retracts && node->aggregate.ttl_ms > 0);
 
     for (int i = 0; i < r->n_key; i++) {
         int c = n > 0 ? column_find(names, n, r->names[i]) : -1;
@@ -76,6 +85,8 @@ static void open_key_columns(struct results *r)
         else if (columns[i] != LOGICAL_ANY || is_any ||
                  (c >= 0 && strcasecmp(types[c], "json") == 0))
             key_spellings_watch(&r->spellings, r->op, r->n_key, i, columns[i]);
+        if (node->retracts && c >= 0 && columns[i] == LOGICAL_ANY)
+            keep_scales(r, i);
     }
 }
 

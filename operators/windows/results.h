@@ -9,10 +9,10 @@
 // parts are kept packed beside the key, as `exact`. Otherwise `exact` is empty.
 //
 // Keys that a column converts to one value, such as "7.5" and "7.50" in a decimal column, have one
-// row, so they must be one group. They are therefore encoded as that value. Sessions and aggregates
-// over a changelog have stored their encoded keys, and keep the unconverted form. There, and in a
-// column of type any, several spellings of a key cause a warning (key_spellings.h). So do true
-// and 1 in one part.
+// row, so they must be one group. They are therefore encoded as that value. Sessions, and expiring
+// aggregates over a changelog, have stored their encoded keys, and keep the unconverted form.
+// There, and in a column of type any, several spellings of a key cause a warning (key_spellings.h).
+// So do true and 1 in one part. See key_scales.h for decimals from a changelog.
 #ifndef LEAT_OPERATORS_WINDOWS_RESULTS_H
 #define LEAT_OPERATORS_WINDOWS_RESULTS_H
 
@@ -30,6 +30,8 @@ struct results {
     bool fused;      // the state's rows are those of a table
     bool typed_keys; // the table of a fused state has key columns that convert their values
     enum logical *key_columns; // the column type of each part, if keys are converted; or NULL
+    uint64_t *key_scales;      // for each part, as in key_scales.h; NULL if no part needs them
+    bool has_stored_scales;    // key_scales includes those of all stored rows
     struct key_spellings spellings;
     struct base64_columns base64;
     const uint8_t *pending_mode;
@@ -38,6 +40,9 @@ struct results {
     struct arena arena;
     struct arena names_arena; // holds the names of the key's fields
 };
+
+// In key_scales, marks a part whose column stores a decimal as its digits. Bit n is the scale n.
+#define KEY_KEEPS_SCALE (UINT64_C(1) << 63)
 
 int results_open(struct results *r, struct operator *o, struct err *e) LEAT_CHECKED;
 void results_close(struct results *r); // may be called after a failed open

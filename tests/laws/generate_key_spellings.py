@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A family of jobs: each key of an aggregate arrives in several spellings, such as 7, 7.0 and "7".
 
-The spellings that the table's key column stores as one value must be one group.
+The spellings that the table's key column stores as one value must be one group. The input may be a
+changelog, whose rows are then retracted under one spelling and added under another.
 """
 
 from decimal import Decimal
@@ -24,6 +25,8 @@ COLUMNS = {
     "decimal(12,4)": (WHOLE + QUOTED + FRACTIONS, lambda x: int(Decimal(x) * 10_000)),
     "decimal(24,2)": (WHOLE + QUOTED + FRACTIONS, Decimal),
 }
+# Only an aggregate over a changelog finds a decimal of another scale in these.
+UNCONVERTED = {"any": (QUOTED + FRACTIONS, Decimal)}
 AGGREGATES = {"records": Lua("count()"), "total": Lua('sum "n"'), "highest": Lua('max "id"')}
 
 
@@ -35,22 +38,26 @@ def _table(job, column, rows, has_window):
     sql = f"{shuffled_columns(job, name, types, None)}, primary key ({key})"
     job.lines.append(f'local {name} = table "{name}" [[ {sql} ]]')
     columns = {c: "key" if kind == "text" else "int" for c, kind in types.items()
-               if kind != "decimal(24,2)"}  # SQL cannot turn a wide decimal into text
+               # SQL cannot turn a wide decimal into text, and `any` shows one of the spellings.
+               if kind not in ("decimal(24,2)", "any")}
     job.outputs.append(Output(name, "table", [{c: x[c] for c in columns} for x in rows], columns))
     return Lua(name)
 
 
 def spellings(job, r):
     """Writes the whole job. The key is the field `o`."""
-    column = r.choice(sorted(COLUMNS))
-    (pool, stored), as_decimal = COLUMNS[column], column != "text" and r.random() < 0.4
+    retracts = r.random() < 0.4
+    columns = COLUMNS | UNCONVERTED if retracts else COLUMNS
+    column = "any" if retracts and r.random() < 0.3 else r.choice(sorted(columns))
+    pool, stored = columns[column]
+    as_decimal = column == "any" or column != "text" and r.random() < 0.4
     pool = pool + QUOTED if as_decimal and column == "integer" else pool
     # A text column accepts an integer only if a schema has converted it to text.
     field = ("key" if column == "text" else "json", r.sample(pool, 5))
-    s = generate_random_input.source(job, r, False, field=field)
+    s = generate_random_input.source(job, r, retracts, field=field)
     s = job.call(s, "set", {"o": "dec(o)"}) if as_decimal else s
     s = rekey(job, s.but(records=mapped(s, lambda v: v | {"o": stored(v["o"])})), ("o",))
-    s = job.apply(s, "window", r) if r.random() < 0.6 else s
+    s = job.apply(s, "window", r) if not retracts and r.random() < 0.6 else s
     need(not s.extra or s.extra.kind == "size")  # sessions keep spellings apart
     rows = [dict(zip(("window_start", "window_end"), bounds or ()), o=key, records=len(group),
                  total=sum(x.value["n"] for x in group), highest=max(x.value["id"] for x in group))

@@ -41,6 +41,12 @@ class Regressions(unittest.TestCase):
         for verdict in run_check_random_jobs.judge(Engine(LEAT, DIRECTORY), jobs):
             self.assertEqual((verdict.notes["shards"], verdict.failures), ("compared", []))
 
+    def test_spellings_that_are_retracted(self):
+        some = [job for job in jobs("json", "spellings", count=100, without=("msgpack",))
+                if job.reads_changelog]
+        verdicts = run_check_random_jobs.judge(Engine(LEAT, DIRECTORY), some)
+        self.assertEqual([f for v in verdicts for f in v.failures], [])
+
 
 class Coverage(unittest.TestCase):
     def test_every_operator_setting_and_pair_is_generated(self):

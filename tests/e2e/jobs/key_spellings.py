@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that an operator warns if it keeps the spellings of a key apart or merges true and 1."""
 
+import itertools
 import json
 import sys
 import tempfile
@@ -30,8 +31,8 @@ def sessions(column: str) -> str:
                         primary key (key, window_start)]])"""
 
 
-def of_rows(column: str) -> str:
-    return f"""from "in" {{ changelog = true }} {BY} :aggregate {{ n = count() }}
+def of_rows(column: str, aggregate: str = ":aggregate { n = count() }") -> str:
+    return f"""from "in" {{ changelog = true }} {BY} {aggregate}
       :into(table "t" "key {column} primary key, n integer")"""
 
 
@@ -68,7 +69,7 @@ class KeySpellings(unittest.TestCase):
 
     def test_the_keys_of_earlier_runs_count(self) -> None:
         path = self.directory / "j.lua"
-        for job in (counted("any"), sessions("any"), of_rows("any"), PROCESS):
+        for job in (counted("any"), sessions("any"), PROCESS):
             for first, second in [(exact("1.5"), exact("1.50")), (exact("1.50"), exact("1.5")),
                                   ("1.5", exact("1.5")), (exact("7"), "7")]:
                 path.write_text(f"""job "j" {{ edition = 4 }} {job}
@@ -107,7 +108,9 @@ class KeySpellings(unittest.TestCase):
         self.check(job, exact("1.5"), exact("1.50"), False)
 
     def test_sessions_and_changelogs(self) -> None:
-        for job in (sessions, of_rows):
+        self.check(of_rows("decimal(9,2)"), '"1.5"', '"1.50"', False)
+        self.check(of_rows("any"), exact("1.5"), exact("1.50"), False)
+        for job in (sessions, lambda column: of_rows(column, COUNT)):
             self.check(job("decimal(9,2)"), '"1.5"', '"1.50"', True)
             self.check(job("decimal(9,2)"), '"1.5"', '"01.5"', True)
             self.check(job("decimal(9,2)"), "1.5", exact("1.5"), True)
@@ -116,6 +119,26 @@ class KeySpellings(unittest.TestCase):
             self.check(job("time"), ISO, "1767225600000", True)
             self.check(job("time"), ISO, '"2026-01-01T01:00:00+01:00"', True)
             self.check(job("time"), ISO, '"2026-01-02T10:00:00Z"', False)
+
+    def test_rows_are_retracted_from_a_group_of_another_scale(self) -> None:
+        path = self.directory / "j.lua"
+        published = (f'local a = from "in" {{ changelog = true }} {BY} :aggregate {{ n = count() }}'
+                     ' a:into "t" a:changes() :to "out"')
+        jobs = [of_rows("any"), of_rows("any", COUNT), published]
+        for job, between in itertools.product(jobs, ("", "t:restart()")):
+            path.write_text(f"""job "j" {{ edition = 4 }} {job}
+              test("it", function(t)
+                local function put(key, k)
+                  t:send("in", k and {{ k = k, exact = true }}, {{ key = key }}) {between}
+                end
+                put("a", "1.50") put("b", "1.5") put("c", "1.500")
+                t:rows("select n from t", {{ {{ n = 3 }} }})
+                put("a") put("b", "2") put("c") put("b")
+                put("a", "3.0") put("a") put("a", "3") put("a", "3.00") put("a")
+                t:rows("select n from t", {{}})
+              end)""")
+            with self.subTest(job=job, between=between):
+                self.assertIn("1 passed", leat("test", path).out)
 
     def test_keyed_state(self) -> None:
         for job in (PROCESS, f'from "in" {BY} :lag {{ before = "k" }} :to "out"'):
