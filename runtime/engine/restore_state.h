@@ -8,6 +8,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "runtime/base/err.h"
+
 #define RESTORE_NUMBER "restore"            // the row of _leat_numbers that has the flags below
 #define RESTORE_RULING "(restore)"          // the topic of the decision's row in _leat_rulings
 #define RESTORE_WHO "leat restore --finish" // the author of the overrides that a job issues itself
@@ -21,12 +23,13 @@ enum {
 };
 
 struct restore_status {
-    int64_t flags;       // the stored flags; 0 without the row
-    bool is_lost;        // the database replaces a lost one, and has not recovered yet
-    bool lacks_position; // it cannot recover, because it has no published position that fits
-    bool outputs_fit;    // the job publishes, and looks for no published records
-    bool causes_stop;    // the job has stopped for a reason that the decision would resolve
-    int64_t published;   // the published records that the database lacks; 0: not known
+    int64_t flags;        // the stored flags; 0 without the row
+    bool is_lost;         // the database replaces a lost one, and has not recovered yet
+    bool lacks_position;  // it cannot recover, because it has no published position that fits
+    bool outputs_fit;     // the job publishes, and looks for no published records
+    bool causes_stop;     // the job has stopped for a reason that the decision would resolve
+    int64_t published;    // the published records that the database lacks; 0: not known
+    struct err next_stop; // why a lost database will stop the job once its inputs are resumed
 };
 
 #endif

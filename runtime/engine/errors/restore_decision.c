@@ -163,6 +163,9 @@ bool restore_decision_answer(struct job *j, struct err *why)
     bool inputs = why->tag == ERR_TAG_INPUT_AHEAD && !x->has_answered_inputs;
     struct err e = {0};
 
+    x->next_stop = (struct err){0};
+    if (why->tag == ERR_TAG_INPUT_AHEAD && !is_decided(j, why))
+        lost_database_foresee(j, &x->next_stop);
     if (!is_decided(j, why) && is_caused_by_restore(j, why))
         advise(why);
     if (!is_decided(j, why) || !(outputs || inputs) ||
@@ -326,6 +329,8 @@ void restore_decision_report(const struct job *j, struct job_status *s)
                                 .lacks_position = lacks_position(j),
                                 .outputs_fit = j->ready && j->claim.repeats == 0,
                                 .published = j->claim.surplus};
+    if (j->state == JOB_STOPPED && j->why.tag == ERR_TAG_INPUT_AHEAD)
+        s->restore.next_stop = j->restore.next_stop;
     s->restore.causes_stop =
         j->state == JOB_STOPPED && !is_decided(j, &j->why) &&
         (is_caused_by_restore(j, &j->why) ||

@@ -35,7 +35,8 @@ struct plan_source;
 struct restore_decision {
     int64_t flags;
     bool has_answered_outputs, has_answered_inputs;
-    int64_t idle_since; // when the job first had nothing left to do, by job.ran; 0: not yet
+    int64_t idle_since;   // when the job first had nothing left to do, by job.ran; 0: not yet
+    struct err next_stop; // as in restore_status
 };
 
 // What happens to the records that a job has published after its backup.

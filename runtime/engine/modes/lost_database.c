@@ -491,6 +491,16 @@ static int outbox_doubt(const struct job *j, const struct input_part *p,
     "is in PostgreSQL, so the outputs of its deleted rows are lost unless they were published, "   \
     "and "
 
+static const char *postgres_doubt(const struct job *j, const struct input_source *s)
+{
+    if (s->plan->outbox.table == NULL)
+        return "is in PostgreSQL, so its outputs may repeat, and changes that were not published "
+               "are lost";
+    if (republish_reads_history(j->plan))
+        return POSTGRES_ROWS_DOUBT "outputs that lack their row's id or differ may repeat";
+    return POSTGRES_ROWS_DOUBT "other outputs may repeat";
+}
+
 // Sets *doubt if the partition does not give the job what it gave the lost database.
 static int input_doubt(const struct job *j, const struct input_part *p, const char **doubt,
                        struct err *e)
@@ -500,14 +510,7 @@ static int input_doubt(const struct job *j, const struct input_part *p, const ch
     const struct store_offset *entry = &(struct store_offset){.next = 1};
 
     if (!is_rereadable(&j->plan->nodes[s->node])) { // `leat inputs resume` may have placed it
-        if (s->plan->outbox.table == NULL)
-            *doubt = "is in PostgreSQL, so its outputs may repeat, and changes that were not "
-                     "published are lost";
-        else
-            *doubt = republish_reads_history(j->plan) ? POSTGRES_ROWS_DOUBT
-                         "outputs that lack their row's id or differ may repeat"
-                                                      : POSTGRES_ROWS_DOUBT
-                         "other outputs may repeat";
+        *doubt = postgres_doubt(j, s);
         return 0;
     }
     if (s->is_commands || p->committed >= 0)
@@ -654,6 +657,23 @@ int lost_database_check(struct job *j, struct err *e)
     j->lost->has_logged = true;
     buf_deinit(&doubts);
     return 0;
+}
+
+void lost_database_foresee(const struct job *j, struct err *out)
+{
+    const struct input_source *end = j->in.sources + j->in.n_sources;
+    struct buf doubts = BUF_EMPTY;
+
+    if (j->lost == NULL || j->lost->state != STATE_LOST)
+        return;
+    for (const struct input_source *s = j->in.sources; s < end; s++)
+        if (!s->is_commands && is_rereadable(&j->plan->nodes[s->node]))
+            return;
+    for (const struct input_source *s = j->in.sources; s < end; s++)
+        if (!s->is_commands)
+            buf_printf(add_doubt(&doubts), "input %s %s", s->plan->topic, postgres_doubt(j, s));
+    add_output_doubts(j, &doubts);
+    (void)stop_in_doubt(j, &doubts, out);
 }
 
 // --- the mode ---

@@ -58,6 +58,8 @@ int lost_database_found(struct job *j, const struct publisher_claim *topics, int
 void lost_database_begin(struct job *j);
 // Stops the job if there is a doubt. Call it after the inputs have been opened.
 int lost_database_check(struct job *j, struct err *e) LEAT_CHECKED;
+// Gives the error of that check in advance, if all inputs are in PostgreSQL and cannot be opened.
+void lost_database_foresee(const struct job *j, struct err *out);
 
 // Tests whether the job has reached a published position since it was opened.
 bool lost_database_has_recovered(const struct job *j);

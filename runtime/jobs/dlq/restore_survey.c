@@ -96,7 +96,7 @@ static void add_decision(struct walk *w, enum ruling_kind kind, const char *name
 
 static void describe_lost(const struct walk *w, struct step *step)
 {
-    const char *why = w->s->status->why;
+    const char *why = w->job.next_stop.code != 0 ? w->job.next_stop.text : w->s->status->why;
 
     step->action = w->job.lacks_position ? "accept" : "match";
     step->effect = w->job.lacks_position ? EFFECT_REPEATS : EFFECT_MAY_LOSE;
@@ -161,7 +161,7 @@ static void survey_outputs(struct walk *w)
     bool is_older = w->s->status != NULL && w->s->status->reason == JOB_REASON_DATABASE_OLDER;
     struct step step = {.on = "outputs", .records = w->job.published};
 
-    if (!is_older &&
+    if (!is_older && w->job.next_stop.code == 0 &&
         (w->job.outputs_fit || w->job.is_lost || (w->job.flags & RESTORE_WITH_TOPICS) ||
          !(plan_has_outputs(p) || p->errors.dead != NULL)))
         return;

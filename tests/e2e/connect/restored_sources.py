@@ -360,6 +360,21 @@ class LostFiles(RestoreCase):
         job = self.server.wait_job("relay", lambda job: "incomplete" in job)
         self.assertEqual(job["incomplete"]["tables"], ["t"])
 
+    def test_one_decision_covers_the_input_and_the_outputs(self) -> None:
+        self.insert(1)
+        self.start('from.table { postgres = "env:SHOP", table = "outbox" }' + SELECT + ':to "out"')
+        self.expect(1)
+        self.server.settled("relay")
+        self.stop()
+        shutil.rmtree(self.server.data + "/jobs/relay")
+        self.insert(2)
+        self.server.start()
+        self.says("stopped", "another data directory")
+        done = leat("restore", "--finish", "--accept", "--reason", "a test",
+                    "--data", self.server.data)
+        self.assertIn("input outbox is in PostgreSQL", done.out)
+        until(self.server.trace, lambda: 2 in [r["n"] for r in self.server.consume("out")])
+
     def test_kept_rows_are_not_published_again(self) -> None:
         self.lose(f'after = "keep", {POLLING}')
         self.assertNotIn("incomplete", self.server.job("relay"))
