@@ -12,7 +12,7 @@
 //              before it is written or its change is emitted
 //
 // If the table's columns convert keys, a group can have rows with several spellings. Their items
-// are all stored under the unconverted key with which the group began, so that recompute finds them.
+// are all stored under the unconverted key with which the group began, where recompute finds them.
 //
 // A group stores its row count after its accumulators. Older releases stored neither the count nor
 // the rows, so groups written by them are never deleted or recomputed.
