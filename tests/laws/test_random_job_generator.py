@@ -213,7 +213,7 @@ class Families(unittest.TestCase):
     def test_spelling_that_is_not_counted(self):
         step = ":map(function(v) return v.o ~= '01.500' and v or nil end)"
         found = self.caught(("spellings",), ":by(", f"{step}:by(",
-                            lambda job: "dec(" not in job.text()
+                            lambda job: "dec(" not in job.text() and not job.reads_changelog
                             and any(x.record.value["o"] == "01.500" for x in job.inputs), 2)
         self.assertIn((4, "live"), found)
 
