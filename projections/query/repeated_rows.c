@@ -16,6 +16,7 @@ struct search {
     const struct sql_select *rows; // the query's `sql`
     bool is_grouped, is_distinct;  // whether a SELECT of the merge is
     bool counts_rows;              // whether one has count(*) among its results
+    bool adds_whole;               // whether one adds up a value that needs no split table
 };
 
 static enum origin origin_of_select(const struct search *s, const struct sql_select *select);
@@ -95,6 +96,60 @@ static bool counts_rows(const struct sql_core *c)
     return false;
 }
 
+// Returns the greatest origin of the columns that a value is computed from. What is not followed,
+// such as a subquery, counts as split.
+static enum origin origin_of_value(const struct search *s, const struct sql_expr *x, bool in_merge)
+{
+    if (x == NULL)
+        return NO_TABLE;
+    if (x->select != NULL)
+        return SPLIT_TABLE;
+    enum origin all = origin_of_value(s, x->filter, in_merge);
+
+    for (int i = 0; i < x->n_args; i++) {
+        enum origin arg = origin_of_value(s, x->args[i], in_merge);
+
+        all = MAX(all, arg);
+    }
+    if (x->kind != EXPR_COLUMN)
+        return all;
+    if (in_merge && x->from->select != s->rows)
+        return SPLIT_TABLE;
+    if (x->from->kind != FROM_SELECT)
+        return origin_of_item(s, x->from);
+    if (x->column < 0 || x->from->select->n_parts > 1)
+        return SPLIT_TABLE;
+    return origin_of_value(s, x->from->select->parts[0]->results[x->column].expr, false);
+}
+
+// Tests whether an expression of the merge has an aggregate that a repeated row changes.
+static bool adds_whole(const struct search *s, const struct sql_expr *x)
+{
+    if (x->aggregate)
+        return !x->distinct &&
+               (strcmp(x->op, "sum") == 0 || strcmp(x->op, "total") == 0 ||
+                strcmp(x->op, "count") == 0) &&
+               origin_of_value(s, x, true) == WHOLE_TABLES;
+    for (int i = 0; i < x->n_args; i++)
+        if (adds_whole(s, x->args[i]))
+            return true;
+    return false;
+}
+
+static bool visit_sums(struct sql_visitor *v, struct sql_select *select)
+{
+    struct search *s = v->ctx;
+
+    for (int i = 0; i < select->n_parts; i++) {
+        const struct sql_core *c = select->parts[i];
+
+        // A condition on a split table usually removes the rows without a match.
+        for (int k = 0; k < c->n_results && origin_of_value(s, c->where, true) != SPLIT_TABLE; k++)
+            s->adds_whole |= adds_whole(s, c->results[k].expr);
+    }
+    return true;
+}
+
 static bool visit_item(struct sql_visitor *v, struct sql_from *f)
 {
     if (f->kind != FROM_SELECT || f->name == NULL || strcasecmp(f->name, "rows") != 0)
@@ -131,8 +186,10 @@ const char *repeated_rows_warning(struct reader *r, const struct query_request *
                     both);
     if (s.rows == NULL || origin_of_select(&s, s.rows) != WHOLE_TABLES)
         return NULL;
+    sql_walk_select(&(struct sql_visitor){.from = visit_item, .select = visit_sums, .ctx = &s},
+                    both);
     // A merge that groups can add up what the shards have found for each such row.
-    if (s.is_grouped && !s.counts_rows && !counts_rows(s.rows->parts[0]))
+    if (s.is_grouped && !s.counts_rows && !s.adds_whole && !counts_rows(s.rows->parts[0]))
         return NULL;
     return "a row of a table that every shard holds whole comes from each shard, even without a "
            "match in its split tables: start from the split table, or group by that row in merge "
