@@ -202,8 +202,10 @@ void context_take_state(lua_State *L, struct fn_call *c)
     host_push_key(L, KEY_CTX);
     (void)lua_getiuservalue(L, -1, USER_STATE);
     c->keyed->edited = c->keyed->tree != NULL && lazy_edits(L, lua_gettop(L));
-    if (!c->keyed->edited)
+    if (!c->keyed->edited) {
         value_take_state(L, -1, c->arena, &c->keyed->state);
+        origins_note_plain(&host_of(L)->origins, BYTES_NULL, &c->keyed->state);
+    }
     lua_pushnil(L);
     (void)lua_setiuservalue(L, -3, USER_STATE);
     lua_pop(L, 2);

@@ -398,8 +398,10 @@ static bool take_state(struct frame *f)
     static const struct value_object empty = {0};
     struct value v = f->state;
 
-    if (v.type != HANDLE_LITERAL)
+    if (v.type != HANDLE_LITERAL) {
+        origins_note_plain(&f->origins, BYTES_NULL, &v);
         return v.type <= VALUE_TEXT && take(f, &v, false, &f->state);
+    }
     for (size_t i = 0; i < f->literals[v.i].n; i++)
         if (f->literals[v.i].values[i].type > VALUE_TEXT)
             return false;
@@ -764,6 +766,7 @@ bool direct_call(struct direct_code *code, struct fn_call *c, struct bytes assig
             keep_state(&f, c->keyed);
         if (code->nulls != NULL)
             restored_nulls_add(code->nulls, c);
+        code->rounded = f.origins.rounded;
         code->misses -= code->misses > 0;
         return true;
     }

@@ -38,6 +38,7 @@ struct direct_code {
     int n_params;
     bool pure; // whether a call gives up at any use of ctx, and so never needs `host`
     int misses, paused;
+    const char *rounded; // origins.rounded of the last call that was not given up
 };
 
 // Copies the code of the function at `index` in KEY_FUNCTIONS. Returns NULL if it is unsuitable.

@@ -9,9 +9,12 @@
 // One protected call per record does everything that may raise: push the view and ctx, call, turn
 // the result into a value in the caller's arena. What each call needs hangs on the C function that
 // does it: an upvalue is an array access, the registry a hash lookup.
+#include <stdatomic.h>
+
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/base/trace.h"
 #include "scripts/host/behavior.h"
 #include "scripts/host/context.h"
 #include "scripts/host/direct_builtins.h"
@@ -33,6 +36,9 @@ struct lua_fn {
     struct arena facts_memory;
     const struct restored_null *nulls;
     const struct name_set *untyped_fields; // NULL if it makes no difference
+    const char *job; // NULL until the function is bound to a plan
+    atomic_bool has_warned; // in warn_of_rounding, which pure copies call on other threads
+    struct lua_fn *original; // the function that a pure copy was made from
 };
 
 struct invocation {
@@ -88,6 +94,27 @@ static int prepare(struct lua_fn *f, struct err *e)
     return rc != 0 || f->analysed ? rc : analyse(f, e);
 }
 
+// Logs the function's first origins.rounded. The value may be personal data, so it is not shown.
+static void warn_of_rounding(struct lua_fn *f, const char *field)
+{
+    if (field == NULL || f->job == NULL || atomic_exchange(&f->has_warned, true))
+        return;
+    trace_job(TRACE_WARN, f->job,
+              "%s:%d: %s%.80s has lost digits: the function has read a number that a float cannot "
+              "hold, or a time finer than milliseconds, and gives it back rounded. To keep them, "
+              "assign the field directly, as in { x = v.x }, or with :set; to compute with such a "
+              "number, use dec() (law 1)",
+              f->base.file, f->base.line, field[0] != 0 ? "the field " : "a value", field);
+}
+
+static bool call_directly(struct lua_fn *f, struct fn_call *c, struct table_writes *writes)
+{
+    if (!direct_call(f->direct, c, buf_bytes(&f->assignments), writes))
+        return false;
+    warn_of_rounding(f->original != NULL ? f->original : f, f->direct->rounded);
+    return true;
+}
+
 static int call_in_lua(struct lua_fn *f, struct fn_call *c, struct err *e)
 {
     struct host *h = &f->script->host;
@@ -109,6 +136,8 @@ static int call_in_lua(struct lua_fn *f, struct fn_call *c, struct err *e)
     c->n_emits = rc == 0 ? h->n_emits : 0;
     if (rc == 0 && f->nulls != NULL)
         restored_nulls_add(f->nulls, c);
+    if (rc == 0)
+        warn_of_rounding(f, h->origins.rounded);
     h->call = NULL;
     h->lazy = false;
     h->origins.arena = NULL;
@@ -132,8 +161,7 @@ static int lua_fn_call(struct fn *base, struct fn_call *c, struct err *e)
         return 0;
     }
     writes.read_error = 0;
-    if (f->direct == NULL || c->entity != NULL ||
-        !direct_call(f->direct, c, buf_bytes(&f->assignments), &writes))
+    if (f->direct == NULL || c->entity != NULL || !call_directly(f, c, &writes))
         return writes.read_error != 0 ? err_set(e, writes.read_error, "%s", writes.error.text)
                                       : call_in_lua(f, c, e);
     if (writes.n == 0 || actions_run_writes(&f->script->host, c->tables, &writes))
@@ -250,7 +278,7 @@ static int pure_fn_call(struct fn *base, struct fn_call *c, struct err *e)
     struct table_writes none;
 
     (void)e;
-    return direct_call(f->direct, c, buf_bytes(&f->assignments), &none) ? 0 : LEAT_EAGAIN;
+    return call_directly(f, c, &none) ? 0 : LEAT_EAGAIN;
 }
 
 static struct fn *lua_fn_copy_pure(struct fn *base)
@@ -264,6 +292,7 @@ static struct fn *lua_fn_copy_pure(struct fn *base)
     struct lua_fn *copy = heap_zalloc(sizeof *copy);
 
     copy->base = (struct fn){.ops = &pure_ops, .file = base->file, .line = base->line};
+    copy->original = f;
     buf_append_bytes(&copy->assignments, buf_bytes(&f->assignments));
     copy->direct = direct_code_new(&f->script->host, f->index);
     ASSERT(copy->direct != NULL);
@@ -312,6 +341,7 @@ static struct lua_fn *bind_bytes(const struct binding *b, struct fn *base)
     struct lua_fn *f = container_of(base, struct lua_fn, base);
 
     ASSERT(base->ops == &lua_fn_ops);
+    f->job = b->plan->job;
     if (f->script->host.lacks_binary_words && f->script->host.has_typed_bytes)
         f->untyped_fields = binary_untyped_fields(b->plan, b->node);
     return f;

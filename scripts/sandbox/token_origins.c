@@ -7,6 +7,7 @@
 
 #include "runtime/record/binary_fields.h"
 #include "runtime/record/passthrough_token.h"
+#include "runtime/record/timestamp.h"
 #include "scripts/sandbox/bytecode.h"
 
 enum {
@@ -259,6 +260,30 @@ bool origins_is_base64(struct origins *o, const struct value *v)
     return false;
 }
 
+// Returns whether decoding has changed the value, and not only its notation. A time in whole
+// seconds does not count, since a function that truncates times would get it by chance.
+static bool is_rounded(const struct origin *x)
+{
+    struct value digits = token_decoded(&x->token);
+
+    if (x->decoded.type == VALUE_INT)
+        return x->decoded.i % 1000 != 0 && timestamp_lost_nanos(&x->token) != 0;
+    return x->decoded.type == VALUE_FLOAT && digits.type == VALUE_LAZY &&
+           digits.format == FORMAT_JSON && !token_fits_float(digits.s, x->decoded.f);
+}
+
+void origins_note_plain(struct origins *o, struct bytes name, const struct value *v)
+{
+    if (!o->any || (v->type != VALUE_FLOAT && v->type != VALUE_INT))
+        return;
+    index_origins(o);
+    const struct origin *x = *value_bucket(o, v);
+
+    for (int n = 0; x != NULL && n < CHAIN_MAX && o->rounded == NULL; x = x->same_value, n++)
+        if (!x->canonical && is_same_value(&x->decoded, v) && is_rounded(x))
+            o->rounded = name.n > 0 ? (const char *)arena_copy(o->arena, name).p : "";
+}
+
 void origins_restore(struct origins *o, const struct origin_site *at, struct value *v)
 {
     struct search s = {.of = o, .table = at->table, .key = key_of(at)};
@@ -278,6 +303,8 @@ void origins_restore(struct origins *o, const struct origin_site *at, struct val
     for (int n = 0; x != NULL && n < CHAIN_MAX; x = x->same_place, n++)
         if (x->table == s.table && x->key == s.key)
             consider(&s, x, v);
-    if (s.best != NULL && !s.tied && !s.best->canonical)
+    if (s.best == NULL || s.tied)
+        origins_note_plain(o, at->name, v);
+    else if (!s.best->canonical)
         *v = value_copy(&s.best->token, o->arena); // copied, as the token may point into old state
 }

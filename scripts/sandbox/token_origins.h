@@ -15,6 +15,8 @@
 //
 // A computed value may equal a recorded value by chance. So a field that the code computes never
 // gets a token with a type of its own (token_is_typed), which might be serialized differently.
+// For the same reason, a value without evidence stays plain even if decoding has rounded it: the
+// function may have rounded it too. That is reported in `origins.rounded`, for a warning.
 #ifndef LEAT_SCRIPTS_SANDBOX_TOKEN_ORIGINS_H
 #define LEAT_SCRIPTS_SANDBOX_TOKEN_ORIGINS_H
 
@@ -37,6 +39,9 @@ struct origins {
     size_t n, n_indexed, n_buckets;
     struct origin **by_value, **by_place;
     bool any; // whether decoding has changed any recorded value, as 1.50 to 1.5
+    // The first field that has left Lua as the rounded form of a recorded value: "" if it has no
+    // name, and NULL if there is none.
+    const char *rounded;
 };
 
 // Returns whether an integer could be a time in milliseconds that was decoded from a timestamp.
@@ -60,6 +65,8 @@ void origins_record(struct origins *o, const struct origin_site *at, const struc
                     const struct value *decoded);
 // Replaces the scalar that was read from `at` with its original token, if there is one.
 void origins_restore(struct origins *o, const struct origin_site *at, struct value *v);
+// Sets o->rounded if `v`, which leaves Lua without a token, is a recorded value that was rounded.
+void origins_note_plain(struct origins *o, struct bytes name, const struct value *v);
 // Returns whether `v` is a plain string with the base64 of a binary field (record/binary_fields.h).
 bool origins_is_base64(struct origins *o, const struct value *v);
 // Replaces a float with the exact decimal that it was decoded from, or with an error value if that
