@@ -12,6 +12,7 @@
 #include "projections/query/query_params.h"
 #include "projections/query/query_scans.h"
 #include "runtime/base/sql_text.h"
+#include "projections/query/routed_columns.h"
 #include "projections/sql/sql_prepare.h"
 #include "projections/tables/stored_units.h"
 #include "projections/views/compile/view_compile.h"
@@ -175,6 +176,7 @@ static int check_query(struct db *db, const struct ddl *d, const struct plan *p,
     if (rc == 0 && warnings != NULL) {
         warn_types(arena_printf(&a, "%s:%d: query %s", p->file, q->line, q->name), &prepared,
                    prepared.is_mistyped ? &why : NULL, warnings);
+        routed_columns_warn(&asked, p, warnings);
         asked.sql = prepared.written;
         rc = query_scans_warn(&asked, p, warnings, e);
     }

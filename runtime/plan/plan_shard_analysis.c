@@ -290,6 +290,7 @@ static void follow_key(const struct analysis *a, int node)
     struct key_flow_step *s = &a->steps[node];
 
     *s = (struct key_flow_step){.plan = a->plan, .node = n, .in = flow_into(a, n)};
+    n->key_flow = &s->in;
     s->out = s->in;
     s->has_keyed_state = n->kind == NODE_OTHER && n->word->shape != NULL;
     // Without a hook, nothing is known of the fields that an operator adds or replaces.

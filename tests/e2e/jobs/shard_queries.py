@@ -271,6 +271,27 @@ class Loading(unittest.TestCase):
         self.assertEqual(warned.count("has neither `shard` nor `merge`"), 1)
         self.assertIn("query plain has neither", warned)
 
+    def test_routing_by_a_column_that_is_not_the_key_is_warned_of(self):
+        for write, where, is_wrong in [
+            (':match "type" { Paid = t:add("payee", { n = "n" }) }', "id = :k", True),
+            (':match "type" { Paid = t:put { id = "payer", other = "x" } }', ":k = other", True),
+            (":into(t)", "n > 0 and id = :k", True),
+            (':match "type" { Paid = t:add("payer", { n = "n" }) }', "id = :k", False),
+            (':match "type" { Paid = t:put { id = "x", other = "payer" } }', "other = :k", False),
+            (':set { id = "payer" } :into(t)', "id = :k", False),
+            (':map(function(v) return { id = v.payer } end) :into(t)', "id = :k", False),
+        ]:
+            with self.subTest(write=write), tempfile.TemporaryDirectory() as directory:
+                path = Path(directory, "pay.lua")
+                path.write_text(f"""job "pay" {{ edition = 4, shards = "by key" }}
+                    local t = table "t" "id text primary key, other text, n integer"
+                    from "payments" {{ key = "payer" }} {write}
+                    query "q" {{ shard = "k", params = {{ k = "text" }},
+                      sql = "select n from t where {where}" }}""")
+                for args, warns in (["--shards", "2"], is_wrong), ([], False):
+                    done = leat("check", str(path), *args)
+                    self.assertEqual((done.out + done.err).count("may miss rows"), int(warns))
+
     def test_rows_that_every_shard_returns_are_warned_of(self):
         left = "from towns t left join orders o on o.town = t.id"
         has_orders = "exists (select 1 from orders where town = t.id)"
