@@ -575,6 +575,7 @@ static int poll_primary(struct job *j, struct err *e)
 
     if (h->watched != NULL)
         pending_log_watch(&j->run, h->watched);
+    j->run.keys = h->keys;
     return rc;
 }
 

@@ -29,6 +29,7 @@
 #include "runtime/engine/modes/primary_version_position.h"
 #include "runtime/engine/output/outputs.h"
 
+struct key_listener;
 struct pending_log;
 
 enum { SHADOW_POLL_MS = 50 }; // the interval at which a shadow polls the primary
@@ -52,6 +53,8 @@ struct shadow_hooks {
     bool (*omits)(struct shadow_hooks *f, int node, int32_t partition, int64_t offset);
     // By node: whether its pending items are logged (pending_items.h). May be NULL.
     const bool *watched;
+    // Learns which keys the records use, from the next step on. May be NULL.
+    struct key_listener *keys;
     // The log of the step whose outputs are being taken. Set by shadow_job_version.c.
     struct pending_log *log;
     // Whether the shadow has reached the primary's offsets; polling then pauses. Set by

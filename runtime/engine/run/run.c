@@ -275,6 +275,27 @@ static void look_again(struct event *copy, const struct event *ev, const struct 
     copy->view.format = ev->view.format;
 }
 
+static int deliver_observed(struct run *r, struct run_route *to, struct event *ev, struct err *e)
+{
+    struct operator *o = to->op;
+    struct key_listener *l = r->probe == 0 ? r->keys : NULL;
+    const struct event *outer = l != NULL ? l->event : NULL;
+
+    if (l != NULL) {
+        bool has_state = o->type->touches != NULL && o->type->touches(o) != 0;
+
+        l->event = to->input != INPUT_SELF ? ev : NULL;
+        if (l->event != NULL)
+            l->on_key(l, o->node, ev, has_state ? &ev->key : NULL);
+    }
+    int rc =
+        r->tracer != NULL ? tracer_deliver(r->tracer, to, ev, e) : to->process(o, ev, to->input, e);
+
+    if (l != NULL)
+        l->event = outer;
+    return rc;
+}
+
 static int deliver(struct run *r, struct run_route *to, struct event *ev, struct err *e)
 {
     struct event copy;
@@ -296,10 +317,10 @@ static int deliver(struct run *r, struct run_route *to, struct event *ev, struct
         ev = &copy;
     }
     to->records++;
-    if (r->tracer == NULL)
+    if (r->tracer == NULL && r->keys == NULL)
         rc = to->process(to->op, ev, to->input, e);
     else
-        rc = tracer_deliver(r->tracer, to, ev, e);
+        rc = deliver_observed(r, to, ev, e);
     if (rc != 0 && r->guilty == NULL)
         r->guilty = to->op->node;
     return rc;

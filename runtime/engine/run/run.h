@@ -21,6 +21,14 @@ struct tracer;
 
 enum { SAMPLES_KEPT_MAX = 1000 }; // with more samples in memory, run_trim is due
 
+// Learns which record uses which key of an operator's state, without the cost of a tracer.
+struct key_listener {
+    // `key` is NULL if the operator keeps nothing under the event's key. It may name another later.
+    void (*on_key)(struct key_listener *l, const struct plan_node *n, const struct event *ev,
+                   const struct value *key);
+    const struct event *event; // the one that an operator is processing, or NULL
+};
+
 struct run_route {
     struct operator *op;
     process_cb process;             // the operator's own, unless the route is diverted
@@ -126,6 +134,7 @@ struct run {
     bool watches;             // some changes() reads the changes of a table's rows
     struct arena born_arena;  // memory of one event of operator_self
     struct run_born born;
+    struct key_listener *keys; // NULL, except in some shadow versions
     // Set while the job repeats its past (step_replay.c). run_enter calls it instead of doing its
     // work.
     int (*witness)(struct run *r, int node, enum plan_port port, struct event *ev, struct err *e);

@@ -188,8 +188,8 @@ int reordering_check(struct tracer *t, int64_t rank, struct err *e)
         run_count(r, r->reordered);
         run_reordered(r->ops[x->node - r->plan->nodes],
                       "%s %s passed parked record %lld before it was applied, so results that "
-                      "depend on the order may differ. A new version of the job computes them "
-                      "again (law 3)",
+                      "depend on the order may differ. A new version of the job computes its "
+                      "tables again, but does not correct the events that were published (law 3)",
                       rc != LATER_NONE ? "later records" : "the watermark",
                       rc == LATER_POSSIBLE ? "may have" : "had", (long long)t->past->rank.id);
         break;

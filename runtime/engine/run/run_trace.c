@@ -332,8 +332,11 @@ static void touch_key(struct tracer *t, struct operator *o, const struct value *
 void operator_touch(struct operator *o, const struct value *key, unsigned modes)
 {
     struct tracer *t = o->run->tracer;
+    struct key_listener *l = o->run->keys;
     struct value stored;
 
+    if (l != NULL && l->event != NULL && o->run->probe == 0)
+        l->on_key(l, o->node, l->event, key);
     if (t == NULL)
         return;
     touch_key(t, o, key, modes);

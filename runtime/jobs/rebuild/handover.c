@@ -77,6 +77,13 @@ void handover_objections(const struct handover *h, const struct handover_finding
                    "its overdue timers publish %lld row%s to an output that cannot be corrected, "
                    "which may overwrite newer values of those keys",
                    COUNTED(f->report->outdated));
+    if (f->report->overtaken.n > 0)
+        buf_printf(add_objection(out),
+                   "later records have overtaken %lld record%s that version %d has parked (such as "
+                   "%s, on line %d), so outputs that depend on their order may be repeated or lost "
+                   "(first retry or skip them with `leat dlq`)",
+                   COUNTED(f->report->overtaken.n), h->from, f->report->overtaken.first,
+                   f->report->overtaken.line);
     add_stale_outputs(h, out);
     if (c->unread.code != 0)
         buf_printf(add_objection(out), "its outputs could not be compared with topic %s",

@@ -49,6 +49,7 @@ struct shadow_host {
     bool is_unchanged;    // no operator has been edited, added or removed
     bool is_incomparable; // the code is unchanged, but other code has written some outputs
     struct pending_handover *pending;
+    struct overtaken *overtaken;
     enum { MATCH_NONE, MATCH_RUNNING, MATCH_HALTED } match; // the open match of pending items
     size_t n_deliveries;      // how many deliveries of the step have been taken
     struct hashmap owed_rows; // topic and key of row changes to publish at the switchover
@@ -305,6 +306,8 @@ static int on_outputs(struct shadow_hooks *f, const struct outputs *o, struct er
     u->n_deliveries = 0;
     if (rc == 0)
         rc = pending_handover_take(u->pending, f->log, e);
+    if (rc == 0)
+        rc = overtaken_store(u->overtaken, e);
     comparison_expect(u->comparison, o);
     for (size_t i = 0; i < o->n && rc == 0; i++)
         rc = suppress_row(u, o, i, e);
@@ -332,6 +335,7 @@ static int on_delivery(struct shadow_hooks *f, const struct outbox_row *r, struc
 static void ended(struct shadow_hooks *f, bool committed)
 {
     comparison_ended(of(f)->comparison, committed);
+    overtaken_end_step(of(f)->overtaken);
     of(f)->knows_owed = of(f)->knows_owed && committed;
 }
 
@@ -446,6 +450,9 @@ static int build_report(struct shadow_host *u, struct err *e)
         rc = primary_file_count_unskipped(u->file, u->store, &u->draft.unskipped, e);
     if (rc >= 0)
         rc = comparison_result(u->comparison, u->catalog, &u->draft.compared, e);
+    if (rc >= 0)
+        rc =
+            overtaken_find(u->overtaken, u->comparison, &u->draft.compared, &u->draft.overtaken, e);
     if (rc >= 0 && u->is_from_start)
         rc = missing_state_inherit(u->plan, u->store, u->primary_path, e);
     return rc < 0 ? rc : note_other_outputs(u, e);
@@ -549,6 +556,7 @@ static int on_refresh(struct shadow_hooks *f, struct err *e)
     if (rc < 0 || comparison_is_behind(u->comparison))
         return rc < 0 ? rc : LEAT_EAGAIN;
     rc = primary_file_read(u->file, e);
+    f->keys = overtaken_listener(u->overtaken);
     if (rc == 0 && u->deferred_commit != f->primary.commit_id)
         load_deferred(u);
     if (rc == 0 && pending_handover_wants_match(u->pending))
@@ -583,6 +591,7 @@ void shadow_host_free(struct shadow_host *u)
         return;
     comparison_free(u->comparison);
     pending_handover_free(u->pending);
+    overtaken_free(u->overtaken);
     arena_deinit(&u->arena);
     primary_file_close(u->file);
     outputs_deinit(&u->outputs);
@@ -695,6 +704,7 @@ int shadow_host_open(struct shadow_host *u, struct job_config *c, struct source 
     // A partition has the outputs of all shards, so one shard cannot compare its own with it.
     bool compares = u->is_from_start && !u->is_incomparable && !rebuild_needs_pause(c->plan) &&
                     !plan_is_sharded(c->plan);
+    u->overtaken = overtaken_new(&u->changes.lineage, &u->shadow.primary, c->store);
     u->comparison = comparison_new(c->plan, c->store, topics, compares, u->own_inputs);
     if (u->is_unchanged)
         comparison_excuse_others(u->comparison, primary_file_producer_id(u->file));

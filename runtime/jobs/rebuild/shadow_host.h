@@ -20,6 +20,7 @@
 #define LEAT_JOBS_REBUILD_SHADOW_HOST_H
 
 #include "runtime/jobs/rebuild/output_comparison.h"
+#include "runtime/jobs/rebuild/overtaken_records.h"
 #include "runtime/jobs/rebuild/pending_handover.h"
 #include "runtime/engine/job.h"
 
@@ -35,6 +36,7 @@ struct switch_report {
     bool unpublished;       // the old version has outputs that are not in their topics yet
     bool lacks_deadlines;   // the old version has lost its journal of deadlines with its database
     struct pending_report pending;
+    struct overtaken_report overtaken;
     int64_t outdated;          // the owed rows of timers, which may have changed again since
     int uncompared_line;       // the line of a changed output that was not compared, or 0
     int64_t missed_ticks_line; // the line of an `every` whose missed ticks feed state, or 0
