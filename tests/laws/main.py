@@ -11,6 +11,7 @@ from concurrent.futures import ProcessPoolExecutor
 from functools import partial
 from pathlib import Path
 
+import cured_runs
 import edited_runs
 import generate_random_jobs
 import property_test_oracles
@@ -197,7 +198,10 @@ def main():
             totals.merge(other)
     else:
         totals = check(batches)
-    return 0 if totals.report(args.complete) else 1
+    has_passed = totals.report(args.complete)
+    if args.only == "edits":
+        has_passed = cured_runs.main(args, seeds) and has_passed
+    return 0 if has_passed else 1
 
 
 if __name__ == "__main__":

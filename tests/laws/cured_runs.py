@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Test of law 6: a new version cures parked records, which later ones may have overtaken.
+
+The events that were sent must be those of the new version's live run, unless the switch was held
+for overtaken records. It may be held for them only if there are some.
+"""
+
+import os
+import random
+import re
+import tempfile
+from collections import Counter
+from typing import NamedTuple
+
+from property_test_leat_runner import Engine
+from random_job_builder import SECOND, START
+
+OBJECTION = "later records have overtaken"
+JOB = """job "j" { version = %d, edition = 4 }
+local seen = table "seen" [[ id text primary key, n integer ]]
+local input = from "in" { schema = schema "s" { id = "text", i = "integer", n = "%s" } }%s
+input%s:select { "i" }%s
+"""
+# For each fault: the type of `n` and the operator that make a record fail. The last blocks its key.
+FAULTS = {"schema": ("integer", ""),
+          "function": ("any", ':map(function(v) assert(v.n ~= "bad") return v end)')}
+THRESHOLD = (":process { state = { n = 0 }, on = function(v, ctx) ctx.state.n = ctx.state.n + 1 "
+             "if ctx.state.n == %d then return v end end }")
+# For each operator, the records that share its state: those of one "id", "all" or None.
+OPERATORS = {
+    ':dedupe { by = "id", within = "1h" }': "id",
+    ':sort():dedupe { by = "id", within = "1h" }': "id",
+    ':by "id"' + THRESHOLD % 1: "id",
+    ':by "id"' + THRESHOLD % 2: "id",
+    ':by "id":lag { before = "i" }:where "before == nil"': "id",
+    ':by "id":window { last = "1h" }:aggregate { c = count() }:where "c == 2"': "id",
+    ':where "i % 2 == 0":by "id":join(input:where "i % 2 == 1":by "id", '
+    '{ as = "r", within = { "-1h", "1h" } })': "id",
+    ":map(function(v, ctx) if not ctx.db.seen:get(v.id) then "
+    "ctx.db.seen:put { id = v.id, n = 1 } return v end end)": "all",
+    ':where "i % 3 ~= 0"': None,
+}
+SINKS = {':to "out"': '"out"', ':http "web"': '"sink:web"',
+         ':postgres("pg", { table = "log", columns = "i integer" })': '"pg", "log"'}
+# A test can report what it has seen only by failing.
+TEST = """test("cure", function(t)
+  local heard = ""
+  %s
+  t:advance "1m"
+  local sent = {}
+  for _, x in ipairs(t:raw_records(%s)) do sent[#sent + 1] = x.value:match '"i":(%%d+)' end
+  error("sent [" .. table.concat(sent, " ") .. "] " .. (heard:match("%s") or ""))
+end)
+"""
+
+
+class Case(NamedTuple):
+    seed: int
+    edited: dict  # the files of the run with the switch
+    live: dict  # those of the new version's live run
+    may_be_held: bool
+
+
+def _is_overtaken(records, fault, shared):
+    """Tests whether a record that the old version processes shares state with a parked one."""
+    parked, blocked = set(), set()
+    for key, group, is_bad in records:
+        state = group if shared == "id" else shared
+        if is_bad or key in blocked:
+            parked.add(state)
+            blocked |= {key} if fault == "function" else set()
+        elif state and state in parked:
+            return True
+    return False
+
+
+def draw(seed):
+    r = random.Random(f"cure {seed}")
+    fault, operator, sink = (r.choice(list(x)) for x in (FAULTS, OPERATORS, SINKS))
+    ids = r.choices("abc", k=r.randint(3, 8))
+    has_own_keys = r.random() < 0.3
+    # The first record succeeds, since a version that has published nothing is replaced at once.
+    records = [(f"k{i}" if has_own_keys else x, x, i > 0 and r.random() < 0.3)
+               for i, x in enumerate(ids)]
+    steps = [f't:send("in", {{ id = "{x}", i = {i}, n = {repr("bad") if bad else 1} }}, '
+             f'{{ key = "{key}", time = {START + i * SECOND} }})'
+             for i, (key, x, bad) in enumerate(records)]
+    cut = r.randint(len(steps) - 2, len(steps))
+    switch = ['heard = t:switch("new.lua", { accept = true }) or ""']
+    old = JOB % (1, *FAULTS[fault], operator, sink)
+    new = JOB % (2, "any", "", operator, sink)
+    edited, live = (TEST % ("\n  ".join(steps[:cut] + x + steps[cut:]), SINKS[sink], OBJECTION)
+                    for x in (switch, []))
+    return Case(seed, {"job.lua": old + edited, "new.lua": new}, {"job.lua": new + live},
+                _is_overtaken(records[:cut], fault, OPERATORS[operator]))
+
+
+def judge(case, edited, live):
+    """Returns the outcome, and the reason for a failure or None."""
+    got, want = (re.search(r"sent \[([\d ]*)\]", x or "") for x in (edited, live))
+    if not got or not want:
+        return "failed", f"the job does not run: {live if got else edited}"
+    if OBJECTION in edited:
+        return ("held", None) if case.may_be_held else ("failed", "no record was overtaken")
+    if Counter(got[1].split()) != Counter(want[1].split()):
+        return "failed", f"events are repeated or lost: {got[0]} instead of [{want[1]}]"
+    return "equal", None
+
+
+def main(args, seeds):
+    """Prints the failures and the totals, and returns whether all jobs have passed."""
+    totals, cases = Counter(), [draw(seed) for seed in seeds]
+    with tempfile.TemporaryDirectory(prefix="leat-laws-") as directory:
+        engine = Engine(os.path.abspath(args.leat), directory)
+        if not engine.has_raw_records:
+            print("no parked records were cured: that needs a test build")
+            return True
+        for case in cases:
+            outcome, why = judge(case, *engine.run_files([case.edited, case.live], ()))
+            totals[outcome] += 1
+            if why:
+                place = args.out / f"cure-{case.seed}"
+                place.mkdir(parents=True, exist_ok=True)
+                for name, text in case.edited.items():
+                    (place / name).write_text(text)
+                print(f"{place}: {why}", flush=True)
+    print("edits that cure parked records:", ", ".join(f"{n} {x}" for x, n in totals.most_common()))
+    return not totals["failed"]
