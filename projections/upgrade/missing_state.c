@@ -13,7 +13,6 @@
 #include "projections/jobfile_internal.h"
 #include "runtime/base/trace.h"
 #include "runtime/db/db_query.h"
-#include "runtime/engine/input/job_schemas.h"
 #include "runtime/engine/output/divergence.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_shard.h"

@@ -11,7 +11,8 @@
 //   outbox_children.c    checks that no event of an outbox's child table is missed
 //   outbox_partitions.c  warns where the partitions of an outbox can lose or repeat events
 //   pg_handshake.c   compares the server with the spool's notes, and creates the slot
-//   replication.c    snapshots new tables at a known LSN, then reads the replication stream
+//   initial_snapshot.c   reads new tables at a known LSN
+//   replication.c    reads the replication stream
 //   stream_recovery.c        gives up a slot whose stream always fails at the same position
 //   record_time.c    derives the timestamps of records from the server's times
 //   outbox_polling.c        reads the rows that became visible between two snapshots
@@ -176,6 +177,8 @@ int pg_session_maintain(struct pg_session *v, struct err *e) LEAT_CHECKED;
 void pg_session_streaming(struct pg_session *v, bool behind);
 void pg_session_set_note(struct buf *note, const char *text);
 
+#define PG_SESSION_STANDBY_TASK                                                                    \
+    "a commit is not visible yet, since it waits for a synchronous standby"
 #define PG_SESSION_SLOT_TASK                                                                       \
     "creating a slot, which waits for the open transactions (see pg_stat_activity)"
 #define PG_SESSION_LOCK_TIMEOUT "'500ms'"
@@ -296,6 +299,11 @@ int binary_columns_open(struct pg_session *v, struct err *e) LEAT_CHECKED;
 // Notes which of the catalog's columns are binary, and warns if the job gets them as base64.
 int binary_columns_begin(struct pg_session *v, struct pg_session_table *t,
                          struct err *e) LEAT_CHECKED;
+
+// --- initial_snapshot.c ---
+
+// Reads the tables that have no note TABLE_READ, on the replication connection.
+int initial_snapshot_run(struct pg_session *v, struct err *e) LEAT_CHECKED;
 
 // --- replication.c and outbox_polling.c: neither returns 0 ---
 

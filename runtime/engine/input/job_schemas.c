@@ -11,6 +11,7 @@
 #include "runtime/base/random.h"
 #include "runtime/engine/errors/edited_value.h"
 #include "runtime/engine/input/schema_cache.h"
+#include "runtime/engine/output/divergence.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/plan/schemas/plan_protobuf.h"

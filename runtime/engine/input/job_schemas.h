@@ -13,9 +13,6 @@
 #include "runtime/record/event.h"
 #include "runtime/schema/confluent_wire_framing.h"
 
-// The prefix in _leat_numbers of a topic's count from schemas_count_altered.
-#define ALTERED_NUMBER "altered "
-
 struct catalog;
 struct debezium_reader;
 struct field_tree;

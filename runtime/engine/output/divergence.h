@@ -33,6 +33,8 @@ enum divergence {               // these values are stored
 #define DIVERGED_EARLIER_NUMBER "diverged:earlier"
 // With a topic appended: the job has resumed that input after it was recreated or truncated.
 #define INPUT_REPLACED_NUMBER "replaced "
+// Before a topic's name: how many of its records schema resolution has changed (job_schemas.h).
+#define ALTERED_NUMBER "altered "
 
 // Tests whether it matters to state, tables or sinks between which records the deadlines fire.
 bool divergence_by_deadlines_is_possible(const struct plan *p);

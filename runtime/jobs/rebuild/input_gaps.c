@@ -317,8 +317,7 @@ static int add_altered(struct partial_results *out, const struct plan *p,
             a,
             "%s%sthe job's schema has replaced or rounded a value, such as an unknown enum symbol, "
             "in %s, so %s may be wrong. To rebuild the job, increase its `version` and use a "
-            "schema "
-            "that can hold these values; a reload corrects only later records",
+            "schema that can hold these values; a reload corrects only later records",
             out->why != NULL ? out->why : "", out->why != NULL ? "; " : "", buf_cstr(&causes),
             buf_cstr(&names));
         *out = all;

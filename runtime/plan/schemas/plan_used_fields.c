@@ -90,28 +90,6 @@ static void mark_all_taken(struct search *x)
         mark_taken(x, x->uses->names[i]);
 }
 
-// Returns whether the path only passes through the field, as `a.b` does through `a`.
-static bool passes_through(struct bytes path, struct bytes name)
-{
-    const uint8_t *dot = path.n > 0 ? memrchr(path.p, '.', path.n) : NULL;
-
-    return dot != NULL && memmem(dot, (size_t)(path.p + path.n - dot), name.p, name.n) == NULL;
-}
-
-static void mark_used(struct search *x, struct bytes name, int line, bool forwarded)
-{
-    uint32_t number = number_of(x, name);
-
-    if (number == 0)
-        return;
-    if (!passes_through(x->path, name))
-        mark_taken(x, name);
-
-    struct plan_use *use = &x->uses->uses[number - 1];
-    if (use->node == NULL || (use->forwarded && !forwarded))
-        *use = (struct plan_use){x->node, line, forwarded};
-}
-
 static bool is_name_char(uint8_t c)
 {
     return ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c >= '0' && c <= '9') || c == '_' ||
@@ -134,6 +112,29 @@ static bool contains_name(struct bytes text, struct bytes name, bool is_code)
             return true;
     }
     return false;
+}
+
+// Returns whether the path only passes through the field, as `a.b` does through `a`.
+static bool passes_through(struct bytes path, struct bytes name)
+{
+    const uint8_t *dot = path.n > 0 ? memrchr(path.p, '.', path.n) : NULL;
+
+    return dot != NULL &&
+           !contains_name(bytes_of(dot, (size_t)(path.p + path.n - dot)), name, false);
+}
+
+static void mark_used(struct search *x, struct bytes name, int line, bool forwarded)
+{
+    uint32_t number = number_of(x, name);
+
+    if (number == 0)
+        return;
+    if (!passes_through(x->path, name))
+        mark_taken(x, name);
+
+    struct plan_use *use = &x->uses->uses[number - 1];
+    if (use->node == NULL || (use->forwarded && !forwarded))
+        *use = (struct plan_use){x->node, line, forwarded};
 }
 
 static void mark_names_in(struct search *x, struct bytes text, int line, bool is_code)
