@@ -20,6 +20,7 @@ TABLE = "a table is not that of the running version"
 STALE = "a keyed output is stale"
 LOST = "a {} is lost"
 REPEATED = "a {} is repeated"
+UNPAIRED = "a paired record is published as unmatched"
 
 # The faults that leat is known to have, as patterns for the failure, the edit and the way of
 # deploying it. They are counted, but do not fail a run. Delete a row with its fault.
@@ -40,6 +41,8 @@ ANNOUNCEMENTS = {
     LOST.format("summand"): _GONE.format("(timer|deadline|window)") + "|to drop its data|" + _RESET,
     REPEATED.format("summand"): r"whose first records version \d+ may have published|" + _RESET,
     LOST.format("record"): _GONE.format("(timer|buffered record)"),
+    LOST.format("joined record"): _GONE.format("(unmatched|buffered) record") + "|to drop its data",
+    UNPAIRED: "may have published in pairs",
 }
 # This one announces that what follows from changes() or a changelog source is published again.
 ROWS_REPEAT = "deliver nothing except the changes of rows"
@@ -130,6 +133,26 @@ def _totals(output, runs):
     yield from _compare(output, "summand", old & new, old | new, got)
 
 
+def _sides(x):
+    return [(x.key, int(x.value[side])) for side in "nm" if x.value.get(side) is not None]
+
+
+def _joined(output, runs):
+    """A join publishes each record, no result twice, and no paired record as unmatched."""
+    old, new, got = ([_sides(x) for x in result.outputs[output.name]]
+                     for result in (runs.old[-1], runs.new[-1], runs.got))
+    seen = Counter(side for sides in got for side in sides)
+    least = Counter(set(sum(old, [])) & set(sum(new, [])))
+    yield from _compare(output, "joined record", least, seen, seen)
+    results = Counter(map(tuple, got))
+    yield from _compare(output, "result", Counter(), Counter(set(results)), results)
+    paired = set()
+    for sides in got:
+        if len(sides) == 1 and sides[0] in paired:
+            yield UNPAIRED, output, str(sides[0])
+        paired.update(sides if len(sides) == 2 else [])
+
+
 def _spans_reload(edit, start, end):
     """Tests whether a window's time has inputs from both before and after the reload."""
     start, end = (int(x) if x.isdigit() else datetime.fromisoformat(x.strip('"')).timestamp() * 1000
@@ -202,6 +225,8 @@ def _differences(edit, exempt, runs):
                 yield from _rows(o, running, runs.got)
         elif edit.kind in generate_job_edits.REGROUPS and is_branch:
             yield from _totals(o, runs)
+        elif edit.kind == "partners" and is_branch:
+            yield from _joined(o, runs)
         elif edit.timed_inputs and is_branch:
             yield from _timeouts(edit, o, runs)
         elif "final" in path and set(path[1 : path.index("final")]) <= {"set", "map", "name"}:

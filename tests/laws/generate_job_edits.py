@@ -16,11 +16,11 @@ from random_job_builder import SECOND, START, Output
 # How often each kind of edit is chosen, if the job has a place for it.
 WEIGHTS = {"version": 2, "filter": 2, "projection": 2, "key": 1, "view": 8, "timer": 1,
            "deadline": 1, "grace": 2, "sort": 1.5, "source": 0.5, "gap": 1, "size": 0.5,
-           "timeout": 1.5}
+           "timeout": 1.5, "partners": 1.5}
 # These edits change which inputs share a result. They always get a branch that adds its inputs up.
 REGROUPS = ("gap", "size", "timeout")
 # These edits change when a result is due. The others change what it is.
-MOVES_TIME = ("timer", "deadline", "grace", "sort", "source", *REGROUPS)
+MOVES_TIME = ("timer", "deadline", "grace", "sort", "source", "partners", *REGROUPS)
 WAYS = {"switch": 5, "rollback": 3, "reload": 2}
 
 # For each kind of edit, the patterns that it finds in a line, with their replacements.
@@ -38,6 +38,9 @@ REWRITES = {
     "gap": [(r'(local totals = .*gap = )"\w+"', r'\1"60s"')],
     "size": [(r'(local totals = .*size = )"\w+"', r'\1"60s"')],
     "timeout": [(r"local span = \d+", "local span = 60000")],
+    "partners": [(r'(local paired = .*(?:"0s", |wait = ))"\w+"', r'\1"60s"'),
+                 (r'(local paired = .*)"left"(, within = \{ "0s", )"\w+"', r'\1"inner"\2"60s"'),
+                 (r"(local partners = .*)% 8 == 7", r"\1% 2 == 1")],
 }
 
 KEYED = ("local keyed = %s:map(function(v, ctx) "
@@ -71,6 +74,12 @@ IN_TABLE = {"get": "(ctx.db.tally:get(ctx.key) or { bits = 0 }).bits",
 # The timer follows the last record, the first one, or the end of a period.
 SETS = ['ctx:%s("due", ctx.time + span)', 'if had == 0 then ctx:%s("due", ctx.time + span) end',
         'ctx:%s("due", ctx.time // span * span + span)']
+# A join of two parts of a source. A result names its left record by `n`, and its right one by `m`.
+SIDES = ['local seekers = keyed:where("n % 2 == 0")', 'local partners = keyed:where("n % 8 == 7")']
+PAIRED = ('local paired = seekers:join(%s, { as = "r", kind = "%s", %s }):name("paired")'
+          ':select({ "n", m = "r.n" })')
+KNOWN = ['local known = table "known" [[ k text primary key, n integer ]] { history = "90d" }',
+         "local _ = partners:into(known)"]
 BRANCH_OUTPUT = "branch"
 
 
@@ -150,6 +159,18 @@ def _totals(kind, var, is_disordered, r):
     return [TALLY] * (kept is IN_TABLE) + [TIMER_TOTALS % (parts | kept)]
 
 
+def _pairs(var, r):
+    """Returns lines whose stream `paired` comes from a join that keeps unmatched records."""
+    span, kind = f'"{r.choice((1, 5, 20))}s"', r.choice(("left", "left", "outer", "lookup"))
+    sides = [KEYED % var, SIDES[0], SIDES[1].replace("8 == 7", r.choice(("8 == 7", "2 == 1")))]
+    if kind == "lookup":
+        options = f'at = "$time", wait = {span}'
+        return [*sides, *KNOWN, PAIRED % ("known", "left", options)]
+    # A long grace keeps the records pending until the deployment.
+    options = f'within = {{ "0s", {span} }}, grace = "{r.choice((0, 300, 300))}s"'
+    return [*sides, PAIRED % ("partners", kind, options)]
+
+
 def _branch(job, kind):
     """Returns the lines and the output of a branch that has a place for the edit, or None."""
     source, r = deadline_runs.find_source(job), _random(job, "branch")
@@ -159,6 +180,8 @@ def _branch(job, kind):
     is_disordered = "disorder" in next(x for x in job.lines if var in _declared(x))
     if kind in REGROUPS:
         lines, stream = _totals(kind, var, is_disordered, r), "totals"
+    elif kind == "partners":
+        lines, stream = _pairs(var, r), "paired"
     elif kind in ("timer", "deadline"):
         ordered = "true" if kind == "timer" and is_disordered else "nil"
         lines, stream = [TIMEOUT % (var, ordered, kind, r.choice((1250, 3250, 10250)))], "due"
