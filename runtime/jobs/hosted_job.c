@@ -37,6 +37,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/progress/job_progress.h"
+#include "runtime/plan/plan_errors.h"
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/schema/schema_lookup_blocking.h"
 #include "runtime/record/json_put.h"
@@ -262,6 +263,18 @@ void hosted_job_make_placeholder(struct hosted_job *j)
     hosted_job_step(j, HOSTED_ON_NOT_OWNED, "no process owns the job yet");
 }
 
+// Logs the plan's warnings about laws, except those that job_shards_log does.
+static void tell_broken_laws(const struct plan *p)
+{
+    if (plan_is_sharded(p) && p->shard.index != 0)
+        return;
+    for (int i = 0; i < p->n_warnings; i++)
+        if ((i < p->first_shard_warning || i >= p->first_shard_warning + p->n_shard_warnings) &&
+            plan_warning_names_law(p->warnings[i]) &&
+            !plan_warning_is_allowed(p, script_source(p), p->warnings[i]))
+            trace_job(TRACE_WARN, p->job, "%s", p->warnings[i]);
+}
+
 // A changelog means the same after compaction, but a stream of events does not.
 static void tell_compacted(const struct plan *p, struct backend *h)
 {
@@ -418,10 +431,9 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
     ASSERT(j->instance == NULL);
     in->store = store;
     worker_init(&in->worker, host->committed, host->listener);
-    in->io = host->home->ops->attach(
-        host->home,
-        &(struct job_io_owner){j->plan, in->store, worker_wake, &in->worker,
-                               worker_wake_for_input});
+    in->io = host->home->ops->attach(host->home,
+                                     &(struct job_io_owner){j->plan, in->store, worker_wake,
+                                                            &in->worker, worker_wake_for_input});
     c.jump = clock_jump_of_process();
     c.store = in->store;
     c.source = in->sources = sources_new(
@@ -526,6 +538,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
         jobfile_close(store);
     if (rc == 0) {
         hosted_job_step(j, HOSTED_ON_STARTED, NULL);
+        tell_broken_laws(j->plan);
         if (j->understudy == NULL)
             job_shards_log(j->plan);
     }

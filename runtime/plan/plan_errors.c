@@ -6,6 +6,7 @@
 #include "runtime/plan/effects/effects.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -55,6 +56,34 @@ void plan_warn_timing(struct plan *p, const struct plan_node *n, const char *fmt
     plan_warn(p, n->line, "%s (law 2)", buf_cstr(&text));
     buf_deinit(&text);
     n->effects->depends_on_timing = true;
+}
+
+bool plan_warning_names_law(const char *warning)
+{
+    const char *tag = strrchr(warning, '(');
+
+    return tag != NULL && strncmp(tag, "(law ", 5) == 0;
+}
+
+static struct bytes source_line(struct bytes source, long number)
+{
+    const uint8_t *end = memchr(source.p, '\n', source.n);
+
+    for (; number > 1 && end != NULL; number--) {
+        source = bytes_of(end + 1, source.n - (size_t)(end + 1 - source.p));
+        end = memchr(source.p, '\n', source.n);
+    }
+    return bytes_of(source.p, end != NULL ? (size_t)(end - source.p) : source.n);
+}
+
+bool plan_warning_is_allowed(const struct plan *p, struct bytes source, const char *warning)
+{
+    static const char comment[] = "-- leat: allow ";
+    const char *tag = strrchr(warning, '(') + 1;
+    struct bytes line = source_line(source, strtol(warning + strlen(p->file) + 1, NULL, 10));
+    const uint8_t *at = memmem(line.p, line.n, comment, strlen(comment));
+
+    return at != NULL && memmem(at, line.n - (size_t)(at - line.p), tag, strcspn(tag, ")")) != NULL;
 }
 
 int plan_check_topic(const struct plan *p, const struct plan_node *n, const char *topic,

@@ -14,6 +14,10 @@ int plan_reject(const struct plan *p, int line, struct err *e, const char *fmt, 
 int plan_error(const struct plan *p, const struct plan_node *n, int line, struct err *e);
 // Adds a warning to the plan. Warnings do not prevent the job from running.
 void plan_warn(struct plan *p, int line, const char *fmt, ...) LEAT_PRINTF(3, 4);
+// Tests whether a warning ends with "(law N)".
+bool plan_warning_names_law(const char *warning);
+// For a warning that ends with "(TAG)": tests whether its line has "-- leat: allow TAG".
+bool plan_warning_is_allowed(const struct plan *p, struct bytes source, const char *warning);
 // Warns that the node's result depends on the timing of its input, and notes that in its effects.
 // It ends the text with the number of the law.
 void plan_warn_timing(struct plan *p, const struct plan_node *n, const char *fmt, ...)

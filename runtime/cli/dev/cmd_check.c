@@ -18,6 +18,7 @@
 #include "runtime/cli/term/terminal.h"
 #include "runtime/http/command_paths.h"
 #include "runtime/http/route.h"
+#include "runtime/plan/plan_errors.h"
 #include "runtime/plan/path_patterns.h"
 #include "runtime/plan/editions/edition_notes.h"
 #include "scripts/script.h"
@@ -86,17 +87,6 @@ static int check_paths(const struct plan *p, struct err *e)
     return 0;
 }
 
-static struct bytes source_line(struct bytes source, long number)
-{
-    const uint8_t *end = memchr(source.p, '\n', source.n);
-
-    for (; number > 1 && end != NULL; number--) {
-        source = bytes_of(end + 1, source.n - (size_t)(end + 1 - source.p));
-        end = memchr(source.p, '\n', source.n);
-    }
-    return bytes_of(source.p, end != NULL ? (size_t)(end - source.p) : source.n);
-}
-
 static bool is_about_rereads(const char *warning)
 {
     const char *tag = strrchr(warning, '(');
@@ -104,20 +94,10 @@ static bool is_about_rereads(const char *warning)
     return tag != NULL && strcmp(tag, VIEW_REREADS_TAG) == 0;
 }
 
-// Whether a warning ends with "(law N)" or "(rereads)", which its line has after "-- leat: allow".
 static bool is_allowed(const struct plan *p, const char *warning)
 {
-    static const char comment[] = "-- leat: allow ";
-    const char *law = strrchr(warning, '(');
-    struct bytes line;
-    const uint8_t *at;
-
-    if (law == NULL || (strncmp(law, "(law ", 5) != 0 && !is_about_rereads(warning)))
-        return false;
-    line = source_line(script_source(p), strtol(warning + strlen(p->file) + 1, NULL, 10));
-    at = memmem(line.p, line.n, comment, strlen(comment));
-    return at != NULL &&
-           memmem(at, line.n - (size_t)(at - line.p), law + 1, strcspn(law + 1, ")")) != NULL;
+    return (plan_warning_names_law(warning) || is_about_rereads(warning)) &&
+           plan_warning_is_allowed(p, script_source(p), warning);
 }
 
 static int check_tables(struct checked *c, struct err *e)
@@ -333,9 +313,10 @@ static int check_run(struct args *a)
 {
     const char *params[JOB_PARAMS_MAX + 1];
     struct script_asked asked = {.n = 0};
-    struct script_options o = {
-        .language = &job_language, .type_views = view_row_types_find,
-        .params = params, .asked = &asked};
+    struct script_options o = {.language = &job_language,
+                               .type_views = view_row_types_find,
+                               .params = params,
+                               .asked = &asked};
     int exit_code = EXIT_OK, warnings = 0;
     bool lines = output_format(a) == TABLE_LINES;
     struct err e = {0};

@@ -10,7 +10,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.server import leat, main
+from tests.support.server import Server, leat, main
 
 FAILING = """job "j" {}
 from "in" :map(function(v) return { n = v.n + 1 } end) :to "out"
@@ -112,6 +112,14 @@ class Strict(unittest.TestCase):
         advice = FILTERED % ":map(function(v) return v and v.n > 0 and v or null end)"
         self.run_on(advice, "check", "--strict")
         self.run_on(advice, "test")
+
+    def test_the_server_logs_a_warning_about_a_law_unless_it_is_allowed(self):
+        for comment, count in ("", 1), ("-- leat: allow law 4", 0):
+            job = Path(self.folder, "j.lua")
+            job.write_text(FILTERED % (':where "n > 0" ' + comment))
+            with Server(str(job), "-t", "in=1", "-t", "out=1") as server:
+                server.settled("j")
+                self.assertEqual(server.trace().count("(law 4)"), count)
 
 
 if __name__ == "__main__":
