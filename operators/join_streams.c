@@ -75,6 +75,23 @@ static int emit_pair(struct join *j, struct event *ev, int side, struct waiting_
     return operator_emit(&j->op, OUT_MAIN, &out, e);
 }
 
+// A waiting record that gets its first partner no longer needs to be muted.
+static int drop_mark(struct join *j, struct waiting_record x, struct err *e)
+{
+    struct value parts[LANES_PARTS_MAX], v;
+    struct value_array array = {(size_t)j->buffer.rows.spec.n_key, parts};
+    struct value all = {.type = VALUE_ARRAY, .array = &array};
+    struct bytes headers;
+    int rc = unpack_record(j, x, parts, &v, &headers, e);
+
+    if (rc < 0)
+        return rc;
+    struct pending_item item = pending_unmatched(
+        array.n == 1 ? parts : &all, waiting_side(x) == SIDE_RIGHT, waiting_time(x), &j->item);
+
+    return pending_drop_mark(&j->op, &item, e);
+}
+
 // Looks up the key, emits a pair for each matching record of the other side, in order, and sets
 // `met` if there is one.
 static int meet(struct join *j, struct waiting_key *k, struct event *ev, int side, bool *met,
@@ -94,8 +111,10 @@ static int meet(struct join *j, struct waiting_key *k, struct event *ev, int sid
         if (lanes_dead(&b->rows, lanes_window(&b->rows, other, waiting_time(y))))
             continue;
         *met = true;
+        if (*j->pending_mode != 0 && b->rows.spec.kept[other] && !waiting_is_done(y))
+            rc = drop_mark(j, y, e);
         waiting_match(b, y);
-        rc = emit_pair(j, ev, side, y, e);
+        rc = rc < 0 ? rc : emit_pair(j, ev, side, y, e);
     }
     return rc;
 }

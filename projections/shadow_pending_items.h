@@ -14,7 +14,8 @@
 struct db;
 struct pending_table;
 
-enum pending_presence { ITEM_ABSENT, ITEM_PENDING, ITEM_MUTED };
+// ITEM_PAIRED is for the record of a stream join that has found a partner.
+enum pending_presence { ITEM_ABSENT, ITEM_PENDING, ITEM_MUTED, ITEM_PAIRED };
 
 struct pending_row {
     struct bytes op;

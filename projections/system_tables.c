@@ -207,7 +207,8 @@ static const struct system_column pending[] = {
     {"debt", "INTEGER", "DEFAULT 0",
      "1 if the primary version has yet to run its `parent` or `cause`."},
     {"in_old", "INTEGER", "DEFAULT 0",
-     "1 if it is pending in the primary version, and 2 if it is muted there."},
+     "1 if it is pending in the primary version, 2 if it is muted there, and 3 if a join has "
+     "paired it."},
     {"in_new", "INTEGER", "DEFAULT 0", "How often it is pending in this version."},
 };
 

@@ -11,7 +11,8 @@
 //   after a switch   while the job has muted items, whose outputs the old version has published
 //
 // A timer or a buffered record is muted by a mark of its own, and a window or an unmatched record
-// by its operator's horizon (jobs/rebuild/pending_horizons.h). A muted item passes its mark on to
+// by its operator's horizon (jobs/rebuild/pending_horizons.h). An unmatched record that the old
+// version has paired may lie beyond the horizon, and then has a mark. A muted item passes its mark on to
 // the timers and buffered records that it creates, unless those lie beyond their own horizon.
 #ifndef LEAT_ENGINE_PENDING_ITEMS_H
 #define LEAT_ENGINE_PENDING_ITEMS_H
@@ -81,6 +82,8 @@ const char *pending_muted_name(const char *op, const struct pending_item *x, str
 // is then no longer muted, unless a muted item is running.
 int pending_change(struct operator *o, const struct pending_item *x, bool cancels,
                    const struct event *ev, struct err *e) LEAT_CHECKED;
+// Removes the mark, if any, of an unmatched record that has found a partner.
+int pending_drop_mark(struct operator *o, const struct pending_item *x, struct err *e) LEAT_CHECKED;
 // What is emitted between these two calls belongs to the item. Call pending_end after an error too.
 int pending_begin(struct operator *o, const struct pending_item *x, struct pending_scope *outer,
                   struct err *e) LEAT_CHECKED;

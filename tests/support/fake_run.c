@@ -392,6 +392,12 @@ int pending_change(struct operator *o, const struct pending_item *x, bool cancel
     return 0;
 }
 
+int pending_drop_mark(struct operator *o, const struct pending_item *x, struct err *e)
+{
+    (void)o, (void)x, (void)e;
+    return 0;
+}
+
 int pending_begin(struct operator *o, const struct pending_item *x, struct pending_scope *outer,
                   struct err *e)
 {

@@ -294,6 +294,13 @@ static int take_mark(struct operator *o, const struct pending_item *x, struct er
     return rc == 0 ? 1 : rc;
 }
 
+int pending_drop_mark(struct operator *o, const struct pending_item *x, struct err *e)
+{
+    int rc = take_mark(o, x, e);
+
+    return rc < 0 ? rc : 0;
+}
+
 static int add_mark(struct operator *o, const struct pending_item *x, struct err *e)
 {
     struct run *r = o->run;
@@ -489,8 +496,10 @@ int pending_begin(struct operator *o, const struct pending_item *x, struct pendi
 {
     struct pending_log *l = o->run->pending;
     struct pending_scope own = {.retimes = x->kind != PENDING_RECORD && x->kind != PENDING_WINDOW};
-    int rc = x->kind > PENDING_RECORD ? check_horizon(o, x, e) : take_mark(o, x, e);
+    int rc = x->kind > PENDING_RECORD ? check_horizon(o, x, e) : 0;
 
+    if (rc == 0 && x->kind != PENDING_WINDOW)
+        rc = take_mark(o, x, e);
     *outer = l->scope;
     if (logs(o)) {
         own.firing = l->n + 1;

@@ -412,7 +412,8 @@ static int put_matched(void *arg, const struct pending_item *x)
 {
     struct listing *l = arg;
 
-    return pending_table_put_old(l->h->table, l->subject->id, x, ITEM_MUTED, false, l->err);
+    return pending_table_put_old(l->h->table, l->subject->id, x, ITEM_PAIRED,
+                                 l->halted && l->subject->node >= 0, l->err);
 }
 
 static int put_old(void *arg, const struct pending_item *x)
@@ -424,7 +425,7 @@ static int put_old(void *arg, const struct pending_item *x)
 
     if (x->kind > PENDING_RECORD)
         rc = horizons_old_mutes(&l->subject->horizons, &l->reader.state, x, &l->h->scratch, l->err);
-    else if (l->subject->had_muted)
+    if (rc == 0 && x->kind != PENDING_WINDOW && l->subject->had_muted)
         rc = l->reader.state.number_get(
             &l->reader.state, pending_muted_name(old_op, x, &l->h->scratch), &unused, l->err);
     if (rc == 0 && x->kind == PENDING_UNMATCHED && has_expired(l, x))
@@ -593,6 +594,8 @@ static enum pending_fate fate_of(const struct pending_handover *h, const struct 
 
     if (s->horizons.was.stored.holds == HOLDS_READINGS && !has_passed)
         return r->in_old == ITEM_MUTED ? FATE_MUTED : FATE_CONTINUES;
+    if (r->item.kind == PENDING_UNMATCHED && (r->in_old == ITEM_PAIRED || r->in_old == ITEM_MUTED))
+        return FATE_MUTED;
     if (r->item.kind > PENDING_RECORD)
         return has_passed && r->in_old != ITEM_PENDING ? FATE_MUTED : FATE_CONTINUES;
     // The old version's timer of this name is a later one, which the new version has yet to set.
@@ -647,13 +650,13 @@ static int apply_fate(const struct settling *x, struct subject *s, const struct 
     if (fate != FATE_MUTED)
         return 0;
     x->report->unsure[r->item.kind] += r->in_old != ITEM_MUTED && !s->is_certain && s->has_changed;
-    if (r->item.kind > PENDING_RECORD)
+    if (r->item.kind > PENDING_RECORD && horizons_has_passed(&s->horizons, &r->item))
         return 0;
     s->n_muted++;
     s->gains_muted = s->gains_muted || (r->in_old != ITEM_MUTED && s->has_changed);
     return h->config.store->ops->number_put(h->config.store,
                                             pending_muted_name(s->id, &r->item, &h->scratch),
-                                            r->item.kind == PENDING_RECORD ? r->in_new : 1, x->err);
+                                            r->item.kind >= PENDING_RECORD ? r->in_new : 1, x->err);
 }
 
 static int settle_row(void *arg, const struct pending_row *r)

@@ -14,8 +14,9 @@
 // Muting is an objection too, unless the old version is known to have had the item. An item with a
 // debt (projections/shadow_pending_items.h) is never muted or lost, and is PUBLISHED if fired.
 //
-// Windows and the unmatched records of joins are decided by time (pending_horizons.h). The records
-// in a buffer that only the new version has are muted, if it leads to an output of the old one.
+// Windows and the unmatched records of joins are decided by time (pending_horizons.h). An
+// unmatched record that the old version has paired is muted by name. The records in a buffer that
+// only the new version has are muted, if it leads to an output of the old one.
 //
 // An item that continues at another time is an objection if it may set itself again, since the old
 // version does not store how often it has fired, or if its time may come from the wall clock.

@@ -47,6 +47,11 @@ static void object_to_uncertain(long long n, int kind, int from, struct buf *out
                    "%sit has %lld window%s whose first records version %d may have published, "
                    "and those would be repeated",
                    out->n > 0 ? "; " : "", COUNTED(n), from);
+    else if (n > 0 && kind == PENDING_UNMATCHED)
+        buf_printf(out,
+                   "%sit has %lld unmatched record%s that version %d may have published in pairs, "
+                   "and those would be published as unmatched too",
+                   out->n > 0 ? "; " : "", COUNTED(n), from);
     else if (n > 0)
         buf_printf(out,
                    "%sit has %lld %s%s whose state or tables differ from version %d, so what "
@@ -76,8 +81,9 @@ void pending_report_objections(const struct pending_report *r, int from, struct 
             buf_printf(out,
                        "%sit has %lld pending %s%s that version %d has already acted on or never "
                        "had (after --accept, these change state and tables, but publish and "
-                       "deliver nothing except the changes of rows)",
-                       out->n > 0 ? "; " : "", unsure, kinds[k].noun, plural(unsure), from);
+                       "deliver nothing except the changes of rows%s)",
+                       out->n > 0 ? "; " : "", unsure, kinds[k].noun, plural(unsure), from,
+                       k == PENDING_UNMATCHED ? ", and their pairs with new partners" : "");
         object_to_uncertain(r->counts[k][FATE_UNCERTAIN], k, from, out);
         object_to_moved(r->repeating[k], k, from,
                         "its timer function sets timers, so a firing may be skipped or repeated",

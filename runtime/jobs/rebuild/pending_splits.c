@@ -5,6 +5,7 @@
 #include "projections/upgrade/watermark_floors.h"
 #include "runtime/base/number.h"
 #include "runtime/plan/plan.h"
+#include "runtime/record/json_get.h"
 
 int splits_put_parts(const struct horizons *z, struct pending_table *t,
                      const struct pending_item *x, struct err *e)
@@ -42,6 +43,21 @@ static bool have_same_columns(const struct sketch_table *x, const struct sketch_
     return same;
 }
 
+static bool has_other_partners(const struct horizons *z, const struct pending_handover_config *c)
+{
+    const struct plan_node *n = &c->plan->nodes[z->is.node];
+    const struct value *was = &z->was.sketch->nodes[z->was.node].config,
+                       *is = &z->is.sketch->nodes[z->is.node].config;
+    struct arena a = {0};
+    bool found = json_get_int(was, "lo_ms", 0, &a) < json_get_int(is, "lo_ms", 0, &a) ||
+                 json_get_int(was, "hi_ms", 0, &a) > json_get_int(is, "hi_ms", 0, &a);
+
+    for (int i = 0; i < n->n_inputs; i++)
+        found = found || c->changes->may_differ[n->inputs[i].node];
+    arena_deinit(&a);
+    return found;
+}
+
 int splits_examine(const struct horizons *z, const struct pending_handover_config *c,
                    struct pending_table *t, struct splits *out, struct err *e)
 {
@@ -50,6 +66,7 @@ int splits_examine(const struct horizons *z, const struct pending_handover_confi
 
     out->resets = splits_need_states(z, p);
     out->rows = STATE_SAME;
+    out->has_other_partners = z->is.stored.holds == HOLDS_UNMATCHED && has_other_partners(z, c);
     if (!has_comparable_timers(z))
         return 0;
     for (const struct plan_table *x = p->tables; x < p->tables + p->n_tables && rc == 0; x++) {
@@ -89,6 +106,8 @@ int splits_is_uncertain(const struct horizons *z, const struct splits *s, struct
         return 0;
     if (z->is.stored.holds == HOLDS_SESSIONS)
         return fate == FATE_MUTED ? 0 : may_be_merged(z, t, r, fate, e);
+    if (s->has_other_partners)
+        return fate != FATE_MUTED && !z->was.stored.kept[pending_lane(&r->item)];
     if (!s->resets)
         return 0;
     // A later record adds to what the old version has emitted, and may or may not set the timer.

@@ -6,6 +6,8 @@
 //   a session is split    Its parts that have closed in shadow mode are all owed.
 //   sessions are merged   The result is uncertain if the old version may have emitted a part.
 //   windows are resized   Likewise.
+//   a join keeps a side   Its unmatched records are uncertain if they may have had other partners
+//                         in the old version, which does not note the pairs of a side that it drops.
 //   a timer               It may emit and reset what the state of its key, or a table, has
 //                         collected. It is uncertain if that differs between the versions, since
 //                         one of them may have had an earlier firing.
@@ -21,8 +23,9 @@
 
 // What is known of a changed operator while both versions are halted.
 struct splits {
-    bool resets;           // its timers may reset state or tables, and the change may affect that
-    enum state_match rows; // for the tables that its timers read and write
+    bool resets;             // its timers may reset state or tables, and the change may affect that
+    bool has_other_partners; // it is a stream join with a narrower interval or changed inputs
+    enum state_match rows;   // for the tables that its timers read and write
 };
 
 // Notes that the old version still has the parts of its pending item `x`, if that is split.

@@ -92,6 +92,37 @@ test("an unmatched record is emitted once", function(t)
   t:expect("joined", {})
 end)
 
+local function pair_only_in_longer(t)
+  t:switch(LONGER, { accept = true })
+  send(t, "orders", "a", 1)
+  send(t, "payments", "a", 30)
+  t:expect("joined", { { id = "a" } })
+  local heard = t:rollback { accept = true } or ""
+  assert(heard:find("1 pending unmatched record that", 1, true), heard)
+  assert(heard:find("and their pairs with new partners", 1, true), heard)
+  t:restart()
+end
+
+local function expire_orders(t)
+  send(t, "orders", "clock", 200)
+  send(t, "payments", "clock", 200)
+  t:rows("select name from _leat_numbers where name glob 'muted-item:*'", {})
+end
+
+test("a record that another version has paired is not published as unmatched", function(t)
+  pair_only_in_longer(t)
+  expire_orders(t)
+  t:expect("joined", {})
+end)
+
+test("such a record makes a pair with a new partner", function(t)
+  pair_only_in_longer(t)
+  send(t, "payments", "a", 2)
+  t:expect("joined", { { id = "a", paid = { id = "a", at = 2000 } } })
+  expire_orders(t)
+  t:expect("joined", {})
+end)
+
 test("a record that waits for a table is emitted once", function(t)
   send(t, "sales", "a", 1)
   send(t, "sales", "clock", 20)
