@@ -146,6 +146,38 @@ bool expr_is_field(const struct expr *x)
     return x->tree->kind == EXPR_PATH || x->tree->kind == EXPR_INDEX;
 }
 
+static bool may_be_null(const struct type *t)
+{
+    return t == NULL || t->optional || !type_is_known(t);
+}
+
+static bool propagates_null(const struct node *n, const struct type *value)
+{
+    int n_nil = 0;
+
+    if (n->kind == EXPR_PATH) {
+        for (size_t i = 0; i < n->n_steps && !may_be_null(value); i++)
+            value = value->kind == TYPE_OBJECT ? type_member(value, n->steps[i].name) : NULL;
+        return may_be_null(value);
+    }
+    if (n->kind == EXPR_INDEX)
+        return true;
+    if (n->kind == EXPR_BINARY && (n->op == OP_EQ || n->op == OP_NE))
+        return false;
+    if (n->kind == EXPR_BINARY && n->op == OP_OR)
+        return propagates_null(n->args[1], value);
+    if (n->kind == EXPR_CALL && n->fn->nil_first_only)
+        return propagates_null(n->args[0], value);
+    for (int i = 0; i < n->n_args; i++)
+        n_nil += propagates_null(n->args[i], value);
+    return n->kind == EXPR_CALL && n->fn->call == NULL ? n_nil == n->n_args : n_nil > 0;
+}
+
+bool expr_propagates_null(const struct expr *x, const struct type *value)
+{
+    return propagates_null(x->tree, value);
+}
+
 bool expr_is_constant(const struct expr *x, struct value *v)
 {
     if (x->tree->kind != EXPR_CONST)

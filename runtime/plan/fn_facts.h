@@ -55,6 +55,7 @@ enum fn_outlet {
     // is BYTES_NULL also for the whole origin. Only `to` is set for the constant `null`.
     OUTLET_STATE,    // ctx.state, or an entity's state
     OUTLET_IN_EVENT, // the data of ctx:event
+    OUTLET_VALUE,    // the result itself, of a function in place of an expression; it has no `to`
 };
 
 // What a copied field belongs to.
@@ -86,6 +87,7 @@ struct fn_null_move {
     const char *from_table; // for ORIGIN_ROW
     // For a nil, `with` leaves the field `to` of its first argument: the record, or another table.
     bool keeps_of_record, keeps_of_other;
+    bool keeps_null; // it always leaves the very field of the record that is null
 };
 
 // What a function does when its record is nil.

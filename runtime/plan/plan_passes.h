@@ -41,7 +41,7 @@ void plan_pass_uses(struct plan *p);
 void plan_pass_constant_keys(struct plan *p);
 void plan_pass_fingerprints(struct plan *p);
 void plan_pass_lint(struct plan *p);
-// Warns where a null that passes through Lua would become the default of an output's schema.
+// Warns where a null that is computed or passes through Lua would become an output's default.
 void plan_lint_nulls(struct plan *p);
 // Returns whether the table declares the column as a part of its primary key.
 bool plan_is_key_column(struct plan *p, int table, struct bytes column);

@@ -8,6 +8,7 @@ without changing the others, which is how failures are shrunk.
 import random
 from typing import NamedTuple
 
+import generate_defaulted_nulls
 import generate_external_sinks  # noqa: F401
 import generate_key_spellings
 import generate_random_input
@@ -38,10 +39,11 @@ COMMON += ["sort", "http", "postgres"]
 # The families of jobs that even seeds may give instead of a chain, with their shares. A new one
 # goes last, so that the others keep their seeds.
 FAMILIES = {"lookup": 0.12, "follow": 0.1, "changelog": 0.03, "entity": 0.05}
-FAMILIES |= {"spellings": 0.03, "temporal": 0.03}
+FAMILIES |= {"spellings": 0.03, "temporal": 0.03, "defaults": 0.03}
 # The families that write their own sources.
 WHOLE_JOBS = {"entity": generate_typed_events.entity, "spellings": generate_key_spellings.spellings,
-              "temporal": generate_temporal_writers.temporal}
+              "temporal": generate_temporal_writers.temporal,
+              "defaults": generate_defaulted_nulls.defaults}
 AFTER_CHANGELOG = ["where", "split", "select", "set", "map", "flatmap", "by", "aggregate", "into"]
 # For a step that needs a particular source: whether that is a changelog.
 NEEDS_CHANGELOG = {"lookup": False, "follow": True, "changelog": True}

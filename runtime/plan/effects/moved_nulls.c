@@ -7,6 +7,7 @@
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_columns.h"
+#include "runtime/plan/plan_schema_subjects.h"
 
 enum { STEPS_MAX = 10000 };
 
@@ -14,6 +15,7 @@ struct walk {
     struct plan *plan;
     struct arena arena;
     struct null_fate fate;
+    struct null_default fallback;
     bool is_stored, is_refused;
     int steps;
 };
@@ -100,11 +102,34 @@ static struct bytes copied_path(const struct plan_expr *x)
     return expr_path(x->compiled, 0);
 }
 
+bool field_default_replaces_null(const struct field_tree *field)
+{
+    return !bytes_is_null(field->name) && !bytes_is_null(field->fallback) &&
+           !bytes_eq_str(field->fallback, "null") && strstr(field->form, "null") != NULL;
+}
+
+static void reach_schema(struct place at, const struct field_tree *o, struct bytes path)
+{
+    for (size_t i = 0; i < o->n_fields; i++) {
+        const struct field_tree *f = &o->fields[i];
+
+        if (!contains(f->name, path))
+            continue;
+        if (path.n > f->name.n)
+            reach_schema(at, f, bytes_of(path.p + f->name.n + 1, path.n - f->name.n - 1));
+        else if (field_default_replaces_null(f))
+            at.walk->fallback = (struct null_default){at.node, f};
+    }
+}
+
 static void follow_input(struct place at)
 {
     const struct node_effects *x = at.node->effects;
+    const struct plan_schema *schema = plan_node_schema(at.node, 0);
     bool is_replaced = false;
 
+    if (schema != NULL && schema->subject != NULL && schema->subject->schema != NULL)
+        reach_schema(at, &schema->subject->schema->tree, at.field);
     for (const struct field_use *u = x->uses; u < x->uses + x->n_uses; u++) {
         struct bytes from = u->expr != NULL ? copied_path(u->expr) : u->name;
 
@@ -179,4 +204,13 @@ struct null_fate plan_null_fate(struct plan *p, struct plan_node *n, const struc
     arena_deinit(&w.arena);
     w.fate.is_restored = m->is_certain && w.is_stored && !w.is_refused;
     return w.fate;
+}
+
+struct null_default plan_null_default(struct plan *p, struct plan_node *n, struct bytes path)
+{
+    struct walk w = {.plan = p};
+
+    follow_output((struct place){&w, n, path});
+    arena_deinit(&w.arena);
+    return w.fallback;
 }

@@ -7,6 +7,7 @@
 
 #include "runtime/plan/fn_facts.h"
 
+struct field_tree;
 struct plan;
 
 struct null_fate {
@@ -19,5 +20,16 @@ struct null_fate {
 // `m` belongs to a function of the node, or to the `decide` of one of that entity's commands. A
 // null is restored only if that changes a column, and no column refuses it.
 struct null_fate plan_null_fate(struct plan *p, struct plan_node *n, const struct fn_null_move *m);
+
+// A field of an output's schema that is published with its default in place of a dropped null.
+struct null_default {
+    const struct plan_node *output; // NULL: there is none
+    const struct field_tree *field;
+};
+
+// Returns whether the field of a schema is nullable and has a default other than null.
+bool field_default_replaces_null(const struct field_tree *field);
+// Follows the field with this path from the node's output.
+struct null_default plan_null_default(struct plan *p, struct plan_node *n, struct bytes path);
 
 #endif

@@ -3,6 +3,9 @@
 // Lint for nulls that pass through Lua. Lua reads a null as nil, and a table cannot hold nil, so
 // the serializer sees an absent field. The fields that a function assigns are matched with the
 // schema's fields by name. A column gets a warning where the null cannot be restored.
+// An expression that gives nil for a null has the same effect on a published record.
+#include "runtime/expr/expr.h"
+#include "runtime/plan/effects/effects.h"
 #include "runtime/plan/effects/moved_nulls.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/fn_facts.h"
@@ -38,16 +41,18 @@ static const struct field_tree *defaulted_field(struct plan_node *n, const struc
     const struct field_tree *found = NULL;
     struct null_search s = {.name = o->name};
 
-    if (!bytes_is_null(o->name) && !bytes_is_null(o->fallback) &&
-        !bytes_eq_str(o->fallback, "null") && strstr(o->form, "null") != NULL)
+    if (field_default_replaces_null(o))
         plan_node_fns(n, search_null, &s);
     for (size_t i = 0; i < o->n_fields && !s.found && found == NULL; i++)
         found = defaulted_field(n, &o->fields[i]);
     return s.found ? o : found;
 }
 
-static void lint_node(struct plan *p, int node)
+// Returns whether it has warned.
+static bool lint_moves(struct plan *p, int node)
 {
+    bool has_warned = false;
+
     for (int i = 0; i < p->n_nodes && plan_node_has_fn(&p->nodes[node]); i++) {
         const struct plan_node *to = &p->nodes[i];
         const struct field_tree *field;
@@ -56,6 +61,7 @@ static void lint_node(struct plan *p, int node)
             plan_node_schema(to, 0)->subject == NULL || !plan_reaches(p, node, i))
             continue;
         field = defaulted_field(&p->nodes[node], &plan_node_schema(to, 0)->subject->schema->tree);
+        has_warned |= field != NULL;
         if (field != NULL)
             plan_warn(p, p->nodes[node].line,
                       "in %s: a null that the function moves into %.*s is nil in Lua and is "
@@ -65,6 +71,7 @@ static void lint_node(struct plan *p, int node)
                       to->kind == NODE_TO ? to->to.topic : to->id, BYTES_FMT(field->fallback),
                       BYTES_FMT(field->name));
     }
+    return has_warned;
 }
 
 struct column_search {
@@ -79,15 +86,21 @@ struct column_search {
 enum { STATE_COPIES_MAX = 3 };
 
 // Only the type of a source or of an entity's events rules a null out.
-static bool may_be_null(const struct column_search *s, const struct fn_null_move *m)
+static const struct type *declared_input(const struct column_search *s)
 {
     const struct plan_node *from = s->node;
-    const struct type *t = s->node->in.value;
 
     do
         from = &s->plan->nodes[from->inputs[0].node];
     while (from->n_inputs == 1 && plan_node_has(from, TRAIT_SAME_VALUE));
-    if (m->path == NULL || (from->kind != NODE_SOURCE && plan_node_entity(from) == NULL))
+    return from->kind == NODE_SOURCE || plan_node_entity(from) != NULL ? s->node->in.value : NULL;
+}
+
+static bool may_be_null(const struct column_search *s, const struct fn_null_move *m)
+{
+    const struct type *t = declared_input(s);
+
+    if (m->path == NULL)
         return true;
     for (size_t i = 0; i < m->n_path && t != NULL && !t->optional; i++)
         t = t->kind == TYPE_OBJECT ? type_member(t, m->path[i]) : NULL;
@@ -383,6 +396,76 @@ static void lint_columns(void *arg, struct fn *f)
     losses_deinit(&l);
 }
 
+// --- computed nulls in published records ---
+
+static bool starts_from_null(struct column_search s, const struct fn_null_move *m)
+{
+    s.fate = (struct null_fate){.table = ""};
+    return m->origin == ORIGIN_RECORD ? may_be_null(&s, m) : may_be_stored_null(s, m);
+}
+
+static void warn_of_default(const struct column_search *s, struct bytes name, struct null_default d,
+                            const char *where)
+{
+    plan_warn(s->plan, s->node->line,
+              "in %s: %.*s is nil if it is computed from a null, and is then omitted, so \"%s\" "
+              "gets the default %.*s. To publish the null, write %.*s = ... or null%s. To take the "
+              "default, append `or nil` (law 1)",
+              plan_node_word(s->node), BYTES_FMT(name),
+              d.output->kind == NODE_TO ? d.output->to.topic : d.output->id,
+              BYTES_FMT(d.field->fallback), BYTES_FMT(name), where);
+}
+
+static void lint_results(void *arg, struct fn *f)
+{
+    struct column_search *s = arg;
+    const struct fn_facts *facts = fn_facts(f);
+
+    for (size_t i = 0; i < facts->n_null_moves; i++) {
+        const struct fn_null_move *m = &facts->null_moves[i];
+
+        if (m->outlet > OUTLET_EMIT || bytes_is_null(m->to) || m->keeps_null)
+            continue;
+
+        struct null_default d = plan_null_default(s->plan, s->node, m->to);
+        if (d.output != NULL && starts_from_null(*s, m) &&
+            (m->keeps_of_record || m->keeps_of_other ||
+             !plan_null_fate(s->plan, s->node, m).is_restored))
+            warn_of_default(s, m->to, d, "");
+    }
+}
+
+static bool computes_nil(const struct column_search *s, const struct plan_expr *x)
+{
+    const struct fn_facts *facts = x->fn != NULL ? fn_facts(x->fn) : NULL;
+
+    for (size_t i = 0; facts != NULL && i < facts->n_null_moves; i++)
+        if (facts->null_moves[i].outlet == OUTLET_VALUE &&
+            starts_from_null(*s, &facts->null_moves[i]))
+            return true;
+    return x->compiled != NULL && !expr_is_field(x->compiled) &&
+           expr_propagates_null(x->compiled, declared_input(s));
+}
+
+static void lint_computed(struct plan *p, struct plan_node *n)
+{
+    struct column_search s = {.plan = p, .node = n};
+
+    if (n->n_inputs == 0 || plan_node_entity(n) != NULL)
+        return;
+    plan_node_fns(n, lint_results, &s);
+    for (size_t i = 0; i < n->effects->n_writes; i++) {
+        const struct field_write *w = &n->effects->writes[i];
+
+        if (!w->is_value || w->expr == NULL || !computes_nil(&s, w->expr))
+            continue;
+
+        struct null_default d = plan_null_default(p, n, w->name);
+        if (d.output != NULL)
+            warn_of_default(&s, w->name, d, " in the function of a :map instead");
+    }
+}
+
 // --- commands ---
 
 // An event that gets the whole state lacks the fields for which `evolve` has stored a nil.
@@ -467,7 +550,8 @@ void plan_lint_nulls(struct plan *p)
     const struct plan_commands *commands = plan_commands(p);
 
     for (int i = 0; i < p->n_nodes; i++) {
-        lint_node(p, i);
+        if (!lint_moves(p, i))
+            lint_computed(p, &p->nodes[i]);
         plan_node_fns(&p->nodes[i], lint_columns,
                       &(struct column_search){.plan = p, .node = &p->nodes[i]});
     }

@@ -281,6 +281,9 @@ bool deletions_has_items(struct analysis *x, struct values v);
 // Appends the function's struct fn_null_move to `moves`. What they point to is in `a`. Returns
 // false, and appends nothing, if the analysis gives up.
 bool nulls_find(struct arena *scratch, struct atom function, struct buf *moves, struct arena *a);
+// Finds only the moves to OUTLET_VALUE, for a function that assigns no field of the record.
+void nulls_find_value(struct arena *scratch, struct atom function, struct buf *moves,
+                      struct arena *a);
 // Returns `v`, marked as that origin if this run follows nulls.
 struct values nulls_origin(struct analysis *x, struct values v, enum fn_origin origin,
                            struct bytes table);

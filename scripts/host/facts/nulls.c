@@ -365,10 +365,17 @@ static void add_move(const struct outlet *o, struct bytes name)
     struct analysis *x = o->x;
     struct holding h = {.name = name, .is_certain = !o->is_open};
     struct fn_null_move m = o->like;
+    bool is_on_record = true;
 
-    for (size_t i = 0; i < o->tables.n; i++)
+    for (size_t i = 0; i < o->tables.n; i++) {
+        struct values earlier = h.bases;
+
+        h.bases = (struct values){0};
         if (!find_holding(x, o->tables.atoms[i], &h, 0))
             h.is_certain = false;
+        is_on_record &= o->tables.atoms[i]->built == NULL || (h.bases.kinds & ATOM_RECORD) != 0;
+        h.bases = values_join(x, earlier, h.bases);
+    }
     add_nested(*o, name, h.value);
     if (bytes_is_null(name) && skips_nulls(o->tables, h.value))
         buf_append(o->moves, &m, sizeof m);
@@ -397,6 +404,7 @@ static void add_move(const struct outlet *o, struct bytes name)
     }
     if (m.outlet == OUTLET_EVENT && is_in_place && (h.bases.kinds & ATOM_RECORD))
         return;
+    m.keeps_null = is_in_place && is_on_record && o->depth == 0;
     if (!is_handled) {
         m.keeps_of_record = (h.bases.kinds & ATOM_RECORD) && !is_in_place;
         m.keeps_of_other = (h.bases.kinds & ~(unsigned)ATOM_RECORD) != 0;
@@ -518,6 +526,30 @@ static void add_state_outlet(struct outlet o)
     add_stored(&o, values_join(x, stored, x->reads_event ? x->returned : x->states));
 }
 
+static void add_value_outlet(struct outlet o)
+{
+    struct values fields = nulls_possible(o.x, o.x->returned);
+
+    o.like.outlet = OUTLET_VALUE;
+    for (size_t i = 0; i < fields.n; i++) {
+        struct fn_null_move m = o.like;
+
+        (void)keep_path(fields.atoms[i], &m, o.arena);
+        if (fields.atoms[i]->number == KNOWN_FALSY || !is_tested(o.x, fields.atoms[i]))
+            buf_append(o.moves, &m, sizeof m);
+    }
+}
+
+void nulls_find_value(struct arena *scratch, struct atom function, struct buf *moves,
+                      struct arena *a)
+{
+    struct analysis x = {.arena = scratch, .follows_nulls = true};
+
+    analysis_run(&x, function, ATOM_RECORD | ATOM_NIL);
+    if (!analysis_gave_up(&x))
+        add_value_outlet((struct outlet){.x = &x, .arena = a, .moves = moves});
+}
+
 bool nulls_find(struct arena *scratch, struct atom function, struct buf *moves, struct arena *a)
 {
     struct analysis x = {.arena = scratch, .follows_nulls = true};
@@ -533,6 +565,7 @@ bool nulls_find(struct arena *scratch, struct atom function, struct buf *moves, 
     add_outlet(o, x.emitted);
     add_table_outlets(o);
     add_state_outlet(o);
+    add_value_outlet(o);
     o.like.outlet = OUTLET_EVENT;
     o.is_open = true;
     add_outlet(o, x.events);

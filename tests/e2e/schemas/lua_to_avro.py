@@ -49,6 +49,54 @@ class Nulls(unittest.TestCase):
             self.run_on(body, "test", 0)
 
 
+class ComputedNulls(unittest.TestCase):
+    TO = ':to("out", { schema = "out-value" })'
+
+    def run_on(self, operators, code, command="check", source="", sink=TO):
+        with tempfile.TemporaryDirectory() as folder:
+            Path(folder, "schemas").mkdir()
+            Path(folder, "schemas/out-value.avsc").write_text(json.dumps(TICKET))
+            tests = JOB[JOB.index("test("):]
+            Path(folder, "j.lua").write_text(
+                f'job "j" {{}}\nfrom "in" {source} {operators} {sink}\n{tests}')
+            return leat(command, "j.lua", "--strict", cwd=folder, code=code).out
+
+    def test_a_nil_that_would_become_the_default_gets_a_warning(self):
+        for operators in (
+                ':set { owner = "upper(owner)" }',
+                ':select { "id", x = "owner .. id" } :select { "id", owner = "x" }',
+                ':set { owner = "coalesce(owner, deputy)" }',
+                ":set { owner = function(v) return upper(v.owner) end }",
+                ":map(function(v) return { id = v.id, owner = upper(v.owner) } end)",
+                ":map(function(v) return with(v, { owner = upper(v.deputy) }) end)",
+                ":flatmap(function(v) return { { id = v.id, owner = upper(v.owner) } } end)",
+                ":map(function(v) local c = copy(v); c.owner = upper(v.owner); return c end)"):
+            with self.subTest(operators):
+                self.assertRegex(self.run_on(operators, 1), r'(?s)j.lua:2.*"helpdesk".*\(law 1\)')
+
+    def test_so_does_one_in_a_request(self):
+        self.assertIn('"helpdesk"', self.run_on(':set { owner = "upper(owner)" }', 1,
+                                                sink=':http("h", { schema = "out-value" })'))
+
+    def test_the_advice_keeps_the_null(self):
+        for body in ("return { id = v.id, owner = upper(v.owner) or null }",
+                     "return with(v, { owner = upper(v.owner) })",
+                     "local c = copy(v); c.owner = upper(v.owner) or null; return c"):
+            self.run_on(f":map(function(v) {body} end)", 0)
+            self.run_on(f":map(function(v) {body} end)", 0, "test")
+
+    def test_a_default_that_is_chosen_or_never_used_gets_no_warning(self):
+        for operators in (':set { owner = "upper(owner) or nil" }',
+                          ":set { owner = \"coalesce(upper(owner), 'x')\" }",
+                          ':set { note = "upper(owner)" }',
+                          ":set { owner = function(v) return upper(v.owner) or nil end }",
+                          ":map(function(v) return { id = 1, owner = upper(v.owner) or nil } end)"):
+            with self.subTest(operators):
+                self.run_on(operators, 0)
+        self.run_on(':set { owner = "upper(owner)" }', 0,
+                    source='{ schema = schema "s" { id = "integer", owner = "text" } }')
+
+
 class Times(unittest.TestCase):
     def check(self, source, operators, target, code):
         with tempfile.TemporaryDirectory() as folder:
