@@ -249,6 +249,11 @@ static int may_start_over(struct pg_session *v, enum pg_verdict verdict, const c
     if (verdict == PG_SLOT_FOREIGN || verdict == PG_SLOT_IN_USE)
         return err_set(e, LEAT_EBUSY, "%s%s", why,
                        verdict == PG_SLOT_IN_USE ? previous_owner_hint(v, slot_holder_sql(v)) : "");
+    if (verdict == PG_SLOT_UNCLAIMED && v->n_keyed > 0)
+        why = arena_printf(&v->scratch,
+                           "%s. Its unsent deletions are then lost: remove those rows from topics "
+                           "and receivers yourself",
+                           why);
     if (v->resumed || (v->n_keyed == v->n_tables && !ambiguous)) {
         trace_job(TRACE_WARN, v->receiver->plan->job, "PostgreSQL is read again: %s", why);
         return 0;

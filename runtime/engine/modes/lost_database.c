@@ -185,6 +185,17 @@ static int load_position(struct job *j, struct err *e)
                           why.text, j->plan->job);
 }
 
+// Returns the sentence about what no answer to a stop can recover, or "".
+static const char *lost_deletions(const struct plan *p)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (n->kind == NODE_SOURCE && n->source.postgres.address != NULL &&
+            n->source.outbox.table == NULL)
+            return ". Either way, PostgreSQL's unsent deletions are lost: remove those rows from "
+                   "topics and receivers yourself";
+    return "";
+}
+
 static int stop_unplaced(const struct job *j, struct err *e)
 {
     const char *job = j->plan->job;
@@ -197,8 +208,8 @@ static int stop_unplaced(const struct job *j, struct err *e)
                  COUNTED(j->lost->shards), job, job, (long long)j->lost->shards);
     return err_set_tagged(e, LEAT_ESTOPPED, ERR_TAG_DATABASE_OLDER,
                           "the job has run before, and its state is lost. %s. Otherwise `leat "
-                          "outbox accept %s --reason ...` publishes everything again",
-                          other, job);
+                          "outbox accept %s --reason ...` publishes everything again%s",
+                          other, job, lost_deletions(j->plan));
 }
 
 bool lost_database_is_unnoticed(const struct job *j)
@@ -553,10 +564,12 @@ static int stop_in_doubt(const struct job *j, struct buf *doubts, struct err *e)
 {
     static const char format[] =
         "the job database is lost. `leat outbox match %s` recomputes it without publishing again, "
-        "but %.*s%s. `leat outbox accept %s` publishes everything again";
+        "but %.*s%s. `leat outbox accept %s` publishes everything again%s";
     static const char more[] = "... (the log has all)";
     const char *job = j->plan->job;
-    int room = (int)max_i64(ERR_TEXT_MAX - (int64_t)(sizeof format + 2 * strlen(job)), sizeof more);
+    const char *deletions = lost_deletions(j->plan);
+    size_t used = sizeof format + 2 * strlen(job) + strlen(deletions);
+    int room = (int)max_i64(ERR_TEXT_MAX - (int64_t)used, sizeof more);
     bool is_cut = doubts->n > (size_t)room;
 
     if (is_cut)
@@ -564,7 +577,7 @@ static int stop_in_doubt(const struct job *j, struct buf *doubts, struct err *e)
                   buf_cstr(doubts));
     int rc = err_set_tagged(e, LEAT_ESTOPPED, ERR_TAG_DATABASE_OLDER, format, job,
                             is_cut ? room - (int)strlen(more) : room, buf_cstr(doubts),
-                            is_cut ? more : "", job);
+                            is_cut ? more : "", job, deletions);
 
     buf_deinit(doubts);
     return rc;

@@ -227,6 +227,12 @@ static void survey_input(struct walk *w, const struct plan_source *in)
         step.effect = EFFECT_REPEATS;
         step.message = "If its slot has advanced, the table is read again, and each row is "
                        "processed as it is now. The changes in between are not read";
+        if (w->job.is_lost) {
+            step.effect = EFFECT_MAY_LOSE;
+            step.message = "The table is read again, and each row is processed as it is now. "
+                           "Unsent deletions are lost: remove those rows from topics and "
+                           "receivers yourself";
+        }
     } else if (restore_loses_input(in)) {
         step.message = in->outbox.messages != NULL
                            ? "The messages that the job has read since the backup are lost"

@@ -370,9 +370,11 @@ class LostFiles(RestoreCase):
         self.insert(2)
         self.server.start()
         self.says("stopped", "another data directory")
+        self.says("stopped", "unsent deletions are then lost")
         done = leat("restore", "--finish", "--accept", "--reason", "a test",
                     "--data", self.server.data)
         self.assertIn("input outbox is in PostgreSQL", done.out)
+        self.assertIn("Either way, PostgreSQL's unsent deletions are lost", done.out)
         until(self.server.trace, lambda: 2 in [r["n"] for r in self.server.consume("out")])
 
     def test_kept_rows_are_not_published_again(self) -> None:
