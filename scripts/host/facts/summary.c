@@ -128,6 +128,7 @@ static void find_null_moves(const struct reachable *r, struct fn_facts *facts, s
     for (size_t i = 0; i < facts->n_moves; i++)
         has_field |= facts->moves[i].kind != MOVE_COMPUTED || facts->moves[i].is_stored ||
                      facts->moves[i].sources.n > 0;
+    facts->has_other_null_moves = false;
     if (has_field || facts->has_other_moves || has_constant(facts, "state") ||
         has_constant(facts, "event") || has_constant(facts, "data"))
         facts->has_other_null_moves = !nulls_find(r->arena, r->function, &moves, a);
