@@ -345,7 +345,7 @@ struct plan_node {
     uint64_t own, fingerprint; // hashes of the node alone, and with everything upstream
     // With shards, what equals the topic's key in the node's input; NULL if that is not split.
     const struct key_flow *key_flow;
-    uint64_t shape;            // a hash of the node's state layout; 0 if the node has no state
+    uint64_t shape; // a hash of the node's state layout; 0 if the node has no state
 };
 
 struct plan_index {
