@@ -12,8 +12,9 @@
 //
 // A timer or a buffered record is muted by a mark of its own, and a window or an unmatched record
 // by its operator's horizon (jobs/rebuild/pending_horizons.h). An unmatched record that the old
-// version has paired may lie beyond the horizon, and then has a mark. A muted item passes its mark on to
-// the timers and buffered records that it creates, unless those lie beyond their own horizon.
+// version has paired may lie beyond the horizon, and then has a mark. A muted item passes its
+// mark on to the timers and buffered records that it creates, unless those lie beyond their own
+// horizon.
 #ifndef LEAT_ENGINE_PENDING_ITEMS_H
 #define LEAT_ENGINE_PENDING_ITEMS_H
 

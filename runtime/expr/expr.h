@@ -72,8 +72,8 @@ bool expr_is_field(const struct expr *x);
 // Whether the expression is a constant, such as "'placed'" or "?". If so, `v` (may be NULL) gets
 // it.
 bool expr_is_constant(const struct expr *x, struct value *v);
-// Whether a field that is null may make the result nil. `value` is the record's type, or NULL. A nil
-// that is written out, as in `a or nil`, does not count.
+// Whether a field that is null may make the result nil. `value` is the record's type, or NULL. A
+// nil that is written out, as in `a or nil`, does not count.
 bool expr_propagates_null(const struct expr *x, const struct type *value);
 // Whether the expression orders values of unknown type, with no number among them.
 bool expr_orders_untyped(const struct expr *x);

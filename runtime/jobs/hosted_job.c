@@ -37,7 +37,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/progress/job_progress.h"
-#include "runtime/plan/plan_errors.h"
+#include "runtime/jobs/startup_warnings.h"
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/schema/schema_lookup_blocking.h"
 #include "runtime/record/json_put.h"
@@ -263,32 +263,6 @@ void hosted_job_make_placeholder(struct hosted_job *j)
     hosted_job_step(j, HOSTED_ON_NOT_OWNED, "no process owns the job yet");
 }
 
-// Logs the plan's warnings about laws, except those that job_shards_log does.
-static void tell_broken_laws(const struct plan *p)
-{
-    if (plan_is_sharded(p) && p->shard.index != 0)
-        return;
-    for (int i = 0; i < p->n_warnings; i++)
-        if ((i < p->first_shard_warning || i >= p->first_shard_warning + p->n_shard_warnings) &&
-            plan_warning_names_law(p->warnings[i]) &&
-            !plan_warning_is_allowed(p, script_source(p), p->warnings[i]))
-            trace_job(TRACE_WARN, p->job, "%s", p->warnings[i]);
-}
-
-// A changelog means the same after compaction, but a stream of events does not.
-static void tell_compacted(const struct plan *p, struct backend *h)
-{
-    for (int i = 0; i < p->n_nodes && h->ops->is_compacted != NULL; i++) {
-        const struct plan_source *s = &p->nodes[i].source;
-        if (p->nodes[i].kind == NODE_SOURCE && !s->changelog && s->outbox.table == NULL &&
-            h->ops->is_compacted(h, s->topic))
-            trace_job(TRACE_WARN, plan_instance(p),
-                      "version %d reads the compacted topic %s as events, and will lack those that "
-                      "compaction has removed",
-                      p->version, s->topic);
-    }
-}
-
 // A long queue of deliveries fills the page cache with pages that are not read for a long time. So
 // a job that has one gives half of its cache to the queue's window and to the sink.
 static size_t page_cache_bytes(const struct plan *p)
@@ -431,9 +405,10 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
     ASSERT(j->instance == NULL);
     in->store = store;
     worker_init(&in->worker, host->committed, host->listener);
-    in->io = host->home->ops->attach(host->home,
-                                     &(struct job_io_owner){j->plan, in->store, worker_wake,
-                                                            &in->worker, worker_wake_for_input});
+    in->io = host->home->ops->attach(
+        host->home,
+        &(struct job_io_owner){j->plan, in->store, worker_wake, &in->worker,
+                               worker_wake_for_input});
     c.jump = clock_jump_of_process();
     c.store = in->store;
     c.source = in->sources = sources_new(
@@ -510,7 +485,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
     if (job_versions_decide(j->plan, &v, NULL) == VERSION_ANEW ||
         (j->understudy != NULL && !v.there && !j->plan->rebuild.carry)) {
         job_versions_log_start(j->plan, &v, host->data_dir);
-        tell_compacted(j->plan, host->home);
+        startup_warn_of_compaction(j->plan, host->home);
         if (j->understudy == NULL)
             job_versions_warn_of_unpublished(j->plan, v.runs, host->data_dir);
     }
@@ -538,7 +513,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
         jobfile_close(store);
     if (rc == 0) {
         hosted_job_step(j, HOSTED_ON_STARTED, NULL);
-        tell_broken_laws(j->plan);
+        startup_warn_of_laws(j->plan);
         if (j->understudy == NULL)
             job_shards_log(j->plan);
     }

@@ -313,10 +313,9 @@ static int check_run(struct args *a)
 {
     const char *params[JOB_PARAMS_MAX + 1];
     struct script_asked asked = {.n = 0};
-    struct script_options o = {.language = &job_language,
-                               .type_views = view_row_types_find,
-                               .params = params,
-                               .asked = &asked};
+    struct script_options o = {
+        .language = &job_language, .type_views = view_row_types_find,
+        .params = params, .asked = &asked};
     int exit_code = EXIT_OK, warnings = 0;
     bool lines = output_format(a) == TABLE_LINES;
     struct err e = {0};

@@ -42,11 +42,34 @@ static bool has_ticks(const struct plan *p)
     return false;
 }
 
-void handover_objections(const struct handover *h, const struct handover_findings *f,
-                         struct buf *out)
+static void add_differing_outputs(const struct handover *h, const struct handover_findings *f,
+                                  struct buf *out)
 {
     const struct comparison_result *c = &f->report->compared;
     long long differ = c->changed + c->only_old + c->only_new, all = c->outputs + c->only_old;
+
+    if (c->unread.code != 0)
+        buf_printf(add_objection(out), "its outputs could not be compared with topic %s",
+                   c->unread.text);
+    else if (c->differs && differ == 0)
+        buf_printf(add_objection(out), "a few of %lld outputs would differ", all);
+    else if (c->differs)
+        buf_printf(add_objection(out), "%s%lld of %lld output%s would differ",
+                   c->estimated ? "about " : "", differ < all ? differ : all, COUNTED(all));
+    if (c->differs && c->unread.code == 0 && f->report->lacks_deadlines)
+        buf_append_str(out, ", possibly because the times at which deadlines fired were lost "
+                            "with the job database");
+    if (f->own_input != NULL && (c->differs || c->not_compared > 0 || c->outputs == 0))
+        buf_printf(add_objection(out),
+                   "it is built from what version %d wrote to topic %s, not from its own output "
+                   "(connect the two parts without the topic, or use a new topic and rebuild = { "
+                   "outputs = \"publish\" })",
+                   h->from, f->own_input);
+}
+
+void handover_objections(const struct handover *h, const struct handover_findings *f,
+                         struct buf *out)
+{
     long long parked = f->report->newly_parked;
     struct err lack = {0};
 
@@ -85,23 +108,7 @@ void handover_objections(const struct handover *h, const struct handover_finding
                    COUNTED(f->report->overtaken.n), h->from, f->report->overtaken.first,
                    f->report->overtaken.line);
     add_stale_outputs(h, out);
-    if (c->unread.code != 0)
-        buf_printf(add_objection(out), "its outputs could not be compared with topic %s",
-                   c->unread.text);
-    else if (c->differs && differ == 0)
-        buf_printf(add_objection(out), "a few of %lld outputs would differ", all);
-    else if (c->differs)
-        buf_printf(add_objection(out), "%s%lld of %lld output%s would differ",
-                   c->estimated ? "about " : "", differ < all ? differ : all, COUNTED(all));
-    if (c->differs && c->unread.code == 0 && f->report->lacks_deadlines)
-        buf_append_str(out, ", possibly because the times at which deadlines fired were lost "
-                            "with the job database");
-    if (f->own_input != NULL && (c->differs || c->not_compared > 0 || c->outputs == 0))
-        buf_printf(add_objection(out),
-                   "it is built from what version %d wrote to topic %s, not from its own output "
-                   "(connect the two parts without the topic, or use a new topic and rebuild = { "
-                   "outputs = \"publish\" })",
-                   h->from, f->own_input);
+    add_differing_outputs(h, f, out);
     if (f->tables != NULL)
         buf_append_str(add_objection(out), f->tables);
     if (parked > 0)

@@ -11,6 +11,7 @@
 #include "runtime/db/db.h"
 #include "runtime/engine/errors/parked_record_locks.h"
 #include "runtime/jobs/rebuild/operator_successors.h"
+#include "runtime/jobs/rebuild/old_timers.h"
 #include "runtime/jobs/rebuild/pending_horizons.h"
 #include "runtime/jobs/rebuild/pending_splits.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
@@ -37,21 +38,13 @@ struct subject {
     int64_t n_muted;
 };
 
-// The strings in the functions of an operator of the old version.
-struct old_code {
-    const char *id;
-    bool has_timers, may_repeat;
-    struct name_set constants;
-};
-
 struct pending_handover {
     struct pending_handover_config config;
     struct pending_table *table;
     struct arena arena;
     struct subject *subjects;
     size_t n_subjects, cap_subjects;
-    struct old_code *old_codes;
-    size_t n_old_codes, cap_old_codes;
+    struct old_timers old_timers;
     bool *watched;   // by node
     int64_t n_added; // the rows that may have been added since the last match
     int64_t n_old;   // the old version's items at the last match
@@ -71,69 +64,13 @@ void pending_handover_free(struct pending_handover *h)
     arena_deinit(&h->arena);
     buf_deinit(&h->scratch);
     heap_free(h->subjects);
-    heap_free(h->old_codes);
+    old_timers_deinit(&h->old_timers);
     heap_free(h);
-}
-
-// --- the names of timers ---
-
-static void copy_constants(void *arg, const struct fn_facts *facts)
-{
-    struct pending_handover *h = arg;
-    struct name_set *all = &h->old_codes[h->n_old_codes - 1].constants;
-    struct bytes *names = arena_alloc(&h->arena, (all->n + facts->constants.n + 1) * sizeof *names);
-
-    for (size_t i = 0; i < all->n; i++)
-        names[i] = all->names[i];
-    for (size_t i = 0; i < facts->constants.n; i++)
-        names[all->n++] = arena_copy(&h->arena, facts->constants.names[i]);
-    all->names = names; // not sorted
-    all->is_open = all->is_open || facts->constants.is_open;
 }
 
 void pending_handover_read_old_code(struct pending_handover *h, const struct plan *old)
 {
-    for (struct plan_node *n = old->nodes; n < old->nodes + old->n_nodes; n++) {
-        if (!plan_node_has(n, TRAIT_TIMERS))
-            continue;
-        struct old_code code = {arena_strdup(&h->arena, n->id), n->traits.waits != NULL,
-                                .may_repeat = process_timers_set_timers(n)};
-
-        ARRAY_PUSH(h->old_codes, h->n_old_codes, h->cap_old_codes, code);
-        fn_facts_of_node(n, copy_constants, h);
-    }
-}
-
-struct name_search {
-    struct bytes name;
-    bool found;
-};
-
-static void find_constant(void *arg, const struct fn_facts *facts)
-{
-    struct name_search *s = arg;
-
-    s->found = s->found || name_set_has(&facts->constants, s->name);
-}
-
-// Tests whether the old code has no timers, or lacks a name that is a constant of the new code.
-static bool is_new_name(const struct pending_handover *h, const struct subject *s,
-                        struct bytes name)
-{
-    const struct old_code *old = h->old_codes;
-    struct name_search search = {.name = name};
-
-    while (old < h->old_codes + h->n_old_codes && strcmp(old->id, s->old_id) != 0)
-        old++;
-    if (old == h->old_codes + h->n_old_codes)
-        return false;
-    if (!old->has_timers)
-        return true;
-    for (size_t i = 0; i < old->constants.n; i++)
-        if (bytes_eq(old->constants.names[i], name))
-            return false;
-    fn_facts_of_node(&h->config.plan->nodes[s->node], find_constant, &search);
-    return search.found && !old->constants.is_open;
+    old_timers_read(&h->old_timers, old);
 }
 
 // --- the operators ---
@@ -177,9 +114,8 @@ static void examine_timers(struct pending_handover *h, struct subject *s)
 {
     if (s->node < 0 || !plan_node_has(&h->config.plan->nodes[s->node], TRAIT_TIMERS))
         return;
-    s->may_repeat = process_timers_set_timers(&h->config.plan->nodes[s->node]);
-    for (const struct old_code *old = h->old_codes; old < h->old_codes + h->n_old_codes; old++)
-        s->may_repeat = s->may_repeat || (old->may_repeat && strcmp(old->id, s->old_id) == 0);
+    s->may_repeat = process_timers_set_timers(&h->config.plan->nodes[s->node]) ||
+                    old_timers_may_repeat(&h->old_timers, s->old_id);
     s->may_repeat = s->may_repeat && s->has_changed;
     s->reads_clock = h->config.plan->nodes[s->node].traits.waits != NULL &&
                      may_read_clock(h, s->node, &h->arena);
@@ -607,7 +543,9 @@ static enum pending_fate fate_of(const struct pending_handover *h, const struct 
         return FATE_MUTED;
     if (horizons_is_ahead(&s->horizons, &r->item))
         return FATE_CONTINUES;
-    return !s->has_changed || (r->item.kind != PENDING_RECORD && is_new_name(h, s, r->item.name))
+    return !s->has_changed || (r->item.kind != PENDING_RECORD &&
+                               old_timers_lack(&h->old_timers, s->old_id,
+                                               &h->config.plan->nodes[s->node], r->item.name))
                ? FATE_CONTINUES
                : FATE_MUTED;
 }

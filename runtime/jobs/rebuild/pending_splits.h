@@ -7,7 +7,7 @@
 //   sessions are merged   The result is uncertain if the old version may have emitted a part.
 //   windows are resized   Likewise.
 //   a join keeps a side   Its unmatched records are uncertain if they may have had other partners
-//                         in the old version, which does not note the pairs of a side that it drops.
+//                         in the old version, which notes no pairs for a side that it drops.
 //   a timer               It may emit and reset what the state of its key, or a table, has
 //                         collected. It is uncertain if that differs between the versions, since
 //                         one of them may have had an earlier firing.

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/jobs/startup_warnings.h"
+
+#include "runtime/base/trace.h"
+#include "runtime/jobs/broker_backend.h"
+#include "runtime/plan/plan_errors.h"
+#include "runtime/plan/plan_shard.h"
+#include "scripts/script.h"
+
+void startup_warn_of_laws(const struct plan *p)
+{
+    if (plan_is_sharded(p) && p->shard.index != 0)
+        return;
+    for (int i = 0; i < p->n_warnings; i++)
+        if ((i < p->first_shard_warning || i >= p->first_shard_warning + p->n_shard_warnings) &&
+            plan_warning_names_law(p->warnings[i]) &&
+            !plan_warning_is_allowed(p, script_source(p), p->warnings[i]))
+            trace_job(TRACE_WARN, p->job, "%s", p->warnings[i]);
+}
+
+void startup_warn_of_compaction(const struct plan *p, struct backend *h)
+{
+    for (int i = 0; i < p->n_nodes && h->ops->is_compacted != NULL; i++) {
+        const struct plan_source *s = &p->nodes[i].source;
+        if (p->nodes[i].kind == NODE_SOURCE && !s->changelog && s->outbox.table == NULL &&
+            h->ops->is_compacted(h, s->topic))
+            trace_job(TRACE_WARN, plan_instance(p),
+                      "version %d reads the compacted topic %s as events, and will lack those that "
+                      "compaction has removed",
+                      p->version, s->topic);
+    }
+}
