@@ -173,13 +173,14 @@ int pg_session_abort(struct pg_session *v, struct pg_session_table *t, int note,
 int pg_session_stop(struct pg_session *v, const struct pg_session_table *t, const char *why,
                     struct err *e)
 {
-    bool repeats = false, has_rows = false, has_messages = false;
+    bool repeats = false, has_rows = false, has_events = false, has_messages = false;
 
     for (const struct pg_session_table *x = v->tables; x < v->tables + v->n_tables; x++) {
         has_messages = has_messages || ((t == NULL || x == t) && pg_is_messages(&x->table));
         if ((t != NULL && x != t) || pg_is_messages(&x->table))
             continue;
         has_rows = true;
+        has_events = has_events || !x->table.kind->keyed;
         repeats = repeats || (!x->table.kind->keyed && x->table.plan->outbox.after == OUTBOX_KEEP);
     }
     if (!has_rows)
@@ -190,13 +191,14 @@ int pg_session_stop(struct pg_session *v, const struct pg_session_table *t, cons
                        (t != NULL ? t : v->tables)->table.plan->topic);
     return err_set(
         e, LEAT_ESTOPPED,
-        "%s. `leat inputs resume %s %s --reason ...` continues with the rows that %s now%s%s",
+        "%s. `leat inputs resume %s %s --reason ...` continues with the rows that %s now%s%s%s",
         arena_strdup(&v->scratch, why), v->receiver->plan->job,
         (t != NULL ? t : v->tables)->table.plan->topic,
         t != NULL || v->n_tables == 1 ? "the table has" : "the tables have",
         repeats
             ? ", including those that were read before; with --from latest, only with later ones"
             : "",
+        has_events ? "; unread events whose rows are gone are lost" : "",
         has_messages ? "; missed messages cannot be read again" : "");
 }
 

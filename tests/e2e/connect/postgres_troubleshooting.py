@@ -212,6 +212,16 @@ class Changes(RelayTest):
             self.resume(words)
             self.expect(*range(1, n + 1))
 
+    def test_the_stop_announces_the_loss_of_a_dropped_tables_rows(self) -> None:
+        self.relay_one()
+        self.stop()
+        self.insert(2)
+        self.app.sql(f"drop table outbox; {TABLE}")
+        self.insert(3)
+        self.server.start()
+        self.resume("unread events whose rows are gone are lost")
+        self.expect(1, 3)
+
     def test_a_renamed_column_waits_for_its_mapping(self) -> None:
         self.relay_one()
         self.stop()
