@@ -109,8 +109,8 @@ struct source_partition_ops {
     // Set if records come in transactions that the job must apply whole (job_whole_transactions.h).
     // Gives the offset below which compaction may have removed parts of them.
     int64_t (*compacted_end)(struct source_partition *p);
-    // Set for an outbox whose offsets a restore does not reproduce. Gives the offset from which
-    // the rows' ids identify the records instead, or 0 if they never do.
+    // Set if a restore does not reproduce the offsets. Gives the offset from which an outbox's ids,
+    // or a captured table's offsets and timestamps, identify the records; 0 if they never do.
     int64_t (*identified_from)(struct source_partition *p);
     // Set for an outbox. Returns 1 if an earlier run of the job has deleted or marked rows that the
     // job's files lack, as after a restore. `committed` is the stored offset, or -1.

@@ -374,19 +374,34 @@ static int settle_table(struct pg_session *v, struct pg_session_table *t, enum p
     return mark_unread(v, t, e);
 }
 
+static void identify_from_end(struct pg_session *v, struct pg_session_table *t)
+{
+    struct spool_stream *l = &t->table.stream;
+
+    if (l->identified_from != 0 || feature_level() < LEVEL_OF_OUTBOX_IDS)
+        return;
+    l->identified_from = l->end;
+    pg_session_set_note(&t->notes[TABLE_IDENTIFIED],
+                        arena_printf(&v->scratch, "%lld", (long long)l->end));
+}
+
 // After a restore the job may have published changes that the spool does not know, so a row that
-// equals the stored one can still differ from the last record of its key.
+// equals the stored one can still differ from the last record of its key. It can also get the
+// offset of such a change, so its timestamp must set its deliveries apart.
 static int note_repeats(struct pg_session *v, const struct pg_facts *f, struct err *e)
 {
     const char *restored;
     int rc = spool_note(v->spool, PG_NOTE_RESTORED, &v->scratch, &restored, e);
     bool behind = restored[0] != 0 || access(restored_mark(v), F_OK) == 0 ||
                   (f->slot.exists && v->lsn != 0 && f->slot.confirmed > v->lsn);
+    bool may_reuse_ids = v->n_keyed < v->n_tables || feature_level() < LEVEL_OF_OUTBOX_IDS;
 
     for (int i = 0; i < v->n_tables && behind && !fail_switch("pg_trust_restored"); i++)
-        if (v->tables[i].table.kind->keyed)
+        if (v->tables[i].table.kind->keyed) {
             pg_session_set_note(&v->tables[i].notes[TABLE_REPEATS], "yes");
-    if (behind)
+            identify_from_end(v, &v->tables[i]);
+        }
+    if (behind && may_reuse_ids)
         reused_ids_warn_of_offsets(v);
     return rc;
 }
@@ -406,12 +421,8 @@ static void choose_identity(struct pg_session *v, struct pg_session_table *t)
     struct spool_stream *l = &t->table.stream;
     bool is_new = t->notes[TABLE_MEMBERSHIP].n == 0 && l->end == 1;
 
-    if (l->keyed || l->identified_from != 0 || t->notes[TABLE_READ].n > 0 ||
-        (!is_new && pg_outbox_is_cleaned(&t->table)) || feature_level() < LEVEL_OF_OUTBOX_IDS)
-        return;
-    l->identified_from = l->end;
-    pg_session_set_note(&t->notes[TABLE_IDENTIFIED],
-                        arena_printf(&v->scratch, "%lld", (long long)l->end));
+    if (!l->keyed && t->notes[TABLE_READ].n == 0 && (is_new || !pg_outbox_is_cleaned(&t->table)))
+        identify_from_end(v, t);
 }
 
 // Returns 1 if PostgreSQL's statistics have at least `n` deletions from the table.

@@ -70,7 +70,8 @@ static int check_column(struct pg_session *v, const struct pg_table *t, const ch
 int reused_ids_begin(struct pg_session *v, struct pg_session_table *t, bool same_history,
                      struct err *e)
 {
-    if (t->table.stream.identified_from == 0 || !plan_has_sinks(v->receiver->plan) ||
+    if (t->table.kind->keyed || t->table.stream.identified_from == 0 ||
+        !plan_has_sinks(v->receiver->plan) ||
         bytes_is_null(plan_postgres_column(&t->table.plan->postgres, "id"))) {
         return 0;
     }

@@ -169,6 +169,7 @@ static const struct source_partition_ops whole_stream_ops = {
     .bounds = stream_bounds,
     .fetch = stream_fetch,
     .compacted_end = stream_compacted_end,
+    .identified_from = stream_identified_from,
     .has_lost_rows = stream_has_lost_rows,
     .mark = stream_mark,
     .resume = stream_resume,

@@ -132,11 +132,30 @@ void delivery_buffer_set_reused(struct delivery_buffer *b, struct bytes text)
     }
 }
 
-// Adds the nonce of the restore after which the record was written, if there was one.
+// Tests whether the source identifies the record by something other than its offset alone.
+static bool is_identified(const struct inputs *in, const struct input_source *s,
+                          const struct event *ev)
+{
+    const struct input_part *p = in->parts, *end = p + in->n_parts;
+
+    while (p < end && &in->sources[p->source] != s)
+        p++;
+    if (p == end || p->log->ops->identified_from == NULL)
+        return false;
+    int64_t from = p->log->ops->identified_from(p->log);
+    return from != 0 && ev->offset >= from;
+}
+
+// Adds the nonce of the restore after which the record was written, if there was one. A captured
+// table's record uses its timestamp, which is later than those of the lost records.
 static void write_restore(struct delivery_buffer *b, const struct event *ev)
 {
+    const struct input_source *s = source_of(b, ev->topic);
     uint64_t nonce = 0;
 
+    if (s != NULL && s->plan->postgres.address != NULL && s->plan->changelog &&
+        is_identified(b->inputs, s, ev))
+        nonce = (uint64_t)ev->timestamp;
     for (int i = 0; b->reused != NULL && i < b->plan->n_nodes && nonce == 0; i++)
         if (b->reused[i] != NULL && bytes_eq_str(ev->topic, b->plan->nodes[i].source.topic))
             nonce = reused_offsets_nonce(b->reused[i], ev->partition, ev->offset);
@@ -166,19 +185,6 @@ static void write_cause(struct delivery_buffer *b, const struct event *ev)
         buf_append_be64(&b->input, b->occurrence);
 }
 
-static struct bytes identity_in_outbox(const struct inputs *in, const struct input_source *s,
-                                       const struct event *ev)
-{
-    const struct input_part *p = in->parts, *end = p + in->n_parts;
-
-    while (p < end && &in->sources[p->source] != s)
-        p++;
-    if (p == end || p->log->ops->identified_from == NULL)
-        return BYTES_NULL;
-    int64_t from = p->log->ops->identified_from(p->log);
-    return from != 0 && ev->offset >= from ? outbox_row_id(s->plan, ev) : BYTES_NULL;
-}
-
 // Replaces the position in the id's input by the record's identity, if its source supplies one. On
 // an external cluster, an earlier release may have delivered another job's events by position.
 static void write_identity(struct delivery_buffer *b, const struct event *ev)
@@ -187,7 +193,7 @@ static void write_identity(struct delivery_buffer *b, const struct event *ev)
     struct bytes id = BYTES_NULL;
 
     if (s != NULL && s->plan->outbox.table != NULL)
-        id = identity_in_outbox(b->inputs, s, ev);
+        id = is_identified(b->inputs, s, ev) ? outbox_row_id(s->plan, ev) : BYTES_NULL;
     else if (s != NULL && (s->is_events || !s->topic.remote))
         id = event_id(ev);
     if (bytes_is_null(id))

@@ -152,22 +152,57 @@ class Ids(RestoreCase):
         self.assertEqual([r.json["n"] for r in self.receiver.accepted()], [1, 1, 2, 2, 3, 3])
         self.assertEqual(self.ids(10)[-6:-2], sent)
 
-    def test_a_captured_row_at_a_reused_offset_is_warned_of(self) -> None:
-        self.app.sql("create table t (id int primary key, n int); insert into t values (1, 0)")
-        self.start('from.table { name = "shop", postgres = "env:SHOP", table = "t" } :http "web"')
-        self.ids(1)
+    def await_delivery(self, n: int) -> None:
+        self.ids(n)
         until("the queue is empty", lambda: not any(
             s["queued"] for s in self.server.get("/v1/outbox").json["sinks"]))
+
+    def expect_new_ids(self, rest: str) -> None:
+        """Restores one backup twice, so that the same row has the same offset three times."""
+        self.app.sql("create table t (id int primary key, n int); insert into t values (1, 0)")
+        self.start('local s = from.table { name = "shop", postgres = "env:SHOP", table = "t" } '
+                   + rest)
+        self.await_delivery(1)
         back_up(self.server)
         self.app.sql("update t set n = 1; update t set n = 2")
-        lost = self.ids(3)[1]
-        self.lose_the_server()
+        self.await_delivery(3)
         self.app.sql("update t set n = 1")
+        for n in 4, 5:
+            self.await_delivery(n)
+            self.restore_and_resume()
+        self.await_delivery(6)
+        self.assertEqual([r.json["n"] for r in self.receiver.accepted()], [0, 1, 2, 1, 1, 1])
         self.assertNotIn("offsets are reused", self.server.trace())
-        self.come_back()
-        self.command("outbox", "resume", "relay")
-        self.assertEqual(self.ids(4)[3], lost)
-        self.assertIn("offsets are reused", self.server.trace())
+
+    def test_a_captured_row_at_a_reused_offset_has_a_new_id(self) -> None:
+        self.expect_new_ids('s:http "web"')
+
+    def test_so_has_the_change_that_it_makes_to_a_table(self) -> None:
+        self.expect_new_ids('local t = table "t" "id integer primary key, n integer" '
+                            's:into(t) t:changes():http "web"')
+
+    def test_a_captured_row_keeps_its_new_id_if_it_is_processed_again(self) -> None:
+        self.expect_new_ids('s:http "web"')
+        self.stop()
+        jobs = Path(self.server.data, "jobs/relay")
+        for file in jobs.glob("1.db*"):
+            shutil.copy(file, self.server.folder)
+        self.server.start()
+        self.app.sql("update t set n = 3")
+        self.await_delivery(7)
+        self.stop()
+        for file in jobs.glob("1.db*"):
+            file.unlink()
+        for file in Path(self.server.folder).glob("1.db*"):
+            shutil.copy(file, jobs)
+        self.server.start()
+        self.assertEqual(*self.ids(8)[6:])
+
+    def test_an_outbox_without_ids_is_warned_of(self) -> None:
+        self.start(OUTBOX % 'table = "outbox", columns = { id = false }' + ' :http "web"')
+        back_up(self.server)
+        self.restore_and_resume()
+        until(self.server.trace, lambda: "offsets are reused" in self.server.trace())
 
     def test_only_the_id_column_identifies_a_row(self) -> None:
         self.app.sql("""alter table outbox add headers jsonb default '{"id": "same"}'""")
