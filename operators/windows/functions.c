@@ -145,13 +145,15 @@ static int eval_carried(struct functions *f, const struct plan_expr *x, struct e
 }
 
 const struct value *functions_decode(const struct functions *f, int i, const struct value *arg,
-                                     struct value *room)
+                                     struct value room[AGG_ARGS_MAX])
 {
     const struct agg_function *function = f->specs[i].function;
 
     if (function->code->carries || (function->wants == AGG_WANTS_ORDERED && binary_is_marked(arg)))
         return arg;
-    *room = *arg;
+    room[0] = arg[0];
+    if (has_second_value(&f->specs[i]))
+        room[1] = arg[1];
     if (value_force(room, NULL, NULL) != 0)
         UNREACHABLE("eval_carried has decoded it before");
     return room;
@@ -180,7 +182,7 @@ int functions_eval(struct functions *f, struct event *ev, struct err *e)
         if (!f->evaluates[i])
             continue;
         rc = uses & ARG_CARRIED ? eval_carried(f, &a->arg, ev, uses & ARG_COMPUTED, arg, e)
- : operator_eval(f->op, &a->arg, ev, arg, e);
+                                : operator_eval(f->op, &a->arg, ev, arg, e);
         if (rc == 0 && has_second_value(a))
             rc = eval_second(f, a, ev, arg, e);
         if (rc < 0)
@@ -205,8 +207,8 @@ int functions_add(struct functions *f, void *acc, const struct value *args, int6
                   struct err *e)
 {
     for (int i = 0; i < f->n; i++) {
-        struct value room;
-        const struct value *arg = functions_arg(f, i, args, &room);
+        struct value room[AGG_ARGS_MAX];
+        const struct value *arg = functions_arg(f, i, args, room);
         int rc;
 
         if (value_is_nil(arg))
@@ -225,8 +227,8 @@ int functions_retract(struct functions *f, void *acc, const struct value *args, 
     int anew = 0;
 
     for (int i = 0; i < f->n; i++) {
-        struct value room;
-        const struct value *arg = functions_arg(f, i, args, &room);
+        struct value room[AGG_ARGS_MAX];
+        const struct value *arg = functions_arg(f, i, args, room);
         int rc = 1;
 
         if (value_is_nil(arg))

@@ -28,12 +28,13 @@ void functions_close(struct functions *f);
 
 // Evaluates the arguments over the event, into f->args.
 int functions_eval(struct functions *f, struct event *ev, struct err *e) LEAT_CHECKED;
-// Returns function i's argument. An undecoded value is decoded into *room if the function needs it.
+// Returns function i's arguments: a copy in `room` if the function needs the first one decoded.
 const struct value *functions_decode(const struct functions *f, int i, const struct value *arg,
-                                     struct value *room);
+                                     struct value room[AGG_ARGS_MAX]);
 
 static inline const struct value *functions_arg(const struct functions *f, int i,
-                                                const struct value *args, struct value *room)
+                                                const struct value *args,
+                                                struct value room[AGG_ARGS_MAX])
 {
     const struct value *arg = &args[f->arg_at[i]];
 

@@ -198,8 +198,8 @@ static int add(struct slide *x, const struct lane_record *r, struct err *e)
     struct functions *f = x->s->f;
 
     for (int i = 0; i < f->n; i++) {
-        struct value room;
-        const struct value *v = functions_arg(f, i, r->values, &room);
+        struct value room[AGG_ARGS_MAX];
+        const struct value *v = functions_arg(f, i, r->values, room);
         int rc;
 
         if (value_is_nil(v))
@@ -219,8 +219,8 @@ static int retract(struct slide *x, const struct lane_record *r, struct err *e)
     struct functions *f = x->s->f;
 
     for (int i = 0; i < f->n; i++) {
-        struct value room;
-        const struct value *v = functions_arg(f, i, r->values, &room);
+        struct value room[AGG_ARGS_MAX];
+        const struct value *v = functions_arg(f, i, r->values, room);
         int rc = 0;
 
         if (value_is_nil(v))
@@ -365,8 +365,8 @@ static bool summarize_record(struct slide *x, const struct lane_record *r, size_
     bool together = true;
 
     for (int i = 0; i < f->n; i++) {
-        struct value room;
-        const struct value *v = functions_arg(f, i, r->values, &room);
+        struct value room[AGG_ARGS_MAX];
+        const struct value *v = functions_arg(f, i, r->values, room);
 
         if (value_is_nil(v))
             continue;
