@@ -217,6 +217,21 @@ bool expr_orders_untyped(const struct expr *x)
     return orders_untyped(x->tree);
 }
 
+// Tests whether the constant argument i is the start of an ISO time, and bounds a half-open range.
+static bool is_time_bound(const struct node *n, int i)
+{
+    static const char form[] = "0000-00-00T00:00:00";
+    struct bytes s = n->args[i]->value.s;
+
+    if (n->kind != EXPR_BINARY || s.n > strlen(form) ||
+        (i == 1 ? n->op != OP_GE && n->op != OP_LT : n->op != OP_LE && n->op != OP_GT))
+        return false;
+    for (size_t k = 0; k < s.n; k++)
+        if (form[k] == '0' ? s.p[k] < '0' || s.p[k] > '9' : s.p[k] != form[k])
+            return false;
+    return true;
+}
+
 static enum comparison comparison_of(const struct node *n)
 {
     bool is_equality = n->kind == EXPR_BINARY && (n->op == OP_EQ || n->op == OP_NE);
@@ -224,7 +239,9 @@ static enum comparison comparison_of(const struct node *n)
 
     for (int i = 0; i < n->n_args; i++) {
         if (n->args[i]->kind == EXPR_CONST && n->args[i]->value.type == VALUE_TEXT)
-            return COMPARISON_NONE;
+            return !orders(n)            ? COMPARISON_NONE
+                   : is_time_bound(n, i) ? COMPARISON_WITH_TIME_BOUND
+                                         : COMPARISON_WITH_TEXT;
         if (is_equality && type_is_number(n->args[i]->type))
             how = COMPARISON_WITH_NUMBER;
     }

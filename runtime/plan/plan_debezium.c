@@ -4,9 +4,10 @@
 // about the job.
 #include "runtime/plan/plan_debezium.h"
 
-#include "runtime/expr/compared_fields.h"
-#include "runtime/plan/effects/lineage.h"
+#include "runtime/expr/expr.h"
+#include "runtime/plan/effects/effects.h"
 #include "runtime/plan/fn_facts.h"
+#include "runtime/plan/plan_compared_columns.h"
 #include "runtime/plan/plan_errors.h"
 #include "runtime/plan/plan_field_destinations.h"
 #include "runtime/plan/plan_passes.h"
@@ -102,58 +103,6 @@ static bool would_keep_rows(const struct plan *p, int source)
     return keeps;
 }
 
-// --- columns that the job compares ---
-
-struct comparing {
-    struct plan *plan;
-    const struct plan_node *node;     // the node whose expressions are being searched
-    const struct name_list **columns; // for each node
-    const struct name_list **equated; // those of them that are tested for equality with a number
-};
-
-static void note_field(void *arg, struct bytes field, enum comparison how)
-{
-    struct comparing *c = arg;
-    struct arena *a = &c->plan->arena;
-
-    for (const struct lineage_origin *x = lineage_of_field(c->plan, c->node, field, a); x != NULL;
-         x = x->next)
-        if (x->node->kind == NODE_SOURCE && x->node != c->node && x->derivation == DERIVED_COPY) {
-            name_list_add(&c->columns[x->node - c->plan->nodes], x->field, a);
-            if (how == COMPARISON_WITH_NUMBER)
-                name_list_add(&c->equated[x->node - c->plan->nodes], x->field, a);
-        }
-}
-
-static int search_expr(void *arg, struct plan_expr *x)
-{
-    if (x->compiled != NULL)
-        expr_compared_fields(x->compiled, false, note_field, arg);
-    return 0;
-}
-
-// Returns each source's columns that reach a comparison, or an aggregate of numbers, as they came.
-static struct comparing compared_columns(struct plan *p)
-{
-    struct comparing c = {.plan = p};
-
-    c.columns = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof(const struct name_list *));
-    c.equated = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof(const struct name_list *));
-    for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
-        c.node = n;
-        (void)plan_node_exprs(n, search_expr, &c);
-        for (int i = 0; n->kind == NODE_AGGREGATE && i < n->aggregate.n; i++) {
-            const struct plan_aggregate *a = &n->aggregate.aggs[i];
-            enum agg_wants wants = a->function->wants;
-
-            if (a->arg.compiled != NULL &&
-                (wants == AGG_WANTS_ORDERED || wants == AGG_WANTS_NUMBERS))
-                expr_compared_fields(a->arg.compiled, true, note_field, &c);
-        }
-    }
-    return c;
-}
-
 // The fields that the job uses as one kind. They are found once, for all sources.
 struct destinations {
     enum type_kind kind;
@@ -187,7 +136,7 @@ int plan_pass_debezium(struct plan *p, struct err *e)
 {
     struct destinations times = {.kind = TYPE_TIME}, decimals = {.kind = TYPE_DECIMAL},
                         blobs = {.kind = TYPE_BYTES};
-    struct comparing compared = {0};
+    const struct compared_columns *columns = NULL;
     struct avro_times avro = {0};
 
     for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
@@ -210,9 +159,9 @@ int plan_pass_debezium(struct plan *p, struct err *e)
             o->times = columns_used_as(p, n, &times);
             o->decimals = columns_used_as(p, n, &decimals);
             o->blobs = columns_used_as(p, n, &blobs);
-            compared = compared.plan != NULL ? compared : compared_columns(p);
-            o->compared = (struct schema_names){name_list_has, compared.columns[n - p->nodes]};
-            o->equated = (struct schema_names){name_list_has, compared.equated[n - p->nodes]};
+            columns = columns != NULL ? columns : plan_compared_columns(p, &p->arena);
+            o->compared = (struct schema_names){name_list_has, columns[n - p->nodes].compared};
+            o->equated = (struct schema_names){name_list_has, columns[n - p->nodes].equated};
             continue;
         }
         if (s->format == FORMAT_AVRO)

@@ -350,6 +350,8 @@ static int settle_table(struct pg_session *v, struct pg_session_table *t, enum p
     if (rc == 0)
         rc = used_columns_check(v, t, e);
     if (rc == 0)
+        ordered_columns_check(v, t);
+    if (rc == 0)
         rc = binary_columns_begin(v, t, e);
     if (rc == 0 && t->child != NULL && t->table.plan->postgres.children == CHILDREN_WARN)
         trace_job(TRACE_WARN, v->receiver->plan->job,

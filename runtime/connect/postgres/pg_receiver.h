@@ -39,6 +39,8 @@ struct pg_receiver_source {
     char warning[ERR_TEXT_MAX];        // the columns that the job uses and does not get, or ""
     char lost_columns[ERR_TEXT_MAX];   // the used columns that the table has had, and has no longer
     char base64_warning[ERR_TEXT_MAX]; // set if bytea columns reach blob columns as base64
+    char order_warning[ERR_TEXT_MAX];  // the columns that the job misorders because of their type
+    char year_warning[ERR_TEXT_MAX];   // the last one that it misorders because of a year
 };
 
 struct pg_receiver {

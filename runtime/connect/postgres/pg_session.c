@@ -231,6 +231,7 @@ static int take_row(void *arg, const struct bytes *cells, int n, struct err *e)
 
     if (n != t->n_columns)
         return err_set(e, LEAT_EPROTO, "a row of %s has %d columns", t->name, n);
+    ordered_columns_take(r->session, t, cells);
     int rc = t->kind->take(t, &c, e);
     if (++r->n_rows % PROGRESS_ROWS == 0)
         pg_receiver_report(

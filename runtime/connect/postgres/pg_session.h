@@ -17,6 +17,7 @@
 //   record_time.c    derives the timestamps of records from the server's times
 //   outbox_polling.c        reads the rows that became visible between two snapshots
 //   used_columns.c   reports columns that the job uses and the table does not deliver
+//   ordered_columns.c    warns where the job orders a column whose text does not sort by value
 //   waivers.c        decides what `leat inputs resume` waives
 //   binary_columns.c lists the bytea columns for the job
 //
@@ -277,6 +278,14 @@ int pg_time_repair(struct pg_session *v, struct err *e) LEAT_CHECKED;
 // job uses and has received so far, or if its new key does not fit the job's copy.
 int used_columns_check(struct pg_session *v, struct pg_session_table *t,
                        struct err *e) LEAT_CHECKED;
+
+// --- ordered_columns.c ---
+
+// Warns about the columns that the job misorders, and sets pg_table.ordered_dates.
+void ordered_columns_check(struct pg_session *v, struct pg_session_table *s);
+// Warns if a row has a year that the job misorders. `cells` may be NULL.
+void ordered_columns_take(struct pg_session *v, const struct pg_table *t,
+                          const struct bytes *cells);
 
 // --- waivers.c ---
 

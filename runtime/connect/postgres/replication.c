@@ -220,6 +220,7 @@ static int on_change(struct stream *s, int i, const struct pg_relation *r, enum 
                           relation_row(r, &m->old, then.arena)};
     then.columns = r->columns;
     then.n_columns = r->n_columns;
+    ordered_columns_take(v, &then, c.row.cells);
     int rc = then.kind->take(&then, &c, e);
     v->tables[i].table.stream = then.stream;
     arena_reset(then.arena);

@@ -125,11 +125,12 @@ static void stream_warning(struct source_partition *p, char *out, size_t size)
 {
     struct pg_receiver *f = &stream_of(p)->source->receiver;
     const struct pg_receiver_source *s = &f->sources[stream_of(p)->i];
+    const char *parts[] = {s->base64_warning, s->warning, s->order_warning, s->year_warning};
 
     pthread_mutex_lock(&f->lock);
-    if (s->warning[0] != 0 || s->base64_warning[0] != 0)
-        snprintf(out, size, "%s%s%s", s->base64_warning,
-                 s->warning[0] != 0 && s->base64_warning[0] != 0 ? "; " : "", s->warning);
+    for (size_t i = 0, n = 0; i < ARRAY_LEN(parts) && n < size; i++)
+        if (parts[i][0] != 0)
+            n += (size_t)snprintf(out + n, size - n, "%s%s", n > 0 ? "; " : "", parts[i]);
     bool has_rows = s->stream.trimmed < s->stream.end;
     pthread_mutex_unlock(&f->lock);
     if (has_rows && s->plan->outbox.after == OUTBOX_BACKUP)

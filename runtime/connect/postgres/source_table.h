@@ -14,6 +14,7 @@
 #include "runtime/connect/postgres/change_spool.h"
 #include "runtime/connect/postgres/type_conversion.h"
 #include "runtime/plan/plan.h"
+#include "runtime/plan/schemas/plan_name_list.h"
 
 struct pg_column {
     const char *name;
@@ -86,6 +87,8 @@ struct pg_table {
     struct pg_snapshot snapshot;
     // The detection of reused ids; NULL unless the rows' ids identify deliveries.
     struct reused_ids *ids;
+    // The date columns that the job orders, and that have had no year outside 1 to 9999 so far.
+    const struct name_list *ordered_dates;
     struct arena *arena; // reset after each change
 };
 

@@ -18,10 +18,13 @@ enum { // PostgreSQL's values
     DIMENSIONS_MAX = 6,
     OID_BYTEA = 17,
     OID_BYTEA_ARRAY = 1001,
+    OID_DATE = 1082,
     OID_MONEY = 790,
     OID_MONEY_ARRAY = 791,
     OID_NUMERIC = 1700,
     OID_TEXT_ARRAY = 1009,
+    OID_TIMESTAMP = 1114,
+    OID_TIMESTAMPTZ = 1184,
 };
 
 // Converts a cell. Returns false if it must stay a string.
@@ -128,9 +131,9 @@ static const struct {
     {700, 1021, convert_float},         // real
     {701, 1022, convert_float},         // double precision
     {OID_MONEY, OID_MONEY_ARRAY, NULL}, // see convert_money
-    {1114, 1115, convert_timestamp},    // timestamp
-    {1184, 1185, convert_timestamp},    // timestamptz
-    {3802, 3807, convert_json},         // jsonb
+    {OID_TIMESTAMP, 1115, convert_timestamp},
+    {OID_TIMESTAMPTZ, 1185, convert_timestamp},
+    {3802, 3807, convert_json}, // jsonb
 };
 
 // Parser for an array literal, such as {{1,NULL},{"a \"b\"",c}}.
@@ -228,6 +231,26 @@ bool pg_type_is_binary(uint32_t type)
 bool pg_type_is_decimal(uint32_t type)
 {
     return type == OID_NUMERIC || type == OID_MONEY;
+}
+
+enum pg_text_order pg_type_text_order(uint32_t type)
+{
+    // "char", name, macaddr8, macaddr, char, varchar, time, bit, varbit and uuid
+    static const uint32_t sorted[] = {18, 19, 774, 829, 1042, 1043, 1083, 1560, 1562, 2950};
+
+    if (type == OID_DATE)
+        return PG_ORDER_DATE;
+    if (type == OID_TIMESTAMP || type == OID_TIMESTAMPTZ)
+        return type == OID_TIMESTAMP ? PG_ORDER_TIMESTAMP : PG_ORDER_TIMESTAMPTZ;
+    if (type == OID_BYTEA || pg_type_is_decimal(type))
+        return type == OID_BYTEA ? PG_ORDER_BASE64 : PG_ORDER_DECIMAL;
+    for (size_t i = 0; i < ARRAY_LEN(types); i++)
+        if (type == types[i].oid || type == types[i].array_oid)
+            return PG_ORDER_BY_VALUE;
+    for (size_t i = 0; i < ARRAY_LEN(sorted); i++)
+        if (type == sorted[i])
+            return PG_ORDER_BY_VALUE;
+    return PG_ORDER_OTHER;
 }
 
 bool pg_type_is_money(uint32_t type)

@@ -24,4 +24,17 @@ const char *pg_value_type_sql(struct arena *a, const char *oid);
 // Tests for numeric and money, but not for arrays of them.
 bool pg_type_is_decimal(uint32_t type);
 
+// How the order of a type's values in a record relates to PostgreSQL's, apart from collations.
+enum pg_text_order {
+    PG_ORDER_BY_VALUE, // it is the same, or the values cannot be ordered at all
+    PG_ORDER_DATE,
+    PG_ORDER_TIMESTAMP,
+    PG_ORDER_TIMESTAMPTZ,
+    PG_ORDER_DECIMAL,
+    PG_ORDER_BASE64,
+    PG_ORDER_OTHER, // such as interval, timetz, inet, enums and ranges
+};
+
+enum pg_text_order pg_type_text_order(uint32_t type);
+
 #endif

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Warns where a job orders a column that arrives as a string, and whose text does not sort by
+// value. The catalog's type decides, when the session begins. Dates and timestamps without a zone
+// sort by value in the years 1 to 9999, so for them the first value of another year decides.
+#include "runtime/connect/postgres/pg_session.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+#include "runtime/base/trace.h"
+#include "runtime/plan/plan_compared_columns.h"
+#include "runtime/plan/plan_postgres_validation.h"
+#include "runtime/record/row_record.h"
+
+#define AS_TIME "declare it as \"time(6)\" in the source's `schema`"
+#define BY_NUMBER "order by a number instead, which the job computes or another column stores"
+
+// Returns an example of the wrong order and the remedy, or NULL if the job's order is right.
+static const char *misorder(const struct pg_table *t, const struct pg_column *c,
+                            const struct compared_columns *of, struct arena *a)
+{
+    struct bytes name = bytes_str(c->name);
+    bool with_text = name_list_has(of->with_text, name);
+    bool with_bound = name_list_has(of->with_time_bound, name);
+
+    if (!name_list_has(of->compared, name) && !with_text && !with_bound)
+        return NULL;
+    switch (pg_type_text_order(c->type)) {
+    case PG_ORDER_BY_VALUE:
+    case PG_ORDER_DATE:
+        return NULL;
+    case PG_ORDER_TIMESTAMP:
+        return with_text ? "(\"2026-01-01T09:00:00\" above \"2026-01-01 10:00\"): " AS_TIME : NULL;
+    case PG_ORDER_TIMESTAMPTZ:
+        return with_text || name_list_has(of->compared, name)
+                   ? "(\"10:00:00Z\" above \"10:00:00.5Z\"): " AS_TIME
+                   : NULL;
+    case PG_ORDER_DECIMAL: // an untyped table has decimals, or the warning of its edition
+        return plan_postgres_is_untyped_table(t->plan)
+                   ? NULL
+                   : arena_printf(a, "(\"7.50\" above \"19.90\"): write dec(%s)", c->name);
+    case PG_ORDER_BASE64: // aggregate functions order the bytes
+        return name_list_has(of->in_expressions, name)
+                   ? arena_printf(a, "(its base64): write hex(unbase64(%s))", c->name)
+                   : NULL;
+    case PG_ORDER_OTHER:
+        break;
+    }
+    return "(not in the order of its type): " BY_NUMBER;
+}
+
+// Tests whether the job sees the column as a string under its own name.
+static bool arrives_as_text(const struct pg_table *t, const struct pg_column *c)
+{
+    const struct type *schema = t->plan->schema.type;
+    const struct type *declared = schema != NULL ? type_member(schema, bytes_str(c->name)) : NULL;
+
+    if (!t->kind->keyed && (t->plan->outbox.payload_only || row_record_column(c->name) != NULL))
+        return false;
+    return declared == NULL || !type_is_known(declared);
+}
+
+// Stores the warning in `shown`, for the job's status. Returns whether it is new.
+static bool publish(struct pg_receiver *f, char *shown, const char *text)
+{
+    pthread_mutex_lock(&f->lock);
+    bool is_new = strncmp(shown, text, ERR_TEXT_MAX - 1) != 0;
+    snprintf(shown, ERR_TEXT_MAX, "%s", text);
+    pthread_mutex_unlock(&f->lock);
+    return is_new;
+}
+
+void ordered_columns_check(struct pg_session *v, struct pg_session_table *s)
+{
+    struct pg_receiver *f = v->receiver;
+    struct pg_table *t = &s->table;
+    struct arena *a = &v->scratch;
+    const struct compared_columns *of = plan_compared_columns(f->plan, a);
+    const char **warnings = arena_alloc(a, ((size_t)t->n_columns + 1) * sizeof *warnings);
+    const char *all = "";
+    int n = 0;
+
+    for (const struct plan_node *x = f->plan->nodes; &x->source != t->plan; x++)
+        of++;
+    t->ordered_dates = NULL;
+    for (const struct pg_column *c = t->columns; c < t->columns + t->n_columns; c++) {
+        enum pg_text_order order = pg_type_text_order(c->type);
+        struct bytes name = bytes_str(c->name);
+
+        if (!arrives_as_text(t, c))
+            continue;
+        const char *how = misorder(t, c, of, a);
+        if (how != NULL) {
+            warnings[n] =
+                arena_printf(a, "the job orders '%s' of %s as text %s", c->name, t->name, how);
+            all = arena_printf(a, "%s%s%s", all, n > 0 ? "; " : "", warnings[n]);
+            n++;
+        } else if (order >= PG_ORDER_DATE && order <= PG_ORDER_TIMESTAMPTZ &&
+                   (name_list_has(of->compared, name) || name_list_has(of->with_text, name) ||
+                    name_list_has(of->with_time_bound, name))) {
+            name_list_add(&t->ordered_dates, name, &v->arena);
+        }
+    }
+    if (publish(f, f->sources[s - v->tables].order_warning, all))
+        for (int i = 0; i < n; i++)
+            trace_job(TRACE_WARN, f->plan->job, "PostgreSQL: %s", warnings[i]);
+}
+
+// The text of the infinities sorts by value.
+static bool has_unsorted_year(struct bytes date)
+{
+    return date.n >= strlen("2026-01-31") && (isdigit(date.p[4]) || date.p[date.n - 1] == 'C');
+}
+
+void ordered_columns_take(struct pg_session *v, const struct pg_table *t, const struct bytes *cells)
+{
+    for (int i = 0; t->ordered_dates != NULL && cells != NULL && i < t->n_columns; i++) {
+        struct bytes name = bytes_str(t->columns[i].name);
+        struct pg_session_table *s = v->tables;
+
+        if (!has_unsorted_year(cells[i]) || !name_list_has(t->ordered_dates, name))
+            continue;
+        while (s->table.plan != t->plan)
+            s++;
+
+        const struct name_list *others = NULL;
+        for (const struct name_list *x = s->table.ordered_dates; x != NULL; x = x->next)
+            if (!bytes_eq(x->text, name))
+                name_list_add(&others, x->text, &v->arena);
+        s->table.ordered_dates = others;
+
+        const char *text = arena_printf(
+            t->arena,
+            "the job orders '%s' of %s as text, which is wrong for its year before 1 or after "
+            "9999: correct the value, or " BY_NUMBER,
+            t->columns[i].name, t->name);
+        if (publish(v->receiver, v->receiver->sources[s - v->tables].year_warning, text))
+            trace_job(TRACE_WARN, v->receiver->plan->job, "PostgreSQL: %s", text);
+    }
+}

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Finds the columns of each source that reach a comparison or an aggregate as they came, and whose
+// type the plan does not know. The source knows it, and whether its text sorts by value.
+#ifndef LEAT_PLAN_PLAN_COMPARED_COLUMNS_H
+#define LEAT_PLAN_PLAN_COMPARED_COLUMNS_H
+
+#include "runtime/plan/plan.h"
+#include "runtime/plan/schemas/plan_name_list.h"
+
+struct compared_columns {
+    const struct name_list *compared;        // ordered, summed, or in `equated`
+    const struct name_list *equated;         // tested for equality with a number
+    const struct name_list *with_text;       // see COMPARISON_WITH_TEXT (expr/compared_fields.h)
+    const struct name_list *with_time_bound; // see COMPARISON_WITH_TIME_BOUND
+    const struct name_list *in_expressions;  // compared by an operator, `least` or `greatest`
+};
+
+// Returns an entry for each node, in `a`. The plan is not changed, so any thread may call this.
+const struct compared_columns *plan_compared_columns(const struct plan *p, struct arena *a);
+
+#endif

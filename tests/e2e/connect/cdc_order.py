@@ -1,0 +1,147 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a job orders random values of each type as PostgreSQL does, or warns of the column."""
+import sys
+import unittest
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.postgres_test_server import Postgres
+from tests.support.server import Server, main, until
+
+ROWS = 200
+MOMENT = "timestamp '2025-01-01 10:00' + r(4) * interval '0.5s' + r(2) * r(3) * interval '1us'"
+# For each column, SQL for a random value. r(n) is an integer below n.
+SORTED = {
+    "int": "r(2000) - 1000", "float": "(r(2000) - 1000) / 8::float8", "text": "md5(r(99)::text)",
+    "varchar": "r(999)::varchar(9)", "uuid": "md5(r(999)::text)::uuid", "stamp": MOMENT,
+    "date": "date '0900-01-01' + r(900000)", "clock": f"({MOMENT})::time", "bits": "r(99)::bit(8)",
+    "mac": "left(md5(r(999)::text), 12)::macaddr",
+    "open": "(array['infinity', '-infinity', '2025-01-01'])[1 + r(3)]::date"}
+OTHERS = {
+    "zoned": f"({MOMENT})::timestamptz", "domain": f"({MOMENT})::moment",
+    "span": "r(300) * interval '1h' + r(20) * interval '1 day'",
+    "bc": "date '0001-01-01' - r(90000)", "far": "date '9900-01-01' + r(90000)",
+    "bcstamp": "timestamp '0001-01-01' - r(90000) * interval '1 day'",
+    "zonedclock": "(r(24) || ':00+' || r(12))::timetz", "inet": "inet '10.0.0.0' + r(200)",
+    "enum": "(enum_range(null::level))[1 + r(3)]", "range": "int4range(r(20), 20 + r(200))",
+    "lsn": "pg_lsn '0/0' + r(999)", "numeric": "(r(20000) / 100.0)::numeric(9,2)",
+    "money": "r(200)::money", "bytea": "decode(md5(r(999)::text), 'hex')"}
+SOURCES = {"table": 'from.table { postgres = "env:APP", table = "t", slot = "%s"%s }',
+           "outbox": 'from.outbox { name = "o", postgres = "env:APP", table = "t", slot = "%s"%s }'}
+
+
+class Order(unittest.TestCase):
+    pg: Postgres
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.pg = cls.enterClassContext(Postgres())
+
+    def start(self, source: str, columns: dict[str, str], body: str, settings: str = "") -> None:
+        """Starts a job over a table with the random columns a_NAME and b_NAME."""
+        self.app = self.pg.database()
+        cells = ", ".join(f"{sql} as {x}_{name}" for name, sql in columns.items() for x in "ab")
+        self.app.sql(f"""create type level as enum ('low', 'medium', 'high');
+            create domain moment as timestamptz;
+            create function r(n int) returns int return floor(random() * n);
+            select setseed(0.25);
+            create table t as select id, id as n, 'x' as aggregatetype, 'x' as aggregateid,
+                'x' as type, jsonb '{{}}' as payload, {cells} from generate_series(1, {ROWS}) id;
+            alter table t add primary key (id); create table kept as table t""")
+        self.server = Server(command="run", env={"APP": self.app.url})
+        self.addCleanup(self.server.close)
+        rows = SOURCES[source] % (self.app.one("select current_database()"), settings)
+        self.server.args.append(self.server.file("j.lua", f"""job "j" {{ version = 1, edition = 4 }}
+            local t = {rows}
+            {body}
+            t :into(table "seen" "n integer primary key")"""))
+        self.server.start()
+        until(self.server.trace, lambda: self.one("select count(*) from seen") == ROWS)
+
+    def one(self, query: str) -> Any:
+        answer = self.server.request("POST", "/v1/jobs/j/sql", {"sql": query})
+        return next(iter(answer.json[0].values())) if answer.status == 200 else answer.body
+
+    def warns(self, column: str) -> bool:
+        return f"orders '{column}' of public.t" in self.server.trace()
+
+    def selects(self, name: str, condition: str) -> bool:
+        """Tests whether the job's table has the rows for which PostgreSQL finds the condition."""
+        want = self.app.one(f"select coalesce(sum(n * n), 0) from kept where {condition}")
+        return bool(self.one(f"select coalesce(sum(n * n), 0) from {name}") == int(want))
+
+    def finds_extremes(self, name: str) -> bool:
+        return all(int(self.app.one(
+            f"select count(*) from kept where n = {self.one(f'select {end}_{name} from ends')} and "
+            f"a_{name} = (select a_{name} from kept order by 1 {direction} limit 1)"))
+            for end, direction in (("min", "asc"), ("max", "desc")))
+
+    def test_aggregates_are_right_or_warn(self) -> None:
+        columns = SORTED | OTHERS
+        ends = ", ".join(f'{end}_{c} = {end}_by("n", "a_{c}")'
+                         for c in columns for end in ("min", "max"))
+        for source in SOURCES:
+            self.start(source, columns, f't :by "type" :aggregate {{ {ends} }} :into "ends"')
+            for c in columns:
+                with self.subTest(source=source, column=c):
+                    self.assertTrue(self.finds_extremes(c) or self.warns(f"a_{c}"))
+                    self.assertFalse(c in SORTED and self.warns(f"a_{c}"))
+                    self.assertFalse(self.warns(f"b_{c}"))
+            self.server.wait_job("j", lambda job: "orders 'a_" in job["schema_why"])
+
+    def test_comparisons_are_right_or_warn(self) -> None:
+        columns = SORTED | OTHERS
+        body = "\n".join(f't :where "a_{c} < b_{c}" :into(table "less_{c}" "n integer primary key")'
+                         for c in columns)
+        for source in SOURCES:
+            self.start(source, columns, body)
+            for c in columns:
+                with self.subTest(source=source, column=c):
+                    self.assertNotEqual(self.selects(f"less_{c}", f"a_{c} < b_{c}"),
+                                        self.warns(f"a_{c}"))
+
+    def test_comparisons_with_constants_are_right_or_warn(self) -> None:
+        cases = [("zoned", "%s > '2025-01-01T10:00:00Z'"), ("zoned", "%s >= '2025-01-01'"),
+                 ("zoned", "'2025-01-01T10:00:01' > %s"), ("zoned", "%s <= '2025-01-01T10:00:01'"),
+                 ("stamp", "%s >= '2025-01-01 10:00:01'"), ("stamp", "%s < '2025-01-01T10:00:01'"),
+                 ("date", "%s > '2025-01-01'"), ("span", "%s > 'P9D'"), ("enum", "%s > 'low'")]
+        body = "\n".join(f't :where "{x % f"a_{i}"}" :into(table "t{i}" "n integer primary key")'
+                         for i, (_, x) in enumerate(cases))
+        self.start("table", {str(i): (SORTED | OTHERS)[c] for i, (c, _) in enumerate(cases)}, body)
+        for i, (column, condition) in enumerate(cases):
+            with self.subTest(column=column, condition=condition):
+                self.assertNotEqual(self.selects(f"t{i}", condition % f"a_{i}"),
+                                    self.warns(f"a_{i}"))
+
+    def test_a_year_that_comes_later_warns(self) -> None:
+        self.start("table", {"date": SORTED["date"]},
+                   't :by "type" :aggregate { last = max "a_date" } :into "ends"')
+        self.assertFalse(self.warns("a_date"))
+        self.app.sql("update t set a_date = '12000-01-01' where id = 1")
+        self.server.wait_job("j", lambda job: "orders 'a_date'" in job["schema_why"])
+
+    def test_the_advice_gives_the_right_order(self) -> None:
+        for source in SOURCES:
+            self.start(source, {c: OTHERS[c] for c in ("zoned", "numeric", "bytea")}, """
+                t :where "a_zoned < b_zoned" :into(table "zoned" "n integer primary key")
+                t :by "type" :aggregate { min_zoned = min_by("n", "a_zoned"),
+                                          max_zoned = max_by("n", "a_zoned") } :into "ends"
+                t :where "dec(a_numeric) < dec(b_numeric)"
+                  :into(table "numeric" "n integer primary key")
+                t :where "hex(unbase64(a_bytea)) < hex(unbase64(b_bytea))"
+                  :into(table "bytea" "n integer primary key")""",
+                       """, schema = schema "row" { n = "integer", type = "text",
+                       a_zoned = "time(6)", b_zoned = "time(6)",
+                       a_numeric = "any", b_numeric = "any", a_bytea = "any", b_bytea = "any" }""")
+            self.assertTrue(self.finds_extremes("zoned"))
+            for c in ("zoned", "numeric", "bytea"):
+                with self.subTest(source=source, column=c):
+                    self.assertTrue(self.selects(c, f"a_{c} < b_{c}"))
+                    self.assertFalse(self.warns(f"a_{c}"))
+
+
+if __name__ == "__main__":
+    main()
