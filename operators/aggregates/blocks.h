@@ -19,6 +19,7 @@ struct agg_env {
     void **trash;                      // the blocks that were retired in this step
     size_t n_trash, cap_trash;
     struct buf scratch;
+    bool tied; // set by a function that has ranked two records as equal
 };
 
 // Frees what was retired: the step is committed, or everything is dropped.

@@ -248,6 +248,7 @@ static int ranked_offer(struct agg_env *env, struct acc_ranked *r,
         return 0;
     if (r->by.type != VALUE_MISSING)
         rc = agg_cmp(&candidate->by, &r->by, &cmp, e);
+    env->tied |= cmp == 0;
     if (rc == 0)
         rc = extreme_add(env, &r->by, &candidate->by, sign, e);
     if (rc == 0 && (cmp * sign > 0 || (cmp == 0 && candidate->winner.time < r->winner.time)))

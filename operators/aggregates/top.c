@@ -61,8 +61,8 @@ static struct item **items_of(struct agg_env *env, struct acc_top *t)
 }
 
 // Where it belongs: behind all that are before it or equal.
-static int place_of(const struct acc_top *t, const struct value *by, int64_t time, uint64_t *place,
-                    struct err *e)
+static int place_of(struct agg_env *env, const struct acc_top *t, const struct value *by,
+                    int64_t time, uint64_t *place, struct err *e)
 {
     for (*place = t->n; *place > 0; --*place) {
         const struct item *before = t->items[*place - 1];
@@ -70,6 +70,7 @@ static int place_of(const struct acc_top *t, const struct value *by, int64_t tim
 
         if (rc < 0)
             return rc;
+        env->tied |= cmp == 0;
         if (cmp < 0 || (cmp == 0 && time >= before->time))
             break;
     }
@@ -100,7 +101,7 @@ static int top_add(struct agg_env *env, void *acc, const struct value *v, int64_
 
     if (v->type == VALUE_BOOL || value_is_object(v) || value_is_array(v))
         return err_set(e, LEAT_ETYPE, "top cannot compare %s", value_type_name(v));
-    rc = place_of(t, v, time, &place, e);
+    rc = place_of(env, t, v, time, &place, e);
     if (rc < 0 || place == (uint64_t)env->spec->limit)
         return rc;
     buf_clear(&env->scratch);
@@ -121,7 +122,7 @@ static int top_merge(struct agg_env *env, void *acc, const void *other, struct e
         const struct item *it = o->items[i];
         size_t size = item_size(&it->by, it->object);
         uint64_t place;
-        int rc = place_of(t, &it->by, it->time, &place, e);
+        int rc = place_of(env, t, &it->by, it->time, &place, e);
 
         if (rc < 0)
             return rc;

@@ -3,6 +3,7 @@
 
 #include "operators/cache/pack.h"
 #include "operators/support/cells.h"
+#include "operators/windows/cut_times.h"
 #include "runtime/base/heap.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/plan_postgres_validation.h"
@@ -83,11 +84,13 @@ void functions_open(struct functions *f, struct operator *o)
             f->uses[f->arg_at[i]] |= ARG_CARRIED;
         f->n++;
     }
+    f->cuts = cut_times_new(f->specs, f->n);
 }
 
 void functions_close(struct functions *f)
 {
     agg_env_deinit(&f->env);
+    cut_times_free(f->cuts, f->n);
     heap_free(f->types);
     heap_free(f->at);
     heap_free(f->arg_at);
@@ -187,6 +190,8 @@ int functions_eval(struct functions *f, struct event *ev, struct err *e)
             rc = eval_second(f, a, ev, arg, e);
         if (rc < 0)
             return cells_blame(e, rc, a->name);
+        if (f->cuts != NULL)
+            cut_times_note(&f->cuts[i], ev, run_arena(f->op->run));
     }
     return 0;
 }
@@ -203,6 +208,14 @@ void functions_early_exprs(const struct functions *f, struct early_exprs *l)
     }
 }
 
+// Follows each call of function i that may rank records.
+static void check_tie(struct functions *f, int i)
+{
+    if (f->cuts != NULL && f->env.tied)
+        cut_times_warn(&f->cuts[i], f->op, &f->specs[i]);
+    f->env.tied = false;
+}
+
 int functions_add(struct functions *f, void *acc, const struct value *args, int64_t time,
                   struct err *e)
 {
@@ -215,6 +228,7 @@ int functions_add(struct functions *f, void *acc, const struct value *args, int6
             continue;
         f->env.spec = &f->specs[i];
         rc = f->types[i]->add(&f->env, (uint8_t *)acc + f->at[i], arg, time, e);
+        check_tie(f, i);
         if (rc < 0)
             return err_wrap(e, rc, "%.*s", BYTES_FMT(f->specs[i].name));
     }
@@ -251,6 +265,7 @@ int functions_merge(struct functions *f, void *acc, const void *other, struct er
         f->env.spec = &f->specs[i];
         rc = f->types[i]->merge(&f->env, (uint8_t *)acc + f->at[i],
                                 (const uint8_t *)other + f->at[i], e);
+        check_tie(f, i);
         if (rc < 0)
             return err_wrap(e, rc, "%.*s", BYTES_FMT(f->specs[i].name));
     }

@@ -21,6 +21,7 @@ struct functions {
     uint8_t *uses;      // per argument: flags for whether functions store it or compute with it
     struct value *args; // the argument values for the current record
     struct agg_env env;
+    struct cut_times *cuts; // for each function; NULL unless one ranks records by time(x)
 };
 
 void functions_open(struct functions *f, struct operator *o);

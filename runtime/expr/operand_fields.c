@@ -57,3 +57,31 @@ void expr_first_arguments(const struct expr *x, const char *function,
 {
     find_calls(x->tree, function, each, arg);
 }
+
+static bool cuts_time(const struct node *n, struct buf *argument)
+{
+    if (n->kind == EXPR_CALL && strcmp(n->fn->term.name, "time") == 0) {
+        const struct type *t = n->args[0]->type;
+
+        if (t->kind == TYPE_INTEGER ||
+            (t->kind == TYPE_TIME && t->scale == 0 && t->encoded_digits <= 3))
+            return false;
+        if (argument != NULL)
+            node_print(n->args[0], argument);
+        return true;
+    }
+
+    bool passes_on = n->kind == EXPR_CALL
+                         ? n->fn->gives == GIVES_EITHER
+                         : n->kind == EXPR_BINARY && (n->op == OP_ADD || n->op == OP_SUB ||
+                                                      n->op == OP_OR || n->op == OP_AND);
+    for (int i = 0; passes_on && i < n->n_args; i++)
+        if (cuts_time(n->args[i], argument))
+            return true;
+    return false;
+}
+
+bool expr_cuts_time(const struct expr *x, struct buf *argument)
+{
+    return cuts_time(x->tree, argument);
+}

@@ -15,5 +15,8 @@ bool expr_calls(const struct expr *x, const char *function);
 // Calls `each` with the last name of every path that is the first argument of a call to `function`.
 void expr_first_arguments(const struct expr *x, const char *function,
                           void (*each)(void *arg, struct bytes field), void *arg);
+// Returns whether the result may be that of a call to `time`, perhaps shifted, whose argument may
+// have microseconds. If so, appends the argument's text to `argument`, which may be NULL.
+bool expr_cuts_time(const struct expr *x, struct buf *argument);
 
 #endif

@@ -7,6 +7,7 @@
 #include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/lint/plan_lint_changes.h"
+#include "runtime/plan/lint/plan_lint_cut_times.h"
 #include "runtime/plan/lint/plan_lint_table_reads.h"
 #include "runtime/plan/lint/plan_lint_writers.h"
 #include "runtime/plan/plan_passes.h"
@@ -189,6 +190,7 @@ void plan_pass_lint(struct plan *p)
         lint_unread(p, &p->nodes[i]);
         lint_idle(p, i);
         lint_order(p, &p->nodes[i]);
+        plan_lint_cut_times(p, &p->nodes[i]);
         lint_keyless(p, &p->nodes[i]);
         lint_sql(p, &p->nodes[i]);
         fn_facts_of_node(&p->nodes[i], lint_globals, &(struct linted_node){p, &p->nodes[i]});

@@ -328,9 +328,10 @@ static int check_compared(struct reading *x, const struct connect_type *t, struc
         return 0;
     return err_set(x->err, LEAT_ESCHEMA,
                    "%.*s is a %s, but the job compares or aggregates it as the string %s: write "
-                   "%s(%.*s) there, or declare the column in the source's `schema`",
+                   "%s(%.*s) there, or declare the column in the source's `schema`%s",
                    BYTES_FMT(name), is_decimal ? "decimal" : "timestamp", shown(v, x->arena),
-                   is_decimal ? "dec" : "time", BYTES_FMT(name));
+                   is_decimal ? "dec" : "time", BYTES_FMT(name),
+                   is_decimal ? "" : ", where time(6) keeps its microseconds");
 }
 
 // Tests for several nulls and nothing else. The PostgreSQL connector sends a null in place of each

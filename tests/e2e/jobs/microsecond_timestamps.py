@@ -2,13 +2,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests time(6) columns in queries, and times used as aggregate keys."""
 import json
+import re
 import sys
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.server import Server, main
+from tests.support.server import Server, leat, main
 
 JOB = """
 job "ticks" { version = 1 }
@@ -83,6 +84,37 @@ class Queries(unittest.TestCase):
                          [{"key": "2025-02-03T00:00:00.000Z", "c": 2, "last": SECOND}])
         self.expect({"select min(key) from daily where key > '2000-01-01'":
                      "2025-02-03T00:00:00.000Z"})
+
+
+class DroppedDigits(unittest.TestCase):
+    HEAD = 'job "j" { version = 1, edition = 4 } local s = from "in" '
+
+    def test_check_warns_if_they_are_stored(self):
+        fine = ':into(table "t" "n integer primary key, at time(6)")'
+        for steps, warns in {
+                ':select { "n", at = "time(at)" }' + fine: True,
+                """:set { z = "time(at) + dur'1s'" } :where "n > 0"
+                   :select { "n", at = "z" }""" + fine: True,
+                ':by "n" :aggregate { at = max "time(at)" }' + fine: True,
+                ':select { "n", at = "time(at)" }' + fine.replace("(6)", ""): False,
+                """:set { at = "trunc(time(at), '1s')" }""" + fine: False,
+                ':set { z = "time(at)" }' + fine: False}.items():
+            with self.subTest(steps):
+                done = leat("check", server.file("j.lua", self.HEAD + "s" + steps))
+                self.assertEqual("at has microseconds" in done.out + done.err, warns, done)
+
+    def test_a_tie_is_logged_once(self):
+        own = Server("--topic", "in=1")
+        self.addCleanup(own.close)
+        own.args.insert(0, own.file("j.lua", self.HEAD + """s :by "g" :aggregate {
+            low = min_by("n", "time(a.at)"), best = top(2, "time(a.at)", { "n" }),
+            latest = max "time(a.at)", whole = max_by("n", "time(whole)"),
+            apart = max_by("n", "time(a.at) + n") } :into "t" """))
+        own.start()
+        rows = [{"g": 1, "n": n, "a": {"at": at}, "whole": "2025-02-03T04:05:06.007Z"}
+                for n, at in enumerate((SECOND, FIRST, FIRST))]
+        own.leat("query", "j", "select 1", "--min-position", own.produce("in", *rows))
+        self.assertCountEqual(re.findall(r"(\w+): two records tie", own.trace()), ["low", "best"])
 
 
 if __name__ == "__main__":
