@@ -693,6 +693,50 @@ static void many_paths(void **state)
     check_laws(list, ARRAY_LEN(list));
 }
 
+#define TOTAL(rows, by) rows ":changelog():by '" by "' :aggregate { total = sum 'n' } "
+#define PUBLISHED ":changes():to 'o'"
+#define PARTIAL "results that never existed"
+#define SUMS VIEW("", "select s, sum(n) n from t group by s", "s")
+#define OTHER "local u = table 'u' [[id text primary key, s text, n integer]] "
+
+static void partial_totals(void **state)
+{
+    static const struct lint list[] = {
+        {SUMS TOTAL("v", "n % 2") PUBLISHED, "Aggregate in a materialized view"},
+        {SUMS TOTAL("v", "s") PUBLISHED, NULL},
+        {SUMS TOTAL("v", "upper(s)") PUBLISHED, PARTIAL},
+        {SUMS TOTAL("v", "n % 2") ":changes { latest = true } :to 'o'", NULL},
+        {SUMS TOTAL("v", "n % 2") ":into 'sums'", NULL},
+        {SUMS TOTAL("v", "n % 2") ":changes():http 'hook'", PARTIAL},
+        {ROWS TOTAL("t", "s") PUBLISHED, NULL},
+        {ROWS OTHER TOTAL("t", "s") ":changes():select { id = 's', n = 'total' } :into(u) " TOTAL(
+             "u", "n % 2") PUBLISHED,
+         PARTIAL},
+        {JOB T "from 'a' :map(function(v) return v end):into(t) " TOTAL("t", "s") PUBLISHED, NULL},
+        {JOB T "from 'a' :explode('l', 'id'):into(t) " TOTAL("t", "s") PUBLISHED, "latest = true"},
+        {JOB T "from 'a' { changelog = true } :by 'id' :into(t) " TOTAL("t", "s") PUBLISHED,
+         PARTIAL},
+        {JOB T "from 'a' :map(function(v, ctx) ctx.db.t:put(v.a) ctx.db.t:put(v.b) end) " TOTAL(
+             "t", "s") PUBLISHED,
+         PARTIAL},
+        {JOB T "local a = from 'a' a:into(t) a:set { id = 's' } :into(t) " TOTAL("t", "s")
+             PUBLISHED,
+         PARTIAL},
+        {JOB T OTHER "local a = from 'a' { changelog = true } a:where 'n > 0' :into(t) "
+                     "a:where 'n <= 0' :into(u) t:changelog():merge(u:changelog()) "
+                     ":aggregate { total = sum 'n' } " PUBLISHED,
+         PARTIAL},
+        {JOB "from 'a' { changelog = true } :explode('l', 'n'):by 's' "
+             ":aggregate { total = sum 'n' } " PUBLISHED,
+         NULL},
+        {ROWS "from 'b' :flatmap(function(v) return v.l end):to 'c' " TOTAL("t", "s") PUBLISHED,
+         NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -712,6 +756,7 @@ int main(void)
         cmocka_unit_test(waiting_joins_and_windows),
         cmocka_unit_test(running_results_as_ids),
         cmocka_unit_test(writes_of_functions_and_timers),
+        cmocka_unit_test(partial_totals),
         cmocka_unit_test(many_paths),
     };
 

@@ -11,6 +11,7 @@ from typing import NamedTuple
 import generate_defaulted_nulls
 import generate_external_sinks  # noqa: F401
 import generate_key_spellings
+import generate_published_totals
 import generate_random_input
 import generate_random_joins  # noqa: F401 (importing a module registers its rules)
 import generate_table_lookups  # noqa: F401
@@ -39,11 +40,13 @@ COMMON += ["sort", "http", "postgres"]
 # The families of jobs that even seeds may give instead of a chain, with their shares. A new one
 # goes last, so that the others keep their seeds.
 FAMILIES = {"lookup": 0.12, "follow": 0.1, "changelog": 0.03, "entity": 0.05}
-FAMILIES |= {"spellings": 0.03, "temporal": 0.03, "defaults": 0.03}
+FAMILIES |= {"spellings": 0.03, "temporal": 0.03, "defaults": 0.03, "totals": 0.03}
 # The families that write their own sources.
 WHOLE_JOBS = {"entity": generate_typed_events.entity, "spellings": generate_key_spellings.spellings,
               "temporal": generate_temporal_writers.temporal,
-              "defaults": generate_defaulted_nulls.defaults}
+              "defaults": generate_defaulted_nulls.defaults,
+              "totals": generate_published_totals.totals}
+NEEDS_WORD = {"changelog": "changelog", "entity": "entity", "totals": "changelog"}
 AFTER_CHANGELOG = ["where", "split", "select", "set", "map", "flatmap", "by", "aggregate", "into"]
 # For a step that needs a particular source: whether that is a changelog.
 NEEDS_CHANGELOG = {"lookup": False, "follow": True, "changelog": True}
@@ -146,7 +149,7 @@ def _of_family(language, seed):
     """Returns the seed's job if it belongs to a family that the binary can run, or else None."""
     r = random.Random(f"family {seed}")
     (family,) = r.choices([*FAMILIES, None], [*FAMILIES.values(), 1 - sum(FAMILIES.values())])
-    if seed % 2 or not family or family in ("changelog", "entity") and not language.has(family):
+    if seed % 2 or not family or family in NEEDS_WORD and not language.has(NEEDS_WORD[family]):
         return None
     for _ in range(10_000):
         words = [family] if family in WHOLE_JOBS else ["from", family]

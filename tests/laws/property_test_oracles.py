@@ -102,6 +102,17 @@ def changelogs_equal_tables(job, result):
                 yield Failure(4, "differs from its changelog", "live", table, rows, got, detail)
 
 
+def only_possible_rows(job, pace, result):
+    """Checks that no row is published that the input has never led to."""
+    for o in job.outputs:
+        if o.possible is not None:
+            got = result.outputs[o.name]
+            possible = {(key, canonical(value, False)) for key, value in o.possible}
+            if wrong := [x for x in got if (x.key, canonical(x.value, False)) not in possible]:
+                detail = "\n".join(line(o, x) for x in wrong)
+                yield Failure(4, "has a row that never existed", pace, o, [], got, detail)
+
+
 def _of_first_key(output, items):
     if output.format == "table":
         return [row for row in items if row[output.key_column] == "a"]
@@ -186,5 +197,7 @@ def judge(job, results):
     yield from against_model(job, base)
     yield from changelogs_equal_tables(job, base)
     for pace, result in results.items():
+        if not troubles[pace]:
+            yield from only_possible_rows(job, pace, result)
         if pace != "live" and not troubles[pace] and not reported(result):
             yield from against_itself(job, 3 if pace == "failure" else 2, pace, base, result)

@@ -121,6 +121,7 @@ class Output:
     ignores_marks: bool = False  # pass-through fields are left out of the comparison
     key_codec: object = None  # the codec that may have written the keys of a JSON output
     by_window: bool = False  # its keys lack the window, so a row is also named by its window_start
+    possible: list | None = None  # the only (key, value) pairs that it may get at any time
 
 
 class Copy(NamedTuple):

@@ -217,6 +217,11 @@ class Families(unittest.TestCase):
                             and any(x.record.value["o"] == "01.500" for x in job.inputs), 2)
         self.assertIn((4, "live"), found)
 
+    def test_total_that_never_existed(self):
+        found = self.caught(("totals",), ":changes({ latest = true })", ":changes()",
+                            lambda job: "latest = true" in job.text() and "explode" in job.text())
+        self.assertIn((4, "live"), found)
+
     def test_temporal_join_that_does_not_wait(self):
         found = self.caught(("temporal",), 'wait = "1d"', 'wait = "1ms"')
         self.assertIn((2, "apart"), found)

@@ -9,6 +9,7 @@
 #include "runtime/plan/lint/plan_lint_changes.h"
 #include "runtime/plan/lint/plan_lint_cut_times.h"
 #include "runtime/plan/lint/plan_lint_table_reads.h"
+#include "runtime/plan/lint/plan_lint_totals.h"
 #include "runtime/plan/lint/plan_lint_writers.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/entities/plan_entities.h"
@@ -202,6 +203,7 @@ void plan_pass_lint(struct plan *p)
     }
     lint_dead(p);
     plan_lint_changes(p);
+    plan_lint_totals(p);
     plan_lint_deletions(p);
     lint_cycles(p);
     plan_lint_arrival(p);

@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Warnings about aggregates that publish results which never existed (law 4 in docs/jobs/laws.md).
+//
+// An aggregate applies all that one row of a changelog leads to before it emits a change. But
+// changelog() emits each row on its own, so if one record changes several rows of a group, the
+// aggregate also emits the results in between.
+#include "runtime/plan/lint/plan_lint_totals.h"
+
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
+#include "runtime/plan/effects/lineage.h"
+#include "runtime/plan/effects/plan_search.h"
+#include "runtime/plan/fn_facts.h"
+#include "runtime/plan/lint/plan_lint_changes.h"
+#include "runtime/plan/plan_columns.h"
+#include "runtime/plan/plan_passes.h"
+
+// --- records that lead to several ---
+
+struct fan_out {
+    uint64_t sources; // a bit for each source whose records reach the node; 64 or more share bits
+    bool several;     // one of those records may lead to several of the node's
+};
+
+// Every function is an input of a table's changes, also if it does not write that table.
+static bool feeds(const struct plan *p, const struct plan_node *from, const struct plan_node *to)
+{
+    return to->kind != NODE_CHANGES || to->changes.table < 0 ||
+           plan_node_feeds(p, from, to->changes.table);
+}
+
+static bool has_several_actions(const struct plan_node *n, int table)
+{
+    for (int i = 0; n->kind == NODE_MATCH && i < n->match.n; i++) {
+        int actions = 0;
+
+        for (int k = 0; k < n->match.cases[i].n_actions; k++)
+            actions += n->match.cases[i].actions[k].table == table;
+        if (actions > 1)
+            return true;
+    }
+    return false;
+}
+
+// A copy that does not find its rows by the record's key deletes one and inserts another.
+static bool writes_several(const struct plan_node *n, int table)
+{
+    return plan_node_uses(n, table, TABLE_FN_WRITE | TABLE_FN_UNKNOWN) ||
+           has_several_actions(n, table) ||
+           (n->retracts && (n->row_effects & (ROWS_REBUILT | ROWS_REKEYED)) != 0);
+}
+
+static bool changes_several(const struct plan *p, const struct plan_node *changes)
+{
+    int table = changes->changes.table;
+
+    if (table < 0) {
+        const struct plan_node *a = &p->nodes[changes->inputs[0].node];
+
+        return a->on_changelog || a->aggregate.window.kind == WINDOW_HOPPING ||
+               a->aggregate.window.kind == WINDOW_SESSION;
+    }
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (plan_node_uses(n, table, TABLE_WRITES | TABLE_FN_UNKNOWN) && writes_several(n, table))
+            return true;
+    return p->tables[table].select != NULL ||
+           (plan_table_has_foreign_keys(&p->tables[table]) && changes_may_delete(p, changes));
+}
+
+static void find_emit(void *found, struct fn *f)
+{
+    *(bool *)found = *(bool *)found || fn_calls_method(f, "emit");
+}
+
+// Returns whether the node itself may emit several records for one.
+static bool fans_out(const struct plan *p, struct plan_node *n)
+{
+    // Such an operator replaces a record by any number of others, as :explode does.
+    bool found =
+        (n->traits.row_effects & ROWS_REKEYED) && n->effects->of.deletions == DELETIONS_FILTERED;
+
+    if (n->kind == NODE_CHANGES)
+        return changes_several(p, n);
+    plan_node_fns(n, find_emit, &found);
+    return found || (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES));
+}
+
+// --- groups of several rows ---
+
+struct grouping {
+    struct plan *plan;
+    const struct plan_node *rows; // a changelog()
+};
+
+static bool keeps_whole_key(const struct grouping *g, const struct plan_node *n)
+{
+    struct plan *p = g->plan;
+    int parts = changes_key_parts(p, g->rows), kept = 0;
+
+    for (int part = 0; part < parts; part++) {
+        bool is_kept = false;
+
+        for (size_t i = 0; i < n->effects->n_uses && !is_kept; i++) {
+            const struct field_use *use = &n->effects->uses[i];
+            const struct lineage_origin *from =
+                use->role == ROLE_KEY ? lineage_of_use(p, n, use, &p->arena) : NULL;
+
+            is_kept = from != NULL && from->next == NULL && from->derivation == DERIVED_COPY &&
+                      changes_key_position(p, g->rows, from->field) == part;
+        }
+        kept += is_kept;
+    }
+    return kept == parts;
+}
+
+static void find_new_key(void *found, struct fn *f)
+{
+    *(bool *)found = *(bool *)found || fact_may(fn_facts(f)->sets_key);
+}
+
+static enum search_step step_to_shared_key(const struct plan *p, struct plan_edge edge, void *arg)
+{
+    struct grouping *g = arg;
+    struct plan_node *n = &g->plan->nodes[edge.from - p->nodes];
+    bool sets_key = false;
+
+    if (!n->on_changelog)
+        return SEARCH_SKIP;
+    if (n->effects->of.key == KEY_REPLACED)
+        return keeps_whole_key(g, n) ? SEARCH_SKIP : SEARCH_FOUND;
+    plan_node_fns(n, find_new_key, &sets_key);
+    return sets_key ? SEARCH_FOUND : SEARCH_CONTINUE;
+}
+
+// Returns a changelog() of which one record may give a group several rows, or NULL.
+static const struct plan_node *find_parted_rows(struct plan *p, int aggregate,
+                                                const struct fan_out *fans)
+{
+    for (int i = 0; i < aggregate; i++) {
+        struct grouping g = {p, &p->nodes[i]};
+
+        if (!plan_is_table_changelog(g.rows) || !plan_rows_reach(p, aggregate, i))
+            continue;
+        if (fans[i].several &&
+            plan_search_upstream(p, &p->nodes[aggregate], step_to_shared_key, &g))
+            return g.rows;
+        for (int k = 0; k < aggregate; k++)
+            if (k != i && plan_starts_rows(&p->nodes[k]) && (fans[i].sources & fans[k].sources) &&
+                plan_rows_reach(p, aggregate, k))
+                return g.rows;
+    }
+    return NULL;
+}
+
+// --- the warning ---
+
+static enum search_step step_to_output(const struct plan *p, struct plan_edge edge, void *arg)
+{
+    enum deletion_effect deletions = edge.to->effects->of.deletions;
+
+    (void)arg;
+    if (!feeds(p, edge.from, edge.to))
+        return SEARCH_SKIP;
+    if (edge.to->kind == NODE_CHANGES && edge.to->changes.latest) // also set for a view
+        return SEARCH_SKIP;
+    return deletions == DELETIONS_SENT || deletions == DELETIONS_OMITTED ? SEARCH_FOUND
+                                                                         : SEARCH_CONTINUE;
+}
+
+static void lint_aggregate(struct plan *p, int aggregate, const struct fan_out *fans)
+{
+    const struct plan_node *n = &p->nodes[aggregate];
+    const struct plan_node *rows = find_parted_rows(p, aggregate, fans);
+    const struct plan_node *output =
+        rows != NULL ? plan_search_downstream(p, n, step_to_output, NULL) : NULL;
+
+    // The changes of a view can be spread over several commits, so `latest` is not enough for them.
+    if (output != NULL)
+        plan_warn(p, n->line,
+                  "in aggregate: one record can change several rows of a group, and %s:changelog() "
+                  "emits them one by one, so the :%s of line %d also gets results that never "
+                  "existed. %s (law 4)",
+                  rows->changes.name, plan_node_word(output), output->line,
+                  p->tables[rows->changes.table].select != NULL
+                      ? "Aggregate in a materialized view, and publish its changes()"
+                      : "Use changes { latest = true }, or aggregate in a materialized view");
+}
+
+void plan_lint_totals(struct plan *p)
+{
+    struct fan_out *fans = arena_zalloc(&p->arena, ((size_t)p->n_nodes + 1) * sizeof *fans);
+    unsigned n_sources = 0;
+
+    for (int i = 0; i < p->n_nodes; i++) {
+        struct plan_node *n = &p->nodes[i];
+
+        fans[i].sources = n->n_inputs == 0 ? UINT64_C(1) << (n_sources++ % 64) : 0;
+        fans[i].several = fans_out(p, n);
+        for (int k = 0; k < n->n_inputs; k++) {
+            struct fan_out in = fans[n->inputs[k].node];
+
+            if (!feeds(p, &p->nodes[n->inputs[k].node], n))
+                continue;
+            fans[i].several = fans[i].several || in.several || (fans[i].sources & in.sources);
+            fans[i].sources |= in.sources;
+        }
+        if (n->kind == NODE_AGGREGATE && n->on_changelog)
+            lint_aggregate(p, i, fans);
+    }
+}

@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+#ifndef LEAT_PLAN_LINT_PLAN_LINT_TOTALS_H
+#define LEAT_PLAN_LINT_PLAN_LINT_TOTALS_H
+
+#include "runtime/plan/plan.h"
+
+// Warns of aggregates that publish partial results; a part of plan_pass_lint.
+void plan_lint_totals(struct plan *p);
+
+#endif
