@@ -9,6 +9,7 @@
 #include "runtime/base/hashmap.h"
 #include "runtime/engine/errors/decision.h"
 #include "runtime/engine/store.h"
+#include "runtime/record/key_text.h"
 
 // The name of a flag in the job database that marks a job version as running in shadow mode. The
 // flag is cleared by the version's first commit after it becomes the primary.
@@ -81,6 +82,16 @@ static inline struct bytes primary_name(const struct parked_row *r, struct buf *
         buf_append_bytes(out, r->key);
     }
     return buf_bytes(out);
+}
+
+// Formats a result of primary_name() for a message.
+static inline void primary_name_format(struct bytes name, char *out, size_t size)
+{
+    const uint8_t *space = memchr(name.p, ' ', name.n < size ? name.n : size - 1);
+    size_t n = space != NULL ? (size_t)(space + 1 - name.p) : 0;
+
+    memcpy(out, name.p, n);
+    key_text_format(bytes_of(name.p + n, name.n - n), out + n, size - n);
 }
 
 // Names an operator by its id and fingerprint, so that it has the same inputs in both versions.

@@ -532,12 +532,14 @@ static int warn_of_retry(struct job *j, struct err *e)
     int rc = j->store->ops->park_due(j->store, j->run.arena, &row, e);
     if (rc != 1 || row.next_at > j->parking.now)
         return rc < 0 ? rc : 0;
-    (void)primary_name(&row, &name);
+    char shown[320];
+
+    primary_name_format(primary_name(&row, &name), shown, sizeof shown);
     trace_job(TRACE_WARN, plan_instance(j->plan),
               "version %d retries parked records while it catches up, starting with %s, and may "
               "read other rows than the running version did. Check its tables against the outputs "
               "that were published for those records",
-              j->plan->version, buf_cstr(&name));
+              j->plan->version, shown);
     buf_deinit(&name);
     hooks_of(j)->has_warned_of_retry = true;
     return 0;

@@ -12,6 +12,7 @@
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/sinks/delivery_id.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/record/key_text.h"
 
 // The position of a correction has the number of its append, a bit for "not a deletion", and this
 // many bits for its number in the append.
@@ -182,13 +183,18 @@ static void add_record(struct run *r, const struct outbox_row *row)
     int dest = routed_topics_dest(&r->out, (const char *)row->topic.p);
     size_t size = row->key.n + row->value.n + row->headers.n;
 
-    if (dest >= 0 && (int64_t)size > r->out.dests[dest].row_bytes_max) // it would block the outbox
+    if (dest >= 0 && (int64_t)size > r->out.dests[dest].row_bytes_max) {
+        char key[256];
+
+        // The row would block the outbox.
+        key_text_format(row->key, key, sizeof key);
         trace_job(TRACE_WARN, plan_instance(r->plan),
-                  "key %.*s of topic %s keeps its old value, because the new one has %zu bytes: "
+                  "key %s of topic %s keeps its old value, because the new one has %zu bytes: "
                   "raise the topic's max.message.bytes, and write the row again",
-                  BYTES_FMT(row->key), r->out.dests[dest].topic, size);
-    else
+                  key, r->out.dests[dest].topic, size);
+    } else {
         outputs_add_again(&r->out, row);
+    }
 }
 
 // Returns 1 when the step is full.

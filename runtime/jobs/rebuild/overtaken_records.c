@@ -224,7 +224,7 @@ static int count_overtaken(struct finding *f, struct overtaken_report *out, stru
         if (!bytes_is_null(p->skipped) || hashmap_get(&f->still_parked, name) != NULL ||
             (rc = find_overtaker(f, id_of(name), &node, e)) != 1)
             continue;
-        snprintf(position, sizeof position, "%.*s", BYTES_FMT(name));
+        primary_name_format(name, position, sizeof position);
         if (out->n++ > 0 && strcmp(position, out->first) > 0) // the map has a random order
             continue;
         memcpy(out->first, position, sizeof position);

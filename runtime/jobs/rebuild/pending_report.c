@@ -3,11 +3,10 @@
 // Turns the report of a handover into objections and JSON.
 #include "runtime/jobs/rebuild/pending_handover.h"
 
-#include <stdio.h>
-
 #include "projections/shadow_pending_items.h"
 #include "runtime/base/plural.h"
 #include "runtime/record/json_put.h"
+#include "runtime/record/key_text.h"
 
 static const struct {
     const char *noun, *member;
@@ -28,9 +27,9 @@ void pending_report_add(struct pending_report *out, enum pending_fate fate,
     struct pending_example *x = &out->examples[fate][out->n_examples[fate]++];
 
     *x = (struct pending_example){.kind = r->item.kind, .at = r->item.at};
-    snprintf(x->op, sizeof x->op, "%.*s", BYTES_FMT(r->op));
-    snprintf(x->key, sizeof x->key, "%.*s", BYTES_FMT(r->item.key));
-    snprintf(x->name, sizeof x->name, "%.*s", BYTES_FMT(r->item.name));
+    key_text_format(r->op, x->op, sizeof x->op);
+    key_text_format(r->item.key, x->key, sizeof x->key);
+    key_text_format(r->item.name, x->name, sizeof x->name);
 }
 
 static void object_to_moved(long long n, int kind, int from, const char *risk, struct buf *out)

@@ -400,6 +400,18 @@ static int drop_unowed_firings(struct shadow_host *u, struct err *e)
     return match_pending(u, NULL, e);
 }
 
+// Describes the record whose name is in u->name.
+static void describe_parked(struct shadow_host *u, const struct parked_row *r)
+{
+    char name[sizeof u->draft.first_parked / 2], *out = u->draft.first_parked;
+
+    primary_name_format(buf_bytes(&u->name), name, sizeof name);
+    snprintf(
+        out, sizeof u->draft.first_parked, "%s: %.*s", name,
+        BYTES_FMT(r->message.n > 0 ? r->message : BYTES_LIT("it is blocked by another record")));
+    out[bytes_utf8_prefix(bytes_str(out))] = 0;
+}
+
 static int mark_spent(void *arg, const struct parked_row *r)
 {
     struct shadow_host *u = arg;
@@ -411,10 +423,7 @@ static int mark_spent(void *arg, const struct parked_row *r)
     if (r->class == LEAT_ESINK || bytes_eq_str(r->entry, COMMANDS_ENTRY))
         return 0;
     if ((p == NULL || !bytes_is_null(p->skipped)) && u->draft.newly_parked++ == 0)
-        snprintf(u->draft.first_parked, sizeof u->draft.first_parked, "%s: %.*s",
-                 buf_cstr(&u->name),
-                 BYTES_FMT(r->message.n > 0 ? r->message
-                                            : BYTES_LIT("it is blocked by another record")));
+        describe_parked(u, r);
     snprintf(name, sizeof name, PUBLISHED_PREFIX "%lld", (long long)r->id);
     if (fail_switch("follow_no_debts"))
         return 0;

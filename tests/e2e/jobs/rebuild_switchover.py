@@ -107,6 +107,23 @@ class Switching(Case):
             self.switch()
             self.assertIn("version 1 has taken over", self.run_leat("rollback", "j"))
 
+    def test_composite_keys_are_shown_as_json(self) -> None:
+        body = """local t = table "t" [[ k text, i integer, primary key (k, i) ]]
+local s = from "in" s:into(t)
+local v = view "v" [[ select k, i from t ]] { materialized = true, key = { "k", "i" } }
+v:changes():map(function(r) assert(r.i ~= %d, "no") return r end):to "rows"
+s:by("k", "i"):process { on = function(_, ctx) if %s then ctx:timer("due", ctx.time + 1e12) end end,
+                         timer = function() return {} end } :to "out"
+"""
+        self.start(body % (99, "true"))
+        self.put(1)
+        sql = "select 'rows: ' || count(*) as n from v"
+        until("the row of the view", lambda: "rows: 1" in self.run_leat("query", "j", sql))
+        self.save(2, body % (1, "false"))
+        said = self.run_leat("switch", "j", code=4)
+        self.assertRegex(said, r'version 1 has not \(@\d+ \["a",1\]: ')
+        self.assertIn('timer "due" of key ["a",1]', said)
+
     def test_a_draft_is_fixed_or_abandoned_and_old_files_are_removed(self) -> None:
         self.start(COPY)
         self.send(1)
