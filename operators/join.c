@@ -312,7 +312,13 @@ static int release(struct join *j, const struct event *ev, struct err *e)
     view_of(&own.view, j->op.node->fields, ev->view.root, run_arena(j->op.run));
     own.view.raw = ev->view.raw;
     own.view.format = ev->view.format;
-    return table_process(j, &own, e);
+    int64_t at;
+    int rc = table_process(j, &own, e);
+
+    if (rc != 0 || value_is_nil(&own.view.root) || time_wanted(j, &own, &at, NULL) != 0 ||
+        needs_no_wait(j, &own))
+        return rc;
+    return join_wait_joined(j, own.time, at, e);
 }
 
 // --- either ---
@@ -398,6 +404,7 @@ static void join_committed(struct operator *o)
 
 static void join_aborted(struct operator *o)
 {
+    ((struct join *)o)->joined.is_known = ((struct join *)o)->joined.is_dirty = false;
     if (of_streams(o))
         waiting_aborted(&((struct join *)o)->buffer);
     else
@@ -441,6 +448,7 @@ static const struct operator_type operator_join = {
     .watermark = join_watermark,
     .due = join_due,
     .awaits = join_wait_awaits,
+    .written = join_wait_written,
     .output_watermark = join_output_watermark,
     .touches = join_touches,
     .resume = join_resume,

@@ -64,6 +64,11 @@ struct join {
     struct buf item;     // scratch space for an item of the queue, or for a pending item
     int *writers;        // the nodes whose watermarks make up the table's
     int n_writers;
+    // The time up to which published results assume that the table is complete.
+    struct {
+        int64_t time;
+        bool is_known, is_dirty;
+    } joined;
     const uint8_t *pending_mode;
     bool has_sinks; // with a stream: whether unmatched records need an occurrence
     bool has_plain_keys; // with a stream: only one input names windows, so no pair does
@@ -93,6 +98,9 @@ int join_wait_watermark(struct join *j, int64_t w, struct err *e) LEAT_CHECKED;
 int64_t join_wait_due(struct join *j);
 int join_wait_awaits(struct operator *o, const int **nodes, int64_t *w);
 int64_t join_wait_output_watermark(struct join *j, int64_t w);
+// Notes that a record with the event time `time` has been joined as of `at`.
+int join_wait_joined(struct join *j, int64_t time, int64_t at, struct err *e) LEAT_CHECKED;
+int join_wait_written(struct operator *o, int writer, struct event *ev, struct err *e) LEAT_CHECKED;
 int join_wait_flush(struct join *j, struct err *e) LEAT_CHECKED;
 
 // Returns the advice for a changelog's join with a table: the materialized view to write instead.

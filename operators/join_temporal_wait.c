@@ -13,6 +13,8 @@
 //   3. The output watermark is the one that the first waiting record saw on arrival. Downstream
 //      operators thus see the same records and watermarks, in the same order, as without the wait:
 //      a record that was on time stays on time.
+//   4. An event that reaches a writer after a lookup that it could have changed is counted as late.
+//      Only the times are compared, not the keys. The event is still written.
 //
 // Every record goes through the queue, even if the table is up to date, and is then looked up as a
 // new record (INPUT_SELF). So all failed lookups are set aside at one place, and keep their order.
@@ -30,6 +32,8 @@
 // The name of a flag in the job database, set once records have waited in this join. If `wait` is
 // later removed from the job, the queue is still opened, and drained immediately.
 #define WAITED_NUMBER "waited:%s"
+// The name under which join.joined is stored.
+#define JOINED_NUMBER "joined:%s"
 
 // The header of a queue item, before the key and the event.
 struct item_header {
@@ -226,12 +230,63 @@ int join_wait_watermark(struct join *j, int64_t w, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
+static int load_joined(struct join *j, struct err *e)
+{
+    char name[512];
+
+    snprintf(name, sizeof name, JOINED_NUMBER, j->op.node->id);
+    int rc = run_number_get(j->op.run, name, &j->joined.time, e);
+
+    if (rc == 0)
+        j->joined.time = INT64_MIN;
+    j->joined.is_known = rc >= 0;
+    return rc < 0 ? rc : 0;
+}
+
+int join_wait_joined(struct join *j, int64_t time, int64_t at, struct err *e)
+{
+    int64_t due = due_at(j, &(struct item_header){.at = at, .time = time});
+    int rc = j->joined.is_known ? 0 : load_joined(j, e);
+
+    if (due != INT64_MIN) // the wait has ended, so later versions were not expected
+        at = min_i64(at, due - 1);
+    if (rc == 0 && at > j->joined.time) {
+        run_undo_bytes(j->op.run, &j->joined, sizeof j->joined);
+        j->joined.time = at;
+        j->joined.is_dirty = true;
+    }
+    return rc;
+}
+
+int join_wait_written(struct operator *o, int writer, struct event *ev, struct err *e)
+{
+    struct join *j = (struct join *)o;
+    int i = 0;
+
+    while (i < j->n_writers && j->writers[i] != writer)
+        i++;
+    // After the job's time has been set back, j->joined is ahead of the watermarks.
+    if (i == j->n_writers || !join_waits(o->node) ||
+        ev->time >= max_i64(o->watermark, run_watermark_of(o->run, writer)))
+        return 0;
+    int rc = j->joined.is_known ? 0 : load_joined(j, e);
+
+    if (rc == 0 && ev->time <= j->joined.time)
+        run_late(o->run, o, ev, j->joined.time);
+    return rc;
+}
+
 int join_wait_flush(struct join *j, struct err *e)
 {
     char name[512];
     int rc = 0;
 
-    if (j->queue.at.stored < j->queue.at.tail) {
+    if (j->joined.is_dirty) {
+        snprintf(name, sizeof name, JOINED_NUMBER, j->op.node->id);
+        rc = run_number_put(j->op.run, name, j->joined.time, e);
+        j->joined.is_dirty = false;
+    }
+    if (rc == 0 && j->queue.at.stored < j->queue.at.tail) {
         snprintf(name, sizeof name, WAITED_NUMBER, j->op.node->id);
         rc = run_number_put(j->op.run, name, 1, e);
     }

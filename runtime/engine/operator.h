@@ -52,6 +52,9 @@ struct operator_type {
     // Gives the other nodes whose watermarks make something due as soon as all have reached *w, and
     // returns their number. Optional.
     int (*awaits)(struct operator *o, const int **nodes, int64_t *w);
+    // The node `writer`, which writes rows, has processed the event. Calls run_late if the operator
+    // has stopped waiting for it. Only of temporal joins.
+    int (*written)(struct operator *o, int writer, struct event *ev, struct err *e);
     // Between records: gives a lower bound for the wall-clock time of the operator's first
     // deadline, or INT64_MAX. Only called if operator.has_deadlines is set, as is the next hook.
     int (*first_deadline)(struct operator *o, int64_t *at, struct err *e);
@@ -201,7 +204,7 @@ int64_t run_watermark_of(const struct run *r, int node);
 int run_output(struct run *r, const struct plan_node *to, struct event *ev, struct value key,
                struct bytes value, const struct header *headers, size_t n_headers,
                struct err *e) LEAT_CHECKED;
-// Counts a record that came after its window had closed, and keeps it as a sample.
+// Counts a record that came after its window had closed or its join had run, and keeps a sample.
 void run_late(struct run *r, struct operator *o, struct event *ev, int64_t watermark);
 // Warns, in the log and the job's status, that the order of records may have changed a result.
 LEAT_PRINTF(2, 3) void run_reordered(struct operator *o, const char *fmt, ...);

@@ -73,7 +73,8 @@ static struct verdict_finding of_note(const struct evidence *ev, int node, const
         return found(ev, "parked", node, "fails: %s", x->name);
     case DRY_LATE:
         return found(ev, "late", node,
-                     "drops it as late: its event time is %s, and the watermark is at %s",
+                     "%s it as late: its event time is %s, and the watermark is at %s",
+                     plan_node_has(&ev->plan->nodes[node], TRAIT_AS_OF) ? "counts" : "drops",
                      time_text(ev, x->time), time_text(ev, x->watermark));
     case DRY_EXPIRED:
         return found(

@@ -2,7 +2,8 @@
 """A family of jobs: a function on one source writes the table of another source's temporal join.
 
 Mostly a third source writes it too, with `:into`. The join must wait for every writer, so that it
-finds the same versions whichever source arrives first.
+finds the same versions whichever source arrives first. A version that arrives behind the watermark
+must be counted as late if it changes a result.
 """
 
 import generate_random_input
@@ -36,6 +37,12 @@ def temporal(job, r):
     versions = sorted((x for w in sources.values() for x in w.versions or w.records),
                       key=lambda x: x.time)
     on, name, found = r.choice(("k", "k", "g")), job.name("j"), job.name("c")
+    # A key's last version can arrive at any time without changing the order of the key's writes.
+    lasts = [x for x in versions if sum(y.key == x.key and y.time >= x.time for y in versions) == 1]
+    needed = [x for x in lasts
+              if any(x.key == (y.value[on],) and x.time < y.time for y in s.records)]
+    job.may_lag = {(x.key, x.time) for x in needed or lasts} - {(x.key, x.time) for x in s.records}
+    job.paces.append(random_job_input_schedules.behind)
     # Without the other keys a writer may never get a record, and is awaited beyond the run's end.
     keys = [{x.key for x in w.versions or w.records} for w in sources.values()]
     job.mixes_keys |= on == "g" or any(x.key not in known for x in s.records for known in keys)

@@ -180,7 +180,7 @@ def _health(job, pace, result):
             yield Failure(3, "records stay parked", pace, detail=result.parked[0])
     elif result.parked:
         yield Failure(4, "records stay parked", pace, detail=result.parked[0])
-    elif result.late and not job.has_stragglers:
+    elif result.late and not job.has_stragglers and pace != "behind":
         yield Failure(2, "a record is late inside the job", pace, detail=f"{result.late} late")
 
 
@@ -200,4 +200,8 @@ def judge(job, results):
         if not troubles[pace]:
             yield from only_possible_rows(job, pace, result)
         if pace != "live" and not troubles[pace] and not reported(result):
-            yield from against_itself(job, 3 if pace == "failure" else 2, pace, base, result)
+            law = {"failure": 3, "behind": 5}.get(pace, 2)
+            yield from against_itself(job, law, pace, base, result)
+        elif pace == "behind" and not troubles[pace]:  # a late version is still applied
+            yield from (f for f in against_itself(job, 5, pace, base, result)
+                        if f.output.format == "table")

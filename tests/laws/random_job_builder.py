@@ -151,6 +151,7 @@ class Job:
         self.sources = self.operators = 0
         self.prefix, self.count = "", 0
         self.horizon = 3 * HOUR  # the time by which all windows have closed
+        self.may_lag = set()  # the keys and times of the records that `behind` may delay
         self.mixes_keys = self.has_stragglers = self.has_ticks = self.needs_disorder = False
         self.ends_by_record = self.needs_idle = self.reads_changelog = False
         self.options = {}

@@ -105,6 +105,24 @@ def apart(job):
     return script.end()
 
 
+def behind(job):
+    """Like `replay`, but one of the records in `job.may_lag` arrives after all others."""
+    script = _Script(job)
+    script.advance_to(START + HOUR)
+    script.append("t:restart()")
+    places = [i for i, x in enumerate(job.inputs) if (x.record.key, x.record.time) in job.may_lag]
+    r = random.Random(job.recipe.seed)
+    last = r.choice(places) if places else None
+    for i in range(len(job.inputs)):
+        if i != last:
+            script.send(i, i)
+    pause = f"t:advance({job.horizon + 20 * MINUTE})"  # idle sources pass the end of the input
+    script += [pause] * (r.random() < 0.7)
+    if places:
+        script.send(last, last)
+    return [*script, pause]
+
+
 def rebuild(job):
     """Like `live`, and then the tables are computed again from the topics."""
     return [*live(job), "t:rebuild()"]

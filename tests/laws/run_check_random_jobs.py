@@ -109,7 +109,8 @@ def excused(job, exempt):
     laws = exempt | {job.entails[law] for law in exempt if law in job.entails}
     # If the result may depend on the input schedule (law 2 in README.md), then a run with a retry
     # (law 3) has no single correct result either.
-    return laws | {3} if 2 in laws else laws
+    # Nor can a difference be blamed on a late record that was not counted (law 5).
+    return laws | {3, 5} if 2 in laws else laws
 
 
 def _with_declared_keys(engine, job, exempt, failures):

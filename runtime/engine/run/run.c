@@ -109,6 +109,8 @@ static void make_counters(struct run *r)
         snprintf(name, sizeof name, "late:%s", r->plan->nodes[i].id);
         if (plan_node_has(&r->plan->nodes[i], TRAIT_COUNTS_LATE))
             r->late_of[i] = number_of(r, name);
+        if (plan_node_has(&r->plan->nodes[i], TRAIT_AS_OF))
+            r->temporal_joins[r->n_temporal_joins++] = i;
         if (r->plan->nodes[i].kind == NODE_TO)
             r->dest_of[i] = outputs_dest(&r->out, r->plan->nodes[i].to.topic);
     }
@@ -130,6 +132,7 @@ int run_open_operators(struct run *r, const struct plan *p,
     r->ports = heap_zalloc(n * OUT_PORTS * sizeof *r->ports);
     r->dest_of = heap_zalloc(n * sizeof *r->dest_of);
     r->late_of = heap_zalloc(n * sizeof *r->late_of);
+    r->temporal_joins = heap_zalloc(n * sizeof *r->temporal_joins);
     r->pending = pending_log_new(p);
     outputs_init(&r->out, p);
     make_counters(r);
@@ -190,6 +193,7 @@ void run_close(struct run *r)
     heap_free(r->ports);
     heap_free(r->dest_of);
     heap_free(r->late_of);
+    heap_free(r->temporal_joins);
     heap_free(r->numbers);
     heap_free(r->undo);
     heap_free(r->samples);
@@ -321,6 +325,8 @@ static int deliver(struct run *r, struct run_route *to, struct event *ev, struct
         rc = to->process(to->op, ev, to->input, e);
     else
         rc = deliver_observed(r, to, ev, e);
+    if (r->n_temporal_joins > 0 && to->writes && rc == 0)
+        rc = run_check_write(r, to->op, ev, e);
     if (rc != 0 && r->guilty == NULL)
         r->guilty = to->op->node;
     return rc;

@@ -76,6 +76,7 @@ struct run_last_late {
     char topic[96]; // "" while no record was late
     int64_t offset, time, watermark, clock_at;
     int32_t partition;
+    bool is_version; // it has written the table of a temporal join
 };
 
 // The last warning of run_reordered, kept for the job's status.
@@ -118,6 +119,8 @@ struct run {
     struct meters meters;
     struct run_follower *followers;
     int n_followers;
+    int *temporal_joins; // their nodes
+    int n_temporal_joins;
     struct buf taken;        // the uint64_t hashes that run_taken has noted for this record
     struct state **old_rows; // by node: the rows of changelog sources whose $old is read; or NULL
     struct source_stage **stages; // by node, NULL where there is none (input/source_stage.h)
@@ -185,6 +188,10 @@ int run_open_operators(struct run *r, const struct plan *p,
                        const struct operator_type *const *types, struct store *s,
                        struct err *e) LEAT_CHECKED;
 void run_close(struct run *r); // after a failed open too
+
+// Lets the temporal joins count an event that the operator has written too late for them.
+int run_check_write(struct run *r, struct operator *o, struct event *ev,
+                    struct err *e) LEAT_CHECKED;
 
 // Begins a step whose clock reads `now`.
 void run_begin(struct run *r, int64_t now);

@@ -10,6 +10,7 @@
 
 #include "runtime/base/datetime.h"
 #include "runtime/engine/output/divergence.h"
+#include "runtime/engine/run/run_trace.h"
 
 static void note_last(struct run *r, const struct run_sample *x, const struct event *ev)
 {
@@ -19,7 +20,8 @@ static void note_last(struct run *r, const struct run_sample *x, const struct ev
                                 .watermark = x->watermark,
                                 .clock_at = x->clock_at,
                                 .offset = x->offset,
-                                .partition = x->partition};
+                                .partition = x->partition,
+                                .is_version = plan_node_has(x->node, TRAIT_AS_OF)};
     snprintf(l->topic, sizeof l->topic, "%.*s", BYTES_FMT(ev->topic));
 }
 
@@ -44,7 +46,14 @@ void run_tell_late(const struct run *r, char *out, size_t n)
     format_time(l->time, time);
     format_time(l->watermark, w);
     format_time(l->clock_at, clock);
-    if (clock[0] != 0)
+    if (l->is_version)
+        snprintf(out, n,
+                 "%s:%d@%lld of %s is in its table, but came too late for a temporal join that had "
+                 "reached %s. %s",
+                 l->topic, (int)l->partition, (long long)l->offset, time, w,
+                 clock[0] != 0 ? "Its source was idle: set `idle = false`"
+                               : "Raise its source's `disorder` or the join's `wait`");
+    else if (clock[0] != 0)
         snprintf(out, n,
                  "%s:%d@%lld of %s arrived too late: the source was idle, so the clock advanced "
                  "the watermark to %s, at %s. To prevent that, set the source's `idle = false`",
@@ -122,4 +131,20 @@ void run_late(struct run *r, struct operator *o, struct event *ev, int64_t water
     else if (!x->null_value && value_write_json(&ev->view.root, &r->sample_bytes, NULL) != 0)
         x->null_value = true;
     x->value_n = r->sample_bytes.n - x->value_n;
+}
+
+// A retried write is not late: while it was parked, it has blocked the lookups of its row.
+int run_check_write(struct run *r, struct operator *o, struct event *ev, struct err *e)
+{
+    int rc = 0;
+
+    if (r->probe != 0 || (r->tracer != NULL && r->tracer->past != NULL))
+        return 0;
+    for (int i = 0; i < r->n_temporal_joins && rc == 0; i++) {
+        struct operator *join = r->ops[r->temporal_joins[i]];
+
+        if (join->type->written != NULL)
+            rc = join->type->written(join, (int)(o->node - r->plan->nodes), ev, e);
+    }
+    return rc;
 }
