@@ -11,6 +11,7 @@
 #include "operators/operators.h"
 #include "operators/windows/window.h"
 #include "runtime/base/datetime.h"
+#include "runtime/engine/input/unclear_time_warning.h"
 #include "runtime/plan/effects/plan_search.h"
 
 struct time_settings {
@@ -26,6 +27,7 @@ struct timing {
     struct operator op;
     int64_t ahead_ms;                 // how far in the future an event time may be
     const struct plan_window *starts; // the upstream window for :time "window_start", or NULL
+    struct unclear_time_warning unclear_time;
 };
 
 static enum search_step step_to_final(const struct plan *p, struct plan_edge edge, void *arg)
@@ -72,6 +74,8 @@ static int time_open(struct operator *o, struct err *e)
     (void)e;
     t->ahead_ms = n->kind == NODE_SOURCE ? n->source.ahead_ms : INT64_MAX;
     t->starts = starts_of(run_plan(o->run), o->node);
+    t->unclear_time =
+        (struct unclear_time_warning){run_plan(o->run)->job, o->node->line, INT64_MIN};
     return 0;
 }
 
@@ -87,7 +91,8 @@ static int64_t time_output_watermark(const struct operator *o, enum plan_port po
 
 static int time_process(struct operator *o, struct event *ev, int input, struct err *e)
 {
-    const struct timing *t = (const struct timing *)o;
+    struct timing *t = (struct timing *)o;
+    struct unclear_time unclear = {0};
     struct event out = *ev;
     struct value v;
     int rc;
@@ -95,7 +100,11 @@ static int time_process(struct operator *o, struct event *ev, int input, struct 
     (void)input;
     if (value_is_nil(&ev->view.root))
         return operator_emit(o, OUT_MAIN, ev, e);
+    unclear_time_watch(&unclear);
     rc = operator_eval(o, &settings_of(o->node)->time, ev, &v, e);
+    unclear_time_watch(NULL);
+    if (unclear.is_found)
+        unclear_time_warn(&t->unclear_time, &unclear);
     if (rc == 0)
         rc = event_time_of(&settings_of(o->node)->time, &v, ev->time, &out.time, e);
     if (rc == 0)

@@ -149,6 +149,20 @@ int64_t zone_reaches(const struct zone *z, int64_t local)
     }
 }
 
+int zone_occurrences(const struct zone *z, int64_t local)
+{
+    int64_t second = floor_div(local, 1000);
+    int n = 0;
+
+    for (int64_t at = second - OFFSET_MAX; at <= second + OFFSET_MAX;) {
+        struct segment s = segment_of(z, at);
+
+        n += second - s.offset >= at && second - s.offset < s.until;
+        at = s.until;
+    }
+    return n;
+}
+
 int64_t zone_day_start(const struct zone *z, int64_t day)
 {
     return zone_reaches(z, day * DAY * 1000);

@@ -27,6 +27,8 @@ int64_t zone_offset(const struct zone *z, int64_t t);
 // that is the first occurrence; in an hour that is skipped it is the end of the gap. `local` is in
 // ms, as if it were UTC.
 int64_t zone_reaches(const struct zone *z, int64_t local);
+// How often local clocks show `local`: 0 in an hour that is skipped, and 2 in one that repeats.
+int zone_occurrences(const struct zone *z, int64_t local);
 // The first moment at which the local date is that day or a later one. A day that a zone skipped
 // begins when the next does.
 int64_t zone_day_start(const struct zone *z, int64_t day);

@@ -13,6 +13,7 @@
 #include "runtime/base/unicase.h"
 #include "runtime/base/number.h"
 #include "runtime/expr/text_functions.h"
+#include "runtime/expr/unclear_time.h"
 
 static bool is_text(const struct value *v)
 {
@@ -395,6 +396,24 @@ static int moment_of(const struct call *c, int64_t *t)
     return err_set(c->e, LEAT_ETIME, "%lld is not a time: %s", (long long)c->args[0].i, why);
 }
 
+static _Thread_local struct unclear_time *watched_time;
+
+void unclear_time_watch(struct unclear_time *out)
+{
+    watched_time = out;
+}
+
+// A date alone means the start of its day, which is clear even if the clocks change at midnight.
+static void note_unclear(const struct zone *z, const struct value *given, int64_t local)
+{
+    if (watched_time == NULL || given->type == VALUE_INT || given->s.n <= strlen("2026-03-05"))
+        return;
+    int n = zone_occurrences(z, local);
+
+    if (n != 1)
+        *watched_time = (struct unclear_time){true, n == 0, local};
+}
+
 // A text, or a day as a number, says no zone of its own: then it is what clocks of the call's zone
 // show. Other numbers are milliseconds, of UTC.
 static int fn_time(const struct call *c, struct value *out)
@@ -417,8 +436,10 @@ static int fn_time(const struct call *c, struct value *out)
     if (why != NULL)
         return err_set(c->e, LEAT_ETIME, "'%.*s' is not a time: %s",
                        (int)(v->s.n < 40 ? v->s.n : 40), (const char *)v->s.p, why);
-    if (c->zone != NULL && !says_zone)
+    if (c->zone != NULL && !says_zone) {
+        note_unclear(c->zone, v, ms);
         ms = zone_reaches(c->zone, ms);
+    }
     return give(out, value_int(ms));
 }
 

@@ -96,6 +96,7 @@ void inputs_init(struct inputs *in, const struct plan *p, struct source *src, st
             .is_events = plan_is_entity_source(n) && !plan_is_command_source(n),
             .waits_for_table = plan_waits_for_table(p, i),
             .wm = watermark_new(n->source.disorder_ms, n->source.idle_ms),
+            .unclear_time = {p->job, n->line, INT64_MIN},
         };
     }
 }

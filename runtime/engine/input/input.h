@@ -6,6 +6,7 @@
 #define LEAT_ENGINE_INPUT_INPUT_H
 
 #include "runtime/base/clock.h"
+#include "runtime/engine/input/unclear_time_warning.h"
 #include "runtime/engine/input/compaction_gaps.h"
 #include "runtime/engine/input/merge.h"
 #include "runtime/engine/input/job_schemas.h"
@@ -102,6 +103,7 @@ struct input_source {
     bool was_absent;     // the job has waited for the topic to be made, so all in it is news
     struct watermark wm; // the source's watermark, with one part for each partition
     bool *drained;       // by partition: nothing is left to read
+    struct unclear_time_warning unclear_time; // the only field that input_decode changes
 };
 
 // Since when a partition has been drained. A trial hands this from a crashed job to the next.

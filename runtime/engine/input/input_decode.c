@@ -32,12 +32,17 @@ static int event_time(const struct input_source *s, const struct input_raw *raw,
                       struct err *e)
 {
     struct expr_env env = {.event = ev, .now = raw->now, .arena = raw->arena};
+    struct unclear_time unclear = {0};
     struct value v;
     int rc;
 
     if (!s->plan->has_time || ev->view.root.type == VALUE_MISSING)
         return 0; // keep the record's timestamp: a tombstone has no fields
+    unclear_time_watch(&unclear);
     rc = plan_expr_eval(&s->plan->time, &env, NULL, &v, e);
+    unclear_time_watch(NULL);
+    if (unclear.is_found)
+        unclear_time_warn((struct unclear_time_warning *)&s->unclear_time, &unclear);
     if (rc == 0 && raw->time != NULL)
         *raw->time = v;
     return rc == 0 ? event_time_of(&s->plan->time, &v, near_time(raw), &ev->time, e) : rc;

@@ -87,6 +87,42 @@ static void test_offsets_are_those_of_libc(void **state)
     arena_deinit(&a);
 }
 
+// In two years of each zone, a local time occurs as often as libc gives it for some moment.
+static void test_occurrences_are_those_of_libc(void **state)
+{
+    enum { STEP = HOUR / 4, MARGIN = 4 * 26, STEPS = 4 * 24 * 366 };
+    static const char *const years[] = {"2011-01-02", "2060-01-02"};
+    int seen[3] = {0};
+    struct arena a;
+
+    (void)state;
+    arena_init(&a);
+    for (size_t i = 0; i < ARRAY_LEN(names) * ARRAY_LEN(years); i++) {
+        const char *name = names[i / ARRAY_LEN(years)];
+        const struct zone *z = zone(&a, name);
+        int64_t start = at(years[i % ARRAY_LEN(years)]);
+        uint8_t *counts = arena_zalloc(&a, STEPS);
+
+        setenv("TZ", name, 1);
+        tzset();
+        for (int64_t k = -MARGIN; k < STEPS + MARGIN; k++) {
+            int64_t local = k + libc_offset(start + k * STEP) / STEP;
+
+            if (local >= 0 && local < STEPS)
+                counts[local]++;
+        }
+        for (int64_t k = 0; k < STEPS; k++) {
+            if (zone_occurrences(z, start + k * STEP) != counts[k] ||
+                zone_occurrences(z, start + (k + 1) * STEP - 1) != counts[k])
+                fail_msg("%s at %lld: libc has %d", name, (long long)(start + k * STEP), counts[k]);
+            seen[counts[k]]++;
+        }
+    }
+    assert_true(seen[0] > 0 && seen[2] > 0);
+    unsetenv("TZ");
+    arena_deinit(&a);
+}
+
 // A day begins at the first moment of its date, and every moment belongs to the day that has begun
 // last.
 static void test_days_begin_where_dates_change(void **state)
@@ -263,6 +299,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_offsets_are_those_of_libc),
+        cmocka_unit_test(test_occurrences_are_those_of_libc),
         cmocka_unit_test(test_days_begin_where_dates_change),
         cmocka_unit_test(test_odd_days),
         cmocka_unit_test(test_what_is_no_zone),

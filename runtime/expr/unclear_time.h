@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Lets the caller of an expression or a Lua function learn that time() had to guess: a local time
+// is ambiguous or does not exist around a change of daylight saving time.
+#ifndef LEAT_EXPR_UNCLEAR_TIME_H
+#define LEAT_EXPR_UNCLEAR_TIME_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct unclear_time {
+    bool is_found;
+    bool is_skipped; // otherwise it occurs twice
+    int64_t local;   // in ms, as if it were UTC
+};
+
+// The calls of time() on this thread note such a time in *out, until this is called with NULL.
+void unclear_time_watch(struct unclear_time *out);
+
+#endif
