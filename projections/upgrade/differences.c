@@ -6,6 +6,7 @@
 
 #include "projections/upgrade/differences_parts.h"
 #include "projections/upgrade/new_results.h"
+#include "runtime/base/datetime.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/plan/editions/edition_notes.h"
 #include "runtime/plan/job_language_declarations.h"
@@ -225,6 +226,35 @@ static void indexes_only_in(struct finding *f, const struct sketch_table *t, cha
             table_differs(f, t, sign, arena_printf(f->arena, "index %.*s", BYTES_FMT(v.s)), NULL);
 }
 
+// Splits a retention such as "30d" or "90d after at" into its duration and the rest.
+static int64_t retention_ms(const char *text, const char **rest)
+{
+    const char *after = strstr(text, " after ");
+    struct bytes span;
+    int64_t ms;
+
+    *rest = after != NULL ? after : "";
+    while (*text == ' ' && text != after)
+        text++;
+    span = bytes_of(text, strlen(text) - strlen(*rest));
+    while (span.n > 0 && span.p[span.n - 1] == ' ')
+        span.n--;
+    return duration_parse(span, &ms) == 0 ? ms : -1;
+}
+
+// Returns the reason to give if a table's new retention may keep what the old one has deleted, as
+// it also does if it counts from another column. NULL means that rows are kept forever.
+static const char *retention_remark(const char *was, const char *is)
+{
+    const char *old_column, *new_column;
+
+    if (was == NULL || is == NULL)
+        return was != NULL ? WHY_EXPIRED_RESULTS : "";
+    int64_t old = retention_ms(was, &old_column), new = retention_ms(is, &new_column);
+
+    return new > old || strcasecmp(old_column, new_column) != 0 ? WHY_EXPIRED_RESULTS : "";
+}
+
 static void compare_history(struct finding *f, const struct sketch_table *was,
                             const struct sketch_table *is)
 {
@@ -243,7 +273,7 @@ static void compare_history(struct finding *f, const struct sketch_table *was,
             UPGRADE_REMOVED, false, '-', d.what, d.name, "is gone", "its versions are deleted",
             d.line,          NULL};
     else
-        d.class = UPGRADE_IN_PLACE, d.sign = '~',
+        d.class = UPGRADE_IN_PLACE, d.sign = '~', d.why = retention_remark(old, new),
         d.text = arena_printf(f->arena, "%s → %s", old, new);
     finding_add(f, &d);
 }
@@ -265,8 +295,11 @@ static void compare_options(struct finding *f, const struct sketch_table *was,
 
     find_indexes(f, was, is);
     text = settings_text(a, declaration_table.settings, &was->config, &is->config, SETTINGS_TIMING);
-    if (text[0])
-        table_differs(f, is, '~', text, NULL);
+    if (text[0] == 0)
+        return;
+    table_differs(f, is, '~', text, NULL);
+    f->out->items[f->out->n - 1].why = retention_remark(json_get_text(&was->config, "ttl", NULL, a),
+                                                        json_get_text(&is->config, "ttl", NULL, a));
 }
 
 static void find_tables(struct finding *f)

@@ -31,6 +31,8 @@ enum upgrade_class { // ordered from the most harmless to the most costly
 // The reasons of changes in place that leave all results as they are. _leat_upgrades has them.
 #define WHY_UNUSED "nothing has been read yet"
 #define WHY_COMMANDS "earlier events are kept as they are"
+// How the reason of a longer retention begins. `leat reload` prints such a reason too.
+#define WHY_EXPIRED "what has already expired stays missing"
 
 struct difference {
     enum upgrade_class class;

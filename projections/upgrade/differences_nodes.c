@@ -197,6 +197,19 @@ static void gains_results(struct finding *f, struct difference *d, int i)
                                          found.names);
 }
 
+// Tests whether a duration for which the operator keeps something has grown. -1 means forever.
+static bool keeps_longer(struct finding *f, const struct sketch_node *was,
+                         const struct sketch_node *is, const char *name)
+{
+    const struct setting *s = is->settings != NULL ? settings_find(is->settings, name) : NULL;
+    const char *member = arena_printf(f->arena, "%s_ms", name);
+    int64_t fallback = s != NULL ? s->fallback : -1;
+    int64_t old = json_get_int(&was->config, member, fallback, f->arena),
+            new = json_get_int(&is->config, member, fallback, f->arena);
+
+    return old >= 0 && (new < 0 || new > old);
+}
+
 static void changed_node(struct finding *f, const struct sketch_node *was, int i)
 {
     const struct sketch_node *is = &f->is->nodes[i], *keeper = keeper_behind(f, f->is, f->was, i);
@@ -225,11 +238,14 @@ static void changed_timing(struct finding *f, const struct sketch_node *was,
 {
     const char *text =
         settings_text(f->arena, is->settings, &was->config, &is->config, SETTINGS_TIMING);
+    const char *why = keeps_longer(f, was, is, "ttl")            ? WHY_EXPIRED_RESULTS
+                      : keeps_longer(f, was, is, "keep_results") ? WHY_EXPIRED
+                                                                 : "";
 
     if (text[0])
         node_differs(
             f, is,
-            (struct difference){.class = UPGRADE_IN_PLACE, .sign = '~', .text = text, .why = ""});
+            (struct difference){.class = UPGRADE_IN_PLACE, .sign = '~', .text = text, .why = why});
 }
 
 // An earlier leat took the versions of a row for events.

@@ -13,6 +13,8 @@ struct finding {
     int cap;
 };
 
+#define WHY_EXPIRED_RESULTS WHY_EXPIRED ": a new version recomputes it from the input"
+
 void finding_add(struct finding *f, const struct difference *d);
 void find_indexes(struct finding *f, const struct sketch_table *was, const struct sketch_table *is);
 

@@ -310,7 +310,8 @@ static void settings(void **state)
     send(r, "events", "{\"k\":\"a\"}");
     differs(r, now,
             "in place: operator from[events]: idle 30s → 5s; ahead 1h → 2h\n"
-            "in place: operator from[events]/by/process: ttl 1d → 2d\n"
+            "in place: operator from[events]/by/process: ttl 1d → 2d: what has already expired "
+            "stays missing: a new version recomputes it from the input\n"
             "in place: job errors: park \"key\" → \"record\"; limit 10000 → 5\n"
             "in place: job commit: records 100000 → 7");
     started(r, now);

@@ -54,6 +54,8 @@ PAIRS_LOST = "their pairs with records that have arrived since would be lost"
 # may hold it although it is unchanged, and announces any difference in what the ticks lead to.
 NO_PAST_TICKS = r"records that version [^;]* are missing from [^;]* gets no past ticks of `every`"
 NO_PAST_TICKS += r"|it has missed ticks of `every` [^;]*"
+# A reload that lengthens a retention is not refused, but has this remark.
+EXPIRED = "what has already expired stays missing"
 # This one announces that the events which are made at a commit may be lost or repeated.
 UNOWNED_EVENTS = "makes events of the changes of a view or of `latest`"
 # Nor can a new version read the rows that the old one has deleted from an outbox, or marked, or the
@@ -309,6 +311,8 @@ def _is_announced(edit, what, output, heard):
     if what.endswith(LOST[4:]) and PAIRS_LOST in heard:
         if _follows(edit, output, r":join\(.*within = "):
             return True
+    if what == TABLE and edit.kind == "retention" and EXPIRED in heard:
+        return output.name == generate_job_edits.BRANCH_OUTPUT
     if what == STALE and "to drop its data" in heard:  # a removed sort has held the last changes
         paths = ([generate_job_edits.path_to(lines, o) for lines in (edit.old, edit.new)]
                  for o in edit.job.outputs if o.mirrors == output.name)

@@ -16,7 +16,7 @@ from random_job_builder import SECOND, START, Output
 # How often each kind of edit is chosen, if the job has a place for it.
 WEIGHTS = {"version": 2, "filter": 2, "projection": 2, "key": 1, "view": 8, "timer": 1,
            "deadline": 1, "grace": 2, "sort": 1.5, "source": 0.5, "gap": 1, "size": 0.5,
-           "timeout": 1.5, "partners": 1.5}
+           "timeout": 1.5, "partners": 1.5, "retention": 0.7}
 # These edits change which inputs share a result. They always get a branch that adds its inputs up.
 REGROUPS = ("gap", "size", "timeout")
 # These edits change when a result is due. The others change what it is.
@@ -41,6 +41,7 @@ REWRITES = {
     "partners": [(r'(local paired = .*(?:"0s", |wait = ))"\w+"', r'\1"60s"'),
                  (r'(local paired = .*)"left"(, within = \{ "0s", )"\w+"', r'\1"inner"\2"60s"'),
                  (r"(local partners = .*)% 8 == 7", r"\1% 2 == 1")],
+    "retention": [(r'(local (?:recent|counted) = .*ttl = ")\ds', r"\g<1>90d")],
 }
 
 KEYED = ("local keyed = %s:map(function(v, ctx) "
@@ -81,6 +82,16 @@ PAIRED = ('local paired = seekers:join(%s, { as = "r", kind = "%s", %s }):name("
 KNOWN = ['local known = table "known" [[ k text primary key, n integer ]] { history = "90d" }',
          "local _ = partners:into(known)"]
 BRANCH_OUTPUT = "branch"
+# A table that shows what has expired: its own rows, or the state from which they are computed.
+RECENT = 'local recent = table "branch" [[ k text primary key, n integer, at time ]]'
+RETAINERS = [
+    [RECENT + ' { ttl = "2s after at" }', 'local _ = keyed:set({ at = "$time" }):into(recent)'],
+    [RECENT, 'local counted = keyed:process({ state = { n = 0 }, ttl = "2s", on = function(v, ctx) '
+             "ctx.state.n = ctx.state.n + 1 return { k = v.k, n = ctx.state.n } end })",
+     "local _ = counted:into(recent)"],
+    [RECENT, 'local counted = keyed:lag({ p = "n" }, { ttl = "2s" })',
+     'local _ = counted:select({ "k", n = "p" }):into(recent)'],
+]
 
 
 class Edit(NamedTuple):
@@ -178,6 +189,9 @@ def _branch(job, kind):
         return None
     var, by_key = source[0], kind not in MOVES_TIME
     is_disordered = "disorder" in next(x for x in job.lines if var in _declared(x))
+    if kind == "retention":
+        output = Output(BRANCH_OUTPUT, "table", None, {"k": "key", "n": "int"})
+        return [KEYED % var, *r.choice(RETAINERS)], output
     if kind in REGROUPS:
         lines, stream = _totals(kind, var, is_disordered, r), "totals"
     elif kind == "partners":
@@ -249,9 +263,9 @@ def draw(job, kind=None, way=None):
         return None
     edited, old, place, line = found
     new = old if place is None else [*old[:place], line, *old[place + 1 :]]
-    if kind != "source" and _random(job, "direction").random() < 0.5:
+    if kind not in ("source", "retention") and _random(job, "direction").random() < 0.5:
         old, new = new, old
-    ways = WAYS | {"reload": 10} if kind == "source" else WAYS
+    ways = WAYS | {"reload": 10} if kind in ("source", "retention") else WAYS
     way = way or _random(job, "way").choices(list(ways), list(ways.values()))[0]
     is_timed = edited is not job and kind in ("timer", "deadline")
     inputs = deadline_runs.find_source(job)[1] if is_timed else None

@@ -112,7 +112,7 @@ def _topics(job):
     return [o for o in job.outputs if o.format not in ("table", "queue")]
 
 
-def _statement(job, page, with_objections):
+def _statement(job, page, with_objections, with_remarks):
     """Returns SQL for one string: lists are separated by `|`, their items by `;`."""
     reason = "state || ' ' || coalesce(class || ': ' || message, '')"
     lists = ["select count(*) as x from _leat_late union all "
@@ -128,6 +128,7 @@ def _statement(job, page, with_objections):
         else:
             lists.append(f"select record as x from captured where topic = '{o.name}' order by n")
     lists += ["select '@heard' as x"] * with_objections
+    lists += ["select hex(why) as x from _leat_upgrades where class = 'in place'"] * with_remarks
     parts = (f"coalesce((select group_concat(x, ';') from ({sql})), '')" for sql in lists)
     whole = " || '|' || ".join(parts)
     pieces = ", ".join(
@@ -157,7 +158,7 @@ def _write(directory, run, page, has_raw_records):
     row = "{ " + ", ".join(f'{c} = "?"' for c in COLUMNS) + " }"
     text = run.text + random_job_input_schedules.sends(job)
     text += f"local row = {row}\n{WITH_TOPICS * has_raw_records}"
-    sql = f"[=[{_statement(job, page, bool(run.versions))}]=]"
+    sql = f"[=[{_statement(job, page, bool(run.versions), 'reload' in run.scripts)}]=]"
     if run.versions:
         text += IN_HEX
         sql = f'(string.gsub({sql}, "@heard", in_hex(heard)))'
