@@ -25,7 +25,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/plan/effects/effects.h"
-#include "runtime/record/key_parts.h"
+#include "runtime/record/keys/key_parts.h"
 
 #include <stdio.h>
 

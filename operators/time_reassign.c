@@ -11,7 +11,7 @@
 #include "operators/operators.h"
 #include "operators/windows/window.h"
 #include "runtime/base/datetime.h"
-#include "runtime/engine/input/unclear_time_warning.h"
+#include "runtime/expr/unclear_time.h"
 #include "runtime/plan/effects/plan_search.h"
 
 struct time_settings {

@@ -11,7 +11,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/engine/state_blocks.h"
-#include "runtime/record/key_parts.h"
+#include "runtime/record/keys/key_parts.h"
 
 enum {
     KEYED_ROW_HEAD_BYTES = 16,

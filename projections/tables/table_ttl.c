@@ -34,22 +34,28 @@ static int refuse(const struct plan_table *p, struct err *e)
                    p->ttl);
 }
 
-// "90d after placed_at"
-static int parse(const struct plan_table *p, struct jobtable *t, struct err *e)
+int64_t table_ttl_split(const char *text, struct bytes *column)
 {
     static const char after[] = " after ";
-    const char *word = strstr(p->ttl, after), *name;
-    struct bytes span;
+    const char *word = strstr(text, after);
+    size_t n = word != NULL ? (size_t)(word - text) : strlen(text);
+    int64_t ms;
 
-    if (word == NULL)
+    *column = word != NULL ? trimmed(bytes_str(word + strlen(after))) : BYTES_NULL;
+    return duration_parse(trimmed(bytes_of(text, n)), &ms) < 0 ? -1 : ms;
+}
+
+static int parse(const struct plan_table *p, struct jobtable *t, struct err *e)
+{
+    struct bytes name;
+
+    t->ttl_ms = table_ttl_split(p->ttl, &name);
+    if (t->ttl_ms < 0 || bytes_is_null(name))
         return refuse(p, e);
-    span = trimmed(bytes_of(p->ttl, (size_t)(word - p->ttl)));
-    name = word + sizeof after - 1;
-    if (duration_parse(span, &t->ttl_ms) < 0 || t->ttl_ms < 0)
-        return refuse(p, e);
-    t->ttl_column = jobtable_column(t, trimmed(bytes_str(name)));
+    t->ttl_column = jobtable_column(t, name);
     if (t->ttl_column == NULL)
-        return err_set(e, LEAT_ELOAD, "ttl = \"%s\": the table has no column %s", p->ttl, name);
+        return err_set(e, LEAT_ELOAD, "ttl = \"%s\": the table has no column %.*s", p->ttl,
+                       BYTES_FMT(name));
     if (t->ttl_column->type != LOGICAL_TIME)
         return err_set(e, LEAT_ELOAD, "ttl = \"%s\": column %s is %s, and must be time", p->ttl,
                        t->ttl_column->name, t->ttl_column->type_text);

@@ -9,6 +9,9 @@
 // Fills in the tables' ttl. LEAT_ELOAD with the job's file and line. All tables of the plan must be
 // there, with their foreign keys.
 int table_ttl_read(const struct plan *p, struct ddl *d, struct err *e) LEAT_CHECKED;
+// Returns the duration of a retention such as "30d" or "90d after at", or a negative number if it
+// is invalid. `column` gets the column's name, or BYTES_NULL.
+int64_t table_ttl_split(const char *text, struct bytes *column);
 // Whether an index or key of the table in this database begins with its ttl column already.
 int table_ttl_has_index(struct db *db, const struct jobtable *t, bool *has,
                         struct err *e) LEAT_CHECKED;

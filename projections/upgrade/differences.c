@@ -4,9 +4,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "projections/tables/table_ttl.h"
 #include "projections/upgrade/differences_parts.h"
 #include "projections/upgrade/new_results.h"
-#include "runtime/base/datetime.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/plan/editions/edition_notes.h"
 #include "runtime/plan/job_language_declarations.h"
@@ -226,33 +226,21 @@ static void indexes_only_in(struct finding *f, const struct sketch_table *t, cha
             table_differs(f, t, sign, arena_printf(f->arena, "index %.*s", BYTES_FMT(v.s)), NULL);
 }
 
-// Splits a retention such as "30d" or "90d after at" into its duration and the rest.
-static int64_t retention_ms(const char *text, const char **rest)
-{
-    const char *after = strstr(text, " after ");
-    struct bytes span;
-    int64_t ms;
-
-    *rest = after != NULL ? after : "";
-    while (*text == ' ' && text != after)
-        text++;
-    span = bytes_of(text, strlen(text) - strlen(*rest));
-    while (span.n > 0 && span.p[span.n - 1] == ' ')
-        span.n--;
-    return duration_parse(span, &ms) == 0 ? ms : -1;
-}
-
 // Returns the reason to give if a table's new retention may keep what the old one has deleted, as
 // it also does if it counts from another column. NULL means that rows are kept forever.
 static const char *retention_remark(const char *was, const char *is)
 {
-    const char *old_column, *new_column;
+    struct bytes old_column, new_column;
 
     if (was == NULL || is == NULL)
         return was != NULL ? WHY_EXPIRED_RESULTS : "";
-    int64_t old = retention_ms(was, &old_column), new = retention_ms(is, &new_column);
+    int64_t old = table_ttl_split(was, &old_column), new = table_ttl_split(is, &new_column);
+    bool is_same_column =
+        old_column.n == new_column.n &&
+        (old_column.n == 0 ||
+         strncasecmp((const char *)old_column.p, (const char *)new_column.p, old_column.n) == 0);
 
-    return new > old || strcasecmp(old_column, new_column) != 0 ? WHY_EXPIRED_RESULTS : "";
+    return new > old || !is_same_column ? WHY_EXPIRED_RESULTS : "";
 }
 
 static void compare_history(struct finding *f, const struct sketch_table *was,

@@ -23,7 +23,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/db/db_query.h"
-#include "runtime/record/key_parts.h"
+#include "runtime/record/keys/key_parts.h"
 
 // The memory of the log. The switch view_small_runs makes it spill to disk in small tests.
 enum { LOG_BYTES = 16 * 1024 * 1024, SMALL_LOG_BYTES = 200 };

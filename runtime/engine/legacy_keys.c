@@ -3,7 +3,7 @@
 
 #include "runtime/base/array.h"
 #include "runtime/engine/input/job_schemas.h"
-#include "runtime/record/canonical_key_identity.h"
+#include "runtime/record/keys/canonical_key_identity.h"
 #include "runtime/schema/record_decoder.h"
 #include "runtime/plan/plan_schema_subjects.h"
 

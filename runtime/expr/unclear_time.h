@@ -17,4 +17,14 @@ struct unclear_time {
 // The calls of time() on this thread note such a time in *out, until this is called with NULL.
 void unclear_time_watch(struct unclear_time *out);
 
+// The warning for an event time that comes from such a local time.
+struct unclear_time_warning {
+    const char *job;
+    int line;
+    _Atomic int64_t quiet_until; // the local time from which it is logged again; at first INT64_MIN
+};
+
+// Logs the warning, once for each change of the clocks. Any thread may call it.
+void unclear_time_warn(struct unclear_time_warning *w, const struct unclear_time *t);
+
 #endif

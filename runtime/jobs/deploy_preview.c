@@ -6,7 +6,7 @@
 #include "runtime/datadir/job_path.h"
 #include "runtime/base/heap.h"
 #include "runtime/jobs/rebuild/output_handover.h"
-#include "runtime/jobs/unfilled_columns.h"
+#include "runtime/jobs/warnings/unfilled_columns.h"
 #include "runtime/plan/editions/edition_notes.h"
 #include "runtime/record/json_put.h"
 #include "runtime/schema/schema_lookup_blocking.h"

@@ -21,7 +21,7 @@
 #include "runtime/jobs/fallback_reader.h"
 #include "runtime/jobs/hosted_sinks.h"
 #include "runtime/jobs/lifecycle.h"
-#include "runtime/jobs/vanished_fields.h"
+#include "runtime/jobs/warnings/vanished_fields.h"
 #include "runtime/jobs/worker.h"
 #include "scripts/script.h"
 

@@ -7,7 +7,7 @@
 #include "runtime/expr/expr.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/fn_facts.h"
-#include "runtime/plan/plan_compared_columns.h"
+#include "runtime/plan/effects/plan_compared_columns.h"
 #include "runtime/plan/plan_errors.h"
 #include "runtime/plan/plan_field_destinations.h"
 #include "runtime/plan/plan_passes.h"

@@ -4,7 +4,7 @@
 // tree has no nodes for array or map elements, so an element uses the node of its collection.
 #include "runtime/schema/key_resolution_check.h"
 
-#include "runtime/record/canonical_key_identity.h"
+#include "runtime/record/keys/canonical_key_identity.h"
 
 struct side {
     const struct field_tree *tree;

@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 #include "runtime/base/trace.h"
-#include "runtime/plan/plan_compared_columns.h"
+#include "runtime/plan/effects/plan_compared_columns.h"
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/record/row_record.h"
 

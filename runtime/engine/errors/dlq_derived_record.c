@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/engine/errors/dlq_derived_record.h"
 
-#include "runtime/record/key_parts.h"
+#include "runtime/record/keys/key_parts.h"
 
 enum { KEY, ROW, HEADERS, VALUE, MEMBERS };
 

@@ -4,11 +4,7 @@
 // the `:time(e)` operator. For an invalid time, the error names the expression or the value.
 #include "runtime/engine/operator.h"
 
-#include <stdatomic.h>
-
 #include "runtime/base/datetime.h"
-#include "runtime/base/trace.h"
-#include "runtime/engine/input/unclear_time_warning.h"
 #include "runtime/expr/expr.h"
 #include "runtime/record/timestamp.h"
 
@@ -67,23 +63,4 @@ int event_time_check(int64_t t, int64_t now, int64_t ahead_ms, struct err *e)
         return err_set(e, LEAT_EAHEAD, "event time is %lld s ahead of the wall clock",
                        (long long)((t - now) / 1000));
     return 0;
-}
-
-void unclear_time_warn(struct unclear_time_warning *w, const struct unclear_time *t)
-{
-    enum { DAY_MS = 24 * 3600 * 1000 };
-    int64_t until = atomic_load(&w->quiet_until);
-    char text[DATETIME_TEXT_SIZE];
-
-    if (t->local < until || t->local < DATETIME_MIN || t->local > DATETIME_MAX ||
-        !atomic_compare_exchange_strong(&w->quiet_until, &until, t->local + DAY_MS))
-        return;
-    datetime_format(t->local, text);
-    trace_job(TRACE_WARN, w->job,
-              "line %d: the local time %.19s %s, so records may get a wrong event time and order. "
-              "Send times with their UTC offset",
-              w->line, text,
-              t->is_skipped
-                  ? "does not exist in its time zone, and is read as the end of the skipped period"
-                  : "occurs twice in its time zone, and is read as the first occurrence");
 }

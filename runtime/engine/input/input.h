@@ -6,7 +6,6 @@
 #define LEAT_ENGINE_INPUT_INPUT_H
 
 #include "runtime/base/clock.h"
-#include "runtime/engine/input/unclear_time_warning.h"
 #include "runtime/engine/input/compaction_gaps.h"
 #include "runtime/engine/input/merge.h"
 #include "runtime/engine/input/job_schemas.h"
@@ -15,6 +14,7 @@
 #include "runtime/engine/store.h"
 #include "runtime/engine/errors/suspect.h"
 #include "runtime/engine/input/watermark.h"
+#include "runtime/expr/unclear_time.h"
 
 // What a partition has of the scout (input_ahead.c).
 struct input_scouted {

@@ -9,7 +9,7 @@
 #include "runtime/base/hashmap.h"
 #include "runtime/engine/errors/decision.h"
 #include "runtime/engine/store.h"
-#include "runtime/record/key_text.h"
+#include "runtime/record/keys/key_text.h"
 
 // The name of a flag in the job database that marks a job version as running in shadow mode. The
 // flag is cleared by the version's first commit after it becomes the primary.

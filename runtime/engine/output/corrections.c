@@ -12,7 +12,7 @@
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/sinks/delivery_id.h"
 #include "runtime/plan/plan_shard.h"
-#include "runtime/record/key_text.h"
+#include "runtime/record/keys/key_text.h"
 
 // The position of a correction has the number of its append, a bit for "not a deletion", and this
 // many bits for its number in the append.

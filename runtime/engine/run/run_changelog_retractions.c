@@ -16,7 +16,7 @@
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/record/binary_fields.h"
-#include "runtime/record/canonical_key_identity.h"
+#include "runtime/record/keys/canonical_key_identity.h"
 #include "runtime/record/json_null.h"
 
 static void find_followers(struct run *r)

@@ -11,7 +11,7 @@
 #include "runtime/plan/sinks/plan_http_settings.h"
 #include "runtime/record/batch.h"
 #include "runtime/record/conform.h"
-#include "runtime/record/key_parts.h"
+#include "runtime/record/keys/key_parts.h"
 #include "runtime/record/type_tags.h"
 
 enum { VALUE_IS_BODY = 1, LACKS_OLD = 2, HEAD_BYTES = 16 };

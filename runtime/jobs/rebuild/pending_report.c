@@ -6,7 +6,7 @@
 #include "projections/shadow_pending_items.h"
 #include "runtime/base/plural.h"
 #include "runtime/record/json_put.h"
-#include "runtime/record/key_text.h"
+#include "runtime/record/keys/key_text.h"
 
 static const struct {
     const char *noun, *member;

@@ -3,8 +3,8 @@
 // Finds the fields that a job uses although they have left a source's schema. An expression on such
 // a field does not load, but a function, a column or a field of an output's schema would get nil
 // without an error. The job's database lists the fields for as long as the job uses them.
-#ifndef LEAT_JOBS_VANISHED_FIELDS_H
-#define LEAT_JOBS_VANISHED_FIELDS_H
+#ifndef LEAT_JOBS_WARNINGS_VANISHED_FIELDS_H
+#define LEAT_JOBS_WARNINGS_VANISHED_FIELDS_H
 
 #include "runtime/plan/plan.h"
 

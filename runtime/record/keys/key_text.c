@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/record/key_text.h"
+#include "runtime/record/keys/key_text.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/jobs/startup_warnings.h"
+#include "runtime/jobs/warnings/startup_warnings.h"
 
 #include "runtime/base/trace.h"
 #include "runtime/jobs/broker_backend.h"

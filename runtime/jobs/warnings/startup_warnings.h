@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The warnings that a server logs about a job's plan when it starts the job.
-#ifndef LEAT_JOBS_STARTUP_WARNINGS_H
-#define LEAT_JOBS_STARTUP_WARNINGS_H
+#ifndef LEAT_JOBS_WARNINGS_STARTUP_WARNINGS_H
+#define LEAT_JOBS_WARNINGS_STARTUP_WARNINGS_H
 
 struct backend;
 struct plan;

@@ -2,8 +2,8 @@
 //
 // Operators take the parts of a composite key from a VALUE_ARRAY, as :by builds it. A key that was
 // stored comes back as a document, and must be given that form again.
-#ifndef LEAT_RECORD_KEY_PARTS_H
-#define LEAT_RECORD_KEY_PARTS_H
+#ifndef LEAT_RECORD_KEYS_KEY_PARTS_H
+#define LEAT_RECORD_KEYS_KEY_PARTS_H
 
 #include "runtime/record/value.h"
 

@@ -2,8 +2,8 @@
 //
 // Finds the columns of each source that reach a comparison or an aggregate as they came, and whose
 // type the plan does not know. The source knows it, and whether its text sorts by value.
-#ifndef LEAT_PLAN_PLAN_COMPARED_COLUMNS_H
-#define LEAT_PLAN_PLAN_COMPARED_COLUMNS_H
+#ifndef LEAT_PLAN_EFFECTS_PLAN_COMPARED_COLUMNS_H
+#define LEAT_PLAN_EFFECTS_PLAN_COMPARED_COLUMNS_H
 
 #include "runtime/plan/plan.h"
 #include "runtime/plan/schemas/plan_name_list.h"

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The lineage gives the used fields. The earlier code is loaded only if a schema lacks one of them.
-#include "runtime/jobs/vanished_fields.h"
+#include "runtime/jobs/warnings/vanished_fields.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,7 @@
 // Each value is encoded as a type letter, a count, and that many bytes or values. A number is its
 // digits, without trailing fractional zeros. An object's fields are sorted by name, and nil fields
 // are omitted.
-#include "runtime/record/canonical_key_identity.h"
+#include "runtime/record/keys/canonical_key_identity.h"
 
 #include <stdlib.h>
 

@@ -2,8 +2,8 @@
 //
 // Finds the new columns of a job's tables that a captured PostgreSQL table already has values for.
 // A change in place does not read rows again, so they would keep NULL or the column's default.
-#ifndef LEAT_JOBS_UNFILLED_COLUMNS_H
-#define LEAT_JOBS_UNFILLED_COLUMNS_H
+#ifndef LEAT_JOBS_WARNINGS_UNFILLED_COLUMNS_H
+#define LEAT_JOBS_WARNINGS_UNFILLED_COLUMNS_H
 
 #include "projections/jobfile.h"
 

@@ -3,8 +3,8 @@
 // A canonical encoding of keys (their "identity"): two keys have the same bytes if and only if they
 // have the same value, regardless of format, schema or field order. The bytes are stored in job
 // databases, so the encoding must not change between releases.
-#ifndef LEAT_RECORD_CANONICAL_KEY_IDENTITY_H
-#define LEAT_RECORD_CANONICAL_KEY_IDENTITY_H
+#ifndef LEAT_RECORD_KEYS_CANONICAL_KEY_IDENTITY_H
+#define LEAT_RECORD_KEYS_CANONICAL_KEY_IDENTITY_H
 
 #include "runtime/record/value.h"
 

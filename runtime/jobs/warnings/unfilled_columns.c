@@ -2,7 +2,7 @@
 //
 // The lineage gives the captured fields behind a new column, and the spool has the newest version
 // of each captured row. A spool that cannot be read is assumed to have values.
-#include "runtime/jobs/unfilled_columns.h"
+#include "runtime/jobs/warnings/unfilled_columns.h"
 
 #include <unistd.h>
 

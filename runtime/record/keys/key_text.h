@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A record key as it is shown in messages and in the log, which must be valid UTF-8.
-#ifndef LEAT_RECORD_KEY_TEXT_H
-#define LEAT_RECORD_KEY_TEXT_H
+#ifndef LEAT_RECORD_KEYS_KEY_TEXT_H
+#define LEAT_RECORD_KEYS_KEY_TEXT_H
 
 #include "runtime/base/bytes.h"
 

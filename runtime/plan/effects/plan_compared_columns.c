@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/plan/plan_compared_columns.h"
+#include "runtime/plan/effects/plan_compared_columns.h"
 
 #include "runtime/expr/compared_fields.h"
 #include "runtime/plan/effects/lineage.h"
