@@ -97,7 +97,7 @@ static int load_landmark(struct pg_session *v, struct err *e)
     if (rest == NULL || continuity_lsn(text) != v->lsn)
         return rc;
     l->lsn = continuity_lsn(++rest);
-    l->kind = strtoul(rest + strcspn(rest, " "), &rest, 10);
+    l->kind = (unsigned)strtoul(rest + strcspn(rest, " "), &rest, 10);
     l->xid = (uint32_t)strtoul(rest, &rest, 10);
     l->time_ms = strtoll(rest, &rest, 10);
     l->with_messages = strtoul(rest, NULL, 10) != 0;
