@@ -17,7 +17,7 @@ struct unclear_time {
 // The calls of time() on this thread note such a time in *out, until this is called with NULL.
 void unclear_time_watch(struct unclear_time *out);
 
-// The warning for an event time that comes from such a local time.
+// The warning for an event time that comes from an ambiguous or nonexistent local time.
 struct unclear_time_warning {
     const char *job;
     int line;

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+//
+// The lint for aggregates over a changelog that publish results which never existed.
 #ifndef LEAT_PLAN_LINT_PLAN_LINT_TOTALS_H
 #define LEAT_PLAN_LINT_PLAN_LINT_TOTALS_H
 

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "runtime/base/hex.h"
 #include "runtime/record/fieldplan.h"
 #include "runtime/record/value.h"
 
@@ -31,8 +32,7 @@ void key_text_format(struct bytes key, char *out, size_t size)
     } else if (!append_parts(key, &text)) {
         buf_clear(&text);
         buf_append_str(&text, "0x");
-        for (size_t i = 0; i < key.n && text.n < size; i++)
-            buf_printf(&text, "%02x", key.p[i]);
+        hex_append(bytes_of(key.p, key.n < size ? key.n : size), &text);
     }
     snprintf(out, size, "%s", buf_cstr(&text));
     out[bytes_utf8_prefix(bytes_str(out))] = 0;
