@@ -192,8 +192,10 @@ class Faults(Case):
         response = self.begin(s, "/q/j/wide").getresponse()
         after = {"Leat-Min-Position": s.produce("in", {"id": -1})}
         until("the row is read", lambda: s.get("/q/j/first", after).status == 200)
-        with closing(sqlite3.connect(Path(s.data, "jobs/j/1.db"), timeout=60)) as db:
-            self.assertEqual(db.execute("pragma wal_checkpoint(truncate)").fetchone()[0], 0)
+        # While the server checkpoints, SQLite refuses a second checkpoint without waiting.
+        with closing(sqlite3.connect(Path(s.data, "jobs/j/1.db"))) as db:
+            until("the WAL is truncated",
+                  lambda: db.execute("pragma wal_checkpoint(truncate)").fetchone()[0] == 0)
         self.assertEqual(len(json.load(response)), 999)
 
     def test_exports_block_neither_queries_nor_a_stop(self):
