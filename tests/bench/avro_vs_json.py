@@ -15,7 +15,6 @@ import argparse
 import json
 import os
 import resource
-import shutil
 import sqlite3
 import subprocess
 import sys
@@ -24,7 +23,7 @@ import urllib.request
 from pathlib import Path
 
 import servers
-from servers import LEAT, ROOT, Leat, build_programs
+from servers import LEAT, ROOT, Leat, build_programs, remove_jobs
 from table import Table
 
 # The fields in the order in which client.c writes them.
@@ -77,8 +76,7 @@ class Formats(Table):
         if self.args.instructions:
             text = text.replace("version = 1", COMMITS)
         file.write_text(text.replace(SOURCES["json"], SOURCES[form]))
-        shutil.rmtree(os.path.join(data, "jobs"), ignore_errors=True)
-        shutil.rmtree(os.path.join(data, "published"), ignore_errors=True)
+        remove_jobs(data)
         command = [LEAT, "run", str(file), "--until", "end", "--data", data,
                    "--kafka-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0",
                    "--registry-listen", "127.0.0.1:0"]

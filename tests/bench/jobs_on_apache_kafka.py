@@ -18,7 +18,6 @@ import argparse
 import contextlib
 import os
 import re
-import shutil
 import sqlite3
 import subprocess
 import sys
@@ -28,7 +27,7 @@ from typing import Any
 
 import kafka_peer
 import servers
-from servers import LEAT, ROOT, Leat, Process
+from servers import LEAT, ROOT, Leat, Process, remove_jobs
 from table import Table, figure
 
 sys.path.insert(0, ROOT)
@@ -118,8 +117,7 @@ class OnCluster(Table):
         directory."""
         run = [LEAT, "run", file, "--http-listen", "127.0.0.1:0"]
         if who == OWN:
-            shutil.rmtree(os.path.join(self.own_data, "jobs"), ignore_errors=True)
-            shutil.rmtree(os.path.join(self.own_data, "published"), ignore_errors=True)
+            remove_jobs(self.own_data)
             return [*run, "--kafka-listen", "127.0.0.1:0", "--data", self.own_data]
         return [*self.libraries[who], *run, "--kafka", self.kafka.kafka,
                 "--prefix", self.new_name(), "--data", self.fresh("external")]

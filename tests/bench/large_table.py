@@ -20,7 +20,7 @@ import time
 from pathlib import Path
 
 import servers
-from servers import LEAT, ROOT, Leat, build_programs
+from servers import LEAT, ROOT, Leat, build_programs, remove_jobs
 from table import Table
 
 EARLY = 400_000, 600_000
@@ -42,8 +42,7 @@ def run_to_end(table, binary, job, data, *flags):
     """Runs a job's source from its first record. Returns the process's resource usage by name."""
     file = Path(table.dir, "job.lua")
     file.write_text(job)
-    shutil.rmtree(os.path.join(data, "jobs"), ignore_errors=True)
-    shutil.rmtree(os.path.join(data, "published"), ignore_errors=True)
+    remove_jobs(data)
     command = [binary, "run", str(file), "--until", "end", "--data", data, *flags,
                "--kafka-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0"]
     table.saw(command)

@@ -17,7 +17,6 @@ import json
 import os
 import re
 import resource
-import shutil
 import statistics
 import sys
 import threading
@@ -25,6 +24,8 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+
+from servers import remove_jobs
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
@@ -90,8 +91,7 @@ def throughput(server: Server, records: int, watched: bool) -> float:
     # Pin this process to one core. The server inherits the affinity.
     os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})
     server.terminate()
-    shutil.rmtree(Path(server.data, "jobs"))
-    shutil.rmtree(Path(server.data, "published"), ignore_errors=True)
+    remove_jobs(server.data)
     server.start()
     with open_tab(server) if watched else contextlib.nullcontext():
         position = {"Leat-Min-Position": f"in:0@{records - 1}"}

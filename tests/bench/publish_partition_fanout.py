@@ -25,7 +25,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 
 import servers
-from servers import LEAT, ROOT, Leat, build_programs, cpu_seconds
+from servers import LEAT, ROOT, Leat, build_programs, cpu_seconds, remove_jobs
 from table import Table
 
 TOPIC, KEYS = "bench.readings", 100_000
@@ -63,8 +63,7 @@ class Fanout(Table):
             yield server
         for file in self.data.rglob("*.log"):
             os.truncate(file, 0)
-        shutil.rmtree(self.data / "jobs")
-        shutil.rmtree(self.data / "published", ignore_errors=True)
+        remove_jobs(self.data)
         self.data.rename(tempfile.mkdtemp(dir=self.spent))
 
     def cpu_at(self, server, records):

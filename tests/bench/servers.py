@@ -131,6 +131,12 @@ def build_programs():
                     "bench_programs"], check=True, stdout=subprocess.DEVNULL)
 
 
+def remove_jobs(data):
+    """Removes every trace of the jobs from a data directory, so that they start over."""
+    for folder in "jobs", "published", "editions":
+        shutil.rmtree(os.path.join(data, folder), ignore_errors=True)
+
+
 def backlog(bench, count, record, name="backlog"):
     """Returns a new data directory whose topic `orders` has the records, keyed by `customer`."""
     filled = os.path.join(bench.dir, f"{name}-{count}")

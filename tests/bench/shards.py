@@ -19,7 +19,7 @@ import time
 from contextlib import closing
 from pathlib import Path
 
-from servers import LEAT, ROOT, Leat
+from servers import LEAT, ROOT, Leat, remove_jobs
 from table import Table
 
 GOAL = 1.6
@@ -66,8 +66,7 @@ class Shards(Table):
         """Returns the records per second and the CPU seconds of a run on `shards` cores."""
         file = Path(self.dir, "job.lua")
         file.write_text(job)
-        shutil.rmtree(os.path.join(self.data, "jobs"), ignore_errors=True)
-        shutil.rmtree(os.path.join(self.data, "published"), ignore_errors=True)
+        remove_jobs(self.data)
         command = ["taskset", "-c", ",".join(map(str, self.cores[:shards])), LEAT, "run", str(file),
                    "--until", "end", "--shards", f"bench={shards}", "--data", self.data,
                    "--kafka-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0",

@@ -3,7 +3,6 @@
 import argparse
 import json
 import os
-import shutil
 import sqlite3
 import subprocess
 import time
@@ -13,7 +12,7 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from servers import LEAT, ROOT, Leat, program
+from servers import LEAT, ROOT, Leat, program, remove_jobs
 from table import Table
 from workloads import Workload
 
@@ -92,9 +91,7 @@ def run_leat(bench: Table, source: Input, job: str, binary: str = LEAT) -> Run:
         totals.update(read_totals(file, source.workload))
     if not totals:
         raise SystemExit(f"bench: {job}: there is no database in {jobs}")
-    shutil.rmtree(jobs)
-    for folder in "published", "editions":
-        shutil.rmtree(jobs.with_name(folder), ignore_errors=True)
+    remove_jobs(jobs.parent)
     return run._replace(totals=dict(totals))
 
 

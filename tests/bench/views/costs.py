@@ -59,7 +59,7 @@ VIEWS = {
 
 
 def job_text(view, step_rows):
-    lines = [f'job "shop" {{ version = 1, commit = {{ records = {step_rows} }} }}',
+    lines = [f'job "shop" {{ version = 1, edition = 3, commit = {{ records = {step_rows} }} }}',
              'query "rate" { sql = "select rate from rates where id = 0" }']
     lines += [f'from "{name}" {{ changelog = true }} :into(table "{name}" [[ {columns} ]])'
               for name, columns in TABLES.items()]
