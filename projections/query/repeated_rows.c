@@ -7,6 +7,7 @@
 #include "projections/query/query_tables.h"
 #include "projections/sql/sql_prepare.h"
 #include "projections/sql/sql_tree.h"
+#include "runtime/base/hashmap.h"
 
 // What a row needs in order to exist. An inner join needs the greater of its sides.
 enum origin { NO_TABLE, WHOLE_TABLES, SPLIT_TABLE };
@@ -17,9 +18,25 @@ struct search {
     bool is_grouped, is_distinct;  // whether a SELECT of the merge is
     bool counts_rows;              // whether one has count(*) among its results
     bool adds_whole;               // whether one adds up a value that needs no split table
+    // Maps the address of a SELECT or a result to its origin. Each column refers to them again, so
+    // without this the work would be exponential in the depth of the subqueries.
+    struct hashmap *known;
 };
 
 static enum origin origin_of_select(const struct search *s, const struct sql_select *select);
+
+static const enum origin *recall(const struct search *s, const void *node)
+{
+    return hashmap_get(s->known, bytes_of(&node, sizeof node));
+}
+
+static enum origin remember(const struct search *s, const void *node, enum origin origin)
+{
+    static enum origin all[] = {NO_TABLE, WHOLE_TABLES, SPLIT_TABLE};
+
+    hashmap_put(s->known, bytes_of(&node, sizeof node), &all[origin]);
+    return origin;
+}
 
 static enum origin either(enum origin x, enum origin y)
 {
@@ -71,6 +88,10 @@ static enum origin origin_of_core(const struct search *s, const struct sql_core 
 
 static enum origin origin_of_select(const struct search *s, const struct sql_select *select)
 {
+    const enum origin *known = recall(s, select);
+
+    if (known != NULL)
+        return *known;
     enum origin all = origin_of_core(s, select->parts[0]);
 
     for (int i = 1; i < select->n_parts; i++) {
@@ -82,7 +103,7 @@ static enum origin origin_of_select(const struct search *s, const struct sql_sel
         else if (c->op != SET_EXCEPT) // DISTINCT in the merge undoes what a union repeats
             all = s->is_distinct ? MAX(all, part) : either(all, part);
     }
-    return all;
+    return remember(s, select, all);
 }
 
 static bool counts_rows(const struct sql_core *c)
@@ -119,7 +140,10 @@ static enum origin origin_of_value(const struct search *s, const struct sql_expr
         return origin_of_item(s, x->from);
     if (x->column < 0 || x->from->select->n_parts > 1)
         return SPLIT_TABLE;
-    return origin_of_value(s, x->from->select->parts[0]->results[x->column].expr, false);
+    const struct sql_expr *result = x->from->select->parts[0]->results[x->column].expr;
+    const enum origin *known = recall(s, result);
+
+    return known != NULL ? *known : remember(s, result, origin_of_value(s, result, false));
 }
 
 // Tests whether an expression of the merge has an aggregate that a repeated row changes.
@@ -170,26 +194,34 @@ static bool visit_merge(struct sql_visitor *v, struct sql_select *select)
     return true;
 }
 
+static bool has_repeated_rows(struct search *s, struct sql_select *both)
+{
+    sql_walk_select(&(struct sql_visitor){.from = visit_item, .select = visit_merge, .ctx = s},
+                    both);
+    if (s->rows == NULL || origin_of_select(s, s->rows) != WHOLE_TABLES)
+        return false;
+    sql_walk_select(&(struct sql_visitor){.from = visit_item, .select = visit_sums, .ctx = s},
+                    both);
+    // A merge that groups can add up what the shards have found for each such row.
+    return !s->is_grouped || s->counts_rows || s->adds_whole || counts_rows(s->rows->parts[0]);
+}
+
 const char *repeated_rows_warning(struct reader *r, const struct query_request *q, struct arena *a)
 {
     struct plan_query ad_hoc = {.sql = arena_printf(a, "%.*s", BYTES_FMT(q->sql)),
                                 .merge = arena_printf(a, "%.*s", BYTES_FMT(q->merge))};
     struct sql_request request = {
         .db = r->db, .ddl = r->ddl, .sql = sql_of_merge(q->named != NULL ? q->named : &ad_hoc, a)};
-    struct search s = {.reader = r};
+    struct hashmap known;
     struct sql_select *both;
 
     db_set_policy(r->db, NULL);
     if (sql_tree_parse(&request, NULL, 0, a, &both, NULL) != 0)
         return NULL;
-    sql_walk_select(&(struct sql_visitor){.from = visit_item, .select = visit_merge, .ctx = &s},
-                    both);
-    if (s.rows == NULL || origin_of_select(&s, s.rows) != WHOLE_TABLES)
-        return NULL;
-    sql_walk_select(&(struct sql_visitor){.from = visit_item, .select = visit_sums, .ctx = &s},
-                    both);
-    // A merge that groups can add up what the shards have found for each such row.
-    if (s.is_grouped && !s.counts_rows && !s.adds_whole && !counts_rows(s.rows->parts[0]))
+    hashmap_init(&known, 0);
+    bool is_repeated = has_repeated_rows(&(struct search){.reader = r, .known = &known}, both);
+    hashmap_deinit(&known);
+    if (!is_repeated)
         return NULL;
     return "a row of a table that every shard holds whole comes from each shard, even without a "
            "match in its split tables: start from the split table, or group by that row in merge "

@@ -327,6 +327,15 @@ class Loading(unittest.TestCase):
                 self.assertEqual(warned.count("comes from each shard"), int(is_wrong))
                 self.assertNotIn("comes from each shard", self.check(query, code=0))
 
+    def test_the_search_for_repeated_rows_ends_in_a_long_chain_of_subqueries(self):
+        # Following every column anew would take 4 ** 24 steps.
+        chain = "with a0 as (select id from towns)" + "".join(
+            f", a{i + 1} as (select max(id, id, id, id) as id from a{i}"
+            " where id > 'a' and id < 'z' and id <> 'q' limit 9)" for i in range(24))
+        statement = f"{chain} select id from a24 where id not in (select town from orders)"
+        query = f'sql = "{statement}", merge = "select count(id) from rows"'
+        self.assertIn("comes from each shard", self.check(query, "--shards", "2", code=0))
+
 
 if __name__ == "__main__":
     main()
