@@ -172,13 +172,17 @@ void sql_inferred_distinct(struct typer *t, struct sql_item *x)
         sql_inferred_warn_of_scales(t, x, "distinct");
 }
 
-void sql_inferred_compound(struct typer *t, struct sql_results *r, int i)
+void sql_inferred_compound(struct typer *t, struct sql_results *r, int i, struct sql_item common)
 {
     // A materialized view needs one spelling of each row, and a collation applies only to strings.
     bool can_collate = !t->stored;
     const struct sql_item *decimal = NULL;
 
-    for (int k = 0; k < r->n_parts; k++) {
+    // In a column of text, the collation would merge different values such as '007' and '7'.
+    for (int k = 0; k < r->n_parts; k++)
+        can_collate &= r->parts[k][i].kind != KIND_TEXT || r->parts[k][i].constant;
+    sql_convert_result(t, r, i, common, COERCE_MIX);
+    for (int k = 0; k < r->n_parts && r->compares_rows; k++) {
         const struct sql_item *x = &r->parts[k][i];
 
         decimal = sql_holds_exact(t, x) ? x : decimal;

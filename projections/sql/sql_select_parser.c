@@ -670,9 +670,7 @@ static void unify_columns(struct typer *t, struct sql_results *r, const struct s
         if (self != NULL)
             check_recursive(t, self, i, &r->parts[0][i], common);
         common.name = r->parts[0][i].name;
-        sql_convert_result(t, r, i, common, COERCE_MIX);
-        if (r->compares_rows)
-            sql_inferred_compound(t, r, i);
+        sql_inferred_compound(t, r, i, common);
         fields[i] = common;
     }
     r->fields = fields;

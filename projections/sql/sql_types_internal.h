@@ -260,8 +260,9 @@ void sql_inferred_min_max(struct typer *t, struct sql_item *args, int n);
 void sql_inferred_order(struct typer *t, struct sql_item *term, const struct sql_results *r);
 void sql_inferred_distinct(struct typer *t, struct sql_item *x);
 void sql_inferred_group(struct typer *t, struct sql_item *term);
-// Does the same for column `i` of a UNION, INTERSECT or EXCEPT, or else sets t->warning.
-void sql_inferred_compound(struct typer *t, struct sql_results *r, int i);
+// Converts column `i` of a compound SELECT to `common`. If its rows are compared, it then does the
+// same as those four, or else sets t->warning.
+void sql_inferred_compound(struct typer *t, struct sql_results *r, int i, struct sql_item common);
 // Sets t->warning if `x`, which `clause` compares as it is stored, may be a decimal in a string.
 void sql_inferred_warn_of_scales(struct typer *t, const struct sql_item *x, const char *clause);
 

@@ -102,6 +102,12 @@ class StoredText(unittest.TestCase):
         self.assertEqual(self.cells(f"{two} union select total from sums where id = 3 order by 1"),
                          ["9.50", "10"])
 
+    def test_a_union_with_decimals_does_not_merge_different_texts(self) -> None:
+        sql = ("select total from sums where id = 3"
+               " union select substr('007', id) from t order by 1")
+        self.assertEqual(sorted(self.cells(sql)), ["007", "07", "10", "7"])
+        self.assertIn("as strings", self.remarks(sql))
+
     def test_decimals_that_compare_as_strings_get_a_warning(self) -> None:
         for sql in ("select a.id from sums a join sums b using (total)",
                     "select * from sums union select * from sums",
