@@ -179,21 +179,47 @@ static void format_like(struct typer *t, struct sql_item *x, const struct sql_it
     x->kind = KIND_TEXT;
 }
 
-// Returns whether `a` and `b` read different columns of one row. date(day) = day does not: it is
-// the usual test of a string's format.
-static bool read_one_row(const struct typer *t, const struct sql_item *a, const struct sql_item *b)
+// What two operands read. The highest value that applies counts.
+enum operands {
+    OPERANDS_CONSTANT, // one of them reads no column
+    OPERANDS_OF_TWO_ROWS,
+    OPERANDS_OF_ONE_ROW,
+    OPERANDS_OF_ONE_COLUMN, // as in date(day) = day, the usual test of a string's format
+};
+
+static enum operands operands_of(const struct typer *t, const struct sql_item *a,
+                                 const struct sql_item *b)
 {
-    bool found = false;
+    enum operands found = OPERANDS_CONSTANT;
 
     for (size_t i = a->from; i < a->to && i < t->n; i++)
         for (size_t k = b->from; k < b->to && k < t->n && t->tokens[i].relation != NULL; k++) {
-            if (t->tokens[i].relation != t->tokens[k].relation)
-                continue;
-            if (t->tokens[i].position == t->tokens[k].position)
-                return false;
-            found = true;
+            const struct sql_edit_token *x = &t->tokens[i], *y = &t->tokens[k];
+
+            if (x->relation == y->relation && x->position == y->position)
+                return OPERANDS_OF_ONE_COLUMN;
+            if (x->relation == y->relation)
+                found = OPERANDS_OF_ONE_ROW;
+            else if (y->relation != NULL && found == OPERANDS_CONSTANT)
+                found = OPERANDS_OF_TWO_ROWS;
         }
     return found;
+}
+
+void sql_warn_of_date_join(struct typer *t, const struct sql_item *a, const struct sql_item *b)
+{
+    const struct sql_item *date = a->date_format != DATE_FORMAT_OTHER ? a : b;
+    const struct sql_item *x = date == a ? b : a;
+    bool is_text = x->kind == KIND_TEXT || sql_holds(x, HELD_TEXT) || sql_holds(x, HELD_UNKNOWN);
+
+    if (t->warning == NULL && date->kind == KIND_TEXT && date->date_format != DATE_FORMAT_OTHER &&
+        is_text && x->date_format == DATE_FORMAT_OTHER && x->column != NULL && !x->computed)
+        t->warning = arena_printf(
+            t->arena,
+            "%.60s is joined to a date as a string, so it matches only in the format %s. Declare "
+            "the column as time, or write cast(date(x) as text) if it always has that format",
+            x->column->name,
+            date->date_format == DATE_FORMAT_DAY ? "2026-03-05" : "2026-03-05 10:00:00");
 }
 
 static bool needs_formatting(const struct typer *t, const struct sql_item *x,
@@ -202,8 +228,8 @@ static bool needs_formatting(const struct typer *t, const struct sql_item *x,
     if (x->constant && x->to == x->from + 1)
         return !sql_is_typed(x);
     // Leave `x` alone in a join such as date(at) = days.day, so that its index is still used.
-    if (t->file ||
-        (how == COERCE_EQUAL && date->date_format == DATE_FORMAT_DAY && !read_one_row(t, x, date)))
+    if (t->file || (how == COERCE_EQUAL && date->date_format == DATE_FORMAT_DAY &&
+                    operands_of(t, x, date) != OPERANDS_OF_ONE_ROW))
         return false;
     return (x->kind == KIND_TEXT || x->kind == KIND_ANY) && x->date_format == DATE_FORMAT_OTHER;
 }
@@ -220,7 +246,11 @@ void sql_compare_dates(struct typer *t, struct sql_item **x, int n, enum sql_coe
     }
     for (int i = 0; i < n && (has_time || date != NULL); i++) {
         reject_unquoted(t, x[i]);
-        if (!has_time && needs_formatting(t, x[i], date, how))
+        if (has_time)
+            continue;
+        if (needs_formatting(t, x[i], date, how))
             format_like(t, x[i], date);
+        else if (operands_of(t, x[i], date) == OPERANDS_OF_TWO_ROWS)
+            sql_warn_of_date_join(t, x[i], date);
     }
 }

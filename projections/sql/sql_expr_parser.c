@@ -139,6 +139,7 @@ static void in_select(struct typer *t, struct sql_item *x)
             both[1] = &r.parts[k][i];
             sql_apply_inferred(t, both, 2);
         }
+        sql_warn_of_date_join(t, &parts[i], &column);
         common = sql_common(t, parts[i], column, COERCE_EQUAL);
         sql_convert(t, &parts[i], common, COERCE_EQUAL);
         sql_convert_result(t, &r, i, common, COERCE_EQUAL);

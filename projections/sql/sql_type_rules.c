@@ -290,6 +290,7 @@ bool sql_check_using(struct typer *t, const struct sql_item *a, const struct sql
 {
     sql_inferred_warn_of_scales(t, a, "a join without on");
     sql_inferred_warn_of_scales(t, b, "a join without on");
+    sql_warn_of_date_join(t, a, b);
     return (!sql_is_typed(a) && !sql_is_typed(b)) ||
            (a->kind == b->kind && (a->kind == KIND_WIDE || a->scale == b->scale));
 }

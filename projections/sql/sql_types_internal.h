@@ -318,6 +318,9 @@ void sql_check_modifier(struct typer *t, struct sql_item *x);
 void sql_require_fixed(struct typer *t, struct sql_item *x, bool is_modifier);
 // Sets t->warning if `x`, which is used as a number, is the string of a date function.
 void sql_warn_of_date_as_number(struct typer *t, const struct sql_item *x);
+// Sets t->warning if one operand of a join is the string of date() or datetime(), and the other is
+// a text column, whose format is unknown.
+void sql_warn_of_date_join(struct typer *t, const struct sql_item *a, const struct sql_item *b);
 // Reformats a string that is compared with date() or datetime() to that function's format.
 void sql_compare_dates(struct typer *t, struct sql_item **x, int n, enum sql_coercion how);
 // Formats a time like date() or datetime(), but keeps any finer digits so that it sorts correctly.

@@ -90,6 +90,23 @@ class StoredText(unittest.TestCase):
             self.cells("select id from (select *, date(at) as d from t) where d = day order by 1"),
             [1, 2])
 
+    def test_a_join_of_a_date_and_a_text_column_gets_a_warning(self) -> None:
+        warning = "day is joined to a date as a string"
+        join = "select a.id from t a join t b on "
+        for sql in (join + "date(a.at) = b.day", join + "b.day is date(a.at)",
+                    "select id from t where date(at) in (select day from t)",
+                    "select id from t where day in (select date(at) from t)",
+                    "select id from t join (select date(at) as day from t) using (day)"):
+            self.assertIn(warning, self.remarks(sql), sql)
+        for sql in (join + "cast(date(a.at) as text) = b.day", join + "date(a.at) = b.at",
+                    join + "date(a.at) = date(b.day)", join + "date(a.at) < b.day",
+                    "select a.id from t a join dates b on date(a.at) = b.d",
+                    "select id from t where date(at) = day or date(day) = day",
+                    "select id from t where day = date('now')"):
+            self.assertNotIn("joined to a date", self.remarks(sql), sql)
+        for form in 'query "q" { sql = "%s" }', 'view "v" "%s"', 'stored("v", "%s")':
+            self.assertIn(warning, self.check(form % (join + "date(a.at) = b.day")))
+
     def test_compound_selects_compare_decimals_by_value(self) -> None:
         one, two = (f"select total from sums where id = {n}" for n in (1, 2))
         for sql, count in ((f"{one} intersect {two}", 1), (f"{one} except {two}", 0),
