@@ -116,9 +116,13 @@ void sql_require_fixed(struct typer *t, struct sql_item *x, bool is_modifier)
 {
     bool is_literal = x->constant && x->to == x->from + 1; // view_refusals.c checks those
 
-    if (t->stored && !is_literal && (sql_is_string(x) || x->kind == KIND_ANY) &&
-        x->date_format == DATE_FORMAT_OTHER)
+    if (is_literal || !(sql_is_string(x) || x->kind == KIND_ANY) ||
+        x->date_format != DATE_FORMAT_OTHER)
+        return;
+    if (t->stored)
         typer_wrap(t, x, "_leat_fixed(", is_modifier ? ", 1)" : ", 0)");
+    else if (is_modifier && !t->file && !is_made_of_parameters(t, x)) // those are probed
+        typer_wrap(t, x, "_leat_no_zone(", ")");
 }
 
 void sql_warn_of_date_as_number(struct typer *t, const struct sql_item *x)

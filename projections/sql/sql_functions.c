@@ -15,7 +15,7 @@
 //                                 a decimal's scale
 //   _leat_checked(x, probe, what) x, or the error "x is not a `what`" if `probe` is null
 //   _leat_fixed(x, is_modifier)   x, or an error if a date function that gets it would read the
-//                                 clock or the machine's time zone
+//                                 clock or the machine's time zone, or ignore a zone's name
 //   _leat_json(x)                 x for a JSON function, with all digits of a float
 //   collate _leat_decimal         orders strings by their decimal value
 //
@@ -319,6 +319,8 @@ static void fixed(sqlite3_context *c, int n, sqlite3_value **v)
     sqlite3_result_value(c, v[0]); // first, because reading a blob as text converts it
     if (type != SQLITE_TEXT && type != SQLITE_BLOB)
         return;
+    if (sqlite3_value_int(v[1]) != 0)
+        sql_refuse_zone(c, v[0]);
     const char *text = (const char *)sqlite3_value_text(v[0]);
     for (const char *const *word = words[sqlite3_value_int(v[1]) != 0]; *word != NULL; word++)
         if (sqlite3_stricmp(text, *word) == 0) {

@@ -204,11 +204,33 @@ static void modifier(sqlite3_context *c, int n, sqlite3_value **v)
         sqlite3_result_value(c, v[0]);
 }
 
+void sql_refuse_zone(sqlite3_context *c, sqlite3_value *v)
+{
+    if (sqlite3_value_type(v) != SQLITE_TEXT || is_modifier(sql_value_text(v)) ||
+        sql_zone(sql_value_text(v), NULL) == NULL)
+        return;
+
+    char *message = heap_printf("the time zone '%.*s' of a date function must be a literal or a "
+                                "parameter. Compute the local time in a Lua function instead",
+                                BYTES_FMT(sql_value_text(v)));
+    sqlite3_result_error(c, message, -1);
+    heap_free(message);
+}
+
+// _leat_no_zone(x): returns a computed modifier, or fails if it names a time zone.
+static void no_zone(sqlite3_context *c, int n, sqlite3_value **v)
+{
+    (void)n;
+    sqlite3_result_value(c, v[0]);
+    sql_refuse_zone(c, v[0]);
+}
+
 int sql_zones_install(struct db *db, struct err *e)
 {
     static const struct sql_function functions[] = {{"_leat_local", 2, local},
                                                     {"_leat_time", 2, local_to_utc},
                                                     {"_leat_modifier", 1, modifier},
+                                                    {"_leat_no_zone", 1, no_zone},
                                                     {"_leat_spell", 3, format_date}};
 
     return sql_functions_add(db, functions, ARRAY_LEN(functions), e);

@@ -315,6 +315,7 @@ void sql_check_format(struct typer *t, struct sql_item *x);
 void sql_check_date(struct typer *t, struct sql_item *x);
 void sql_check_modifier(struct typer *t, struct sql_item *x);
 // In a materialized view, makes a computed argument fail if it is 'now', 'localtime' or the like.
+// In any SQL, makes a computed modifier fail if it is a time zone, for which SQLite returns null.
 void sql_require_fixed(struct typer *t, struct sql_item *x, bool is_modifier);
 // Sets t->warning if `x`, which is used as a number, is the string of a date function.
 void sql_warn_of_date_as_number(struct typer *t, const struct sql_item *x);
@@ -351,6 +352,8 @@ bool sql_has_separators(struct bytes text);
 const char *sql_time_of_float(double f);
 
 struct bytes sql_value_text(struct sqlite3_value *v);
+// Fails the call if `v`, a computed modifier, names a time zone. Defined in sql_time_zones.c.
+void sql_refuse_zone(struct sqlite3_context *c, struct sqlite3_value *v);
 int sql_functions_add(struct db *db, const struct sql_function *f, size_t n,
                       struct err *e) LEAT_CHECKED;
 

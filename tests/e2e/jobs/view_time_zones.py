@@ -16,6 +16,9 @@ from "visits" :into(table "visits" [[ id text primary key, at time ]])
 view "days" [[ select date(at, 'Test/Zone') as day, count(*) as n from visits group by 1 ]]
   { materialized = true, key = "day" } :changes():to "days"
 """
+SHOPS = """job "shops" { version = 1 }
+from "shops" :into(table "shops" [[ id text primary key, day text, zone text ]])
+"""
 
 
 class TimeZones(unittest.TestCase):
@@ -47,6 +50,27 @@ class TimeZones(unittest.TestCase):
         done = leat("query", "visits", "select * from days", "--json", "--data", server.data,
                     "--min-position", position, "--wait", "60s", env=server.env)
         self.assertEqual(json.loads(done.out), [{"day": "2026-01-02", "n": 2}])
+
+    def test_a_date_function_refuses_a_zone_from_a_column(self) -> None:
+        server = Server("--topic", "shops=1")
+        self.addCleanup(server.close)
+        server.args.append(server.file("shops.lua", SHOPS + """
+            view "days" "select id, date(day, zone) as day from shops" { materialized = true }"""))
+        server.start()
+        position = server.produce("shops", {"id": "a", "day": "2026-01-02", "zone": "Asia/Tokyo"},
+                                  {"id": "b", "day": "2026-01-02", "zone": "+1 day"})
+
+        def rows(sql: str) -> list:
+            return json.loads(server.leat("query", "shops", sql, "--json", "--min-position",
+                                          position, "--wait", "60s").out)
+
+        for sql in ("select day from days",
+                    "select date(day, zone) as day from shops where id = 'b'"):
+            self.assertEqual(rows(sql), [{"day": "2026-01-03"}])
+        self.assertIn("must be a literal", str(rows("select message from _leat_view_errors")))
+        answer = server.request("POST", "/v1/jobs/shops/sql",
+                                {"sql": "select date(day, zone) from shops"})
+        self.assertIn("must be a literal", str(answer.body))
 
 
 if __name__ == "__main__":
