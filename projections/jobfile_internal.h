@@ -207,6 +207,7 @@ struct jobfile {
     bool unused_state;        // the file still has rows of operators that were removed
     // What this opening does of a repair (upgrade/sqlite_repair.h).
     enum { REPAIR_NONE, REPAIR_CONTINUES, REPAIR_ENDS } repair;
+    bool zones_changed;       // this opening builds all views again (views/view_zones.h)
     int64_t now;              // the clock of the open step
     int64_t commit_id;        // the id of the last commit
     uint32_t foreign_commits; // db_foreign_commits when the file was opened

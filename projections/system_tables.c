@@ -493,7 +493,8 @@ static const struct system_column windows[] = {
 
 static const struct system_table tables[] = {
     {TABLE("_leat_meta", meta, BOUND_PLAN,
-           "A few entries, and one for each schema version, sink and row of `_leat_upgrades`.",
+           "A few entries, and one for each schema version, sink, time zone and row of "
+           "`_leat_upgrades`.",
            "Metadata of the job database, with one entry in each row. `vanished_fields` lists the "
            "fields that the job uses although they have left their schemas: it is a JSON object "
            "that maps `TOPIC:FIELD` to the last version of the job that had the field. "
@@ -501,7 +502,8 @@ static const struct system_table tables[] = {
            "another subject or version. `backfill:SINK` has the progress of the sink's last "
            "backfill. `packed_rounds` is the last round of deadlines in a block of the journal. "
            "`purge`, `purge_done`, `erasure_findings`, `applied_erasures` and `former_outputs` "
-           "have the state and the findings of purges.")},
+           "have the state and the findings of purges. `zone:NAME` is a hash of the rules of a "
+           "time zone that a materialized view has read from its data.")},
     {TABLE("_leat_parts", parts, BOUND_PLAN, "One row for each table.",
            "The statements that the job's tables were declared with. A changed job is compared "
            "with them."),

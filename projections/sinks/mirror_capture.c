@@ -304,7 +304,7 @@ static bool is_recomputed(const struct jobfile *jf, const struct captured_mirror
 
     for (int i = 0; !is_computed && i < t->n_columns; i++)
         is_computed = t->columns[i].is_virtual;
-    return is_computed && jf->repair != REPAIR_NONE;
+    return is_computed && (jf->repair != REPAIR_NONE || jf->zones_changed);
 }
 
 static int load_mirror(struct jobfile *jf, int i, struct err *e)

@@ -28,6 +28,7 @@ struct loaded_zone {
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; // guards `loaded`
 static struct loaded_zone *loaded;
+static _Thread_local struct buf *collected; // see sql_zones_collect
 
 static struct loaded_zone *add_zone(struct bytes name, struct err *e)
 {
@@ -44,7 +45,7 @@ static struct loaded_zone *add_zone(struct bytes name, struct err *e)
     return l;
 }
 
-const struct zone *sql_zone(struct bytes name, struct err *e)
+static const struct loaded_zone *find_zone(struct bytes name, struct err *e)
 {
     name.n = name.n > 0 ? strnlen((const char *)name.p, name.n) : 0; // as zone_load reads it
     pthread_mutex_lock(&lock);
@@ -54,7 +55,31 @@ const struct zone *sql_zone(struct bytes name, struct err *e)
     if (l == NULL)
         l = add_zone(name, e);
     pthread_mutex_unlock(&lock);
+    return l;
+}
+
+const struct zone *sql_zone(struct bytes name, struct err *e)
+{
+    const struct loaded_zone *l = find_zone(name, e);
+
     return l != NULL ? l->zone : NULL;
+}
+
+void sql_zones_collect(struct buf *names)
+{
+    collected = names;
+}
+
+static void collect(struct bytes name)
+{
+    for (size_t at = 0; at < collected->n; at += sizeof name) {
+        struct bytes listed;
+
+        memcpy(&listed, collected->p + at, sizeof listed);
+        if (listed.p == name.p)
+            return;
+    }
+    buf_append(collected, &name, sizeof name);
 }
 
 // --- time literals with a zone ---
@@ -76,7 +101,6 @@ static bool parse_lost_plus(struct bytes text, int64_t *ms)
 bool sql_time_in_zone(struct bytes text, int64_t *ms)
 {
     const uint8_t *blank = text.n > 0 ? memrchr(text.p, ' ', text.n) : NULL;
-    const struct zone *z = NULL;
     bool has_zone = false;
 
     if (blank == NULL || parse_lost_plus(text, ms))
@@ -84,10 +108,13 @@ bool sql_time_in_zone(struct bytes text, int64_t *ms)
     struct bytes time = bytes_of(text.p, (size_t)(blank - text.p));
     if (datetime_parse_clock(time, ms, &has_zone) != 0)
         return false;
-    z = sql_zone(bytes_of(blank + 1, text.n - time.n - 1), NULL);
-    if (z != NULL && !has_zone)
-        *ms = zone_reaches(z, *ms);
-    return z != NULL;
+    const struct loaded_zone *l = find_zone(bytes_of(blank + 1, text.n - time.n - 1), NULL);
+    if (l == NULL || has_zone)
+        return l != NULL;
+    if (collected != NULL)
+        collect(l->name);
+    *ms = zone_reaches(l->zone, *ms);
+    return true;
 }
 
 // --- at run time ---

@@ -61,6 +61,9 @@ struct zone;
 // Returns a time zone, or NULL and an error. A process reads each zone once, so that all rows of a
 // materialized view follow the rules that are in the hash of its definition.
 const struct zone *sql_zone(struct bytes name, struct err *e);
+// Makes this thread's calls of sql_time_in_zone list the zones that they use, each once, as struct
+// bytes that stay valid. NULL ends that.
+void sql_zones_collect(struct buf *names);
 
 // Parses a string as a bool. Returns 1 or 0, or -1 if it is invalid.
 int sql_bool_of(struct bytes text);

@@ -9,10 +9,12 @@
 #include "projections/upgrade/view_outputs.h"
 #include "projections/views/compile/view_compile.h"
 #include "projections/views/view_refresh.h"
+#include "projections/views/view_zones.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/sql_text.h"
-#include "runtime/base/zone.h"
+#include "runtime/base/trace.h"
 #include "runtime/db/db_query.h"
+#include "runtime/plan/plan_shard.h"
 #include "runtime/record/json_get.h"
 
 // In place of the hash, between the creation of a view and its build.
@@ -25,33 +27,6 @@
 static uint64_t mix(uint64_t hash, const char *text)
 {
     return bytes_hash(bytes_str(text != NULL ? text : ""), hash + 1);
-}
-
-// Samples a zone's offset each week from 1970 to 2100, and bisects the weeks in which it changes.
-// The result does not depend on how the system encodes its zone files.
-static uint64_t mix_rules(uint64_t hash, const struct zone *z)
-{
-    enum { WEEK_MS = 604800000, WEEKS = 6784 };
-    int64_t offset = zone_offset(z, 0);
-
-    hash = hash * 31 + (uint64_t)offset;
-    for (int64_t week = 1; week <= WEEKS; week++) {
-        int64_t high = week * WEEK_MS, low = high - WEEK_MS, next = zone_offset(z, high);
-
-        if (next == offset)
-            continue;
-        while (high - low > 1) {
-            int64_t middle = low + (high - low) / 2;
-
-            if (zone_offset(z, middle) == offset)
-                low = middle;
-            else
-                high = middle;
-        }
-        offset = next;
-        hash = (hash * 31 + (uint64_t)high) * 31 + (uint64_t)offset;
-    }
-    return hash;
 }
 
 // Adds the rules of the time zones that `sql` names, so that an update of the tz database rebuilds
@@ -72,7 +47,7 @@ static uint64_t mix_zones(uint64_t hash, const char *sql)
         const char *text = sql_name(before, &a), *blank = strrchr(text, ' ');
         const struct zone *z = sql_zone(bytes_str(blank != NULL ? blank + 1 : text), NULL);
         if (z != NULL)
-            hash = mix_rules(hash, z);
+            hash = view_zones_mix(hash, z);
     }
     arena_deinit(&a);
     return hash;
@@ -241,12 +216,20 @@ static int drop_unused_indexes(struct jobfile *jf, struct err *e)
 int view_upgrade_drop(struct jobfile *jf, const struct sketch *was, struct err *e)
 {
     bool had_views = false;
+    int rc = view_zones_check(jf->db, &jf->zones_changed, e);
 
+    if (rc != 0)
+        return rc;
+    if (jf->zones_changed)
+        trace_job(TRACE_INFO, plan_instance(jf->plan),
+                  "building the materialized views again: a time zone in their data has new rules");
     for (int i = 0; i < was->n_tables; i++) {
         if (was->tables[i].select == NULL)
             continue;
         had_views = true;
-        int rc = drop_if_changed(jf, was, &was->tables[i], e);
+        rc = jf->zones_changed ? view_upgrade_invalidate(jf, was->tables[i].name, e) : 0;
+        if (rc == 0)
+            rc = drop_if_changed(jf, was, &was->tables[i], e);
         if (rc != 0)
             return err_wrap(e, rc, "view %s", was->tables[i].name);
     }

@@ -9,6 +9,7 @@
 #include "projections/views/view_group.h"
 #include "projections/views/view_sorted_aggregates.h"
 #include "projections/views/view_stage_run.h"
+#include "projections/views/view_zones.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 
@@ -473,11 +474,17 @@ int view_refresh_drain(struct view_stage_run *s, struct err *e)
 
 static int run_stages(struct view_refresh *r, struct err *e)
 {
+    struct buf zones = BUF_EMPTY;
     int rc = 0;
 
     DEBUG_ASSERT(r->first_pending <= r->epoch);
+    sql_zones_collect(&zones);
     for (int i = 0; i < r->n_stages && rc == 0; i++)
         rc = run_stage(r, &r->stages[i], NULL, e);
+    sql_zones_collect(NULL);
+    if (rc == 0)
+        rc = view_zones_store(r->db, &zones, e);
+    buf_deinit(&zones);
     for (int i = 0; i < r->n_stages; i++) {
         r->stages[i].is_built = false;
         view_passes_forget_deferred(&r->stages[i]);

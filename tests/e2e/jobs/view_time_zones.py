@@ -51,6 +51,36 @@ class TimeZones(unittest.TestCase):
                     "--min-position", position, "--wait", "60s", env=server.env)
         self.assertEqual(json.loads(done.out), [{"day": "2026-01-02", "n": 2}])
 
+    def test_new_rules_apply_to_a_zone_from_a_column(self) -> None:
+        server = Server("--registry-listen", "none", "--topic", "shops=1", own_registry=False)
+        self.addCleanup(server.close)
+        zone = Path(server.folder, "zones", "Test", "Zone")
+        zone.parent.mkdir(parents=True)
+        server.env["TZDIR"] = str(zone.parents[1])
+        server.args.append(server.file("shops.lua", SHOPS + """
+            view "opens" [[ select id, cast(day || ' ' || zone as time) as at from shops ]]
+              { materialized = true }
+            view "earliest" "select min(at) as at from opens" { materialized = true }"""))
+
+        shutil.copy("/usr/share/zoneinfo/Europe/London", zone)
+        server.start()
+        server.produce("shops", {"id": "a", "day": "2026-01-02", "zone": "Test/Zone"})
+        server.settled("shops")
+        log = Path(server.trace_path)
+        for city, at, builds in (("London", "2026-01-02T00", False),
+                                 ("Berlin", "2026-01-01T23", True),
+                                 ("Berlin", "2026-01-01T23", False),
+                                 ("London", "2026-01-02T00", True)):
+            server.terminate()
+            shutil.copy(f"/usr/share/zoneinfo/Europe/{city}", zone)
+            before = log.read_text().count("has new rules")
+            server.start()
+            server.settled("shops")
+            done = leat("query", "shops", "select at from earliest", "--json", "--data", server.data,
+                        env=server.env)
+            self.assertEqual(json.loads(done.out), [{"at": f"{at}:00:00.000Z"}])
+            self.assertEqual(log.read_text().count("has new rules") - before, builds)
+
     def test_a_date_function_refuses_a_zone_from_a_column(self) -> None:
         server = Server("--topic", "shops=1")
         self.addCleanup(server.close)
