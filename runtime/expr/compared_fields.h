@@ -21,5 +21,7 @@ typedef void compared_field_cb(void *arg, struct bytes field, enum comparison ho
 // equality with a number. With `is_ordered`, the caller orders the expression's result too.
 void expr_compared_fields(const struct expr *x, bool is_ordered, compared_field_cb *each,
                           void *arg);
+// Tests whether the string is a prefix of a time such as 2026-01-31T12:00:00.
+bool expr_begins_iso_time(struct bytes s);
 
 #endif

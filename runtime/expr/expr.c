@@ -217,19 +217,23 @@ bool expr_orders_untyped(const struct expr *x)
     return orders_untyped(x->tree);
 }
 
-// Tests whether the constant argument i is the start of an ISO time, and bounds a half-open range.
-static bool is_time_bound(const struct node *n, int i)
+bool expr_begins_iso_time(struct bytes s)
 {
     static const char form[] = "0000-00-00T00:00:00";
-    struct bytes s = n->args[i]->value.s;
 
-    if (n->kind != EXPR_BINARY || s.n > strlen(form) ||
-        (i == 1 ? n->op != OP_GE && n->op != OP_LT : n->op != OP_LE && n->op != OP_GT))
+    if (s.n > strlen(form))
         return false;
     for (size_t k = 0; k < s.n; k++)
         if (form[k] == '0' ? s.p[k] < '0' || s.p[k] > '9' : s.p[k] != form[k])
             return false;
     return true;
+}
+
+// Tests whether the constant argument i is the start of an ISO time, and bounds a half-open range.
+static bool is_time_bound(const struct node *n, int i)
+{
+    return n->kind == EXPR_BINARY && expr_begins_iso_time(n->args[i]->value.s) &&
+           (i == 1 ? n->op == OP_GE || n->op == OP_LT : n->op == OP_LE || n->op == OP_GT);
 }
 
 static enum comparison comparison_of(const struct node *n)

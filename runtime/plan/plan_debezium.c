@@ -159,7 +159,7 @@ int plan_pass_debezium(struct plan *p, struct err *e)
             o->times = columns_used_as(p, n, &times);
             o->decimals = columns_used_as(p, n, &decimals);
             o->blobs = columns_used_as(p, n, &blobs);
-            columns = columns != NULL ? columns : plan_compared_columns(p, &p->arena);
+            columns = columns != NULL ? columns : plan_compared_columns(p, true, &p->arena);
             o->compared = (struct schema_names){name_list_has, columns[n - p->nodes].compared};
             o->equated = (struct schema_names){name_list_has, columns[n - p->nodes].equated};
             continue;

@@ -17,8 +17,9 @@
 #define BY_NUMBER "order by a number instead, which the job computes or another column stores"
 
 // Returns an example of the wrong order and the remedy, or NULL if the job's order is right.
-static const char *misorder(const struct pg_table *t, const struct pg_column *c,
-                            const struct compared_columns *of, struct arena *a)
+static const char *misorder(const struct plan *p, const struct pg_table *t,
+                            const struct pg_column *c, const struct compared_columns *of,
+                            struct arena *a)
 {
     struct bytes name = bytes_str(c->name);
     bool with_text = name_list_has(of->with_text, name);
@@ -36,8 +37,10 @@ static const char *misorder(const struct pg_table *t, const struct pg_column *c,
         return with_text || name_list_has(of->compared, name)
                    ? "(\"10:00:00Z\" above \"10:00:00.5Z\"): " AS_TIME
                    : NULL;
-    case PG_ORDER_DECIMAL: // an untyped table has decimals, or the warning of its edition
-        return plan_postgres_is_untyped_table(t->plan)
+    case PG_ORDER_DECIMAL: // an untyped table has decimals, or its edition warns of expressions
+        return plan_postgres_is_untyped_table(t->plan) &&
+                       (plan_follows(p, RULE_CAPTURED_DECIMALS) ||
+                        !name_list_has(of->in_functions, name))
                    ? NULL
                    : arena_printf(a, "(\"7.50\" above \"19.90\"): write dec(%s)", c->name);
     case PG_ORDER_BASE64: // aggregate functions order the bytes
@@ -48,6 +51,26 @@ static const char *misorder(const struct pg_table *t, const struct pg_column *c,
         break;
     }
     return "(not in the order of its type): " BY_NUMBER;
+}
+
+// Returns the warning about the column, or NULL. The SQL that reads a table is not known here, so
+// storing a timestamptz as text counts as ordering it: unlike other types, it seems to sort well.
+static const char *warning_of(const struct plan *p, const struct pg_table *t,
+                              const struct pg_column *c, const struct compared_columns *of,
+                              struct arena *a)
+{
+    const char *how = misorder(p, t, c, of, a);
+
+    if (how != NULL)
+        return arena_printf(a, "the job orders '%s' of %s as text %s", c->name, t->name, how);
+    if (pg_type_text_order(c->type) != PG_ORDER_TIMESTAMPTZ ||
+        !name_list_has(of->stored_as_text, bytes_str(c->name)))
+        return NULL;
+    return arena_printf(a,
+                        "the job stores '%s' of %s as text, which SQL orders wrongly "
+                        "(\"10:00:00Z\" above \"10:00:00.5Z\"): declare the table's column as "
+                        "time(6), or store text(%s) if its order does not matter",
+                        c->name, t->name, c->name);
 }
 
 // Tests whether the job sees the column as a string under its own name.
@@ -76,7 +99,7 @@ void ordered_columns_check(struct pg_session *v, struct pg_session_table *s)
     struct pg_receiver *f = v->receiver;
     struct pg_table *t = &s->table;
     struct arena *a = &v->scratch;
-    const struct compared_columns *of = plan_compared_columns(f->plan, a);
+    const struct compared_columns *of = plan_compared_columns(f->plan, false, a);
     const char **warnings = arena_alloc(a, ((size_t)t->n_columns + 1) * sizeof *warnings);
     const char *all = "";
     int n = 0;
@@ -90,10 +113,8 @@ void ordered_columns_check(struct pg_session *v, struct pg_session_table *s)
 
         if (!arrives_as_text(t, c))
             continue;
-        const char *how = misorder(t, c, of, a);
-        if (how != NULL) {
-            warnings[n] =
-                arena_printf(a, "the job orders '%s' of %s as text %s", c->name, t->name, how);
+        warnings[n] = warning_of(f->plan, t, c, of, a);
+        if (warnings[n] != NULL) {
             all = arena_printf(a, "%s%s%s", all, n > 0 ? "; " : "", warnings[n]);
             n++;
         } else if (order >= PG_ORDER_DATE && order <= PG_ORDER_TIMESTAMPTZ &&

@@ -183,6 +183,7 @@ struct analysis {
     // What was found. Names are sets of ATOM_TEXT, with ATOM_SCALAR for a computed one.
     struct values fields_read, fields_tested, tables_read, tables_written, methods;
     struct values globals; // the globals that are read, and their fields, as in math.abs
+    struct values ordered_with_text, ordered_with_time_bound, ordered; // as in struct fn_facts
     struct values returned, emitted, emit_options, events, states, escaped;
     struct values nested_read;          // the ATOM_FIELD that have both names
     struct values doubtful;             // what is emitted or put into a list while `is_in_doubt`
@@ -232,6 +233,9 @@ void values_add_name(struct analysis *x, struct values *set, struct bytes name);
 const struct atom *values_literal(struct values v);
 // Returns the marks for a value that is computed from `v`.
 struct values values_sources(struct analysis *x, struct values v, bool scales);
+// Notes the record's fields in `v` as ordered against `other`. `is_half_open`: the test is
+// v < other or v >= other.
+void values_note_order(struct analysis *x, struct values v, struct values other, bool is_half_open);
 // Returns the value with all that its built tables hold, at any depth.
 struct values values_deep(struct analysis *x, struct values v);
 

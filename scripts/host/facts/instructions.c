@@ -444,6 +444,10 @@ static bool control(struct run *s, struct instruction in)
     default:
         if (in.op < OP_LT || in.op > OP_GEI)
             return false;
+        if (in.op <= OP_LE) {
+            values_note_order(s->x, s->r[in.a].value, s->r[in.b].value, in.op == OP_LT);
+            values_note_order(s->x, s->r[in.b].value, s->r[in.a].value, in.op == OP_LE);
+        }
         flow_to(s, s->pc + 2); // a comparison, which may hold or not
         return true;
     }

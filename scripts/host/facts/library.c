@@ -153,6 +153,8 @@ static struct results model_sort(struct analysis *x, const struct call *c)
 {
     struct call compare = {c->frame, c->site, {.rest = elements_of(x, argument(c, 0))}};
 
+    if (argument(c, 1).kinds == ATOM_NIL)
+        values_note_order(x, compare.arguments.rest, compare.arguments.rest, false);
     (void)call_value(x, &compare, argument(c, 1));
     return one(x, values_of_kinds(x, ATOM_NIL));
 }
@@ -241,6 +243,14 @@ static struct results model_number(struct analysis *x, const struct call *c)
     return one(x, compute(x, c, ATOM_NUMBER).first);
 }
 
+static struct results model_extreme(struct analysis *x, const struct call *c)
+{
+    struct values all = all_arguments(x, c);
+
+    values_note_order(x, all, all, false);
+    return compute(x, c, ATOM_SCALAR | ATOMS_FALSY);
+}
+
 static struct results model_decode(struct analysis *x, const struct call *c)
 {
     x->decodes_bytes = true;
@@ -286,6 +296,8 @@ struct results library_call(struct analysis *x, const struct call *c, struct byt
         {"tostring", model_text},
         {"stringformat", model_text},
         {"tableconcat", model_text},
+        {"least", model_extreme},
+        {"greatest", model_extreme},
         {"unbase64", model_decode},
         {"unhex", model_decode},
         {"stringsub", model_substring},

@@ -380,6 +380,9 @@ static void find_record_uses(struct analysis *x, struct fn_facts *facts, struct 
         has_any_field |= out.atoms[i]->kind == ATOM_FIELD && bytes_is_null(out.atoms[i]->name) &&
                          bytes_is_null(out.atoms[i]->within);
     facts->fields_read = set_of(x->fields_read, is_lost, a);
+    facts->ordered_with_text = set_of(x->ordered_with_text, false, a);
+    facts->ordered_with_time_bound = set_of(x->ordered_with_time_bound, false, a);
+    facts->ordered = set_of(x->ordered, false, a);
 
     struct fn_nested_read *reads = arena_alloc(a, (x->nested_read.n + 1) * sizeof *reads);
     for (size_t i = 0; i < x->nested_read.n; i++)

@@ -3,6 +3,8 @@
 // Abstract values: immutable sets of interned atoms. The work on them counts as steps.
 #include "scripts/host/facts/analysis.h"
 
+#include "runtime/expr/compared_fields.h"
+
 static bool is_same_name(struct bytes a, struct bytes b)
 {
     return bytes_is_null(a) == bytes_is_null(b) && bytes_eq(a, b);
@@ -157,6 +159,23 @@ struct values values_sources(struct analysis *x, struct values v, bool scales)
             marks = values_join(x, marks, values_of(x, mark));
     }
     return marks;
+}
+
+void values_note_order(struct analysis *x, struct values v, struct values other, bool is_half_open)
+{
+    const unsigned numbers = ATOM_INTEGER | ATOM_NUMBER | ATOM_SOURCE | ATOMS_FALSY;
+    const struct atom *literal = values_literal(other);
+    struct values *set = &x->ordered;
+
+    if (x->follows_nulls || (other.kinds & ~numbers) == 0) // Lua orders no string with a number
+        return;
+    if (literal != NULL && literal->kind == ATOM_TEXT)
+        set = is_half_open && expr_begins_iso_time(literal->name) ? &x->ordered_with_time_bound
+                                                                  : &x->ordered_with_text;
+    for (size_t i = 0; i < v.n; i++)
+        if (v.atoms[i]->kind == ATOM_FIELD && !bytes_is_null(v.atoms[i]->name) &&
+            bytes_is_null(v.atoms[i]->within))
+            *set = values_join(x, *set, values_named(x, ATOM_TEXT, v.atoms[i]->name));
 }
 
 struct values values_deep(struct analysis *x, struct values v)

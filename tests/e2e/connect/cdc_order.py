@@ -116,6 +116,46 @@ class Order(unittest.TestCase):
                 self.assertNotEqual(self.selects(f"t{i}", condition % f"a_{i}"),
                                     self.warns(f"a_{i}"))
 
+    def test_comparisons_in_functions_are_right_or_warn(self) -> None:
+        cases = [("zoned", "v.A < v.B", "A < B"), ("span", "v.A >= v.B", "A >= B"),
+                 ("stamp", "v.A < v.B", "A < B"), ("zoned", "least(v.A, v.B) == v.A", "A <= B"),
+                 ("zoned", "first { v.A, v.B } == v.A", "A <= B"),
+                 ("zoned", "v.A > '2025-01-01T10:00:00Z'", "A > '2025-01-01T10:00:00Z'"),
+                 ("zoned", "v.A >= '2025-01-01T10:00:01'", "A >= '2025-01-01T10:00:01'"),
+                 ("zoned", "v.A < '2025-01-01T10:00:01'", "A < '2025-01-01T10:00:01'"),
+                 ("zoned", "v.A <= '2025-01-01T10:00:01'", "A <= '2025-01-01T10:00:01'"),
+                 ("zoned", "time(v.A) < time('2025-01-01 10:00:01')", "A < '2025-01-01 10:00:01'"),
+                 ("numeric", "v.A < v.B", "A < B")]
+
+        def named(text: str, i: int) -> str:
+            return text.replace("A", f"a_{i}").replace("B", f"b_{i}")
+
+        body = "local function first(list) table.sort(list) return list[1] end\n" + "\n".join(
+            f't :where(function(v) return {named(x, i)} end)'
+            f' :into(table "t{i}" "n integer primary key")' for i, (_, x, _) in enumerate(cases))
+        for source in SOURCES:
+            self.start(source, {str(i): (SORTED | OTHERS)[x[0]] for i, x in enumerate(cases)}, body)
+            for i, (column, lua, sql) in enumerate(cases):
+                with self.subTest(source=source, column=column, lua=lua):
+                    self.assertNotEqual(self.selects(f"t{i}", named(sql, i)), self.warns(f"a_{i}"))
+
+    def test_a_timestamptz_that_is_stored_as_text_warns(self) -> None:
+        warned = ["text", "any", "renamed", "put", "whole"]
+        quiet = ["time", "meant", "enum"]
+        columns = {c: OTHERS["enum" if c == "enum" else "zoned"] for c in warned + quiet}
+        self.start("table", columns, """
+            t :set { at = "a_renamed", a_meant = "text(a_meant)" }
+              :into(table "copy" [[ n integer primary key, a_text text, a_any any, at text,
+                                    a_time time(6), a_meant text, a_enum text ]])
+            table "built" "n integer primary key, since text"
+            table "whole" "n integer primary key, a_whole text"
+            t :map(function(v, ctx) ctx.db.built:put { n = v.n, since = v.a_put } end)
+            t :select { n = "n", a_whole = "a_whole" }
+              :map(function(v, ctx) ctx.db.whole:put(v) end)""")
+        for c in columns:
+            with self.subTest(column=c):
+                self.assertEqual(f"stores 'a_{c}' of public.t" in self.server.trace(), c in warned)
+
     def test_a_year_that_comes_later_warns(self) -> None:
         self.start("table", {"date": SORTED["date"]},
                    't :by "type" :aggregate { last = max "a_date" } :into "ends"')
