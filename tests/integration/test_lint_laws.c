@@ -705,7 +705,13 @@ static void partial_totals(void **state)
         {SUMS TOTAL("v", "n % 2") PUBLISHED, "Aggregate in a materialized view"},
         {SUMS TOTAL("v", "s") PUBLISHED, NULL},
         {SUMS TOTAL("v", "upper(s)") PUBLISHED, PARTIAL},
-        {SUMS TOTAL("v", "n % 2") ":changes { latest = true } :to 'o'", NULL},
+        {SUMS TOTAL("v", "n % 2") ":changes { latest = true } :to 'o'", PARTIAL},
+        {SUMS OTHER "v:changelog():select { id = 's', 'n' } :into(u) " TOTAL(
+             "u", "n % 2") ":changes { latest = true } :to 'o'",
+         "view that reads v,"},
+        {JOB T "from 'a' :explode('l', 'id'):into(t) " TOTAL(
+             "t", "s") ":changes { latest = true } :to 'o'",
+         NULL},
         {SUMS TOTAL("v", "n % 2") ":into 'sums'", NULL},
         {SUMS TOTAL("v", "n % 2") ":changes():http 'hook'", PARTIAL},
         {ROWS TOTAL("t", "s") PUBLISHED, NULL},

@@ -4,7 +4,8 @@
 //
 // An aggregate applies all that one row of a changelog leads to before it emits a change. But
 // changelog() emits each row on its own, so if one record changes several rows of a group, the
-// aggregate also emits the results in between.
+// aggregate also emits the results in between. `latest` merges those of one commit, but the changes
+// of a view can take several (runtime/engine/run/run_views.c).
 #include "runtime/plan/lint/plan_lint_totals.h"
 
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
@@ -20,6 +21,7 @@
 struct fan_out {
     uint64_t sources; // a bit for each source whose records reach the node; 64 or more share bits
     bool several;     // one of those records may lead to several of the node's
+    const char *view; // the first materialized view whose changes lead to the node, or NULL
 };
 
 // Every function is an input of a table's changes, also if it does not write that table.
@@ -156,12 +158,13 @@ static const struct plan_node *find_parted_rows(struct plan *p, int aggregate,
 
 static enum search_step step_to_output(const struct plan *p, struct plan_edge edge, void *arg)
 {
+    const struct fan_out *rows = arg;
     enum deletion_effect deletions = edge.to->effects->of.deletions;
 
-    (void)arg;
     if (!feeds(p, edge.from, edge.to))
         return SEARCH_SKIP;
-    if (edge.to->kind == NODE_CHANGES && edge.to->changes.latest) // also set for a view
+    // `latest` is also set for the changes of a view.
+    if (edge.to->kind == NODE_CHANGES && edge.to->changes.latest && rows->view == NULL)
         return SEARCH_SKIP;
     return deletions == DELETIONS_SENT || deletions == DELETIONS_OMITTED ? SEARCH_FOUND
                                                                          : SEARCH_CONTINUE;
@@ -171,19 +174,26 @@ static void lint_aggregate(struct plan *p, int aggregate, const struct fan_out *
 {
     const struct plan_node *n = &p->nodes[aggregate];
     const struct plan_node *rows = find_parted_rows(p, aggregate, fans);
-    const struct plan_node *output =
-        rows != NULL ? plan_search_downstream(p, n, step_to_output, NULL) : NULL;
 
-    // The changes of a view can be spread over several commits, so `latest` is not enough for them.
-    if (output != NULL)
-        plan_warn(p, n->line,
-                  "in aggregate: one record can change several rows of a group, and %s:changelog() "
-                  "emits them one by one, so the :%s of line %d also gets results that never "
-                  "existed. %s (law 4)",
-                  rows->changes.name, plan_node_word(output), output->line,
-                  p->tables[rows->changes.table].select != NULL
-                      ? "Aggregate in a materialized view, and publish its changes()"
-                      : "Use changes { latest = true }, or aggregate in a materialized view");
+    if (rows == NULL)
+        return;
+    struct fan_out fan = fans[rows - p->nodes];
+    const struct plan_node *output = plan_search_downstream(p, n, step_to_output, &fan);
+
+    if (output == NULL)
+        return;
+    const char *advice = "Use changes { latest = true }, or aggregate in a materialized view";
+
+    if (fan.view != NULL)
+        advice = arena_printf(&p->arena,
+                              "Aggregate in a materialized view that reads %s, and publish its "
+                              "changes(); `latest` is not enough",
+                              fan.view);
+    plan_warn(p, n->line,
+              "in aggregate: one record can change several rows of a group, and %s:changelog() "
+              "emits them one by one, so the :%s of line %d also gets results that never existed. "
+              "%s (law 4)",
+              rows->changes.name, plan_node_word(output), output->line, advice);
 }
 
 void plan_lint_totals(struct plan *p)
@@ -196,6 +206,9 @@ void plan_lint_totals(struct plan *p)
 
         fans[i].sources = n->n_inputs == 0 ? UINT64_C(1) << (n_sources++ % 64) : 0;
         fans[i].several = fans_out(p, n);
+        if (n->kind == NODE_CHANGES && n->changes.table >= 0 &&
+            p->tables[n->changes.table].select != NULL)
+            fans[i].view = n->changes.name;
         for (int k = 0; k < n->n_inputs; k++) {
             struct fan_out in = fans[n->inputs[k].node];
 
@@ -203,6 +216,7 @@ void plan_lint_totals(struct plan *p)
                 continue;
             fans[i].several = fans[i].several || in.several || (fans[i].sources & in.sources);
             fans[i].sources |= in.sources;
+            fans[i].view = in.view != NULL ? in.view : fans[i].view;
         }
         if (n->kind == NODE_AGGREGATE && n->on_changelog)
             lint_aggregate(p, i, fans);
