@@ -2,6 +2,7 @@
 #include "projections/query/routed_columns.h"
 
 #include "projections/sql/sql_tree.h"
+#include "runtime/plan/lint/plan_lint_shard_rows.h"
 #include "runtime/plan/plan_key_flow.h"
 #include "runtime/plan/plan_shard.h"
 
@@ -10,53 +11,7 @@ struct search {
     const struct plan_query *query;
     struct arena arena;
     const char *warning;
-    // The column that is being examined.
-    int table;
-    const char *column;
-    bool is_whole_key; // whether it is the table's whole primary key
 };
-
-static void check_field(struct search *s, const struct plan_node *n, const char *field, int line)
-{
-    const struct key_flow *keys = n->key_flow;
-
-    if (field == NULL || !key_flow_is_identifier(bytes_str(field)))
-        return;
-    for (int i = 0; i < keys->n_fields; i++)
-        if (strcmp(keys->fields[i], field) == 0)
-            return;
-    s->warning = arena_printf(
-        &s->arena,
-        "it asks only the shard of :%s, but line %d fills %s.%s from the field %s, and the records "
-        "are split by %s. Fill the column from that key, or replace `shard` by `merge`",
-        s->query->shard, line, s->plan->tables[s->table].name, s->column, field, keys->fields[0]);
-}
-
-static void check_cells(struct search *s, const struct plan_node *n, const struct plan_field *cells,
-                        int n_cells, int line)
-{
-    for (const struct plan_field *f = cells; n_cells-- > 0; f++)
-        if (f->name.n == 0 ? s->is_whole_key : bytes_eq_str(f->name, s->column))
-            check_field(s, n, f->expr.text, line);
-}
-
-static void check_writer(struct search *s, const struct plan_node *n)
-{
-    if (n->kind == NODE_INTO && n->into.table == s->table && n->into.n == 0)
-        check_field(s, n, s->column, n->line);
-    else if (n->kind == NODE_INTO && n->into.table == s->table)
-        check_cells(s, n, n->into.columns, n->into.n, n->line);
-    for (int i = 0; n->kind == NODE_MATCH && i < n->match.n; i++) {
-        for (int k = 0; k < n->match.cases[i].n_actions; k++) {
-            const struct plan_action *a = &n->match.cases[i].actions[k];
-
-            if (a->table != s->table)
-                continue;
-            check_cells(s, n, a->key, a->n_key, a->line);
-            check_cells(s, n, a->cells, a->n_cells, a->line);
-        }
-    }
-}
 
 // Examines the writers of `x` if it is a column, and `y` is the query's key parameter.
 static void check_equality(struct search *s, const struct sql_expr *x, const struct sql_expr *y)
@@ -66,14 +21,21 @@ static void check_equality(struct search *s, const struct sql_expr *x, const str
     if (x->kind != EXPR_COLUMN || x->from->kind != FROM_TABLE || x->from->table == NULL ||
         y->kind != EXPR_PARAMETER || strcmp(y->op + 1, s->query->shard) != 0)
         return;
-    s->table = plan_table_find(p, x->from->table->name);
-    if (s->table < 0 || !p->tables[s->table].by_key || p->tables[s->table].aggregate >= 0)
+    int table = plan_table_find(p, x->from->table->name);
+
+    if (table < 0 || !p->tables[table].by_key || p->tables[table].aggregate >= 0)
         return;
-    s->column = x->op;
-    s->is_whole_key = x->from->table->n_pk == 1 && x->from->table->pk[0] == x->column;
-    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
-        if (n->key_flow != NULL && n->key_flow->n_fields > 0)
-            check_writer(s, n);
+    bool is_whole_key = x->from->table->n_pk == 1 && x->from->table->pk[0] == x->column;
+    struct column_sources c = plan_column_writes(p, table, bytes_str(x->op), is_whole_key);
+
+    if (c.node == NULL || bytes_is_null(c.field))
+        return;
+    s->warning = arena_printf(
+        &s->arena,
+        "it asks only the shard of :%s, but line %d fills %s.%s from the field %.*s, and the "
+        "records are split by %s. Fill the column from that key, or replace `shard` by `merge`",
+        s->query->shard, c.line, p->tables[table].name, x->op, BYTES_FMT(c.field),
+        c.node->key_flow->fields[0]);
 }
 
 static bool visit_select(struct sql_visitor *v, struct sql_select *select)

@@ -2,7 +2,7 @@
 //
 // Finds a query that is routed by a column which the job fills from another field than the records'
 // key. Rows with one value in that column are then in several shards, and the query sees only one.
-// Writes by Lua functions and computed values are not examined.
+// Computed values are not examined.
 #ifndef LEAT_PROJECTIONS_QUERY_ROUTED_COLUMNS_H
 #define LEAT_PROJECTIONS_QUERY_ROUTED_COLUMNS_H
 

@@ -14,6 +14,7 @@
 
 #include "runtime/base/failpoint.h"
 #include "runtime/plan/fn_facts.h"
+#include "runtime/plan/lint/plan_lint_shard_rows.h"
 #include "runtime/plan/plan_key_flow.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_names.h"
@@ -494,6 +495,8 @@ int plan_pass_shards(struct plan *p, struct err *e)
         if (rc == 0)
             rc = check_tables(&a, i, e);
     }
+    if (rc == 0)
+        plan_lint_shard_rows(p);
     if (rc == 0 && !splits)
         plan_warn(p, p->nodes[0].line,
                   "in from: every shard reads all inputs, since they are changelogs that only fill "

@@ -164,6 +164,32 @@ class Check(Files):
         self.assertIn(warning, self.leat("check", job % "put(v)").out)
         self.assertNotIn(warning, self.leat("check", job % "get(v.id)").out)
 
+    def test_a_row_that_several_keys_share_gets_a_warning(self):
+        job = PROMISE + """local t = table "t" "id text primary key, who text, n integer"
+            local pair = table "pair" "k text, city text, n integer, primary key (k, city)"
+            local function post(ctx, id) ctx.db.t:add(id, { n = 1 }) end """ + KEYED
+        lua = " :map(function(v, ctx) %s end)"
+        count = "local r = ctx.db.t:get(v.x) or { id = v.x, n = 0 } %s ctx.db.t:put(r)"
+        cases = [
+            (lua % "post(ctx, v.k) post(ctx, v.payee)", "the field payee"),
+            (lua % "post(ctx, v.city)", "the field city"),
+            (lua % "ctx.db.t:put { id = 'all', n = v.n }", "a constant"),
+            (lua % (count % "r.n = r.n + 1"), "the field x"),
+            (' :by "city"' + lua % "post(ctx, ctx.key)", "the key of a :by"),
+            (' :match "type" { Paid = t:add("city", { n = 1 }) }', "the field city"),
+            (lua % "post(ctx, v.k) post(ctx, ctx.key)", None),
+            (lua % "post(ctx, v.k .. v.city)", None),
+            (lua % (count % "r.who = v.k"), None),
+            (lua % "ctx.db.t:put(v)", None),
+            (lua % "ctx.db.t:put { id = v.x, who = v.k, n = 0 } post(ctx, v.x)", None),
+            (lua % "ctx.db.pair:add({ k = v.k, city = v.city }, { n = 1 })", None),
+            (" :into(t)", None),
+        ]
+        out = self.leat("check", *(job + rest for rest, _ in cases)).out
+        found = dict(re.findall(r"(\d+)\.lua:\d+: in \w+: with shards, a row of table \w+ is "
+                                "chosen by (.*?) instead", " ".join(out.split())))
+        self.assertEqual(found, {str(i): by for i, (_, by) in enumerate(cases) if by})
+
     def test_keys_with_a_schema_are_refused_only_where_they_are_compared(self):
         (self.dir / "schemas").mkdir()
         (self.dir / "schemas/t-key.avsc").write_text('"string"')
