@@ -623,6 +623,36 @@ bool process_timers_change_table(const struct plan_node *n, const char *table)
            name_set_may_have(&fn_facts(timer)->tables_written, bytes_str(table));
 }
 
+bool process_timers_use_state(const struct plan_node *n)
+{
+    struct fn *timer = n->word->runs == &operator_process ? settings_of(n)->timer : NULL;
+
+    return timer != NULL && name_set_may_have(&fn_facts(timer)->constants, BYTES_LIT("state"));
+}
+
+bool process_timers_use_table(const struct plan_node *n, const char *table)
+{
+    struct fn *timer = n->word->runs == &operator_process ? settings_of(n)->timer : NULL;
+
+    return timer != NULL && name_set_may_have(&fn_facts(timer)->tables_read, bytes_str(table)) &&
+           (name_set_may_have(&fn_facts(timer)->tables_written, bytes_str(table)) ||
+            name_set_may_have(&fn_facts(settings_of(n)->on)->tables_written, bytes_str(table)));
+}
+
+// A timer function that names none of the fields which `on` assigns takes the state or row whole.
+bool process_timers_ignore(const struct plan_node *n, struct bytes field)
+{
+    const struct fn_facts *on = fn_facts(settings_of(n)->on);
+    const struct name_set *names = &fn_facts(settings_of(n)->timer)->constants;
+
+    if (name_set_may_have(names, field) || !name_set_has(&on->constants, field))
+        return false;
+    for (const struct fn_move *m = on->moves; m < on->moves + on->n_moves; m++)
+        if (!bytes_is_null(m->to) && !m->may_be_key && name_set_has(names, m->to))
+            return true;
+    return false;
+}
+
 static void process_refine(const struct plan_node *n, struct plan_traits *traits)
 {
     const struct process_settings *s = settings_of(n);

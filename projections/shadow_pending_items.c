@@ -16,7 +16,7 @@
 #define START "CAST(CAST(name AS TEXT) AS INTEGER)" // of a window
 #define GIVEN_START "CAST(CAST(?3 AS TEXT) AS INTEGER)"
 // A row for the state of a key lasts only for one match. Its kind is PENDING_KINDS, `in_new` is an
-// enum state_match, and `at` has a hash of the names of its fields in the low 16 bits.
+// enum state_match, and `at` is a struct state_digest, with has_own_fields in the lowest bit.
 #define STATE_NAME BYTES_LIT("\0state")
 
 enum statement {
@@ -72,7 +72,8 @@ static const char *const statements[STATEMENTS] = {
                     " AND (in_new > 0) = ?3 AND (in_old = 1) <> ?3",
     [PARTS] = UPDATE "in_old = 1" OF_KEY " AND firing NOT NULL"
                      " AND " START " BETWEEN " GIVEN_START " AND ?5 - 1",
-    [MATCH_STATE] = UPDATE "in_new = (at & 65535 = ?5 & 65535) + (at = ?5)" ITEM " AND kind = ?4",
+    [MATCH_STATE] = UPDATE "in_new = iif(at >> 1 <> ?5 >> 1 OR at & ?5 & 1, 1, 2 * (at = ?5))" ITEM
+                           " AND kind = ?4",
     [OTHER_STATE] = "SELECT 1 FROM _leat_pending" ITEM " AND in_new >= ?4 AND in_new < ?5",
     [MAY_HAVE_CLOSED] = "SELECT 1 WHERE " GIVEN_START " <= ?4 AND (?5 OR NOT EXISTS ("
                         "SELECT 1 FROM _leat_pending" OF_KEY " AND in_old = 1"
@@ -219,27 +220,11 @@ int pending_table_put_parts(struct pending_table *t, const char *op, const struc
     return run(t, PARTS, DB_ARGS(ITEM_ARGS(op, x)), NULL, e);
 }
 
-static int64_t hash_state(struct bytes state)
-{
-    struct arena a = {0};
-    struct value all, field;
-    struct value_iter it;
-    struct bytes name;
-    uint64_t names = 0;
-
-    if (state.n == 0)
-        return 0;
-    if (value_decode(FORMAT_STATE, state, &a, &all, NULL) == 0 && value_is_object(&all))
-        for (value_iter_init(&it, &all, &a); value_iter_token(&it, &name, &field, NULL) == 1;)
-            names += bytes_hash(name, 0);
-    arena_deinit(&a);
-    return (int64_t)((bytes_hash(state, 0) >> 17 << 16) | (uint16_t)names);
-}
-
 int pending_table_put_state(struct pending_table *t, const char *op, struct bytes key,
-                            struct bytes state, bool is_old, struct err *e)
+                            struct state_digest state, bool is_old, struct err *e)
 {
-    struct pending_item x = {PENDING_KINDS, key, STATE_NAME, hash_state(state)};
+    struct pending_item x = {PENDING_KINDS, key, STATE_NAME,
+                             (int64_t)(state.hash >> 2 << 1) + state.has_own_fields};
 
     return is_old ? pending_table_put_old(t, op, &x, ITEM_ABSENT, true, e)
                   : run(t, MATCH_STATE, DB_ARGS(ITEM_ARGS(op, &x)), NULL, e);
@@ -330,11 +315,15 @@ static int add_row_hash(void *arg, struct db_stmt *s)
 }
 
 int pending_table_has_other_rows(struct pending_table *t, struct db *old, const char *table,
-                                 struct err *e)
+                                 const char *const *columns, int n_columns, struct err *e)
 {
     struct arena a = {0};
-    const char *sql = arena_printf(&a, "SELECT * FROM %s", db_quoted(table, &a));
+    const char *sql = "SELECT 1";
     uint64_t was = 0, is = 0;
+
+    for (int i = 0; i < n_columns; i++)
+        sql = arena_printf(&a, "%s, %s", sql, db_quoted(columns[i], &a));
+    sql = arena_printf(&a, "%s FROM %s", sql, db_quoted(table, &a));
     int rc = db_each(old, sql, NULL, add_row_hash, &was, e);
 
     if (rc == 0)

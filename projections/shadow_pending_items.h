@@ -27,7 +27,16 @@ struct pending_row {
 };
 
 // How the state of a key in the new version compares with that in the old one.
-enum state_match { STATE_OTHER_FIELDS, STATE_OTHER_VALUES, STATE_SAME };
+enum state_match {
+    STATE_OTHER_FIELDS, // one has further fields, or the new version lacks the key
+    STATE_OTHER_VALUES, // a common field differs, or each has fields of its own, as after a renaming
+    STATE_SAME
+};
+
+struct state_digest {
+    uint64_t hash; // of the fields that both versions may have
+    bool has_own_fields;
+};
 
 struct pending_table *pending_table_new(struct store *s);
 void pending_table_free(struct pending_table *t); // accepts NULL
@@ -67,9 +76,9 @@ int pending_table_put_reached(struct pending_table *t, const char *op, enum pend
 // Notes as pending in the old version the sessions that have fired and start within its session.
 int pending_table_put_parts(struct pending_table *t, const char *op, const struct pending_item *x,
                             struct err *e) LEAT_CHECKED;
-// Notes a hash of a key's state, first for the old version and then for the new one.
+// Notes a key's state, first for the old version and then for the new one.
 int pending_table_put_state(struct pending_table *t, const char *op, struct bytes key,
-                            struct bytes state, bool is_old, struct err *e) LEAT_CHECKED;
+                            struct state_digest state, bool is_old, struct err *e) LEAT_CHECKED;
 // Passes debts on from the firings that are owed to the items that they have set or caused.
 int pending_table_inherit(struct pending_table *t, struct err *e) LEAT_CHECKED;
 // Returns 1 if the outputs of the firing are owed, and otherwise 0.
@@ -86,8 +95,10 @@ int pending_table_has_counterpart(struct pending_table *t, const struct pending_
 // STATE_SAME, but no worse than `least`.
 int pending_table_has_other_state(struct pending_table *t, const struct pending_row *r,
                                   enum state_match least, struct err *e) LEAT_CHECKED;
-// Returns 1 if a table that both versions have with the same columns has other rows in `old`.
+// Returns 1 if a table has other rows in `old`, as far as these columns show. Both versions must
+// have them.
 int pending_table_has_other_rows(struct pending_table *t, struct db *old, const char *table,
+                                 const char *const *columns, int n_columns,
                                  struct err *e) LEAT_CHECKED;
 // Returns 1 if the row's session starts by `latest`, and either has fired, or starts before all of
 // its key that the old version has pending.

@@ -50,5 +50,11 @@ bool process_timers_set_timers(const struct plan_node *n);
 bool process_timers_change_state(const struct plan_node *n);
 // Likewise, for a timer function that may both read and write the table.
 bool process_timers_change_table(const struct plan_node *n, const char *table);
+// Likewise, for a timer function that may read or change ctx.state.
+bool process_timers_use_state(const struct plan_node *n);
+// Likewise, for a timer function that may read a table which it or `on` may write.
+bool process_timers_use_table(const struct plan_node *n, const char *table);
+// Tests whether only the `on` function of a :process with timers uses this field or column.
+bool process_timers_ignore(const struct plan_node *n, struct bytes field);
 
 #endif

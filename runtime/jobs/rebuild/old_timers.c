@@ -65,7 +65,7 @@ bool old_timers_may_repeat(const struct old_timers *t, const char *id)
 
 struct name_search {
     struct bytes name;
-    bool found;
+    bool found, is_open;
 };
 
 static void find_constant(void *arg, const struct fn_facts *facts)
@@ -73,6 +73,15 @@ static void find_constant(void *arg, const struct fn_facts *facts)
     struct name_search *s = arg;
 
     s->found = s->found || name_set_has(&facts->constants, s->name);
+    s->is_open = s->is_open || facts->constants.is_open;
+}
+
+static bool has_constant(const struct old_code *old, struct bytes name)
+{
+    for (size_t i = 0; i < old->constants.n; i++)
+        if (bytes_eq(old->constants.names[i], name))
+            return true;
+    return false;
 }
 
 bool old_timers_lack(const struct old_timers *t, const char *id, struct plan_node *successor,
@@ -85,9 +94,20 @@ bool old_timers_lack(const struct old_timers *t, const char *id, struct plan_nod
         return false;
     if (!old->has_timers)
         return true;
-    for (size_t i = 0; i < old->constants.n; i++)
-        if (bytes_eq(old->constants.names[i], name))
-            return false;
+    if (has_constant(old, name))
+        return false;
     fn_facts_of_node(successor, find_constant, &search);
     return search.found && !old->constants.is_open;
+}
+
+bool old_timers_differ_in(const struct old_timers *t, const char *id, struct plan_node *successor,
+                          struct bytes name)
+{
+    const struct old_code *old = find_code(t, id);
+    struct name_search search = {.name = name};
+
+    if (old == NULL)
+        return false;
+    fn_facts_of_node(successor, find_constant, &search);
+    return has_constant(old, name) != search.found && !old->constants.is_open && !search.is_open;
 }

@@ -19,5 +19,8 @@ bool old_timers_may_repeat(const struct old_timers *t, const char *id);
 // Tests whether the old operator has no timers, or lacks a name that is a constant of `successor`.
 bool old_timers_lack(const struct old_timers *t, const char *id, struct plan_node *successor,
                      struct bytes name);
+// Tests whether the name is a constant of either the old operator or `successor`, but not of both.
+bool old_timers_differ_in(const struct old_timers *t, const char *id, struct plan_node *successor,
+                          struct bytes name);
 
 #endif

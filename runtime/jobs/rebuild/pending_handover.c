@@ -393,10 +393,14 @@ static int put_new(void *arg, const struct pending_item *x)
 static int put_state(void *arg, struct bytes key, struct bytes state, bool has_timers)
 {
     struct listing *l = arg;
+    struct pending_handover *h = l->h;
 
-    return l->is_old && !has_timers ? 0
-                                    : pending_table_put_state(l->h->table, l->subject->id, key,
-                                                              state, l->is_old, l->err);
+    if (l->is_old && !has_timers)
+        return 0;
+    struct state_digest d =
+        splits_digest(&l->subject->horizons, h->config.plan, &h->old_timers, state, &h->scratch);
+
+    return pending_table_put_state(h->table, l->subject->id, key, d, l->is_old, l->err);
 }
 
 // A timer whose function has failed is still pending, as a parked record.

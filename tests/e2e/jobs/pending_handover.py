@@ -406,6 +406,42 @@ class Splits(Case):
         self.leat("rollback", "j")
         self.finish(2)
 
+    def test_another_field_or_column_does_not_hide_another_period(self):
+        def periods(stream, minutes):
+            p = minutes * MINUTE_MS
+            return stream.replace("ctx.time + %d * 60000", f"(ctx.time // {p} + 1) * {p}")
+
+        added = self.COUNTS.replace("ctx:timer", "ctx.state.last = ctx.time ctx:timer")
+        renamed = self.COUNTS.replace("state.n", "state.count")
+        wider = self.TALLY.replace("n integer", "n integer, note text")
+        for first, second, minutes, code in (
+                (self.COUNTS, added, 30, 4), (added, self.COUNTS, 30, 4),
+                (self.COUNTS, renamed, 30, 4), (self.TALLY, wider, 30, 4),
+                (added, self.COUNTS, 60, 0)):
+            with self.subTest(first=first, second=second, minutes=minutes):
+                self.run_second_version("%s", periods(first, 60), periods(second, minutes), 0, 40)
+                self.assertEqual(self.RESET in self.leat("rollback", "j", code=code), code == 4)
+
+    def test_a_count_that_a_record_resets_holds_the_change(self):
+        stream = SOURCE + """ :process {
+          on = function(v, ctx) if v.id ~= "clock" then
+            local gap, s = %%d * 60000, %s
+            s.n, s.seen = ctx.time - (s.seen or 0) < gap and s.n + 1 or 1, ctx.time
+            %s ctx:timer("due", ctx.time + gap) end end,
+          timer = function(name, ctx) return %s end }"""
+        table = 'table "tally" "id text primary key, n integer, seen integer"\nlocal s = '
+        row = "ctx.db.tally:get(ctx.key)"
+        for job in (stream % ("ctx.state", "", "{ n = ctx.state.n }"),
+                    stream % ("ctx.state", "", "ctx.state"),
+                    table + stream % (row + " or { id = ctx.key }", "ctx.db.tally:put(s)",
+                                      f"{{ n = {row}.n }}")):
+            with self.subTest(job):
+                self.run_second_version(job, 60, 30, 0, 40)
+                self.assert_uncertain(self.leat("rollback", "j", code=4), "timer", self.RESET)
+                self.run_second_version(job, 60, 30, 0, 20)
+                self.leat("rollback", "j")
+                self.finish(2)
+
     def test_a_timer_that_is_not_repeated_keeps_what_has_been_published(self):
         self.run_second_version(self.COUNTS, 60, 30, 0, clock=40)
         self.assert_uncertain(self.leat("rollback", "j", code=4), "timer", self.RESET)
@@ -425,7 +461,7 @@ class Splits(Case):
                 self.assert_uncertain(self.leat("rollback", "j", code=4), "window",
                                       "1 window whose first records version 2 may have published")
 
-    def test_only_a_timer_that_changes_the_state_is_uncertain(self):
+    def test_a_field_that_a_timer_neither_reads_nor_resets_may_differ(self):
         for reset, code in ("ctx.state = nil", 4), ("", 0):
             with self.subTest(reset):
                 self.run_second_version(self.COUNTS.replace("ctx.state.n = 0", reset).replace(
