@@ -19,7 +19,8 @@
 //
 // A server that is restored from a copy of its files reuses transaction ids too, and its WAL may
 // have passed the job's LSN again. So that commit also has a subtransaction that it rolls back. If
-// the server later lacks that id, or has committed it, then it has another history.
+// the server later lacks that id, or has committed it, then it has another history. Since that
+// history may roll back the same id by chance, the ids of several polls are kept.
 #include "runtime/connect/postgres/pg_session.h"
 
 #include <stdlib.h>
@@ -27,7 +28,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/connect/postgres/outbox.h"
 
-enum { POLL_MS = 50, POLL_QUIET_MS = 250, QUIET_AFTER_ROUNDS = 40 };
+enum { POLL_MS = 50, POLL_QUIET_MS = 250, QUIET_AFTER_ROUNDS = 40, ROLLED_BACK_KEPT = 16 };
 
 // Returns the SQL condition for rows not visible in snapshot `last` ("xmin:xmax:running,running").
 // The bounds are constants, so that the planner can use an index. The upper bound makes the planner
@@ -102,11 +103,21 @@ static int check_unaltered(struct pg_session *v, const struct pg_table *t, struc
 #define EMIT_SQL "select pg_logical_emit_message(true, 'leat', '')"
 #define NEXT_XID_SQL "pg_snapshot_xmax(pg_current_snapshot())"
 
-// Notes the first id after the poll's own that was rolled back. It is at most that of the poll's
-// subtransaction, so no crash lets the server assign it again.
-static int note_rolled_back(struct pg_session *v, const char *xid, struct err *e)
+// Returns the noted ids, newest first and each after a space. An older release does not update the
+// note, so they count only at the note's LSN.
+static const char *rolled_back_ids(struct pg_session *v)
 {
-    const char *found;
+    const char *note = buf_cstr(&v->notes[NOTE_ROLLED_BACK]);
+
+    return continuity_lsn(note) == v->lsn ? note + strcspn(note, " ") : "";
+}
+
+// Advances to the poll's LSN, and notes the first id after the poll's own that was rolled back. It
+// is at most that of the poll's subtransaction, so no crash lets the server assign it again.
+static int note_rolled_back(struct pg_session *v, uint64_t lsn, const char *xid, struct err *e)
+{
+    const char *found, *earlier = rolled_back_ids(v);
+    size_t n = 0;
     const char *sql = arena_printf(&v->scratch,
                                    "select x from generate_series(%s::bigint + 1, " NEXT_XID_SQL
                                    "::text::bigint - 1) x"
@@ -114,23 +125,27 @@ static int note_rolled_back(struct pg_session *v, const char *xid, struct err *e
                                    pg_conn_literal(&v->scratch, xid));
     int rc = pg_conn_row(v->conn, sql, &v->scratch, &found, 1, e);
 
+    for (int i = 1; i < ROLLED_BACK_KEPT && earlier[n] != 0; i++)
+        n += 1 + strcspn(earlier + n + 1, " ");
+    v->lsn = lsn;
     if (rc == 1)
-        pg_session_set_note(&v->notes[NOTE_ROLLED_BACK],
-                            arena_printf(&v->scratch, "%X/%X %s", LSN_FMT(v->lsn), found));
+        pg_session_set_note(
+            &v->notes[NOTE_ROLLED_BACK],
+            arena_printf(&v->scratch, "%X/%X %s%.*s", LSN_FMT(lsn), found, (int)n, earlier));
     return rc < 0 ? rc : 0;
 }
 
 int polling_finds_restore(struct pg_session *v, struct err *e)
 {
-    const char *note = buf_cstr(&v->notes[NOTE_ROLLED_BACK]), *xid = strchr(note, ' ');
+    const char *ids = rolled_back_ids(v);
 
-    if (xid == NULL || continuity_lsn(note) != v->lsn)
+    if (ids[0] == 0)
         return 0;
-    const char *sql =
-        arena_printf(&v->scratch,
-                     "select from cast(%s as xid8) x where case when x < " NEXT_XID_SQL
-                     " then pg_xact_status(x) <> 'aborted' else true end",
-                     pg_conn_literal(&v->scratch, xid + 1));
+    const char *sql = arena_printf(&v->scratch,
+                                   "select from unnest(string_to_array(%s, ' ')::xid8[]) x"
+                                   " where case when x < " NEXT_XID_SQL
+                                   " then pg_xact_status(x) <> 'aborted' else true end limit 1",
+                                   pg_conn_literal(&v->scratch, ids + 1));
     return pg_conn_row(v->conn, sql, &v->scratch, NULL, 0, e);
 }
 
@@ -149,8 +164,7 @@ static int store_round(struct pg_session *v, struct err *e)
                      &v->scratch, c, ARRAY_LEN(c), e);
     if (rc < 0)
         return rc;
-    v->lsn = continuity_lsn(c[0]);
-    rc = note_rolled_back(v, c[1], e);
+    rc = note_rolled_back(v, continuity_lsn(c[0]), c[1], e);
     return rc == 0 ? pg_session_commit(v, e) : rc;
 }
 

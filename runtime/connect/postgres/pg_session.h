@@ -57,7 +57,7 @@ enum pg_session_note {
     NOTE_SHOWN,       // the condition that `leat inputs resume` would waive (waivers.c)
     NOTE_WAIVED,      // the conditions that it has waived, in the form of column_set.h
     NOTE_SPENT,       // the ids of the requests that preceded NOTE_SHOWN, in the same form
-    NOTE_ROLLED_BACK, // "LSN XID": an id that was rolled back by the poll at that LSN
+    NOTE_ROLLED_BACK, // "LSN XID...": ids that were rolled back by the polls up to that LSN
     PG_SESSION_NOTES
 };
 
@@ -319,7 +319,7 @@ int initial_snapshot_run(struct pg_session *v, struct err *e) LEAT_CHECKED;
 int replication_run(struct pg_session *v, struct err *e) LEAT_CHECKED;
 int polling_run(struct pg_session *v, struct err *e) LEAT_CHECKED;
 
-// Returns 1 if the server's transactions contradict the last poll that has found rows.
+// Returns 1 if the server's transactions contradict the last polls that have found rows.
 int polling_finds_restore(struct pg_session *v, struct err *e) LEAT_CHECKED;
 
 #endif

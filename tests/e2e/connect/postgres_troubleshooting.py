@@ -3,8 +3,10 @@
 """Tests that each PostgreSQL problem is reported, and that the suggested fix works."""
 import re
 import shutil
+import sqlite3
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
@@ -452,6 +454,36 @@ class Losses(RelayTest):
 
     def test_such_a_server_with_more_transactions_when_polling(self) -> None:
         self.restore_files(POLLING, transactions=100)
+
+    def test_such_a_server_that_has_rolled_back_the_last_id_again(self) -> None:
+        self.use(self.enterContext(Postgres(autovacuum="off")))
+        self.relay_one(POLLING)
+        self.await_cleaned()
+        self.pg.stop()
+        subprocess.run(["cp", "-a", self.pg.data, self.pg.folder / "copy"], check=True)
+        self.pg.start()
+        for n in (2, 3):
+            self.insert(n)
+            self.expect(*range(1, n + 1))
+        self.stop()
+        last = int(self.note("rolled back").split()[1])
+        self.pg.stop()
+        shutil.rmtree(self.pg.data)
+        (self.pg.folder / "copy").rename(self.pg.data)
+        self.pg.start()
+        self.insert(4)
+        while int(self.app.one("select pg_current_xact_id()")) < last - 1:
+            pass
+        self.app.sql("begin; select pg_current_xact_id(); rollback")
+        self.assertEqual(self.app.one(f"select pg_xact_status('{last}')"), "aborted")
+        self.app.sql("select pg_logical_emit_message(true, '', repeat('x', 3000000))")
+        self.server.start()
+        self.resume("has gone back")
+        self.expect(1, 2, 3, 4)
+
+    def note(self, name: str) -> str:
+        with closing(sqlite3.connect(f"{self.server.data}/jobs/relay/postgres.db")) as db:
+            return str(db.execute("select text from notes where name = ?", [name]).fetchone()[0])
 
     def test_a_crash_is_no_restore_when_polling(self) -> None:
         self.use(self.enterContext(Postgres()))
