@@ -491,6 +491,27 @@ static int warn_of_rollback(struct pg_session *v, struct pg_session_table *t, st
     return rc < 0 ? rc : 0;
 }
 
+// A snapshot reflects transactions that the stream has yet to send, so no landmark covers them. If
+// the server has restarted in between, nothing tells whether it still has them.
+static int warn_of_unreached_snapshot(struct pg_session *v, const struct pg_facts *f, struct err *e)
+{
+    if (v->plan->polls || f->newest <= v->lsn)
+        return 0;
+    const char *sql = arena_printf(
+        &v->scratch, "select where extract(epoch from pg_postmaster_start_time()) * 1000 > %lld",
+        (long long)v->time_ms);
+    int rc = pg_conn_row(v->conn, sql, &v->scratch, NULL, 0, e);
+
+    if (rc == 1)
+        trace_job(TRACE_WARN, v->receiver->plan->job,
+                  "PostgreSQL has restarted before the job's stream reached its last snapshot, so "
+                  "a restore cannot be detected. If the server was restored from a copy of its "
+                  "files, stop leat and have the tables read again: select "
+                  "pg_drop_replication_slot('%s')",
+                  v->plan->slot);
+    return rc < 0 ? rc : 0;
+}
+
 // Returns 1 if rows of the outbox may have been cleaned up before the job's first start. A job with
 // a slot may not need to bypass row security, and then only the statistics can tell.
 static int find_cleaned(struct pg_session *v, const struct pg_table *t, struct err *e)
@@ -636,7 +657,9 @@ int pg_handshake(struct pg_session *v, struct err *e)
     if (rc != 0)
         return rc;
     enum pg_verdict verdict = continuity_check(&f);
-    if (verdict != PG_CONTINUE && verdict != PG_BEGIN)
+    if (verdict == PG_CONTINUE)
+        rc = warn_of_unreached_snapshot(v, &f, e);
+    else if (verdict != PG_BEGIN)
         rc = may_start_over(v, verdict, verdict_message(verdict, &f, &v->scratch), e);
     for (int i = 0; i < v->n_tables && rc == 0; i++)
         rc = settle_table(v, &v->tables[i], verdict, e);

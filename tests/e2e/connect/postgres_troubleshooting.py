@@ -466,7 +466,8 @@ class Losses(RelayTest):
             self.insert(n)
             self.expect(*range(1, n + 1))
         self.stop()
-        last = int(self.note("rolled back").split()[1])
+        [(note,)] = self.in_spool("select text from notes where name = 'rolled back'")
+        last = int(note.split()[1])
         self.pg.stop()
         shutil.rmtree(self.pg.data)
         (self.pg.folder / "copy").rename(self.pg.data)
@@ -481,9 +482,26 @@ class Losses(RelayTest):
         self.resume("has gone back")
         self.expect(1, 2, 3, 4)
 
-    def note(self, name: str) -> str:
-        with closing(sqlite3.connect(f"{self.server.data}/jobs/relay/postgres.db")) as db:
-            return str(db.execute("select text from notes where name = ?", [name]).fetchone()[0])
+    def in_spool(self, statement: str) -> list[tuple[str, ...]]:
+        with closing(sqlite3.connect(f"{self.server.data}/jobs/relay/postgres.db")) as db, db:
+            return db.execute(statement).fetchall()
+
+    def test_a_restart_before_the_stream_has_reached_a_snapshot(self) -> None:
+        self.use(self.enterContext(Postgres()))
+        self.relay_one()
+        for n, restarts in ((2, False), (3, True)):
+            self.stop()
+            # As if the job had stopped right after a snapshot at the end of the WAL.
+            self.app.sql("select pg_logical_emit_message(true, '', '')")
+            end = self.app.one("select pg_current_wal_flush_lsn()")
+            self.in_spool(f"update notes set text = '{end}' where name = 'outbox shop: read'")
+            if restarts:
+                self.pg.stop()
+                self.pg.start()
+            self.insert(n)
+            self.server.start()
+            self.expect(*range(1, n + 1))
+            self.assertEqual("a restore cannot be detected" in self.server.trace(), restarts)
 
     def test_a_crash_is_no_restore_when_polling(self) -> None:
         self.use(self.enterContext(Postgres()))
