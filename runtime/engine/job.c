@@ -420,6 +420,8 @@ static int64_t next_wake(struct job *j, int64_t step_wait)
         t = watermark_next(&j->in.sources[i].wm, j->now);
         at = t < at ? t : at;
     }
+    if (j->run.warnings_due > j->now)
+        at = min_i64(at, j->run.warnings_due);
     t = j->ready ? job_deadlines_wait_ms(j) : INT64_MAX;
     if (t < JOB_WAIT_MS_MAX && j->now + t < at)
         at = j->now + t;

@@ -109,7 +109,7 @@ void job_publish_status(struct job *j)
     snprintf(s.schema_why, sizeof s.schema_why, "%s", schemas_warning(j->run.schemas));
     inputs_tell_missing_columns(&j->in, s.schema_why, s.lost_columns);
     if (j->ready)
-        source_stages_warn(&j->run, &j->in, s.lag, !job_has_sealed_step(j), s.schema_why);
+        source_stages_warn(&j->run, &j->in, s.lag, j->now, !job_has_sealed_step(j), s.schema_why);
     job_hold_describe(&j->in, &s.hold);
     s.looked = (!j->uninformed && !(recovers && j->state == JOB_RUNNING)) || s.lag > 0;
     s.done = j->nothing_left && j->ready && !recovers && s.lag == 0 && s.hold.offsets == 0 &&

@@ -96,6 +96,32 @@ test("a complete snapshot deletes the rows that it lacks, whichever partition la
   t:rebuild()
 end)
 
+test("a snapshot counts even if its last row has no mark", function(t)
+  for id, mark in ipairs { "first", "true", "true", "last" } do send(t, 10, id, mark) end
+  send(t, 20, 2, "true") -- compaction has removed the rows 1 and 4 of this snapshot
+  send(t, 21, 1)
+  send(t, 22, 4)
+  has(t, "1,2,3,4", 1)
+  send(t, 30, 1, "first") -- the only row of the first table
+  has(t, "1,2,3,4", 3)
+  t:restart()
+  t:send("rows", { op = "delete stale rows" })
+  has(t, "1", 0)
+end)
+
+test("the end of a complete snapshot deletes no rows of an unfinished one", function(t)
+  local function read(name, lsn, id, mark)
+    t:send("complete", { op = "r", after = { id = id },
+                         source = { table = name, lsn = lsn, snapshot = mark } }, { key = id })
+  end
+  read("a", 10, 1, "first")
+  read("a", 10, 2, "last_in_data_collection")
+  read("a", 20, 1, "first")
+  read("b", 30, 3, "last")
+  t:rows("select group_concat(id) as ids from complete", { { ids = "1,2,3" } })
+  counted(t, "stale-rows", 1)
+end)
+
 test("an incremental snapshot makes no row stale", function(t)
   send(t, 10, 1, "last")
   send(t, 20, 2, "incremental")

@@ -36,6 +36,34 @@ struct debezium_position debezium_position_at(const uint8_t *p)
                                       .is_snapshot = p[60] != 0};
 }
 
+void debezium_positions_add(struct buf *out, struct bytes all, const struct debezium_position *at)
+{
+    bool is_latest = true;
+
+    for (size_t i = 0; i + POSITION_BYTES <= all.n; i += POSITION_BYTES) {
+        struct debezium_position other = debezium_position_at(all.p + i);
+        bool is_alike = other.table == at->table && other.is_snapshot == at->is_snapshot;
+
+        if (is_alike && debezium_order(at, &other) >= 0)
+            continue;
+        is_latest = is_latest && !is_alike;
+        debezium_position_put(out, &other);
+    }
+    if (is_latest)
+        debezium_position_put(out, at);
+}
+
+bool debezium_positions_cover(struct bytes snapshots, const struct debezium_position *at)
+{
+    for (size_t i = 0; i + POSITION_BYTES <= snapshots.n; i += POSITION_BYTES) {
+        struct debezium_position other = debezium_position_at(snapshots.p + i);
+
+        if (other.table == at->table)
+            return !debezium_precedes_snapshot(&other, at);
+    }
+    return false;
+}
+
 // Returns how many fields with a length an entry has.
 static size_t n_counted(uint8_t flags)
 {

@@ -7,7 +7,8 @@
 //   'm' and an origin   the same, for a row whose primary key is being changed
 //   't'                 a position for each table: that of its latest truncate, and with
 //                       is_snapshot that of the latest snapshot whose stale rows were deleted
-//   's'                 a position for each table: that of the last row of its latest snapshot
+//   's'                 a position for each table: that of a row of its latest snapshot, which is
+//                       the last row if that was marked
 //
 //   position   table:8  log:8  major:8  minor:8  commit_us:8  emitted_ns:8  offset:8  partition:4
 //              is_snapshot:1
@@ -41,6 +42,10 @@ struct debezium_entry {
 
 void debezium_position_put(struct buf *out, const struct debezium_position *p);
 struct debezium_position debezium_position_at(const uint8_t *p);
+// Copies the content of 't' or 's', and adds `at` unless its table has a later position.
+void debezium_positions_add(struct buf *out, struct bytes all, const struct debezium_position *at);
+// Tests whether the content of 's' has the snapshot of the row at `at`, or a later one.
+bool debezium_positions_cover(struct bytes snapshots, const struct debezium_position *at);
 
 // Returns the origin of a change, which is the key of its 'm' entry.
 struct bytes debezium_origin(const struct debezium_position *p, struct arena *a);

@@ -682,20 +682,9 @@ static int note_latest(const struct debezium_rows *d, struct bytes entry,
 {
     struct buf kept = BUF_EMPTY;
     struct bytes all;
-    bool is_latest = true;
     int rc = get(d, entry, a, &all, e);
 
-    for (size_t i = 0; i + POSITION_BYTES <= all.n; i += POSITION_BYTES) {
-        struct debezium_position other = debezium_position_at(all.p + i);
-        bool is_alike = other.table == at->table && other.is_snapshot == at->is_snapshot;
-
-        if (is_alike && debezium_order(at, &other) >= 0)
-            continue;
-        is_latest = is_latest && !is_alike;
-        debezium_position_put(&kept, &other);
-    }
-    if (is_latest)
-        debezium_position_put(&kept, at);
+    debezium_positions_add(&kept, all, at);
     if (rc == 0)
         rc = put(d, entry, buf_bytes(&kept), e);
     buf_deinit(&kept);
@@ -719,7 +708,8 @@ static int count_stale(const struct debezium_rows *d, struct arena *a, int64_t *
 }
 
 // Gives the snapshots that ended before a user's record, or with `later` the others. In a rebuild,
-// another partition may have reached a snapshot that the user could not know of.
+// another partition may have reached a snapshot that the user could not know of. A snapshot's last
+// row selects only its own table, since the snapshots of the others may be unfinished.
 static int select_snapshots(const struct debezium_rows *d, const struct debezium_position *record,
                             bool later, struct arena *a, struct bytes *out, struct err *e)
 {
@@ -730,15 +720,24 @@ static int select_snapshots(const struct debezium_rows *d, const struct debezium
     for (size_t i = 0; i + POSITION_BYTES <= all.n; i += POSITION_BYTES) {
         struct debezium_position end = debezium_position_at(all.p + i);
 
-        if ((debezium_order(&end, record) > 0) == later)
+        if (debezium_same_table(&end, record) && (debezium_order(&end, record) > 0) == later)
             debezium_position_put(&selected, &end);
     }
     *out = arena_move(a, &selected);
     return rc;
 }
 
-int debezium_rows_end_snapshot(const struct debezium_rows *d, const struct debezium_position *at,
-                               struct arena *a, int64_t *n_stale, struct err *e)
+int debezium_rows_is_new_snapshot(const struct debezium_rows *d, const struct debezium_position *at,
+                                  struct arena *a, struct err *e)
+{
+    struct bytes all;
+    int rc = get(d, SNAPSHOTS, a, &all, e);
+
+    return rc != 0 ? rc : !debezium_positions_cover(all, at);
+}
+
+int debezium_rows_note_snapshot(const struct debezium_rows *d, const struct debezium_position *at,
+                                struct arena *a, int64_t *n_stale, struct err *e)
 {
     int rc = note_latest(d, SNAPSHOTS, at, a, e);
 

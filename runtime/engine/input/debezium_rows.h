@@ -34,11 +34,12 @@
 //   delete   is `before`, and has displaced one the displaced row is restored and emitted
 //   any      has survived a later delete        redelivered: ignored
 //
-// A row is stale if its version is from before the last finished snapshot of its table. Either it
-// was deleted while the connector had no position, or the snapshot was filtered. Events do not tell
+// A row is stale if its version is from before the last snapshot of its table. Either it was
+// deleted while the connector had no position, or the snapshot was filtered. Events do not tell
 // which, so stale rows are only counted until a user decides, with a record or with the setting
 // complete_snapshots. Deleting them is a truncate at the snapshot, so stale changes that arrive
-// from other partitions afterwards are ignored.
+// from other partitions afterwards are ignored. A snapshot counts from its first row on, because
+// the mark of its last row may never come. Only that mark lets complete_snapshots delete rows.
 #ifndef LEAT_ENGINE_INPUT_DEBEZIUM_ROWS_H
 #define LEAT_ENGINE_INPUT_DEBEZIUM_ROWS_H
 
@@ -87,9 +88,12 @@ int debezium_rows_truncate(const struct debezium_rows *d, const struct debezium_
                            int (*each)(void *arg, struct bytes key, struct bytes value), void *arg,
                            struct err *e) LEAT_CHECKED;
 
-// Stores the position of a snapshot's last row, and counts the stale rows of all tables.
-int debezium_rows_end_snapshot(const struct debezium_rows *d, const struct debezium_position *at,
-                               struct arena *a, int64_t *n_stale, struct err *e) LEAT_CHECKED;
+// Returns 1 if a snapshot's row is of a later snapshot than the one stored for its table.
+int debezium_rows_is_new_snapshot(const struct debezium_rows *d, const struct debezium_position *at,
+                                  struct arena *a, struct err *e) LEAT_CHECKED;
+// Stores the position of a snapshot's row, and counts the stale rows of all tables.
+int debezium_rows_note_snapshot(const struct debezium_rows *d, const struct debezium_position *at,
+                                struct arena *a, int64_t *n_stale, struct err *e) LEAT_CHECKED;
 // Forgets the snapshots that ended before `at`, and counts the rows that are still stale.
 int debezium_rows_keep_stale(const struct debezium_rows *d, const struct debezium_position *at,
                              struct arena *a, int64_t *n_stale, struct err *e) LEAT_CHECKED;

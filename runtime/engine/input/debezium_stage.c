@@ -29,6 +29,7 @@
 #include <stdio.h>
 
 #include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
@@ -37,6 +38,8 @@
 #include "runtime/engine/run/run.h"
 
 enum { NAME_BYTES = 300 };
+// A snapshot whose last row is not marked counts as finished when it has had no row for this long.
+enum { SNAPSHOT_SILENCE_MS = 60000 };
 
 // The numbers that describe the tracked key. DUPLICATE_KEY is from hash_key, or 0 if there is none.
 enum { DUPLICATE_KEY, DUPLICATE_TABLE, DUPLICATE_TIME, DUPLICATE_PARTITION, DUPLICATE_OFFSET };
@@ -55,6 +58,8 @@ struct debezium_stage {
     struct debezium_columns columns;
     int64_t n_stale;
     bool knows_stale, has_logged_stale;
+    struct debezium_position ended; // the last row that was marked as a snapshot's last
+    int64_t snapshot_until;         // the time until which a snapshot may be running; 0: none is
     struct err null_warning, key_warning; // the code is 0 until the first occurrence
     struct duplicate_key duplicate;
     bool knows_duplicate, has_logged_duplicate;
@@ -151,10 +156,32 @@ static int end_snapshot(struct run *r, const struct input_source *s,
                         const struct debezium_position *at, struct err *e)
 {
     int64_t n;
-    int rc = debezium_rows_end_snapshot(rows_of(r, s), at, r->arena, &n, e);
+    int rc = debezium_rows_note_snapshot(rows_of(r, s), at, r->arena, &n, e);
 
+    stage_of(r, s)->ended = *at;
+    stage_of(r, s)->snapshot_until = 0;
     if (rc == 0)
         rc = forget_duplicate(r, s, at, at->commit_us, e);
+    return rc != 0 ? rc : set_stale(r, s, n, e);
+}
+
+// Runs before a snapshot's other rows. The first that the job reads makes all older rows stale.
+static int continue_snapshot(struct run *r, const struct input_source *s, const struct event *ev,
+                             struct err *e)
+{
+    struct debezium_stage *d = stage_of(r, s);
+    const struct debezium_position *at = &ev->change->position;
+    int64_t n;
+
+    if (at->table != d->ended.table || debezium_precedes_snapshot(&d->ended, at)) {
+        d->snapshot_until = min_i64(ev->timestamp, r->now) + SNAPSHOT_SILENCE_MS;
+        r->warnings_due = max_i64(r->warnings_due, d->snapshot_until);
+    }
+
+    int rc = debezium_rows_is_new_snapshot(&d->rows, at, r->arena, e);
+    if (rc != 1)
+        return rc;
+    rc = debezium_rows_note_snapshot(&d->rows, at, r->arena, &n, e);
     return rc != 0 ? rc : set_stale(r, s, n, e);
 }
 
@@ -258,8 +285,8 @@ static int note_outcome(struct run *r, const struct input_source *s, const struc
 
 // Returns whether the source has stale rows, and formats the warning. Until the job has caught up,
 // the rest of the snapshot may be waiting in other partitions.
-static bool report_stale(struct run *r, const struct input_source *s, int64_t lag, bool may_read,
-                         struct err *out)
+static bool report_stale(struct run *r, const struct input_source *s, int64_t lag, int64_t now,
+                         bool may_read, struct err *out)
 {
     struct debezium_stage *d = stage_of(r, s);
     char name[NAME_BYTES];
@@ -269,13 +296,14 @@ static bool report_stale(struct run *r, const struct input_source *s, int64_t la
         d->knows_stale =
             run_number_get(r, number_name(r, s, "stale-rows", name), &d->n_stale, out) >= 0;
     }
-    d->has_logged_stale = d->has_logged_stale && d->n_stale > 0;
-    if (d->n_stale == 0 || (!d->has_logged_stale && (lag > 0 || !d->knows_stale)))
+    bool has_stale = d->n_stale > 0 && now >= d->snapshot_until;
+    d->has_logged_stale = d->has_logged_stale && has_stale;
+    if (!has_stale || (!d->has_logged_stale && (lag > 0 || !d->knows_stale)))
         return false;
     (void)err_set(out, LEAT_ESCHEMA,
-                  "the last snapshot in %.90s lacks %lld row%s that the job has. If it covers the "
-                  "whole table, run: echo '{\"op\":\"delete stale rows\"}' | leat produce %.90s. "
-                  "If it is filtered, send \"keep stale rows\" instead",
+                  "the last snapshot in %.90s lacks %lld row%s that the job has. If it has "
+                  "finished and covers the whole table, run: echo '{\"op\":\"delete stale rows\"}' "
+                  "| leat produce %.90s. If it is filtered, send \"keep stale rows\" instead",
                   s->plan->topic, COUNTED(d->n_stale), s->plan->topic);
     if (!d->has_logged_stale)
         log_warning(r, out->text);
@@ -306,13 +334,13 @@ static bool report_duplicate(struct run *r, const struct input_source *s, int64_
     return true;
 }
 
-static void stage_warning(struct run *r, const struct input_source *s, int64_t lag, bool may_read,
-                          struct err *out)
+static void stage_warning(struct run *r, const struct input_source *s, int64_t lag, int64_t now,
+                          bool may_read, struct err *out)
 {
     struct debezium_stage *d = stage_of(r, s);
     bool has_duplicate = report_duplicate(r, s, lag, may_read, out);
 
-    if (report_stale(r, s, lag, may_read, out) || has_duplicate)
+    if (report_stale(r, s, lag, now, may_read, out) || has_duplicate)
         return;
     *out = d->key_warning.code != 0 ? d->key_warning : d->null_warning;
     if (out->code == 0)
@@ -440,6 +468,8 @@ static int stage_record(struct run *r, const struct input_source *s, struct inpu
     if (c->op != DEBEZIUM_TRUNCATE) {
         int rc = c->ends_snapshot ? finish_snapshot(&t) : 0;
 
+        if (c->shows_snapshot)
+            rc = continue_snapshot(r, s, &p->event, e);
         r->arena = &p->arena;
         return rc != 0 ? rc : enter_change(r, s, p, next->omit ? NULL : next, e);
     }

@@ -23,15 +23,15 @@ int source_stage_again(struct run *r, const struct input_source *s, struct event
     return r->stages[s->node]->ops->again(r, s, ev, class, e);
 }
 
-void source_stages_warn(struct run *r, const struct inputs *in, int64_t lag, bool may_read,
-                        char text[ERR_TEXT_MAX])
+void source_stages_warn(struct run *r, const struct inputs *in, int64_t lag, int64_t now,
+                        bool may_read, char text[ERR_TEXT_MAX])
 {
     for (const struct input_source *s = in->sources; s < in->sources + in->n_sources; s++) {
         struct err why;
 
         if (r->stages[s->node] == NULL)
             continue;
-        r->stages[s->node]->ops->warning(r, s, lag, may_read, &why);
+        r->stages[s->node]->ops->warning(r, s, lag, now, may_read, &why);
         if (text[0] == 0)
             snprintf(text, ERR_TEXT_MAX, "%s", why.text);
     }

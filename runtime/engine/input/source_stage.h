@@ -33,8 +33,8 @@ struct source_stage_ops {
     int (*again)(struct run *r, const struct input_source *s, struct event *ev, int class,
                  struct err *e);
     // Formats the stage's warning, or "". It reads the store only if `may_read`.
-    void (*warning)(struct run *r, const struct input_source *s, int64_t lag, bool may_read,
-                    struct err *out);
+    void (*warning)(struct run *r, const struct input_source *s, int64_t lag, int64_t now,
+                    bool may_read, struct err *out);
     void (*close)(struct source_stage *stage);
 };
 
@@ -50,8 +50,8 @@ int source_stage_again(struct run *r, const struct input_source *s, struct event
                        struct err *e) LEAT_CHECKED;
 
 // Copies the first warning of the stages, or else of the operators, into `text` if that is empty.
-void source_stages_warn(struct run *r, const struct inputs *in, int64_t lag, bool may_read,
-                        char text[ERR_TEXT_MAX]);
+void source_stages_warn(struct run *r, const struct inputs *in, int64_t lag, int64_t now,
+                        bool may_read, char text[ERR_TEXT_MAX]);
 
 // Tests whether the partition's head goes through the stage of its source.
 static inline bool source_stage_takes(const struct input_part *p)

@@ -124,6 +124,7 @@ struct run {
     struct buf taken;        // the uint64_t hashes that run_taken has noted for this record
     struct state **old_rows; // by node: the rows of changelog sources whose $old is read; or NULL
     struct source_stage **stages; // by node, NULL where there is none (input/source_stage.h)
+    int64_t warnings_due;         // the time until which a stage withholds a warning, or 0
     int row_source;          // the source of the row that is being processed
     struct legacy_keys **former_keys; // by node, each loaded when it is first needed; or NULL
 

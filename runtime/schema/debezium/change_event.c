@@ -537,17 +537,22 @@ static int refuse_foreign(const struct value_object *o, struct err *e)
     return err_set(e, LEAT_ESCHEMA, "the record %s", what);
 }
 
-// Tests for the mark of a table's last row. Incremental snapshots and empty tables have none.
-static bool is_last_of_snapshot(const struct value_object *envelope, struct arena *a)
+// Reads the mark of a snapshot's row. The only row of the first table is marked "first", not as its
+// last. Without a position in the log, the rows in the middle do not tell which snapshot has them.
+static void read_snapshot_mark(const struct value_object *envelope, struct arena *a,
+                               struct debezium_change *c)
 {
     const struct value *block = json_object_find(envelope, "source");
 
     if (!value_is_object(block))
-        return false;
+        return;
 
     struct value_object source = connect_members(block, a);
     struct bytes mark = json_object_text(&source, "snapshot");
-    return bytes_eq_str(mark, "last") || bytes_eq_str(mark, "last_in_data_collection");
+    c->ends_snapshot = bytes_eq_str(mark, "last") || bytes_eq_str(mark, "last_in_data_collection");
+    c->shows_snapshot = bytes_eq_str(mark, "first") ||
+                        bytes_eq_str(mark, "first_in_data_collection") ||
+                        (bytes_eq_str(mark, "true") && c->position.log != 0);
 }
 
 // Sets the change's operation and position, and gives the row of an upsert.
@@ -581,7 +586,8 @@ static int read_envelope(struct reading *x, const struct datum *envelope, struct
                        shown(json_object_find(&o, "op"), x->arena));
     debezium_position_read(&o, x->arena, &c->position);
     c->position.is_snapshot = op.p[0] == 'r';
-    c->ends_snapshot = c->position.is_snapshot && is_last_of_snapshot(&o, x->arena);
+    if (c->position.is_snapshot)
+        read_snapshot_mark(&o, x->arena, c);
     // With REPLICA IDENTITY FULL an update has `before`, and the connector takes the values there.
     x->omits_unchanged =
         x->omits_unchanged && c->position.log == DEBEZIUM_LOG_POSTGRES &&

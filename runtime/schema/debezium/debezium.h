@@ -68,7 +68,7 @@ bool debezium_same_table(const struct debezium_position *a, const struct debeziu
 // if the change came first, a positive one if the truncate did, and 0 if that is not known.
 int debezium_order(const struct debezium_position *change,
                    const struct debezium_position *truncate);
-// Returns whether a row's version is from before the snapshot that ends at `end`.
+// Returns whether a row's version is from before the snapshot that has the row at `end`.
 bool debezium_precedes_snapshot(const struct debezium_position *version,
                                 const struct debezium_position *end);
 
@@ -119,7 +119,8 @@ struct debezium_change {
     size_t n_doubtful;
     struct bytes null_array; // a column that may be a multidimensional array, or BYTES_NULL
     enum debezium_scope scope;
-    bool ends_snapshot; // the row is the last of its table in a snapshot
+    bool ends_snapshot;  // the row is the last of its table in a snapshot
+    bool shows_snapshot; // it is another row of a snapshot that is not incremental
     bool is_create;
     bool changes_key;  // the event is the delete or the create of an update of the primary key
     bool is_completed; // the record was made by debezium_completed_row

@@ -8,6 +8,7 @@ import random
 import sqlite3
 import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
 from typing import Any
@@ -246,6 +247,23 @@ class UniqueKeys(unittest.TestCase):
         server.wait_job("keys", lambda job: "not unique" in str(job))
         server.kill()
         server.start().wait_job("keys", lambda job: "not unique" in str(job))
+
+
+class UnmarkedSnapshots(unittest.TestCase):
+    def test_stale_rows_are_reported_once_the_snapshot_is_silent(self) -> None:
+        server = Server("--topic", "a=1", command="run")
+        server.args.insert(0, server.file("j.lua", '''job "j" { version = 1 }
+          from "a" { format = "debezium" } :into(table "t" "id integer primary key")'''))
+        self.enterContext(server)
+        began = time.time()
+        with server.connect() as c:
+            assert c.produce("a", 0, batch([(b"%d" % key, json.dumps({
+                "op": "r", "after": {"id": key},
+                "source": {"table": "t", "lsn": lsn, "snapshot": mark}}).encode())
+                for lsn, key, mark in ((1, 1, "first"), (1, 2, "last"), (2, 1, "first"))],
+                timestamp=int(began - 56) * 1000))[0] == 0
+        until(server.trace, lambda: "the last snapshot in a lacks 1 row" in server.trace())
+        self.assertGreater(time.time(), began + 3, "the snapshot may still have been running")
 
 
 class Checks(unittest.TestCase):
