@@ -53,6 +53,7 @@ struct source_place {
     int64_t next;
     int32_t epoch; // the leader epoch of the marked record; -1: not known
     struct source_mark mark;
+    struct source_mark anchor; // the stored result of source_remote_ops.anchor
     bool aside; // the partition is no input, so no dashboard is told of its lag
 };
 
@@ -73,6 +74,9 @@ struct source_remote_ops {
     // Says where the job begins, once, before the first fetch. Reading ahead starts with the next
     // call of `bounds`. The job never fetches below this offset or below what it has committed.
     void (*read_from)(struct source_partition *p, const struct source_place *at);
+    // Gives an older record, which is known to be from the log that the job began with. The last
+    // record may come from a topic that has replaced it. All zero if the topic's id tells that.
+    struct source_mark (*anchor)(struct source_partition *p);
     // Ends reading, and forgets what was known of the partition.
     void (*release)(struct source_partition *p);
     // The time on the monotonic clock before which all that was stable lies within `bounds`, and

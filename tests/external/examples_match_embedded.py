@@ -70,9 +70,9 @@ def run_all(server: Server) -> None:
 
 def outcome(job: Job, server: Server) -> Outcome:
     found: Outcome = determinism.tables(job, server.data, job.name)
-    # Only an external topic needs a count of its offsets without records.
+    # Only an external topic needs an anchor, and a count of its offsets without records.
     found["table _leat_numbers"] = [row for row in found.get("table _leat_numbers", [])
-                                    if f"'unread {TAG}." not in row]
+                                    if f"'unread {TAG}." not in row and "'anchor " not in row]
     for topic in job.outputs:
         server.wait_for_markers(topic, 3)
         for line in server.leat("consume", topic, "--json").out.splitlines():

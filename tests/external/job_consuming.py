@@ -307,6 +307,37 @@ def recreated_between_two_fetches(r: Rig) -> None:
 
 
 @among(SHARED)
+def recreated_just_before_an_exit(r: Rig) -> None:
+    """The job's last record is in the new topic too, as if it had read it from there."""
+    def send(n: int) -> None:
+        r.append(batch(records([n]), timestamp=now))
+
+    now = int(time.time() * 1000)
+    r.create()
+    r.prepare(job_with())
+    send(1)
+    r.run_to_end()
+    anchor = r.sql("select '(' || quote(name) || ', ' || value || ')' from _leat_numbers"
+                   " where name glob 'anchor *'")
+    send(2)
+    r.run_to_end()
+    for row in anchor:  # a slow run may have had time for an audit
+        r.sql(f"replace into _leat_numbers values {row}")
+    r.cluster.delete(r.topic)
+    r.create()
+    send(3)
+    send(2)
+    r.server.start()
+    r.stops(ANOTHER_LOG)
+    r.resume()
+    r.expect([1, 2, 3, 2])
+    r.server.kill()
+    r.server.start()
+    send(4)
+    r.expect([1, 2, 3, 2, 4])
+
+
+@among(SHARED)
 def recreated_with_fewer_partitions(r: Rig) -> None:
     """The job's consumer must close while it is assigned a partition that no longer exists."""
     r.create(2)

@@ -19,7 +19,8 @@
 // A partition's log can also be replaced between two successful fetches. The last fetched record
 // then comes from the new log, so comparing it proves nothing. A periodic check (the audit)
 // therefore refetches an older record (the anchor). If the anchor is unchanged, the record that was
-// newest when the audit began becomes the next anchor.
+// newest when the audit began becomes the next anchor. The job stores the anchor, so that a restart
+// cannot skip its audit.
 //
 // OFFSET_OUT_OF_RANGE does not say whether the offset is too low or too high; ListOffsets tells.
 #include "runtime/connect/kafka/input_partition_state.h"
@@ -49,7 +50,9 @@ void partition_state_read_from(struct external_partition *f, const struct source
     fetch_buffer_init(&f->buffer, at);
     f->reading = true;
     f->trust = PARTITION_STATE_TRUSTED;
-    f->anchor = at->mark;
+    f->anchor = at->anchor.sign != 0 ? at->anchor : at->mark;
+    if (f->anchor.offset != at->mark.offset)
+        (void)partition_state_audit(f);
     f->short_ms = f->seen.stable < at->next ? f->seen.sent_ms : 0;
 }
 

@@ -205,6 +205,17 @@ static struct source_mark part_mark(struct source_partition *handle, int64_t nex
     return mark;
 }
 
+static struct source_mark part_anchor(struct source_partition *handle)
+{
+    struct kafka_source_part *p = lock_part(handle);
+    struct source_mark mark = {0};
+
+    if (uuid_is_zero(p->topic->info.id) && p->state.trust != PARTITION_STATE_DIVERGED)
+        mark = p->state.anchor;
+    unlock_part(p);
+    return mark;
+}
+
 static int part_resume(struct source_partition *handle, struct source_mark m, struct err *e)
 {
     struct kafka_source_part *p = lock_part(handle);
@@ -293,6 +304,7 @@ static void part_refresh(struct source_partition *handle)
 
 static const struct source_remote_ops remote_ops = {
     .read_from = part_read_from,
+    .anchor = part_anchor,
     .release = part_release,
     .seen_ms = part_seen_ms,
     .polls = part_polls,

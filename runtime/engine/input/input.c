@@ -322,6 +322,8 @@ static int start_new(struct inputs *in, struct input_part *p, bool known, struct
         rc = input_find_missed(in, p, e);
     if (rc == 0 && p - in->parts >= in->n_begun)
         rc = input_load_read(in, p, e);
+    if (rc == 0 && p - in->parts >= in->n_begun)
+        rc = input_load_anchor(in, p, e);
     if (rc != 0)
         return rc;
     if (in->sources[p->source].is_commands && in->skips_commands) {

@@ -59,6 +59,8 @@ struct input_part {
     int32_t epoch;              // leader epoch of the record before `next`; -1: not known
     struct source_hold hold;    // what holds `stable` back
     struct source_mark resumed; // the stored mark with which the job began
+    struct source_mark anchor;  // the one that is stored, or about to be (source_remote_ops)
+    bool has_new_anchor;        // `anchor` is yet to be stored
     bool disowned; // the log is another one, and the mark that shows it is to be stored
     bool misses_rows; // its outbox has lost rows, which is yet to be stored
     struct compaction_gaps compacted;
@@ -225,6 +227,9 @@ void inputs_tell_seconds(const struct inputs *in, int64_t now, char *out, size_t
 void inputs_tell_missing_columns(const struct inputs *in, char *warning, char *lost);
 // Whether a topic can be the one that had the id `known`.
 bool input_is_same_topic(struct uuid known, const struct source_topic *is);
+int input_load_anchor(struct inputs *in, struct input_part *p, struct err *e) LEAT_CHECKED;
+// Stores the partition's anchor if it has changed. Call it inside a step.
+int input_write_anchor(struct inputs *in, struct input_part *p, struct err *e) LEAT_CHECKED;
 // Tells the partitions from n_begun on where the job begins.
 void inputs_begin(struct inputs *in);
 // A remote partition also falls silent when its leader is cut off. Returns false, and has the

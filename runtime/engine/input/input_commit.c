@@ -62,11 +62,13 @@ int inputs_write(struct inputs *in, struct err *e)
     int rc = 0;
 
     for (int i = 0; i < in->n_parts && rc == 0; i++) {
-        const struct input_part *p = &in->parts[i];
+        struct input_part *p = &in->parts[i];
 
         rc = compaction_gaps_write(&p->compacted, in->store, e);
         if (rc == 0)
             rc = input_write_lost(in, p, e);
+        if (rc == 0)
+            rc = input_write_anchor(in, p, e);
     }
     return rc;
 }
@@ -79,7 +81,7 @@ void inputs_committed(struct inputs *in)
             (struct input_position){p->committed, p->stored_epoch, p->stored, p->stored_n_read};
         p->stored_n_read = p->n_read;
         p->committed = p->next;
-        p->misses_rows = false;
+        p->misses_rows = p->has_new_anchor = false;
         p->stored = *wm_of(in, p);
         p->stored_epoch = p->epoch;
         compaction_gaps_stored(&p->compacted, in->plan->job);

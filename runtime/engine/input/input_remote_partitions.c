@@ -3,21 +3,78 @@
 // Input handling that applies only to remote partitions (source_remote_ops).
 #include "runtime/engine/input/input.h"
 
+#include <stdio.h>
+
 enum { CLOCKS_APART_MS = 20 }; // tolerance between wall-clock and monotonic readings
+enum { NAME_BYTES = 300 };
 
 bool input_is_same_topic(struct uuid known, const struct source_topic *is)
 {
     return uuid_eq(known, is->id) || (is->remote && (uuid_is_zero(known) || uuid_is_zero(is->id)));
 }
 
+static const char *anchor_name(const struct inputs *in, const struct input_part *p,
+                               const char *field, char out[NAME_BYTES])
+{
+    snprintf(out, NAME_BYTES, "anchor %s %.255s/%d", field, in->sources[p->source].plan->topic,
+             p->partition);
+    return out;
+}
+
+int input_load_anchor(struct inputs *in, struct input_part *p, struct err *e)
+{
+    struct store *s = in->store;
+    char name[NAME_BYTES];
+
+    p->anchor = (struct source_mark){0};
+    if (p->log->ops->remote == NULL)
+        return 0;
+    int rc = s->ops->number_get(s, anchor_name(in, p, "offset", name), &p->anchor.offset, e);
+    if (rc == 1)
+        rc = s->ops->number_get(s, anchor_name(in, p, "mark", name), &p->anchor.sign, e);
+    return rc < 0 ? rc : 0;
+}
+
+int input_write_anchor(struct inputs *in, struct input_part *p, struct err *e)
+{
+    struct store *s = in->store;
+    char name[NAME_BYTES];
+
+    if (p->log->ops->remote == NULL)
+        return 0;
+    struct source_mark m = p->log->ops->remote->anchor(p->log);
+    if (m.sign != 0 && m.offset < p->next && (p->anchor.sign == 0 || m.offset > p->anchor.offset)) {
+        p->anchor = m;
+        p->has_new_anchor = true;
+    }
+    if (!p->has_new_anchor)
+        return 0;
+    int rc = s->ops->number_put(s, anchor_name(in, p, "offset", name), p->anchor.offset, e);
+    return rc != 0 ? rc
+                   : s->ops->number_put(s, anchor_name(in, p, "mark", name), p->anchor.sign, e);
+}
+
+// An anchor counts only below the stored mark, which a resumed or new input does not have. Any
+// other is cleared by the commit that stores the next mark.
+static void check_anchor(struct input_part *p)
+{
+    if (p->anchor.sign == 0 || (p->resumed.sign != 0 && p->anchor.offset <= p->resumed.offset))
+        return;
+    p->anchor = (struct source_mark){0};
+    p->has_new_anchor = true;
+}
+
 void inputs_begin(struct inputs *in)
 {
     for (; in->n_begun < in->n_parts; in->n_begun++) {
         struct input_part *p = &in->parts[in->n_begun];
-        struct source_place at = {.next = p->next, .epoch = p->epoch, .mark = p->resumed};
 
-        if (p->log->ops->remote != NULL)
-            p->log->ops->remote->read_from(p->log, &at);
+        if (p->log->ops->remote == NULL)
+            continue;
+        check_anchor(p);
+        struct source_place at = {
+            .next = p->next, .epoch = p->epoch, .mark = p->resumed, .anchor = p->anchor};
+        p->log->ops->remote->read_from(p->log, &at);
     }
 }
 

@@ -146,6 +146,20 @@ static void an_audit_covers_only_earlier_records(void **state)
     assert_int_equal(partition_state_mark(f, 17).offset, 14);
 }
 
+static void a_stored_anchor_is_audited_at_the_start(void **state)
+{
+    struct external_partition *f = *state;
+
+    assert_false(f->check.open);
+    partition_state_reset(f);
+    given_offsets(f, 1, 0, 100);
+    partition_state_read_from(
+        f, &(struct source_place){.next = 10, .mark = mark_at(9), .anchor = mark_at(4)});
+    partition_state_found(f, (struct source_mark){.offset = 4, .sign = 1});
+    assert_int_equal(bounds_at(f, 1), LEAT_ESTOPPED);
+    assert_int_equal(partition_state_mark(f, 10).offset, 4);
+}
+
 static void out_of_range_is_resolved_by_later_offsets(void **state)
 {
     struct external_partition *f = *state;
@@ -171,6 +185,7 @@ int main(void)
         TEST(a_stale_end_is_ignored_and_truncation_stops_the_job),
         TEST(a_verification_from_before_a_disruption_is_ignored),
         TEST(an_audit_covers_only_earlier_records),
+        TEST(a_stored_anchor_is_audited_at_the_start),
         TEST(out_of_range_is_resolved_by_later_offsets),
     };
 
