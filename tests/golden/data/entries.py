@@ -17,6 +17,7 @@ import tarfile
 import tempfile
 import time
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -24,7 +25,7 @@ sys.path.insert(0, str(HERE.parents[2]))
 
 from tests.golden.data.folders import pack  # noqa: E402
 from tests.support.avro_records import Registry, encode, field, framed, record  # noqa: E402
-from tests.support.postgres_test_server import Postgres  # noqa: E402
+from tests.support.postgres_test_server import Postgres, Session  # noqa: E402
 from tests.support.raw_kafka import batch  # noqa: E402
 from tests.support.server import Server, leat, until  # noqa: E402
 from tests.support.webhook_receiver import Receiver  # noqa: E402
@@ -1091,6 +1092,179 @@ class PurgedSpool(Entry):
             assert "has purged the deletions" in s.job("j")["why"]
 
 
+class Landmark(Entry):
+    """A spool knows a transaction that a restored PostgreSQL lacks."""
+    archive = "histories"
+    file = "postgres.db"
+    outbox = """from.outbox { name = "o", postgres = "env:APP", table = "o", %s }
+  :by "id" :aggregate { n = count() } :into "t" """
+    job, note = outbox % "", "landmark"
+    removal = "update notes set text = '' where name = 'landmark'"
+    table = OutboxIds.table + "; alter table o add xid xid8 not null default pg_current_xact_id()"
+
+    def advance(self, app: Session, scale: int) -> None:
+        """Uses up WAL and transaction ids, more than the versions of PostgreSQL differ in."""
+        app.sql(f"select pg_logical_emit_message(false, '', repeat('x', {scale} * 8000000))")
+        for _ in range(scale * 300):
+            app.sql("select pg_current_xact_id()")
+
+    def read_two_rows(self, s: Server, app: Session) -> None:
+        until("the row is deleted", lambda: not app.sql("select 1 from o"))
+        app.sql("insert into o (id) values ('e2')")
+        until("the row is deleted", lambda: not app.sql("select 1 from o"))
+        s.terminate()
+
+    def leave(self) -> None:
+        with Postgres() as pg:
+            app = pg.database()
+            app.sql(self.table)
+            self.advance(app, 1)
+            with self.server(APP=app.url) as s:
+                self.read_two_rows(s, app)
+
+    def check(self) -> None:
+        # The archive has no PostgreSQL, so its notes go into the spool of a job that reads another.
+        notes = self.sql(f"select name, text from notes where name in ('lsn', '{self.note}')",
+                         self.file)
+        shutil.rmtree(self.data)
+        with Postgres() as pg:
+            app = pg.database()
+            app.sql(self.table)
+            with self.server(APP=app.url) as s:
+                self.read_two_rows(s, app)
+                for name, text in notes:
+                    self.sql(f"update notes set text = '{text}' where name = '{name}'", self.file)
+                self.advance(app, 2)
+                app.sql("insert into o (id) values ('e3')")
+                s.start()
+                job = s.wait_job(
+                    "j", lambda j: j["state"] == "stopped" or not app.sql("select 1 from o"))
+                assert "has gone back" in (job["why"] or ""), job
+
+
+class RolledBack(Landmark):
+    """A spool knows ids that its polls have rolled back, and a restored PostgreSQL has not."""
+    job, note = Landmark.outbox % 'by = "polling"', "rolled back"
+    removal = "update notes set text = '' where name = 'rolled back'"
+
+
+class AlteredValues(Entry):
+    """A job's results stay marked after its schema has replaced an enum symbol."""
+    archive = "doubts"
+    job = """from "a" { schema = "a-value" } :by "st" :aggregate { n = count() } :into "t" """
+    removal = "delete from _leat_numbers where name = 'altered a'"
+
+    def leave(self) -> None:
+        old, new = (record(st={"type": "enum", "name": "St", "symbols": symbols, "default": "NEW"})
+                    for symbols in (["NEW"], ["NEW", "PAID"]))
+        with Server(data=str(self.data), settings=FOREVER) as s:
+            Registry(s.registry).register("a-value", old)
+        with self.server() as s, s.connect() as c:
+            s.settled("j")
+            value = framed(Registry(s.registry).register("a-value", new),
+                           encode(new, {"st": "PAID"}))
+            assert c.produce("a", 0, batch([(None, value)]))[0] == 0
+            s.wait_job("j", lambda job: "incomplete" in job)
+
+    def check(self) -> None:
+        with self.server() as s:
+            s.settled("j")
+            said = leat("plan", s.args[-1], "--json", "--data", self.data, code=None).out
+            assert "in 1 record of topic a" in said, said
+
+
+class JoinedTime(Entry):
+    """A temporal join counts a version as late that an earlier run has stopped waiting for."""
+    archive = "doubts"
+    job = """local o = { time = "at", idle = false }
+local t = table "t" "id integer primary key, n integer" { history = "36500d" }
+from("a", o) :into(t)
+from("b", o) :join(t, { on = "id", as = "t", at = "$time", wait = "5m" }) :select { "t.n" }
+  :to "out" """
+    removal = "delete from _leat_numbers where name glob 'joined:*'"
+
+    def leave(self) -> None:
+        with self.server() as s:
+            send(s, "a", {"id": 1, "n": 1, "at": T0}, {"id": 1, "n": 3, "at": T0 + 20000})
+            send(s, "b", {"id": 1, "at": T0 + 10000})
+            published(s, "n", 1)
+
+    def check(self) -> None:
+        with self.server() as s:
+            send(s, "a", {"id": 1, "n": 2, "at": T0 + 5000})
+        assert self.sql("select 1 from _leat_numbers where name glob 'late:*' and value = 1")
+
+
+class UnappliedErasures(Erasures):
+    """A restored directory is not served after the loss of a job's list of erasures."""
+    archive = "doubts"
+
+    def leave(self) -> None:
+        with self.server() as s:
+            s.settled("j")
+            leat("backup", s.folder + "/backups", "--data", self.data)
+            leat("send", "j", "make", "--data", self.data)
+            erasures = s.file("list", leat("purge", "j", "--export", "--data", self.data).out)
+            s.terminate()
+            shutil.rmtree(self.data)
+            leat("restore", s.folder + "/backups", "--erasures", erasures, "--data", self.data)
+
+    def remove(self) -> None:
+        (self.data / "unapplied-erasures.j").unlink()
+
+    def check(self) -> None:
+        shutil.rmtree(self.data / "jobs/j")
+        with closing(self.server()) as s:
+            s.launch()
+            until("it ends, or serves",
+                  lambda: not s.is_running() or Path(s.folder, "ready").exists())
+            assert "erasures of job j has been deleted" in s.trace(), s.trace()
+
+
+class Anchor(Entry):
+    """A job knows an older record of an external topic, which differs although the last does not.
+    librdkafka must be older than 2.3 to write this."""
+    archive = "doubts"
+    job = """from "a" :into(table "t" "n integer primary key")"""
+    removal = "delete from _leat_numbers where name glob 'anchor *'"
+
+    def cluster(self) -> Server:
+        return Server(data=str(self.data / "cluster"), settings=FOREVER)
+
+    def reader(self, cluster: Server) -> Server:
+        s = Server("--kafka", cluster.address, data=str(self.data / "job"))
+        s.args.append(s.file("job.lua", HEAD % 1 + self.job))
+        return s
+
+    def sql(self, statement: str, file: str = "1.db") -> list[tuple[object, ...]]:
+        with closing(sqlite3.connect(self.data / "job/jobs/j" / file)) as db, db:
+            return db.execute(statement).fetchall()
+
+    def append(self, cluster: Server, n: int) -> None:
+        with cluster.connect() as c:
+            assert c.produce("a", 0, batch([(None, b'{"n":%d}' % n)], timestamp=T0))[0] == 0
+
+    def leave(self) -> None:
+        with self.cluster() as cluster, self.reader(cluster) as s:
+            s.settled("j")
+            for n in (1, 2):
+                self.append(cluster, n)
+                until("the row is stored", partial(self.sql, f"select 1 from t where n = {n}"))
+            s.terminate()
+            cluster.leat("topics", "delete", "a")
+            cluster.terminate()
+            cluster.start()
+            for n in (3, 2):
+                self.append(cluster, n)
+        assert self.sql("select 1 from _leat_numbers where name glob 'anchor o*' and value = 0")
+
+    def check(self) -> None:
+        with self.cluster() as cluster, self.reader(cluster) as s:
+            # No event shows that an audit has passed, so only an anchor is waited for.
+            assert self.sql("select 1 from _leat_numbers where name glob 'anchor *'")
+            s.wait_job("j", lambda job: "not the log that the job has read" in job["why"])
+
+
 WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema, Corrections,
                     Identified, FormerShards, MissedRows, ByRow, ReplacedInput,
                     ViewCorrections, MutedTimer, FiredInShadow, RestoreDecision,
@@ -1099,7 +1273,8 @@ WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema,
                     MigratedGoneRecords, UnreadOffsets, Senders, UnknownSenders, Refused,
                     RetriedRequest, BirthTime, UncheckedOutbox, Backfill, DuplicateKey,
                     JournalBlocks, PausedCommit, Erasures, KeptRow, KeptField, IncompleteTrial,
-                    PurgedPast, FormerOutputs, ZeroByteKeys)
+                    PurgedPast, FormerOutputs, ZeroByteKeys, AlteredValues, JoinedTime,
+                    UnappliedErasures, Anchor)
 
 
 def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:
@@ -1114,7 +1289,7 @@ def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None
 def make(name: str) -> None:
     with tempfile.TemporaryDirectory() as folder:
         for kind in (*WITHOUT_POSTGRES, SpentRequests, OutboxIds, LostRows, IdSample, IdRanges,
-                     PurgedSpool):
+                     PurgedSpool, Landmark, RolledBack):
             if kind.archive == name:
                 kind(folder).leave()
         pack(folder, f"entries-{name}")
