@@ -609,6 +609,7 @@ static const struct system_table tables[] = {
         "keys of an operator have been written, for the warnings about mixed keys. `corrections` "
         "exists while the state table of that name may have records that correct the job's outputs "
         "after a change. "
+        "`joined:<id>` is the time up to which a temporal join has taken its table as complete. "
         "`entity:refused` counts the refused commands of jobs and producers, and the last of them "
         "has `entity:refused_offset` and the row `entity:refused_result` of `_leat_results`. "
         "`unread <topic>/<partition>` counts the offsets of an external topic or a SQLite outbox "
