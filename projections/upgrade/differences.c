@@ -226,21 +226,27 @@ static void indexes_only_in(struct finding *f, const struct sketch_table *t, cha
             table_differs(f, t, sign, arena_printf(f->arena, "index %.*s", BYTES_FMT(v.s)), NULL);
 }
 
-// Returns the reason to give if a table's new retention may keep what the old one has deleted, as
-// it also does if it counts from another column. NULL means that rows are kept forever.
-static const char *retention_remark(const char *was, const char *is)
+// Returns whether a table's new retention may keep what the old one has deleted, as it also does
+// if it counts from another column. NULL means that rows are kept forever.
+static bool retains_more(const char *was, const char *is)
 {
     struct bytes old_column, new_column;
 
     if (was == NULL || is == NULL)
-        return was != NULL ? WHY_EXPIRED_RESULTS : "";
+        return was != NULL;
     int64_t old = table_ttl_split(was, &old_column), new = table_ttl_split(is, &new_column);
     bool is_same_column =
         old_column.n == new_column.n &&
         (old_column.n == 0 ||
          strncasecmp((const char *)old_column.p, (const char *)new_column.p, old_column.n) == 0);
 
-    return new > old || !is_same_column ? WHY_EXPIRED_RESULTS : "";
+    return new > old || !is_same_column;
+}
+
+static void compare_retention(struct difference *d, const char *was, const char *is)
+{
+    d->lacks_expired = retains_more(was, is);
+    d->why = d->lacks_expired ? WHY_EXPIRED_RESULTS : "";
 }
 
 static void compare_history(struct finding *f, const struct sketch_table *was,
@@ -255,13 +261,13 @@ static void compare_history(struct finding *f, const struct sketch_table *was,
         return;
     if (old == NULL)
         d = (struct difference){UPGRADE_REBUILD,      true,   '+', d.what, d.name, "is new",
-                                "it would begin now", d.line, NULL};
+                                "it would begin now", d.line, NULL, false};
     else if (new == NULL)
         d = (struct difference){
             UPGRADE_REMOVED, false, '-', d.what, d.name, "is gone", "its versions are deleted",
-            d.line,          NULL};
+            d.line,          NULL,  false};
     else
-        d.class = UPGRADE_IN_PLACE, d.sign = '~', d.why = retention_remark(old, new),
+        d.class = UPGRADE_IN_PLACE, d.sign = '~', compare_retention(&d, old, new),
         d.text = arena_printf(f->arena, "%s → %s", old, new);
     finding_add(f, &d);
 }
@@ -286,8 +292,8 @@ static void compare_options(struct finding *f, const struct sketch_table *was,
     if (text[0] == 0)
         return;
     table_differs(f, is, '~', text, NULL);
-    f->out->items[f->out->n - 1].why = retention_remark(json_get_text(&was->config, "ttl", NULL, a),
-                                                        json_get_text(&is->config, "ttl", NULL, a));
+    compare_retention(&f->out->items[f->out->n - 1], json_get_text(&was->config, "ttl", NULL, a),
+                      json_get_text(&is->config, "ttl", NULL, a));
 }
 
 static void find_tables(struct finding *f)

@@ -31,8 +31,6 @@ enum upgrade_class { // ordered from the most harmless to the most costly
 // The reasons of changes in place that leave all results as they are. _leat_upgrades has them.
 #define WHY_UNUSED "nothing has been read yet"
 #define WHY_COMMANDS "earlier events are kept as they are"
-// How the reason of a longer retention begins. `leat reload` prints such a reason too.
-#define WHY_EXPIRED "what has already expired stays missing"
 
 struct difference {
     enum upgrade_class class;
@@ -44,6 +42,7 @@ struct difference {
     const char *why;  // the reason for the class, such as "no default"; "" where it is obvious
     int line;         // the line in the job's source; 0 for something that was removed
     const struct sketch_column *new_column; // set for a column that can be added in place
+    bool lacks_expired; // the retention is longer, and what has already expired stays missing
 };
 
 struct differences {

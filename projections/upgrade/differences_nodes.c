@@ -243,9 +243,12 @@ static void changed_timing(struct finding *f, const struct sketch_node *was,
                                                                  : "";
 
     if (text[0])
-        node_differs(
-            f, is,
-            (struct difference){.class = UPGRADE_IN_PLACE, .sign = '~', .text = text, .why = why});
+        node_differs(f, is,
+                     (struct difference){.class = UPGRADE_IN_PLACE,
+                                         .sign = '~',
+                                         .text = text,
+                                         .why = why,
+                                         .lacks_expired = why[0] != 0});
 }
 
 // An earlier leat took the versions of a row for events.

@@ -13,6 +13,7 @@ struct finding {
     int cap;
 };
 
+#define WHY_EXPIRED "what has already expired stays missing"
 #define WHY_EXPIRED_RESULTS WHY_EXPIRED ": a new version recomputes it from the input"
 
 void finding_add(struct finding *f, const struct difference *d);

@@ -3,7 +3,6 @@
 // leat job, leat try and leat reload: each calls one HTTP route of a running server and formats the
 // response.
 #include "runtime/cli/output.h"
-#include "projections/upgrade/differences.h"
 #include "runtime/cli/api_client.h"
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/base/number.h"
@@ -246,13 +245,11 @@ static void print_reloaded(struct api_client *r)
     terminal_printf(stdout, "%s %s: reloaded\n", api_client_text(r, &r->root, "job"),
                     api_client_text(r, &r->root, "version"));
     for (const struct value *d = all.items; d < all.items + all.n; d++) {
-        const char *why = api_client_text(r, d, "why");
-
         terminal_printf(stdout, "  %s %s: %s %s\n", api_client_text(r, d, "what"),
                         api_client_text(r, d, "name"), api_client_text(r, d, "sign"),
                         api_client_text(r, d, "text"));
-        if (strncmp(why, WHY_EXPIRED, strlen(WHY_EXPIRED)) == 0)
-            terminal_printf(stdout, "    %s\n", why);
+        if (json_get_flag(d, "lacks_expired", &r->arena))
+            terminal_printf(stdout, "    %s\n", api_client_text(r, d, "why"));
     }
     if (api_client_text(r, &r->root, "rebuild")[0] != 0)
         terminal_printf(
