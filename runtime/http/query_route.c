@@ -10,6 +10,7 @@
 #include "runtime/http/rows_csv_ndjson.h"
 #include "runtime/http/shard_routing.h"
 #include "runtime/http/upstream_positions.h"
+#include "runtime/record/csv_put.h"
 #include "runtime/record/json_put.h"
 
 void query_route_failed(struct http_call *c, const struct http_job *j, const struct plan_query *q,
@@ -208,9 +209,18 @@ static void set_etag(struct http_call *c, const struct value *cell)
     buf_deinit(&tag);
 }
 
+void query_route_warn_of_null(struct http_call *c, struct query_answer *rows)
+{
+    rows->warning = rows->warning == NULL
+                        ? CSV_LONE_NULL_WARNING
+                        : arena_printf(&c->arena, "%s; " CSV_LONE_NULL_WARNING, rows->warning);
+}
+
 int query_route_respond(struct http_call *c, struct query_answer *rows, const char *one,
                         struct err *e)
 {
+    if (http_rows_lose_null(c->format, rows))
+        query_route_warn_of_null(c, rows);
     query_route_headers(c, rows);
     c->answer.tagged = true;
     if (rows->etag != NULL)

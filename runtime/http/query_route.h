@@ -16,6 +16,8 @@ bool query_route_await(struct http_call *c, struct http_job *j);
 bool query_route_reached(struct http_call *c, struct http_job *j);
 // Adds the headers that describe a result, such as Leat-Position, Leat-Types and Leat-Next.
 void query_route_headers(struct http_call *c, const struct query_answer *rows);
+// Adds to the result's warning that CSV has written a null like an empty string.
+void query_route_warn_of_null(struct http_call *c, struct query_answer *rows);
 // Answers with the error of a query. `q` is NULL for a statement that has no name.
 void query_route_failed(struct http_call *c, const struct http_job *j, const struct plan_query *q,
                         const struct err *e);

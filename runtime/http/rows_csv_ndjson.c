@@ -139,6 +139,14 @@ int http_rows_of_query(enum http_format f, const struct query_answer *rows, stru
     return rc;
 }
 
+bool http_rows_lose_null(enum http_format f, const struct query_answer *rows)
+{
+    for (size_t i = 0; f == HTTP_CSV && rows->n_columns == 1 && i < rows->n_rows; i++)
+        if (value_is_nil(&rows->cells[i]))
+            return true;
+    return false;
+}
+
 static int write_csv(const struct value *row, const struct bytes *columns, size_t n,
                      struct arena *a, struct buf *out, struct err *e)
 {

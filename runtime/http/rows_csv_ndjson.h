@@ -19,6 +19,8 @@ int http_rows_write(enum http_format f, struct bytes array, const struct bytes *
 // Appends the result of a query, or one batch of it, as CSV, NDJSON or else JSON.
 int http_rows_of_query(enum http_format f, const struct query_answer *rows, struct buf *out,
                        struct err *e) LEAT_CHECKED;
+// Returns whether the format writes one of the rows' nulls like an empty string.
+bool http_rows_lose_null(enum http_format f, const struct query_answer *rows);
 // Converts a paginated JSON response to NDJSON or CSV. Its cursor moves to the header Leat-Next.
 void http_rows_of_list(struct http_call *c);
 

@@ -108,6 +108,14 @@ class Values(unittest.TestCase):
         ):
             self.assertEqual(list(csv.DictReader(text.splitlines())), [{"paid": ""}])
 
+    def test_a_lone_null_in_csv_gets_a_warning(self):
+        text, accept = "like an empty string", {"Accept": "text/csv"}
+        for sql, warns in ("select null", True), ("select ''", False), ("select null, 1", False):
+            self.assertEqual(text in self.server.leat("query", "j", sql, "--csv").err, warns, sql)
+        for path, headers in ("/q/j/paid.csv", {}), ("/q/j/paid", accept):
+            self.assertIn(text, self.server.get(path, headers).headers.get("Leat-Remark", ""))
+        self.assertNotIn("Leat-Remark", self.server.get("/q/j/paid").headers)
+
 
 class GroupKeys(unittest.TestCase):
     def test_a_group_has_the_key_of_a_row_that_it_still_has(self):

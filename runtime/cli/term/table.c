@@ -270,6 +270,15 @@ static void warn_of_blank_line(void)
     warned = true;
 }
 
+static void warn_of_lone_null(void)
+{
+    static bool warned;
+
+    if (!warned)
+        fputs("warning: " CSV_LONE_NULL_WARNING "\n", stderr);
+    warned = true;
+}
+
 static void write_separated(struct table_print *t, struct buf *out)
 {
     bool csv = t->style.format == TABLE_CSV;
@@ -280,6 +289,8 @@ static void write_separated(struct table_print *t, struct buf *out)
 
         if (is_blank && !csv)
             warn_of_blank_line();
+        else if (is_blank && t->cells[i].null)
+            warn_of_lone_null();
         if (csv)
             csv_put_cell(out, text, is_blank);
         else

@@ -18,6 +18,7 @@ struct export_sink {
     struct response_spool *spool; // NULL while the body is small
     int64_t room;                 // response_spool_room at the start
     bool is_head_done;            // a HEAD request has seen that the query works
+    bool has_lost_null;           // the result of http_rows_lose_null for any batch
 };
 
 static void enqueue(struct http_call *c)
@@ -44,6 +45,7 @@ static int put_batch(struct query_sink *sink, const struct query_answer *batch, 
     x->is_head_done = batch->continues && strcmp(c->verb, "HEAD") == 0;
     if (x->is_head_done)
         return err_set(e, LEAT_ECANCELED, "HEAD needs no more rows");
+    x->has_lost_null |= http_rows_lose_null(c->format, batch);
     int rc = http_rows_of_query(c->format, batch, &c->answer.body, e);
     return rc == 0 ? response_spool_spill(&x->spool, c, e) : rc;
 }
@@ -92,6 +94,8 @@ static int run_export(struct http_call *c, struct export_source *source, struct 
     }
     if (x.base.put == NULL)
         return query_route_respond(c, &rows, name_if_one(&q), e);
+    if (x.has_lost_null)
+        query_route_warn_of_null(c, &rows);
     query_route_headers(c, &rows);
     reply_refuse_ranges(c);
     c->answer.type = http_format_type(c->format);
