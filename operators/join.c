@@ -614,6 +614,10 @@ static void join_fields(struct declaring *d)
     const struct join_settings *j = join_settings(d->node);
 
     declare_write(d, (struct field_write){.name = j->as});
+    if (j->kind != JOIN_INNER)
+        d->effects->lacks_writes = "for a record without a match";
+    if (j->kind == JOIN_OUTER)
+        d->effects->lacks_others = "for a right record without a match";
     if (j->with != JOIN_STREAM)
         declare_cells(d, (struct field_use){.role = ROLE_LOOKUP_KEY, .table = j->table},
                       plan_row_type(d->plan, j->table), j->on, j->n_on);

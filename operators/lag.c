@@ -238,6 +238,7 @@ static void lag_fields(struct declaring *d)
 {
     const struct lag_settings *s = settings_of(d->node);
 
+    d->effects->lacks_writes = "for the first record of a key";
     for (int i = 0; i < s->n; i++)
         declare_write(d, (struct field_write){s->fields[i].name, &s->fields[i].expr, false});
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "operators/support/schema_output.h"
 
+#include "runtime/base/trace.h"
 #include "runtime/plan/plan_errors.h"
 #include "runtime/plan/schemas/plan_protobuf.h"
 #include "runtime/record/conform.h"
@@ -76,19 +77,36 @@ static struct bytes written(const struct buf *b)
     return b->n > 0 ? buf_bytes(b) : BYTES_LIT("");
 }
 
+static void warn_of_zeroed_null(struct operator *o, const struct plan_schema *s, struct bytes field)
+{
+    const struct plan *p = run_plan(o->run);
+
+    o->has_zeroed_null = true;
+    trace_job(
+        TRACE_WARN, p->job,
+        "%s:%d: in %s: %.*s is nil, which %s cannot tell from 0, \"\" or false. To publish no "
+        "value, declare the field as optional. To choose a value, write `or VALUE`",
+        p->file, o->node->line, plan_node_word(o->node), BYTES_FMT(field),
+        plan_schema_label(s, run_arena(o->run)));
+}
+
 static int put(struct operator *o, bool is_key, const struct value *v, struct buf *out,
                struct err *e)
 {
     const struct plan_schema *s = plan_node_schema(o->node, is_key);
     // Without the rule, a string in a value is taken for base64, as JSON records hold bytes.
     bool decodes = !is_key && !plan_follows(run_plan(o->run), RULE_TEXT_AS_BYTES);
+    struct bytes zeroed = BYTES_NULL;
     struct schema_writing how = {.arena = run_arena(o->run),
                                  .droppable = plan_source_fields(run_plan(o->run)),
-                                 .from_json = decodes};
+                                 .from_json = decodes,
+                                 .zeroed = o->has_zeroed_null ? NULL : &zeroed};
 
     if (s->proto == NULL && o->node->kind == NODE_TO) // the body of a request has no framing
         schema_put_prefix(s->subject->schema, run_schema_id(o->run, o->node, is_key), out);
     int rc = schema_write(s->subject->schema, v, &how, out, e);
+    if (rc == 0 && !bytes_is_null(zeroed))
+        warn_of_zeroed_null(o, s, zeroed);
     return rc != 0 ? err_wrap(e, rc, "%s", plan_schema_label(s, how.arena)) : 0;
 }
 

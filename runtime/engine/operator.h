@@ -118,6 +118,7 @@ struct operator {
     // watermark does not pass `cap`.
     bool capped;
     int64_t cap;
+    bool has_zeroed_null; // it has published a null as Protobuf's zero value, and has logged that
 };
 
 // --- what an operator may ask of its run ---

@@ -151,31 +151,70 @@ static bool may_be_null(const struct type *t)
     return t == NULL || t->optional || !type_is_known(t);
 }
 
-static bool propagates_null(const struct node *n, const struct type *value)
+// Returns whether the path `n` is `field`, such as a.b, or leads into it.
+static bool is_within(const struct node *n, struct bytes field)
+{
+    for (size_t i = 0; i < n->n_steps; i++) {
+        struct bytes name = n->steps[i].name;
+
+        if (bytes_is_null(name) || !bytes_starts(field, name))
+            return false;
+        if (field.n == name.n || field.p[name.n] != '.')
+            return field.n == name.n;
+        field = bytes_of(field.p + name.n + 1, field.n - name.n - 1);
+    }
+    return false;
+}
+
+// Only the path `field` can be nil, or any path that `value` allows if that is BYTES_NULL.
+static bool propagates_null(const struct node *n, const struct type *value, struct bytes field)
 {
     int n_nil = 0;
 
+    if (n->kind == EXPR_PATH && !bytes_is_null(field))
+        return is_within(n, field);
     if (n->kind == EXPR_PATH) {
         for (size_t i = 0; i < n->n_steps && !may_be_null(value); i++)
             value = value->kind == TYPE_OBJECT ? type_member(value, n->steps[i].name) : NULL;
         return may_be_null(value);
     }
-    if (n->kind == EXPR_INDEX)
+    if (n->kind == EXPR_INDEX && bytes_is_null(field))
         return true;
     if (n->kind == EXPR_BINARY && (n->op == OP_EQ || n->op == OP_NE))
         return false;
     if (n->kind == EXPR_BINARY && n->op == OP_OR)
-        return propagates_null(n->args[1], value);
+        return propagates_null(n->args[1], value, field);
     if (n->kind == EXPR_CALL && n->fn->nil_first_only)
-        return propagates_null(n->args[0], value);
+        return propagates_null(n->args[0], value, field);
     for (int i = 0; i < n->n_args; i++)
-        n_nil += propagates_null(n->args[i], value);
+        n_nil += propagates_null(n->args[i], value, field);
     return n->kind == EXPR_CALL && n->fn->call == NULL ? n_nil == n->n_args : n_nil > 0;
 }
 
 bool expr_propagates_null(const struct expr *x, const struct type *value)
 {
-    return propagates_null(x->tree, value);
+    return propagates_null(x->tree, value, BYTES_NULL);
+}
+
+bool expr_needs_field(const struct expr *x, struct bytes field)
+{
+    return propagates_null(x->tree, NULL, field);
+}
+
+static bool tests_field(const struct node *n, struct bytes field)
+{
+    bool found = n->kind == EXPR_PATH && is_within(n, field), has_nil = false;
+
+    for (int i = 0; i < n->n_args; i++) {
+        found |= tests_field(n->args[i], field);
+        has_nil |= n->args[i]->kind == EXPR_CONST && value_is_nil(&n->args[i]->value);
+    }
+    return found && (n->kind != EXPR_BINARY || n->op != OP_NE || has_nil);
+}
+
+bool expr_tests_field(const struct expr *x, struct bytes field)
+{
+    return tests_field(x->tree, field);
 }
 
 bool expr_is_constant(const struct expr *x, struct value *v)

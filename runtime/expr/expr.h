@@ -75,6 +75,11 @@ bool expr_is_constant(const struct expr *x, struct value *v);
 // Whether a field that is null may make the result nil. `value` is the record's type, or NULL. A
 // nil that is written out, as in `a or nil`, does not count.
 bool expr_propagates_null(const struct expr *x, const struct type *value);
+// Whether the result may be nil because the field with this path, such as a.b, is nil.
+bool expr_needs_field(const struct expr *x, struct bytes field);
+// Whether the expression, as a condition, may keep out the records that lack the field. Any use
+// counts, except `field ~= other`, which holds for nil.
+bool expr_tests_field(const struct expr *x, struct bytes field);
 // Whether the expression orders values of unknown type, with no number among them.
 bool expr_orders_untyped(const struct expr *x);
 // Whether the expression reads $old.

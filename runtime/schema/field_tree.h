@@ -41,6 +41,7 @@ struct field_tree {
     struct bytes record;       // Avro: unqualified name of the enclosing record
     struct bytes connect_name; // Kafka Connect's name of an integer's type; may be empty
     uint32_t number;           // Protobuf: the field number; otherwise 0
+    bool lacks_presence;       // Protobuf: a scalar that reads as 0 or "" when it is not set
 };
 
 static inline const struct type *type_as_optional(const struct type *t, struct arena *a)

@@ -94,6 +94,9 @@ struct schema_writing {
     // Fields that are dropped if the schema lacks them. Any other unknown field is an error.
     struct schema_names droppable;
     bool from_json; // Protobuf: the value is in its JSON mapping, so a string for bytes is base64
+    // Protobuf: gets the name of a field whose null reads as zero, since it lacks presence. May be
+    // NULL.
+    struct bytes *zeroed;
 };
 
 // Appends the serialized value, without a schema id. LEAT_ESCHEMA or LEAT_ENUMBER gives the path of

@@ -116,6 +116,9 @@ struct node_effects {
     bool timers_only_emit;  // the function that its timers call uses no state, tables or timers
     bool depends_on_timing; // a live job and a backlog may give different results here
     bool depends_on_order;  // so may two orders of the records of one key or row
+    // For which records the node gives none of the fields in `writes`, and for which it gives only
+    // those, such as "for the first record of a key". NULL: for none.
+    const char *lacks_writes, *lacks_others;
     struct field_use *uses;
     struct field_write *writes;
     size_t n_uses, n_writes;

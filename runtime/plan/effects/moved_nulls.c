@@ -17,6 +17,7 @@ struct walk {
     struct null_fate fate;
     struct null_default fallback;
     bool is_stored, is_refused;
+    bool is_absent; // the field is not null but absent, and so is all that is inside it
     int steps;
 };
 
@@ -52,6 +53,8 @@ static bool contains(struct bytes path, struct bytes field)
 // Returns whether the path `from` brings the field along, and moves `at` to its place in `to`.
 static bool move_field(struct place *at, struct bytes from, struct bytes to)
 {
+    if (at->walk->is_absent && contains(at->field, from))
+        at->field = from;
     if (bytes_is_null(from) || (!bytes_is_null(at->field) && !contains(from, at->field)))
         return false;
     if (at->field.n > from.n && !bytes_is_null(to))
@@ -74,6 +77,17 @@ static void follow_outlet(struct place at, const struct fn_null_move *m)
         reach_column(at.walk, table, row->fields[i].name, m->outlet != OUTLET_INSERT);
 }
 
+// Returns whether the function reads an absent field, and so presumably handles that case.
+static bool handles_absence(const struct place *at, struct fn *f)
+{
+    const struct name_set *read = &fn_facts(f)->fields_read;
+
+    for (size_t i = 0; at->walk->is_absent && i < read->n; i++)
+        if (contains(read->names[i], at->field))
+            return true;
+    return false;
+}
+
 static void follow_function(void *arg, struct fn *f)
 {
     const struct fn_facts *facts = fn_facts(f);
@@ -89,7 +103,7 @@ static void follow_function(void *arg, struct fn *f)
         if ((m->table == NULL || at.field.n <= from.n) && move_field(&at, from, m->to))
             follow_outlet(at, m);
     }
-    if (fact_may(facts->forwards_record))
+    if (fact_may(facts->forwards_record) && !handles_absence(arg, f))
         follow_output(*(const struct place *)arg);
 }
 
@@ -108,6 +122,14 @@ bool field_default_replaces_null(const struct field_tree *field)
            !bytes_eq_str(field->fallback, "null") && strstr(field->form, "null") != NULL;
 }
 
+// An unset proto2 field with a default differs from that default.
+static bool default_replaces_absence(const struct field_tree *f)
+{
+    if (f->number != 0)
+        return f->lacks_presence;
+    return !bytes_is_null(f->fallback) && !bytes_eq_str(f->fallback, "null");
+}
+
 static void reach_schema(struct place at, const struct field_tree *o, struct bytes path)
 {
     for (size_t i = 0; i < o->n_fields; i++) {
@@ -117,9 +139,25 @@ static void reach_schema(struct place at, const struct field_tree *o, struct byt
             continue;
         if (path.n > f->name.n)
             reach_schema(at, f, bytes_of(path.p + f->name.n + 1, path.n - f->name.n - 1));
-        else if (field_default_replaces_null(f))
+        else if (at.walk->is_absent ? default_replaces_absence(f) : field_default_replaces_null(f))
             at.walk->fallback = (struct null_default){at.node, f};
     }
+}
+
+static int tests_absence(void *arg, struct plan_expr *x)
+{
+    const struct place *at = arg;
+
+    if (x->fn != NULL)
+        return handles_absence(at, x->fn);
+    return x->compiled != NULL && expr_tests_field(x->compiled, at->field);
+}
+
+// Returns whether the write is nil because the field is absent.
+static bool computes_absence(struct place at, const struct field_write *f)
+{
+    return at.walk->is_absent && f->is_value && f->expr->compiled != NULL &&
+           expr_needs_field(f->expr->compiled, at.field);
 }
 
 static void follow_input(struct place at)
@@ -130,6 +168,9 @@ static void follow_input(struct place at)
 
     if (schema != NULL && schema->subject != NULL && schema->subject->schema != NULL)
         reach_schema(at, &schema->subject->schema->tree, at.field);
+    if (at.walk->is_absent && plan_node_has(at.node, TRAIT_SAME_VALUE) &&
+        plan_node_exprs(at.node, tests_absence, &at) != 0)
+        return;
     for (const struct field_use *u = x->uses; u < x->uses + x->n_uses; u++) {
         struct bytes from = u->expr != NULL ? copied_path(u->expr) : u->name;
 
@@ -146,6 +187,8 @@ static void follow_input(struct place at)
 
         if (f->is_value && move_field(&next, copied_path(f->expr), f->name))
             follow_output(next);
+        else if (computes_absence(at, f))
+            follow_output((struct place){at.walk, at.node, f->name});
         is_replaced |= contains(f->name, at.field);
     }
     if (!plan_node_has(at.node, TRAIT_SAME_VALUE | TRAIT_KEEPS_FIELDS))
@@ -174,6 +217,8 @@ static void follow_output(struct place at)
 {
     struct plan *p = at.walk->plan;
 
+    if (at.walk->is_absent && bytes_is_null(at.field))
+        return;
     for (struct plan_node *n = at.node + 1; n < p->nodes + p->n_nodes; n++) {
         for (int i = 0; i < n->n_inputs && n->kind != NODE_CHANGES; i++) {
             if (&p->nodes[n->inputs[i].node] != at.node || at.walk->steps++ >= STEPS_MAX)
@@ -206,11 +251,19 @@ struct null_fate plan_null_fate(struct plan *p, struct plan_node *n, const struc
     return w.fate;
 }
 
-struct null_default plan_null_default(struct plan *p, struct plan_node *n, struct bytes path)
+static struct null_default find_default(struct walk w, struct plan_node *n, struct bytes path)
 {
-    struct walk w = {.plan = p};
-
     follow_output((struct place){&w, n, path});
     arena_deinit(&w.arena);
     return w.fallback;
+}
+
+struct null_default plan_null_default(struct plan *p, struct plan_node *n, struct bytes path)
+{
+    return find_default((struct walk){.plan = p}, n, path);
+}
+
+struct null_default plan_absent_default(struct plan *p, struct plan_node *n, struct bytes path)
+{
+    return find_default((struct walk){.plan = p, .is_absent = true}, n, path);
 }

@@ -31,5 +31,8 @@ struct null_default {
 bool field_default_replaces_null(const struct field_tree *field);
 // Follows the field with this path from the node's output.
 struct null_default plan_null_default(struct plan *p, struct plan_node *n, struct bytes path);
+// Does so for a field that the node leaves out, which also a field that is not nullable replaces.
+// It follows what is computed from the field, and stops where the job tests for it.
+struct null_default plan_absent_default(struct plan *p, struct plan_node *n, struct bytes path);
 
 #endif

@@ -3,7 +3,8 @@
 // Lint for nulls that pass through Lua. Lua reads a null as nil, and a table cannot hold nil, so
 // the serializer sees an absent field. The fields that a function assigns are matched with the
 // schema's fields by name. A column gets a warning where the null cannot be restored.
-// An expression that gives nil for a null has the same effect on a published record.
+// An expression that gives nil for a null has the same effect on a published record, and so has
+// an operator that leaves a field out.
 #include "runtime/expr/expr.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/effects/moved_nulls.h"
@@ -466,6 +467,69 @@ static void lint_computed(struct plan *p, struct plan_node *n)
     }
 }
 
+// --- fields that an operator leaves out ---
+
+// Returns whether it has warned.
+static bool warn_of_absence(struct plan *p, struct plan_node *n, struct bytes name,
+                            const char *when)
+{
+    struct null_default d = plan_absent_default(p, n, name);
+
+    if (d.output == NULL)
+        return false;
+
+    struct bytes field = d.field->name;
+    const char *advice = d.field->lacks_presence ? "declare the field as optional"
+                                                 : "make the field nullable, with the default null";
+
+    plan_warn(p, n->line,
+              "in %s: %.*s is nil %s, so %.*s in \"%s\" gets %s%.*s. To publish no value, %s. To "
+              "choose a value, write `or VALUE` in :set or :select (law 1)",
+              plan_node_word(n), BYTES_FMT(name), when, BYTES_FMT(field),
+              d.output->kind == NODE_TO ? d.output->to.topic : d.output->id,
+              d.field->lacks_presence ? "its type's zero value" : "the default ",
+              BYTES_FMT(d.field->lacks_presence ? BYTES_LIT("") : d.field->fallback), advice);
+    return true;
+}
+
+static bool warn_of_other(struct plan *p, struct plan_node *n, struct bytes name)
+{
+    return plan_node_write(n, name) == NULL &&
+           warn_of_absence(p, n, name, n->effects->lacks_others);
+}
+
+// The input may have no type, so this tries each name that `reader` computes with or publishes.
+static bool warn_of_others(struct plan *p, struct plan_node *n, const struct plan_node *reader)
+{
+    const struct node_effects *x = reader->effects;
+    const struct plan_schema *s = plan_node_schema(reader, 0);
+    bool has_tree = s != NULL && s->subject != NULL && s->subject->schema != NULL;
+
+    for (size_t i = 0; has_tree && i < s->subject->schema->tree.n_fields; i++)
+        if (warn_of_other(p, n, s->subject->schema->tree.fields[i].name))
+            return true;
+    for (size_t i = 0; i < x->n_writes; i++) {
+        const struct expr *from = x->writes[i].expr != NULL ? x->writes[i].expr->compiled : NULL;
+
+        for (int k = 0; from != NULL && k < expr_paths(from); k++)
+            if (warn_of_other(p, n, expr_field(from, k)))
+                return true;
+    }
+    return false;
+}
+
+static void lint_absent(struct plan *p, struct plan_node *n)
+{
+    const struct node_effects *x = n->effects;
+
+    for (size_t i = 0; x->lacks_writes != NULL && i < x->n_writes; i++)
+        (void)warn_of_absence(p, n, x->writes[i].name, x->lacks_writes);
+    for (const struct plan_node *r = n + 1; x->lacks_others != NULL && r < p->nodes + p->n_nodes;
+         r++)
+        if (warn_of_others(p, n, r))
+            return;
+}
+
 // --- commands ---
 
 // An event that gets the whole state lacks the fields for which `evolve` has stored a nil.
@@ -552,6 +616,7 @@ void plan_lint_nulls(struct plan *p)
     for (int i = 0; i < p->n_nodes; i++) {
         if (!lint_moves(p, i))
             lint_computed(p, &p->nodes[i]);
+        lint_absent(p, &p->nodes[i]);
         plan_node_fns(&p->nodes[i], lint_columns,
                       &(struct column_search){.plan = p, .node = &p->nodes[i]});
     }

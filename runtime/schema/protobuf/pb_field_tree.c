@@ -132,7 +132,8 @@ static void add_fields(struct walk *w, const struct pb_message *m, struct field_
                                         .form = form_of(f, w->arena),
                                         .required = f->required,
                                         .fallback = default_json(f, w->arena),
-                                        .doc = f->doc};
+                                        .doc = f->doc,
+                                        .lacks_presence = !f->repeated && !f->has_presence};
         add_traits(w, f, &fields[i]);
         if (value->enumeration != NULL)
             add_symbols(w, value->enumeration, &fields[i]);

@@ -602,6 +602,9 @@ static int put_fields(struct writer *w, const struct message *m, const struct pa
             rc = f->repeated ? put_collection(w, m, f, v, at) : put_entry(w, m, f, v, at);
         else if (f->required)
             rc = mismatch(w, "", v, at);
+        else if (!f->has_presence && !f->repeated && w->how->zeroed != NULL &&
+                 (v->type == VALUE_NULL || value_is_cleared(v)))
+            *w->how->zeroed = f->name;
     }
     return rc != 0 || has_choice > 0 ? rc : put_unknown(w, m, up);
 }

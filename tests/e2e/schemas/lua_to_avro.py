@@ -97,6 +97,67 @@ class ComputedNulls(unittest.TestCase):
                     source='{ schema = schema "s" { id = "integer", owner = "text" } }')
 
 
+class AbsentFields(unittest.TestCase):
+    AVRO = ("avsc", json.dumps(record(id="long", r=field(["long", "null"], default=-1))))
+    NOT_NULL = ("avsc", json.dumps(record(id="long", r=field("long", default=0))))
+    NULL = ("avsc", json.dumps(record(id="long", r=field(["null", "long"], default=None))))
+    JSON = ("json", json.dumps({"type": "object", "required": ["r"],
+                                "properties": {"r": {"type": "integer", "default": 0}}}))
+    PROTO = ("proto", 'syntax = "proto3"; message R { int64 id = 1; int64 r = 2; }')
+    OPTIONAL = ("proto", PROTO[1].replace("int64 r", "optional int64 r"))
+    LAG = ':lag { b = "n" }'
+    JOIN = ':join(from "other" :by "id", { within = { "-1m", "1m" }, as = "x", kind = "%s" })'
+    LEFT, OUTER = JOIN % "left", JOIN % "outer"
+
+    def run_on(self, schema, operators, command="check", test=""):
+        with tempfile.TemporaryDirectory() as folder:
+            Path(folder, "schemas").mkdir()
+            Path(folder, f"schemas/out-value.{schema[0]}").write_text(schema[1])
+            Path(folder, "j.lua").write_text(f"""job "j" {{ edition = 4 }}
+                from "in" :by "id" {operators} :to("out", {{ schema = "out-value" }}) {test}""")
+            return leat(command, "j.lua", cwd=folder)
+
+    def warns(self, schema, operators):
+        return "To publish no value" in self.run_on(schema, operators).out
+
+    def test_a_default_in_place_of_no_value_gets_a_warning(self):
+        for operators in (':lag { r = "n" }', self.LEFT + ':select { "id", r = "x.n" }'):
+            for schema in self.AVRO, self.NOT_NULL, self.JSON, self.PROTO:
+                self.assertTrue(self.warns(schema, operators), (schema, operators))
+            for schema in self.NULL, self.OPTIONAL:
+                self.assertFalse(self.warns(schema, operators), (schema, operators))
+
+    def test_the_field_is_followed(self):
+        for operators in (self.LAG + ':select { "id", r = "n - b" }',
+                          self.LAG + ':where "n ~= b" :select { "id", r = "b" }',
+                          self.LAG + ":map(function(v) return { id = v.id, r = v.b } end)",
+                          ':lag { r = "n" } :map(function(v) return with(v, { id = 1 }) end)',
+                          self.OUTER + ':select { id = "x.id or 0", r = "n" }',
+                          self.OUTER + ':set { id = "x.id or 0" }'):
+            self.assertTrue(self.warns(self.NOT_NULL, operators), operators)
+
+    def test_a_job_that_handles_the_nil_gets_no_warning(self):
+        for operators in (':lag { r = "n" } :set { r = "r or 0" }',
+                          ':lag { r = "n" } :where "r ~= nil"',
+                          ':lag { r = "n" } :where(function(v) return v.r ~= nil end)',
+                          ':lag { r = "n" } :map(function(v) return with(v, {r = v.r or 0}) end)',
+                          self.LAG + ":map(function(v) return { id = 1, r = v.b or null } end)",
+                          self.LAG + ':where "n > b" :select { "id", r = "b" }',
+                          self.LAG + ':select { "id", r = "coalesce(b, n)" }',
+                          self.LEFT + ':select { "id", r = "n" }',
+                          self.JOIN % "inner" + ':select { "id", r = "x.n" }'):
+            self.assertFalse(self.warns(self.NOT_NULL, operators), operators)
+
+    def test_the_null_of_an_aggregate_is_kept_or_logged(self):
+        operators = ':aggregate({ r = max "n" }, { ttl = "1d" }) :changes()'
+        test = """test("t", function(t)
+            t:send("in", { id = 1 }) t:send("in", { id = 2 })
+            t:expect("out", { { id = 1, r = %s }, { id = 2, r = %s } }) end)"""
+        for schema, r, n in (self.AVRO, "null", 0), (self.OPTIONAL, "nil", 0), (self.PROTO, 0, 1):
+            result = self.run_on(schema, operators, "test", test % (r, r))
+            self.assertEqual((result.out + result.err).count("r is nil, which"), n)
+
+
 class Times(unittest.TestCase):
     def check(self, source, operators, target, code):
         with tempfile.TemporaryDirectory() as folder:
