@@ -6,8 +6,8 @@
 
 #include "runtime/base/buf.h"
 
-// A row of one empty cell would be a blank line, which many readers skip. So a null is quoted there,
-// and the writer reports that.
+// A row of one empty cell would be a blank line, which many readers skip. So a null is quoted
+// there, and the writer reports that.
 #define CSV_LONE_NULL_WARNING                                                                      \
     "in CSV with one column, a null is written as \"\", like an empty string: add a column, or "   \
     "use NDJSON"

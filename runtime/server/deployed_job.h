@@ -83,6 +83,7 @@ struct deployed_job *job_roster_merge(struct deployed_job *job);
 // Orders the slots by job, with the hidden ones last. The caller holds the jobs' lock for writing.
 void job_roster_renumber(struct server *s);
 // Hides the jobs that are retired or have never got code, with their routes, and shows the others.
+// Warns of loops among those.
 void job_roster_tick(struct server *s);
 
 // --- deployed_job.c: rollouts ---

@@ -19,6 +19,7 @@
 #include "runtime/record/json_put.h"
 #include "runtime/server/failover/failover_internal.h"
 #include "runtime/server/failover/process_announcement.h"
+#include "runtime/server/job_loops.h"
 #include "runtime/server/peers.h"
 #include "runtime/server/server_hardening.h"
 
@@ -108,6 +109,7 @@ void job_roster_tick(struct server *s)
             pthread_rwlock_unlock(&s->lock);
         }
     }
+    job_loops_warn(s);
 }
 
 // --- jobs without a file ---

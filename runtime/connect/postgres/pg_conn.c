@@ -215,6 +215,48 @@ static int check_address(struct pg_connection *l, const char *address, struct er
                    "write @ as %%40, / as %%2F and %% as %%25");
 }
 
+static const char *option_of(const PQconninfoOption *o, const char *keyword, const char *fallback)
+{
+    while (o->keyword != NULL && strcmp(o->keyword, keyword) != 0)
+        o++;
+    return o->keyword != NULL && o->val != NULL && o->val[0] != 0 ? o->val : fallback;
+}
+
+// Appends the options that choose the database, or nothing if the address is invalid.
+static void put_database(struct pg_connection *l, const char *given, struct buf *out)
+{
+    char address[ADDRESS_SIZE];
+    struct err e;
+    PQconninfoOption *o =
+        find_address(given, address, &e) == 0 ? l->PQconninfoParse(address, NULL) : NULL;
+
+    explicit_bzero(address, sizeof address);
+    if (o == NULL)
+        return;
+    buf_printf(out, "%s\n%s\n%s\n%s\n%s", option_of(o, "service", ""), option_of(o, "host", ""),
+               option_of(o, "hostaddr", ""), option_of(o, "port", "5432"),
+               option_of(o, "dbname", option_of(o, "user", "")));
+    l->PQconninfoFree(o);
+}
+
+bool pg_conn_same_database(const char *a, const char *b)
+{
+    struct pg_connection *l = heap_zalloc(sizeof *l);
+    struct buf first = BUF_EMPTY, second = BUF_EMPTY;
+    struct err e;
+
+    if (load(l, false, &e) == 0) {
+        put_database(l, a, &first);
+        put_database(l, b, &second);
+    }
+    bool is_same = first.n > 0 && bytes_eq(buf_bytes(&first), buf_bytes(&second));
+
+    buf_deinit(&first);
+    buf_deinit(&second);
+    heap_free(l);
+    return is_same;
+}
+
 static void drop_notice(void *arg, const char *text)
 {
     (void)arg;

@@ -31,6 +31,9 @@ typedef int pg_row_cb(void *arg, const struct bytes *cells, int n, struct err *e
 
 // Tests whether this process can read the address that `given` names. It does not connect.
 int pg_conn_find_address(const char *given, struct err *e) LEAT_CHECKED;
+// Tests whether two such addresses name the same host, port and database. It does not connect, and
+// returns false if it cannot read one of them.
+bool pg_conn_same_database(const char *a, const char *b);
 // Connects. Returns LEAT_EINVAL for a connection pooler, before changing any session setting.
 int pg_conn_open(struct pg_connection **out, const struct pg_conn_options *o,
                  struct err *e) LEAT_CHECKED;

@@ -133,7 +133,7 @@ class AbsentFields(unittest.TestCase):
                           self.LAG + ":map(function(v) return { id = v.id, r = v.b } end)",
                           ':lag { r = "n" } :map(function(v) return with(v, { id = 1 }) end)',
                           self.OUTER + ':select { id = "x.id or 0", r = "n" }',
-                          self.OUTER + ':set { id = "x.id or 0" }'):
+                          self.OUTER + ':set { id = "x.id or 0", x = null }'):
             self.assertTrue(self.warns(self.NOT_NULL, operators), operators)
 
     def test_a_job_that_handles_the_nil_gets_no_warning(self):

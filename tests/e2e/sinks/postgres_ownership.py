@@ -379,6 +379,31 @@ class Ownership(SinkCase):
         self.expect("select id from people order by id", 1, 2, 3)
         self.warns("this loop never ends")
 
+    def test_a_loop_through_a_second_job_gets_a_warning(self):
+        append = ':postgres("bi", { table = "%s", columns = "id integer" })'
+        mirror = ':into(t) t:postgres("bi", { table = "people" })'
+        for write, topic, is_same_database, loops in [
+            (append % "public.People", "in", True, 1), (mirror, "in", True, 1),
+            (append % "people", "in", False, 0), (append % "other", "in", True, 0),
+            (append % "people", "side", True, 0),
+        ]:
+            self.doCleanups()
+            self.db = self.pg.database()
+            self.db.sql(PEOPLE)
+            self.pg.admin.sql("select pg_drop_replication_slot(slot_name)"
+                              " from pg_replication_slots where not active")
+            jobs = [f"""job "a" {{}} local t = table "t" "id integer primary key"
+                        from "in" {write} from "side" :to "out" """,
+                    f"""job "b" {{}} from.table {{ table = "people",
+                        slot = "{self.db.one("select current_database()")}",
+                        postgres = "{self.db.url}?connect_timeout=60" }} :to "{topic}" """,
+                    # The last loop of the report, which shows that the report is complete.
+                    'job "y" {} from "ping" :to "pong"', 'job "z" {} from "pong" :to "ping"']
+            sink = self.db if is_same_database else self.pg.database()
+            self.server = self.enterContext(SinkServer(sink.url, *jobs))
+            self.warns("writes topic pong, which job z reads")
+            self.assertEqual(self.server.trace().count("which job b reads"), loops, (write, topic))
+
 
 if __name__ == "__main__":
     main()

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Cycle detection in the graph of a server's jobs. The vertices are the jobs' sources. An edge
+// leads from one to another if its records reach a topic or PostgreSQL table that the other reads.
+//
+// A loop within one job is left to `leat check` and to the sink (sink/source_overlap.h). The events
+// and commands of entities are no vertices, since a saga across jobs is meant to get replies.
+#ifndef LEAT_SERVER_JOB_LOOPS_H
+#define LEAT_SERVER_JOB_LOOPS_H
+
+struct server;
+
+// Logs a warning for each loop through several jobs, if a job has changed. For the main thread.
+void job_loops_warn(struct server *s);
+
+#endif
