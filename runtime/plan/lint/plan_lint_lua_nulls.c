@@ -408,13 +408,27 @@ static bool starts_from_null(struct column_search s, const struct fn_null_move *
 static void warn_of_default(const struct column_search *s, struct bytes name, struct null_default d,
                             const char *where)
 {
+    struct arena *a = &s->plan->arena;
+    const char *advice;
+
+    if (strstr(d.field->form, "boolean") != NULL) // `or` would replace false too
+        advice =
+            arena_printf(a,
+                         "To take the default, write coalesce(..., %.*s). To publish the null, "
+                         "write `if x == nil then x = null end`%s, and end the line with "
+                         "`-- leat: allow law 1`",
+                         BYTES_FMT(d.field->fallback), where);
+    else
+        advice = arena_printf(a,
+                              "To publish the null, write %.*s = ... or null%s. To take the "
+                              "default, append `or nil`",
+                              BYTES_FMT(name), where);
     plan_warn(s->plan, s->node->line,
               "in %s: %.*s is nil if it is computed from a null, and is then omitted, so \"%s\" "
-              "gets the default %.*s. To publish the null, write %.*s = ... or null%s. To take the "
-              "default, append `or nil` (law 1)",
+              "gets the default %.*s. %s (law 1)",
               plan_node_word(s->node), BYTES_FMT(name),
               d.output->kind == NODE_TO ? d.output->to.topic : d.output->id,
-              BYTES_FMT(d.field->fallback), BYTES_FMT(name), where);
+              BYTES_FMT(d.field->fallback), advice);
 }
 
 static void lint_results(void *arg, struct fn *f)

@@ -14,6 +14,7 @@ from tests.support.server import leat, main
 
 TICKET = record(id="long", owner=field(["string", "null"], default="helpdesk"),
                 note=field(["null", "string"], default=None))
+FLAGGED = record(id="long", open=field(["boolean", "null"], default=True))
 JOB = """job "j" {}
 from "in" :map(function(v) %s end) %s
   :to("out", { schema = "out-value" })
@@ -52,10 +53,10 @@ class Nulls(unittest.TestCase):
 class ComputedNulls(unittest.TestCase):
     TO = ':to("out", { schema = "out-value" })'
 
-    def run_on(self, operators, code, command="check", source="", sink=TO):
+    def run_on(self, operators, code, command="check", source="", sink=TO, schema=TICKET):
         with tempfile.TemporaryDirectory() as folder:
             Path(folder, "schemas").mkdir()
-            Path(folder, "schemas/out-value.avsc").write_text(json.dumps(TICKET))
+            Path(folder, "schemas/out-value.avsc").write_text(json.dumps(schema))
             tests = JOB[JOB.index("test("):]
             Path(folder, "j.lua").write_text(
                 f'job "j" {{}}\nfrom "in" {source} {operators} {sink}\n{tests}')
@@ -84,6 +85,12 @@ class ComputedNulls(unittest.TestCase):
                      "local c = copy(v); c.owner = upper(v.owner) or null; return c"):
             self.run_on(f":map(function(v) {body} end)", 0)
             self.run_on(f":map(function(v) {body} end)", 0, "test")
+
+    def test_the_advice_for_a_boolean_keeps_false(self):
+        out = self.run_on(':set { open = "n > 3" }', 1, schema=FLAGGED)
+        self.assertIn("coalesce(..., true)", out)
+        self.assertNotRegex(out, "or null|or nil")
+        self.run_on(':set { open = "coalesce(n > 3, true)" }', 0, schema=FLAGGED)
 
     def test_a_default_that_is_chosen_or_never_used_gets_no_warning(self):
         for operators in (':set { owner = "upper(owner) or nil" }',
