@@ -166,39 +166,76 @@ static bool is_within(const struct node *n, struct bytes field)
     return false;
 }
 
-// Only the path `field` can be nil, or any path that `value` allows if that is BYTES_NULL.
-static bool propagates_null(const struct node *n, const struct type *value, struct bytes field)
+// The paths that the expression has found not to be nil.
+struct guard {
+    const struct node *path;
+    const struct guard *outer;
+};
+
+static bool is_guarded(const struct node *n, const struct guard *g)
 {
+    for (; g != NULL; g = g->outer) {
+        bool is_same = g->path->n_steps == n->n_steps;
+
+        for (size_t i = 0; is_same && i < n->n_steps; i++)
+            is_same = !bytes_is_null(n->steps[i].name) &&
+                      bytes_eq(g->path->steps[i].name, n->steps[i].name);
+        if (is_same)
+            return true;
+    }
+    return false;
+}
+
+// Returns the path x of `x ~= nil and ...` or `x == nil or ...`, or else NULL.
+static const struct node *guarded_path(const struct node *n)
+{
+    if (n->kind != EXPR_BINARY || (n->op != OP_AND && n->op != OP_OR))
+        return NULL;
+    const struct node *test = n->args[0];
+
+    if (test->kind != EXPR_BINARY || test->op != (n->op == OP_AND ? OP_NE : OP_EQ) ||
+        test->args[0]->kind != EXPR_PATH || test->args[1]->kind != EXPR_CONST)
+        return NULL;
+    return value_is_nil(&test->args[1]->value) ? test->args[0] : NULL;
+}
+
+// Only the path `field` can be nil, or any path that `value` allows if that is BYTES_NULL.
+static bool propagates_null(const struct node *n, const struct type *value, struct bytes field,
+                            const struct guard *g)
+{
+    struct guard own = {guarded_path(n), g};
     int n_nil = 0;
 
+    if (own.path != NULL)
+        return propagates_null(n->args[1], value, field, &own);
     if (n->kind == EXPR_PATH && !bytes_is_null(field))
-        return is_within(n, field);
+        return is_within(n, field) && !is_guarded(n, g);
     if (n->kind == EXPR_PATH) {
         for (size_t i = 0; i < n->n_steps && !may_be_null(value); i++)
             value = value->kind == TYPE_OBJECT ? type_member(value, n->steps[i].name) : NULL;
-        return may_be_null(value);
+        return may_be_null(value) && !is_guarded(n, g);
     }
     if (n->kind == EXPR_INDEX && bytes_is_null(field))
         return true;
     if (n->kind == EXPR_BINARY && (n->op == OP_EQ || n->op == OP_NE))
         return false;
     if (n->kind == EXPR_BINARY && n->op == OP_OR)
-        return propagates_null(n->args[1], value, field);
+        return propagates_null(n->args[1], value, field, g);
     if (n->kind == EXPR_CALL && n->fn->nil_first_only)
-        return propagates_null(n->args[0], value, field);
+        return propagates_null(n->args[0], value, field, g);
     for (int i = 0; i < n->n_args; i++)
-        n_nil += propagates_null(n->args[i], value, field);
+        n_nil += propagates_null(n->args[i], value, field, g);
     return n->kind == EXPR_CALL && n->fn->call == NULL ? n_nil == n->n_args : n_nil > 0;
 }
 
 bool expr_propagates_null(const struct expr *x, const struct type *value)
 {
-    return propagates_null(x->tree, value, BYTES_NULL);
+    return propagates_null(x->tree, value, BYTES_NULL, NULL);
 }
 
 bool expr_needs_field(const struct expr *x, struct bytes field)
 {
-    return propagates_null(x->tree, NULL, field);
+    return propagates_null(x->tree, NULL, field, NULL);
 }
 
 static bool tests_field(const struct node *n, struct bytes field)

@@ -92,6 +92,12 @@ class ComputedNulls(unittest.TestCase):
         self.assertNotRegex(out, "or null|or nil")
         self.run_on(':set { open = "coalesce(n > 3, true)" }', 0, schema=FLAGGED)
 
+    def test_a_field_that_is_tested_for_nil_gets_no_warning(self):
+        for text, code in (("n ~= nil and n > 3", 0), ("a.n == nil or a.n > 3", 0),
+                           ("n ~= nil and m > 3", 1), ("n ~= nil or n > 3", 1)):
+            with self.subTest(text):
+                self.run_on(f':set {{ open = "{text}" }}', code, schema=FLAGGED)
+
     def test_a_default_that_is_chosen_or_never_used_gets_no_warning(self):
         for operators in (':set { owner = "upper(owner) or nil" }',
                           ":set { owner = \"coalesce(upper(owner), 'x')\" }",
