@@ -4,6 +4,7 @@
 // canonical text. Everything that belongs to an expression lives in its own arena.
 #include "runtime/expr/expr.h"
 
+#include "runtime/base/decimal.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/expr/code.h"
@@ -318,7 +319,12 @@ static enum comparison comparison_of(const struct node *n)
     enum comparison how = orders(n) ? COMPARISON_ORDER : COMPARISON_NONE;
 
     for (int i = 0; i < n->n_args; i++) {
-        if (n->args[i]->kind == EXPR_CONST && n->args[i]->value.type == VALUE_TEXT)
+        bool is_text = n->args[i]->kind == EXPR_CONST && n->args[i]->value.type == VALUE_TEXT;
+        struct decimal d;
+
+        if (is_text && is_equality && decimal_parse(n->args[i]->value.s, &d) == 0)
+            return COMPARISON_WITH_DIGITS;
+        if (is_text)
             return !orders(n)            ? COMPARISON_NONE
                    : is_time_bound(n, i) ? COMPARISON_WITH_TIME_BOUND
                                          : COMPARISON_WITH_TEXT;

@@ -103,6 +103,14 @@ static bool would_keep_rows(const struct plan *p, int source)
     return keeps;
 }
 
+// A job that writes `code == 7 or code == '7'` expects strings of digits in that column.
+static bool is_equated_with_numbers(const void *columns, struct bytes name)
+{
+    const struct compared_columns *c = columns;
+
+    return name_list_has(c->equated, name) && !name_list_has(c->with_digits, name);
+}
+
 // The fields that the job uses as one kind. They are found once, for all sources.
 struct destinations {
     enum type_kind kind;
@@ -161,7 +169,7 @@ int plan_pass_debezium(struct plan *p, struct err *e)
             o->blobs = columns_used_as(p, n, &blobs);
             columns = columns != NULL ? columns : plan_compared_columns(p, true, &p->arena);
             o->compared = (struct schema_names){name_list_has, columns[n - p->nodes].compared};
-            o->equated = (struct schema_names){name_list_has, columns[n - p->nodes].equated};
+            o->equated = (struct schema_names){is_equated_with_numbers, &columns[n - p->nodes]};
             continue;
         }
         if (s->format == FORMAT_AVRO)

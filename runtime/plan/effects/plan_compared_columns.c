@@ -30,6 +30,10 @@ static void note_field(void *arg, struct bytes field, enum comparison how)
 
         if (!is_source_column(c, x))
             continue;
+        if (how == COMPARISON_WITH_DIGITS) {
+            name_list_add(&of->with_digits, x->field, c->arena);
+            continue;
+        }
         name_list_add(how == COMPARISON_WITH_TEXT         ? &of->with_text
                       : how == COMPARISON_WITH_TIME_BOUND ? &of->with_time_bound
                                                           : &of->compared,

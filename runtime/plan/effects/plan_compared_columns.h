@@ -11,6 +11,7 @@
 struct compared_columns {
     const struct name_list *compared;        // ordered, summed, or in `equated`
     const struct name_list *equated;         // tested for equality with a number
+    const struct name_list *with_digits;     // see COMPARISON_WITH_DIGITS
     const struct name_list *with_text;       // see COMPARISON_WITH_TEXT (expr/compared_fields.h)
     const struct name_list *with_time_bound; // see COMPARISON_WITH_TIME_BOUND
     const struct name_list *in_expressions;  // compared by an operator, `least` or `greatest`
