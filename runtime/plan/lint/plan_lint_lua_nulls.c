@@ -411,7 +411,7 @@ static void warn_of_default(const struct column_search *s, struct bytes name, st
     struct arena *a = &s->plan->arena;
     const char *advice;
 
-    if (strstr(d.field->form, "boolean") != NULL) // `or` would replace false too
+    if (d.field->type->kind == TYPE_BOOL) // `or` would replace false too
         advice =
             arena_printf(a,
                          "To take the default, write coalesce(..., %.*s). To publish the null, "
