@@ -1245,6 +1245,7 @@ class Anchor(Entry):
             assert c.produce("a", 0, batch([(None, b'{"n":%d}' % n)], timestamp=T0))[0] == 0
 
     def leave(self) -> None:
+        self.data.mkdir()
         with self.cluster() as cluster, self.reader(cluster) as s:
             s.settled("j")
             for n in (1, 2):
