@@ -29,7 +29,7 @@ struct pending_row {
 // How the state of a key in the new version compares with that in the old one.
 enum state_match {
     STATE_OTHER_FIELDS, // one has further fields, or the new version lacks the key
-    STATE_OTHER_VALUES, // a common field differs, or each has fields of its own, as after a renaming
+    STATE_OTHER_VALUES, // a common field differs, or each has its own fields, as after a renaming
     STATE_SAME
 };
 

@@ -19,7 +19,7 @@
 #include "runtime/record/json_put.h"
 #include "runtime/server/failover/failover_internal.h"
 #include "runtime/server/failover/process_announcement.h"
-#include "runtime/server/job_loops.h"
+#include "runtime/server/monitor/job_loops.h"
 #include "runtime/server/peers.h"
 #include "runtime/server/server_hardening.h"
 

@@ -62,7 +62,8 @@ test("a decimal in a string is not silently unequal to a number", function(t)
   t:rows("select id from kept", { { id = 1 } })
 end)
 
-source "plain-either" :where "code == 7 or code == '7'" :select { "id" } :into(table "either" "id integer primary key")
+source "plain-either" :where "code == 7 or code == '7'" :select { "id" }
+  :into(table "either" "id integer primary key")
 
 test("a column that is compared with both a number and its digits may have either", function(t)
   t:send("plain-either", { op = "c", after = { id = 1, code = "7" } }, { key = 1 })

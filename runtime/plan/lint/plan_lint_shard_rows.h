@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Checks the promise shards = "by key" against the values that :into, actions and Lua functions give
-// to a table's columns. A computed value says nothing, and neither does a field of a source that
-// declares no `key`.
+// Checks the promise shards = "by key" against the values that :into, actions and Lua functions
+// give to a table's columns. A computed value says nothing, and neither does a field of a source
+// that declares no `key`.
 #ifndef LEAT_PLAN_LINT_PLAN_LINT_SHARD_ROWS_H
 #define LEAT_PLAN_LINT_PLAN_LINT_SHARD_ROWS_H
 

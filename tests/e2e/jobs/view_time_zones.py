@@ -76,13 +76,13 @@ class TimeZones(unittest.TestCase):
             before = log.read_text().count("has new rules")
             server.start()
             server.settled("shops")
-            done = leat("query", "shops", "select at from earliest", "--json", "--data", server.data,
-                        env=server.env)
+            done = leat("query", "shops", "select at from earliest", "--json",
+                        "--data", server.data, env=server.env)
             self.assertEqual(json.loads(done.out), [{"at": f"{at}:00:00.000Z"}])
             self.assertEqual(log.read_text().count("has new rules") - before, builds)
 
     def test_a_date_function_refuses_a_zone_from_a_column(self) -> None:
-        server = Server("--topic", "shops=1")
+        server = Server("--topic", "shops=1", settings="return { sql = true }")
         self.addCleanup(server.close)
         server.args.append(server.file("shops.lua", SHOPS + """
             view "days" "select id, date(day, zone) as day from shops" { materialized = true }"""))

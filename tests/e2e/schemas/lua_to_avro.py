@@ -115,7 +115,8 @@ class AbsentFields(unittest.TestCase):
     NOT_NULL = ("avsc", json.dumps(record(id="long", r=field("long", default=0))))
     NULL = ("avsc", json.dumps(record(id="long", r=field(["null", "long"], default=None))))
     JSON = ("json", json.dumps({"type": "object", "required": ["r"],
-                                "properties": {"r": {"type": "integer", "default": 0}}}))
+                                "properties": {"id": {"type": "integer"},
+                                               "r": {"type": "integer", "default": 0}}}))
     PROTO = ("proto", 'syntax = "proto3"; message R { int64 id = 1; int64 r = 2; }')
     OPTIONAL = ("proto", PROTO[1].replace("int64 r", "optional int64 r"))
     LAG = ':lag { b = "n" }'

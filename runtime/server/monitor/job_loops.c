@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/server/job_loops.h"
+#include "runtime/server/monitor/job_loops.h"
 
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"

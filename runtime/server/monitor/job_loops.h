@@ -5,8 +5,8 @@
 //
 // A loop within one job is left to `leat check` and to the sink (sink/source_overlap.h). The events
 // and commands of entities are no vertices, since a saga across jobs is meant to get replies.
-#ifndef LEAT_SERVER_JOB_LOOPS_H
-#define LEAT_SERVER_JOB_LOOPS_H
+#ifndef LEAT_SERVER_MONITOR_JOB_LOOPS_H
+#define LEAT_SERVER_MONITOR_JOB_LOOPS_H
 
 struct server;
 
