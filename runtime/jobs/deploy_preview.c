@@ -159,7 +159,8 @@ static void difference_json(const struct difference *d, struct buf *out)
     json_put_text(out, "text", d->text);
     json_put_text(out, "why", d->why);
     json_put_bool(out, "from_now", d->class < UPGRADE_REBUILD || d->from_now);
-    json_put_bool(out, "lacks_expired", d->lacks_expired);
+    if (d->lacks_expired)
+        json_put_bool(out, "lacks_expired", true);
     json_put_int(out, "line", d->line);
     json_put_close(out, '}');
 }
