@@ -16,12 +16,33 @@ enum comparison {
     COMPARISON_WITH_TIME_BOUND,
 };
 
-typedef void compared_field_cb(void *arg, struct bytes field, enum comparison how);
+enum value_place {
+    PLACE_FIELD,  // a field of the record
+    PLACE_NESTED, // a field inside one, at any depth
+    PLACE_RECORD, // the record itself
+    PLACE_KEY,    // a part of its key
+    PLACE_STORED, // a field of ctx.state or of a row, at any depth
+};
+
+#define REF_ANY BYTES_LIT("$any")      // stands for a name that is computed
+#define REF_ITSELF BYTES_LIT("$value") // stands for a whole value, as opposed to its fields
+
+// Where a value is read, and its last name. An element of a list counts as the list.
+struct value_ref {
+    enum value_place place;
+    struct bytes name;
+};
+
+typedef void compared_field_cb(void *arg, struct value_ref ref, enum comparison how);
 
 // Calls `each` with the top-level fields of unknown type that the expression orders, or tests for
 // equality with a number or its digits. With `is_ordered`, the caller orders the result too.
 void expr_compared_fields(const struct expr *x, bool is_ordered, compared_field_cb *each,
                           void *arg);
+// Does the same for all values that it reads, of any type.
+void expr_compared_refs(const struct expr *x, bool is_ordered, compared_field_cb *each, void *arg);
+// Calls `each` with the values that the expression may return unchanged.
+void expr_result_refs(const struct expr *x, compared_field_cb *each, void *arg);
 // Tests whether the string is a prefix of a time such as 2026-01-31T12:00:00.
 bool expr_begins_iso_time(struct bytes s);
 

@@ -349,7 +349,7 @@ static void find_compared(const struct node *n, enum comparison how, compared_fi
 
     if (how != COMPARISON_NONE && n->kind == EXPR_PATH && n->n_steps == 1 &&
         !type_is_known(n->type) && !bytes_is_null(n->steps[0].name))
-        each(arg, n->steps[0].name, how);
+        each(arg, (struct value_ref){PLACE_FIELD, n->steps[0].name}, how);
     for (int i = 0; i < n->n_args; i++)
         find_compared(n->args[i], own == COMPARISON_NONE && forwards(n, i) ? how : own, each, arg);
 }
@@ -357,6 +357,73 @@ static void find_compared(const struct node *n, enum comparison how, compared_fi
 void expr_compared_fields(const struct expr *x, bool is_ordered, compared_field_cb *each, void *arg)
 {
     find_compared(x->tree, is_ordered ? COMPARISON_ORDER : COMPARISON_NONE, each, arg);
+}
+
+static struct value_ref ref_inside(struct value_ref of, struct bytes name)
+{
+    if (bytes_is_null(name))
+        return of;
+    if (of.place != PLACE_KEY)
+        of.place = of.place == PLACE_RECORD ? PLACE_FIELD : PLACE_NESTED;
+    return (struct value_ref){of.place, name};
+}
+
+// Returns whether the node only reads a value, and if so sets *ref.
+static bool is_ref(const struct node *n, struct value_ref *ref)
+{
+    *ref = (struct value_ref){PLACE_RECORD, REF_ITSELF};
+    if (n->kind == EXPR_INDEX) {
+        const struct node *key = n->args[1];
+        bool is_name = key->kind == EXPR_CONST && key->value.type == VALUE_TEXT;
+
+        if (!is_ref(n->args[0], ref))
+            *ref = (struct value_ref){PLACE_NESTED, REF_ANY};
+        if (!type_is_number(key->type))
+            *ref = ref_inside(*ref, is_name ? key->value.s : REF_ANY);
+        return n->args[0]->kind != EXPR_CALL || forwards(n->args[0], 0);
+    }
+    if (n->kind == EXPR_META && n->meta == META_KEY)
+        *ref = (struct value_ref){PLACE_KEY, REF_ANY};
+    for (size_t i = 0; n->kind == EXPR_PATH && i < n->n_steps; i++)
+        *ref = ref_inside(*ref, n->steps[i].name);
+    return n->kind == EXPR_PATH ||
+           (n->kind == EXPR_META &&
+            (n->meta == META_KEY || n->meta == META_VALUE || n->meta == META_OLD));
+}
+
+static void find_results(const struct node *n, enum comparison how, compared_field_cb *each,
+                         void *arg)
+{
+    struct value_ref ref;
+
+    if (is_ref(n, &ref))
+        each(arg, ref, how);
+    for (int i = 0; i < n->n_args; i++)
+        if (forwards(n, i))
+            find_results(n->args[i], how, each, arg);
+}
+
+static void find_operands(const struct node *n, compared_field_cb *each, void *arg)
+{
+    enum comparison how = comparison_of(n);
+
+    for (int i = 0; i < n->n_args; i++) {
+        if (how != COMPARISON_NONE)
+            find_results(n->args[i], how, each, arg);
+        find_operands(n->args[i], each, arg);
+    }
+}
+
+void expr_compared_refs(const struct expr *x, bool is_ordered, compared_field_cb *each, void *arg)
+{
+    if (is_ordered)
+        find_results(x->tree, COMPARISON_ORDER, each, arg);
+    find_operands(x->tree, each, arg);
+}
+
+void expr_result_refs(const struct expr *x, compared_field_cb *each, void *arg)
+{
+    find_results(x->tree, COMPARISON_NONE, each, arg);
 }
 
 static bool reads(const struct expr *x, enum meta meta)

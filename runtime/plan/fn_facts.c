@@ -2,12 +2,23 @@
 #include "runtime/plan/fn_facts.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/plan/effects/fn_flows.h"
 #include "runtime/plan/plan.h"
+
+#define ANY {(const uint8_t *)"$any", 4} // REF_ANY as a constant
+
+// A function that cannot be analysed may order whatever it can read.
+static const struct fn_flow unknown_flows[] = {
+    {.from = {PLACE_FIELD, ANY}, .target = FLOW_ORDERED, .how = COMPARISON_ORDER},
+    {.from = {PLACE_STORED, ANY}, .target = FLOW_ORDERED, .how = COMPARISON_ORDER},
+};
 
 const struct fn_facts fn_facts_unknown = {
     .constants.is_open = true,
     .code_constants.is_open = true,
     .fields_read.is_open = true,
+    .flows = unknown_flows,
+    .n_flows = ARRAY_LEN(unknown_flows),
     .forwards_record = FACT_UNKNOWN,
     .has_other_moves = true,
     .has_other_null_moves = true,

@@ -142,9 +142,8 @@ struct fn_facts {
     struct name_set fields_read;
     const struct fn_nested_read *nested_reads;
     size_t n_nested_reads;
-    // The top-level fields that it is known to order: with a string constant, with one that is a
-    // COMPARISON_WITH_TIME_BOUND (expr/compared_fields.h), or with anything else but a number.
-    struct name_set ordered_with_text, ordered_with_time_bound, ordered;
+    const struct fn_flow *flows; // see effects/fn_flows.h
+    size_t n_flows;
     enum fact forwards_record; // it returns or emits the record or a copy, or a table that has one
     const struct fn_move *moves;
     size_t n_moves;

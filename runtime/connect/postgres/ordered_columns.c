@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "runtime/base/trace.h"
+#include "runtime/plan/effects/copied_columns.h"
 #include "runtime/plan/effects/plan_compared_columns.h"
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/record/row_record.h"
@@ -16,16 +17,21 @@
 #define AS_TIME "declare it as \"time(6)\" in the source's `schema`"
 #define BY_NUMBER "order by a number instead, which the job computes or another column stores"
 
+static bool lists(const struct name_list *list, const struct pg_table *t, const struct pg_column *c)
+{
+    return name_list_has(list, bytes_str(c->name)) || name_list_has(list, REF_ANY) ||
+           (t->kind->keyed && c->key > 0 && name_list_has(list, COPIED_KEY));
+}
+
 // Returns an example of the wrong order and the remedy, or NULL if the job's order is right.
 static const char *misorder(const struct plan *p, const struct pg_table *t,
                             const struct pg_column *c, const struct compared_columns *of,
                             struct arena *a)
 {
-    struct bytes name = bytes_str(c->name);
-    bool with_text = name_list_has(of->with_text, name);
-    bool with_bound = name_list_has(of->with_time_bound, name);
+    bool with_text = lists(of->with_text, t, c);
+    bool with_bound = lists(of->with_time_bound, t, c);
 
-    if (!name_list_has(of->compared, name) && !with_text && !with_bound)
+    if (!lists(of->compared, t, c) && !with_text && !with_bound)
         return NULL;
     switch (pg_type_text_order(c->type)) {
     case PG_ORDER_BY_VALUE:
@@ -34,17 +40,16 @@ static const char *misorder(const struct plan *p, const struct pg_table *t,
     case PG_ORDER_TIMESTAMP:
         return with_text ? "(\"2026-01-01T09:00:00\" above \"2026-01-01 10:00\"): " AS_TIME : NULL;
     case PG_ORDER_TIMESTAMPTZ:
-        return with_text || name_list_has(of->compared, name)
+        return with_text || lists(of->compared, t, c)
                    ? "(\"10:00:00Z\" above \"10:00:00.5Z\"): " AS_TIME
                    : NULL;
     case PG_ORDER_DECIMAL: // an untyped table has decimals, or its edition warns of expressions
         return plan_postgres_is_untyped_table(t->plan) &&
-                       (plan_follows(p, RULE_CAPTURED_DECIMALS) ||
-                        !name_list_has(of->in_functions, name))
+                       (plan_follows(p, RULE_CAPTURED_DECIMALS) || !lists(of->in_functions, t, c))
                    ? NULL
                    : arena_printf(a, "(\"7.50\" above \"19.90\"): write dec(%s)", c->name);
     case PG_ORDER_BASE64: // aggregate functions order the bytes
-        return name_list_has(of->in_expressions, name)
+        return lists(of->in_expressions, t, c)
                    ? arena_printf(a, "(its base64): write hex(unbase64(%s))", c->name)
                    : NULL;
     case PG_ORDER_OTHER:
@@ -63,8 +68,7 @@ static const char *warning_of(const struct plan *p, const struct pg_table *t,
 
     if (how != NULL)
         return arena_printf(a, "the job orders '%s' of %s as text %s", c->name, t->name, how);
-    if (pg_type_text_order(c->type) != PG_ORDER_TIMESTAMPTZ ||
-        !name_list_has(of->stored_as_text, bytes_str(c->name)))
+    if (pg_type_text_order(c->type) != PG_ORDER_TIMESTAMPTZ || !lists(of->stored_as_text, t, c))
         return NULL;
     return arena_printf(a,
                         "the job stores '%s' of %s as text, which SQL orders wrongly "
@@ -118,8 +122,8 @@ void ordered_columns_check(struct pg_session *v, struct pg_session_table *s)
             all = arena_printf(a, "%s%s%s", all, n > 0 ? "; " : "", warnings[n]);
             n++;
         } else if (order >= PG_ORDER_DATE && order <= PG_ORDER_TIMESTAMPTZ &&
-                   (name_list_has(of->compared, name) || name_list_has(of->with_text, name) ||
-                    name_list_has(of->with_time_bound, name))) {
+                   (lists(of->compared, t, c) || lists(of->with_text, t, c) ||
+                    lists(of->with_time_bound, t, c))) {
             name_list_add(&t->ordered_dates, name, &v->arena);
         }
     }

@@ -16,11 +16,12 @@ struct compared_columns {
     const struct name_list *with_time_bound; // see COMPARISON_WITH_TIME_BOUND
     const struct name_list *in_expressions;  // compared by an operator, `least` or `greatest`
     const struct name_list *in_functions;    // ordered by a Lua function
-    const struct name_list *stored_as_text;  // stored in a declared column of type text or any
+    const struct name_list *stored_as_text;  // stored in a column of type text or any
 };
 
 // Returns an entry for each node, in `a`. The plan is not changed, so any thread may call this.
-// With `only_expressions`, Lua functions and tables are left out.
+// With `only_expressions`, it finds only the fields that reach an expression in their own record.
+// Otherwise it finds all that may (copied_columns.h), and a list can have REF_ANY or COPIED_KEY.
 const struct compared_columns *plan_compared_columns(const struct plan *p, bool only_expressions,
                                                      struct arena *a);
 

@@ -18,6 +18,7 @@
 //   library.c       calls the library's functions
 //   deletions.c     finds what the function does when its record is nil
 //   nulls.c         finds the nulls that are lost in tables
+//   flows.c         finds where unchanged values go
 //   summary.c       turns what was found into facts
 #ifndef LEAT_SCRIPTS_HOST_FACTS_ANALYSIS_H
 #define LEAT_SCRIPTS_HOST_FACTS_ANALYSIS_H
@@ -179,11 +180,12 @@ struct analysis {
     bool is_in_doubt;   // the instruction is in a loop that may have no rounds
     bool has_grown;     // in this round
     bool follows_nulls; // see nulls.c
+    bool follows_flows; // see flows.c
 
     // What was found. Names are sets of ATOM_TEXT, with ATOM_SCALAR for a computed one.
     struct values fields_read, fields_tested, tables_read, tables_written, methods;
     struct values globals; // the globals that are read, and their fields, as in math.abs
-    struct values ordered_with_text, ordered_with_time_bound, ordered; // as in struct fn_facts
+    struct values ordered_with_text, ordered_with_time_bound, ordered, sql_arguments; // for flows.c
     struct values returned, emitted, emit_options, events, states, escaped;
     struct values nested_read;          // the ATOM_FIELD that have both names
     struct values doubtful;             // what is emitted or put into a list while `is_in_doubt`
@@ -233,7 +235,7 @@ void values_add_name(struct analysis *x, struct values *set, struct bytes name);
 const struct atom *values_literal(struct values v);
 // Returns the marks for a value that is computed from `v`.
 struct values values_sources(struct analysis *x, struct values v, bool scales);
-// Notes the record's fields in `v` as ordered against `other`. `is_half_open`: the test is
+// Notes the values read in `v` as ordered against `other`. `is_half_open`: the test is
 // v < other or v >= other.
 void values_note_order(struct analysis *x, struct values v, struct values other, bool is_half_open);
 // Returns the value with all that its built tables hold, at any depth.
@@ -306,6 +308,13 @@ struct values nulls_method(struct analysis *x, struct values key);
 // Returns `v` after its paths have met those of `other`, and its field `name`, if any, is assigned.
 struct values nulls_assigned(struct analysis *x, struct values v, struct values other,
                              struct bytes name);
+
+// --- flows.c ---
+
+// Like nulls_find, for the function's struct fn_flow.
+bool flows_find(struct arena *scratch, struct atom function, struct buf *flows, struct arena *a);
+// Notes that `v` may come back as an unknown value, as if it were assigned to ctx.state.
+void flows_hide(struct analysis *x, struct values v);
 
 // --- library.c ---
 

@@ -107,6 +107,8 @@ static struct results call_ctx(struct analysis *x, const struct call *c, struct 
     } else {
         store_arguments(x, &c->arguments);
     }
+    if (bytes_eq_str(method, "timer") || bytes_eq_str(method, "deadline"))
+        flows_hide(x, list_at(&c->arguments, 1));
     if (x->follows_nulls && bytes_eq_str(method, "event"))
         values_add(x, &x->events, list_at(&c->arguments, 2));
     return (struct results){nil, nil};
@@ -118,6 +120,8 @@ static struct results call_db(struct analysis *x, const struct call *c, const st
     unsigned kinds = method->kind == ATOM_DB_SQL ? ATOMS_UNKNOWN : ATOM_OTHER | ATOM_NIL;
 
     store_arguments(x, &c->arguments);
+    for (int i = 2; x->follows_flows && method->kind == ATOM_DB_SQL && i <= c->arguments.n; i++)
+        values_add(x, &x->sql_arguments, list_at(&c->arguments, i));
     if (method->kind == ATOM_DB_METHOD && c->site->table_call == NULL) {
         while (*at != NULL)
             at = &(*at)->next;
@@ -161,6 +165,7 @@ static struct results call_unknown(struct analysis *x, const struct call *c)
         return library_call(x, c, BYTES_NULL);
     for (int i = 0; i <= c->arguments.n; i++) {
         call_escape(x, list_at(&c->arguments, i));
+        flows_hide(x, list_at(&c->arguments, i));
         if (list_at(&c->arguments, i).kinds & ATOM_FIELD)
             values_add_name(x, &x->fields_read, BYTES_NULL);
     }
@@ -193,6 +198,8 @@ static void use_escaped(struct analysis *x)
             struct results r = call_function(x, &call, a);
 
             call_escape(x, values_join(x, r.first, r.rest));
+            flows_hide(x, r.first);
+            flows_hide(x, r.rest);
         } else if (a->kind == ATOM_FILE_TABLE) {
             escape_contents(x, a->object);
         } else if (a->kind == ATOM_DB_TABLE) {

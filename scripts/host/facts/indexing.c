@@ -104,11 +104,20 @@ static struct values get_of_db_table(struct analysis *x, struct bytes table, str
 }
 
 // An unknown value may be a ctx that has escaped.
-static struct values get_of_unknown(struct analysis *x, struct bytes name)
+static struct values get_of_unknown(struct analysis *x, const struct atom *of,
+                                    const struct atom *key)
 {
-    struct values field = values_of(x, (struct atom){.kind = ATOM_OTHER, .number = 1});
-    struct values v = values_with(x, field, ATOMS_FALSY);
+    struct bytes name = name_of(key);
+    struct atom field = {.kind = ATOM_OTHER, .number = 1};
 
+    if (x->follows_flows && of->kind != ATOM_OTHER)
+        field = (struct atom){.kind = ATOM_SCALAR};
+    else if (x->follows_flows && (key->kind & KEYS_NUMERIC))
+        field = *of;
+    else if (x->follows_flows)
+        field = (struct atom){.kind = ATOM_OTHER, .number = 1, .name = name, .within = of->within};
+
+    struct values v = values_with(x, values_of(x, field), ATOMS_FALSY);
     return x->escaped.kinds & ATOM_CTX ? values_join(x, v, get_of_ctx(x, name)) : v;
 }
 
@@ -213,7 +222,8 @@ static struct values get(struct analysis *x, struct atom *of, const struct atom 
     case ATOM_FIELD:
         return get_of_record(x, of, key);
     case ATOM_SOURCE: // the library may have returned the field itself
-        return bytes_is_null(of->name) ? values_of(x, *of) : get_of_record(x, of, key);
+        return bytes_is_null(of->name) || x->follows_flows ? values_of(x, *of)
+                                                           : get_of_record(x, of, key);
     case ATOM_CTX:
         return get_of_ctx(x, name_of(key));
     case ATOM_DB:
@@ -230,7 +240,7 @@ static struct values get(struct analysis *x, struct atom *of, const struct atom 
     case ATOM_FALSE:
         return (struct values){0};
     default:
-        return get_of_unknown(x, name_of(key));
+        return get_of_unknown(x, of, key);
     }
 }
 
@@ -303,6 +313,9 @@ void index_set(struct analysis *x, struct values table, struct values key, struc
             values_add(x, &x->states, v);
         if (of->kind != ATOM_BUILT)
             call_escape(x, v);
+        if (x->follows_flows && of->kind == ATOM_OTHER && of->number != 0 &&
+            (key.kinds & KEYS_NUMERIC)) // an element counts as the list's field
+            set_of_built(x, &x->foreign, &(struct atom){.kind = ATOM_TEXT, .name = of->name}, v);
         for (size_t k = 0; k < key.n && of->kind != ATOM_CTX; k++)
             set_of_built(x, of->kind == ATOM_BUILT ? of->built : &x->foreign, key.atoms[k], v);
     }

@@ -76,6 +76,8 @@ static struct results model_rawset(struct analysis *x, const struct call *c)
 static struct results model_escape(struct analysis *x, const struct call *c)
 {
     call_escape(x, all_arguments(x, c));
+    if (x->follows_flows)
+        flows_hide(x, all_arguments(x, c));
     return one(x, values_with(x, argument(c, 0), ATOM_OTHER));
 }
 
@@ -243,12 +245,25 @@ static struct results model_number(struct analysis *x, const struct call *c)
     return one(x, compute(x, c, ATOM_NUMBER).first);
 }
 
+// The result is one of the arguments, which only flows.c needs to know.
+static struct results model_either(struct analysis *x, const struct call *c)
+{
+    return x->follows_flows ? one(x, all_arguments(x, c))
+                            : compute(x, c, ATOM_SCALAR | ATOMS_FALSY);
+}
+
 static struct results model_extreme(struct analysis *x, const struct call *c)
 {
     struct values all = all_arguments(x, c);
 
     values_note_order(x, all, all, false);
-    return compute(x, c, ATOM_SCALAR | ATOMS_FALSY);
+    return model_either(x, c);
+}
+
+// math.min and math.max order strings too.
+static struct results model_math_extreme(struct analysis *x, const struct call *c)
+{
+    return x->follows_flows ? model_extreme(x, c) : model_number(x, c);
 }
 
 static struct results model_decode(struct analysis *x, const struct call *c)
@@ -296,6 +311,7 @@ struct results library_call(struct analysis *x, const struct call *c, struct byt
         {"tostring", model_text},
         {"stringformat", model_text},
         {"tableconcat", model_text},
+        {"coalesce", model_either},
         {"least", model_extreme},
         {"greatest", model_extreme},
         {"unbase64", model_decode},
@@ -307,8 +323,8 @@ struct results library_call(struct analysis *x, const struct call *c, struct byt
         {"mathfloor", model_number},
         {"mathceil", model_number},
         {"mathabs", model_number},
-        {"mathmin", model_number},
-        {"mathmax", model_number},
+        {"mathmin", model_math_extreme},
+        {"mathmax", model_math_extreme},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(models); i++)

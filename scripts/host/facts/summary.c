@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "runtime/plan/effects/fn_flows.h"
 #include "runtime/plan/plan.h"
 #include "scripts/host/script_host.h"
 #include "scripts/sandbox/bytecode.h"
@@ -136,6 +137,16 @@ static void find_null_moves(const struct reachable *r, struct fn_facts *facts, s
         nulls_find_value(r->arena, r->function, &moves, a);
     facts->n_null_moves = moves.n / sizeof *facts->null_moves;
     facts->null_moves = keep_list(&moves, a);
+}
+
+static void find_flows(const struct reachable *r, struct fn_facts *facts, struct arena *a)
+{
+    struct buf flows = BUF_EMPTY;
+
+    if (!flows_find(r->arena, r->function, &flows, a))
+        return;
+    facts->n_flows = flows.n / sizeof *facts->flows;
+    facts->flows = keep_list(&flows, a);
 }
 
 // --- constant rows ---
@@ -380,9 +391,6 @@ static void find_record_uses(struct analysis *x, struct fn_facts *facts, struct 
         has_any_field |= out.atoms[i]->kind == ATOM_FIELD && bytes_is_null(out.atoms[i]->name) &&
                          bytes_is_null(out.atoms[i]->within);
     facts->fields_read = set_of(x->fields_read, is_lost, a);
-    facts->ordered_with_text = set_of(x->ordered_with_text, false, a);
-    facts->ordered_with_time_bound = set_of(x->ordered_with_time_bound, false, a);
-    facts->ordered = set_of(x->ordered, false, a);
 
     struct fn_nested_read *reads = arena_alloc(a, (x->nested_read.n + 1) * sizeof *reads);
     for (size_t i = 0; i < x->nested_read.n; i++)
@@ -439,6 +447,7 @@ static void interpret(const struct reachable *r, struct fn_facts *facts, struct 
     if (analysis_gave_up(&x))
         return;
     find_null_moves(r, &found, a);
+    find_flows(r, &found, a);
     found.may_drop = x.returned.kinds & ATOM_NIL ? FACT_UNKNOWN : FACT_NO;
     found.written_for_nil =
         set_of(deletions_find(r->arena, r->function, &found), found.tables_written.is_open, a);

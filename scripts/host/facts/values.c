@@ -167,15 +167,12 @@ void values_note_order(struct analysis *x, struct values v, struct values other,
     const struct atom *literal = values_literal(other);
     struct values *set = &x->ordered;
 
-    if (x->follows_nulls || (other.kinds & ~numbers) == 0) // Lua orders no string with a number
+    if (!x->follows_flows || (other.kinds & ~numbers) == 0) // Lua orders no string with a number
         return;
     if (literal != NULL && literal->kind == ATOM_TEXT)
         set = is_half_open && expr_begins_iso_time(literal->name) ? &x->ordered_with_time_bound
                                                                   : &x->ordered_with_text;
-    for (size_t i = 0; i < v.n; i++)
-        if (v.atoms[i]->kind == ATOM_FIELD && !bytes_is_null(v.atoms[i]->name) &&
-            bytes_is_null(v.atoms[i]->within))
-            *set = values_join(x, *set, values_named(x, ATOM_TEXT, v.atoms[i]->name));
+    *set = values_join(x, *set, values_only(x, v, ATOM_RECORD | ATOM_FIELD | ATOM_OTHER));
 }
 
 struct values values_deep(struct analysis *x, struct values v)

@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a job orders random values of each type as PostgreSQL does, or warns of the column."""
+import os
+import random
 import sys
 import unittest
 from pathlib import Path
@@ -31,6 +33,50 @@ OTHERS = {
     "money": "r(200)::money", "bytea": "decode(md5(r(999)::text), 'hex')"}
 SOURCES = {"table": 'from.table { postgres = "env:APP", table = "t", slot = "%s"%s }',
            "outbox": 'from.outbox { name = "o", postgres = "env:APP", table = "t", slot = "%s"%s }'}
+
+# Steps that pass the field x of each n on unchanged. @ is the stream so far, and # a new name.
+KEEP = '@ :by "n" :process { on = function(v, ctx) local s = ctx.state; %s end }'
+GROUP = '@ :by "n" :aggregate { %s } :changes()'
+STEPS = [
+    '@ :select { "n", y = "x" } :select { "n", x = "y" }', '@ :set { x = "n > 0 and x or nil" }',
+    '@ :set { x = function(v) return coalesce(v.x, "") end }',
+    '@ :select { "n", all = "$value" } :select { "n", x = "all.x" }',
+    '@ :map(function(v) return { n = v.n, o = { y = v.x } } end) :set { x = "o.y" }',
+    '@ :map(function(v) local r = {}; for k, y in pairs(v) do r[k] = y end; return r end)',
+    '@ :flatmap(function(v) return { { n = v.n, l = { v.x } } } end) :explode("l", "x")',
+    '@ :flatmap(function(v) return { v, v } end) :by "n" :lag { y = "x" } :where "y ~= nil"'
+    ' :select { "n", x = "y" }',
+    '@ :by "x" :select { "n", x = "$key" }',
+    '@ :by "x" :map(function(v, ctx) return { n = v.n, x = ctx.key } end)',
+    '@ :by("n", "x") :aggregate { c = count() } :changes()',
+    GROUP % 'x = last "x"', GROUP % 'x = max_by("x", "n")',
+    GROUP % 'l = collect "x"' + ' :select { "n", x = "l[1]" }',
+    GROUP % 'l = top(1, "n", { y = "x" })' + ' :select { "n", x = "l[1].y" }',
+    KEEP % "s.y = v.x; return { n = v.n, x = ctx.state.y }",
+    KEEP % "ctx.state = v.x; return { n = v.n, x = ctx.state }",
+    KEEP % "s.all = copy(v); return s.all",
+    KEEP % "s.l = {}; table.insert(s.l, v.x); return { n = v.n, x = s.l[1] }",
+    KEEP % "s['k' .. v.n] = v.x; for _, y in pairs(s) do return { n = v.n, x = y } end",
+    '@ :map(function(v, ctx) ctx.db.#:put { n = v.n, y = v.x }'
+    ' return { n = v.n, x = ctx.db.#:get(v.n).y } end)',
+    '@ :map(function(v, ctx) ctx.db.#:put { n = v.n, y = v.x }; return { n = v.n } end)'
+    ' :join(#, { on = "n", as = "r" }) :select { "n", x = "r.y" }']
+# Ways to keep the records with x above the constant %s.
+ABOVE = ['@ :where "x > \'%s\'"', "@ :where(function(v) return v.x > '%s' end)",
+         KEEP % "s.z = v.x; if s.z > '%s' then return v end",
+         "@ :where(function(v) local c = '%s'; return math.max(v.x, c) ~= c end)"]
+BOUNDS = {"zoned": "2025-01-01T10:00:00Z", "enum": "low", "text": "8"}
+
+
+def chain(name: str, steps: list[str]) -> str:
+    """Returns code that passes a_NAME through the steps, beside a b_NAME that is never ordered."""
+    code = f'do local s = t :select {{ "n", x = "a_{name}", other = "b_{name}" }}\n'
+    for i, step in enumerate(steps):
+        table = f"via_{name}_{i}"
+        if "#" in step:
+            code += f'local {table} = table "{table}" "n integer primary key, y text"\n'
+        code += f's = {step.replace("@", "s").replace("#", table)}\n'
+    return code + f's :select {{ "n" }} :into(table "t{name}" "n integer primary key") end\n'
 
 
 class Order(unittest.TestCase):
@@ -138,6 +184,43 @@ class Order(unittest.TestCase):
             for i, (column, lua, sql) in enumerate(cases):
                 with self.subTest(source=source, column=column, lua=lua):
                     self.assertNotEqual(self.selects(f"t{i}", named(sql, i)), self.warns(f"a_{i}"))
+
+    def test_a_column_is_right_or_warns_after_any_chain_of_operators(self) -> None:
+        seed = int(os.environ.get("SEED", "1"))
+        rng = random.Random(seed)
+        for part in (STEPS[::2], STEPS[1::2]):
+            kinds = [rng.choice(["zoned", "enum"]) for _ in part] + ["text"] * 3
+            chains = []
+            for i, kind in enumerate(kinds):
+                steps = part[i:i + 1] + rng.choices(STEPS, k=rng.randrange(3))
+                rng.shuffle(steps)
+                chains.append(chain(str(i), [*steps, rng.choice(ABOVE) % BOUNDS[kind]]))
+            self.start("outbox", {str(i): (SORTED | OTHERS)[kind] for i, kind in enumerate(kinds)},
+                       "".join(chains))
+            self.assertEqual(self.one("select count(*) from _leat_parked"), 0, self.server.trace())
+            for i, (kind, code) in enumerate(zip(kinds, chains, strict=True)):
+                with self.subTest(seed=seed, kind=kind, code=code):
+                    self.assertNotEqual(self.selects(f"t{i}", f"a_{i} > '{BOUNDS[kind]}'"),
+                                        self.warns(f"a_{i}"))
+                    if "pairs(s)" not in code:  # a computed name may be any
+                        self.assertFalse(self.warns(f"b_{i}"))
+
+    def test_a_timestamptz_that_is_stored_after_an_aggregate_or_state_warns(self) -> None:
+        warned, quiet = ["last", "key", "state", "sql"], ["counted", "meant", "typed", "beside"]
+        self.start("outbox", dict.fromkeys(warned + quiet, OTHERS["zoned"]), """
+            t :by "a_key" :aggregate { at = last "a_last", c = distinct "a_counted" } :into "ends"
+            t :by "n" :process { on = function(v, ctx)
+              local s = ctx.state
+              s.at, s.meant, s.typed, s.beside, s.n = v.a_state, v.a_meant, v.a_typed, v.a_beside, 1
+              if s.n > v.n then return end
+              return { n = v.n, at = s.at, meant = text(s.meant), typed = s.typed }
+            end } :into(table "kept" "n integer primary key, at text, meant text, typed time(6)")
+            table "raw" "n integer primary key, at text"
+            t :map(function(v, ctx) ctx.db:sql("insert into raw values (?, ?)", v.n, v.a_sql) end)
+            """)
+        for c in warned + quiet:
+            with self.subTest(column=c):
+                self.assertEqual(f"'a_{c}' of public.t" in self.server.trace(), c in warned)
 
     def test_a_timestamptz_that_is_stored_as_text_warns(self) -> None:
         warned = ["text", "any", "renamed", "put", "whole"]
