@@ -7,6 +7,26 @@
 #include "runtime/plan/plan_shard.h"
 #include "scripts/script.h"
 
+// Logs what the job cannot detect with the settings of a source.
+static void note_limits(const struct plan *p, const struct plan_source *s)
+{
+    if (s->schema.proto != NULL || s->key_schema.proto != NULL)
+        trace_job(TRACE_INFO, p->job,
+                  "%s is read as Protobuf without a schema id, so a record of another message may "
+                  "be misread instead of parked",
+                  s->topic);
+    if (s->debezium.complete_snapshots)
+        trace_job(TRACE_INFO, p->job,
+                  "complete_snapshots deletes no rows of %s after an incremental snapshot or that "
+                  "of an empty table: send {\"op\":\"t\"} before such a snapshot",
+                  s->topic);
+    if (s->postgres.polls)
+        trace_job(TRACE_INFO, p->job,
+                  "%s is polled, so in rare cases the job misses that PostgreSQL was restored from "
+                  "a copy of its files, and skips the events that reuse transaction ids",
+                  s->topic);
+}
+
 void startup_warn_of_laws(const struct plan *p)
 {
     if (plan_is_sharded(p) && p->shard.index != 0)
@@ -16,6 +36,9 @@ void startup_warn_of_laws(const struct plan *p)
             plan_warning_names_law(p->warnings[i]) &&
             !plan_warning_is_allowed(p, script_source(p), p->warnings[i]))
             trace_job(TRACE_WARN, p->job, "%s", p->warnings[i]);
+    for (int i = 0; i < p->n_nodes; i++)
+        if (p->nodes[i].kind == NODE_SOURCE)
+            note_limits(p, &p->nodes[i].source);
 }
 
 void startup_warn_of_compaction(const struct plan *p, struct backend *h)
