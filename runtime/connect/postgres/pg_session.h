@@ -92,6 +92,7 @@ struct pg_session_table {
     int64_t kept_end, kept_bytes;
     int64_t purged_at_ms; // the wall clock when old tombstones were last purged
     bool withheld;        // the job may not read the queue until its binary columns are known
+    int failed_checks;    // consecutive failures of outbox_partitions_check
     // The following fields are read from PostgreSQL's catalog.
     bool partitioned;
     int n_entries; // how many of the members need an entry in the publication: no partition does

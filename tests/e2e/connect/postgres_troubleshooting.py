@@ -169,6 +169,24 @@ class Setup(RelayTest):
 
     def test_a_partition_that_is_attached_with_rows_when_polling(self) -> None:
         self.attach_partitions(POLLING + ",")
+        self.assertIn("is polled, so in rare cases", self.server.trace())
+
+    def test_a_slow_scan_of_a_partition_is_given_up_and_reported(self) -> None:
+        self.app.sql("""create function slow(id text) returns text immutable language plpgsql as $$
+              begin perform pg_sleep(3600) where current_query() ~ 'cmin::'; return id; end $$;
+            alter table outbox rename to model;
+            create table outbox (like model including defaults) partition by list (slow(id));
+            create table first partition of outbox for values in ('e1', 'e2');
+            create table large (like model including defaults);
+            insert into large (id) values ('e8')""")
+        self.insert(1)
+        self.define('after = "keep"').start()
+        self.expect(1)
+        self.app.sql("alter table outbox attach partition large for values in ('e8')")
+        until(self.server.trace, lambda: "large for rows from before" in self.server.trace())
+        self.insert(2)
+        self.expect(1, 2)
+        self.assertIn("Do not update its partition key", self.server.trace())
 
     def test_partitions_by_a_flag_are_warned_of_unless_the_job_reads_it(self) -> None:
         self.app.sql("""alter table outbox rename to model;
