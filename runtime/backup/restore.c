@@ -483,6 +483,8 @@ int run_restore(struct restore *r, struct err *e)
         rc = sync_and_chown(r, lock_path, e);
     if (rc == 0)
         rc = r->job != NULL ? restore_job(r, format, e) : restore_datadir(r, e);
+    if (rc == 0 && r->is_held)
+        rc = r->mark_held(r, e);
     db_lock_release(&lock);
     return rc;
 }

@@ -35,6 +35,8 @@ struct restore {
     // Stores erasures in the jobs that were extracted into `dir` (jobs/purge/restore_hold.h), and
     // sets `is_held` if there are any. The caller sets it beforehand if it knows of some.
     int (*hold_jobs)(struct restore *r, const char *dir, struct err *e);
+    // Writes the markers that show the loss of those erasures, once the jobs are in place.
+    int (*mark_held)(struct restore *r, struct err *e);
     bool is_held;
     bool will_purge; // out: whether a held job has erasures of its own
     const char *data_dir;

@@ -519,6 +519,7 @@ static int restore_with_erasures(const struct args *a, struct restore *r, struct
     int rc = 0;
 
     h.restore.hold_jobs = restore_hold_jobs;
+    h.restore.mark_held = restore_hold_mark;
     for (size_t i = 0; rc == 0 && args_nth(a, "--erasures", i) != NULL; i++)
         rc = restore_hold_add(&h, args_nth(a, "--erasures", i), e);
     if (rc == 0)

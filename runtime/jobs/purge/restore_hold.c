@@ -14,6 +14,7 @@
 #include "runtime/jobs/purge/erasure_export.h"
 #include "runtime/jobs/stored_plan.h"
 #include "runtime/plan/entities/plan_entities.h"
+#include "runtime/plan/schemas/plan_name_list.h"
 
 // Returns the time of the job's last erasure in a backup, 0 if it has none, or -1 without the job.
 static int64_t last_erasure(const struct manifest *m, const char *job)
@@ -242,10 +243,8 @@ static int hold_job(struct restore_hold *h, const char *dir, struct erasure_list
     if (rc == 0)
         rc = io_file_store(arena_printf(&all->arena, PATH_JOB_ERASING, dir, all->job), BYTES_NULL,
                            e);
-    if (rc == 0 && all->n > 0)
-        rc =
-            io_file_store(arena_printf(&all->arena, PATH_UNAPPLIED_ERASURES, r->data_dir, all->job),
-                          BYTES_NULL, e);
+    if (all->n > 0)
+        name_list_add(&h->listed, bytes_str(all->job), &r->repo->arena);
     (void)failpoint("purge_restore_stored");
     return rc;
 }
@@ -277,6 +276,21 @@ int restore_hold_jobs(struct restore *r, const char *dir, struct err *e)
             rc = hold_named(r, dir, job, e);
     }
     return rc;
+}
+
+int restore_hold_mark(struct restore *r, struct err *e)
+{
+    const struct name_list *x = container_of(r, struct restore_hold, restore)->listed;
+    struct arena *a = &r->repo->arena;
+    int rc = 0;
+
+    for (; x != NULL && rc == 0; x = x->next) {
+        const char *job = arena_printf(a, "%.*s", BYTES_FMT(x->text));
+
+        rc = io_file_store(arena_printf(a, PATH_UNAPPLIED_ERASURES, r->data_dir, job), BYTES_NULL,
+                           e);
+    }
+    return rc == 0 ? io_file_sync(r->data_dir, e) : rc;
 }
 
 void restore_hold_deinit(struct restore_hold *h)

@@ -12,13 +12,15 @@ struct restore_hold {
     struct restore restore;
     struct erasure_list *lists;
     size_t n_lists, cap_lists;
-    struct buf warnings; // out: one in each line
+    const struct name_list *listed; // the jobs that are held for a list
+    struct buf warnings;            // out: one in each line
 };
 
 // Reads a list, and refuses it unless it is for a job that is being restored.
 int restore_hold_add(struct restore_hold *h, const char *path, struct err *e) LEAT_CHECKED;
-// Implements restore.hold_jobs for a restore that is part of a restore_hold.
+// Implement restore.hold_jobs and mark_held for a restore that is part of a restore_hold.
 int restore_hold_jobs(struct restore *r, const char *dir, struct err *e) LEAT_CHECKED;
+int restore_hold_mark(struct restore *r, struct err *e) LEAT_CHECKED;
 void restore_hold_deinit(struct restore_hold *h);
 
 bool restore_hold_is_set(const char *data_dir, const char *job);

@@ -386,6 +386,14 @@ class Restores(Case):
         self.expect_erased()
         self.assertEqual(list(Path(self.server.data).glob("unapplied-*")), [])
 
+    def test_a_failed_restore_of_one_job_does_not_block_another(self) -> None:
+        self.begin(reader=True)
+        forget(self.server, "ann")
+        self.restore("--job", "people", code=-9, fail="purge_restore_stored=kill")
+        self.restore("--job", "reader")
+        self.server.start()
+        self.assertEqual(self.ids("reader", "mails"), ["bob"])
+
     def test_one_job_beside_redacted_topics_is_purged_without_a_list(self) -> None:
         self.begin()
         for fail, status in ((None, 200), ("reject", 409), ("error", 500)):
