@@ -214,6 +214,33 @@ def compaction_took_unread_records(r: Rig) -> None:
     r.expect(range(5), later, [1000])
 
 
+@among(SHARED)
+def compaction_beside_an_aborted_transaction(r: Rig) -> None:
+    """Nothing is lost, but the job cannot know that."""
+    r.create(1, {"cleanup.policy": "compact", "segment.ms": 100, "min.cleanable.dirty.ratio": 0})
+    r.send(range(5))
+    r.start()
+    r.expect(range(5))
+    r.server.kill()
+    with r.transaction([1000], commit=False):
+        later = [4]
+    r.send(later)
+
+    def cleaned() -> bool:
+        later.append(later[-1] + 1)
+        r.send(later[-1:])
+        with r.cluster.leader(r.topic, 0).connect() as c:
+            return c.records(r.topic, 0)[4].offset > 4
+
+    until("offset 4 is compacted away", cleaned, WAIT_S)
+    r.server.args.append("--verbose")
+    r.server.start()
+    r.expect(range(5), later)
+    why = r.wait(lambda _: True)["compacted_why"]
+    assert "may have removed" in why, why
+    assert f"input topic {r.topic} is compacted" in r.server.trace()
+
+
 # --- retention ---
 
 @among(SHARED)

@@ -64,9 +64,10 @@ bool compaction_gaps_format(const struct compaction_gaps *c, const char *job, ch
     if (c->missed_end == 0)
         return false;
     snprintf(out, n,
-             "compaction removed records of %.80s/%d before the job read them, the last at offset "
+             "compaction %s records of %.80s/%d before the job read them, the last at offset "
              "%lld. Its results may lack events or keep deleted rows. A new version rebuilds them; "
              "`leat inputs resume %.80s %.80s --reason ...` accepts them",
-             c->topic, c->partition, (long long)c->missed_end - 1, job, c->topic);
+             c->is_remote ? "may have removed" : "removed", c->topic, c->partition,
+             (long long)c->missed_end - 1, job, c->topic);
     return true;
 }

@@ -8,7 +8,8 @@
 // administrator resumes the input.
 //
 // In a remote log, markers and aborted records leave the same gaps. A gap counts there only if it
-// includes the last record that the job had read before it started.
+// includes the last record that the job had read before it started. Even then, its unread part may
+// have held no record for the job, so the warning says so.
 #ifndef LEAT_ENGINE_INPUT_COMPACTION_GAPS_H
 #define LEAT_ENGINE_INPUT_COMPACTION_GAPS_H
 
@@ -20,6 +21,7 @@ struct compaction_gaps {
     int64_t expected_end; // gaps below this offset predate the job, and cause no warning
     int64_t missed_end;   // the offset after the last record that the job missed; 0: none
     bool changed;         // whether the fields above have changed since the last commit
+    bool is_remote;
     bool logged;
 };
 
