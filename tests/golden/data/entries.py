@@ -12,6 +12,7 @@ import re
 import shutil
 import signal
 import sqlite3
+import struct
 import sys
 import tarfile
 import tempfile
@@ -1261,9 +1262,46 @@ class Anchor(Entry):
 
     def check(self) -> None:
         with self.cluster() as cluster, self.reader(cluster) as s:
-            # No event shows that an audit has passed, so only an anchor is waited for.
-            assert self.sql("select 1 from _leat_numbers where name glob 'anchor *'")
-            s.wait_job("j", lambda job: "not the log that the job has read" in job["why"])
+            def stops_before(n: int, rows: str) -> bool:
+                why = "not the log that the job has read"
+                self.append(cluster, n)
+                job = s.wait_job(
+                    "j", lambda j: why in j["why"] or self.sql(f"select 1 from {rows}"))
+                return why in job["why"]
+
+            # The job reads during an audit, but stores a later anchor only when none is pending.
+            assert (stops_before(4, "_leat_numbers where name glob 'anchor o*' and value > 0")
+                    or stops_before(5, "t where n = 5")), "the job reads the replaced log"
+
+
+class ZoneRules(Entry):
+    """A view is built again if, and only if, a time zone in its data has other rules."""
+    archive = "zones"
+    job = """from "a" :into(table "t" "id integer primary key, opens text")
+view "v" "select id, cast(opens as time) as at from t" { materialized = true, key = "id" }"""
+    removal = "delete from _leat_meta where name = 'zone:Test/Zone'"
+
+    def with_offset(self, hours: int) -> Server:
+        """Writes a zone whose offset changes from 0 in 2001. No tz database can update it."""
+        s = self.server()
+        s.env["TZDIR"] = s.folder
+        head = b"TZif2" + bytes(15) + struct.pack(">6I", 0, 0, 0, 1, 2, 4)
+        types = struct.pack(">BiBBiBB4s", 1, 0, 0, 0, hours * 3600, 0, 0, b"TST")
+        blocks = b"".join(head + (10**9).to_bytes(size, "big") + types for size in (4, 8))
+        Path(s.folder, "Test").mkdir()
+        Path(s.folder, "Test/Zone").write_bytes(blocks + b"\nTST-%d\n" % hours)
+        return s
+
+    def leave(self) -> None:
+        with self.with_offset(1) as s:
+            send(s, "a", {"id": 1, "opens": "2026-01-01 Test/Zone"})
+
+    def check(self) -> None:
+        for hours in 1, 2:
+            with self.with_offset(hours) as s:
+                s.settled("j")
+                assert self.sql("select at from v") == [(T0 - hours * 3600000,)], "old rules apply"
+                assert ("has new rules" in s.trace()) == (hours == 2), s.trace()
 
 
 WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema, Corrections,
@@ -1275,7 +1313,7 @@ WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema,
                     RetriedRequest, BirthTime, UncheckedOutbox, Backfill, DuplicateKey,
                     JournalBlocks, PausedCommit, Erasures, KeptRow, KeptField, IncompleteTrial,
                     PurgedPast, FormerOutputs, ZeroByteKeys, AlteredValues, JoinedTime,
-                    UnappliedErasures, Anchor)
+                    UnappliedErasures, Anchor, ZoneRules)
 
 
 def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:
