@@ -698,6 +698,8 @@ static void many_paths(void **state)
 #define PARTIAL "results that never existed"
 #define SUMS VIEW("", "select s, sum(n) n from t group by s", "s")
 #define OTHER "local u = table 'u' [[id text primary key, s text, n integer]] "
+#define FILLED SUMS OTHER "v:changelog():select { id = 's', 'n' } :into(u) "
+#define SECOND(rows) "view 'w' 'select sum(n) n from " rows "' { materialized = true } "
 
 static void partial_totals(void **state)
 {
@@ -709,6 +711,12 @@ static void partial_totals(void **state)
         {SUMS OTHER "v:changelog():select { id = 's', 'n' } :into(u) " TOTAL(
              "u", "n % 2") ":changes { latest = true } :to 'o'",
          "view that reads v,"},
+        {FILLED SECOND("u") PUBLISHED, "Select from v instead"},
+        {FILLED "view 'p' 'select * from u' " SECOND("p") ":changelog():to 'o'", PARTIAL},
+        {SUMS OTHER SECOND("u") PUBLISHED " v:changelog():select { id = 's', 'n' } :into(u)",
+         PARTIAL},
+        {FILLED SECOND("v") PUBLISHED, NULL},
+        {FILLED SECOND("u"), NULL},
         {JOB T "from 'a' :explode('l', 'id'):into(t) " TOTAL(
              "t", "s") ":changes { latest = true } :to 'o'",
          NULL},

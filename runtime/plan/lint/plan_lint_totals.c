@@ -5,7 +5,8 @@
 // An aggregate applies all that one row of a changelog leads to before it emits a change. But
 // changelog() emits each row on its own, so if one record changes several rows of a group, the
 // aggregate also emits the results in between. `latest` merges those of one commit, but the changes
-// of a view can take several (runtime/engine/run/run_views.c).
+// of a view can take several (runtime/engine/run/run_views.c). For that reason, a second view
+// over a table that those changes fill has such results too.
 #include "runtime/plan/lint/plan_lint_totals.h"
 
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
@@ -196,6 +197,19 @@ static void lint_aggregate(struct plan *p, int aggregate, const struct fan_out *
               rows->changes.name, plan_node_word(output), output->line, advice);
 }
 
+// The plan does not know whether a view's SQL combines rows, so any view is assumed to.
+static void lint_second_view(struct plan *p, const struct plan_node *changes, struct fan_out fan)
+{
+    const struct plan_node *output = plan_search_downstream(p, changes, step_to_output, &fan);
+
+    if (output != NULL)
+        plan_warn(p, changes->line,
+                  "view %s reads a table that is filled from the changes of %s, which can take "
+                  "several commits. If it combines rows, the :%s of line %d also gets results that "
+                  "never existed. Select from %s instead of that table (law 4)",
+                  changes->changes.name, fan.view, plan_node_word(output), output->line, fan.view);
+}
+
 void plan_lint_totals(struct plan *p)
 {
     struct fan_out *fans = arena_zalloc(&p->arena, ((size_t)p->n_nodes + 1) * sizeof *fans);
@@ -206,9 +220,6 @@ void plan_lint_totals(struct plan *p)
 
         fans[i].sources = n->n_inputs == 0 ? UINT64_C(1) << (n_sources++ % 64) : 0;
         fans[i].several = fans_out(p, n);
-        if (n->kind == NODE_CHANGES && n->changes.table >= 0 &&
-            p->tables[n->changes.table].select != NULL)
-            fans[i].view = n->changes.name;
         for (int k = 0; k < n->n_inputs; k++) {
             struct fan_out in = fans[n->inputs[k].node];
 
@@ -220,5 +231,12 @@ void plan_lint_totals(struct plan *p)
         }
         if (n->kind == NODE_AGGREGATE && n->on_changelog)
             lint_aggregate(p, i, fans);
+        if (n->kind != NODE_CHANGES || n->changes.table < 0 ||
+            p->tables[n->changes.table].select == NULL)
+            continue;
+        if (fans[i].view != NULL)
+            lint_second_view(p, n, fans[i]);
+        else
+            fans[i].view = n->changes.name;
     }
 }
