@@ -172,23 +172,39 @@ void sql_inferred_distinct(struct typer *t, struct sql_item *x)
         sql_inferred_warn_of_scales(t, x, "distinct");
 }
 
+// Returns whether `x` is a literal such as '007', which parses as a decimal but is not its string.
+static bool is_code(struct typer *t, const struct sql_item *x)
+{
+    char text[DECIMAL_TEXT_SIZE];
+    struct decimal d;
+
+    if (!sql_decimal_literal(t, x, &d))
+        return false;
+    (void)decimal_format(d, text);
+    return !bytes_eq_str(typer_text(t, x), arena_printf(t->arena, "'%s'", text));
+}
+
 void sql_inferred_compound(struct typer *t, struct sql_results *r, int i, struct sql_item common)
 {
     // A materialized view needs one spelling of each row, and a collation applies only to strings.
     bool can_collate = !t->stored;
-    const struct sql_item *decimal = NULL;
+    const struct sql_item *decimal = NULL, *date = &r->parts[0][i];
 
     // In a column of text, the collation would merge different values such as '007' and '7'.
     for (int k = 0; k < r->n_parts; k++)
-        can_collate &= r->parts[k][i].kind != KIND_TEXT || r->parts[k][i].constant;
+        can_collate &= r->parts[k][i].kind != KIND_TEXT ||
+                       (r->parts[k][i].constant && !is_code(t, &r->parts[k][i]));
     sql_convert_result(t, r, i, common, COERCE_MIX);
     for (int k = 0; k < r->n_parts && r->compares_rows; k++) {
         const struct sql_item *x = &r->parts[k][i];
 
         decimal = sql_holds_exact(t, x) ? x : decimal;
+        date = x->date_format != DATE_FORMAT_OTHER || x->mixes_formats ? x : date;
         can_collate &= x->from < x->to &&
                        (sql_holds(x, HELD_DECIMAL) || x->kind == KIND_TEXT || x->kind == KIND_NULL);
     }
+    for (int k = 0; k < r->n_parts && r->compares_rows; k++)
+        sql_warn_of_date_formats(t, (struct sql_item[]){*date, r->parts[k][i]}, 2);
     if (decimal != NULL && !can_collate)
         sql_inferred_warn_of_scales(t, decimal, "union, intersect or except");
     for (int k = 0; k < r->n_parts && decimal != NULL && can_collate; k++)

@@ -2,7 +2,7 @@
 //
 // Validation for SQLite's date functions, which return null for invalid input and whose results are
 // strings that compare bytewise. Invalid constants are rejected, and a string that is compared with
-// such a result is normalized to the same format.
+// such a result is normalized to the same format, or else gets a warning.
 #include <string.h>
 
 #include "projections/sql/sql_types_internal.h"
@@ -127,7 +127,7 @@ void sql_require_fixed(struct typer *t, struct sql_item *x, bool is_modifier)
 
 void sql_warn_of_date_as_number(struct typer *t, const struct sql_item *x)
 {
-    if (x->kind == KIND_TEXT && x->unit == UNIT_DATE)
+    if ((x->kind == KIND_TEXT && x->unit == UNIT_DATE) || x->mixes_formats)
         t->warning = "arithmetic on a date string uses only its year, or the hour of time(). Write "
                      "julianday(a) - julianday(b) for days, date(a, '+7 days') for another date, "
                      "or strftime('%Y', a) for the year";
@@ -170,6 +170,8 @@ static void format_like(struct typer *t, struct sql_item *x, const struct sql_it
                          datetime_why(bytes_str(text)));
         return;
     }
+    if ((!written || has_zone) && x->date_format == DATE_FORMAT_OTHER)
+        sql_warn_of_date_zones(t, date);
     if (!written || (has_zone && date->zone.n > 0)) {
         typer_wrap(t, x, "_leat_spell(",
                    arena_printf(t->arena, ", %.*s, %d)", BYTES_FMT(zone), (int)date->date_format));
@@ -183,78 +185,154 @@ static void format_like(struct typer *t, struct sql_item *x, const struct sql_it
     x->kind = KIND_TEXT;
 }
 
-// What two operands read. The highest value that applies counts.
-enum operands {
-    OPERANDS_CONSTANT, // one of them reads no column
-    OPERANDS_OF_TWO_ROWS,
-    OPERANDS_OF_ONE_ROW,
-    OPERANDS_OF_ONE_COLUMN, // as in date(day) = day, the usual test of a string's format
-};
-
-static enum operands operands_of(const struct typer *t, const struct sql_item *a,
-                                 const struct sql_item *b)
+static bool is_date(const struct sql_item *x)
 {
-    enum operands found = OPERANDS_CONSTANT;
+    return x->kind == KIND_TEXT && x->date_format != DATE_FORMAT_OTHER;
+}
 
-    for (size_t i = a->from; i < a->to && i < t->n; i++)
-        for (size_t k = b->from; k < b->to && k < t->n && t->tokens[i].relation != NULL; k++) {
-            const struct sql_edit_token *x = &t->tokens[i], *y = &t->tokens[k];
+// Returns whether `x` is a literal without digits, such as 'never'.
+static bool is_label(const struct typer *t, const struct sql_item *x)
+{
+    return is_string(t, x) &&
+           strpbrk(sql_name(t->tokens[x->from].t, t->arena), "0123456789") == NULL;
+}
 
-            if (x->relation == y->relation && x->position == y->position)
-                return OPERANDS_OF_ONE_COLUMN;
-            if (x->relation == y->relation)
-                found = OPERANDS_OF_ONE_ROW;
-            else if (y->relation != NULL && found == OPERANDS_CONSTANT)
-                found = OPERANDS_OF_TWO_ROWS;
+static bool parse_literal(struct typer *t, const struct sql_item *x, int64_t *ms)
+{
+    return is_string(t, x) &&
+           datetime_parse(bytes_str(sql_name(t->tokens[x->from].t, t->arena)), ms) == 0;
+}
+
+// Returns whether `x` is known to be null or in the format of `date`.
+static bool has_format_of(struct typer *t, const struct sql_item *x, const struct sql_item *date)
+{
+    char formatted[DATETIME_TEXT_SIZE];
+    int64_t ms;
+
+    if (!is_date(date))
+        return false;
+    if (!parse_literal(t, x, &ms))
+        return x->kind == KIND_NULL || x->date_format == date->date_format;
+    sql_format_date(ms, date->date_format, formatted);
+    return strcmp(formatted, sql_name(t->tokens[x->from].t, t->arena)) == 0;
+}
+
+void sql_date_either(struct typer *t, const struct sql_item *a, const struct sql_item *b,
+                     struct sql_item *out)
+{
+    const struct sql_item *date = is_date(a) ? a : b, *x = date == a ? b : a;
+
+    if (has_format_of(t, x, date))
+        out->date_format = date->date_format;
+    else
+        out->mixes_formats = is_date(date) || a->mixes_formats || b->mixes_formats;
+    out->is_either = true;
+    out->mixes_zones = a->mixes_zones || b->mixes_zones;
+    if (a->kind == KIND_NULL || b->kind == KIND_NULL || bytes_eq(a->zone, b->zone))
+        out->zone = a->kind == KIND_NULL ? b->zone : a->zone;
+    else
+        out->mixes_zones = true;
+}
+
+void sql_warn_of_date_zones(struct typer *t, const struct sql_item *x)
+{
+    if (x->mixes_zones)
+        t->warning = "a local date loses its time zone among values that do not have the same "
+                     "zone. Convert each of them, as in cast(date(x, 'Europe/Berlin') as time)";
+}
+
+static void warn_of_format(struct typer *t, const struct sql_item *x, const struct sql_item *date)
+{
+    if (t->warning != NULL || t->file || !(is_date(date) || date->mixes_formats) ||
+        is_label(t, x) || x->kind == KIND_NULL || x->kind == KIND_TIME || has_format_of(t, x, date))
+        return;
+    t->warning = arena_printf(
+        t->arena,
+        "%.60s is compared with a date as a string, so both need the same format, such as %s. "
+        "Declare it as time or cast both to time, or write cast(date(x) as text) if the formats "
+        "always agree",
+        x->column != NULL && !x->computed ? x->column->name : "a value",
+        date->date_format == DATE_FORMAT_SECOND ? "2026-03-05 10:00:00" : "2026-03-05");
+}
+
+void sql_warn_of_date_formats(struct typer *t, const struct sql_item *x, int n)
+{
+    for (int i = 0; i < n; i++)
+        for (int k = 0; k < n; k++)
+            if (i != k)
+                warn_of_format(t, &x[i], &x[k]);
+}
+
+// What an operand reads, in relation to the date. The highest value that applies counts.
+enum reads { READS_NO_COLUMN, READS_OTHER_ROW, READS_SAME_ROW, READS_SAME_COLUMN };
+
+static enum reads reads_of(const struct typer *t, const struct sql_item *x,
+                           const struct sql_item *date)
+{
+    enum reads found = x->name != NULL ? READS_OTHER_ROW : READS_NO_COLUMN;
+
+    for (size_t i = x->from; i < x->to && i < t->n; i++)
+        for (size_t k = date->from; k < date->to && k < t->n && t->tokens[i].relation != NULL;
+             k++) {
+            const struct sql_edit_token *a = &t->tokens[i], *b = &t->tokens[k];
+
+            if (a->relation == b->relation && a->position == b->position)
+                return READS_SAME_COLUMN;
+            if (found != READS_SAME_ROW)
+                found = a->relation == b->relation ? READS_SAME_ROW : READS_OTHER_ROW;
         }
     return found;
 }
 
-void sql_warn_of_date_join(struct typer *t, const struct sql_item *a, const struct sql_item *b)
+// Recognizes date(day) = day, the usual test of a string's format.
+static bool tests_format(const struct typer *t, const struct sql_item *x,
+                         const struct sql_item *date)
 {
-    const struct sql_item *date = a->date_format != DATE_FORMAT_OTHER ? a : b;
-    const struct sql_item *x = date == a ? b : a;
-    bool is_text = x->kind == KIND_TEXT || sql_holds(x, HELD_TEXT) || sql_holds(x, HELD_UNKNOWN);
+    size_t call = 3; // the tokens of the function's name and parentheses
 
-    if (t->warning == NULL && date->kind == KIND_TEXT && date->date_format != DATE_FORMAT_OTHER &&
-        is_text && x->date_format == DATE_FORMAT_OTHER && x->column != NULL && !x->computed)
-        t->warning = arena_printf(
-            t->arena,
-            "%.60s is joined to a date as a string, so it matches only in the format %s. Declare "
-            "the column as time, or write cast(date(x) as text) if it always has that format",
-            x->column->name,
-            date->date_format == DATE_FORMAT_DAY ? "2026-03-05" : "2026-03-05 10:00:00");
+    return is_date(date) && x->name != NULL && date->to - date->from == x->to - x->from + call &&
+           reads_of(t, x, date) == READS_SAME_COLUMN;
 }
 
 static bool needs_formatting(const struct typer *t, const struct sql_item *x,
                              const struct sql_item *date, enum sql_coercion how)
 {
     if (x->constant && x->to == x->from + 1)
-        return !sql_is_typed(x);
-    // Leave `x` alone in a join such as date(at) = days.day, so that its index is still used.
-    if (t->file || (how == COERCE_EQUAL && date->date_format == DATE_FORMAT_DAY &&
-                    operands_of(t, x, date) != OPERANDS_OF_ONE_ROW))
+        return !sql_is_typed(x) && !(date->is_either && is_label(t, x));
+    if (t->file || x->date_format == date->date_format ||
+        (x->kind != KIND_TEXT && x->kind != KIND_ANY))
         return false;
-    return (x->kind == KIND_TEXT || x->kind == KIND_ANY) && x->date_format == DATE_FORMAT_OTHER;
+    if (how != COERCE_EQUAL || (date->date_format == DATE_FORMAT_SECOND && !date->is_either &&
+                                (!is_date(x) || x->is_either)))
+        return true;
+    // Leave `x` alone in a lookup such as date(at) = days.day, so that its index is still used,
+    // and a materialized view can follow the join.
+    enum reads reads = reads_of(t, x, date);
+    return reads == READS_NO_COLUMN || reads == READS_SAME_ROW;
 }
 
 void sql_compare_dates(struct typer *t, struct sql_item **x, int n, enum sql_coercion how)
 {
-    const struct sql_item *date = NULL;
+    struct sql_item date = {0};
     bool has_time = false;
+    int at = -1; // the first date, or else a value that may be one
 
     for (int i = 0; i < n; i++) {
         has_time = has_time || x[i]->kind == KIND_TIME;
-        if (date == NULL && x[i]->kind == KIND_TEXT && x[i]->date_format != DATE_FORMAT_OTHER)
-            date = x[i];
+        if (!is_date(&date) && (is_date(x[i]) || x[i]->mixes_formats)) {
+            date = *x[i];
+            at = i;
+        } else if (at > 0 && is_date(x[i]) && !bytes_eq(x[i]->zone, date.zone)) {
+            date.mixes_zones = true;
+        }
     }
-    for (int i = 0; i < n && (has_time || date != NULL); i++) {
+    for (int i = 0; i < n && (has_time || at >= 0); i++) {
         reject_unquoted(t, x[i]);
-        if (has_time)
+        if (has_time || i == at)
             continue;
-        if (needs_formatting(t, x[i], date, how))
-            format_like(t, x[i], date);
-        else if (operands_of(t, x[i], date) == OPERANDS_OF_TWO_ROWS)
-            sql_warn_of_date_join(t, x[i], date);
+        if (is_date(&date) && needs_formatting(t, x[i], &date, how))
+            format_like(t, x[i], &date);
+        else if (!tests_format(t, x[i], &date))
+            warn_of_format(t, x[i], &date);
     }
 }

@@ -105,7 +105,9 @@ static void compare_equal(struct typer *t, struct sql_item *x, struct sql_item *
         typer_wrap(t, x, "(", "");
     } else {
         compare(t, x, y, COERCE_EQUAL);
+        return;
     }
+    sql_warn_of_date_formats(t, (struct sql_item[]){*x, *y}, 2);
 }
 
 static void between(struct typer *t, struct sql_item *x)
@@ -139,7 +141,7 @@ static void in_select(struct typer *t, struct sql_item *x)
             both[1] = &r.parts[k][i];
             sql_apply_inferred(t, both, 2);
         }
-        sql_warn_of_date_join(t, &parts[i], &column);
+        sql_warn_of_date_formats(t, (struct sql_item[]){parts[i], column}, 2);
         common = sql_common(t, parts[i], column, COERCE_EQUAL);
         sql_convert(t, &parts[i], common, COERCE_EQUAL);
         sql_convert_result(t, &r, i, common, COERCE_EQUAL);
@@ -159,6 +161,8 @@ static void in_list(struct typer *t, struct sql_item *x)
     while (!typer_is(t, ")") && typer_peek(t, 0).kind != SQL_END) {
         struct sql_item *one = arena_alloc(t->arena, sizeof *one);
         *one = sql_expression(t);
+        if (is_ambiguous_param(t, x, one))
+            sql_warn_of_date_formats(t, (struct sql_item[]){*x, *one}, 2);
         if (x->kind == KIND_ROW)
             compare(t, x, one, COERCE_EQUAL);
         else if (is_ambiguous_param(t, x, one))
@@ -498,7 +502,12 @@ static struct sql_item name(struct typer *t)
         return (struct sql_item){.kind = KIND_INTEGER, .constant = true, .truth = true};
     if (sql_is(first, "current_timestamp") || sql_is(first, "current_date") ||
         sql_is(first, "current_time"))
-        return (struct sql_item){.kind = KIND_TEXT, .unit = UNIT_DATE};
+        return (struct sql_item){.kind = KIND_TEXT,
+                                 .unit = UNIT_DATE,
+                                 .date_format = sql_is(first, "current_date") ? DATE_FORMAT_DAY
+                                                : sql_is(first, "current_time")
+                                                    ? DATE_FORMAT_OTHER
+                                                    : DATE_FORMAT_SECOND};
     typer_give_up(t, arena_printf(t->arena, "unknown column %s", column));
     return of_kind(KIND_ANY);
 }

@@ -201,7 +201,7 @@ static struct sql_item formatted(struct typer *t, const struct call *c)
         return in_unit(KIND_TEXT, UNIT_SECONDS);
     if (bytes_eq_str(format, "'%J'"))
         return in_unit(KIND_TEXT, UNIT_DAYS);
-    if (bytes_eq_str(format, "'%Y-%m-%d'"))
+    if (bytes_eq_str(format, "'%Y-%m-%d'") || bytes_eq_str(format, "'%F'"))
         return date_text(DATE_FORMAT_DAY);
     if (bytes_eq_str(format, "'%Y-%m-%d %H:%M:%S'"))
         return date_text(DATE_FORMAT_SECOND);
@@ -505,6 +505,8 @@ struct sql_item sql_call(struct typer *t, const char *name, size_t from)
     plain_arguments(t, c, rule);
     if (!sql_wide_call(t, from, c->args, c->n, &out))
         out = result(t, c, rule);
+    if (rule == MIN_MAX || rule == NULLIF)
+        sql_warn_of_date_formats(t, c->args, c->n);
     if (t->json)
         out = storable(c, out);
     if (rule == HYPERBOLIC || rule == PRINTF || rule == REPLACE)
@@ -584,6 +586,7 @@ static struct sql_item cast_date(struct typer *t, struct sql_item *x, size_t typ
     struct sql_item day = date_text(DATE_FORMAT_DAY);
 
     day.zone = x->zone;
+    day.mixes_zones = x->mixes_zones;
     if (x->date_format == DATE_FORMAT_OTHER && x->zone.n == 0)
         sql_convert(t, x, of_kind(KIND_TIME), COERCE_EQUAL);
     (void)cast_text(t, x, type);

@@ -295,6 +295,7 @@ struct bytes sql_in_zone(struct typer *t, struct sql_item *args, int n, int time
     if (t->unparsed != NULL || t->rc < 0)
         return BYTES_NULL;
     if (zone != NULL) {
+        t->features |= SQL_MAY_USE_ZONE;
         typer_wrap(t, &args[time], "_leat_local(strftime('%Y-%m-%dT%H:%M:%fZ', ", "");
         zone[-1].before = arena_printf(t->arena, "), %.*s)", BYTES_FMT(zone->t.text));
         zone->replacement = arena_printf(t->arena, "_leat_modifier(%.*s)", BYTES_FMT(zone->t.text));

@@ -276,6 +276,7 @@ struct sql_item sql_common(struct typer *t, struct sql_item a, struct sql_item b
     if (b.kind == KIND_TIME || parses_as(t, &b, KIND_TIME))
         sql_apply_inferred_time(&a);
     struct sql_item out = common_kind(t, a, b, how);
+    sql_date_either(t, &a, &b, &out);
     out.subtype = sql_subtype_either(&a, &b);
     out.holds = sql_inferred_either(&a, &b);
     if (out.holds == HELD_UNKNOWN)
@@ -290,7 +291,7 @@ bool sql_check_using(struct typer *t, const struct sql_item *a, const struct sql
 {
     sql_inferred_warn_of_scales(t, a, "a join without on");
     sql_inferred_warn_of_scales(t, b, "a join without on");
-    sql_warn_of_date_join(t, a, b);
+    sql_warn_of_date_formats(t, (struct sql_item[]){*a, *b}, 2);
     return (!sql_is_typed(a) && !sql_is_typed(b)) ||
            (a->kind == b->kind && (a->kind == KIND_WIDE || a->scale == b->scale));
 }
@@ -431,6 +432,7 @@ static void to_time(struct typer *t, struct sql_item *x)
 {
     struct bytes text;
 
+    sql_warn_of_date_zones(t, x);
     if (x->unit == UNIT_SECONDS)
         typer_operate(t, x, " * 1000");
     else if (x->unit == UNIT_DAYS)
@@ -545,6 +547,8 @@ void sql_convert(struct typer *t, struct sql_item *x, struct sql_item to, enum s
         sql_to_wide(t, x, how);
         break;
     case KIND_TIME:
+        if (x->kind == KIND_TEXT || x->kind == KIND_ANY)
+            t->features |= SQL_MAY_USE_ZONE;
         if (x->kind == KIND_DECIMAL || x->kind == KIND_WIDE)
             sql_number(t, x);
         if (sql_has_micros(&to))

@@ -7,12 +7,13 @@
 
 #include "projections/tables/ddl.h"
 
-// Constructs that feature level 1 refuses in some places.
+// Constructs of a statement. Feature level 1 refuses all but the last in some places.
 enum sql_feature {
     SQL_USES_NUMBERED_NAME = 1, // a qualified reference to a repeated column, such as s."id:1"
     SQL_USES_LEVEL_2_FUNCTION = 2,
     SQL_USES_JSON_EACH = 4,
     SQL_USES_JSON_TREE = 8,
+    SQL_MAY_USE_ZONE = 16, // a local date, or a string as a time, which may name a time zone
 };
 
 struct sql_typed {

@@ -63,6 +63,9 @@ struct sql_item {
     const struct sql_relation *element_of; // the json_each or json_tree whose `value` this is
     enum sql_unit unit;
     enum sql_date_format date_format;
+    bool is_either;         // the value is one of several, as in CASE or UNION
+    bool mixes_formats;     // the value is a date's string or another, as in coalesce(date(a), b)
+    bool mixes_zones;       // the value is a local date in only some rows
     bool numeric;           // the value was cast to numeric, so dividing it must not truncate
     struct bytes zone;      // the SQL text of the time zone, if the value is a local date
     struct bytes divisor;   // the SQL text of N, if the expression is a time divided by N
@@ -319,10 +322,15 @@ void sql_check_modifier(struct typer *t, struct sql_item *x);
 void sql_require_fixed(struct typer *t, struct sql_item *x, bool is_modifier);
 // Sets t->warning if `x`, which is used as a number, is the string of a date function.
 void sql_warn_of_date_as_number(struct typer *t, const struct sql_item *x);
-// Sets t->warning if one operand of a join is the string of date() or datetime(), and the other is
-// a text column, whose format is unknown.
-void sql_warn_of_date_join(struct typer *t, const struct sql_item *a, const struct sql_item *b);
-// Reformats a string that is compared with date() or datetime() to that function's format.
+// Sets t->warning if one of the values, which are compared as they are, may be the string of date()
+// or datetime(), and another is not known to have its format.
+void sql_warn_of_date_formats(struct typer *t, const struct sql_item *x, int n);
+// Sets t->warning if the zone of `x`, which is used as a time, differs between rows.
+void sql_warn_of_date_zones(struct typer *t, const struct sql_item *x);
+// Gives `out`, which is either `a` or `b` as in CASE, the date format and zone that they share.
+void sql_date_either(struct typer *t, const struct sql_item *a, const struct sql_item *b,
+                     struct sql_item *out);
+// Gives a string that is compared with date() or datetime() that format, or else sets t->warning.
 void sql_compare_dates(struct typer *t, struct sql_item **x, int n, enum sql_coercion how);
 // Formats a time like date() or datetime(), but keeps any finer digits so that it sorts correctly.
 void sql_format_date(int64_t ms, enum sql_date_format date_format, char out[DATETIME_TEXT_SIZE]);

@@ -91,7 +91,7 @@ class StoredText(unittest.TestCase):
             [1, 2])
 
     def test_a_join_of_a_date_and_a_text_column_gets_a_warning(self) -> None:
-        warning = "day is joined to a date as a string"
+        warning = "day is compared with a date as a string"
         join = "select a.id from t a join t b on "
         for sql in (join + "date(a.at) = b.day", join + "b.day is date(a.at)",
                     "select id from t where date(at) in (select day from t)",
@@ -101,11 +101,33 @@ class StoredText(unittest.TestCase):
         for sql in (join + "cast(date(a.at) as text) = b.day", join + "date(a.at) = b.at",
                     join + "date(a.at) = date(b.day)", join + "date(a.at) < b.day",
                     "select a.id from t a join dates b on date(a.at) = b.d",
-                    "select id from t where date(at) = day or date(day) = day",
-                    "select id from t where day = date('now')"):
-            self.assertNotIn("joined to a date", self.remarks(sql), sql)
+                    "select id from t where date(at) = day or date(day) = day"):
+            self.assertNotIn("with a date", self.remarks(sql), sql)
         for form in 'query "q" { sql = "%s" }', 'view "v" "%s"', 'stored("v", "%s")':
             self.assertIn(warning, self.check(form % (join + "date(a.at) = b.day")))
+
+    def test_any_other_comparison_of_a_date_as_a_string_gets_a_warning(self) -> None:
+        for condition in ("a.day = date('now')", "a.day = current_date", "date(a.at) = trim(b.day)",
+                          "coalesce(date(a.at), date(a.day)) = b.day", "date(a.at) > b.id",
+                          "coalesce(date(a.at), a.day) < b.day", "nullif(date(a.at), a.day)",
+                          "date(a.day, 'start of month') = a.day", "max(date(a.at), a.day)",
+                          "ifnull(datetime(a.at), null) = b.day",
+                          "exists (select a.day intersect select date(a.at))"):
+            self.assertIn("with a date as a string",
+                          self.remarks(f"select 1 from t a, t b where {condition}"), condition)
+        self.assertIn("loses its time zone",
+                      self.remarks("select at > coalesce(date(at, 'Asia/Tokyo'), day) from t"))
+
+    def test_a_date_keeps_its_format_and_zone_among_alternatives(self) -> None:
+        days = ("with recursive days(d) as (select '2026-03-01' union"
+                " select date(d, '+1 day') from days where d < '2026-03-09') select d from days")
+        for condition in ("coalesce(date(at), '2026-01-01') = day", f"date(at) in ({days})",
+                          "date(at) = datetime(day)", "date(at) = '2026/03' || '/05'",
+                          "coalesce(date(shift), 'never') = 'never'",
+                          "iif(id, date(at, 'Asia/Tokyo'), null) = at - 19 * 3600000"):
+            sql = f"select id from t where id = 2 and {condition}"
+            self.assertEqual(self.cells(sql), [2], sql)
+            self.assertNotIn("date", self.remarks(sql), sql)
 
     def test_compound_selects_compare_decimals_by_value(self) -> None:
         one, two = (f"select total from sums where id = {n}" for n in (1, 2))
@@ -123,6 +145,8 @@ class StoredText(unittest.TestCase):
         sql = ("select total from sums where id = 3"
                " union select substr('007', id) from t order by 1")
         self.assertEqual(sorted(self.cells(sql)), ["007", "07", "10", "7"])
+        self.assertCountEqual(self.cells("select total from sums where id = 3 union select '010'"),
+                              ["010", "10"])
         self.assertIn("as strings", self.remarks(sql))
 
     def test_decimals_that_compare_as_strings_get_a_warning(self) -> None:
