@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "projections/sinks/sink_timelines.h"
+#include "projections/sql/sql_types.h"
 #include "projections/tables/hook.h"
 #include "projections/upgrade/view_upgrade.h"
 #include "runtime/base/heap.h"
@@ -307,6 +308,24 @@ static bool is_recomputed(const struct jobfile *jf, const struct captured_mirror
     return is_computed && (jf->repair != REPAIR_NONE || jf->zones_changed);
 }
 
+// Has a plain view copied again if it may use a time zone, since the rules of its last copy are not
+// stored. That does not count as a change of the job's results.
+static int renew_for_zones(struct jobfile *jf, const struct captured_mirror *m, struct err *e)
+{
+    struct arena a = {0};
+    const char *sql = arena_printf(&a, "SELECT * FROM %s", db_quoted(m->declared->source, &a));
+    struct sql_request q = {.db = jf->db, .ddl = &jf->ddl, .sql = bytes_str(sql)};
+    struct sql_typed typed;
+    bool may_use_zone =
+        sql_types(&q, &a, &typed, NULL) < 0 || (typed.features & SQL_MAY_USE_ZONE) != 0;
+
+    arena_deinit(&a);
+    if (!may_use_zone)
+        return 0;
+    return db_query_run(jf->db, "UPDATE _leat_mirrors SET generation = ?2 WHERE id = ?1",
+                        DB_ARGS(db_int(m->id), db_int((int64_t)random_entropy_u64())), e);
+}
+
 static int load_mirror(struct jobfile *jf, int i, struct err *e)
 {
     struct captured_mirror *m = &jf->mirrors->mirrors[i];
@@ -321,6 +340,8 @@ static int load_mirror(struct jobfile *jf, int i, struct err *e)
                              DB_ARGS(db_int(m->id)), e);
     if (rc == 1)
         activate(jf, m);
+    if (rc == 1 && m->declared->of_view)
+        rc = renew_for_zones(jf, m, e);
     return rc < 0 ? rc : 0;
 }
 
