@@ -4,7 +4,8 @@
 
 Each seed is a job with 100 queries, of edition 4 if it is even and otherwise of edition 3. The
 server's answer over plain views is compared with those over materialized views and of a merge, and
-with `leat check`, `leat test` and `leat query`.
+with `leat check`, `leat test` and `leat query`. A second job compares dates and decimals in strings
+with a model (string_comparisons.py).
 
     tests/views/query_paths.py --seed 1 --queries 5000
 """
@@ -23,6 +24,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.server import Answer, Server, leat
 from tests.views.query_generator import TABLES, Generator, Query
+from tests.views.string_comparisons import JOB, Comparisons
 
 QUERIES_PER_JOB = 100
 
@@ -194,6 +196,25 @@ class Run:
                 self.expect(tested.code == 0, "leat test", tested)
 
 
+def compare_with_model(run: Run) -> None:
+    model, server = Comparisons(run.seed), Server("--topic", "in=1", command="run")
+    server.args.insert(0, server.file("job.lua", f'job "j" {{ edition = {run.edition} }}{JOB}'))
+    with server:
+        position = server.produce("in", *map(model.record, model.rows))
+        server.leat("query", "j", "select 1", "--min-position", position, "--wait", "60s")
+        for _ in range(3 * len(run.queries)):
+            case = model.case()
+            answer = server.request("POST", "/v1/jobs/j/sql", {"sql": case.sql})
+            if answer.status == 400:
+                run.counts["model: refused"] += 1
+            elif case.warning in answer.headers.get("Leat-Remark", ""):
+                run.counts["model: warned"] += 1
+            else:
+                run.counts["model: compared"] += 1
+                got = [case.read(cell) for row in answer.json for cell in row.values()]
+                run.expect(Counter(got) == Counter(case.want), "model", case.sql, case.want, got)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seed", type=int, default=1)
@@ -205,6 +226,7 @@ def main() -> int:
         if args.print:
             print(run.job)
         run.run()
+        compare_with_model(run)
     print(dict(counts))
     return int(counts["failures"] > 0)
 
