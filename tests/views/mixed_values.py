@@ -116,6 +116,13 @@ class Values(unittest.TestCase):
             self.assertIn(text, self.server.get(path, headers).headers.get("Leat-Remark", ""))
         self.assertNotIn("Leat-Remark", self.server.get("/q/j/paid").headers)
 
+    def test_an_empty_string_that_reads_as_null_gets_a_warning(self):
+        for form, line in ("csv", ",1"), ("tsv", "\t1"):
+            for cell, warns in ("''", True), ("null", False):
+                result = self.server.leat("query", "j", f"select {cell}, 1", "--format", form)
+                self.assertEqual(result.out.splitlines()[1], line)
+                self.assertEqual("like a null" in result.err, warns, (form, cell))
+
 
 class GroupKeys(unittest.TestCase):
     def test_a_group_has_the_key_of_a_row_that_it_still_has(self):

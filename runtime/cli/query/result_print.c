@@ -292,6 +292,7 @@ static void flush_table(struct result_writer *w, struct buf *out)
     // Without a byte order mark, some spreadsheets do not read UTF-8.
     if (w->form.spreadsheet && !w->form.style.continued)
         buf_append_str(out, "\xef\xbb\xbf");
+    w->form.style.is_data = true;
     table_print_append(w->table, &w->form.style, out);
     w->table = NULL;
     w->form.style.continued = true;

@@ -279,6 +279,17 @@ static void warn_of_lone_null(void)
     warned = true;
 }
 
+static void warn_of_empty_string(void)
+{
+    static bool warned;
+
+    if (!warned)
+        fputs("warning: an empty string is written as an empty cell, like a null: to tell them "
+              "apart, use --format ndjson\n",
+              stderr);
+    warned = true;
+}
+
 static void write_separated(struct table_print *t, struct buf *out)
 {
     bool csv = t->style.format == TABLE_CSV;
@@ -291,6 +302,8 @@ static void write_separated(struct table_print *t, struct buf *out)
             warn_of_blank_line();
         else if (is_blank && t->cells[i].null)
             warn_of_lone_null();
+        else if (!is_blank && text.n == 0 && !t->cells[i].null && t->style.is_data)
+            warn_of_empty_string();
         if (csv)
             csv_put_cell(out, text, is_blank);
         else

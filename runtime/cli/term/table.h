@@ -33,6 +33,7 @@ struct table_style {
     bool auto_vertical; // print one line per cell if the table is too wide for the terminal
     bool whole;         // never truncate or round a cell
     bool continued;     // the rows continue a table that is already printed
+    bool is_data;       // the cells are the user's values, so an empty string differs from a null
 };
 
 struct table_print;

@@ -331,6 +331,7 @@ static void print_part(struct printer *p)
     struct buf text = BUF_EMPTY;
 
     style.continued = p->continued;
+    style.is_data = true;
     table_print_append(p->table, &style, &text);
     fwrite(text.p, 1, text.n, stdout);
     buf_deinit(&text);
