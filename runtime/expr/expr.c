@@ -167,48 +167,90 @@ static bool is_within(const struct node *n, struct bytes field)
     return false;
 }
 
-// The paths that the expression has found not to be nil.
+static bool is_nil_constant(const struct node *n)
+{
+    return n->kind == EXPR_CONST && value_is_nil(&n->value);
+}
+
+static bool is_coalesce(const struct node *n)
+{
+    return n->kind == EXPR_CALL && n->fn->call == NULL;
+}
+
+static bool is_op(const struct node *n, enum op a, enum op b)
+{
+    return n->kind == EXPR_BINARY && (n->op == a || n->op == b);
+}
+
+// What is known of a value. "True" is any value but nil and false.
+enum outcome { OUTCOME_NIL = 1, OUTCOME_FALSE = 2, OUTCOME_TRUE = 4, OUTCOME_ANY = 7 };
+
+// Returns the possible outcomes of == or ~=, given those of the operands.
+static unsigned equality_outcomes(enum op op, unsigned a, unsigned b)
+{
+    if ((a & b) != 0 && (a | b) != OUTCOME_NIL)
+        return OUTCOME_FALSE | OUTCOME_TRUE;
+    return (a == b) == (op == OP_EQ) ? OUTCOME_TRUE : OUTCOME_FALSE;
+}
+
+// Returns the possible outcomes for a record in which `field` is nil.
+static unsigned outcomes(const struct node *n, struct bytes field)
+{
+    if (is_nil_constant(n) || (n->kind == EXPR_PATH && is_within(n, field)))
+        return OUTCOME_NIL;
+    if (n->kind == EXPR_CONST)
+        return value_truthy(&n->value) ? OUTCOME_TRUE : OUTCOME_FALSE;
+
+    unsigned first = n->n_args > 0 ? outcomes(n->args[0], field) : OUTCOME_ANY;
+    if (is_op(n, OP_EQ, OP_NE))
+        return equality_outcomes(n->op, first, outcomes(n->args[1], field));
+    if (is_coalesce(n) || is_op(n, OP_AND, OP_OR)) {
+        unsigned skipped = is_coalesce(n)    ? OUTCOME_NIL
+                           : n->op == OP_AND ? OUTCOME_TRUE
+                                             : OUTCOME_NIL | OUTCOME_FALSE;
+
+        for (int i = 1; i < n->n_args && (first & skipped) != 0; i++)
+            first = (first & ~skipped) | outcomes(n->args[i], field);
+        return first;
+    }
+    if (n->kind == EXPR_UNARY && n->op == OP_NOT)
+        return (first & OUTCOME_NIL) | (first & OUTCOME_TRUE ? OUTCOME_FALSE : 0U) |
+               (first & OUTCOME_FALSE ? OUTCOME_TRUE : 0U);
+    for (int i = 1; i < n->n_args && !(n->kind == EXPR_CALL && n->fn->nil_first_only); i++)
+        if (outcomes(n->args[i], field) == OUTCOME_NIL)
+            return OUTCOME_NIL;
+    return first == OUTCOME_NIL ? OUTCOME_NIL : OUTCOME_ANY;
+}
+
+static bool may_be_without(const struct node *n, bool truth, struct bytes field)
+{
+    return (outcomes(n, field) & (truth ? OUTCOME_TRUE : OUTCOME_NIL | OUTCOME_FALSE)) != 0;
+}
+
+// An `and` or `or` whose second operand is being examined.
 struct guard {
-    const struct node *path;
+    const struct node *node;
     const struct guard *outer;
 };
 
-static bool is_guarded(const struct node *n, const struct guard *g)
+// Returns whether the path is not evaluated if it is nil, as the second n of `n ~= nil and n > 3`.
+static bool is_guarded(const struct node *path, const struct guard *g)
 {
-    for (; g != NULL; g = g->outer) {
-        bool is_same = g->path->n_steps == n->n_steps;
+    struct buf text = BUF_EMPTY;
 
-        for (size_t i = 0; is_same && i < n->n_steps; i++)
-            is_same = !bytes_is_null(n->steps[i].name) &&
-                      bytes_eq(g->path->steps[i].name, n->steps[i].name);
-        if (is_same)
-            return true;
-    }
-    return false;
-}
-
-// Returns the path x of `x ~= nil and ...` or `x == nil or ...`, or else NULL.
-static const struct node *guarded_path(const struct node *n)
-{
-    if (n->kind != EXPR_BINARY || (n->op != OP_AND && n->op != OP_OR))
-        return NULL;
-    const struct node *test = n->args[0];
-
-    if (test->kind != EXPR_BINARY || test->op != (n->op == OP_AND ? OP_NE : OP_EQ) ||
-        test->args[0]->kind != EXPR_PATH || test->args[1]->kind != EXPR_CONST)
-        return NULL;
-    return value_is_nil(&test->args[1]->value) ? test->args[0] : NULL;
+    node_print(path, &text);
+    while (g != NULL && may_be_without(g->node->args[0], g->node->op == OP_AND, buf_bytes(&text)))
+        g = g->outer;
+    buf_deinit(&text);
+    return g != NULL;
 }
 
 // Only the path `field` can be nil, or any path that `value` allows if that is BYTES_NULL.
 static bool propagates_null(const struct node *n, const struct type *value, struct bytes field,
                             const struct guard *g)
 {
-    struct guard own = {guarded_path(n), g};
-    int n_nil = 0;
+    int n_nil = 0, n_written = 0;
 
-    if (own.path != NULL)
-        return propagates_null(n->args[1], value, field, &own);
     if (n->kind == EXPR_PATH && !bytes_is_null(field))
         return is_within(n, field) && !is_guarded(n, g);
     if (n->kind == EXPR_PATH) {
@@ -218,15 +260,18 @@ static bool propagates_null(const struct node *n, const struct type *value, stru
     }
     if (n->kind == EXPR_INDEX && bytes_is_null(field))
         return true;
-    if (n->kind == EXPR_BINARY && (n->op == OP_EQ || n->op == OP_NE))
+    if (is_op(n, OP_EQ, OP_NE))
         return false;
-    if (n->kind == EXPR_BINARY && n->op == OP_OR)
-        return propagates_null(n->args[1], value, field, g);
+    if (is_op(n, OP_AND, OP_OR))
+        return (n->op == OP_AND && propagates_null(n->args[0], value, field, g)) ||
+               propagates_null(n->args[1], value, field, &(struct guard){n, g});
     if (n->kind == EXPR_CALL && n->fn->nil_first_only)
         return propagates_null(n->args[0], value, field, g);
-    for (int i = 0; i < n->n_args; i++)
+    for (int i = 0; i < n->n_args; i++) {
         n_nil += propagates_null(n->args[i], value, field, g);
-    return n->kind == EXPR_CALL && n->fn->call == NULL ? n_nil == n->n_args : n_nil > 0;
+        n_written += is_nil_constant(n->args[i]);
+    }
+    return n_nil > 0 && (!is_coalesce(n) || n_nil + n_written == n->n_args);
 }
 
 bool expr_propagates_null(const struct expr *x, const struct type *value)
@@ -239,20 +284,9 @@ bool expr_needs_field(const struct expr *x, struct bytes field)
     return propagates_null(x->tree, NULL, field, NULL);
 }
 
-static bool tests_field(const struct node *n, struct bytes field)
+bool expr_may_be_without(const struct expr *x, bool truth, struct bytes field)
 {
-    bool found = n->kind == EXPR_PATH && is_within(n, field), has_nil = false;
-
-    for (int i = 0; i < n->n_args; i++) {
-        found |= tests_field(n->args[i], field);
-        has_nil |= n->args[i]->kind == EXPR_CONST && value_is_nil(&n->args[i]->value);
-    }
-    return found && (n->kind != EXPR_BINARY || n->op != OP_NE || has_nil);
-}
-
-bool expr_tests_field(const struct expr *x, struct bytes field)
-{
-    return tests_field(x->tree, field);
+    return may_be_without(x->tree, truth, field);
 }
 
 bool expr_is_constant(const struct expr *x, struct value *v)

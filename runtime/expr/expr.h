@@ -77,9 +77,9 @@ bool expr_is_constant(const struct expr *x, struct value *v);
 bool expr_propagates_null(const struct expr *x, const struct type *value);
 // Whether the result may be nil because the field with this path, such as a.b, is nil.
 bool expr_needs_field(const struct expr *x, struct bytes field);
-// Whether the expression, as a condition, may keep out the records that lack the field. Any use
-// counts, except `field ~= other`, which holds for nil.
-bool expr_tests_field(const struct expr *x, struct bytes field);
+// Whether the expression, as a condition, may have this truth value for a record that lacks the
+// field. Nil counts as false.
+bool expr_may_be_without(const struct expr *x, bool truth, struct bytes field);
 // Whether the expression orders values of unknown type, with no number among them.
 bool expr_orders_untyped(const struct expr *x);
 // Whether the expression reads $old.

@@ -56,6 +56,9 @@ enum fn_outlet {
     OUTLET_STATE,    // ctx.state, or an entity's state
     OUTLET_IN_EVENT, // the data of ctx:event
     OUTLET_VALUE,    // the result itself, of a function in place of an expression; it has no `to`
+    // A result or an emitted record, for a move that is not certain and whose field the function
+    // tests somewhere. A column is then meant to keep its value, but a default may be unintended.
+    OUTLET_TESTED,
 };
 
 // What a copied field belongs to.
@@ -80,14 +83,15 @@ struct fn_null_move {
     size_t n_path;
     size_t n_fields; // the most fields that a table at the outlet can have
     // Whenever a table at the outlet lacks `to`, that is because the path has led to nil. A move
-    // that is not certain is listed only if the function never tests the field.
+    // that is not certain is listed for its outlet only if the function never tests the field.
     bool is_certain;
     bool is_whole; // `to`, or else the table itself, gets the whole origin, with all its fields
     enum fn_origin origin;
     const char *from_table; // for ORIGIN_ROW
     // For a nil, `with` leaves the field `to` of its first argument: the record, or another table.
     bool keeps_of_record, keeps_of_other;
-    bool keeps_null; // it always leaves the very field of the record that is null
+    bool keeps_null;       // it always leaves the very field of the record that is null
+    bool has_other_fields; // the null of a field that is not on the path is lost too
 };
 
 // What a function does when its record is nil.
@@ -151,6 +155,8 @@ struct fn_facts {
     const struct fn_null_move *null_moves;
     size_t n_null_moves;
     bool has_other_null_moves; // the function could not be analysed
+    // The top-level fields without which it is known never to return a true, or a false, value.
+    struct name_set true_needs, false_needs;
     enum fn_deletion on_deletion;
     // For nil it gives out a table from the same constructor as for a record, and no field of the
     // table tells the two apart.

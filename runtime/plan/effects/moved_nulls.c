@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The walk follows a field through the nodes that keep it, or copy it or an object around it.
+// A nested field may also travel in lists, aggregates and state. So the search for a default takes
+// any field downstream that has its last name for that field.
 #include "runtime/plan/effects/moved_nulls.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/expr/operand_fields.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/entities/plan_entities.h"
+#include "runtime/plan/operator_definition.h"
 #include "runtime/plan/plan_columns.h"
+#include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_schema_subjects.h"
 
 enum { STEPS_MAX = 10000 };
@@ -17,6 +22,9 @@ struct walk {
     struct null_fate fate;
     struct null_default fallback;
     bool is_stored, is_refused;
+    bool is_zeroed;      // an output writes the null as zero, and logs that if it is restored
+    bool has_other_sink; // one that is neither a topic nor has a schema, and may refuse the null
+    bool seeks_default;
     bool is_absent; // the field is not null but absent, and so is all that is inside it
     int steps;
 };
@@ -28,6 +36,7 @@ struct place {
 };
 
 static void follow_output(struct place at);
+static void follow_name(struct place at);
 
 static void reach_column(struct walk *w, int table, struct bytes column, bool keeps_old)
 {
@@ -90,11 +99,12 @@ static bool handles_absence(const struct place *at, struct fn *f)
 
 static void follow_function(void *arg, struct fn *f)
 {
+    const struct place *input = arg;
     const struct fn_facts *facts = fn_facts(f);
 
     for (size_t i = 0; i < facts->n_null_moves; i++) {
         const struct fn_null_move *m = &facts->null_moves[i];
-        struct place at = *(const struct place *)arg;
+        struct place at = *input;
         struct bytes from = m->n_path > 0 ? m->path[0] : BYTES_NULL;
 
         for (size_t k = 1; k < m->n_path; k++)
@@ -103,8 +113,11 @@ static void follow_function(void *arg, struct fn *f)
         if ((m->table == NULL || at.field.n <= from.n) && move_field(&at, from, m->to))
             follow_outlet(at, m);
     }
-    if (fact_may(facts->forwards_record) && !handles_absence(arg, f))
-        follow_output(*(const struct place *)arg);
+    if (!fact_may(facts->forwards_record) || handles_absence(input, f))
+        return;
+    follow_output(*input);
+    if (input->walk->seeks_default && !input->walk->is_absent)
+        follow_name(*input); // the record may be a field of the result
 }
 
 // Returns the path that the expression consists of, or BYTES_NULL.
@@ -116,10 +129,13 @@ static struct bytes copied_path(const struct plan_expr *x)
     return expr_path(x->compiled, 0);
 }
 
+// Outside an Avro record, a field of any type may be nullable without declaring it.
 bool field_default_replaces_null(const struct field_tree *field)
 {
     return !bytes_is_null(field->name) && !bytes_is_null(field->fallback) &&
-           !bytes_eq_str(field->fallback, "null") && strstr(field->form, "null") != NULL;
+           !bytes_eq_str(field->fallback, "null") &&
+           (field->type->optional ||
+            (field->type->kind == TYPE_ANY && bytes_is_null(field->record)));
 }
 
 // An unset proto2 field with a default differs from that default.
@@ -128,6 +144,22 @@ static bool default_replaces_absence(const struct field_tree *f)
     if (f->number != 0)
         return f->lacks_presence;
     return !bytes_is_null(f->fallback) && !bytes_eq_str(f->fallback, "null");
+}
+
+static void reach_field(struct place at, const struct field_tree *f)
+{
+    at.walk->is_zeroed |= f->lacks_presence;
+    if (at.walk->is_absent ? default_replaces_absence(f) : field_default_replaces_null(f))
+        at.walk->fallback = (struct null_default){at.node, f};
+}
+
+static const struct field_tree *output_fields(const struct plan_node *n)
+{
+    static const struct field_tree none;
+    const struct plan_schema *s = plan_node_schema(n, 0);
+
+    return s != NULL && s->subject != NULL && s->subject->schema != NULL ? &s->subject->schema->tree
+                                                                         : &none;
 }
 
 static void reach_schema(struct place at, const struct field_tree *o, struct bytes path)
@@ -139,18 +171,89 @@ static void reach_schema(struct place at, const struct field_tree *o, struct byt
             continue;
         if (path.n > f->name.n)
             reach_schema(at, f, bytes_of(path.p + f->name.n + 1, path.n - f->name.n - 1));
-        else if (at.walk->is_absent ? default_replaces_absence(f) : field_default_replaces_null(f))
-            at.walk->fallback = (struct null_default){at.node, f};
+        else
+            reach_field(at, f);
     }
 }
 
-static int tests_absence(void *arg, struct plan_expr *x)
+static void reach_name(struct place at, const struct field_tree *o)
 {
-    const struct place *at = arg;
+    for (size_t i = 0; i < o->n_fields; i++) {
+        if (bytes_is_null(at.field) || bytes_eq(o->fields[i].name, at.field))
+            reach_field(at, &o->fields[i]);
+        reach_name(at, &o->fields[i]);
+    }
+}
+
+static struct bytes last_name(struct bytes path)
+{
+    const uint8_t *dot = path.n > 0 ? memrchr(path.p, '.', path.n) : NULL;
+
+    return dot != NULL ? bytes_of(dot + 1, path.n - (size_t)(dot + 1 - path.p)) : path;
+}
+
+// Follows a field that is at an unknown depth of the node's output.
+static void follow_name(struct place at)
+{
+    struct plan *p = at.walk->plan;
+    struct bytes name = last_name(at.field);
+    int from = (int)(at.node - p->nodes);
+
+    for (int i = from + 1; i < p->n_nodes; i++) {
+        struct plan_node *n = &p->nodes[i];
+
+        if (!plan_reaches(p, from, i) || at.walk->steps++ >= STEPS_MAX)
+            continue;
+        reach_name((struct place){at.walk, n, name}, output_fields(n));
+        for (size_t k = 0; k < n->effects->n_writes; k++) {
+            const struct field_write *f = &n->effects->writes[k];
+            struct bytes path = copied_path(f->expr);
+
+            if (f->is_value && path.n > name.n && bytes_eq(last_name(path), name))
+                follow_output((struct place){at.walk, n, f->name});
+        }
+    }
+}
+
+static bool is_record(const struct plan_expr *x)
+{
+    return x != NULL && x->compiled != NULL && expr_names_meta(x->compiled, "$value");
+}
+
+// Follows the field into the objects that an aggregate builds, as `top` does.
+static void follow_objects(struct place at, const struct plan_aggregate *a)
+{
+    for (int i = 0; i < a->n_fields; i++) {
+        const struct plan_field *f = &a->fields[i];
+
+        if (is_record(&f->expr))
+            follow_name(at);
+        else if (f->expr.compiled != NULL && expr_needs_field(f->expr.compiled, at.field))
+            follow_name((struct place){at.walk, at.node, f->name});
+    }
+}
+
+struct branch {
+    struct place at;
+    bool truth; // of the condition, for the records that take the branch
+};
+
+static int excludes_absence(void *arg, struct plan_expr *x)
+{
+    const struct branch *b = arg;
 
     if (x->fn != NULL)
-        return handles_absence(at, x->fn);
-    return x->compiled != NULL && expr_tests_field(x->compiled, at->field);
+        return name_set_has(b->truth ? &fn_facts(x->fn)->true_needs : &fn_facts(x->fn)->false_needs,
+                            b->at.field);
+    return x->compiled != NULL && !expr_may_be_without(x->compiled, b->truth, b->at.field);
+}
+
+// Returns whether the node is a filter that gives the port no record without the field.
+static bool is_filtered(struct place at, enum plan_port port)
+{
+    return at.walk->is_absent && plan_node_has(at.node, TRAIT_SAME_VALUE) &&
+           (at.node->word->traits.row_effects & ROWS_FILTERED) &&
+           plan_node_exprs(at.node, excludes_absence, &(struct branch){at, port != OUT_REST}) != 0;
 }
 
 // Returns whether the write is nil because the field is absent.
@@ -163,14 +266,13 @@ static bool computes_absence(struct place at, const struct field_write *f)
 static void follow_input(struct place at)
 {
     const struct node_effects *x = at.node->effects;
-    const struct plan_schema *schema = plan_node_schema(at.node, 0);
-    bool is_replaced = false;
+    bool is_replaced = false, aggregates = at.node->kind == NODE_AGGREGATE;
 
-    if (schema != NULL && schema->subject != NULL && schema->subject->schema != NULL)
-        reach_schema(at, &schema->subject->schema->tree, at.field);
-    if (at.walk->is_absent && plan_node_has(at.node, TRAIT_SAME_VALUE) &&
-        plan_node_exprs(at.node, tests_absence, &at) != 0)
-        return;
+    reach_schema(at, output_fields(at.node), at.field);
+    at.walk->has_other_sink |= plan_node_has(at.node, TRAIT_SINK) && at.node->kind != NODE_TO &&
+                               output_fields(at.node)->n_fields == 0;
+    for (int i = 0; at.walk->seeks_default && aggregates && i < at.node->aggregate.n; i++)
+        follow_objects(at, &at.node->aggregate.aggs[i]);
     for (const struct field_use *u = x->uses; u < x->uses + x->n_uses; u++) {
         struct bytes from = u->expr != NULL ? copied_path(u->expr) : u->name;
 
@@ -189,9 +291,12 @@ static void follow_input(struct place at)
             follow_output(next);
         else if (computes_absence(at, f))
             follow_output((struct place){at.walk, at.node, f->name});
+        else if (at.walk->seeks_default && is_record(f->expr))
+            follow_name(at);
         is_replaced |= contains(f->name, at.field);
     }
-    if (!plan_node_has(at.node, TRAIT_SAME_VALUE | TRAIT_KEEPS_FIELDS))
+    if (!plan_node_has(at.node, TRAIT_SAME_VALUE | TRAIT_KEEPS_FIELDS) &&
+        !(at.walk->seeks_default && plan_node_slides(at.node)))
         plan_node_fns(at.node, follow_function, &at);
     else if (!is_replaced)
         follow_output(at);
@@ -219,9 +324,12 @@ static void follow_output(struct place at)
 
     if (at.walk->is_absent && bytes_is_null(at.field))
         return;
+    if (at.walk->seeks_default && !at.walk->is_absent && last_name(at.field).n < at.field.n)
+        follow_name(at);
     for (struct plan_node *n = at.node + 1; n < p->nodes + p->n_nodes; n++) {
         for (int i = 0; i < n->n_inputs && n->kind != NODE_CHANGES; i++) {
-            if (&p->nodes[n->inputs[i].node] != at.node || at.walk->steps++ >= STEPS_MAX)
+            if (&p->nodes[n->inputs[i].node] != at.node || at.walk->steps++ >= STEPS_MAX ||
+                is_filtered(at, n->inputs[i].port))
                 continue;
             if (i == 0 || plan_node_has(n, TRAIT_MERGES))
                 follow_input((struct place){at.walk, n, at.field});
@@ -247,23 +355,31 @@ struct null_fate plan_null_fate(struct plan *p, struct plan_node *n, const struc
     if (w.fate.table != NULL)
         w.fate.column = arena_copy(&p->arena, w.fate.column);
     arena_deinit(&w.arena);
-    w.fate.is_restored = m->is_certain && w.is_stored && !w.is_refused;
+    w.fate.is_restored =
+        m->is_certain && (w.is_stored || (w.is_zeroed && !w.has_other_sink)) && !w.is_refused;
     return w.fate;
 }
 
-static struct null_default find_default(struct walk w, struct plan_node *n, struct bytes path)
+static struct null_default find_default(struct place at, void (*follow)(struct place at))
 {
-    follow_output((struct place){&w, n, path});
-    arena_deinit(&w.arena);
-    return w.fallback;
+    at.walk->seeks_default = true;
+    follow(at);
+    arena_deinit(&at.walk->arena);
+    return at.walk->fallback;
 }
 
 struct null_default plan_null_default(struct plan *p, struct plan_node *n, struct bytes path)
 {
-    return find_default((struct walk){.plan = p}, n, path);
+    struct walk w = {.plan = p};
+
+    return find_default((struct place){&w, n, path},
+                        bytes_is_null(path) ? follow_name : follow_output);
 }
 
-struct null_default plan_absent_default(struct plan *p, struct plan_node *n, struct bytes path)
+struct null_default plan_absent_default(struct plan *p, struct plan_node *n, struct bytes path,
+                                        bool is_nested)
 {
-    return find_default((struct walk){.plan = p, .is_absent = true}, n, path);
+    struct walk w = {.plan = p, .is_absent = true};
+
+    return find_default((struct place){&w, n, path}, is_nested ? follow_name : follow_output);
 }

@@ -18,7 +18,7 @@ struct null_fate {
 };
 
 // `m` belongs to a function of the node, or to the `decide` of one of that entity's commands. A
-// null is restored only if that changes a column, and no column refuses it.
+// null is restored only if it changes a column or an output logs it, and no column refuses it.
 struct null_fate plan_null_fate(struct plan *p, struct plan_node *n, const struct fn_null_move *m);
 
 // A field of an output's schema that is published with its default in place of a dropped null.
@@ -29,10 +29,12 @@ struct null_default {
 
 // Returns whether the field of a schema is nullable and has a default other than null.
 bool field_default_replaces_null(const struct field_tree *field);
-// Follows the field with this path from the node's output.
+// Follows the field with this path from the node's output. BYTES_NULL stands for any field.
 struct null_default plan_null_default(struct plan *p, struct plan_node *n, struct bytes path);
 // Does so for a field that the node leaves out, which also a field that is not nullable replaces.
-// It follows what is computed from the field, and stops where the job tests for it.
-struct null_default plan_absent_default(struct plan *p, struct plan_node *n, struct bytes path);
+// It follows what is computed from the field, and stops where the job filters it out. With
+// `is_nested`, the path is a name inside one of the node's fields.
+struct null_default plan_absent_default(struct plan *p, struct plan_node *n, struct bytes path,
+                                        bool is_nested);
 
 #endif

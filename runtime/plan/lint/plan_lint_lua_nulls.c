@@ -49,6 +49,17 @@ static const struct field_tree *defaulted_field(struct plan_node *n, const struc
     return s.found ? o : found;
 }
 
+// Returns whether `or` is no advice for the field, because it would replace false too.
+static bool may_be_false(const struct field_tree *field)
+{
+    return field->type->kind == TYPE_BOOL || !type_is_known(field->type);
+}
+
+static const char *output_name(const struct plan_node *n)
+{
+    return n->kind == NODE_TO ? n->to.topic : n->id;
+}
+
 // Returns whether it has warned.
 static bool lint_moves(struct plan *p, int node)
 {
@@ -67,10 +78,12 @@ static bool lint_moves(struct plan *p, int node)
             plan_warn(p, p->nodes[node].line,
                       "in %s: a null that the function moves into %.*s is nil in Lua and is "
                       "dropped, so \"%s\" gets the default %.*s. Start from copy(v) or with(v, "
-                      "{...}), which keep nulls, or write %.*s = ... or null (law 1)",
-                      plan_node_word(&p->nodes[node]), BYTES_FMT(field->name),
-                      to->kind == NODE_TO ? to->to.topic : to->id, BYTES_FMT(field->fallback),
-                      BYTES_FMT(field->name));
+                      "{...}), which keep nulls%s (law 1)",
+                      plan_node_word(&p->nodes[node]), BYTES_FMT(field->name), output_name(to),
+                      BYTES_FMT(field->fallback),
+                      may_be_false(field) ? ""
+                                          : arena_printf(&p->arena, ", or write %.*s = ... or null",
+                                                         BYTES_FMT(field->name)));
     }
     return has_warned;
 }
@@ -402,6 +415,8 @@ static void lint_columns(void *arg, struct fn *f)
 static bool starts_from_null(struct column_search s, const struct fn_null_move *m)
 {
     s.fate = (struct null_fate){.table = ""};
+    if (m->has_other_fields)
+        return true;
     return m->origin == ORIGIN_RECORD ? may_be_null(&s, m) : may_be_stored_null(s, m);
 }
 
@@ -411,7 +426,7 @@ static void warn_of_default(const struct column_search *s, struct bytes name, st
     struct arena *a = &s->plan->arena;
     const char *advice;
 
-    if (d.field->type->kind == TYPE_BOOL) // `or` would replace false too
+    if (may_be_false(d.field))
         advice =
             arena_printf(a,
                          "To take the default, write coalesce(..., %.*s). To publish the null, "
@@ -426,27 +441,40 @@ static void warn_of_default(const struct column_search *s, struct bytes name, st
     plan_warn(s->plan, s->node->line,
               "in %s: %.*s is nil if it is computed from a null, and is then omitted, so \"%s\" "
               "gets the default %.*s. %s (law 1)",
-              plan_node_word(s->node), BYTES_FMT(name),
-              d.output->kind == NODE_TO ? d.output->to.topic : d.output->id,
+              plan_node_word(s->node), BYTES_FMT(name), output_name(d.output),
               BYTES_FMT(d.field->fallback), advice);
 }
 
+static void warn_of_any_default(const struct column_search *s)
+{
+    struct null_default d = plan_null_default(s->plan, s->node, BYTES_NULL);
+
+    if (d.output != NULL)
+        plan_warn(s->plan, s->node->line,
+                  "in %s: the function is too complex to analyse, so a null may be dropped, and "
+                  "%.*s in \"%s\" then gets the default %.*s. Assign `null` in place of nil, and "
+                  "end the line with `-- leat: allow law 1` (law 1)",
+                  plan_node_word(s->node), BYTES_FMT(d.field->name), output_name(d.output),
+                  BYTES_FMT(d.field->fallback));
+}
+
+// A null that is restored for a column is still omitted from a published record.
 static void lint_results(void *arg, struct fn *f)
 {
     struct column_search *s = arg;
     const struct fn_facts *facts = fn_facts(f);
 
+    if (facts->has_other_null_moves)
+        warn_of_any_default(s);
     for (size_t i = 0; i < facts->n_null_moves; i++) {
         const struct fn_null_move *m = &facts->null_moves[i];
 
-        if (m->outlet > OUTLET_EMIT || bytes_is_null(m->to) || m->keeps_null)
+        if ((m->outlet > OUTLET_EMIT && m->outlet != OUTLET_TESTED) || m->keeps_null)
             continue;
 
         struct null_default d = plan_null_default(s->plan, s->node, m->to);
-        if (d.output != NULL && starts_from_null(*s, m) &&
-            (m->keeps_of_record || m->keeps_of_other ||
-             !plan_null_fate(s->plan, s->node, m).is_restored))
-            warn_of_default(s, m->to, d, "");
+        if (d.output != NULL && starts_from_null(*s, m))
+            warn_of_default(s, bytes_is_null(m->to) ? d.field->name : m->to, d, "");
     }
 }
 
@@ -487,7 +515,8 @@ static void lint_computed(struct plan *p, struct plan_node *n)
 static bool warn_of_absence(struct plan *p, struct plan_node *n, struct bytes name,
                             const char *when)
 {
-    struct null_default d = plan_absent_default(p, n, name);
+    bool is_nested = n->kind == NODE_AGGREGATE;
+    struct null_default d = plan_absent_default(p, n, name, is_nested);
 
     if (d.output == NULL)
         return false;
@@ -498,11 +527,11 @@ static bool warn_of_absence(struct plan *p, struct plan_node *n, struct bytes na
 
     plan_warn(p, n->line,
               "in %s: %.*s is nil %s, so %.*s in \"%s\" gets %s%.*s. To publish no value, %s. To "
-              "choose a value, write `or VALUE` in :set or :select (law 1)",
-              plan_node_word(n), BYTES_FMT(name), when, BYTES_FMT(field),
-              d.output->kind == NODE_TO ? d.output->to.topic : d.output->id,
+              "choose a value, write `or VALUE` in %s (law 1)",
+              plan_node_word(n), BYTES_FMT(name), when, BYTES_FMT(field), output_name(d.output),
               d.field->lacks_presence ? "its type's zero value" : "the default ",
-              BYTES_FMT(d.field->lacks_presence ? BYTES_LIT("") : d.field->fallback), advice);
+              BYTES_FMT(d.field->lacks_presence ? BYTES_LIT("") : d.field->fallback), advice,
+              is_nested ? "its expression" : ":set or :select");
     return true;
 }
 
@@ -532,10 +561,20 @@ static bool warn_of_others(struct plan *p, struct plan_node *n, const struct pla
     return false;
 }
 
+// The objects that an aggregate builds, as `top` does, lack their computed nils.
+static void lint_objects(struct plan *p, struct plan_node *n, const struct plan_aggregate *a)
+{
+    for (int i = 0; i < a->n_fields; i++)
+        if (computes_nil(&(struct column_search){.plan = p, .node = n}, &a->fields[i].expr))
+            (void)warn_of_absence(p, n, a->fields[i].name, "if it is computed from a null");
+}
+
 static void lint_absent(struct plan *p, struct plan_node *n)
 {
     const struct node_effects *x = n->effects;
 
+    for (int i = 0; n->kind == NODE_AGGREGATE && i < n->aggregate.n; i++)
+        lint_objects(p, n, &n->aggregate.aggs[i]);
     for (size_t i = 0; x->lacks_writes != NULL && i < x->n_writes; i++)
         (void)warn_of_absence(p, n, x->writes[i].name, x->lacks_writes);
     for (const struct plan_node *r = n + 1; x->lacks_others != NULL && r < p->nodes + p->n_nodes;

@@ -177,10 +177,11 @@ struct analysis {
     uint64_t walk;
     int round, depth, n_frames;
     struct place place;
-    bool is_in_doubt;   // the instruction is in a loop that may have no rounds
-    bool has_grown;     // in this round
-    bool follows_nulls; // see nulls.c
-    bool follows_flows; // see flows.c
+    bool is_in_doubt;          // the instruction is in a loop that may have no rounds
+    bool has_grown;            // in this round
+    bool follows_nulls;        // see nulls.c
+    bool follows_flows;        // see flows.c
+    struct bytes absent_field; // a field that the record lacks in this run, if not empty
 
     // What was found. Names are sets of ATOM_TEXT, with ATOM_SCALAR for a computed one.
     struct values fields_read, fields_tested, tables_read, tables_written, methods;

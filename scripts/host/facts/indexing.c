@@ -28,6 +28,8 @@ static struct values get_of_record(struct analysis *x, const struct atom *of,
 {
     struct atom field = {.kind = ATOM_FIELD, .name = of->name, .within = of->within};
 
+    if (of->kind == ATOM_RECORD && x->absent_field.n > 0 && bytes_eq(name_of(key), x->absent_field))
+        return values_of_kinds(x, ATOM_NIL);
     if (x->follows_nulls)
         return nulls_field(x, of, name_of(key));
     if (!(key->kind & KEYS_NUMERIC)) {

@@ -88,9 +88,9 @@ struct values nulls_test(struct analysis *x, struct values v)
     return fields;
 }
 
-struct values nulls_falsy(struct analysis *x, struct values v)
+static struct values mark_falsy(struct analysis *x, struct values fields)
 {
-    struct values fields = nulls_test(x, v), marked = {0};
+    struct values marked = {0};
 
     for (size_t i = 0; i < fields.n; i++) {
         struct atom field = *fields.atoms[i];
@@ -99,6 +99,29 @@ struct values nulls_falsy(struct analysis *x, struct values v)
         marked = values_join(x, marked, values_of(x, field));
     }
     return marked;
+}
+
+struct values nulls_falsy(struct analysis *x, struct values v)
+{
+    return mark_falsy(x, nulls_test(x, v));
+}
+
+// Returns the fields whose null makes an argument nil. The functions of expressions also read
+// `null` as nil, which undoes `v.a or null`.
+static struct values nil_causes(struct analysis *x, struct values v)
+{
+    return v.kinds & ATOM_NULL ? mark_falsy(x, values_only(x, v, ATOM_FIELD))
+                               : nulls_possible(x, v);
+}
+
+// As with `or`, the last alternative decides. But `null` is none, since it is returned as nil.
+static struct values coalesce_causes(struct analysis *x, const struct list *arguments)
+{
+    int last = arguments->n > 0 ? arguments->n - 1 : 0;
+
+    while (last > 0 && !(list_at(arguments, last).kinds & ~(unsigned)(ATOM_NIL | ATOM_NULL)))
+        last--;
+    return mark_falsy(x, nil_causes(x, values_join(x, list_at(arguments, last), arguments->rest)));
 }
 
 static bool is_listed(struct bytes name, const char *const *list)
@@ -141,16 +164,20 @@ struct values nulls_result(struct analysis *x, const struct call *c, struct byte
         return result;
     if (is_listed(name, never_nil))
         return values_without(x, result, ATOMS_FALSY);
+    if (bytes_eq_str(name, "coalesce"))
+        return values_join(x, result, coalesce_causes(x, &c->arguments));
+    if (bytes_eq_str(name, "mathtointeger") || bytes_eq_str(name, "mathtype"))
+        return values_join(x, result, nil_causes(x, list_at(&c->arguments, 0)));
     if (!is_listed(name, only_for_nil) && !is_listed(name, also_for_others))
         return result;
 
-    struct values first = list_at(&c->arguments, 0), fields = nulls_possible(x, first);
+    struct values first = list_at(&c->arguments, 0), fields = nil_causes(x, first);
     bool has_other_cause = is_listed(name, only_for_nil)
                                ? (first.kinds & nils) != 0
                                : values_without(x, first, ATOM_FALSE).n > fields.n;
 
     for (int i = 1; i < c->arguments.n && !bytes_eq_str(name, "oneof"); i++) {
-        struct values others = nulls_possible(x, c->arguments.items[i]);
+        struct values others = nil_causes(x, c->arguments.items[i]);
 
         has_other_cause |= (c->arguments.items[i].kinds & nils) != 0 || others.n > 0;
         fields = values_join(x, fields, others);
@@ -334,6 +361,9 @@ static void add_nested(struct outlet o, struct bytes name, struct values v)
     o.prefix = arena_printf(o.x->arena, "%s%.*s.", o.prefix, BYTES_FMT(name));
     o.names = (struct values){0};
     o.is_open = true;
+    v = values_only(o.x, v, ATOM_BUILT);
+    // As in a schema's field tree, the elements of a list have the path of the list.
+    v = values_join(o.x, v, index_get(o.x, v, values_of_kinds(o.x, ATOM_NUMBER)));
     add_outlet(o, values_only(o.x, v, ATOM_BUILT));
 }
 
@@ -398,7 +428,8 @@ static void add_move(const struct outlet *o, struct bytes name)
     bool is_handled = is_tested(x, from);
     bool is_in_place = m.n_path == 1 && bytes_eq(m.from, name);
     for (size_t i = 0; i < fields.n; i++) {
-        m.is_certain = m.is_certain && is_on_path(fields.atoms[i], from);
+        m.has_other_fields |= !is_on_path(fields.atoms[i], from);
+        m.is_certain = m.is_certain && !m.has_other_fields;
         if (fields.atoms[i]->number == KNOWN_FALSY && is_same_path(fields.atoms[i], from))
             is_handled = false;
     }
@@ -409,8 +440,12 @@ static void add_move(const struct outlet *o, struct bytes name)
         m.keeps_of_record = (h.bases.kinds & ATOM_RECORD) && !is_in_place;
         m.keeps_of_other = (h.bases.kinds & ~(unsigned)ATOM_RECORD) != 0;
     }
-    if (m.is_certain || !is_handled)
-        buf_append(o->moves, &m, sizeof m);
+    if (is_handled && !m.is_certain) {
+        if (m.outlet > OUTLET_EMIT)
+            return;
+        m.outlet = OUTLET_TESTED;
+    }
+    buf_append(o->moves, &m, sizeof m);
 }
 
 static void add_names(struct outlet *o, struct values tables)
@@ -526,17 +561,17 @@ static void add_state_outlet(struct outlet o)
     add_stored(&o, values_join(x, stored, x->reads_event ? x->returned : x->states));
 }
 
+// A result of `null` is omitted too.
 static void add_value_outlet(struct outlet o)
 {
-    struct values fields = nulls_possible(o.x, o.x->returned);
+    struct values fields = nil_causes(o.x, o.x->returned);
 
     o.like.outlet = OUTLET_VALUE;
     for (size_t i = 0; i < fields.n; i++) {
         struct fn_null_move m = o.like;
 
         (void)keep_path(fields.atoms[i], &m, o.arena);
-        if (fields.atoms[i]->number == KNOWN_FALSY || !is_tested(o.x, fields.atoms[i]))
-            buf_append(o.moves, &m, sizeof m);
+        buf_append(o.moves, &m, sizeof m);
     }
 }
 

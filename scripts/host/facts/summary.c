@@ -149,6 +149,29 @@ static void find_flows(const struct reachable *r, struct fn_facts *facts, struct
     facts->flows = keep_list(&flows, a);
 }
 
+// Runs a condition once without each field that it reads. The runs share one budget of steps.
+static void find_needed_fields(const struct reachable *r, struct fn_facts *facts, struct arena *a)
+{
+    struct buf for_true = BUF_EMPTY, for_false = BUF_EMPTY;
+    size_t steps = 0;
+
+    for (size_t i = 0; i < facts->fields_read.n; i++) {
+        struct bytes name = facts->fields_read.names[i];
+        struct analysis x = {.arena = r->arena, .steps = steps, .absent_field = name};
+
+        analysis_run(&x, r->function, ATOM_RECORD);
+        if (analysis_gave_up(&x))
+            break;
+        if (!(x.returned.kinds & ~(unsigned)ATOMS_FALSY))
+            buf_append(&for_true, &name, sizeof name);
+        if (!(x.returned.kinds & ATOMS_FALSY))
+            buf_append(&for_false, &name, sizeof name);
+        steps = x.steps;
+    }
+    facts->true_needs = set_of_list(&for_true, a);
+    facts->false_needs = set_of_list(&for_false, a);
+}
+
 // --- constant rows ---
 
 static void add_column(struct buf *columns, struct bytes name, const struct atom *literal,
@@ -448,6 +471,8 @@ static void interpret(const struct reachable *r, struct fn_facts *facts, struct 
         return;
     find_null_moves(r, &found, a);
     find_flows(r, &found, a);
+    if ((x.returned.kinds & (ATOM_TRUE | ATOM_FALSE)) && !(x.returned.kinds & ATOM_BUILT))
+        find_needed_fields(r, &found, a);
     found.may_drop = x.returned.kinds & ATOM_NIL ? FACT_UNKNOWN : FACT_NO;
     found.written_for_nil =
         set_of(deletions_find(r->arena, r->function, &found), found.tables_written.is_open, a);

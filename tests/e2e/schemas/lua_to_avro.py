@@ -79,6 +79,30 @@ class ComputedNulls(unittest.TestCase):
         self.assertIn('"helpdesk"', self.run_on(':set { owner = "upper(owner)" }', 1,
                                                 sink=':http("h", { schema = "out-value" })'))
 
+    def test_so_does_a_null_that_is_read_as_nil(self):
+        for value in ("coalesce(upper(v.owner), null)", "coalesce(v.owner, v.deputy)",
+                      "upper(v.owner or null)"):
+            with self.subTest(value):
+                operators = ":map(function(v) return { id = 1, owner = %s } end)"
+                self.assertIn('"helpdesk"', self.run_on(operators % value, 1))
+                self.run_on(operators % f"{value} or null", 0, "test")
+                self.run_on(operators % f"coalesce({value}, 'x')", 0)
+
+    def test_or_is_not_advised_for_any_field_that_may_be_false(self):
+        mixed = record(id="long", open=field(["boolean", "string", "null"], default=True))
+        for operators, schema in (
+                (':set { open = "n > 3" }', mixed),
+                (":map(function(v) return { id = 1, open = v.open } end)", FLAGGED)):
+            with self.subTest(operators):
+                self.assertNotRegex(self.run_on(operators, 1, schema=schema), "or null|or nil")
+
+    def test_a_chain_of_tests_for_nil_gets_no_warning(self):
+        for text, code in (("n ~= nil and m ~= nil and n > m", 0), ("not (n == nil) and n > 3", 0),
+                           ("nil ~= n and n > 3 and n < 9", 0), ("n and n > 3", 1),
+                           ("(n ~= nil or m ~= nil) and n > 3", 1)):
+            with self.subTest(text):
+                self.run_on(f':set {{ open = "{text}" }}', code, schema=FLAGGED)
+
     def test_the_advice_keeps_the_null(self):
         for body in ("return { id = v.id, owner = upper(v.owner) or null }",
                      "return with(v, { owner = upper(v.owner) })",
@@ -161,6 +185,33 @@ class AbsentFields(unittest.TestCase):
                           self.LEFT + ':select { "id", r = "n" }',
                           self.JOIN % "inner" + ':select { "id", r = "x.n" }'):
             self.assertFalse(self.warns(self.NOT_NULL, operators), operators)
+
+    def test_a_condition_counts_only_if_it_excludes_the_nil(self):
+        for operators in (':where "r == nil or n > r"', ':where "n > 3 or r > 3"',
+                          ':where "coalesce(r, 0) < n"', ':by "r or 0"',
+                          ":where(function(v) return v.r == nil or v.n > v.r end)"):
+            with self.subTest(operators):
+                self.assertTrue(self.warns(self.NOT_NULL, ':lag { r = "n" }' + operators))
+        for condition, warns in ("r == nil", False), ("r > 3", True):
+            rest = f""":to "copy" local _, rest = from "b" :by "id" :lag {{ r = "n" }}
+                :split "{condition}" rest"""
+            self.assertEqual(self.warns(self.NOT_NULL, rest), warns, condition)
+
+    def test_a_nil_that_top_computes_gets_a_warning(self):
+        operators = """:aggregate({ t = top(1, "id", { q = "%s" }) }, { ttl = "1d" }) :changes()
+            :select { "id", r = "t[1].q" }"""
+        for schema in self.AVRO, self.JSON, self.PROTO:
+            self.assertTrue(self.warns(schema, operators % "abs(n)"), schema)
+        self.assertFalse(self.warns(self.AVRO, operators % "abs(n) or 0"))
+        self.assertFalse(self.warns(self.NULL, operators % "abs(n)"))
+
+    def test_a_null_that_a_function_copies_to_protobuf_is_logged(self):
+        operators = ":map(function(v) return { id = v.id, r = v.n } end)"
+        test = """test("t", function(t)
+            t:send("in", { id = 1, n = %s }) t:expect("out", { { id = 1, r = 0 } }) end)"""
+        for value, n in ("null", 1), ("0", 0):
+            result = self.run_on(self.PROTO, operators, "test", test % value)
+            self.assertEqual((result.out + result.err).count("r is nil, which"), n)
 
     def test_the_null_of_an_aggregate_is_kept_or_logged(self):
         operators = ':aggregate({ r = max "n" }, { ttl = "1d" }) :changes()'
