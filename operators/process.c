@@ -639,18 +639,12 @@ bool process_timers_use_table(const struct plan_node *n, const char *table)
             name_set_may_have(&fn_facts(settings_of(n)->on)->tables_written, bytes_str(table)));
 }
 
-// A timer function that names none of the fields which `on` assigns takes the state or row whole.
 bool process_timers_ignore(const struct plan_node *n, struct bytes field)
 {
-    const struct fn_facts *on = fn_facts(settings_of(n)->on);
-    const struct name_set *names = &fn_facts(settings_of(n)->timer)->constants;
+    const struct fn_facts *timer = fn_facts(settings_of(n)->timer);
 
-    if (name_set_may_have(names, field) || !name_set_has(&on->constants, field))
-        return false;
-    for (const struct fn_move *m = on->moves; m < on->moves + on->n_moves; m++)
-        if (!bytes_is_null(m->to) && !m->may_be_key && name_set_has(names, m->to))
-            return true;
-    return false;
+    return timer->names_stored_fields && !name_set_may_have(&timer->constants, field) &&
+           name_set_has(&fn_facts(settings_of(n)->on)->constants, field);
 }
 
 static void process_refine(const struct plan_node *n, struct plan_traits *traits)

@@ -308,8 +308,13 @@ static int add_row_hash(void *arg, struct db_stmt *s)
 {
     uint64_t hash = 0;
 
-    for (int i = 0; i < db_column_count(s); i++)
-        hash = bytes_hash(db_column_blob(s, i), hash + 1);
+    for (int i = 0; i < db_column_count(s); i++) {
+        enum db_type type = db_column_type(s, i);
+        double real = type == DB_DOUBLE ? db_column_double(s, i) : 0; // its text has fewer digits
+
+        hash = bytes_hash(type == DB_DOUBLE ? bytes_of(&real, sizeof real) : db_column_blob(s, i),
+                          hash + type + 1);
+    }
     *(uint64_t *)arg += hash;
     return 0;
 }

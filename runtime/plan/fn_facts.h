@@ -178,6 +178,8 @@ struct fn_facts {
     enum fact sets_key;      // it calls ctx:emit with a key
     enum fact sets_state;    // it replaces ctx.state by something other than nil or {}
     bool keeps_state;        // it certainly changes neither ctx.state nor anything in it
+    // It certainly uses ctx.state and the rows that it reads only by fields with constant names.
+    bool names_stored_fields;
     // Like sets_state, for the field `state` of any parameter of any function, and without aliases.
     // The first state of a key in :process depends on exactly this rule.
     enum fact sets_state_of_parameter;

@@ -178,7 +178,7 @@ int splits_is_uncertain(const struct horizons *z, const struct splits *s, struct
         return 0;
     // A later record adds to what the old version has emitted, and may or may not set the timer.
     if (fate == FATE_MUTED)
-        return s->resets && r->in_old != ITEM_MUTED;
+        return r->in_old != ITEM_MUTED;
     bool is_on_time = fate == FATE_CONTINUES && !r->has_moved;
     enum state_match least = is_on_time || !s->resets ? STATE_OTHER_VALUES : STATE_OTHER_FIELDS;
 

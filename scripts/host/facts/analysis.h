@@ -196,6 +196,7 @@ struct analysis {
     struct table_call *table_calls;
     bool uses_db, uses_sql, deletes_rows;
     bool reads_headers, decodes_bytes, uses_metatable, reads_event;
+    bool uses_stored_whole;   // an ATOM_STORED escapes, is stored, or is read by a computed name
     unsigned string_operands; // the kinds of the values that are given to string functions
     bool indexes_nil;         // in this round
 };
@@ -291,6 +292,8 @@ bool nulls_find(struct arena *scratch, struct atom function, struct buf *moves, 
 // Finds only the moves to OUTLET_VALUE, for a function that assigns no field of the record.
 void nulls_find_value(struct arena *scratch, struct atom function, struct buf *moves,
                       struct arena *a);
+// Returns fn_facts.names_stored_fields, which needs the origins that only this run marks.
+bool nulls_names_stored_fields(struct arena *scratch, struct atom function);
 // Returns `v`, marked as that origin if this run follows nulls.
 struct values nulls_origin(struct analysis *x, struct values v, enum fn_origin origin,
                            struct bytes table);

@@ -86,9 +86,13 @@ static struct results call_function(struct analysis *x, const struct call *c, st
 // A table's methods and SQL read whatever fields a record has.
 static void store_arguments(struct analysis *x, const struct list *arguments)
 {
-    for (int i = 1; i <= arguments->n; i++)
-        if (values_deep(x, list_at(arguments, i)).kinds & ATOM_RECORD)
+    for (int i = 1; i <= arguments->n; i++) {
+        unsigned kinds = values_deep(x, list_at(arguments, i)).kinds;
+
+        if (kinds & ATOM_RECORD)
             values_add_name(x, &x->fields_read, BYTES_NULL);
+        x->uses_stored_whole |= (kinds & ATOM_STORED) != 0;
+    }
 }
 
 static struct results call_ctx(struct analysis *x, const struct call *c, struct bytes method)
@@ -148,6 +152,7 @@ void call_escape(struct analysis *x, struct values v)
     unsigned followed = ATOM_RECORD | ATOM_CTX | ATOM_CTX_METHOD | ATOM_DB | ATOM_DB_TABLE |
                         ATOM_DB_METHOD | ATOMS_TABLE | ATOMS_FUNCTION;
 
+    x->uses_stored_whole |= (v.kinds & ATOM_STORED) != 0;
     values_add(x, &x->escaped, values_only(x, v, followed));
 }
 

@@ -37,6 +37,7 @@ struct values nulls_field(struct analysis *x, const struct atom *of, struct byte
 {
     struct atom field = {.kind = ATOM_FIELD, .name = name};
 
+    x->uses_stored_whole |= of->kind == ATOM_STORED && bytes_is_null(name);
     field.parent = path_length(of) < PATH_MAX_NAMES ? of : NULL;
     field.parent = is_stored(of) ? of->parent : field.parent;
     return values_with(x, values_of(x, field), ATOM_FALSE);
@@ -583,6 +584,18 @@ void nulls_find_value(struct arena *scratch, struct atom function, struct buf *m
     analysis_run(&x, function, ATOM_RECORD | ATOM_NIL);
     if (!analysis_gave_up(&x))
         add_value_outlet((struct outlet){.x = &x, .arena = a, .moves = moves});
+}
+
+bool nulls_names_stored_fields(struct arena *scratch, struct atom function)
+{
+    struct analysis x = {.arena = scratch, .follows_nulls = true};
+
+    analysis_run(&x, function, ATOM_RECORD | ATOM_NIL);
+
+    struct values out = values_join(&x, x.returned, values_join(&x, x.emitted, x.emit_options));
+
+    call_escape(&x, values_deep(&x, out));
+    return !x.uses_stored_whole && !x.uses_sql && !call_may_be_hidden(&x) && !analysis_gave_up(&x);
 }
 
 bool nulls_find(struct arena *scratch, struct atom function, struct buf *moves, struct arena *a)

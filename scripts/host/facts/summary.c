@@ -473,6 +473,8 @@ static void interpret(const struct reachable *r, struct fn_facts *facts, struct 
     find_flows(r, &found, a);
     if ((x.returned.kinds & (ATOM_TRUE | ATOM_FALSE)) && !(x.returned.kinds & ATOM_BUILT))
         find_needed_fields(r, &found, a);
+    if (has_constant(facts, "state") || found.tables_read.n > 0)
+        found.names_stored_fields = nulls_names_stored_fields(r->arena, r->function);
     found.may_drop = x.returned.kinds & ATOM_NIL ? FACT_UNKNOWN : FACT_NO;
     found.written_for_nil =
         set_of(deletions_find(r->arena, r->function, &found), found.tables_written.is_open, a);

@@ -433,6 +433,9 @@ class Splits(Case):
         row = "ctx.db.tally:get(ctx.key)"
         for job in (stream % ("ctx.state", "", "{ n = ctx.state.n }"),
                     stream % ("ctx.state", "", "ctx.state"),
+                    stream % ("ctx.state", "", "ctx.state.seen and ctx.state"),
+                    table + stream % (row + " or { id = ctx.key }", "ctx.db.tally:put(s)",
+                                      f"{row}.seen and {row}"),
                     table + stream % (row + " or { id = ctx.key }", "ctx.db.tally:put(s)",
                                       f"{{ n = {row}.n }}")):
             with self.subTest(job):
@@ -443,13 +446,22 @@ class Splits(Case):
                 self.finish(2)
 
     def test_a_timer_that_is_not_repeated_keeps_what_has_been_published(self):
-        self.run_second_version(self.COUNTS, 60, 30, 0, clock=40)
-        self.assert_uncertain(self.leat("rollback", "j", code=4), "timer", self.RESET)
+        for stream in self.COUNTS, self.COUNTS.replace("ctx.state.n = 0", ""):
+            self.run_second_version(stream, 60, 30, 0, clock=40)
+            self.assert_uncertain(self.leat("rollback", "j", code=4), "timer", self.RESET)
 
     def test_a_count_in_a_table_is_checked_like_one_in_the_state(self):
         for first, second in (30, 60), (60, 30):
             with self.subTest(first=first):
                 self.run_second_version(self.TALLY, first, second, 0, 40)
+                self.assert_uncertain(self.leat("rollback", "j", code=4), "timer", self.RESET)
+
+    def test_cells_with_the_same_text_can_differ(self):
+        for pair in "'' or null", "1 or '1'", "0.1 + 0.2 or 0.3":
+            stream = self.TALLY.replace("n integer", "n any").replace(
+                "or { n = 0 }).n + 1", f"and {pair})")
+            with self.subTest(pair):
+                self.run_second_version(stream, 60, 30, 0, 40)
                 self.assert_uncertain(self.leat("rollback", "j", code=4), "timer", self.RESET)
 
     def test_a_window_of_another_size_that_covers_published_ones_holds_the_change(self):

@@ -79,6 +79,18 @@ static const struct {
     {"state(no)", "", "ctx.state.n = 1 ctx.state = {} ctx.state = nil"},
     {"state(yes)", "", "local c = ctx c.state = 1"},
 
+    {"stored(named)", "local function f(s) return s.a end", "return { json(f(ctx.state)) }"},
+    {"stored(named)", "", "local r = ctx.db.p:get(1) if r then ctx:emit(r.a[v.k]) end"},
+    {"stored(whole)", "", "return { a = ctx.state.a, all = { copy(ctx.state) } }"},
+    {"stored(whole)", "", "ctx:emit(with(ctx.db.p:get(1), { a = 1 }))"},
+    {"stored(whole)", "", "ctx:emit(1, { headers = ctx.state })"},
+    {"stored(whole)", "", "return json { ctx.state }"},
+    {"stored(whole)", "", "return ctx.state[v]"},
+    {"stored(whole)", "", "for k in pairs(ctx.state) do ctx:emit(k) end"},
+    {"stored(whole)", "", "ctx.db.p:put(ctx.state)"},
+    {"stored(whole)", "", "return ctx.state.a + #ctx.db:sql('select 1 from p where n > 1')"},
+    {"stored(whole)", "", "return setmetatable({}, { __index = ctx.state })[v]"},
+
     {"moves(a<x b<p.y)", "", "return { a = v.x, b = v.p.y }"},
     {"moves(a<x! a<y)", "local function id(x) return x end", "return { a = id(v.x) or v.y }"},
     {"moves(a=[x y]! b=[x]scaled!)", "", "return { a = v.x + v.y, b = math.floor(v.x / 1000) }"},
@@ -136,6 +148,7 @@ static void describe(const struct fn_facts *f, struct buf *out)
     put_set(out, "read", &f->tables_read);
     put_set(out, "written", &f->tables_written);
     put_set(out, "methods", &f->methods);
+    buf_printf(out, "stored(%s) ", f->names_stored_fields ? "named" : "whole");
     buf_printf(out, "forwards(%s) db(%s) sql(%s) key(%s) state(%s) deletion(%s) drops(%s) moves(",
                facts[f->forwards_record], facts[f->uses_db], facts[f->uses_sql], facts[f->sets_key],
                facts[f->sets_state], deletions[f->on_deletion], facts[f->may_drop]);
