@@ -98,10 +98,12 @@ static uint64_t case_notation(struct bytes s)
 static uint64_t notation_of(struct key_spelling *x, const struct value *v, bool merges_scales)
 {
     if (v->type == VALUE_DECIMAL) {
-        if (x->column == LOGICAL_ANY && !merges_scales)
+        if ((x->column == LOGICAL_ANY || x->column == LOGICAL_JSON) && !merges_scales)
             note_scale(x, value_as_decimal(v));
         return NOTATION_DECIMAL;
     }
+    if (v->type == VALUE_FLOAT && x->column == LOGICAL_JSON) // which stores 1.0 and 1 as two keys
+        return NOTATION_STRING;
     if (v->type == VALUE_TEXT && (x->column == LOGICAL_TIME || x->column == LOGICAL_DECIMAL))
         return string_notation(x, v);
     if (v->type == VALUE_TEXT && x->ignores_case)
@@ -134,6 +136,9 @@ static void warn(struct key_spellings *s, int part)
     } else if (column == LOGICAL_TIME) {
         example = "an ISO time and its milliseconds";
         fix = "Convert it in :by, with time()";
+    } else if (column == LOGICAL_JSON) {
+        example = "1 and 1.0 in a json column";
+        fix = "Give the column a type such as real or text";
     } else if (column == LOGICAL_BLOB) {
         example = "a string and its bytes";
         fix = "Convert it in :by, with unhex(hex())";

@@ -216,7 +216,7 @@ static int fetch(struct aggregate *g, const struct value *parts, struct group **
 static bool has_spelling(const struct aggregate *g, const struct group *group)
 {
     return (group->flags & GROUP_PRESENT) ||
-           ((group->flags & GROUP_STORED) && group_exact(group).n > 0 && key_scales_any(&g->r));
+           ((group->flags & GROUP_STORED) && key_scales_any(&g->r));
 }
 
 // Gives each new item the key of its group's other items.
@@ -264,8 +264,11 @@ static int find_group(struct aggregate *g, const struct value *parts, struct gro
     if (rc < 0)
         return rc;
     touch(g, group);
-    if (!has_spelling(g, group))
+    if (!has_spelling(g, group)) {
+        if (group->flags & GROUP_STORED) // a rollback must restore the spelling of its row
+            group_begin_anew(g, group);
         rc = aggregate_begin(g, group, parts, e);
+    }
     run_undo_bytes(g->op.run, &group->flags, groups_undo_bytes(&g->groups));
     group_list(&g->groups, only_window(g), group);
     return rc;

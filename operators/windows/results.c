@@ -82,9 +82,10 @@ static void open_key_columns(struct results *r)
             base64_columns_watch_key(&r->base64, r->op, i, r->names[i]);
         if (may_convert && columns[i] != LOGICAL_ANY)
             r->key_columns = columns;
-        else if (columns[i] != LOGICAL_ANY || is_any ||
-                 (c >= 0 && strcasecmp(types[c], "json") == 0))
+        else if (columns[i] != LOGICAL_ANY || is_any)
             key_spellings_watch(&r->spellings, r->op, r->n_key, i, columns[i]);
+        else if (c >= 0 && strcasecmp(types[c], "json") == 0)
+            key_spellings_watch(&r->spellings, r->op, r->n_key, i, LOGICAL_JSON);
         if (node->retracts && c >= 0 && columns[i] == LOGICAL_ANY)
             keep_scales(r, i);
     }

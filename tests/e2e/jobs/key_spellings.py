@@ -140,6 +140,30 @@ class KeySpellings(unittest.TestCase):
             with self.subTest(job=job, between=between):
                 self.assertIn("1 passed", leat("test", path).out)
 
+    def test_the_row_of_an_emptied_group_goes_despite_another_spelling(self) -> None:
+        path = self.directory / "j.lua"
+        for column, second, n in [("json", "1.0", 0), ("json", "true", 0),
+                                  ("any", exact("1.0"), 0), ("any", exact("1.0"), 2)]:
+            path.write_text(f"""job "j" {{ edition = 4 }}
+              local a = from "in" {{ changelog = true }} {BY} :aggregate {{ n = sum "n" }}
+              a:into(table "t" "key {column} primary key, n integer")
+              a:changes() :map(function(v) assert(not v or v.n > 0) return v or null end) :to "out"
+              test("it", function(t)
+                t:send("in", {{ k = 1, n = 1 }}, {{ key = "a" }})
+                t:batch(function()
+                  t:send("in", nil, {{ key = "a" }})
+                  t:send("in", {{ k = {second}, n = {n} }}, {{ key = "b" }})
+                end)
+                t:rows("select coalesce(sum(n), 0) as n from t", {{ {{ n = {n} }} }})
+              end)""")
+            with self.subTest(column=column, second=second, n=n):
+                self.assertIn("1 passed", leat("test", path).out)
+
+    def test_a_json_column(self) -> None:
+        self.check(counted("json"), "1", "2.0", True)
+        self.check(counted("json"), "1.5", "2.0", False)
+        self.check(counted("json"), "1", '"1"', False)
+
     def test_keyed_state(self) -> None:
         for job in (PROCESS, f'from "in" {BY} :lag {{ before = "k" }} :to "out"'):
             self.check(job, exact("1.5"), exact("1.50"), True)
