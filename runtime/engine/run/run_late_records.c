@@ -48,8 +48,8 @@ void run_tell_late(const struct run *r, char *out, size_t n)
     format_time(l->clock_at, clock);
     if (l->is_version)
         snprintf(out, n,
-                 "%s:%d@%lld of %s is in its table, but came too late for a temporal join that had "
-                 "reached %s. %s",
+                 "%s:%d@%lld of %s was processed, but came too late for a temporal join that had "
+                 "reached %s, so earlier results may lack what it wrote. %s",
                  l->topic, (int)l->partition, (long long)l->offset, time, w,
                  clock[0] != 0 ? "Its source was idle: set `idle = false`"
                                : "Raise its source's `disorder` or the join's `wait`");
