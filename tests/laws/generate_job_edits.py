@@ -72,6 +72,24 @@ IN_STATE = {"get": "(ctx.state.bits or 0)", "put": "ctx.state.bits = sum",
 IN_TABLE = {"get": "(ctx.db.tally:get(ctx.key) or { bits = 0 }).bits",
             "put": "ctx.db.tally:put { k = ctx.key, bits = sum }",
             "reset": "ctx.db.tally:delete(ctx.key)"}
+# Here each bit is a column, which is NULL or the empty string.
+FLAGS = ['local tally = table "tally" [[ k text primary key, '
+         + ", ".join(f"b{i} text" for i in range(62)) + " ]]",
+         "local packed = function(row) local sum = 0 for i = 0, 61 do "
+         'if row and row["b" .. i] == "" then sum = sum + (1 << i) end end return sum end',
+         "local spread = function(k, sum) local row = { k = k } for i = 0, 61 do "
+         'row["b" .. i] = sum >> i & 1 == 1 and "" or null end return row end']
+IN_FLAGS = {"get": "packed(ctx.db.tally:get(ctx.key))",
+            "put": "ctx.db.tally:put(spread(ctx.key, sum))",
+            "reset": "ctx.db.tally:put(spread(ctx.key, 0))"}
+# This timer only reads, and the next record resets the sum. No record has the time of a timer.
+READ_TOTALS = ("local totals = %(source)s:process({ ordered = %(ordered)s, on = function(v, ctx) "
+               "local span = %(span)d local s = ctx.state "
+               "s.bits = (ctx.time < (s.ends or 0) and s.bits or 0) + (1 << ctx.offset) "
+               's.seen, s.ends = ctx.time, ctx.time + span + 250 ctx:timer("due", s.ends) end, '
+               "timer = function(name, ctx) local s = ctx.state %(read)s end })")
+READS = ["return { bits = s.bits }", "return s.seen and s", "ctx:emit(with(s, { at = s.seen }))",
+         "local all = { at = s.seen } for f, x in pairs(s) do all[f] = x end return all"]
 # The timer follows the last record, the first one, or the end of a period.
 SETS = ['ctx:%s("due", ctx.time + span)', 'if had == 0 then ctx:%s("due", ctx.time + span) end',
         'ctx:%s("due", ctx.time // span * span + span)']
@@ -159,7 +177,7 @@ def _sink(stream, is_receiver):
     return f'local _ = {stream}:to("{BRANCH_OUTPUT}", {{ format = "json" }})', "json"
 
 
-def _totals(kind, var, is_disordered, r):
+def _totals(kind, var, is_disordered, r, forms):
     """Returns lines whose stream `totals` has each input of a source in exactly one result."""
     seconds = r.choice((2, 5, 20))
     if kind != "timeout":
@@ -167,6 +185,10 @@ def _totals(kind, var, is_disordered, r):
     word, kept = r.choice(("timer", "timer", "deadline")), r.choice((IN_STATE, IN_STATE, IN_TABLE))
     parts = {"source": var, "span": seconds * SECOND, "set": r.choice(SETS) % word,
              "ordered": "true" if word == "timer" and is_disordered else "nil"}
+    if kept is IN_TABLE and forms.random() < 0.5:
+        return [*FLAGS, TIMER_TOTALS % (parts | IN_FLAGS)]
+    if kept is IN_STATE and word == "timer" and forms.random() < 0.5:
+        return [READ_TOTALS % (parts | {"read": forms.choice(READS)})]
     return [TALLY] * (kept is IN_TABLE) + [TIMER_TOTALS % (parts | kept)]
 
 
@@ -193,7 +215,7 @@ def _branch(job, kind):
         output = Output(BRANCH_OUTPUT, "table", None, {"k": "key", "n": "int"})
         return [KEYED % var, *r.choice(RETAINERS)], output
     if kind in REGROUPS:
-        lines, stream = _totals(kind, var, is_disordered, r), "totals"
+        lines, stream = _totals(kind, var, is_disordered, r, _random(job, "form")), "totals"
     elif kind == "partners":
         lines, stream = _pairs(var, r), "paired"
     elif kind in ("timer", "deadline"):

@@ -178,7 +178,7 @@ def _health(job, pace, result):
     elif pace == "failure":
         if result.parked and not reported(result):
             yield Failure(3, "records stay parked", pace, detail=result.parked[0])
-    elif result.parked:
+    elif len(result.parked) > (len(job.rejected) if pace == "rejects" else 0):
         yield Failure(4, "records stay parked", pace, detail=result.parked[0])
     elif result.late and not job.has_stragglers and pace != "behind":
         yield Failure(2, "a record is late inside the job", pace, detail=f"{result.late} late")
@@ -200,7 +200,7 @@ def judge(job, results):
         if not troubles[pace]:
             yield from only_possible_rows(job, pace, result)
         if pace != "live" and not troubles[pace] and not reported(result):
-            law = {"failure": 3, "behind": 5}.get(pace, 2)
+            law = {"failure": 3, "rejects": 3, "behind": 5}.get(pace, 2)
             yield from against_itself(job, law, pace, base, result)
         elif pace == "behind" and not troubles[pace]:  # a late version is still applied
             yield from (f for f in against_itself(job, 5, pace, base, result)

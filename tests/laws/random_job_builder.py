@@ -152,6 +152,7 @@ class Job:
         self.prefix, self.count = "", 0
         self.horizon = 3 * HOUR  # the time by which all windows have closed
         self.may_lag = set()  # the keys and times of the records that `behind` may delay
+        self.rejected = []  # Lua lines with which `rejects` sends records that always fail
         self.mixes_keys = self.has_stragglers = self.has_ticks = self.needs_disorder = False
         self.ends_by_record = self.needs_idle = self.reads_changelog = False
         self.options = {}

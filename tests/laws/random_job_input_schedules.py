@@ -123,6 +123,16 @@ def behind(job):
     return [*script, pause]
 
 
+def rejects(job):
+    """Two batches, the second of which ends with the records in `job.rejected`."""
+    script, half = _Script(job), len(job.inputs) // 2
+    script.advance_to(START + HOUR)
+    script.send(0, half - 1)
+    rest = " ".join([f"send(t, {half + 1}, {len(job.inputs)})", *job.rejected])
+    script.append(f"t:batch(function() {rest} end)")
+    return script.end()
+
+
 def rebuild(job):
     """Like `live`, and then the tables are computed again from the topics."""
     return [*live(job), "t:rebuild()"]

@@ -41,6 +41,11 @@ class Regressions(unittest.TestCase):
         for verdict in run_check_random_jobs.judge(Engine(LEAT, DIRECTORY), jobs):
             self.assertEqual((verdict.notes["shards"], verdict.failures), ("compared", []))
 
+    def test_timers_that_only_read_their_sum(self):
+        some = [generate_random_jobs.draw(LANGUAGE, seed, PAIRS) for seed in (333, 1881, 2357)]
+        for verdict in edited_runs.judge(Engine(LEAT, DIRECTORY), some):
+            self.assertEqual((bool(verdict.notes["announced"]), verdict.failures), (True, []))
+
     def test_spellings_that_are_retracted(self):
         some = [job for job in jobs("json", "spellings", count=100, without=("msgpack",))
                 if job.reads_changelog]
