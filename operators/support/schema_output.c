@@ -90,23 +90,48 @@ static void warn_of_zeroed_null(struct operator *o, const struct plan_schema *s,
         plan_schema_label(s, run_arena(o->run)));
 }
 
+struct output_schema {
+    struct operator *op;
+    const struct plan_schema *schema;
+};
+
+// A job may leave a field out on purpose. But `leat check` cannot trace every nil to its cause, so
+// the log names each such field once.
+static void log_default(void *arg, struct bytes field, bool is_null)
+{
+    const struct output_schema *x = arg;
+    struct operator *o = x->op;
+    const struct plan *p = run_plan(o->run);
+    bool is_new = hashmap_get(&o->defaulted, field) == NULL;
+
+    if (is_new)
+        (void)hashmap_put(&o->defaulted, field, o);
+    if (is_null && !o->has_zeroed_null)
+        warn_of_zeroed_null(o, x->schema, field);
+    else if (is_new)
+        trace_job(TRACE_INFO, p->job,
+                  "%s:%d: in %s: a record has no %.*s, so readers of %s get that field's default. "
+                  "If it should have no value, give it the default null, or in Protobuf declare it "
+                  "as optional",
+                  p->file, o->node->line, plan_node_word(o->node), BYTES_FMT(field),
+                  plan_schema_label(x->schema, run_arena(o->run)));
+}
+
 static int put(struct operator *o, bool is_key, const struct value *v, struct buf *out,
                struct err *e)
 {
     const struct plan_schema *s = plan_node_schema(o->node, is_key);
     // Without the rule, a string in a value is taken for base64, as JSON records hold bytes.
     bool decodes = !is_key && !plan_follows(run_plan(o->run), RULE_TEXT_AS_BYTES);
-    struct bytes zeroed = BYTES_NULL;
     struct schema_writing how = {.arena = run_arena(o->run),
                                  .droppable = plan_source_fields(run_plan(o->run)),
                                  .from_json = decodes,
-                                 .zeroed = o->has_zeroed_null ? NULL : &zeroed};
+                                 .on_default = log_default,
+                                 .arg = &(struct output_schema){o, s}};
 
     if (s->proto == NULL && o->node->kind == NODE_TO) // the body of a request has no framing
         schema_put_prefix(s->subject->schema, run_schema_id(o->run, o->node, is_key), out);
     int rc = schema_write(s->subject->schema, v, &how, out, e);
-    if (rc == 0 && !bytes_is_null(zeroed))
-        warn_of_zeroed_null(o, s, zeroed);
     return rc != 0 ? err_wrap(e, rc, "%s", plan_schema_label(s, how.arena)) : 0;
 }
 

@@ -12,6 +12,7 @@
 #ifndef LEAT_ENGINE_OPERATOR_H
 #define LEAT_ENGINE_OPERATOR_H
 
+#include "runtime/base/hashmap.h"
 #include "runtime/plan/plan.h"
 #include "runtime/engine/state.h"
 #include "runtime/engine/table.h"
@@ -119,6 +120,7 @@ struct operator {
     bool capped;
     int64_t cap;
     bool has_zeroed_null; // it has published a null as Protobuf's zero value, and has logged that
+    struct hashmap defaulted; // the omitted fields whose default it has published, and has logged
 };
 
 // --- what an operator may ask of its run ---

@@ -94,10 +94,18 @@ struct schema_writing {
     // Fields that are dropped if the schema lacks them. Any other unknown field is an error.
     struct schema_names droppable;
     bool from_json; // Protobuf: the value is in its JSON mapping, so a string for bytes is base64
-    // Protobuf: gets the name of a field whose null reads as zero, since it lacks presence. May be
-    // NULL.
-    struct bytes *zeroed;
+    // Is called for a field that has no value, but will be read with one: a default other than
+    // null, or Protobuf's zero. `is_null`: it was set to null rather than left out. May be NULL.
+    void (*on_default)(void *arg, struct bytes field, bool is_null);
+    void *arg;
 };
+
+static inline void schema_note_default(const struct schema_writing *w, struct bytes field,
+                                       bool is_null)
+{
+    if (w->on_default != NULL)
+        w->on_default(w->arg, field, is_null);
+}
 
 // Appends the serialized value, without a schema id. LEAT_ESCHEMA or LEAT_ENUMBER gives the path of
 // the invalid field; `out` may then contain partial output.

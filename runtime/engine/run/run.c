@@ -169,6 +169,8 @@ void run_close(struct run *r)
     for (int i = 0; i < r->plan->n_nodes; i++) {
         if (r->ops[i] != NULL && r->ops[i]->type->close != NULL)
             r->ops[i]->type->close(r->ops[i]);
+        if (r->ops[i] != NULL)
+            hashmap_deinit(&r->ops[i]->defaulted);
         heap_free(r->ops[i]);
         for (int port = 0; port < OUT_PORTS; port++)
             heap_free(r->ports[i * OUT_PORTS + port].routes);

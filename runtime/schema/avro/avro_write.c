@@ -457,10 +457,12 @@ static int spend(struct writer *w, size_t values, const struct path *at)
     return 0;
 }
 
-static int put_default(struct writer *w, struct bytes raw, const struct path *at)
+static int put_default(struct writer *w, const struct avro_field *f, const struct path *at)
 {
-    w->left.filler_bytes -= (int64_t)raw.n;
-    buf_append_bytes(w->out, raw);
+    if (!value_is_nil(&f->fallback))
+        schema_note_default(w->how, at->name, false);
+    w->left.filler_bytes -= (int64_t)f->fallback_raw.n;
+    buf_append_bytes(w->out, f->fallback_raw);
     return spend(w, 0, at);
 }
 
@@ -481,7 +483,7 @@ static int put_record(struct writer *w, const struct avro *t, const struct value
         struct path at = {.up = up, .name = t->names[i], .depth = up->depth + 1};
 
         if (sorted[i].type == VALUE_MISSING && !bytes_is_null(f->fallback_raw))
-            rc = put_default(w, f->fallback_raw, &at);
+            rc = put_default(w, f, &at);
         else
             rc = put(w, f->type, &sorted[i], &at);
     }

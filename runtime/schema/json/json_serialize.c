@@ -17,7 +17,7 @@ enum { DAY_MS = 86400000, DATE_BYTES = 10, SECOND_BYTES = 19 };
 
 struct emitter {
     struct json_walk walk;
-    struct schema_names droppable;
+    const struct schema_writing *how;
     struct buf *out;
 };
 
@@ -141,8 +141,12 @@ static bool put_absent(struct emitter *x, const struct json_shape *s, const stru
         struct bytes text =
             f->default_value.type != VALUE_MISSING ? f->fallback : BYTES_LIT("null");
 
-        if (!f->required || (f->default_value.type == VALUE_MISSING && !nullable) ||
+        if ((f->default_value.type == VALUE_MISSING && !nullable) ||
             json_names_next(&names, name, &last) >= 0)
+            continue;
+        if (!value_is_nil(&f->default_value)) // for an optional field, the reader adds it
+            schema_note_default(x->how, name, false);
+        if (!f->required)
             continue;
         if (!json_walk_spend(&x->walk, 1 + (name.n + text.n) / 8))
             return false;
@@ -170,7 +174,7 @@ static bool put_object(struct emitter *x, const struct json_shape *s, struct val
         if (v->type == VALUE_MISSING ||
             (v->type == VALUE_NULL && inner != NULL && !(inner->types & JSON_NULL)) ||
             (k < 0 && s->closed &&
-             (v->type == VALUE_NULL || schema_names_have(x->droppable, at.name)) &&
+             (v->type == VALUE_NULL || schema_names_have(x->how->droppable, at.name)) &&
              is_forbidden(x, s, &at)))
             continue;
         put_name(x, at.name);
@@ -218,7 +222,7 @@ static bool put(struct emitter *x, const struct json_shape *s, struct value v,
 int json_emit(const struct schema *s, const struct value *v, const struct schema_writing *how,
               struct buf *out, struct err *e)
 {
-    struct emitter x = {json_walk_start(how->arena, e), how->droppable, out};
+    struct emitter x = {json_walk_start(how->arena, e), how, out};
     size_t start = out->n;
     struct value written;
 

@@ -602,9 +602,8 @@ static int put_fields(struct writer *w, const struct message *m, const struct pa
             rc = f->repeated ? put_collection(w, m, f, v, at) : put_entry(w, m, f, v, at);
         else if (f->required)
             rc = mismatch(w, "", v, at);
-        else if (!f->has_presence && !f->repeated && w->how->zeroed != NULL &&
-                 (v->type == VALUE_NULL || value_is_cleared(v)))
-            *w->how->zeroed = f->name;
+        else if (!f->has_presence && !f->repeated && value_is_nil(v))
+            schema_note_default(w->how, f->name, v->type == VALUE_NULL || value_is_cleared(v));
     }
     return rc != 0 || has_choice > 0 ? rc : put_unknown(w, m, up);
 }

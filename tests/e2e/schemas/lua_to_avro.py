@@ -10,7 +10,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.avro_records import field, record
-from tests.support.server import leat, main
+from tests.support.server import Server, leat, main
 
 TICKET = record(id="long", owner=field(["string", "null"], default="helpdesk"),
                 note=field(["null", "string"], default=None))
@@ -212,6 +212,23 @@ class AbsentFields(unittest.TestCase):
         for value, n in ("null", 1), ("0", 0):
             result = self.run_on(self.PROTO, operators, "test", test % value)
             self.assertEqual((result.out + result.err).count("r is nil, which"), n)
+
+    def test_the_server_logs_a_default_that_the_analysis_misses(self):
+        job = """job "j" { edition = 4 }
+            from "in" :by "id" :lag { r = "n" }
+              :map(function(v) return with(v, { id = v.r and v.id or 0 }) end)
+              :to("out", { schema = "out-value" })"""
+        for schema in self.AVRO, self.JSON, self.PROTO, self.NULL, self.OPTIONAL:
+            server = Server("-t", "in=1")
+            Path(server.folder, "schemas").mkdir()
+            server.file(f"schemas/out-value.{schema[0]}", schema[1])
+            server.args.append(server.file("j.lua", job))
+            with self.subTest(schema), server:
+                server.produce("in", {"id": 1}, {"id": 2})
+                server.settled("j")
+                self.assertEqual(server.trace().count("a record has no r,"),
+                                 schema not in (self.NULL, self.OPTIONAL), server.trace())
+                self.assertNotIn("a record has no id", server.trace())
 
     def test_the_null_of_an_aggregate_is_kept_or_logged(self):
         operators = ':aggregate({ r = max "n" }, { ttl = "1d" }) :changes()'
