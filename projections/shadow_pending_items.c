@@ -161,7 +161,7 @@ int pending_table_fire(struct pending_table *t, const char *op, const struct pen
 
 struct cause_check {
     struct pending_table *table;
-    bool (*is_debt)(void *arg, struct bytes cause);
+    bool (*is_debt)(void *arg, const char *op, struct bytes cause);
     void *arg;
     struct err *err;
 };
@@ -170,7 +170,7 @@ static int check_cause(void *arg, struct db_stmt *s)
 {
     struct cause_check *c = arg;
 
-    if (c->is_debt(c->arg, db_column_blob(s, 3)))
+    if (c->is_debt(c->arg, (const char *)db_column_text(s, 0).p, db_column_blob(s, 3)))
         return 0;
     return run(c->table, DROP_CAUSE,
                DB_ARGS(db_text(db_column_text(s, 0)), db_blob(db_column_blob(s, 1)),
@@ -178,8 +178,9 @@ static int check_cause(void *arg, struct db_stmt *s)
                NULL, c->err);
 }
 
-int pending_table_begin(struct pending_table *t, bool (*is_debt)(void *arg, struct bytes cause),
-                        void *arg, struct err *e)
+int pending_table_begin(struct pending_table *t,
+                        bool (*is_debt)(void *arg, const char *op, struct bytes cause), void *arg,
+                        struct err *e)
 {
     int rc =
         db_each(t->jf->db, "SELECT op, key, name, cause FROM _leat_pending WHERE cause NOT NULL",

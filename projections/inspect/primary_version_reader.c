@@ -127,7 +127,8 @@ static void add_parked(struct primary_file *f, struct db_stmt *s)
     f->primary->has_skipped_blocked |= db_column_int(s, 9) != 0;
     p->already_published =
         (int)db_column_int(s, 6) | (db_column_int(s, 7) != 0 ? PUBLISHED_DEAD_LETTER : 0);
-    (void)hashmap_put(&f->primary->parked, primary_name(&r, &f->name), p);
+    p->entry = copy(f->primary, db_column_text(s, 10));
+    p->next = hashmap_put(&f->primary->parked, primary_name(&r, &f->name), p);
 }
 
 static void add_edit(struct primary_file *f, struct db_stmt *s)
@@ -238,7 +239,7 @@ static int read_commit(struct primary_file *f, int64_t id, struct err *e)
     static const char parked[] =
         "SELECT topic, partition, offset, time, key, iif(state = 'skipped', reason, NULL),"
         " (SELECT n.value FROM _leat_numbers n WHERE name = '" PUBLISHED_PREFIX "' || id),"
-        " state IN ('final', 'overtaken'), holds, state = 'skipped' AND waits_for > 0"
+        " state IN ('final', 'overtaken'), holds, state = 'skipped' AND waits_for > 0, entry"
         " FROM _leat_parked WHERE " JF_IS_RECORD;
     static const char edits[] = "SELECT subject, content FROM _leat_journal WHERE kind = 'edit'"
                                 " AND subject IS NOT NULL ORDER BY commit_id, id";

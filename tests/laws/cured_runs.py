@@ -3,6 +3,9 @@
 
 The events that were sent must be those of the new version's live run, unless the switch was held
 for overtaken records. It may be held for them only if there are some.
+
+In the second kind of case, a record fails after it has waited, so other branches have run it. The
+switch may be held only if their outputs cannot be told from those that are owed.
 """
 
 import os
@@ -52,6 +55,18 @@ TEST = """test("cure", function(t)
   error("sent [" .. table.concat(sent, " ") .. "] " .. (heard:match("%s") or ""))
 end)
 """
+PARTLY = "in part and then parked"
+FAILS = FAULTS["function"][1]
+WAITS = (":sort()", ':by "id":process { ordered = true, on = function(v) return v end }')
+SPLITS = ("", "", ":flatmap(function(v) return { with(v, { n = 1, i = v.i + 10 }), v } end)")
+BRANCHES = ("", ':where "i >= 0":by "i":sort()',
+            ':by "i":process { on = function(v, ctx) ctx.state.i = v.i ctx:timer("t", ctx.time + 1) '
+            "end, timer = function(_, ctx) return { i = ctx.state.i } end }")
+BRANCHED = """job "j" { version = %d, edition = 4 }
+local input = from "in"
+input%s:select { i = "i + 100" }%s
+input%s:select { "i" }%s
+"""
 
 
 class Case(NamedTuple):
@@ -59,6 +74,7 @@ class Case(NamedTuple):
     edited: dict  # the files of the run with the switch
     live: dict  # those of the new version's live run
     may_be_held: bool
+    objection: str = OBJECTION
 
 
 def _is_overtaken(records, fault, shared):
@@ -95,13 +111,33 @@ def draw(seed):
                 _is_overtaken(records[:cut], fault, OPERATORS[operator]))
 
 
+def draw_branched(seed):
+    r = random.Random(f"branch {seed}")
+    split, wait, branch = (r.choice(x) for x in (SPLITS, WAITS, BRANCHES))
+    sinks = r.choice(list(SINKS)[:2]), r.choice(list(SINKS))
+    steps = [f't:send("in", {{ id = "k{i}", i = {i}, n = {n} }}, '
+             f'{{ key = "k{i}", time = {START + i * SECOND} }})'
+             for i, n in enumerate([1, '"bad"', *r.choices([1, '"bad"'], k=2)])]
+    steps.append('t:advance "5m"')
+    edit = r.choice(("", ':where "i < 50"'))
+    old = BRANCHED % (1, branch, sinks[0], split + wait + FAILS, sinks[1])
+    new = BRANCHED % (2, edit + branch, sinks[0], split + wait + r.choice(("", FAILS)), sinks[1])
+    # The simulated receiver would stop the job at a repeat, even at one that was announced.
+    switch = ['heard = t:switch("new.lua", { accept = true }) or ""',
+              f'assert(not heard:find "{PARTLY}", "sent [] {PARTLY}")']
+    read = SINKS[r.choice(sinks)]
+    edited, live = (TEST % ("\n  ".join(steps + x), read, PARTLY) for x in (switch, []))
+    return Case(seed, {"job.lua": old + edited, "new.lua": new}, {"job.lua": new + live},
+                bool(split) or sinks[0] == sinks[1], PARTLY)
+
+
 def judge(case, edited, live):
     """Returns the outcome, and the reason for a failure or None."""
     got, want = (re.search(r"sent \[([\d ]*)\]", x or "") for x in (edited, live))
     if not got or not want:
         return "failed", f"the job does not run: {live if got else edited}"
-    if OBJECTION in edited:
-        return ("held", None) if case.may_be_held else ("failed", "no record was overtaken")
+    if case.objection in edited:
+        return ("held", None) if case.may_be_held else ("failed", "held without cause")
     if Counter(got[1].split()) != Counter(want[1].split()):
         return "failed", f"events are repeated or lost: {got[0]} instead of [{want[1]}]"
     return "equal", None
@@ -109,7 +145,7 @@ def judge(case, edited, live):
 
 def main(args, seeds):
     """Prints the failures and the totals, and returns whether all jobs have passed."""
-    totals, cases = Counter(), [draw(seed) for seed in seeds]
+    totals, cases = Counter(), [f(seed) for seed in seeds for f in (draw, draw_branched)]
     with tempfile.TemporaryDirectory(prefix="leat-laws-") as directory:
         engine = Engine(os.path.abspath(args.leat), directory)
         if not engine.has_raw_records:

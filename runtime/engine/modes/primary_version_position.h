@@ -30,8 +30,10 @@ enum already_published { PUBLISHED_OUTPUTS = 1, PUBLISHED_DEAD_LETTER = 2 };
 
 struct primary_parked {
     int already_published;
-    struct bytes skipped; // why the record was skipped; BYTES_NULL: it is still parked
-    struct bytes holds;   // the record's encoded locks (parked_record_locks.c)
+    struct bytes skipped;              // why the record was skipped; BYTES_NULL: it is still parked
+    struct bytes holds;                // the record's encoded locks (parked_record_locks.c)
+    struct bytes entry;                // where it is parked, as in struct parked_row
+    const struct primary_parked *next; // another one with the same name, or NULL
 };
 
 // An operator action on a parked record, from the primary's journal.

@@ -270,7 +270,7 @@ static struct bytes encode_cause(struct pending_handover *h, const struct pendin
     return buf_bytes(&h->scratch);
 }
 
-static bool is_debt(void *arg, struct bytes cause)
+static bool is_debt(void *arg, const char *op, struct bytes cause)
 {
     enum { HEAD_BYTES = 8 + 4 };
     const struct pending_handover *h = arg;
@@ -281,7 +281,8 @@ static bool is_debt(void *arg, struct bytes cause)
                            .key = bytes_of(cause.p + HEAD_BYTES, load_be32(cause.p + 8))};
 
     r.cause = bytes_of(r.key.p + r.key.n, cause.n - HEAD_BYTES - r.key.n);
-    return h->config.is_unprocessed(h->config.arg, &r);
+    return h->config.is_unprocessed(h->config.arg,
+                                    sketch_find_node(&h->config.changes->lineage.is, op), &r);
 }
 
 int pending_handover_take(struct pending_handover *h, struct pending_log *log, struct err *e)
@@ -302,7 +303,7 @@ int pending_handover_take(struct pending_handover *h, struct pending_log *log, s
             struct bytes cause = encode_cause(h, x);
 
             rc = pending_table_change(h->table, op, &x->item, parent,
-                                      is_debt(h, cause) ? cause : BYTES_NULL, e);
+                                      is_debt(h, op, cause) ? cause : BYTES_NULL, e);
         }
     }
     return rc < 0 || log->n == 0 ? rc : s->ops->number_put(s, LAST_FIRING_NUMBER, last, e);
@@ -330,7 +331,7 @@ static bool is_unemitted(struct listing *l, struct bytes key, int64_t time)
     buf_printf(&l->h->scratch, "%s:-1@-1", l->subject->old_id);
     struct outbox_row r = {.cause = buf_bytes(&l->h->scratch), .key = key, .time = time};
 
-    return l->h->config.is_unprocessed(l->h->config.arg, &r);
+    return l->h->config.is_unprocessed(l->h->config.arg, -1, &r);
 }
 
 // Tests whether an unmatched record has been emitted. Its row may remain, without any sign of that.

@@ -70,8 +70,9 @@ struct pending_handover_config {
     struct store *store;
     struct db *old_db;
     const int64_t *old_now; // the wall-clock time of the old version's last step
-    // Tests whether the old version has yet to run the record that caused this row.
-    bool (*is_unprocessed)(void *arg, const struct outbox_row *r);
+    // Tests whether the old version has yet to run the record that caused this row at that node of
+    // the new version, or for -1 at any node.
+    bool (*is_unprocessed)(void *arg, int node, const struct outbox_row *r);
     void *arg;
 };
 

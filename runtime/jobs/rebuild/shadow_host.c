@@ -14,6 +14,7 @@
 #include "projections/tables/deferred_indexes.h"
 #include "projections/upgrade/missing_state.h"
 #include "runtime/jobs/rebuild/missed_ticks.h"
+#include "runtime/jobs/rebuild/parked_reach.h"
 #include "runtime/jobs/rebuild/rebuild.h"
 #include "runtime/jobs/rebuild/version_checks.h"
 #include "runtime/base/failpoint.h"
@@ -50,6 +51,7 @@ struct shadow_host {
     bool is_incomparable; // the code is unchanged, but other code has written some outputs
     struct pending_handover *pending;
     struct overtaken *overtaken;
+    struct parked_reach reach;
     enum { MATCH_NONE, MATCH_RUNNING, MATCH_HALTED } match; // the open match of pending items
     size_t n_deliveries;      // how many deliveries of the step have been taken
     struct hashmap owed_rows; // topic and key of row changes to publish at the switchover
@@ -135,7 +137,8 @@ static void load_deferred(struct shadow_host *u)
     hashmap_init(&u->deferred, random_entropy_u64());
     arena_reset(&u->deferred_arena);
     for (size_t i = 0; hashmap_next(&l->parked, &i, &name, &parked);)
-        (void)record_locks_decode(((const struct primary_parked *)parked)->holds, &all);
+        for (const struct primary_parked *p = parked; p != NULL; p = p->next)
+            (void)record_locks_decode(p->holds, &all);
     for (size_t i = 0; i < all.n; i++)
         if (all.items[i].op != 0) {
             note_deferred(u, &all.items[i]);
@@ -166,29 +169,40 @@ static int kinds_of(const struct shadow_host *u, int dest, const struct outbox_r
     return dest >= 0 ? u->outputs.dests[dest].kinds : 0;
 }
 
-static bool is_owed(struct shadow_host *u, int dest, const struct outbox_row *r)
+// Returns whether the old version has yet to run what caused the row, at the question's place.
+static bool has_not_run(struct shadow_host *u, const struct outbox_row *r, struct reach_question q)
 {
     const struct primary *l = &u->shadow.primary;
+    bool is_derived = r->cause.n >= 3 && memcmp(r->cause.p + r->cause.n - 3, "@-1", 3) == 0;
     struct bytes name = r->cause;
 
-    if (topic_is_sink(r->topic) && fail_switch("sink_no_muting")) // negative control
-        return true;
     if (l->parked.n == 0 || fail_switch("follow_no_debts"))
         return false;
-    if (name.n >= 3 && memcmp(name.p + name.n - 3, "@-1", 3) == 0) {
+    if (is_derived) {
         if (is_deferred(u, r))
             return true;
         name = primary_name(&(struct parked_row){.offset = -1, .time = r->time, .key = r->key},
                             &u->name);
     }
-    const struct primary_parked *p = hashmap_get(&l->parked, name);
-    int kind = kinds_of(u, dest, r) & OUTPUT_LETTERS ? PUBLISHED_DEAD_LETTER : PUBLISHED_OUTPUTS;
-    return p != NULL && bytes_is_null(p->skipped) && !(p->already_published & kind);
+    enum reach reach = parked_reach_ask(&u->reach, hashmap_get(&l->parked, name), q);
+
+    if (reach == REACH_UNKNOWN && !is_derived && u->draft.partly_run[0] == 0)
+        primary_name_format(name, u->draft.partly_run, sizeof u->draft.partly_run);
+    return reach != REACH_DONE;
 }
 
-static bool is_unprocessed(void *arg, const struct outbox_row *r)
+static bool is_owed(struct shadow_host *u, int dest, const struct outbox_row *r)
 {
-    return is_owed(arg, -1, r);
+    int kind = kinds_of(u, dest, r) & OUTPUT_LETTERS ? PUBLISHED_DEAD_LETTER : PUBLISHED_OUTPUTS;
+
+    if (topic_is_sink(r->topic) && fail_switch("sink_no_muting")) // negative control
+        return true;
+    return has_not_run(u, r, (struct reach_question){kind, -1, r->topic});
+}
+
+static bool is_unprocessed(void *arg, int node, const struct outbox_row *r)
+{
+    return has_not_run(arg, r, (struct reach_question){PUBLISHED_OUTPUTS, node, BYTES_NULL});
 }
 
 static struct bytes row_name(struct shadow_host *u, const struct outbox_row *r)
@@ -422,6 +436,8 @@ static int mark_spent(void *arg, const struct parked_row *r)
     // The switchover replaces those with the old version's.
     if (r->class == LEAT_ESINK || bytes_eq_str(r->entry, COMMANDS_ENTRY))
         return 0;
+    if (r->offset >= 0 && parked_reach_match(&u->reach, &p, r->entry) == REACH_UNKNOWN)
+        primary_name_format(buf_bytes(&u->name), u->draft.partly_run, sizeof u->draft.partly_run);
     if ((p == NULL || !bytes_is_null(p->skipped)) && u->draft.newly_parked++ == 0)
         describe_parked(u, r);
     snprintf(name, sizeof name, PUBLISHED_PREFIX "%lld", (long long)r->id);
@@ -601,6 +617,7 @@ void shadow_host_free(struct shadow_host *u)
     comparison_free(u->comparison);
     pending_handover_free(u->pending);
     overtaken_free(u->overtaken);
+    parked_reach_deinit(&u->reach);
     arena_deinit(&u->arena);
     primary_file_close(u->file);
     outputs_deinit(&u->outputs);
@@ -713,6 +730,7 @@ int shadow_host_open(struct shadow_host *u, struct job_config *c, struct source 
     // A partition has the outputs of all shards, so one shard cannot compare its own with it.
     bool compares = u->is_from_start && !u->is_incomparable && !rebuild_needs_pause(c->plan) &&
                     !plan_is_sharded(c->plan);
+    u->reach.lineage = &u->changes.lineage;
     u->overtaken = overtaken_new(&u->changes.lineage, &u->shadow.primary, c->store);
     u->comparison = comparison_new(c->plan, c->store, topics, compares, u->own_inputs);
     if (u->is_unchanged)

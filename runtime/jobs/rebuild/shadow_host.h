@@ -32,6 +32,7 @@ struct switch_report {
     int64_t owed;           // outputs that only the new version has, to publish at the switchover
     int64_t newly_parked;   // records that have failed only in the new version
     char first_parked[240]; // position and error of the first newly failed record
+    char partly_run[160];   // a parked record of which it is unknown what has run, or ""
     int64_t unskipped;      // records that it has processed, but that were skipped while blocked
     bool unpublished;       // the old version has outputs that are not in their topics yet
     bool lacks_deadlines;   // the old version has lost its journal of deadlines with its database
