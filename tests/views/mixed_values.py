@@ -122,6 +122,8 @@ class Values(unittest.TestCase):
                 result = self.server.leat("query", "j", f"select {cell}, 1", "--format", form)
                 self.assertEqual(result.out.splitlines()[1], line)
                 self.assertEqual("like a null" in result.err, warns, (form, cell))
+            result = self.server.leat("consume", "in", "-s", "id,lower('')", "--format", form)
+            self.assertIn("like a null", result.err)
 
 
 class GroupKeys(unittest.TestCase):

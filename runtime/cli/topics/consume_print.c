@@ -324,8 +324,8 @@ static void add_cell(struct printer *p, struct bytes text, bool is_number)
         table_print_cell(p->table, text, is_number);
 }
 
-// Prints the rows collected so far, without a pager, and frees the table.
-static void print_part(struct printer *p)
+// Prints the rows collected so far, and frees the table.
+static void print_part(struct printer *p, bool may_page)
 {
     struct table_style style = output_style(p->args);
     struct buf text = BUF_EMPTY;
@@ -333,7 +333,10 @@ static void print_part(struct printer *p)
     style.continued = p->continued;
     style.is_data = true;
     table_print_append(p->table, &style, &text);
-    fwrite(text.p, 1, text.n, stdout);
+    if (may_page)
+        output_page(p->args, buf_bytes(&text));
+    else
+        fwrite(text.p, 1, text.n, stdout);
     buf_deinit(&text);
     p->continued = true;
 }
@@ -348,7 +351,7 @@ static int add_row(struct printer *p, const struct expr_env *env, const struct k
         if (eval_to_text(p, p->selects[i].expr, env, &cells[i], e) != 0)
             return e->code;
     if (table_print_is_full(p->table, p->table_format)) {
-        print_part(p);
+        print_part(p, false);
         open_table(p);
     }
     for (size_t i = 0; i < p->n_selects; i++)
@@ -528,9 +531,9 @@ static void printer_free(struct printer *p)
 int printer_end(struct printer *p, int rc, struct err *e)
 {
     if (p->continued)
-        print_part(p);
+        print_part(p, false);
     else if (p->table != NULL && (rc == 0 || p->n_passed > 0))
-        output_table(p->args, p->table);
+        print_part(p, true);
     else
         table_print_free(p->table);
     draw(p);
