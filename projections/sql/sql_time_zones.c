@@ -194,6 +194,30 @@ static void local_to_utc(sqlite3_context *c, int n, sqlite3_value **v)
     sqlite3_result_int64(c, ms);
 }
 
+// Fails for a date such as 12/31/2030 or 5.3.2026, which would be compared by its first digits.
+static bool refuse_regional_date(sqlite3_context *c, struct bytes text)
+{
+    size_t at = 0;
+
+    for (int part = 0; part < 3; part++) {
+        size_t start = at;
+
+        while (at < text.n && text.p[at] >= '0' && text.p[at] <= '9')
+            at++;
+        if (part == 2 ? at - start != 4 : at == start || at - start > 2)
+            return false;
+        if (part < 2 && (at == text.n || memchr("/.-", text.p[at++], 3) == NULL))
+            return false;
+    }
+
+    char *message = heap_printf("'%.*s' is compared with a date, but does not begin with its year. "
+                                "Convert it to the form 2026-03-05",
+                                (int)at, text.p);
+    sqlite3_result_error(c, message, -1);
+    heap_free(message);
+    return true;
+}
+
 // _leat_spell(x, zone, format): formats a time as date() or datetime() would in `zone`, which may
 // be null. A string that is not a time is returned unchanged.
 static void format_date(sqlite3_context *c, int n, sqlite3_value **v)
@@ -207,7 +231,8 @@ static void format_date(sqlite3_context *c, int n, sqlite3_value **v)
         return;
     struct bytes text = sql_value_text(v[0]);
     if (datetime_parse_clock(text, &ms, &has_zone) != 0) {
-        sqlite3_result_text(c, (const char *)text.p, (int)text.n, SQLITE_TRANSIENT);
+        if (!refuse_regional_date(c, text))
+            sqlite3_result_text(c, (const char *)text.p, (int)text.n, SQLITE_TRANSIENT);
         return;
     }
     if (has_zone && sqlite3_value_type(v[1]) == SQLITE_TEXT && !is_modifier(sql_value_text(v[1]))) {

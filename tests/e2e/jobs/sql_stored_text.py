@@ -90,6 +90,14 @@ class StoredText(unittest.TestCase):
             self.cells("select id from (select *, date(at) as d from t) where d = day order by 1"),
             [1, 2])
 
+    def test_a_date_that_does_not_begin_with_its_year_is_refused(self) -> None:
+        sql = "select id from t where id = 1 and date(at) < id || '%s'"
+        for rest in "2/31/2030", ".3.2030 10:00":
+            done = self.server.leat("query", "j", sql % rest, code=None)
+            self.assertNotEqual(done.code, 0)
+            self.assertIn("does not begin with its year", done.err)
+        self.assertEqual(self.cells(sql % ".2.3"), [])
+
     def test_a_join_of_a_date_and_a_text_column_gets_a_warning(self) -> None:
         warning = "day is compared with a date as a string"
         join = "select a.id from t a join t b on "
