@@ -125,6 +125,12 @@ void ordered_columns_check(struct pg_session *v, struct pg_session_table *s)
                    (lists(of->compared, t, c) || lists(of->with_text, t, c) ||
                     lists(of->with_time_bound, t, c))) {
             name_list_add(&t->ordered_dates, name, &v->arena);
+        } else if (order == PG_ORDER_OTHER && lists(of->stored_as_text, t, c)) {
+            // Most such columns are never ordered, so this stays out of the job's status.
+            trace_job(TRACE_INFO, f->plan->job,
+                      "PostgreSQL: '%s' of %s is stored as text, so SQL does not sort it in the "
+                      "order of its type",
+                      c->name, t->name);
         }
     }
     if (publish(f, f->sources[s - v->tables].order_warning, all))

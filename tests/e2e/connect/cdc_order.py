@@ -97,7 +97,7 @@ class Order(unittest.TestCase):
             create table t as select id, id as n, 'x' as aggregatetype, 'x' as aggregateid,
                 'x' as type, jsonb '{{}}' as payload, {cells} from generate_series(1, {ROWS}) id;
             alter table t add primary key (id); create table kept as table t""")
-        self.server = Server(command="run", env={"APP": self.app.url})
+        self.server = Server("--verbose", command="run", env={"APP": self.app.url})
         self.addCleanup(self.server.close)
         rows = SOURCES[source] % (self.app.one("select current_database()"), settings)
         self.server.args.append(self.server.file("j.lua", f"""job "j" {{ version = 1, edition = 4 }}
@@ -238,6 +238,7 @@ class Order(unittest.TestCase):
         for c in columns:
             with self.subTest(column=c):
                 self.assertEqual(f"stores 'a_{c}' of public.t" in self.server.trace(), c in warned)
+        self.assertIn("'a_enum' of public.t is stored as text", self.server.trace())
 
     def test_a_year_that_comes_later_warns(self) -> None:
         self.start("table", {"date": SORTED["date"]},
