@@ -112,7 +112,7 @@ static void log_default(void *arg, struct bytes field, bool is_null)
         trace_job(TRACE_INFO, p->job,
                   "%s:%d: in %s: a record has no %.*s, so readers of %s get that field's default. "
                   "If it should have no value, give it the default null, or in Protobuf declare it "
-                  "as optional",
+                  "as optional, without a default",
                   p->file, o->node->line, plan_node_word(o->node), BYTES_FMT(field),
                   plan_schema_label(x->schema, run_arena(o->run)));
 }

@@ -95,7 +95,7 @@ struct schema_writing {
     struct schema_names droppable;
     bool from_json; // Protobuf: the value is in its JSON mapping, so a string for bytes is base64
     // Is called for a field that has no value, but will be read with one: a default other than
-    // null, or Protobuf's zero. `is_null`: it was set to null rather than left out. May be NULL.
+    // null, or Protobuf's zero. `is_null`: it gets that zero in place of a null. May be NULL.
     void (*on_default)(void *arg, struct bytes field, bool is_null);
     void *arg;
 };

@@ -383,3 +383,17 @@ struct null_default plan_absent_default(struct plan *p, struct plan_node *n, str
 
     return find_default((struct place){&w, n, path}, is_nested ? follow_name : follow_output);
 }
+
+bool plan_filters_absence(struct plan *p, const struct plan_node *n, struct bytes path)
+{
+    struct walk w = {.plan = p, .is_absent = true};
+
+    while (n->n_inputs == 1 && plan_node_has(&p->nodes[n->inputs[0].node], TRAIT_SAME_VALUE)) {
+        struct plan_input in = n->inputs[0];
+
+        if (is_filtered((struct place){&w, &p->nodes[in.node], path}, in.port))
+            return true;
+        n = &p->nodes[in.node];
+    }
+    return false;
+}

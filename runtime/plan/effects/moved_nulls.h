@@ -36,5 +36,7 @@ struct null_default plan_null_default(struct plan *p, struct plan_node *n, struc
 // `is_nested`, the path is a name inside one of the node's fields.
 struct null_default plan_absent_default(struct plan *p, struct plan_node *n, struct bytes path,
                                         bool is_nested);
+// Returns whether the filters right before the node give it no record in which the field is nil.
+bool plan_filters_absence(struct plan *p, const struct plan_node *n, struct bytes path);
 
 #endif

@@ -426,7 +426,10 @@ static void warn_of_default(const struct column_search *s, struct bytes name, st
     struct arena *a = &s->plan->arena;
     const char *advice;
 
-    if (may_be_false(d.field))
+    if (d.field->number != 0)
+        advice = "Protobuf has no null: to publish no value, remove the field's default. To take "
+                 "the default, write coalesce(..., DEFAULT)";
+    else if (may_be_false(d.field))
         advice =
             arena_printf(a,
                          "To take the default, write coalesce(..., %.*s). To publish the null, "
@@ -478,6 +481,15 @@ static void lint_results(void *arg, struct fn *f)
     }
 }
 
+// Returns whether the filters right before the node pass no record that lacks a field of `x`.
+static bool has_all_fields(const struct column_search *s, const struct expr *x)
+{
+    for (int i = 0; i < expr_paths(x); i++)
+        if (!plan_filters_absence(s->plan, s->node, expr_path(x, i)))
+            return false;
+    return expr_paths(x) > 0;
+}
+
 static bool computes_nil(const struct column_search *s, const struct plan_expr *x)
 {
     const struct fn_facts *facts = x->fn != NULL ? fn_facts(x->fn) : NULL;
@@ -487,7 +499,7 @@ static bool computes_nil(const struct column_search *s, const struct plan_expr *
             starts_from_null(*s, &facts->null_moves[i]))
             return true;
     return x->compiled != NULL && !expr_is_field(x->compiled) &&
-           expr_propagates_null(x->compiled, declared_input(s));
+           expr_propagates_null(x->compiled, declared_input(s)) && !has_all_fields(s, x->compiled);
 }
 
 static void lint_computed(struct plan *p, struct plan_node *n)

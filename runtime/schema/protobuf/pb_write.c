@@ -604,6 +604,8 @@ static int put_fields(struct writer *w, const struct message *m, const struct pa
             rc = mismatch(w, "", v, at);
         else if (!f->has_presence && !f->repeated && value_is_nil(v))
             schema_note_default(w->how, f->name, v->type == VALUE_NULL || value_is_cleared(v));
+        else if (f->fallback.declared && f->oneof == NULL && value_is_nil(v))
+            schema_note_default(w->how, f->name, false);
     }
     return rc != 0 || has_choice > 0 ? rc : put_unknown(w, m, up);
 }

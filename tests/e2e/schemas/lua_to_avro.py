@@ -65,6 +65,7 @@ class ComputedNulls(unittest.TestCase):
     def test_a_nil_that_would_become_the_default_gets_a_warning(self):
         for operators in (
                 ':set { owner = "upper(owner)" }',
+                ':where "owner ~= nil" :set { owner = "owner .. deputy" }',
                 ':select { "id", x = "owner .. id" } :select { "id", owner = "x" }',
                 ':set { owner = "coalesce(owner, deputy)" }',
                 ":set { owner = function(v) return upper(v.owner) end }",
@@ -126,6 +127,7 @@ class ComputedNulls(unittest.TestCase):
         for operators in (':set { owner = "upper(owner) or nil" }',
                           ":set { owner = \"coalesce(upper(owner), 'x')\" }",
                           ':set { note = "upper(owner)" }',
+                          ':where "owner ~= nil" :set { owner = "upper(owner)" }',
                           ":set { owner = function(v) return upper(v.owner) or nil end }",
                           ":map(function(v) return { id = 1, owner = upper(v.owner) or nil } end)"):
             with self.subTest(operators):
@@ -218,7 +220,9 @@ class AbsentFields(unittest.TestCase):
             from "in" :by "id" :lag { r = "n" }
               :map(function(v) return with(v, { id = v.r and v.id or 0 }) end)
               :to("out", { schema = "out-value" })"""
-        for schema in self.AVRO, self.JSON, self.PROTO, self.NULL, self.OPTIONAL:
+        proto2 = ("proto", 'syntax = "proto2"; message R { optional int64 id = 1;'
+                           " optional int64 r = 2 [default = 9]; }")
+        for schema in self.AVRO, self.JSON, self.PROTO, proto2, self.NULL, self.OPTIONAL:
             server = Server("-t", "in=1")
             Path(server.folder, "schemas").mkdir()
             server.file(f"schemas/out-value.{schema[0]}", schema[1])
