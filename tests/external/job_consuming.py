@@ -758,7 +758,11 @@ def main() -> None:
     settings = {"log.cleaner.backoff.ms": 200} if options.cluster == "leat" else None
     with kafka_test_cluster.cluster(options,
                                     settings=settings) as cluster, ThreadPoolExecutor(12) as pool:
-        results = list(pool.map(lambda case: passes(cluster, case), shared))
+        # While Kafka creates 500 partitions, it applies no other change to topics.
+        alone = [c for c in shared if c is five_hundred_partitions and options.cluster == "kafka"]
+        results = list(pool.map(lambda case: passes(cluster, case),
+                                [c for c in shared if c not in alone]))
+        results += [passes(cluster, case) for case in alone]
     if three and options.cluster == "kafka":
         with kafka_test_cluster.ApacheKafka(3, {"unclean.leader.election.interval.ms": 1000},
                                controllers=1) as cluster:
