@@ -30,6 +30,7 @@
 
 enum { MERGED_MAX = 64 };  // how many recent entries are searched to merge a repeated key or row
 enum { GUESSES_MAX = 16 }; // per node and probe, since each filter before a merge adds a path
+enum { PATHS_MAX = 1024 }; // the guessed events of a probe that pass one merge
 enum { SEED_TABLE = 2, SEED_TOPIC, SEED_STATEMENT };
 
 // --- names of entities ---
@@ -404,13 +405,33 @@ bool operator_defers(struct operator *o, const struct value *key, int64_t due, i
 
 static int pass_on(struct operator *o, enum plan_port port, const struct event *ev, struct err *e)
 {
+    struct tracer *t = o->run->tracer;
+    bool was_guessed = t->is_guessed;
     struct event copy = *ev;
 
     if (o->node->kind == NODE_BY) {
         copy.key = VALUE_OF_MISSING;
         copy.key_raw = BYTES_NULL;
     }
-    return operator_emit(o, port, &copy, e);
+    t->is_guessed = true;
+    int rc = operator_emit(o, port, &copy, e);
+    t->is_guessed = was_guessed;
+    return rc;
+}
+
+// A guessed event takes every branch, so n merges in a row would make 2^n copies of it.
+static bool exceeds_paths(struct tracer *t, const struct plan_node *n)
+{
+    struct probed_node *probed = &t->probed[n - t->run->plan->nodes];
+
+    if (n->n_inputs < 2)
+        return false;
+    if (probed->merged < PATHS_MAX) {
+        probed->merged++;
+        return false;
+    }
+    t->may_lack_keys = true;
+    return true;
 }
 
 // Finds the keys and rows that a window's future result will use. If there are any, the key's
@@ -507,7 +528,7 @@ int tracer_deliver(struct tracer *t, struct run_route *to, struct event *ev, str
     unsigned probe = t->run->probe;
     int outer_node = t->node, rc;
 
-    if (run_leaves_out(t->run, o->node))
+    if (run_leaves_out(t->run, o->node) || (t->is_guessed && exceeds_paths(t, o->node)))
         return 0;
     if (to->input != INPUT_SELF) // an INPUT_SELF route is temporary, so do not keep it
         ARRAY_PUSH(t->routes, t->n_routes, t->cap_routes, to);

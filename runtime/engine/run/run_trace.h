@@ -25,6 +25,7 @@ struct probed_node {
     bool has_failed;
     bool is_unsure;  // an earlier parked record may still change the operator's state
     uint8_t guesses; // the events that the operator has passed on only because of PROBE_GUESS
+    uint16_t merged; // the guessed events that have reached the operator, if it has several inputs
 };
 
 enum { READS_BIT = 2 }; // turns a row's hash into that of the notes of its readers
@@ -77,6 +78,7 @@ struct tracer {
     bool has_unsure_rows;         // the probe has written a row that an earlier parked record holds
     bool may_lack_keys;           // a retry of the probed record may well use other keys or rows
     bool needs_guess;             // the probe has dropped an event that it is unsure of
+    bool is_guessed;              // the probe, and not an operator, has passed the event on
     int64_t deliveries, failures; // counters of operator calls and failed expressions in probes
 };
 

@@ -29,3 +29,8 @@ test("a record takes one of the paths", function(t)
   t:expect("counts", { { n = 1 } })
   t:rows("select * from totals", { { n = 1, rows = 1 } })
 end)
+
+test("a record for which every filter fails is parked", function(t)
+  t:send("timed", { n = {} }, { key = "k" })
+  t:parked { { key = "k" } }
+end)
