@@ -60,8 +60,9 @@ FAILS = FAULTS["function"][1]
 WAITS = (":sort()", ':by "id":process { ordered = true, on = function(v) return v end }')
 SPLITS = ("", "", ":flatmap(function(v) return { with(v, { n = 1, i = v.i + 10 }), v } end)")
 BRANCHES = ("", ':where "i >= 0":by "i":sort()',
-            ':by "i":process { on = function(v, ctx) ctx.state.i = v.i ctx:timer("t", ctx.time + 1) '
-            "end, timer = function(_, ctx) return { i = ctx.state.i } end }")
+            ':by "i":process { on = function(v, ctx) ctx.state.i = v.i '
+            'ctx:timer("t", ctx.time + 1) end, '
+            "timer = function(_, ctx) return { i = ctx.state.i } end }")
 BRANCHED = """job "j" { version = %d, edition = 4 }
 local input = from "in"
 input%s:select { i = "i + 100" }%s
