@@ -59,11 +59,12 @@ PARTLY = "in part and then parked"
 FAILS = FAULTS["function"][1]
 WAITS = (":sort()", ':by "id":process { ordered = true, on = function(v) return v end }')
 SPLITS = ("", "", ":flatmap(function(v) return { with(v, { n = 1, i = v.i + 10 }), v } end)")
-BRANCHES = ("", ':where "i >= 0":by "i":sort()',
+BRANCHES = ("", ':where "i >= 0":by "i":sort()', ":into(seen) seen:changes()",
             ':by "i":process { on = function(v, ctx) ctx.state.i = v.i '
             'ctx:timer("t", ctx.time + 1) end, '
             "timer = function(_, ctx) return { i = ctx.state.i } end }")
 BRANCHED = """job "j" { version = %d, edition = 4 }
+local seen = table "seen" [[ i integer primary key ]]
 local input = from "in"
 input%s:select { i = "i + 100" }%s
 input%s:select { "i" }%s
@@ -122,14 +123,16 @@ def draw_branched(seed):
     steps.append('t:advance "5m"')
     edit = r.choice(("", ':where "i < 50"'))
     old = BRANCHED % (1, branch, sinks[0], split + wait + FAILS, sinks[1])
-    new = BRANCHED % (2, edit + branch, sinks[0], split + wait + r.choice(("", FAILS)), sinks[1])
+    function = r.choice(("", FAILS))
+    new = BRANCHED % (2, edit + branch, sinks[0], split + wait + function, sinks[1])
+    may_have_written = not function and "seen" in branch  # a removed function is not analysed
     # The simulated receiver would stop the job at a repeat, even at one that was announced.
     switch = ['heard = t:switch("new.lua", { accept = true }) or ""',
               f'assert(not heard:find "{PARTLY}", "sent [] {PARTLY}")']
     read = SINKS[r.choice(sinks)]
     edited, live = (TEST % ("\n  ".join(steps + x), read, PARTLY) for x in (switch, []))
     return Case(seed, {"job.lua": old + edited, "new.lua": new}, {"job.lua": new + live},
-                bool(split) or sinks[0] == sinks[1], PARTLY)
+                bool(split) or sinks[0] == sinks[1] or may_have_written, PARTLY)
 
 
 def judge(case, edited, live):

@@ -3,6 +3,7 @@
 
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
+#include "runtime/plan/effects/effects.h"
 #include "runtime/plan/effects/fan_out.h"
 #include "runtime/plan/plan_lookup_joins.h"
 
@@ -11,15 +12,31 @@ struct entry {
     enum reach *reach; // for each operator of the new version
 };
 
-// Flags the node and all that is downstream of it. A node's inputs precede it.
-static bool *downstream_of(const struct sketch *s, int node, struct arena *a)
+// Every function is an input of a table's changes. One that writes another table counts too, since
+// a foreign key or a view may lead from there.
+static bool may_have_records(const struct plan *p, const struct plan_node *from,
+                             const struct plan_node *to)
+{
+    for (int table = 0; table < p->n_tables; table++)
+        if (plan_node_uses(from, table, TABLE_WRITES | TABLE_FN_UNKNOWN))
+            return true;
+    return plan_edge_has_records(p, from, to);
+}
+
+// Flags the node and all that is downstream of it. A node's inputs precede it. With the sketch's
+// plan `p`, an edge counts only if it can have records.
+static bool *downstream_of(const struct sketch *s, const struct plan *p, int node, struct arena *a)
 {
     bool *marked = arena_zalloc(a, (size_t)s->n_nodes * sizeof *marked);
 
     marked[node] = true;
     for (int i = node + 1; i < s->n_nodes; i++)
-        for (int k = 0; k < s->nodes[i].n_inputs; k++)
-            marked[i] = marked[i] || marked[s->nodes[i].inputs[k].node];
+        for (int k = 0; k < s->nodes[i].n_inputs; k++) {
+            int from = s->nodes[i].inputs[k].node;
+
+            if (marked[from] && (p == NULL || may_have_records(p, &p->nodes[from], &p->nodes[i])))
+                marked[i] = true;
+        }
     return marked;
 }
 
@@ -35,7 +52,7 @@ static void mark_done(const struct plan *p, int source, struct entry *x, struct 
         int count = 0;
 
         for (int k = 0; k < n->n_inputs; k++)
-            if (plan_edge_has_records(p, &p->nodes[n->inputs[k].node], n))
+            if (may_have_records(p, &p->nodes[n->inputs[k].node], n))
                 count += emitted[n->inputs[k].node];
         if (count <= (i == x->node ? 1 : 0))
             continue;
@@ -48,14 +65,15 @@ static void trace_entry(const struct lineage *l, int old_node, struct entry *x)
 {
     const struct plan *p = l->plan;
     struct arena a = {0};
-    const bool *is = downstream_of(&l->is, x->node, &a);
-    const bool *was = downstream_of(&l->was, old_node, &a);
+    const bool *is = downstream_of(&l->is, NULL, x->node, &a);
+    const bool *was = downstream_of(&l->was, NULL, old_node, &a);
+    const bool *is_owed = downstream_of(&l->is, p, x->node, &a);
 
     for (int i = 0; i < p->n_nodes; i++) {
         int old = sketch_find_node(&l->was, p->nodes[i].id);
 
         if (old >= 0 && was[old] == is[i])
-            x->reach[i] = is[i] ? REACH_OWED : REACH_DONE;
+            x->reach[i] = is_owed[i] ? REACH_OWED : REACH_DONE;
     }
     for (int i = 0; i < x->node; i++)
         if (p->nodes[i].n_inputs == 0 && plan_reaches(p, i, x->node))

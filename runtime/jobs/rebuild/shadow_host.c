@@ -436,7 +436,8 @@ static int mark_spent(void *arg, const struct parked_row *r)
     // The switchover replaces those with the old version's.
     if (r->class == LEAT_ESINK || bytes_eq_str(r->entry, COMMANDS_ENTRY))
         return 0;
-    if (r->offset >= 0 && parked_reach_match(&u->reach, &p, r->entry) == REACH_UNKNOWN)
+    if (parked_reach_match(&u->reach, &p, r->entry) == REACH_UNKNOWN && r->offset >= 0 &&
+        bytes_is_null(p->skipped))
         primary_name_format(buf_bytes(&u->name), u->draft.partly_run, sizeof u->draft.partly_run);
     if ((p == NULL || !bytes_is_null(p->skipped)) && u->draft.newly_parked++ == 0)
         describe_parked(u, r);
