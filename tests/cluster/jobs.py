@@ -116,7 +116,7 @@ class Takeovers(ClusterJobCase):
                     numbers = range(len(self.sent), len(self.sent) + 200)
                     lines = "".join(json.dumps({"n": n, "k": "a"}) + "\n" for n in numbers)
                     result = leat("produce", "in", "--key", "k", "--brokers", self.cluster.brokers,
-                                  stdin=lines, code=None)
+                                  "--timeout", 100, stdin=lines, code=None)
                     self.assertTrue(result.code == 0 or "nothing was sent" in result.err, result)
                     self.sent += numbers if result.code == 0 else ()
             except AssertionError as failure:

@@ -198,11 +198,17 @@ class Drift(SinkCase):
         self.expect("select count(*) from t", 0)
 
     def churn(self):
-        """Inserts, updates and deletes rows until the test ends."""
+        """Inserts, updates and deletes rows until the test ends, at the sink's pace.
+
+        Each slice of a comparison waits for a batch. Without the limit, a slow PostgreSQL would get
+        ever larger batches.
+        """
         stop, r = threading.Event(), random.Random(1)
 
         def run():
             while not stop.wait(0.002):
+                if self.server.sink("j")["pending"] > 40:
+                    continue
                 for topic in "in", "gone":
                     self.server.send(topic, *(
                         {"op": "d", "id": r.randrange(2500), "v": r.choice("ab")}
