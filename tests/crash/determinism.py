@@ -64,7 +64,8 @@ PASSAGES = (1, 5)
 SKIPPED_TABLES = {"_leat_commits", "_leat_meta", "_leat_batches", "_leat_relay", "_leat_upgrades",
                   "_leat_journal"}
 CLOCKED_NUMBERS = ("expiring$|every-watermark:|meeting:|held-back:|leads$|lets:|silent:|buffered:"
-                   "|expired:|key-kinds-|key-spellings-")
+                   "|expired:|key-kinds-|key-spellings-"
+                   "|crash:1:")  # counts kills within a step, until the next step commits
 SKIPPED_COLUMNS = {"_leat_parked": {"parked_at", "next_at"},
                    "_leat_offsets": {"idle", "read_at", "topic_id"}}
 TIME_COLUMNS = {"_leat_parked": {"timestamp", "time", "holds"},
