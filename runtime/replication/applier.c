@@ -318,7 +318,8 @@ static enum replica_outcome take_record(struct applier *a, const struct state_lo
         if (header.is_trailer && record->offset == a->base.offset)
             return take_trailer(a, record, p);
         return replica_problem_lost(p, REPLICA_LOG_REPLACED, a->place->log,
-                                    "no longer has the shipment that this copy applied last");
+                                    "no longer has the shipment that this copy applied last, or "
+                                    "the copy's file `base` is damaged");
     }
     if (header.index == 0 && !fail_switch("apply_unfinished"))
         shipment_stage_clear(&a->stage);

@@ -178,7 +178,9 @@ static void expect_recovery(struct node *n, const char *name)
         const char *message = arena_strdup(&rig.arena, status_of(n).message);
 
         assert_string_equal(name, "base");
-        assert_true(status_of(n).reason != REPLICA_LOG_REPLACED);
+        // A wrong offset looks like a log that was truncated and has grown again.
+        assert_true(status_of(n).reason != REPLICA_LOG_REPLACED ||
+                    strstr(message, "`base` is damaged") != NULL);
         if (strcasestr(message, "remove") == NULL && strstr(message, " away") == NULL)
             fail_msg("no advice: %s", message);
         end(n);
