@@ -27,6 +27,7 @@ enum statement {
     ADD_OLD,
     MARK_OLD,
     ADD_NEW,
+    DEBT,
     UNREACHED,
     REACHED,
     DROP_CAUSE,
@@ -62,6 +63,7 @@ static const char *const statements[STATEMENTS] = {
     [ADD_NEW] = INSERT("in_new") " VALUES (?1, ?2, ?3, ?4, ?5, 1)"
                                  " ON CONFLICT DO UPDATE SET at = ?5, in_new ="
                                  " iif(kind < 2, 1 + (in_old = 1 AND at <> ?5), in_new + 1)",
+    [DEBT] = UPDATE "debt = 1" ITEM " AND kind = ?4 AND at = ?5",
     [UNREACHED] = UPDATE "in_old = 1 WHERE op = ?1 AND in_old = 0 AND firing NOT NULL AND at > ?3"
                          " AND kind <> ?4 AND CAST(name AS TEXT) GLOB ?2",
     [REACHED] = UPDATE "in_old = 0 WHERE op = ?1 AND kind = ?2 AND firing NOT NULL AND at <= ?3",
@@ -199,6 +201,12 @@ int pending_table_put_new(struct pending_table *t, const char *op, const struct 
                           struct err *e)
 {
     return run(t, ADD_NEW, DB_ARGS(ITEM_ARGS(op, x)), NULL, e);
+}
+
+int pending_table_put_debt(struct pending_table *t, const char *op, const struct pending_item *x,
+                           struct err *e)
+{
+    return run(t, DEBT, DB_ARGS(ITEM_ARGS(op, x)), NULL, e);
 }
 
 int pending_table_put_unreached(struct pending_table *t, const char *op, const char *names,

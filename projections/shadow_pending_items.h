@@ -67,6 +67,9 @@ int pending_table_put_old(struct pending_table *t, const char *op, const struct 
                           enum pending_presence presence, bool adds, struct err *e) LEAT_CHECKED;
 int pending_table_put_new(struct pending_table *t, const char *op, const struct pending_item *x,
                           struct err *e) LEAT_CHECKED;
+// Gives an existing row a debt for this match.
+int pending_table_put_debt(struct pending_table *t, const char *op, const struct pending_item *x,
+                           struct err *e) LEAT_CHECKED;
 // Notes as pending in the old version what has fired by event time after `horizon`, under a name
 // that matches the GLOB pattern `names`.
 int pending_table_put_unreached(struct pending_table *t, const char *op, const char *names,

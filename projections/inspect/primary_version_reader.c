@@ -122,6 +122,7 @@ static void add_parked(struct primary_file *f, struct db_stmt *s)
                            .time = db_column_int(s, 3),
                            .key = db_column_blob(s, 4)};
 
+    p->is_derived = r.offset < 0;
     p->skipped = copy(f->primary, db_column_text(s, 5));
     p->holds = copy(f->primary, db_column_blob(s, 8));
     f->primary->has_skipped_blocked |= db_column_int(s, 9) != 0;

@@ -69,6 +69,26 @@ local input = from "in"
 input%s:select { i = "i + 100" }%s
 input%s:select { "i" }%s
 """
+TIMERS = (':by "id":process { on = function(v, ctx) ctx.state.i, ctx.state.n = v.i, v.n %s end, '
+          "timer = function(name, ctx) local s = ctx.state %s end }")
+ONE_TIMER = 'ctx:timer("b", ctx.time + 1)'
+WINDOW = ':by "id":window { size = "1m" }:aggregate { i = max "i", n = last "n" }:final()'
+# Operators whose results have no offset, and whether two of their items can have the same name.
+ORIGINS = {
+    WINDOW: False,
+    ':by "id":join(input:where "i > 50":by "id", '
+    '{ as = "r", within = { "0s", "1m" }, kind = "left" })': True,
+    TIMERS % (ONE_TIMER, "return { i = s.i, n = s.n }"): False,
+    TIMERS % (ONE_TIMER, "ctx:emit { i = s.i + 10, n = 1 } return { i = s.i, n = s.n }"): False,
+    TIMERS % ('ctx:timer("a", ctx.time + 1) ' + ONE_TIMER,
+              'return name == "a" and { i = s.i + 10, n = 1 } or { i = s.i, n = s.n }'): False,
+}
+DERIVED = """job "j" { version = %d, edition = 4 }
+local input = from "in"
+local made = input%s
+%s:select { i = "i + 100" }%s
+made%s:select { "i" }%s
+"""
 
 
 class Case(NamedTuple):
@@ -113,26 +133,55 @@ def draw(seed):
                 _is_overtaken(records[:cut], fault, OPERATORS[operator]))
 
 
-def draw_branched(seed):
-    r = random.Random(f"branch {seed}")
-    split, wait, branch = (r.choice(x) for x in (SPLITS, WAITS, BRANCHES))
-    sinks = r.choice(list(SINKS)[:2]), r.choice(list(SINKS))
+def _partly_run(seed, r, old, new, sinks, may_be_held):
     steps = [f't:send("in", {{ id = "k{i}", i = {i}, n = {n} }}, '
              f'{{ key = "k{i}", time = {START + i * SECOND} }})'
              for i, n in enumerate([1, '"bad"', *r.choices([1, '"bad"'], k=2)])]
     steps.append('t:advance "5m"')
-    edit = r.choice(("", ':where "i < 50"'))
-    old = BRANCHED % (1, branch, sinks[0], split + wait + FAILS, sinks[1])
-    function = r.choice(("", FAILS))
-    new = BRANCHED % (2, edit + branch, sinks[0], split + wait + function, sinks[1])
-    may_have_written = not function and "seen" in branch  # a removed function is not analysed
     # The simulated receiver would stop the job at a repeat, even at one that was announced.
     switch = ['heard = t:switch("new.lua", { accept = true }) or ""',
               f'assert(not heard:find "{PARTLY}", "sent [] {PARTLY}")']
     read = SINKS[r.choice(sinks)]
     edited, live = (TEST % ("\n  ".join(steps + x), read, PARTLY) for x in (switch, []))
     return Case(seed, {"job.lua": old + edited, "new.lua": new}, {"job.lua": new + live},
-                bool(split) or sinks[0] == sinks[1] or may_have_written, PARTLY)
+                may_be_held or sinks[0] == sinks[1], PARTLY)
+
+
+def draw_branched(seed):
+    r = random.Random(f"branch {seed}")
+    split, wait, branch = (r.choice(x) for x in (SPLITS, WAITS, BRANCHES))
+    sinks = r.choice(list(SINKS)[:2]), r.choice(list(SINKS))
+    edit = r.choice(("", ':where "i < 50"'))
+    old = BRANCHED % (1, branch, sinks[0], split + wait + FAILS, sinks[1])
+    function = r.choice(("", FAILS))
+    new = BRANCHED % (2, edit + branch, sinks[0], split + wait + function, sinks[1])
+    may_have_written = not function and "seen" in branch  # a removed function is not analysed
+    return _partly_run(seed, r, old, new, sinks, bool(split) or may_have_written)
+
+
+def draw_derived(seed):
+    """Draws a job that parks the result of a window or timer."""
+    r = random.Random(f"derived {seed}")
+    origin = r.choice(list(ORIGINS))
+    branch = r.choice(("made", 'input:where "i >= 0"' + origin))
+    split, wait = r.choice(SPLITS), r.choice(("", "", ":sort()"))
+    before, after = r.choice((("", ""), ("", ""), (':by "i"', ""), ("", ':by "i"')))
+    sinks = r.choice(list(SINKS)[:2]), r.choice(list(SINKS))
+    old, new = (DERIVED % (version, origin, branch, sinks[0],
+                           before + split + wait + function + after, sinks[1])
+                for version, function in ((1, FAILS), (2, r.choice(("", "", FAILS)))))
+    return _partly_run(seed, r, old, new, sinks, bool(wait) or ORIGINS[origin])
+
+
+def draw_postponed(seed):
+    """Draws a job whose parked records postpone the results of only one of two like operators."""
+    r = random.Random(f"postponed {seed}")
+    origin, after = r.choice(list(ORIGINS)), r.choice(("", ':by "i"'))
+    sinks = r.sample(list(SINKS), 2)
+    old, new = (DERIVED % (version, ":sort()" + function + origin, 'input:where "i >= 0"' + origin,
+                           sinks[0], after, sinks[1])
+                for version, function in ((1, FAILS), (2, ":map(function(v) return v end)")))
+    return _partly_run(seed, r, old, new, sinks, ORIGINS[origin])
 
 
 def judge(case, edited, live):
@@ -149,7 +198,8 @@ def judge(case, edited, live):
 
 def main(args, seeds):
     """Prints the failures and the totals, and returns whether all jobs have passed."""
-    totals, cases = Counter(), [f(seed) for seed in seeds for f in (draw, draw_branched)]
+    totals = Counter()
+    cases = [f(seed) for seed in seeds for f in (draw, draw_branched, draw_derived, draw_postponed)]
     with tempfile.TemporaryDirectory(prefix="leat-laws-") as directory:
         engine = Engine(os.path.abspath(args.leat), directory)
         if not engine.has_raw_records:

@@ -110,7 +110,7 @@ void handover_objections(const struct handover *h, const struct handover_finding
     if (f->report->partly_run[0] != 0)
         buf_printf(add_objection(out),
                    "version %d has processed %s in part and then parked it, so some of its outputs "
-                   "may be repeated (first retry or skip it with `leat dlq`)",
+                   "may be repeated or lost (first retry or skip it with `leat dlq`)",
                    h->from, f->report->partly_run);
     add_stale_outputs(h, out);
     add_differing_outputs(h, f, out);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/jobs/rebuild/parked_reach.h"
 
+#include "runtime/base/heap.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/effects/effects.h"
@@ -10,6 +11,7 @@
 struct entry {
     int node;          // in the new version, or -1
     enum reach *reach; // for each operator of the new version
+    bool is_ambiguous; // for a derived record
 };
 
 // Every function is an input of a table's changes. One that writes another table counts too, since
@@ -81,6 +83,33 @@ static void trace_entry(const struct lineage *l, int old_node, struct entry *x)
     arena_deinit(&a);
 }
 
+// An entry of -1 stands for any operator.
+static bool leads_to_events(const struct lineage *l, int entry, struct arena *a)
+{
+    const bool *reached = entry >= 0 ? downstream_of(&l->is, l->plan, entry, a) : NULL;
+    bool *events = plan_event_outputs(l->plan), found = false;
+
+    for (int i = 0; i < l->plan->n_nodes; i++)
+        found = found || (events[i] && (reached == NULL || reached[i]));
+    heap_free(events);
+    return found;
+}
+
+static bool is_ambiguous(const struct lineage *l, int entry, struct arena *a)
+{
+    const struct plan_node *nodes = l->plan->nodes;
+
+    if (entry < 0 ||
+        (nodes[entry].n_outs[OUT_FINAL] == 0 && !plan_node_has(&nodes[entry], TRAIT_TIMERS)))
+        return leads_to_events(l, entry, a);
+    const bool *reached = downstream_of(&l->is, l->plan, entry, a);
+
+    for (int i = entry + 1; i < l->plan->n_nodes; i++)
+        if (reached[i] && nodes[i].traits.waits != NULL && leads_to_events(l, i, a))
+            return true;
+    return false;
+}
+
 static const struct entry *entry_of(struct parked_reach *r, struct bytes name)
 {
     const struct lineage *l = r->lineage;
@@ -94,7 +123,8 @@ static const struct entry *entry_of(struct parked_reach *r, struct bytes name)
     bool is_source = old >= 0 && l->was.nodes[old].n_inputs == 0;
 
     x = arena_alloc(l->arena, sizeof *x);
-    *x = (struct entry){node, arena_alloc(l->arena, (size_t)l->plan->n_nodes * sizeof *x->reach)};
+    *x = (struct entry){node, arena_alloc(l->arena, (size_t)l->plan->n_nodes * sizeof *x->reach),
+                        is_ambiguous(l, node, l->arena)};
     for (int i = 0; i < l->plan->n_nodes; i++)
         x->reach[i] = is_source ? REACH_OWED : REACH_UNKNOWN;
     if (!is_source && node >= 0 && old >= 0)
@@ -178,4 +208,16 @@ enum reach parked_reach_match(struct parked_reach *r, const struct primary_parke
         most = reach;
     }
     return most;
+}
+
+bool parked_reach_may_enter(struct parked_reach *r, struct bytes entry, int node)
+{
+    const struct entry *x = entry_of(r, entry);
+
+    return x->node == node || x->node < 0;
+}
+
+bool parked_reach_is_ambiguous(struct parked_reach *r, struct bytes entry)
+{
+    return entry_of(r, entry)->is_ambiguous;
 }

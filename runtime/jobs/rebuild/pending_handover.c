@@ -12,6 +12,7 @@
 #include "runtime/engine/errors/parked_record_locks.h"
 #include "runtime/jobs/rebuild/operator_successors.h"
 #include "runtime/jobs/rebuild/old_timers.h"
+#include "runtime/jobs/rebuild/parked_work.h"
 #include "runtime/jobs/rebuild/pending_horizons.h"
 #include "runtime/jobs/rebuild/pending_splits.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
@@ -140,6 +141,13 @@ void pending_handover_watch(struct pending_handover *h, uint64_t op)
     for (int i = 0; i < p->n_nodes && h->n_subjects > 0; i++)
         if (!h->watched[i] && record_locks_operator(bytes_str(p->nodes[i].id)) == op)
             watch_from(h, i);
+}
+
+void pending_handover_watch_all(struct pending_handover *h)
+{
+    for (size_t i = 0; i < h->n_subjects; i++)
+        if (h->subjects[i].node >= 0)
+            h->watched[h->subjects[i].node] = true;
 }
 
 const bool *pending_handover_watched(const struct pending_handover *h)
@@ -422,6 +430,26 @@ static int list(struct listing *l, struct db *db, const struct stored_operator *
                : pending_parked_timers(db, op->id, v.each, l, l->err);
 }
 
+// Gives a debt to a fired item whose result the old version has parked or postponed.
+static int put_debt(void *arg, const struct pending_row *r)
+{
+    struct listing *l = arg;
+    const struct subject *s = l->subject;
+    struct pending_item x = r->item;
+
+    if (!r->has_fired || x.kind < PENDING_RECORD || !bytes_eq_str(r->op, s->id))
+        return 0;
+    if (x.kind == PENDING_RECORD)
+        x.key = pending_record_key(&x);
+    else if (x.kind == PENDING_WINDOW)
+        x.at--;
+    else
+        x.at = add_saturated(x.at, s->horizons.was.stored.ahead[pending_lane(&x)]);
+    return parked_work_has_result(l->h->config.parked, s->node, x.key, x.at)
+               ? pending_table_put_debt(l->h->table, s->id, &r->item, l->err)
+               : 0;
+}
+
 static int list_both(struct listing *l)
 {
     struct db *old = l->h->config.old_db, *own = pending_table_db(l->h->table);
@@ -438,6 +466,8 @@ static int list_both(struct listing *l)
     db_rollback(old);
     if (rc == 0)
         rc = horizons_put_unreached(z, l->h->table, l->halted, l->err);
+    if (rc == 0 && l->subject->node >= 0 && l->h->config.parked->old->parked.n > 0)
+        rc = pending_table_each(l->h->table, put_debt, l, l->err);
     if (rc != 0 || !l->halted || l->subject->node < 0)
         return rc;
     return list(l, own, &z->is.stored, (struct pending_visitor){.each = put_new, .arg = l});

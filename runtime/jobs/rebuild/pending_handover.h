@@ -27,8 +27,8 @@
 // of its items have had their effect, so it is an objection unless both have it and equal code.
 //
 // An operator is watched only if it or its upstream has changed or reads the clock, a parked record
-// holds one of its keys, or it has muted items. The outputs of its firings wait in _leat_owed.
-// Whenever they have become many, those of items that the old version no longer has are dropped.
+// requires it (parked_work.h), or it has muted items. The outputs of its firings wait in
+// _leat_owed. When they are many, those of items that the old version no longer has are dropped.
 #ifndef LEAT_JOBS_REBUILD_PENDING_HANDOVER_H
 #define LEAT_JOBS_REBUILD_PENDING_HANDOVER_H
 
@@ -36,6 +36,7 @@
 #include "runtime/engine/run/pending_log.h"
 
 struct db;
+struct parked_work;
 struct pending_handover;
 struct pending_row;
 
@@ -70,6 +71,7 @@ struct pending_handover_config {
     struct store *store;
     struct db *old_db;
     const int64_t *old_now; // the wall-clock time of the old version's last step
+    struct parked_work *parked;
     // Tests whether the old version has yet to run the record that caused this row at that node of
     // the new version, or for -1 at any node.
     bool (*is_unprocessed)(void *arg, int node, const struct outbox_row *r);
@@ -86,6 +88,7 @@ int pending_handover_open(struct pending_handover *h, const struct pending_hando
 const bool *pending_handover_watched(const struct pending_handover *h);
 // Watches the node with this record_locks_operator, and those downstream of it.
 void pending_handover_watch(struct pending_handover *h, uint64_t op);
+void pending_handover_watch_all(struct pending_handover *h);
 
 // The remaining functions need an open transaction.
 

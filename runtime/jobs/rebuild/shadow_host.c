@@ -14,14 +14,13 @@
 #include "projections/tables/deferred_indexes.h"
 #include "projections/upgrade/missing_state.h"
 #include "runtime/jobs/rebuild/missed_ticks.h"
-#include "runtime/jobs/rebuild/parked_reach.h"
+#include "runtime/jobs/rebuild/parked_work.h"
 #include "runtime/jobs/rebuild/rebuild.h"
 #include "runtime/jobs/rebuild/version_checks.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
 #include "runtime/engine/modes/shadow_job_version.h"
-#include "runtime/engine/errors/parked_record_locks.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/output/routed_topics.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
@@ -51,16 +50,12 @@ struct shadow_host {
     bool is_incomparable; // the code is unchanged, but other code has written some outputs
     struct pending_handover *pending;
     struct overtaken *overtaken;
-    struct parked_reach reach;
+    struct parked_work parked;
+    int64_t parked_commit; // the old version's commit when that was loaded
     enum { MATCH_NONE, MATCH_RUNNING, MATCH_HALTED } match; // the open match of pending items
     size_t n_deliveries;      // how many deliveries of the step have been taken
     struct hashmap owed_rows; // topic and key of row changes to publish at the switchover
     bool knows_owed;          // `owed_rows` is loaded; an aborted transaction resets this
-    // Keys whose timers and windows the old version has postponed because a record failed. Maps
-    // each to the event time from which they are postponed. Valid as of commit `deferred_commit`.
-    struct hashmap deferred;
-    struct arena deferred_arena;
-    int64_t deferred_commit;
     bool niced;
     int64_t copied_commit, copied_ms; // the old version's commit and the time at the last copy
     bool lacks_indexes;               // indexes are deferred until the new version first catches up
@@ -85,82 +80,6 @@ static struct shadow_host *of(struct shadow_hooks *f)
 
 // --- owed outputs: not published by the primary, so published at the switchover ---
 
-static struct bytes deferred_name(struct shadow_host *u, uint64_t op, struct bytes key)
-{
-    buf_clear(&u->name);
-    buf_append_be64(&u->name, op);
-    buf_append_bytes(&u->name, key);
-    return buf_bytes(&u->name);
-}
-
-// Returns the operator hash that the outputs of `op` carry. Closed windows carry the hash of "".
-static uint64_t cause_of(const struct shadow_host *u, uint64_t op)
-{
-    for (const struct plan_node *n = u->plan->nodes; n < u->plan->nodes + u->plan->n_nodes; n++)
-        if (n->n_outs[OUT_FINAL] > 0 && record_locks_operator(bytes_str(n->id)) == op)
-            return record_locks_operator(BYTES_LIT(""));
-    return op;
-}
-
-// Notes that a failed record postpones the timers and windows of its key, from the record's event
-// time on. The time is capped at the watermark plus 1.
-static void note_deferred(struct shadow_host *u, const struct touch *t)
-{
-    struct arena *a = &u->deferred_arena;
-    int64_t time = t->time > t->watermark || t->time == INT64_MIN ? t->watermark + 1 : t->time;
-    struct buf key = BUF_EMPTY;
-    struct value v;
-
-    if (value_decode(FORMAT_STATE, t->key, a, &v, NULL) == 0 && value_force(&v, a, NULL) == 0 &&
-        value_key_bytes(&v, &key, NULL) == 0) {
-        struct bytes name = deferred_name(u, cause_of(u, t->op), buf_bytes(&key));
-        int64_t *from = hashmap_get(&u->deferred, name);
-
-        if (from == NULL) {
-            from = arena_alloc(a, sizeof *from);
-            *from = time;
-            (void)hashmap_put(&u->deferred, name, from);
-        }
-        *from = time < *from ? time : *from;
-    }
-    buf_deinit(&key);
-}
-
-static void load_deferred(struct shadow_host *u)
-{
-    const struct primary *l = &u->shadow.primary;
-    struct touches all = {0};
-    struct bytes name;
-    void *parked;
-
-    hashmap_deinit(&u->deferred);
-    hashmap_init(&u->deferred, random_entropy_u64());
-    arena_reset(&u->deferred_arena);
-    for (size_t i = 0; hashmap_next(&l->parked, &i, &name, &parked);)
-        for (const struct primary_parked *p = parked; p != NULL; p = p->next)
-            (void)record_locks_decode(p->holds, &all);
-    for (size_t i = 0; i < all.n; i++)
-        if (all.items[i].op != 0) {
-            note_deferred(u, &all.items[i]);
-            pending_handover_watch(u->pending, all.items[i].op);
-        }
-    heap_free(all.items);
-    u->deferred_commit = l->commit_id;
-}
-
-// Returns whether the output comes from a timer or window that the old version has postponed.
-static bool is_deferred(struct shadow_host *u, const struct outbox_row *r)
-{
-    const uint8_t *colon = memrchr(r->cause.p, ':', r->cause.n);
-    const int64_t *from;
-
-    if (colon == NULL || bytes_is_null(r->key))
-        return false;
-    uint64_t op = record_locks_operator(bytes_of(r->cause.p, (size_t)(colon - r->cause.p)));
-    from = hashmap_get(&u->deferred, deferred_name(u, op, r->key));
-    return from != NULL && r->time >= *from;
-}
-
 // Returns the bits of enum output_kind for an output to `dest`, or for a delivery.
 static int kinds_of(const struct shadow_host *u, int dest, const struct outbox_row *r)
 {
@@ -172,31 +91,22 @@ static int kinds_of(const struct shadow_host *u, int dest, const struct outbox_r
 // Returns whether the old version has yet to run what caused the row, at the question's place.
 static bool has_not_run(struct shadow_host *u, const struct outbox_row *r, struct reach_question q)
 {
-    const struct primary *l = &u->shadow.primary;
-    bool is_derived = r->cause.n >= 3 && memcmp(r->cause.p + r->cause.n - 3, "@-1", 3) == 0;
-    struct bytes name = r->cause;
+    enum reach reach = parked_work_ask(&u->parked, r, q);
 
-    if (l->parked.n == 0 || fail_switch("follow_no_debts"))
-        return false;
-    if (is_derived) {
-        if (is_deferred(u, r))
-            return true;
-        name = primary_name(&(struct parked_row){.offset = -1, .time = r->time, .key = r->key},
-                            &u->name);
-    }
-    enum reach reach = parked_reach_ask(&u->reach, hashmap_get(&l->parked, name), q);
-
-    if (reach == REACH_UNKNOWN && !is_derived && u->draft.partly_run[0] == 0)
-        primary_name_format(name, u->draft.partly_run, sizeof u->draft.partly_run);
+    if (reach == REACH_UNKNOWN && !parked_work_is_derived(r) && u->draft.partly_run[0] == 0)
+        primary_name_format(r->cause, u->draft.partly_run, sizeof u->draft.partly_run);
     return reach != REACH_DONE;
 }
 
-static bool is_owed(struct shadow_host *u, int dest, const struct outbox_row *r)
+// An event of a derived record that `has_firing` is owed only if that firing is.
+static bool is_owed(struct shadow_host *u, int dest, const struct outbox_row *r, bool has_firing)
 {
     int kind = kinds_of(u, dest, r) & OUTPUT_LETTERS ? PUBLISHED_DEAD_LETTER : PUBLISHED_OUTPUTS;
 
     if (topic_is_sink(r->topic) && fail_switch("sink_no_muting")) // negative control
         return true;
+    if (has_firing && parked_work_is_derived(r) && !(kinds_of(u, dest, r) & OUTPUT_ROWS))
+        return false;
     return has_not_run(u, r, (struct reach_question){kind, -1, r->topic});
 }
 
@@ -229,7 +139,7 @@ static int note_owed(void *arg, const struct outbox_row *r)
     struct shadow_host *u = arg;
     int dest = routed_topics_dest(&u->outputs, (const char *)r->topic.p);
 
-    if ((kinds_of(u, dest, r) & OUTPUT_ROWS) && (r->id == 0 || is_owed(u, dest, r)) &&
+    if ((kinds_of(u, dest, r) & OUTPUT_ROWS) && (r->id == 0 || is_owed(u, dest, r, true)) &&
         test_destination(u, r, plan_keys_destination))
         (void)hashmap_put(&u->owed_rows, row_name(u, r), u);
     return 0;
@@ -262,7 +172,7 @@ static int recheck_owed(void *arg, const struct outbox_row *r)
     int rc = 0;
 
     if (dest >= 0 || topic_is_sink(r->topic)) {
-        rc = is_owed(u, dest, r);
+        rc = is_owed(u, dest, r, r->id != 0);
         u->owes_parked = u->owes_parked || rc == 1;
         if (rc == 0 && r->id != 0 && (rc = is_firing_owed(u, dest, r)) == 1)
             u->draft.outdated += u->match == MATCH_HALTED && (kinds_of(u, dest, r) & OUTPUT_ROWS) &&
@@ -286,7 +196,7 @@ static int keep_if_owed(struct shadow_host *u, int dest, const struct outbox_row
     bool is_of_item = owner != NULL && !(kinds & OUTPUT_LETTERS) &&
                       !((kinds & OUTPUT_ROWS) && test_destination(u, r, plan_corrects_destination));
 
-    if (is_owed(u, dest, r)) {
+    if (is_owed(u, dest, r, is_of_item)) {
         u->owes_parked = true;
         (void)note_owed(u, r);
     } else if (!is_of_item) {
@@ -436,7 +346,7 @@ static int mark_spent(void *arg, const struct parked_row *r)
     // The switchover replaces those with the old version's.
     if (r->class == LEAT_ESINK || bytes_eq_str(r->entry, COMMANDS_ENTRY))
         return 0;
-    if (parked_reach_match(&u->reach, &p, r->entry) == REACH_UNKNOWN && r->offset >= 0 &&
+    if (parked_reach_match(&u->parked.reach, &p, r->entry) == REACH_UNKNOWN && r->offset >= 0 &&
         bytes_is_null(p->skipped))
         primary_name_format(buf_bytes(&u->name), u->draft.partly_run, sizeof u->draft.partly_run);
     if ((p == NULL || !bytes_is_null(p->skipped)) && u->draft.newly_parked++ == 0)
@@ -462,6 +372,10 @@ static int build_report(struct shadow_host *u, struct err *e)
 {
     buf_deinit(&u->draft.compared.examples);
     u->draft = (struct switch_report){.unpublished = u->shadow.primary.unpublished};
+    struct bytes ambiguous = parked_work_find_ambiguous(&u->parked);
+
+    if (!bytes_is_null(ambiguous))
+        primary_name_format(ambiguous, u->draft.partly_run, sizeof u->draft.partly_run);
     int rc = u->store->ops->park_scan(u->store, NULL, NULL, mark_spent, u, e);
     if (rc >= 0) // the match reads those marks
         rc = match_pending(u, &u->draft.pending, e);
@@ -583,8 +497,10 @@ static int on_refresh(struct shadow_hooks *f, struct err *e)
         return rc < 0 ? rc : LEAT_EAGAIN;
     rc = primary_file_read(u->file, e);
     f->keys = overtaken_listener(u->overtaken);
-    if (rc == 0 && u->deferred_commit != f->primary.commit_id)
-        load_deferred(u);
+    if (rc == 0 && u->parked_commit != f->primary.commit_id) {
+        parked_work_load(&u->parked, u->plan, u->pending);
+        u->parked_commit = f->primary.commit_id;
+    }
     if (rc == 0 && pending_handover_wants_match(u->pending))
         rc = transact(u, drop_unowed_firings, e);
     return rc < 0 ? rc : 0;
@@ -604,8 +520,8 @@ struct shadow_host *shadow_host_new(const char *primary_path, bool own_inputs)
     u->primary_path = heap_strdup(primary_path);
     u->own_inputs = own_inputs;
     u->pending = pending_handover_new();
-    hashmap_init(&u->deferred, 0);
-    u->deferred_commit = -1;
+    u->parked.old = &u->shadow.primary;
+    u->parked_commit = -1;
     hashmap_init(&u->owed_rows, random_entropy_u64());
     pthread_mutex_init(&u->lock, NULL);
     return u;
@@ -618,13 +534,11 @@ void shadow_host_free(struct shadow_host *u)
     comparison_free(u->comparison);
     pending_handover_free(u->pending);
     overtaken_free(u->overtaken);
-    parked_reach_deinit(&u->reach);
+    parked_work_deinit(&u->parked);
     arena_deinit(&u->arena);
     primary_file_close(u->file);
     outputs_deinit(&u->outputs);
     hashmap_deinit(&u->owed_rows);
-    hashmap_deinit(&u->deferred);
-    arena_deinit(&u->deferred_arena);
     buf_deinit(&u->name);
     buf_deinit(&u->draft.compared.examples);
     buf_deinit(&u->report.compared.examples);
@@ -698,6 +612,7 @@ static int open_pending(struct shadow_host *u, struct err *e)
                                         .store = u->store,
                                         .old_db = primary_file_db(u->file),
                                         .old_now = &u->shadow.primary.now,
+                                        .parked = &u->parked,
                                         .is_unprocessed = is_unprocessed,
                                         .arg = u};
     int rc = pending_handover_open(u->pending, &c, e);
@@ -731,7 +646,7 @@ int shadow_host_open(struct shadow_host *u, struct job_config *c, struct source 
     // A partition has the outputs of all shards, so one shard cannot compare its own with it.
     bool compares = u->is_from_start && !u->is_incomparable && !rebuild_needs_pause(c->plan) &&
                     !plan_is_sharded(c->plan);
-    u->reach.lineage = &u->changes.lineage;
+    u->parked.reach.lineage = &u->changes.lineage;
     u->overtaken = overtaken_new(&u->changes.lineage, &u->shadow.primary, c->store);
     u->comparison = comparison_new(c->plan, c->store, topics, compares, u->own_inputs);
     if (u->is_unchanged)

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/jobs/rebuild/parked_work.h"
+
+#include "runtime/base/failpoint.h"
+#include "runtime/base/heap.h"
+#include "runtime/base/random.h"
+#include "runtime/engine/errors/parked_record_locks.h"
+#include "runtime/jobs/rebuild/pending_handover.h"
+#include "runtime/plan/entities/plan_entities.h"
+
+bool parked_work_is_derived(const struct outbox_row *r)
+{
+    return r->cause.n >= 3 && memcmp(r->cause.p + r->cause.n - 3, "@-1", 3) == 0;
+}
+
+void parked_work_deinit(struct parked_work *w)
+{
+    parked_reach_deinit(&w->reach);
+    hashmap_deinit(&w->deferred);
+    arena_deinit(&w->arena);
+    buf_deinit(&w->name);
+}
+
+static bool is_owed_result(const struct primary_parked *p)
+{
+    return p->is_derived && bytes_is_null(p->skipped) && !bytes_eq_str(p->entry, COMMANDS_ENTRY) &&
+           !(p->already_published & PUBLISHED_OUTPUTS);
+}
+
+// --- postponed timers and windows ---
+
+static struct bytes deferred_name(struct parked_work *w, uint64_t op, struct bytes key)
+{
+    buf_clear(&w->name);
+    buf_append_be64(&w->name, op);
+    buf_append_bytes(&w->name, key);
+    return buf_bytes(&w->name);
+}
+
+static bool closes_windows(const struct plan *p, uint64_t op)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (n->n_outs[OUT_FINAL] > 0 && record_locks_operator(bytes_str(n->id)) == op)
+            return true;
+    return false;
+}
+
+// Notes that a failed record postpones the timers and windows of its key, from the record's event
+// time on. The time is capped at the watermark plus 1.
+static void note_deferred(struct parked_work *w, uint64_t op, const struct touch *t)
+{
+    struct arena *a = &w->arena;
+    int64_t time = t->time > t->watermark || t->time == INT64_MIN ? t->watermark + 1 : t->time;
+    struct buf key = BUF_EMPTY;
+    struct value v;
+
+    if (value_decode(FORMAT_STATE, t->key, a, &v, NULL) == 0 && value_force(&v, a, NULL) == 0 &&
+        value_key_bytes(&v, &key, NULL) == 0) {
+        struct bytes name = deferred_name(w, op, buf_bytes(&key));
+        int64_t *from = hashmap_get(&w->deferred, name);
+
+        if (from == NULL) {
+            from = arena_alloc(a, sizeof *from);
+            *from = time;
+            (void)hashmap_put(&w->deferred, name, from);
+        }
+        *from = time < *from ? time : *from;
+    }
+    buf_deinit(&key);
+}
+
+void parked_work_load(struct parked_work *w, const struct plan *p, struct pending_handover *h)
+{
+    struct touches all = {0};
+    bool watches_all = false; // the outputs of other operators may have the same keys and times
+    struct bytes name;
+    void *parked;
+
+    hashmap_deinit(&w->deferred);
+    hashmap_init(&w->deferred, random_entropy_u64());
+    arena_reset(&w->arena);
+    for (size_t i = 0; hashmap_next(&w->old->parked, &i, &name, &parked);)
+        for (const struct primary_parked *x = parked; x != NULL; x = x->next) {
+            (void)record_locks_decode(x->holds, &all);
+            watches_all = watches_all || is_owed_result(x);
+        }
+    for (size_t i = 0; i < all.n; i++) {
+        const struct touch *t = &all.items[i];
+
+        if (t->op == 0)
+            continue;
+        note_deferred(w, t->op, t);
+        pending_handover_watch(h, t->op);
+        if (closes_windows(p, t->op)) { // its outputs name no operator as their cause
+            note_deferred(w, record_locks_operator(BYTES_LIT("")), t);
+            watches_all = true;
+        }
+    }
+    if (watches_all)
+        pending_handover_watch_all(h);
+    heap_free(all.items);
+}
+
+static bool is_deferred(struct parked_work *w, struct bytes op, struct bytes key, int64_t time)
+{
+    if (bytes_is_null(key))
+        return false;
+    const int64_t *from =
+        hashmap_get(&w->deferred, deferred_name(w, record_locks_operator(op), key));
+
+    return from != NULL && time >= *from;
+}
+
+// --- questions ---
+
+static bool owes_nothing(const struct parked_work *w)
+{
+    return w->old->parked.n == 0 || fail_switch("follow_no_debts");
+}
+
+static const struct primary_parked *find_derived(struct parked_work *w, struct bytes key,
+                                                 int64_t time)
+{
+    struct parked_row r = {.offset = -1, .time = time, .key = key};
+
+    return hashmap_get(&w->old->parked, primary_name(&r, &w->name));
+}
+
+enum reach parked_work_ask(struct parked_work *w, const struct outbox_row *r,
+                           struct reach_question q)
+{
+    if (owes_nothing(w))
+        return REACH_DONE;
+    if (!parked_work_is_derived(r))
+        return parked_reach_ask(&w->reach, hashmap_get(&w->old->parked, r->cause), q);
+    const uint8_t *colon = memrchr(r->cause.p, ':', r->cause.n);
+
+    if (colon != NULL &&
+        is_deferred(w, bytes_of(r->cause.p, (size_t)(colon - r->cause.p)), r->key, r->time))
+        return REACH_OWED;
+    return parked_reach_ask(&w->reach, find_derived(w, r->key, r->time), q);
+}
+
+bool parked_work_has_result(struct parked_work *w, int node, struct bytes key, int64_t time)
+{
+    const struct plan_node *n = &w->reach.lineage->plan->nodes[node];
+
+    if (owes_nothing(w))
+        return false;
+    for (const struct primary_parked *p = find_derived(w, key, time); p != NULL; p = p->next)
+        if (is_owed_result(p) && parked_reach_may_enter(&w->reach, p->entry, node))
+            return true;
+    return is_deferred(w, bytes_str(n->id), key, time);
+}
+
+struct bytes parked_work_find_ambiguous(struct parked_work *w)
+{
+    struct bytes name;
+    void *parked;
+
+    for (size_t i = 0; hashmap_next(&w->old->parked, &i, &name, &parked);)
+        for (const struct primary_parked *p = parked; p != NULL; p = p->next)
+            if (is_owed_result(p) && parked_reach_is_ambiguous(&w->reach, p->entry))
+                return name;
+    return BYTES_NULL;
+}

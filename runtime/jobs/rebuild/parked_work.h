@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Finds the work that the old version has yet to do because of its parked records, so that the new
+// version publishes the outputs of that work at the switchover.
+//
+//   an output comes from                          it is matched with a parked record by
+//   an input record                               its position and place (parked_reach.h)
+//   a timer, window, join or buffer that fires    that item's operator, key and time
+//   any other derived record, such as a tick      the output's own key, time and place
+//
+// Only timers and windows have unique names. So any other parked derived record is an objection, as
+// is one whose results wait again on their way to an output of events.
+#ifndef LEAT_JOBS_REBUILD_PARKED_WORK_H
+#define LEAT_JOBS_REBUILD_PARKED_WORK_H
+
+#include "runtime/jobs/rebuild/parked_reach.h"
+
+struct pending_handover;
+
+// All zero is valid, but `old` and `reach.lineage` must be set before any use.
+struct parked_work {
+    const struct primary *old;
+    struct parked_reach reach;
+    // Keys whose timers and windows the old version has postponed because a record failed. Maps
+    // each to the event time from which they are postponed.
+    struct hashmap deferred;
+    struct arena arena;
+    struct buf name;
+};
+
+// Tests whether the row comes from a record that has no position in an input.
+bool parked_work_is_derived(const struct outbox_row *r);
+
+void parked_work_deinit(struct parked_work *w);
+// Reads the old version's locks anew, and watches the operators whose firings must be told apart.
+void parked_work_load(struct parked_work *w, const struct plan *p, struct pending_handover *h);
+// Finds whether the old version has run what caused the row, at the question's place.
+enum reach parked_work_ask(struct parked_work *w, const struct outbox_row *r,
+                           struct reach_question q);
+// Tests whether the old version has parked or postponed the node's result of this key and time.
+bool parked_work_has_result(struct parked_work *w, int node, struct bytes key, int64_t time);
+// Returns the primary_name() of a derived record that is an objection, or BYTES_NULL.
+struct bytes parked_work_find_ambiguous(struct parked_work *w);
+
+#endif
