@@ -28,6 +28,7 @@ enum statement {
     MARK_OLD,
     ADD_NEW,
     DEBT,
+    OVERDUE,
     UNREACHED,
     REACHED,
     DROP_CAUSE,
@@ -64,6 +65,8 @@ static const char *const statements[STATEMENTS] = {
                                  " ON CONFLICT DO UPDATE SET at = ?5, in_new ="
                                  " iif(kind < 2, 1 + (in_old = 1 AND at <> ?5), in_new + 1)",
     [DEBT] = UPDATE "debt = 1" ITEM " AND kind = ?4 AND at = ?5",
+    [OVERDUE] = UPDATE "debt = 1" OF_KEY " AND name > CAST(?3 || x'00' AS BLOB)"
+                       " AND name < CAST(?3 || x'01' AS BLOB) AND firing NOT NULL AND at >= ?5",
     [UNREACHED] = UPDATE "in_old = 1 WHERE op = ?1 AND in_old = 0 AND firing NOT NULL AND at > ?3"
                          " AND kind <> ?4 AND CAST(name AS TEXT) GLOB ?2",
     [REACHED] = UPDATE "in_old = 0 WHERE op = ?1 AND kind = ?2 AND firing NOT NULL AND at <= ?3",
@@ -141,8 +144,9 @@ int pending_table_has(struct pending_table *t, const char *op, struct err *e)
 int pending_table_change(struct pending_table *t, const char *op, const struct pending_item *x,
                          int64_t parent, struct bytes cause, struct err *e)
 {
-    int rc = parent != 0 && x->kind < PENDING_RECORD
-                 ? run(t, SET_ASIDE, DB_ARGS(ITEM_ARGS(op, x), db_int(parent)), NULL, e)
+    int64_t replaced = bytes_is_null(cause) ? parent : 0; // a firing that may lose its row
+    int rc = (parent != 0 || !bytes_is_null(cause)) && x->kind < PENDING_RECORD
+                 ? run(t, SET_ASIDE, DB_ARGS(ITEM_ARGS(op, x), db_int(replaced)), NULL, e)
                  : 0;
 
     if (rc != 0)
@@ -207,6 +211,12 @@ int pending_table_put_debt(struct pending_table *t, const char *op, const struct
                            struct err *e)
 {
     return run(t, DEBT, DB_ARGS(ITEM_ARGS(op, x)), NULL, e);
+}
+
+int pending_table_put_overdue(struct pending_table *t, const char *op, const struct pending_item *x,
+                              struct err *e)
+{
+    return run(t, OVERDUE, DB_ARGS(ITEM_ARGS(op, x)), NULL, e);
 }
 
 int pending_table_put_unreached(struct pending_table *t, const char *op, const char *names,

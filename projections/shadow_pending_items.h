@@ -47,8 +47,9 @@ int pending_table_has(struct pending_table *t, const char *op, struct err *e) LE
 // --- in a step ---
 
 // Notes that a timer was set or cancelled, inside the firing `parent` or 0, by the record `cause`
-// or BYTES_NULL. Its last firing no longer counts, unless this follows from another item, which
-// the primary version may still hold. The last firing then keeps its row, under a name of its own.
+// or BYTES_NULL. Its last firing no longer counts, unless this follows from such a record or from
+// another item, which the primary version may still hold. The last firing then keeps its row, under
+// a name of its own.
 int pending_table_change(struct pending_table *t, const char *op, const struct pending_item *x,
                          int64_t parent, struct bytes cause, struct err *e) LEAT_CHECKED;
 // Notes a firing under the new number *firing. Buffered records with one name share the number of
@@ -70,6 +71,9 @@ int pending_table_put_new(struct pending_table *t, const char *op, const struct 
 // Gives an existing row a debt for this match.
 int pending_table_put_debt(struct pending_table *t, const char *op, const struct pending_item *x,
                            struct err *e) LEAT_CHECKED;
+// Does the same for the earlier firings of a timer that have kept their rows, from `x->at` on.
+int pending_table_put_overdue(struct pending_table *t, const char *op, const struct pending_item *x,
+                              struct err *e) LEAT_CHECKED;
 // Notes as pending in the old version what has fired by event time after `horizon`, under a name
 // that matches the GLOB pattern `names`.
 int pending_table_put_unreached(struct pending_table *t, const char *op, const char *names,

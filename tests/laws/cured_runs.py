@@ -71,17 +71,23 @@ input%s:select { "i" }%s
 """
 TIMERS = (':by "id":process { on = function(v, ctx) ctx.state.i, ctx.state.n = v.i, v.n %s end, '
           "timer = function(name, ctx) local s = ctx.state %s end }")
-ONE_TIMER = 'ctx:timer("b", ctx.time + 1)'
-WINDOW = ':by "id":window { size = "1m" }:aggregate { i = max "i", n = last "n" }:final()'
+ONE_TIMER = 'ctx:timer("b", ctx.time + 5000)'
+TWO_TIMERS = 'ctx:timer("a", ctx.time + 5000) ' + ONE_TIMER
+BY_NAME = 'return name == "a" and { i = s.i + 10, n = 1 } or { i = s.i, n = s.n }'
+AGAIN = "s.i = s.i + 1000 if s.i < 4000 then ctx:timer(name, ctx.time + 5000) end "
+WINDOW = ':by "id":window { %s }:aggregate { i = max "i", n = last "n" }:final()'
 # Operators whose results have no offset, and whether two of their items can have the same name.
 ORIGINS = {
-    WINDOW: False,
+    WINDOW % 'size = "1m"': False,
+    WINDOW % 'size = "2m", every = "1m"': False,
+    WINDOW % 'gap = "30s"': False,
     ':by "id":join(input:where "i > 50":by "id", '
     '{ as = "r", within = { "0s", "1m" }, kind = "left" })': True,
     TIMERS % (ONE_TIMER, "return { i = s.i, n = s.n }"): False,
     TIMERS % (ONE_TIMER, "ctx:emit { i = s.i + 10, n = 1 } return { i = s.i, n = s.n }"): False,
-    TIMERS % ('ctx:timer("a", ctx.time + 1) ' + ONE_TIMER,
-              'return name == "a" and { i = s.i + 10, n = 1 } or { i = s.i, n = s.n }'): False,
+    TIMERS % (TWO_TIMERS, BY_NAME): False,
+    TIMERS % (TWO_TIMERS, AGAIN + BY_NAME): False,
+    TIMERS % (ONE_TIMER, AGAIN + BY_NAME): False,
 }
 DERIVED = """job "j" { version = %d, edition = 4 }
 local input = from "in"
@@ -97,6 +103,7 @@ class Case(NamedTuple):
     live: dict  # those of the new version's live run
     may_be_held: bool
     objection: str = OBJECTION
+    has_late: bool = False  # then a rebuild may differ, and only the receiver checks for repeats
 
 
 def _is_overtaken(records, fault, shared):
@@ -133,11 +140,26 @@ def draw(seed):
                 _is_overtaken(records[:cut], fault, OPERATORS[operator]))
 
 
-def _partly_run(seed, r, old, new, sinks, may_be_held):
-    steps = [f't:send("in", {{ id = "k{i}", i = {i}, n = {n} }}, '
-             f'{{ key = "k{i}", time = {START + i * SECOND} }})'
-             for i, n in enumerate([1, '"bad"', *r.choices([1, '"bad"'], k=2)])]
-    steps.append('t:advance "5m"')
+def _distinct_keys(r):
+    return [*(f't:send("in", {{ id = "k{i}", i = {i}, n = {n} }}, '
+              f'{{ key = "k{i}", time = {START + i * SECOND} }})'
+              for i, n in enumerate([1, '"bad"', *r.choices([1, '"bad"'], k=2)])), 't:advance "5m"']
+
+
+def _repeated_keys(r, delays=(0,)):
+    """Returns steps in which a key comes again, before or after its timers and windows are due."""
+    steps = ['t:send("in", { id = "c", i = 0, n = 1 }, { key = "c" }) t:advance "5m"']
+    now = 300
+    for i in range(1, r.randint(3, 7)):
+        key, n, pause = r.choice("aab"), r.choice((1, 1, '"bad"')), r.choice((1, 40, 90, 300))
+        time = START + (now - r.choice(delays)) * SECOND
+        steps.append(f't:send("in", {{ id = "{key}", i = {i}, n = {n} }}, '
+                     f'{{ key = "{key}", time = {time} }}) t:advance "{pause}s"')
+        now += pause
+    return steps
+
+
+def _partly_run(seed, r, steps, old, new, sinks, may_be_held):
     # The simulated receiver would stop the job at a repeat, even at one that was announced.
     switch = ['heard = t:switch("new.lua", { accept = true }) or ""',
               f'assert(not heard:find "{PARTLY}", "sent [] {PARTLY}")']
@@ -156,7 +178,7 @@ def draw_branched(seed):
     function = r.choice(("", FAILS))
     new = BRANCHED % (2, edit + branch, sinks[0], split + wait + function, sinks[1])
     may_have_written = not function and "seen" in branch  # a removed function is not analysed
-    return _partly_run(seed, r, old, new, sinks, bool(split) or may_have_written)
+    return _partly_run(seed, r, _distinct_keys(r), old, new, sinks, bool(split) or may_have_written)
 
 
 def draw_derived(seed):
@@ -170,18 +192,20 @@ def draw_derived(seed):
     old, new = (DERIVED % (version, origin, branch, sinks[0],
                            before + split + wait + function + after, sinks[1])
                 for version, function in ((1, FAILS), (2, r.choice(("", "", FAILS)))))
-    return _partly_run(seed, r, old, new, sinks, bool(wait) or ORIGINS[origin])
+    return _partly_run(seed, r, _repeated_keys(r), old, new, sinks, bool(wait) or ORIGINS[origin])
 
 
 def draw_postponed(seed):
     """Draws a job whose parked records postpone the results of only one of two like operators."""
     r = random.Random(f"postponed {seed}")
     origin, after = r.choice(list(ORIGINS)), r.choice(("", ':by "i"'))
-    sinks = r.sample(list(SINKS), 2)
-    old, new = (DERIVED % (version, ":sort()" + function + origin, 'input:where "i >= 0"' + origin,
+    wait, has_late = r.choice(("", ":sort()")), r.random() < 0.4 and ":process" not in origin
+    sinks = [':http "web"'] * 2 if has_late else r.sample(list(SINKS), 2)
+    old, new = (DERIVED % (version, wait + function + origin, 'input:where "i >= 0"' + origin,
                            sinks[0], after, sinks[1])
                 for version, function in ((1, FAILS), (2, ":map(function(v) return v end)")))
-    return _partly_run(seed, r, old, new, sinks, ORIGINS[origin])
+    steps = _repeated_keys(r, (0, 90) if has_late else (0,))
+    return _partly_run(seed, r, steps, old, new, sinks, ORIGINS[origin])._replace(has_late=has_late)
 
 
 def judge(case, edited, live):
@@ -191,6 +215,8 @@ def judge(case, edited, live):
         return "failed", f"the job does not run: {live if got else edited}"
     if case.objection in edited:
         return ("held", None) if case.may_be_held else ("failed", "held without cause")
+    if case.has_late:
+        return "not repeated", None
     if Counter(got[1].split()) != Counter(want[1].split()):
         return "failed", f"events are repeated or lost: {got[0]} instead of [{want[1]}]"
     return "equal", None

@@ -210,13 +210,6 @@ enum reach parked_reach_match(struct parked_reach *r, const struct primary_parke
     return most;
 }
 
-bool parked_reach_may_enter(struct parked_reach *r, struct bytes entry, int node)
-{
-    const struct entry *x = entry_of(r, entry);
-
-    return x->node == node || x->node < 0;
-}
-
 bool parked_reach_is_ambiguous(struct parked_reach *r, struct bytes entry)
 {
     return entry_of(r, entry)->is_ambiguous;

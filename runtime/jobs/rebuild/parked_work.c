@@ -3,6 +3,7 @@
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/random.h"
 #include "runtime/engine/errors/parked_record_locks.h"
 #include "runtime/jobs/rebuild/pending_handover.h"
@@ -21,13 +22,15 @@ void parked_work_deinit(struct parked_work *w)
     buf_deinit(&w->name);
 }
 
-static bool is_owed_result(const struct primary_parked *p)
+bool parked_work_is_result(const struct primary_parked *p)
 {
     return p->is_derived && bytes_is_null(p->skipped) && !bytes_eq_str(p->entry, COMMANDS_ENTRY) &&
            !(p->already_published & PUBLISHED_OUTPUTS);
 }
 
 // --- postponed timers and windows ---
+
+#define NOT_POSTPONED ((struct postponed){INT64_MAX, INT64_MAX})
 
 static struct bytes deferred_name(struct parked_work *w, uint64_t op, struct bytes key)
 {
@@ -57,14 +60,14 @@ static void note_deferred(struct parked_work *w, uint64_t op, const struct touch
     if (value_decode(FORMAT_STATE, t->key, a, &v, NULL) == 0 && value_force(&v, a, NULL) == 0 &&
         value_key_bytes(&v, &key, NULL) == 0) {
         struct bytes name = deferred_name(w, op, buf_bytes(&key));
-        int64_t *from = hashmap_get(&w->deferred, name);
+        struct postponed *x = hashmap_get(&w->deferred, name);
 
-        if (from == NULL) {
-            from = arena_alloc(a, sizeof *from);
-            *from = time;
-            (void)hashmap_put(&w->deferred, name, from);
+        if (x == NULL) {
+            x = arena_alloc(a, sizeof *x);
+            *x = NOT_POSTPONED;
+            (void)hashmap_put(&w->deferred, name, x);
         }
-        *from = time < *from ? time : *from;
+        *x = (struct postponed){min_i64(x->from, time), min_i64(x->watermark, t->watermark)};
     }
     buf_deinit(&key);
 }
@@ -82,7 +85,7 @@ void parked_work_load(struct parked_work *w, const struct plan *p, struct pendin
     for (size_t i = 0; hashmap_next(&w->old->parked, &i, &name, &parked);)
         for (const struct primary_parked *x = parked; x != NULL; x = x->next) {
             (void)record_locks_decode(x->holds, &all);
-            watches_all = watches_all || is_owed_result(x);
+            watches_all = watches_all || parked_work_is_result(x);
         }
     for (size_t i = 0; i < all.n; i++) {
         const struct touch *t = &all.items[i];
@@ -101,14 +104,22 @@ void parked_work_load(struct parked_work *w, const struct plan *p, struct pendin
     heap_free(all.items);
 }
 
-static bool is_deferred(struct parked_work *w, struct bytes op, struct bytes key, int64_t time)
+struct postponed parked_work_postponed(struct parked_work *w, struct bytes op, struct bytes key)
 {
     if (bytes_is_null(key))
-        return false;
-    const int64_t *from =
+        return NOT_POSTPONED;
+    const struct postponed *x =
         hashmap_get(&w->deferred, deferred_name(w, record_locks_operator(op), key));
 
-    return from != NULL && time >= *from;
+    return x != NULL ? *x : NOT_POSTPONED;
+}
+
+static bool is_deferred(struct parked_work *w, struct bytes op, struct bytes key, int64_t time,
+                        int64_t due)
+{
+    struct postponed x = parked_work_postponed(w, op, key);
+
+    return time >= x.from && due > x.watermark;
 }
 
 // --- questions ---
@@ -135,32 +146,47 @@ enum reach parked_work_ask(struct parked_work *w, const struct outbox_row *r,
         return parked_reach_ask(&w->reach, hashmap_get(&w->old->parked, r->cause), q);
     const uint8_t *colon = memrchr(r->cause.p, ':', r->cause.n);
 
-    if (colon != NULL &&
-        is_deferred(w, bytes_of(r->cause.p, (size_t)(colon - r->cause.p)), r->key, r->time))
+    if (colon != NULL && is_deferred(w, bytes_of(r->cause.p, (size_t)(colon - r->cause.p)), r->key,
+                                     r->time, INT64_MAX))
         return REACH_OWED;
     return parked_reach_ask(&w->reach, find_derived(w, r->key, r->time), q);
 }
 
-bool parked_work_has_result(struct parked_work *w, int node, struct bytes key, int64_t time)
+// An entry is an operator's id, or that and a suffix such as "/final" (job_park.c).
+static bool is_entry_of(const struct parked_work *w, struct bytes entry, struct bytes op)
 {
-    const struct plan_node *n = &w->reach.lineage->plan->nodes[node];
+    const struct sketch *was = &w->reach.lineage->was;
+    const uint8_t *slash = memrchr(entry.p, '/', entry.n);
 
+    for (int i = 0; i < was->n_nodes; i++)
+        if (bytes_eq_str(entry, was->nodes[i].id))
+            return bytes_eq(entry, op);
+    return slash != NULL && bytes_eq(bytes_of(entry.p, (size_t)(slash - entry.p)), op);
+}
+
+bool parked_work_has_result(struct parked_work *w, struct bytes op, struct bytes key, int64_t time,
+                            int64_t due)
+{
     if (owes_nothing(w))
         return false;
     for (const struct primary_parked *p = find_derived(w, key, time); p != NULL; p = p->next)
-        if (is_owed_result(p) && parked_reach_may_enter(&w->reach, p->entry, node))
+        if (parked_work_is_result(p) && is_entry_of(w, p->entry, op))
             return true;
-    return is_deferred(w, bytes_str(n->id), key, time);
+    return is_deferred(w, op, key, time, due);
 }
 
-struct bytes parked_work_find_ambiguous(struct parked_work *w)
+int64_t parked_work_count_results(struct parked_work *w, struct bytes *ambiguous)
 {
     struct bytes name;
+    int64_t n = 0;
     void *parked;
 
+    *ambiguous = BYTES_NULL;
     for (size_t i = 0; hashmap_next(&w->old->parked, &i, &name, &parked);)
-        for (const struct primary_parked *p = parked; p != NULL; p = p->next)
-            if (is_owed_result(p) && parked_reach_is_ambiguous(&w->reach, p->entry))
-                return name;
-    return BYTES_NULL;
+        for (const struct primary_parked *p = parked; p != NULL; p = p->next) {
+            n += parked_work_is_result(p);
+            if (parked_work_is_result(p) && parked_reach_is_ambiguous(&w->reach, p->entry))
+                *ambiguous = name;
+        }
+    return n;
 }

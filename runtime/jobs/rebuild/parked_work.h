@@ -8,8 +8,8 @@
 //   a timer, window, join or buffer that fires    that item's operator, key and time
 //   any other derived record, such as a tick      the output's own key, time and place
 //
-// Only timers and windows have unique names. So any other parked derived record is an objection, as
-// is one whose results wait again on their way to an output of events.
+// Only timers and windows have unique names. So any other parked derived record is *ambiguous*, as is
+// one whose results wait again on their way to an output of events.
 #ifndef LEAT_JOBS_REBUILD_PARKED_WORK_H
 #define LEAT_JOBS_REBUILD_PARKED_WORK_H
 
@@ -17,12 +17,17 @@
 
 struct pending_handover;
 
+// A key's results wait if their time is at least `from`, and they were not due at `watermark`.
+struct postponed {
+    int64_t from, watermark;
+};
+
 // All zero is valid, but `old` and `reach.lineage` must be set before any use.
 struct parked_work {
     const struct primary *old;
     struct parked_reach reach;
     // Keys whose timers and windows the old version has postponed because a record failed. Maps
-    // each to the event time from which they are postponed.
+    // each to a struct postponed.
     struct hashmap deferred;
     struct arena arena;
     struct buf name;
@@ -30,6 +35,8 @@ struct parked_work {
 
 // Tests whether the row comes from a record that has no position in an input.
 bool parked_work_is_derived(const struct outbox_row *r);
+// Tests for a parked *result*: a derived record whose outputs have yet to be published.
+bool parked_work_is_result(const struct primary_parked *p);
 
 void parked_work_deinit(struct parked_work *w);
 // Reads the old version's locks anew, and watches the operators whose firings must be told apart.
@@ -37,9 +44,13 @@ void parked_work_load(struct parked_work *w, const struct plan *p, struct pendin
 // Finds whether the old version has run what caused the row, at the question's place.
 enum reach parked_work_ask(struct parked_work *w, const struct outbox_row *r,
                            struct reach_question q);
-// Tests whether the old version has parked or postponed the node's result of this key and time.
-bool parked_work_has_result(struct parked_work *w, int node, struct bytes key, int64_t time);
-// Returns the primary_name() of a derived record that is an objection, or BYTES_NULL.
-struct bytes parked_work_find_ambiguous(struct parked_work *w);
+// Returns what the old operator `op` has postponed for the key, or INT64_MAX twice.
+struct postponed parked_work_postponed(struct parked_work *w, struct bytes op, struct bytes key);
+// Tests whether the result of that operator, key and time is parked or postponed. `due` is the
+// watermark at which it is emitted, or INT64_MAX if it is known to be pending.
+bool parked_work_has_result(struct parked_work *w, struct bytes op, struct bytes key, int64_t time,
+                            int64_t due);
+// Counts the parked results, and gives the primary_name() of an ambiguous one, or BYTES_NULL.
+int64_t parked_work_count_results(struct parked_work *w, struct bytes *ambiguous);
 
 #endif

@@ -361,6 +361,21 @@ static int put_matched(void *arg, const struct pending_item *x)
                                  l->halted && l->subject->node >= 0, l->err);
 }
 
+// A timer that is parked or postponed may have fired in the new version, and been set again by work
+// that the old version has yet to do. An edit may have moved that firing to an earlier time.
+static int put_overdue(struct listing *l, const struct pending_item *x)
+{
+    struct parked_work *w = l->h->config.parked;
+    struct bytes op = bytes_str(l->subject->old_id);
+    struct pending_item first = *x;
+
+    if (!parked_work_has_result(w, op, x->key, x->at, INT64_MAX))
+        return 0;
+    if (l->subject->has_changed && !l->subject->may_repeat)
+        first.at = min_i64(x->at, parked_work_postponed(w, op, x->key).from);
+    return pending_table_put_overdue(l->h->table, l->subject->id, &first, l->err);
+}
+
 static int put_old(void *arg, const struct pending_item *x)
 {
     struct listing *l = arg;
@@ -376,6 +391,8 @@ static int put_old(void *arg, const struct pending_item *x)
     if (rc == 0 && x->kind == PENDING_UNMATCHED && has_expired(l, x))
         return 0;
     l->h->n_old++;
+    if (rc == 0 && x->kind < PENDING_RECORD)
+        rc = put_overdue(l, x);
     if (rc == 0)
         rc = splits_put_parts(&l->subject->horizons, l->h->table, x, l->err);
     if (rc < 0)
@@ -439,13 +456,15 @@ static int put_debt(void *arg, const struct pending_row *r)
 
     if (!r->has_fired || x.kind < PENDING_RECORD || !bytes_eq_str(r->op, s->id))
         return 0;
+    int64_t due = add_saturated(x.at, s->horizons.was.delay[pending_lane(&x)]);
+
     if (x.kind == PENDING_RECORD)
         x.key = pending_record_key(&x);
     else if (x.kind == PENDING_WINDOW)
         x.at--;
     else
         x.at = add_saturated(x.at, s->horizons.was.stored.ahead[pending_lane(&x)]);
-    return parked_work_has_result(l->h->config.parked, s->node, x.key, x.at)
+    return parked_work_has_result(l->h->config.parked, bytes_str(s->old_id), x.key, x.at, due)
                ? pending_table_put_debt(l->h->table, s->id, &r->item, l->err)
                : 0;
 }

@@ -51,7 +51,8 @@ struct shadow_host {
     struct pending_handover *pending;
     struct overtaken *overtaken;
     struct parked_work parked;
-    int64_t parked_commit; // the old version's commit when that was loaded
+    int64_t parked_commit;  // the old version's commit when that was loaded
+    int64_t n_parked_again; // how many of its results the new version has parked too
     enum { MATCH_NONE, MATCH_RUNNING, MATCH_HALTED } match; // the open match of pending items
     size_t n_deliveries;      // how many deliveries of the step have been taken
     struct hashmap owed_rows; // topic and key of row changes to publish at the switchover
@@ -349,6 +350,7 @@ static int mark_spent(void *arg, const struct parked_row *r)
     if (parked_reach_match(&u->parked.reach, &p, r->entry) == REACH_UNKNOWN && r->offset >= 0 &&
         bytes_is_null(p->skipped))
         primary_name_format(buf_bytes(&u->name), u->draft.partly_run, sizeof u->draft.partly_run);
+    u->n_parked_again += p != NULL && parked_work_is_result(p) && bytes_eq(p->entry, r->entry);
     if ((p == NULL || !bytes_is_null(p->skipped)) && u->draft.newly_parked++ == 0)
         describe_parked(u, r);
     snprintf(name, sizeof name, PUBLISHED_PREFIX "%lld", (long long)r->id);
@@ -368,17 +370,25 @@ static int note_other_outputs(struct shadow_host *u, struct err *e)
     return u->store->ops->number_put(u->store, OTHER_OUTPUTS_NUMBER, has_others, e);
 }
 
+// An ambiguous result is harmless if none has run in the new version, and nothing is published.
+static void note_ambiguous_result(struct shadow_host *u)
+{
+    struct bytes name;
+    int64_t n = parked_work_count_results(&u->parked, &name);
+
+    if (!bytes_is_null(name) && (u->n_parked_again != n || u->draft.owed > 0))
+        primary_name_format(name, u->draft.partly_run, sizeof u->draft.partly_run);
+}
+
 static int build_report(struct shadow_host *u, struct err *e)
 {
     buf_deinit(&u->draft.compared.examples);
     u->draft = (struct switch_report){.unpublished = u->shadow.primary.unpublished};
-    struct bytes ambiguous = parked_work_find_ambiguous(&u->parked);
-
-    if (!bytes_is_null(ambiguous))
-        primary_name_format(ambiguous, u->draft.partly_run, sizeof u->draft.partly_run);
+    u->n_parked_again = 0;
     int rc = u->store->ops->park_scan(u->store, NULL, NULL, mark_spent, u, e);
     if (rc >= 0) // the match reads those marks
         rc = match_pending(u, &u->draft.pending, e);
+    note_ambiguous_result(u);
     if (rc >= 0)
         rc = u->store->ops->number_put(u->store, OWED_NUMBER, u->draft.owed, e);
     if (rc >= 0)
