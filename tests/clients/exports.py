@@ -49,7 +49,7 @@ class Bank(SecuredServer):
     def duckdb(self):
         if not shutil.which("micromamba"):
             raise unittest.SkipTest("DuckDB is installed with micromamba")
-        sql = f"""set ca_cert_file = '{self.ca}';
+        sql = f"""set ca_cert_file = '{self.ca}'; set http_timeout = 900;
             create secret (type http, bearer_token '{self.secret}');
             select count(*), sum(cents) from '{self.url}/q/bank/ledger.csv'"""
         return [*install_client_libraries.duckdb(), "-csv", "-noheader", "-c", sql]

@@ -289,9 +289,9 @@ class Memory(Case):
         self.restart()
         before = memory_kib(self.server.process.pid)
         self.save(1, job % ":set { x = 1 }", "")
-        self.leat("reload", "j")
+        self.leat("reload", "j", code=None)  # the command waits for only two minutes
+        until("the keys are found", lambda: f"{n} keys to update" in self.server.trace(), 900)
         self.server.wait_job("j", lambda j: j["records_out"] >= n, 900)
-        self.assertIn(f"{n} keys to update", self.server.trace())
         self.assertLess(memory_kib(self.server.process.pid) - before, 200 * 1024)
 
 

@@ -84,7 +84,7 @@ class HalfFail(Case):
         self.server.kill()
         self.server.start()
         peak = max(peak, deliver([*range(0, KEYS, 25), KEYS]))
-        self.assertEqual({len(sent) for sent in ids.values()}, {1}, "a key's order")
+        self.assertEqual({len(sent) for sent in list(ids.values())}, {1}, "a key's order")
         print(f"{self.id()}: {KEYS} keys, a peak of {peak:.0f} MiB")
         self.assertLess(peak, size(float("inf"), 128))
 
