@@ -129,6 +129,31 @@ void query_part_put_statement(const struct query_request *q, struct db_stmt *s,
     put_result_options(q, out);
 }
 
+// A date string has no divisor, so that field holds what its warnings need: '#', a digit of flags,
+// and the pattern. To an earlier release, this is a divisor that equals no number.
+enum { MIXES_FORMATS = 1, MIXES_ZONES = 2 };
+
+static struct bytes divisor_field(const struct sql_item *x, struct arena *a)
+{
+    int flags = (x->mixes_formats ? MIXES_FORMATS : 0) | (x->mixes_zones ? MIXES_ZONES : 0);
+
+    if (x->divisor.n > 0 || (flags == 0 && x->pattern == NULL))
+        return x->divisor;
+    return bytes_str(arena_printf(a, "#%d%s", flags, x->pattern != NULL ? x->pattern : ""));
+}
+
+static void read_divisor_field(struct bytes field, struct arena *a, struct sql_item *x)
+{
+    if (field.n < 2 || field.p[0] != '#') {
+        x->divisor = field;
+        return;
+    }
+    x->mixes_formats = (field.p[1] & MIXES_FORMATS) != 0;
+    x->mixes_zones = (field.p[1] & MIXES_ZONES) != 0;
+    if (field.n > 2)
+        x->pattern = arena_printf(a, "%.*s", (int)field.n - 2, (const char *)field.p + 2);
+}
+
 struct bytes query_part_types(int edition, struct db_stmt *s, const struct column *const *types,
                               struct arena *a)
 {
@@ -152,7 +177,7 @@ struct bytes query_part_types(int edition, struct db_stmt *s, const struct colum
         put_number(&out, x->date_format);
         put_number(&out, x->divided);
         put_string(&out, x->zone);
-        put_string(&out, x->divisor);
+        put_string(&out, divisor_field(x, a));
     }
     return arena_move(a, &out);
 }
@@ -371,7 +396,7 @@ int query_part_read_types(struct bytes encoded, struct arena *a, struct part_sta
         x->date_format = (enum sql_date_format)take_number(&c, 0, DATE_FORMAT_SECOND);
         x->divided = (enum sql_unit)take_number(&c, 0, UNIT_YEAR);
         x->zone = take_string(&c);
-        x->divisor = take_string(&c);
+        read_divisor_field(take_string(&c), a, x);
         column->inferred = x;
     }
     return finish(&c, e);

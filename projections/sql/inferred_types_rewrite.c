@@ -200,6 +200,8 @@ void sql_inferred_compound(struct typer *t, struct sql_results *r, int i, struct
 
         decimal = sql_holds_exact(t, x) ? x : decimal;
         date = x->date_format != DATE_FORMAT_OTHER || x->mixes_formats ? x : date;
+        if (k > 0)
+            sql_warn_of_patterns(t, &r->parts[k - 1][i], x, false);
         can_collate &= x->from < x->to &&
                        (sql_holds(x, HELD_DECIMAL) || x->kind == KIND_TEXT || x->kind == KIND_NULL);
     }

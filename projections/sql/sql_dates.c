@@ -226,6 +226,7 @@ void sql_date_either(struct typer *t, const struct sql_item *a, const struct sql
         out->date_format = date->date_format;
     else
         out->mixes_formats = is_date(date) || a->mixes_formats || b->mixes_formats;
+    out->pattern = sql_pattern_either(t, a, b);
     out->is_either = true;
     out->mixes_zones = a->mixes_zones || b->mixes_zones;
     if (a->kind == KIND_NULL || b->kind == KIND_NULL || bytes_eq(a->zone, b->zone))
@@ -261,6 +262,8 @@ void sql_warn_of_date_formats(struct typer *t, const struct sql_item *x, int n)
         for (int k = 0; k < n; k++)
             if (i != k)
                 warn_of_format(t, &x[i], &x[k]);
+    for (int i = 1; i < n; i++)
+        sql_warn_of_patterns(t, &x[i - 1], &x[i], false);
 }
 
 // What an operand reads, in relation to the date. The highest value that applies counts.
@@ -326,6 +329,8 @@ void sql_compare_dates(struct typer *t, struct sql_item **x, int n, enum sql_coe
             date.mixes_zones = true;
         }
     }
+    for (int i = 1; i < n && !has_time; i++)
+        sql_warn_of_patterns(t, x[0], x[i], how == COERCE_ORDER);
     for (int i = 0; i < n && (has_time || at >= 0); i++) {
         reject_unquoted(t, x[i]);
         if (has_time || i == at)

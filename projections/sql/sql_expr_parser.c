@@ -276,7 +276,7 @@ static struct sql_item concat(struct typer *t, struct bytes sign, struct sql_ite
         return of_kind(KIND_ANY);
     sql_to_display(t, x);
     sql_to_display(t, y);
-    return of_kind(KIND_TEXT);
+    return sql_concatenated(t, x, y);
 }
 
 static struct sql_item bits(struct typer *t, const struct sql_item *x)
@@ -500,14 +500,14 @@ static struct sql_item name(struct typer *t)
     tree_reduce_text(t, tree_mark(t), EXPR_LITERAL, from);
     if (sql_is(first, "true") || sql_is(first, "false"))
         return (struct sql_item){.kind = KIND_INTEGER, .constant = true, .truth = true};
-    if (sql_is(first, "current_timestamp") || sql_is(first, "current_date") ||
-        sql_is(first, "current_time"))
+    if (sql_is(first, "current_time"))
+        return (struct sql_item){
+            .kind = KIND_TEXT, .unit = UNIT_DATE, .pattern = sql_pattern_of_format(t, "%T")};
+    if (sql_is(first, "current_timestamp") || sql_is(first, "current_date"))
         return (struct sql_item){.kind = KIND_TEXT,
                                  .unit = UNIT_DATE,
                                  .date_format = sql_is(first, "current_date") ? DATE_FORMAT_DAY
-                                                : sql_is(first, "current_time")
-                                                    ? DATE_FORMAT_OTHER
-                                                    : DATE_FORMAT_SECOND};
+                                                                              : DATE_FORMAT_SECOND};
     typer_give_up(t, arena_printf(t->arena, "unknown column %s", column));
     return of_kind(KIND_ANY);
 }

@@ -187,9 +187,12 @@ static struct sql_item date_of(struct typer *t, const struct call *c)
         return in_unit(KIND_REAL, UNIT_DAYS);
     if (strcasecmp(c->name, "date") == 0)
         return date_text(DATE_FORMAT_DAY);
-    if (strcasecmp(c->name, "time") == 0 || has_arg(t, c, "'subsec"))
-        return date_text(DATE_FORMAT_OTHER);
-    return date_text(DATE_FORMAT_SECOND);
+    bool is_clock = strcasecmp(c->name, "time") == 0, subsec = has_arg(t, c, "'subsec");
+    if (!is_clock && !subsec)
+        return date_text(DATE_FORMAT_SECOND);
+    struct sql_item out = date_text(DATE_FORMAT_OTHER);
+    out.pattern = sql_pattern_of_format(t, !subsec ? "%T" : is_clock ? "%R:%f" : "%F %R:%f");
+    return out;
 }
 
 // Returns the result type of strftime, which depends on its format.
@@ -398,6 +401,7 @@ static struct sql_item result(struct typer *t, struct call *c, enum rule rule)
         sql_check_format(t, &first);
         zone = as_date(t, c, 1);
         out = formatted(t, c);
+        out.pattern = sql_pattern_of_strftime(t, &first);
         out.zone = out.unit == UNIT_DATE ? zone : BYTES_NULL;
         return out;
     case SECONDS:

@@ -63,6 +63,7 @@ struct sql_item {
     const struct sql_relation *element_of; // the json_each or json_tree whose `value` this is
     enum sql_unit unit;
     enum sql_date_format date_format;
+    const char *pattern;    // any other format of a date string (sql_date_patterns.c), or NULL
     bool is_either;         // the value is one of several, as in CASE or UNION
     bool mixes_formats;     // the value is a date's string or another, as in coalesce(date(a), b)
     bool mixes_zones;       // the value is a local date in only some rows
@@ -334,6 +335,19 @@ void sql_date_either(struct typer *t, const struct sql_item *a, const struct sql
 void sql_compare_dates(struct typer *t, struct sql_item **x, int n, enum sql_coercion how);
 // Formats a time like date() or datetime(), but keeps any finer digits so that it sorts correctly.
 void sql_format_date(int64_t ms, enum sql_date_format date_format, char out[DATETIME_TEXT_SIZE]);
+
+// --- date strings in other formats: sql_date_patterns.c ---
+
+const char *sql_pattern_of_format(struct typer *t, const char *format);
+const char *sql_pattern_of_strftime(struct typer *t, const struct sql_item *format);
+// Returns the pattern of a value that is either `a` or `b`, as in CASE.
+const char *sql_pattern_either(struct typer *t, const struct sql_item *a, const struct sql_item *b);
+// Returns the type of a || b.
+struct sql_item sql_concatenated(struct typer *t, const struct sql_item *a,
+                                 const struct sql_item *b);
+// Sets t->warning if one of two compared values has a pattern that the other may not have.
+void sql_warn_of_patterns(struct typer *t, const struct sql_item *a, const struct sql_item *b,
+                          bool orders);
 
 // --- user-defined SQL functions: sql_functions.c ---
 

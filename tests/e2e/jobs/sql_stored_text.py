@@ -126,6 +126,37 @@ class StoredText(unittest.TestCase):
         self.assertIn("loses its time zone",
                       self.remarks("select at > coalesce(date(at, 'Asia/Tokyo'), day) from t"))
 
+    def test_a_date_in_another_format_gets_a_warning_unless_both_sides_have_it(self) -> None:
+        for condition in ("date(at) || ' 23:59:59' > day", "time(at) > '9:00'",
+                          "time(at) = '10:00'", "time(at) between '09:00' and '10:00'",
+                          "strftime('%H', at) > '9'", "strftime('%Y-%m', at) >= '2026-03-01'",
+                          "strftime('%d.%m.%Y', at) > '31.01.2026'", "current_time > 9",
+                          "strftime('%Y-%m', at) = date(day)", "max(time(at), '9:00')",
+                          "coalesce(time(at), shift) > '09:00:00'",
+                          "'5' in (select strftime('%d', at))"):
+            self.assertIn("as a string", self.remarks(f"select {condition} from t"), condition)
+        for condition in ("time(at) > '09:00:00'", "time(at) >= '09:00' and time(at) < '17:00'",
+                          "strftime('%H', at) > 9", "strftime('%Y-%m', at) in ('2026-03', '')",
+                          "strftime('%d.%m.', at) = '05.03.'", "time(at) > time(day)",
+                          "date(at) >= strftime('%Y-%m-01', day)", "date(at) || ' 23:59' > at",
+                          "date(at) || ' 23:59:59' > datetime(day)",
+                          "coalesce(time(at), '00:00:00') > '09:00:00'",
+                          "cast(time(at) as text) > shift"):
+            sql = f"select id from t where id = 1 and {condition}"
+            self.assertEqual(self.cells(sql), [1], sql)
+            self.assertNotIn("as a string", self.remarks(sql), sql)
+        local = "select at > date(at, 'Asia/Tokyo') || ' 12:00%s' from t"
+        self.assertIn("loses its time zone", self.remarks(local % ""))
+        self.assertNotIn("loses its time zone", self.remarks(local % " Asia/Tokyo"))
+
+    def test_a_merge_knows_the_formats_of_dates(self) -> None:
+        sql = ("select at, day, time(at) as clock, coalesce(date(at), day) as mixed,"
+               " coalesce(date(at, 'Asia/Tokyo'), day) as zoned from t")
+        for result, warns in (("mixed < day", True), ("zoned < at", True), ("clock > '9:00'", True),
+                              ("clock > '09:00:00'", False)):
+            done = self.server.leat("query", "j", sql, "--merge", f"select {result} from rows")
+            self.assertEqual("date" in done.err, warns, result)
+
     def test_a_date_keeps_its_format_and_zone_among_alternatives(self) -> None:
         days = ("with recursive days(d) as (select '2026-03-01' union"
                 " select date(d, '+1 day') from days where d < '2026-03-09') select d from days")
