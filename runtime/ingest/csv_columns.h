@@ -77,8 +77,9 @@ struct csv_columns {
     bool comma_decimals;  // a cell like 3,50 or the separator ";" suggests decimal commas
     bool comma_separated; // some file is separated by commas, so decimal commas are unlikely
     struct arena arena;
-    struct buf notes;    // notes for the user, each ended by \n
-    bool noted_not_utf8; // the user has already been warned about lines that are not UTF-8
+    struct buf notes;        // notes for the user, each ended by \n
+    bool noted_not_utf8;     // the user has already been warned about lines that are not UTF-8
+    bool noted_empty_string; // a warning has already named a "" that is read as an empty cell
 };
 
 void csv_columns_init(struct csv_columns *cs);

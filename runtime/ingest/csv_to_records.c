@@ -463,6 +463,31 @@ static bool is_rule(struct lines *l)
     return true;
 }
 
+// Warns once of "" in a file that does not quote all its strings, where it means the empty string.
+// In a file of one column, many programs also write a null that way, to avoid an empty line.
+static void detect_empty_string(struct lines *l)
+{
+    if (l->columns->noted_empty_string || l->csv.row.n < l->csv.n)
+        return;
+    for (size_t i = 0; i < l->csv.n; i++) {
+        const struct csv_cell *cell = &l->csv.row.cells[i];
+
+        if (l->csv.of[i] == NULL || cell->formula)
+            continue;
+        if (!cell->quoted)
+            l->csv.has_bare_cell |= cell->text.n == 0 || (l->csv.n > 1 && cell->text.p[0] >= 'A');
+        else if (cell->text.n == 0 && l->csv.empty_string_line == 0)
+            l->csv.empty_string_line = l->line;
+    }
+    if (!l->csv.has_bare_cell || l->csv.empty_string_line == 0)
+        return;
+    l->columns->noted_empty_string = true;
+    buf_printf(
+        &l->columns->notes,
+        "%s:%lld has \"\", which is read as a missing value; to keep empty strings, send JSON\n",
+        l->file, (long long)l->csv.empty_string_line);
+}
+
 static int record(struct lines *l, struct lines_call *c)
 {
     int rc = check_length(l, c->e);
@@ -500,6 +525,7 @@ int csv_lines_next(struct lines *l, struct lines_call *c)
         if (rc != 1)
             break;
         lines_skip(l, c, used);
+        detect_empty_string(l);
         if (!csv_row_is_empty(&l->csv.row) && !repeats_names(l) && !is_rule(l))
             return record(l, c);
     }

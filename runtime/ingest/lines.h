@@ -56,6 +56,8 @@ struct lines {
         int64_t sum_line; // line of the latest row if its label is "Total", else 0
         char sum[COLUMN_SAMPLE_SIZE];
         int64_t n_sums, n_rules, n_repeats; // rows of each kind that were met, for the notes
+        int64_t empty_string_line; // line of the first "", or 0
+        bool has_bare_cell; // a word or an empty cell has no quotes
         struct buf out;
     } csv;
 };

@@ -163,6 +163,15 @@ class Notes(Records):
         self.expect("a,n\n" + ("x" * 10000 + ",1\n") * 300 + "Total sales,300\n", 301,
                     [self.SUM.format(302, "Total sales")], "--csv")
 
+    def test_an_empty_string_that_the_file_tells_from_null(self) -> None:
+        note = 'f:2 has "", which is read as a missing value; to keep empty strings, send JSON'
+        self.expect('a,b\n1,""\n2,\n3,""\n', 3, [note], "--csv")
+        self.assertEqual(self.values(), [{"a": 1}, {"a": 2}, {"a": 3}] * 2)
+        self.expect('a,b\n1,""\n2,x\n', 2, [note], "--csv")
+        self.expect('a\n""\n\nx\n', 1, [note], "--csv")
+        for text in '"a","b"\n"1",""\n\n', '"a","b"\n1,""\n', 'a,b\n"x",\n', 'a\n""\nx\n':
+            self.expect(text, 1, [], "--csv")
+
     def test_drawn_lines(self) -> None:
         self.expect("id;sum\n--;---\n1;2,50\n==;==\n", 1,
                     ["f:2 is only a separator line, and is skipped",
