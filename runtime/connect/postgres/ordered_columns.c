@@ -98,6 +98,22 @@ static bool publish(struct pg_receiver *f, char *shown, const char *text)
     return is_new;
 }
 
+// Logs the columns that would be misordered where the plan cannot follow them.
+static void note_unfollowed(const struct plan *p, const struct pg_table *t)
+{
+    struct buf names = BUF_EMPTY;
+
+    for (const struct pg_column *c = t->columns; c < t->columns + t->n_columns; c++)
+        if (pg_type_text_order(pg_type_element(c->type)) >= PG_ORDER_TIMESTAMPTZ)
+            buf_printf(&names, "%s%s", names.n > 0 ? ", " : "", c->name);
+    if (names.n > 0)
+        trace_job(TRACE_INFO, p->job,
+                  "PostgreSQL: inside JSON, in an array or after a topic, these columns of %s are "
+                  "strings that do not sort by value, so convert them before ordering: %s",
+                  t->name, buf_cstr(&names));
+    buf_deinit(&names);
+}
+
 void ordered_columns_check(struct pg_session *v, struct pg_session_table *s)
 {
     struct pg_receiver *f = v->receiver;
@@ -133,6 +149,7 @@ void ordered_columns_check(struct pg_session *v, struct pg_session_table *s)
                       c->name, t->name);
         }
     }
+    note_unfollowed(f->plan, t);
     if (publish(f, f->sources[s - v->tables].order_warning, all))
         for (int i = 0; i < n; i++)
             trace_job(TRACE_WARN, f->plan->job, "PostgreSQL: %s", warnings[i]);
