@@ -273,6 +273,7 @@ static void reader_close(struct query_reader *base)
     db_stmt_free(r->commit);
     db_stmt_free(r->source);
     db_stmt_free(r->view_errors);
+    db_stmt_free(r->view_backlog);
     if (!r->borrowed)
         db_close(r->db);
     arena_deinit(&r->arena);

@@ -46,9 +46,12 @@ struct reader {
     struct pager **pagers;  // one for each query of the plan; NULL until it has been paged
     struct db_stmt *position, *next;
     struct result_finder results;
-    struct db_stmt *commit;      // selects the file's incarnation, its last commit and its epochs
-    struct db_stmt *source;      // selects whether the stored plan reads a topic
-    struct db_stmt *view_errors; // of query_view_errors.c; NULL until it is needed
+    struct db_stmt *commit;       // selects the file's incarnation, its last commit and its epochs
+    struct db_stmt *source;       // selects whether the stored plan reads a topic
+    struct db_stmt *view_errors;  // of query_view_errors.c; NULL until it is needed
+    struct db_stmt *view_backlog; // selects a view with stored changes; NULL until it is needed
+    uint64_t filled;              // what the changes of views may fill, as in question.reads
+    bool knows_filled;
 };
 
 struct collector {
@@ -67,6 +70,8 @@ struct collector {
     struct pager *pager; // supplies the rows instead of the question; or NULL
 };
 
+// Returns the bit of question.reads for a table.
+uint64_t query_read_bit(const struct ddl *d, const char *table);
 // Prepares a read-only statement under the authorizer for queries.
 int reader_prepare(struct reader *r, struct bytes sql, struct db_stmt **out,
                    struct err *e) LEAT_CHECKED;

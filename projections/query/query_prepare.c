@@ -12,8 +12,7 @@
 #include "projections/views/compile/view_compile.h"
 #include "runtime/base/err_tag.h"
 
-// Returns the bit of question.reads for a table.
-static uint64_t read_bit(const struct ddl *d, const char *table)
+uint64_t query_read_bit(const struct ddl *d, const char *table)
 {
     for (int i = 0; i < d->n_materialized && i < 63; i++)
         if (strcasecmp(d->materialized[i].name, table) == 0)
@@ -26,7 +25,7 @@ static bool may_read(void *ctx, const struct db_access *a)
     struct reader *r = ctx;
 
     r->read_partitioned |= query_tables_is_partitioned(r->ddl, r->plan, a->table);
-    r->reads |= read_bit(r->ddl, a->table);
+    r->reads |= query_read_bit(r->ddl, a->table);
     return query_may((void *)(uintptr_t)r->ddl, a);
 }
 

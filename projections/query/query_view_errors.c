@@ -5,6 +5,7 @@
 
 #include "projections/upgrade/sqlite_repair.h"
 #include "projections/views/compile/view_compile.h"
+#include "runtime/plan/lint/plan_lint_totals.h"
 
 enum { VIEWS_WITH_A_BIT = 63 };
 
@@ -31,8 +32,8 @@ static bool question_reads(const struct ddl *d, const struct question *asked, st
 }
 
 // The remark has no error message, since that may quote data, which does not belong in a header.
-int query_view_errors_remark(struct reader *r, const struct question *asked, struct collector *c,
-                             struct err *e)
+static int warn_of_errors(struct reader *r, const struct question *asked, struct collector *c,
+                          struct err *e)
 {
     static const char sql[] =
         "SELECT stage, view FROM _leat_view_errors WHERE stage > ?1 ORDER BY stage LIMIT 1";
@@ -57,6 +58,48 @@ int query_view_errors_remark(struct reader *r, const struct question *asked, str
         db_reset(r->view_errors);
     }
     return rc < 0 ? rc : 0;
+}
+
+static uint64_t filled_by_views(struct reader *r)
+{
+    if (r->stored != NULL) // such a plan has no operators
+        return UINT64_MAX;
+    for (int i = 0; !r->knows_filled && i < r->plan->n_tables; i++)
+        if (plan_filling_view(r->plan, i) != NULL)
+            r->filled |= query_read_bit(r->ddl, r->plan->tables[i].name);
+    r->knows_filled = true;
+    return r->filled;
+}
+
+// The position includes a record as soon as the changes that it causes in views are stored.
+static int warn_of_backlog(struct reader *r, const struct question *asked, struct collector *c,
+                           struct err *e)
+{
+    static const char sql[] = "SELECT view FROM _leat_view_changes LIMIT 1";
+
+    if (r->ddl->n_materialized == 0 || (asked->reads & filled_by_views(r)) == 0)
+        return 0;
+
+    int rc = r->view_backlog == NULL ? reader_prepare(r, bytes_str(sql), &r->view_backlog, e) : 0;
+    if (rc == 0)
+        rc = db_next(r->view_backlog, e);
+    if (rc != 1)
+        return rc;
+    struct bytes view = db_column_text(r->view_backlog, 0);
+    c->out->warning = arena_printf(c->arena,
+                                   "the changes of view %.*s are still being emitted, so any table "
+                                   "that they fill is only partly updated",
+                                   BYTES_FMT(view));
+    db_reset(r->view_backlog);
+    return 0;
+}
+
+int query_view_errors_remark(struct reader *r, const struct question *asked, struct collector *c,
+                             struct err *e)
+{
+    int rc = warn_of_errors(r, asked, c, e);
+
+    return rc == 0 && c->out->warning == NULL ? warn_of_backlog(r, asked, c, e) : rc;
 }
 
 void query_warn_of_repair(struct reader *r, struct collector *c)

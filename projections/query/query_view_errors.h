@@ -7,7 +7,8 @@
 
 #include "projections/query/query_internal.h"
 
-// Sets c->out->warning if a view that the question reads, also through other views, has errors.
+// Sets c->out->warning if a view that the question reads, also through other views, has errors,
+// or if what it reads may await the stored changes of a view.
 // Call it in the transaction that has read the rows.
 int query_view_errors_remark(struct reader *r, const struct question *asked, struct collector *c,
                              struct err *e) LEAT_CHECKED;

@@ -3,8 +3,10 @@
 
 #include "runtime/base/trace.h"
 #include "runtime/jobs/broker_backend.h"
+#include "runtime/plan/lint/plan_lint_totals.h"
 #include "runtime/plan/plan_errors.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/plan/sinks/plan_postgres_targets.h"
 #include "scripts/script.h"
 
 // Logs what the job cannot detect with the settings of a source.
@@ -14,6 +16,11 @@ static void note_limits(const struct plan *p, const struct plan_source *s)
         trace_job(TRACE_INFO, p->job,
                   "%s is read as Protobuf without a schema id, so a record of another message may "
                   "be misread instead of parked",
+                  s->topic);
+    if (s->debezium.on)
+        trace_job(TRACE_INFO, p->job,
+                  "a null in %s may stand for a numeric NaN or infinity, unless the connector has "
+                  "decimal.handling.mode=string",
                   s->topic);
     if (s->debezium.complete_snapshots)
         trace_job(TRACE_INFO, p->job,
@@ -25,6 +32,30 @@ static void note_limits(const struct plan *p, const struct plan_source *s)
                   "%s is polled, so in rare cases the job misses that PostgreSQL was restored from "
                   "a copy of its files, and skips the events that reuse transaction ids",
                   s->topic);
+}
+
+// Logs the faults that the job's tables and sinks make possible.
+static void note_output_limits(const struct plan *p)
+{
+    if (plan_is_sharded(p) && p->rows_by_key)
+        trace_job(
+            TRACE_INFO, p->job,
+            "shards = \"by key\" is not checked for computed keys or ctx.db:sql: if two shards "
+            "write one row, each has a part of its result. `leat test --shards` detects that");
+    if (plan_postgres_target(p, 0) != NULL)
+        trace_job(
+            TRACE_INFO, p->job,
+            "if rows written to PostgreSQL come back through another job, that loop is "
+            "detected only within this server, and for the same host name, port and database");
+    for (int i = 0; i < p->n_tables; i++) {
+        const char *view = p->tables[i].select == NULL ? plan_filling_view(p, i) : NULL;
+
+        if (view != NULL)
+            trace_job(TRACE_INFO, p->job,
+                      "table %s is filled from the changes of view %s, which can take several "
+                      "commits. Until the last one, queries and mirrors see it partly updated",
+                      p->tables[i].name, view);
+    }
 }
 
 void startup_warn_of_laws(const struct plan *p)
@@ -39,6 +70,7 @@ void startup_warn_of_laws(const struct plan *p)
     for (int i = 0; i < p->n_nodes; i++)
         if (p->nodes[i].kind == NODE_SOURCE)
             note_limits(p, &p->nodes[i].source);
+    note_output_limits(p);
 }
 
 void startup_warn_of_compaction(const struct plan *p, struct backend *h)

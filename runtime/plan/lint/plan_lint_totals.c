@@ -16,6 +16,7 @@
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/lint/plan_lint_changes.h"
 #include "runtime/plan/plan_columns.h"
+#include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"
 
 // --- records that lead to several ---
@@ -148,6 +149,21 @@ static void lint_second_view(struct plan *p, const struct plan_node *changes, st
                   changes->changes.name, fan.view, plan_node_word(output), output->line, fan.view);
 }
 
+static bool is_view_changes(const struct plan *p, const struct plan_node *n)
+{
+    return n->kind == NODE_CHANGES && n->changes.table >= 0 &&
+           p->tables[n->changes.table].select != NULL;
+}
+
+const char *plan_filling_view(const struct plan *p, int table)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        for (int k = i + 1; k < p->n_nodes && is_view_changes(p, &p->nodes[i]); k++)
+            if (plan_node_feeds(p, &p->nodes[k], table) && plan_reaches(p, i, k))
+                return p->nodes[i].changes.name;
+    return NULL;
+}
+
 void plan_lint_totals(struct plan *p)
 {
     struct fan_out *fans = arena_zalloc(&p->arena, ((size_t)p->n_nodes + 1) * sizeof *fans);
@@ -169,8 +185,7 @@ void plan_lint_totals(struct plan *p)
         }
         if (n->kind == NODE_AGGREGATE && n->on_changelog)
             lint_aggregate(p, i, fans);
-        if (n->kind != NODE_CHANGES || n->changes.table < 0 ||
-            p->tables[n->changes.table].select == NULL)
+        if (!is_view_changes(p, n))
             continue;
         if (fans[i].view != NULL)
             lint_second_view(p, n, fans[i]);

@@ -8,5 +8,7 @@
 
 // Warns of aggregates that publish partial results; a part of plan_pass_lint.
 void plan_lint_totals(struct plan *p);
+// Returns the name of a materialized view whose changes fill the table or view, or NULL.
+const char *plan_filling_view(const struct plan *p, int table);
 
 #endif

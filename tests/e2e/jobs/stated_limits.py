@@ -1,0 +1,60 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a server reports the wrong results that it cannot prevent."""
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.server import Server, main, until
+
+# Each commit emits one change of v, and the job stops at the last one.
+FILLED = """job "j" { edition = 4, commit = { bytes = 1 }, errors = { park = "stop" } }
+from "in" :explode("ids", "id") :into(table "t" "id integer primary key")
+local changes = view("v", "select id from t", { materialized = true, key = "id" }):changes()
+changes :to "out"
+changes :into(table "u" "id integer primary key check (id < 3)")
+view("w", "select count(*) as n from u", { materialized = true })
+view("x", "select n from w", { materialized = true })
+"""
+
+
+class StatedLimits(unittest.TestCase):
+    def start(self, job: str, *args: str) -> Server:
+        server = Server("--topic", "in=2", "--verbose", *args, command="run")
+        server.args.insert(0, server.file("job.lua", job))
+        return self.enterContext(server)
+
+    def test_a_query_warns_while_a_view_fills_its_table(self) -> None:
+        server = self.start(FILLED)
+
+        def ask(sql: str) -> tuple[int, bool]:
+            answer = server.request("POST", "/v1/jobs/j/sql", {"sql": sql})
+            return answer.json[0]["n"], "partly updated" in answer.headers.get("Leat-Remark", "")
+
+        server.settled("j")
+        self.assertEqual(ask("select n from w"), (0, False))
+        server.produce("in", {"ids": [1, 2, 3]})
+        until(server.trace, lambda: ask("select n from w")[0] == 2)
+        for sql in "select n from w", "select n from x", "select count(*) as n from u":
+            self.assertEqual(ask(sql), (2, True), sql)
+        self.assertEqual(ask("select count(*) as n from v"), (3, False))
+        self.assertIn("partly", server.leat("query", "j", "select n from w").err)
+        self.assertIn("table u is filled from the changes of view v", server.trace())
+        self.assertNotIn("table t is filled", server.trace())
+
+    def test_the_log_names_debeziums_null(self) -> None:
+        server = self.start("""job "j" { edition = 4 }
+            from "in" { format = "debezium" } :into(table "t" "id integer primary key")""")
+        until(server.trace, lambda: "may stand for a numeric NaN" in server.trace())
+
+    def test_the_log_names_computed_shard_keys(self) -> None:
+        server = self.start("""job "j" { edition = 4, shards = "by key" }
+            from "in" { key = "n" } :select { id = "n % 3" }
+              :into(table "t" "id integer primary key")""", "--shards", "j=2")
+        until(server.trace, lambda: "not checked for computed keys" in server.trace())
+
+
+if __name__ == "__main__":
+    main()
