@@ -149,6 +149,11 @@ class StoredText(unittest.TestCase):
         self.assertIn("loses its time zone", self.remarks(local % ""))
         self.assertNotIn("loses its time zone", self.remarks(local % " Asia/Tokyo"))
 
+    def test_a_parameter_is_taken_to_have_the_format_of_strftime(self) -> None:
+        query = """query "q" "select id from t where strftime('%%Y-%%m', at) = %s" """
+        self.assertIn("as a string", self.check(query % "day"))
+        self.assertNotIn("as a string", self.check(query % ":month"))
+
     def test_a_merge_knows_the_formats_of_dates(self) -> None:
         sql = ("select at, day, time(at) as clock, coalesce(date(at), day) as mixed,"
                " coalesce(date(at, 'Asia/Tokyo'), day) as zoned from t")
