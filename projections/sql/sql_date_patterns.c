@@ -189,9 +189,9 @@ static bool compares_well(struct typer *t, const struct sql_item *date, const st
         return true; // sql_dates.c formats it or warns
     if (orders && !sorts_by_time(date->pattern))
         return false;
-    if (x->kind == KIND_PARAM) // the query defines the format that its callers must use
+    if (x->kind != KIND_INTEGER && sql_is_made_of_parameters(t, x)) // the query sets their format
         return true;
-    if (x->kind != KIND_TEXT && x->kind != KIND_ANY) // as numbers
+    if (x->kind != KIND_TEXT && x->kind != KIND_ANY && x->kind != KIND_PARAM) // as numbers
         return strpbrk(date->pattern, "-:/ ") == NULL;
     return agree(date->pattern, pattern_of(t, x)) ||
            (orders && (is_prefix_bound(t, x, date) || is_prefix_bound(t, date, x)));

@@ -24,8 +24,7 @@ static void reject_unquoted(struct typer *t, const struct sql_item *x)
                      BYTES_FMT(text));
 }
 
-// Returns whether `x` has a parameter and no identifiers, like :shift or '-' || :n || ' days'.
-static bool is_made_of_parameters(const struct typer *t, const struct sql_item *x)
+bool sql_is_made_of_parameters(const struct typer *t, const struct sql_item *x)
 {
     bool found = false;
 
@@ -61,7 +60,7 @@ static const char *probe_text(struct typer *t, const struct sql_item *x)
 {
     if (t->unparsed != NULL || t->rc < 0 || sql_is_typed(x))
         return NULL;
-    return is_string(t, x) || is_made_of_parameters(t, x) ? typer_repeat(t, x) : NULL;
+    return is_string(t, x) || sql_is_made_of_parameters(t, x) ? typer_repeat(t, x) : NULL;
 }
 
 // Rejects the argument `x` if the SQL expression `probe`, which uses it, yields null. SQLite itself
@@ -121,7 +120,7 @@ void sql_require_fixed(struct typer *t, struct sql_item *x, bool is_modifier)
         return;
     if (t->stored)
         typer_wrap(t, x, "_leat_fixed(", is_modifier ? ", 1)" : ", 0)");
-    else if (is_modifier && !t->file && !is_made_of_parameters(t, x)) // those are probed
+    else if (is_modifier && !t->file && !sql_is_made_of_parameters(t, x)) // those are probed
         typer_wrap(t, x, "_leat_no_zone(", ")");
 }
 

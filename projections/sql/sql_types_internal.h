@@ -333,6 +333,8 @@ void sql_date_either(struct typer *t, const struct sql_item *a, const struct sql
                      struct sql_item *out);
 // Gives a string that is compared with date() or datetime() that format, or else sets t->warning.
 void sql_compare_dates(struct typer *t, struct sql_item **x, int n, enum sql_coercion how);
+// Returns whether `x` has a parameter and no identifiers, like :shift or '-' || :n || ' days'.
+bool sql_is_made_of_parameters(const struct typer *t, const struct sql_item *x);
 // Formats a time like date() or datetime(), but keeps any finer digits so that it sorts correctly.
 void sql_format_date(int64_t ms, enum sql_date_format date_format, char out[DATETIME_TEXT_SIZE]);
 

@@ -150,7 +150,8 @@ class StoredText(unittest.TestCase):
         self.assertNotIn("loses its time zone", self.remarks(local % " Asia/Tokyo"))
 
     def test_a_parameter_is_taken_to_have_the_format_of_strftime(self) -> None:
-        query = """query "q" "select id from t where strftime('%%Y-%%m', at) = %s" """
+        query = """query "q" { params = { month = "text" },
+            sql = "select :month as m from t where strftime('%%Y-%%m', at) = %s" }"""
         self.assertIn("as a string", self.check(query % "day"))
         self.assertNotIn("as a string", self.check(query % ":month"))
 
