@@ -7,6 +7,7 @@
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/effects/fan_out.h"
 #include "runtime/plan/plan_lookup_joins.h"
+#include "runtime/plan/sinks/plan_sinks.h"
 
 struct entry {
     int node;          // in the new version, or -1
@@ -83,14 +84,25 @@ static void trace_entry(const struct lineage *l, int old_node, struct entry *x)
     arena_deinit(&a);
 }
 
-// An entry of -1 stands for any operator.
+static bool rekeys_output(const struct plan *p, int node)
+{
+    const struct plan_node *n = p->nodes;
+
+    for (int i = node + 1; i < p->n_nodes && n[node].kind == NODE_BY; i++)
+        if ((n[i].kind == NODE_TO || plan_node_sink(&n[i]) != NULL) && plan_reaches(p, node, i))
+            return true;
+    return n[node].kind == NODE_TO && n[node].to.has_key;
+}
+
+// Rows under another key count as events. An entry of -1 stands for any operator.
 static bool leads_to_events(const struct lineage *l, int entry, struct arena *a)
 {
     const bool *reached = entry >= 0 ? downstream_of(&l->is, l->plan, entry, a) : NULL;
     bool *events = plan_event_outputs(l->plan), found = false;
 
     for (int i = 0; i < l->plan->n_nodes; i++)
-        found = found || (events[i] && (reached == NULL || reached[i]));
+        if (reached == NULL || reached[i])
+            found = found || events[i] || rekeys_output(l->plan, i);
     heap_free(events);
     return found;
 }
@@ -99,7 +111,7 @@ static bool is_ambiguous(const struct lineage *l, int entry, struct arena *a)
 {
     const struct plan_node *nodes = l->plan->nodes;
 
-    if (entry < 0 ||
+    if (entry < 0 || plan_node_has(&nodes[entry], TRAIT_DEADLINES) ||
         (nodes[entry].n_outs[OUT_FINAL] == 0 && !plan_node_has(&nodes[entry], TRAIT_TIMERS)))
         return leads_to_events(l, entry, a);
     const bool *reached = downstream_of(&l->is, l->plan, entry, a);
@@ -208,6 +220,14 @@ enum reach parked_reach_match(struct parked_reach *r, const struct primary_parke
         most = reach;
     }
     return most;
+}
+
+bool parked_reach_makes_records(struct parked_reach *r, struct bytes entry)
+{
+    const struct plan_node *nodes = r->lineage->plan->nodes;
+    int i = entry_of(r, entry)->node;
+
+    return i >= 0 && (nodes[i].kind == NODE_EVERY || nodes[i].kind == NODE_CHANGES);
 }
 
 bool parked_reach_is_ambiguous(struct parked_reach *r, struct bytes entry)

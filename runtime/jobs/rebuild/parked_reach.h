@@ -42,6 +42,8 @@ enum reach parked_reach_ask(struct parked_reach *r, const struct primary_parked 
 // the same work, and sets *list to it. That is NULL if the result is REACH_DONE.
 enum reach parked_reach_match(struct parked_reach *r, const struct primary_parked **list,
                               struct bytes entry);
+// Tests for `every` and changes(), whose records are derived although they may have an offset.
+bool parked_reach_makes_records(struct parked_reach *r, struct bytes entry);
 // Tests whether the events of a derived record at the entry may be taken for those of another.
 bool parked_reach_is_ambiguous(struct parked_reach *r, struct bytes entry);
 

@@ -22,9 +22,10 @@ void parked_work_deinit(struct parked_work *w)
     buf_deinit(&w->name);
 }
 
-bool parked_work_is_result(const struct primary_parked *p)
+bool parked_work_is_result(struct parked_work *w, const struct primary_parked *p)
 {
-    return p->is_derived && bytes_is_null(p->skipped) && !bytes_eq_str(p->entry, COMMANDS_ENTRY) &&
+    return (p->is_derived || parked_reach_makes_records(&w->reach, p->entry)) &&
+           bytes_is_null(p->skipped) && !bytes_eq_str(p->entry, COMMANDS_ENTRY) &&
            !(p->already_published & PUBLISHED_OUTPUTS);
 }
 
@@ -85,7 +86,7 @@ void parked_work_load(struct parked_work *w, const struct plan *p, struct pendin
     for (size_t i = 0; hashmap_next(&w->old->parked, &i, &name, &parked);)
         for (const struct primary_parked *x = parked; x != NULL; x = x->next) {
             (void)record_locks_decode(x->holds, &all);
-            watches_all = watches_all || parked_work_is_result(x);
+            watches_all = watches_all || parked_work_is_result(w, x);
         }
     for (size_t i = 0; i < all.n; i++) {
         const struct touch *t = &all.items[i];
@@ -170,7 +171,7 @@ bool parked_work_has_result(struct parked_work *w, struct bytes op, struct bytes
     if (owes_nothing(w))
         return false;
     for (const struct primary_parked *p = find_derived(w, key, time); p != NULL; p = p->next)
-        if (parked_work_is_result(p) && is_entry_of(w, p->entry, op))
+        if (parked_work_is_result(w, p) && is_entry_of(w, p->entry, op))
             return true;
     return is_deferred(w, op, key, time, due);
 }
@@ -184,8 +185,8 @@ int64_t parked_work_count_results(struct parked_work *w, struct bytes *ambiguous
     *ambiguous = BYTES_NULL;
     for (size_t i = 0; hashmap_next(&w->old->parked, &i, &name, &parked);)
         for (const struct primary_parked *p = parked; p != NULL; p = p->next) {
-            n += parked_work_is_result(p);
-            if (parked_work_is_result(p) && parked_reach_is_ambiguous(&w->reach, p->entry))
+            n += parked_work_is_result(w, p);
+            if (parked_work_is_result(w, p) && parked_reach_is_ambiguous(&w->reach, p->entry))
                 *ambiguous = name;
         }
     return n;

@@ -6,10 +6,11 @@
 //   an output comes from                          it is matched with a parked record by
 //   an input record                               its position and place (parked_reach.h)
 //   a timer, window, join or buffer that fires    that item's operator, key and time
-//   any other derived record, such as a tick      the output's own key, time and place
+//   any other derived record                      the output's own key, time and place
 //
-// Only timers and windows have unique names. So any other parked derived record is *ambiguous*, as is
-// one whose results wait again on their way to an output of events.
+// Only timers and windows have unique names, and a rebuild does not repeat ticks or deadlines as
+// they were. So any other parked derived record is *ambiguous*, as is one whose results wait again.
+// That matters if it leads to an output of events, or of rows under another key.
 #ifndef LEAT_JOBS_REBUILD_PARKED_WORK_H
 #define LEAT_JOBS_REBUILD_PARKED_WORK_H
 
@@ -36,7 +37,7 @@ struct parked_work {
 // Tests whether the row comes from a record that has no position in an input.
 bool parked_work_is_derived(const struct outbox_row *r);
 // Tests for a parked *result*: a derived record whose outputs have yet to be published.
-bool parked_work_is_result(const struct primary_parked *p);
+bool parked_work_is_result(struct parked_work *w, const struct primary_parked *p);
 
 void parked_work_deinit(struct parked_work *w);
 // Reads the old version's locks anew, and watches the operators whose firings must be told apart.

@@ -29,7 +29,11 @@ void pending_report_add(struct pending_report *out, enum pending_fate fate,
     *x = (struct pending_example){.kind = r->item.kind, .at = r->item.at};
     key_text_format(r->op, x->op, sizeof x->op);
     key_text_format(r->item.key, x->key, sizeof x->key);
-    key_text_format(r->item.name, x->name, sizeof x->name);
+    struct bytes name = r->item.name;
+
+    if (r->item.kind < PENDING_RECORD && name.n > 0) // an earlier firing has a NUL and its number
+        name.n = strnlen((const char *)name.p, name.n);
+    key_text_format(name, x->name, sizeof x->name);
 }
 
 static void object_to_moved(long long n, int kind, int from, const char *risk, struct buf *out)

@@ -350,7 +350,8 @@ static int mark_spent(void *arg, const struct parked_row *r)
     if (parked_reach_match(&u->parked.reach, &p, r->entry) == REACH_UNKNOWN && r->offset >= 0 &&
         bytes_is_null(p->skipped))
         primary_name_format(buf_bytes(&u->name), u->draft.partly_run, sizeof u->draft.partly_run);
-    u->n_parked_again += p != NULL && parked_work_is_result(p) && bytes_eq(p->entry, r->entry);
+    u->n_parked_again +=
+        p != NULL && parked_work_is_result(&u->parked, p) && bytes_eq(p->entry, r->entry);
     if ((p == NULL || !bytes_is_null(p->skipped)) && u->draft.newly_parked++ == 0)
         describe_parked(u, r);
     snprintf(name, sizeof name, PUBLISHED_PREFIX "%lld", (long long)r->id);
