@@ -65,7 +65,7 @@ static const char *const statements[STATEMENTS] = {
                                  " ON CONFLICT DO UPDATE SET at = ?5, in_new ="
                                  " iif(kind < 2, 1 + (in_old = 1 AND at <> ?5), in_new + 1)",
     [DEBT] = UPDATE "debt = 1" ITEM " AND kind = ?4 AND at = ?5",
-    [OVERDUE] = UPDATE "debt = 1" OF_KEY " AND name > CAST(?3 || x'00' AS BLOB)"
+    [OVERDUE] = UPDATE "debt = 1" OF_KEY " AND name >= ?3"
                        " AND name < CAST(?3 || x'01' AS BLOB) AND firing NOT NULL AND at >= ?5",
     [UNREACHED] = UPDATE "in_old = 1 WHERE op = ?1 AND in_old = 0 AND firing NOT NULL AND at > ?3"
                          " AND kind <> ?4 AND CAST(name AS TEXT) GLOB ?2",

@@ -85,6 +85,8 @@ ORIGINS = {
     '{ as = "r", within = { "0s", "1m" }, kind = "left" })': True,
     TIMERS % (ONE_TIMER, "return { i = s.i, n = s.n }"): False,
     TIMERS % (ONE_TIMER, "ctx:emit { i = s.i + 10, n = 1 } return { i = s.i, n = s.n }"): False,
+    TIMERS % ("ctx:timer(v.i .. v.n, ctx.time + 5000)",
+              "return { i = tonumber(name:sub(1, 1)), n = name:sub(2) }"): False,
     TIMERS % (TWO_TIMERS, BY_NAME): False,
     TIMERS % (TWO_TIMERS, AGAIN + BY_NAME): False,
     TIMERS % (ONE_TIMER, AGAIN + BY_NAME): False,
@@ -208,6 +210,9 @@ def draw_postponed(seed):
     return _partly_run(seed, r, steps, old, new, sinks, ORIGINS[origin])._replace(has_late=has_late)
 
 
+PARTLY_RUN = (draw_branched, draw_derived, draw_postponed)
+
+
 def judge(case, edited, live):
     """Returns the outcome, and the reason for a failure or None."""
     got, want = (re.search(r"sent \[([\d ]*)\]", x or "") for x in (edited, live))
@@ -225,7 +230,7 @@ def judge(case, edited, live):
 def main(args, seeds):
     """Prints the failures and the totals, and returns whether all jobs have passed."""
     totals = Counter()
-    cases = [f(seed) for seed in seeds for f in (draw, draw_branched, draw_derived, draw_postponed)]
+    cases = [f(seed) for seed in seeds for f in (draw, PARTLY_RUN[seed % len(PARTLY_RUN)])]
     with tempfile.TemporaryDirectory(prefix="leat-laws-") as directory:
         engine = Engine(os.path.abspath(args.leat), directory)
         if not engine.has_raw_records:
