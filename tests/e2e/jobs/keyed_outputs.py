@@ -289,7 +289,8 @@ class Memory(Case):
         self.restart()
         before = memory_kib(self.server.process.pid)
         self.save(1, job % ":set { x = 1 }", "")
-        self.leat("reload", "j", code=None)  # the command waits for only two minutes
+        done = leat("reload", "j", "--data", self.server.data, code=None, timeout=900)
+        self.assertTrue(done.code == 0 or "timed out waiting for a response" in done.err, done)
         until("the keys are found", lambda: f"{n} keys to update" in self.server.trace(), 900)
         self.server.wait_job("j", lambda j: j["records_out"] >= n, 900)
         self.assertLess(memory_kib(self.server.process.pid) - before, 200 * 1024)
