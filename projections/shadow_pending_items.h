@@ -71,7 +71,7 @@ int pending_table_put_new(struct pending_table *t, const char *op, const struct 
 // Gives an existing row a debt for this match.
 int pending_table_put_debt(struct pending_table *t, const char *op, const struct pending_item *x,
                            struct err *e) LEAT_CHECKED;
-// Does the same for all firings of a timer that have a row, from `x->at` on.
+// Gives a debt to all firings of a timer that have a row, from `x->at` on.
 int pending_table_put_overdue(struct pending_table *t, const char *op, const struct pending_item *x,
                               struct err *e) LEAT_CHECKED;
 // Notes as pending in the old version what has fired by event time after `horizon`, under a name

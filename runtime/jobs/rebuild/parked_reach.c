@@ -12,7 +12,7 @@
 struct entry {
     int node;          // in the new version, or -1
     enum reach *reach; // for each operator of the new version
-    bool is_ambiguous; // for a derived record
+    bool is_ambiguous; // the result of parked_reach_is_ambiguous
 };
 
 // Every function is an input of a table's changes. One that writes another table counts too, since

@@ -47,7 +47,7 @@ enum reach parked_work_ask(struct parked_work *w, const struct outbox_row *r,
                            struct reach_question q);
 // Returns what the old operator `op` has postponed for the key, or INT64_MAX twice.
 struct postponed parked_work_postponed(struct parked_work *w, struct bytes op, struct bytes key);
-// Tests whether the result of that operator, key and time is parked or postponed. `due` is the
+// Tests whether the result of `op` with this key and time is parked or postponed. `due` is the
 // watermark at which it is emitted, or INT64_MAX if it is known to be pending.
 bool parked_work_has_result(struct parked_work *w, struct bytes op, struct bytes key, int64_t time,
                             int64_t due);

@@ -51,8 +51,8 @@ struct shadow_host {
     struct pending_handover *pending;
     struct overtaken *overtaken;
     struct parked_work parked;
-    int64_t parked_commit;  // the old version's commit when that was loaded
-    int64_t n_parked_again; // how many of its results the new version has parked too
+    int64_t parked_commit;  // the old version's commit when `parked` was loaded
+    int64_t n_parked_again; // how many results both versions have parked
     enum { MATCH_NONE, MATCH_RUNNING, MATCH_HALTED } match; // the open match of pending items
     size_t n_deliveries;      // how many deliveries of the step have been taken
     struct hashmap owed_rows; // topic and key of row changes to publish at the switchover
