@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that system tables stay within their bounds, and keep what replays and versions need."""
 import json
+import os
 import random
 import sqlite3
 import struct
@@ -63,7 +64,9 @@ class Case(unittest.TestCase):
                             Path(ROOT, "tests/lifecycle/machine_faults.c")], check=True)
         clock.write_bytes(struct.pack("qq", self.days * DAY_S, 0))
         Path(self.server.data, "clock").unlink()
-        self.server.env |= {"LD_PRELOAD": str(library), "LIFE_FAULTS": str(clock)}
+        asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
+        self.server.env |= {"LD_PRELOAD": str(library), "LIFE_FAULTS": str(clock),
+                            "ASAN_OPTIONS": asan}
         self.server.start()
 
     def sql(self, text: str, file: str = "") -> list[Any]:
