@@ -341,6 +341,9 @@ static int call_keyed(struct process *p, struct keyed_entry *x, struct event *ev
     struct keyed_body b;
     int rc = keyed_unpack(x, run_arena(o->run), &b, e);
 
+    for (size_t i = 0; rc == 0 && o->has_deadlines && !firing && i < b.n_timers; i++)
+        if (b.timers[i].deadline)
+            operator_watch_deadline(o, b.timers[i].at);
     if (rc == 0 && f == NULL)
         rc = err_set(e, LEAT_ELUA, "process no longer has a timer function");
     if (rc == 0)

@@ -21,15 +21,18 @@ local rows = table "rows" [[ k text primary key, n integer ]]
 from "rows" :into(rows)
 rows:changes { latest = true }:map(checked):by "n" :to "rekeyed"
 
-local function is_held(t, topic, pause)
+local function is_held(t, topic, pause, file)
   t:send("first", { n = 0 })
   t:send(topic, { k = "a", n = 1 })
   t:advance(pause)
-  local why = t:switch("upgrade/switch_parked_ambiguous.lua", { accept = true }) or ""
+  local why = t:switch(file or "upgrade/switch_parked_ambiguous.lua", { accept = true }) or ""
   return why:find "then parked it" ~= nil
 end
 
 test("a tick", function(t) assert(is_held(t, "first", "90m")) end)
+test("a tick whose interval changes", function(t)
+  assert(is_held(t, "first", "90m", "upgrade/switch_parked_interval.lua"))
+end)
 test("a deadline", function(t) assert(is_held(t, "due", "1m")) end)
 test("a row under another key", function(t) assert(is_held(t, "rows", "1m")) end)
 test("nothing is parked", function(t) assert(not is_held(t, "first", "1m")) end)

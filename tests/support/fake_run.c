@@ -208,6 +208,12 @@ void operator_watch_forgotten(struct operator *o, const struct value *key)
     (void)o, (void)key;
 }
 
+void operator_watch_deadline(struct operator *o, int64_t at)
+{
+    (void)o;
+    (void)at;
+}
+
 void operator_watch_time(struct operator *o, int64_t time)
 {
     (void)o, (void)time;

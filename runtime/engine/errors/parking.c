@@ -576,10 +576,12 @@ static int run_holder(struct parking *p, struct holder *x, struct parked_row *ro
     if (outdated)
         p->store->tables->outdated = true;
     p->tracer.past = x;
+    p->tracer.past_arrival = row->parked_at;
     rc = try_row(p, row, again, e);
     if (outdated)
         p->store->tables->outdated = false;
     p->tracer.past = NULL;
+    p->tracer.past_arrival = 0;
     return rc;
 }
 

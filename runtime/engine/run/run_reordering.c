@@ -10,6 +10,7 @@
 //   a later record has overwritten a column that it adds to, or changes() shows their order
 //   a later record of the same event time has entered the waiting join that it enters
 //   the watermark has passed it, at a key that it did not hold and whose state can expire
+//   it runs before a deadline of its key that was due when it arrived
 //
 // The first four are found in the notes of later writes, under the watch's `watched` columns.
 #include "runtime/engine/run/run_reordering.h"
@@ -70,6 +71,7 @@ static void add_watch(struct tracer *t, struct watch w)
         x->noted |= w.noted;
         x->watched |= w.watched;
         x->is_behind |= w.is_behind;
+        x->precedes_deadline |= w.precedes_deadline;
         x->node = x->node != NULL ? x->node : w.node;
         return;
     }
@@ -170,6 +172,17 @@ void operator_watch_time(struct operator *o, int64_t time)
                                 .has_own_note = true});
 }
 
+void operator_watch_deadline(struct operator *o, int64_t at)
+{
+    struct tracer *t = o->run->tracer;
+
+    if (t == NULL || t->past == NULL || t->run->probe != 0 || at >= t->past_arrival)
+        return;
+    add_watch(t, (struct watch){.entity = t->scopes[o->node - t->run->plan->nodes],
+                                .precedes_deadline = true,
+                                .node = o->node});
+}
+
 // --- checking ---
 
 int reordering_check(struct tracer *t, int64_t rank, struct err *e)
@@ -183,9 +196,17 @@ int reordering_check(struct tracer *t, int64_t rank, struct err *e)
 
         if (rc < 0)
             return rc;
-        if (rc == 0 && !x->is_behind)
+        if (rc == 0 && !x->is_behind && !x->precedes_deadline)
             continue;
         run_count(r, r->reordered);
+        if (x->precedes_deadline) {
+            run_reordered(r->ops[x->node - r->plan->nodes],
+                          "parked record %lld was applied before a deadline of its key that was "
+                          "due earlier, so it may have cancelled, moved or changed that deadline's "
+                          "result. Compare ctx.time with the deadline in `on` (law 3)",
+                          (long long)t->past->rank.id);
+            break;
+        }
         run_reordered(r->ops[x->node - r->plan->nodes],
                       "%s %s passed parked record %lld before it was applied, so results that "
                       "depend on the order may differ. A new version of the job computes its "

@@ -38,6 +38,7 @@ struct watch {
     const struct plan_node *node; // the one that the report names
     bool has_own_note;            // the notes are not those by which a record is overtaken
     bool is_behind;               // the watermark has passed the record, which did not hold the key
+    bool precedes_deadline;       // the record runs before a deadline that was due when it arrived
 };
 
 struct watches {
@@ -57,9 +58,10 @@ struct tracer {
     // Called after `admit` has accepted a record, whose changes are therefore kept.
     int (*admitted)(struct tracer *t, struct err *e);
     const struct holder *past; // the failed record being retried or released, or NULL
-    bool releasing;   // true while timers and windows that a failed record delayed are fired
-    bool dequeuing;   // true while a temporal join emits from its queue
-    bool is_own_held; // a parked record has the current record's key
+    int64_t past_arrival; // while that record itself runs: the clock when it was parked; else 0
+    bool releasing;       // true while timers and windows that a failed record delayed are fired
+    bool dequeuing;       // true while a temporal join emits from its queue
+    bool is_own_held;     // a parked record has the current record's key
 
     struct touches touches;    // the keys and rows that the current or last record used
     struct watches watches;    // those among them that it watches

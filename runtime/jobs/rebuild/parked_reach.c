@@ -12,7 +12,8 @@
 struct entry {
     int node;          // in the new version, or -1
     enum reach *reach; // for each operator of the new version
-    bool is_ambiguous; // the result of parked_reach_is_ambiguous
+    // The results of the functions parked_reach_* with these names.
+    bool is_ambiguous, makes_records, leads_to_events;
 };
 
 // Every function is an input of a table's changes. One that writes another table counts too, since
@@ -133,10 +134,17 @@ static const struct entry *entry_of(struct parked_reach *r, struct bytes name)
     int node = lineage_owner(l, id);
     int old = sketch_find_node(&l->was, node >= 0 ? l->plan->nodes[node].id : id);
     bool is_source = old >= 0 && l->was.nodes[old].n_inputs == 0;
+    const char *kind = old >= 0 ? l->was.nodes[old].kind : node >= 0 ? l->is.nodes[node].kind : "";
 
     x = arena_alloc(l->arena, sizeof *x);
-    *x = (struct entry){node, arena_alloc(l->arena, (size_t)l->plan->n_nodes * sizeof *x->reach),
-                        is_ambiguous(l, node, l->arena)};
+    *x = (struct entry){
+        .node = node,
+        .reach = arena_alloc(l->arena, (size_t)l->plan->n_nodes * sizeof *x->reach),
+        .is_ambiguous = is_ambiguous(l, node, l->arena),
+        .makes_records = strcmp(kind, "every") == 0 || strcmp(kind, "changes") == 0 ||
+                         strcmp(kind, "changelog") == 0,
+        .leads_to_events = leads_to_events(l, node, l->arena),
+    };
     for (int i = 0; i < l->plan->n_nodes; i++)
         x->reach[i] = is_source ? REACH_OWED : REACH_UNKNOWN;
     if (!is_source && node >= 0 && old >= 0)
@@ -224,10 +232,12 @@ enum reach parked_reach_match(struct parked_reach *r, const struct primary_parke
 
 bool parked_reach_makes_records(struct parked_reach *r, struct bytes entry)
 {
-    const struct plan_node *nodes = r->lineage->plan->nodes;
-    int i = entry_of(r, entry)->node;
+    return entry_of(r, entry)->makes_records;
+}
 
-    return i >= 0 && (nodes[i].kind == NODE_EVERY || nodes[i].kind == NODE_CHANGES);
+bool parked_reach_leads_to_events(struct parked_reach *r, struct bytes entry)
+{
+    return entry_of(r, entry)->leads_to_events;
 }
 
 bool parked_reach_is_ambiguous(struct parked_reach *r, struct bytes entry)

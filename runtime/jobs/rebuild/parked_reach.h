@@ -44,6 +44,8 @@ enum reach parked_reach_match(struct parked_reach *r, const struct primary_parke
                               struct bytes entry);
 // Tests for `every` and changes(), whose records are derived although they may have an offset.
 bool parked_reach_makes_records(struct parked_reach *r, struct bytes entry);
+// Tests whether an output of events, or of rows under another key, may follow the entry.
+bool parked_reach_leads_to_events(struct parked_reach *r, struct bytes entry);
 // Tests whether the events of a derived record at the entry may be taken for those of another.
 bool parked_reach_is_ambiguous(struct parked_reach *r, struct bytes entry);
 

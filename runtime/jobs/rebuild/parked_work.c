@@ -191,3 +191,46 @@ int64_t parked_work_count_results(struct parked_work *w, struct bytes *ambiguous
         }
     return n;
 }
+
+// --- late records ---
+
+static bool leads_to_events(struct parked_work *w, uint64_t op)
+{
+    const struct sketch *was = &w->reach.lineage->was;
+
+    for (const struct sketch_node *n = was->nodes; n < was->nodes + was->n_nodes; n++)
+        if (record_locks_operator(bytes_str(n->id)) == op)
+            return parked_reach_leads_to_events(&w->reach, bytes_str(n->id));
+    return false;
+}
+
+static bool arrived_late(struct parked_work *w, const struct primary_parked *p)
+{
+    struct touches all = {0};
+    bool is_late = false;
+
+    if (p->is_derived || !bytes_is_null(p->skipped) || (p->already_published & PUBLISHED_OUTPUTS))
+        return false;
+    (void)record_locks_decode(p->holds, &all);
+    for (size_t i = 0; i < all.n && !is_late; i++) {
+        const struct touch *t = &all.items[i];
+
+        is_late = t->op != 0 && t->key.n > 0 && t->time != INT64_MIN && t->time < t->watermark &&
+                  leads_to_events(w, t->op);
+    }
+    heap_free(all.items);
+    return is_late;
+}
+
+int64_t parked_work_count_late(struct parked_work *w, struct bytes *example)
+{
+    struct bytes name;
+    int64_t n = 0;
+    void *parked;
+
+    for (size_t i = 0; hashmap_next(&w->old->parked, &i, &name, &parked);)
+        for (const struct primary_parked *p = parked; p != NULL; p = p->next)
+            if (arrived_late(w, p) && (n++ == 0 || bytes_cmp(name, *example) < 0))
+                *example = name; // the least one, since the map has a random order
+    return n;
+}

@@ -53,5 +53,8 @@ bool parked_work_has_result(struct parked_work *w, struct bytes op, struct bytes
                             int64_t due);
 // Counts the parked results, and gives the primary_name() of an ambiguous one, or BYTES_NULL.
 int64_t parked_work_count_results(struct parked_work *w, struct bytes *ambiguous);
+// Counts the parked input records that arrived behind the watermark of an operator that leads to
+// events, and gives the primary_name() of one.
+int64_t parked_work_count_late(struct parked_work *w, struct bytes *example);
 
 #endif

@@ -19,7 +19,9 @@
 #include "runtime/jobs/rebuild/version_checks.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/plural.h"
 #include "runtime/base/random.h"
+#include "runtime/base/trace.h"
 #include "runtime/engine/modes/shadow_job_version.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/output/routed_topics.h"
@@ -53,6 +55,7 @@ struct shadow_host {
     struct parked_work parked;
     int64_t parked_commit;  // the old version's commit when `parked` was loaded
     int64_t n_parked_again; // how many results both versions have parked
+    int64_t n_late_logged;  // the count in the last warning about late parked records
     enum { MATCH_NONE, MATCH_RUNNING, MATCH_HALTED } match; // the open match of pending items
     size_t n_deliveries;      // how many deliveries of the step have been taken
     struct hashmap owed_rows; // topic and key of row changes to publish at the switchover
@@ -381,6 +384,25 @@ static void note_ambiguous_result(struct shadow_host *u)
         primary_name_format(name, u->draft.partly_run, sizeof u->draft.partly_run);
 }
 
+// A retry restores the watermark that a record found, but a rebuild does not repeat idle periods.
+// This is no objection, because most such records were out of order within an open window.
+static void warn_of_late_records(struct shadow_host *u)
+{
+    struct bytes name = BYTES_NULL;
+    int64_t n = parked_work_count_late(&u->parked, &name);
+    char example[sizeof u->draft.partly_run];
+
+    if (n <= u->n_late_logged)
+        return;
+    u->n_late_logged = n;
+    primary_name_format(name, example, sizeof example);
+    trace_job(TRACE_WARN, u->plan->job,
+              "%lld parked record%s arrived behind the watermark (such as %s). Version %d may "
+              "decide differently what is late, so check the events of those keys for added, "
+              "repeated or missing results (law 6)",
+              COUNTED(n), example, u->plan->version);
+}
+
 static int build_report(struct shadow_host *u, struct err *e)
 {
     buf_deinit(&u->draft.compared.examples);
@@ -390,6 +412,7 @@ static int build_report(struct shadow_host *u, struct err *e)
     if (rc >= 0) // the match reads those marks
         rc = match_pending(u, &u->draft.pending, e);
     note_ambiguous_result(u);
+    warn_of_late_records(u);
     if (rc >= 0)
         rc = u->store->ops->number_put(u->store, OWED_NUMBER, u->draft.owed, e);
     if (rc >= 0)

@@ -44,10 +44,10 @@ class Reordered(unittest.TestCase):
     def setUp(self):
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
 
-    def check(self, job, sends, warning):
+    def check(self, job, sends, warning, retries=True):
         """Checks for the warning, or for none."""
         path = self.directory / "j.lua"
-        retry = "t:retry()" if "fails" in sends else ""
+        retry = "t:retry()" if retries and "fails" in sends else ""
         path.write_text(f"""{HEAD}{job}
           test("it", function(t)
             {sends} t:advance "15s" {retry} t:advance "10m"
@@ -81,6 +81,24 @@ class Reordered(unittest.TestCase):
         self.check(job % "2s", sends, WATERMARK)
         self.check(job % "1d", sends, None)
         self.check(job % "1d", sends.replace('hidden = "x"', 'hidden = "z"'), None)
+
+    def test_a_deadline_that_was_due_before_a_blocked_record(self):
+        job = """source() :process { timer = function() return {} end,
+          on = function(v, ctx) ctx:deadline("due", ctx.time + %d) end } :to "out" """
+        sends = send("a", 0, "fails = true") + 't:advance "5s" ' + send("a", 100)
+        self.check(job % 2000, sends, "parked record 2 was applied before a deadline")
+        self.check(job % 8000, sends, None)
+
+    def test_a_switch_with_a_late_parked_record(self):
+        job = 'source() :window { size = "1m" } :aggregate { n = count() } :final() :to "out"'
+        new = HEAD.replace("{ edition", "{ version = 2, edition") + job
+        switch = 't:switch("new.lua", { accept = true })'
+        first = send("a", -300000) + send("a", 0) + 't:advance "1s" '
+        for fails in ("v.fails", "false"):  # the new version parks the record again, or cures it
+            (self.directory / "new.lua").write_text(new.replace("v.fails", fails))
+            for ms, warning in ((-200000, "1 parked record arrived behind"), (0, None)):
+                self.check(job, first + send("b", ms, "fails = true") + switch, warning,
+                           retries=fails != "false")
 
     def test_adds_to_a_row_with_a_ttl_commute(self):
         job = """local stock = table "stock" "g text primary key, n integer, at time"
