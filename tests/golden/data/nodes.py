@@ -29,7 +29,9 @@ from tests.support.raw_kafka import Closed, Connection, batch
 from tests.support.sasl_client import LoginError, login
 from tests.support.server import Server, leat
 
-SETTINGS = "return { auth = { by = { 'plain' } } }"
+# The samples get older every day, and nothing in them may expire.
+SETTINGS = """return { auth = { by = { "plain" } },
+  broker = { ["log.retention.ms"] = -1, ["offsets.retention.minutes"] = 2000000000 } }"""
 PRICES = [(b"tea", b"1"), (b"jam", b"2"), (b"tea", None)]
 NUMBERS = [1, 2, 3]
 
