@@ -215,7 +215,8 @@ LEAT_PRINTF(2, 3) void run_reordered(struct operator *o, const char *fmt, ...);
 void operator_watch_forgotten(struct operator *o, const struct value *key);
 // Has a retried record reported if a later one has called this with the same time.
 void operator_watch_time(struct operator *o, int64_t time);
-// Has a retried record reported if its key's deadline `at` was due before the record arrived.
+// Has a record or timer reported if a failure has delayed it, and its key's deadline `at` might
+// otherwise have fired first.
 void operator_watch_deadline(struct operator *o, int64_t at);
 // Counts a record of a type that match does not know.
 void run_skipped(struct run *r, struct operator *o);

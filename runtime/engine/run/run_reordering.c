@@ -11,6 +11,7 @@
 //   a later record of the same event time has entered the waiting join that it enters
 //   the watermark has passed it, at a key that it did not hold and whose state can expire
 //   it runs before a deadline of its key that was due when it arrived
+//   a timer or sorted record that it has postponed runs before an overdue deadline of its key
 //
 // The first four are found in the notes of later writes, under the watch's `watched` columns.
 #include "runtime/engine/run/run_reordering.h"
@@ -176,11 +177,20 @@ void operator_watch_deadline(struct operator *o, int64_t at)
 {
     struct tracer *t = o->run->tracer;
 
-    if (t == NULL || t->past == NULL || t->run->probe != 0 || at >= t->past_arrival)
+    if (t == NULL || t->past == NULL || t->run->probe != 0)
         return;
-    add_watch(t, (struct watch){.entity = t->scopes[o->node - t->run->plan->nodes],
-                                .precedes_deadline = true,
-                                .node = o->node});
+    // Nothing records when a postponed item would have run, so any overdue deadline counts.
+    if (t->releasing && at <= t->run->now) {
+        run_reordered(o,
+                      "a timer or sorted record that parked record %lld had postponed ran before "
+                      "an overdue deadline of its key, so it may have cancelled, moved or changed "
+                      "that deadline's result. Compare ctx.time with the deadline (law 3)",
+                      (long long)t->past->rank.id);
+    } else if (!t->releasing && at <= t->past_arrival) {
+        add_watch(t, (struct watch){.entity = t->scopes[o->node - t->run->plan->nodes],
+                                    .precedes_deadline = true,
+                                    .node = o->node});
+    }
 }
 
 // --- checking ---

@@ -87,7 +87,21 @@ class Reordered(unittest.TestCase):
           on = function(v, ctx) ctx:deadline("due", ctx.time + %d) end } :to "out" """
         sends = send("a", 0, "fails = true") + 't:advance "5s" ' + send("a", 100)
         self.check(job % 2000, sends, "parked record 2 was applied before a deadline")
+        self.check(job % 5000, sends, "parked record 2 was applied before a deadline")
         self.check(job % 8000, sends, None)
+
+    def test_a_deadline_that_is_overdue_when_postponed_work_runs(self):
+        deadline = 'on = function(v, ctx) ctx:deadline("due", ctx.time + %d)'
+        rest = 'end, timer = function(_, ctx) ctx:cancel "due" return {} end } :to "out"'
+        first = send("a", 0, "fails = true") + 't:advance "7s" '
+        for operator, sends in (
+                (f":process {{ ordered = true, {deadline}", send("a", 7000)),
+                (f":sort() :process {{ {deadline}", send("a", 7000)),
+                (f':process {{ {deadline} ctx:timer("t", ctx.time + 4000)', "")):
+            for ms, warning in ((2000, "before an overdue deadline"), (300000, None)):
+                with self.subTest(operator, ms=ms):
+                    self.check(f"source() {operator % ms} {rest}",
+                               first + sends + send("b", 8000), warning)
 
     def test_a_switch_with_a_late_parked_record(self):
         job = 'source() :window { size = "1m" } :aggregate { n = count() } :final() :to "out"'
