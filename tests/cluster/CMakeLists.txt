@@ -33,3 +33,9 @@ leat_outside_test(cluster_retention_holds retention_holds.py TIER optimised
                   ENV FAST_CLOCK_LIBRARY=$<TARGET_FILE:fast_clock>)
 leat_outside_test(cluster_wrong_clock wrong_clock.py TIER optimised
                   ENV FAST_CLOCK_LIBRARY=$<TARGET_FILE:fast_clock>)
+
+# Golden data gets older every day. These open it ten years from now, and fail if any has expired.
+set(ten_years_on LD_PRELOAD=$<TARGET_FILE:fast_clock> FAST_CLOCK=/ FAST_CLOCK_DAYS=3650)
+leat_outside_test(cluster_golden@aged golden.py TIER platforms ENV ${ten_years_on})
+leat_outside_test(e2e_old_release_datadirs@aged ../e2e/operate/old_release_datadirs.py
+                  AREA operate TIER platforms ENV ${ten_years_on})
