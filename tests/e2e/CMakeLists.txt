@@ -16,6 +16,7 @@ endforeach()
 set(options_docs TIER optimised ENV ${on_release} LEAT_BUILD=${CMAKE_SOURCE_DIR}/build/release)
 set(options_demo TIER optimised ENV ${on_release})
 set(options_redacted_segments TIER optimised)
+set(options_replay_copies TIER optimised sanitizers) # each case needs a failpoint
 set(options_http_requests PIP webhooks.txt)
 set(options_outbox_cleanup TIER faults)
 
