@@ -302,7 +302,8 @@ class Tables(TableCase):
         self.expect("select count(*) from t", 100)
         self.db.sql("drop table t_default")
         self.send(put(2000), put(1))
-        self.expect("select id from t", 1)
+        # The release build waits a minute for the partition.
+        until("the other row arrives", lambda: self.select("select id from t") == [("1",)], 180)
         self.server.letters("j", 1)
 
     def test_rows_swap_unique_values(self) -> None:
