@@ -17,7 +17,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from tests.support.server import ROOT, leat, main
 
 EDITIONS = {"cc679879": 2, "e0253fd2": 3}
-EXCEPTIONS = re.findall(r"(?m)^(\w+) (\S+): (.+)\n    (?:reworded|wrong|refused): \S",
+EXCEPTIONS = re.findall(r"(?m)^(\w+) (\S+): (.+)\n    (?:reworded|wrong|refused|ambiguous): \S",
                         Path(__file__).with_suffix(".txt").read_text())
 
 
