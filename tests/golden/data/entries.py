@@ -1296,6 +1296,12 @@ view "v" "select id, cast(opens as time) as at from t" { materialized = true, ke
         with self.with_offset(1) as s:
             send(s, "a", {"id": 1, "opens": "2026-01-01 Test/Zone"})
 
+    def remove(self) -> None:
+        # Under another SQLite, the first start repairs the view, which writes the entry again.
+        with self.with_offset(1) as s:
+            s.settled("j")
+        super().remove()
+
     def check(self) -> None:
         for hours in 1, 2:
             with self.with_offset(hours) as s:
