@@ -339,10 +339,9 @@ static int call_keyed(struct process *p, struct keyed_entry *x, struct event *ev
     struct fn_keyed k = {.state = VALUE_OF_MISSING};
     struct fn_call call = {.keyed = &k};
     struct keyed_body b;
-    bool may_pass_deadline = o->has_deadlines && !(firing && p->took_deadline);
     int rc = keyed_unpack(x, run_arena(o->run), &b, e);
 
-    for (size_t i = 0; rc == 0 && may_pass_deadline && i < b.n_timers; i++)
+    for (size_t i = 0; rc == 0 && o->has_deadlines && i < b.n_timers; i++)
         if (b.timers[i].deadline)
             operator_watch_deadline(o, b.timers[i].at);
     if (rc == 0 && f == NULL)

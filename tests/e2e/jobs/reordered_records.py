@@ -103,6 +103,11 @@ class Reordered(unittest.TestCase):
                     self.check(f"source() {operator % ms} {rest}",
                                first + sends + send("b", 8000), warning)
 
+    def test_postponed_deadlines_that_fire_in_order_get_no_warning(self):
+        job = """source() :process { timer = function() return {} end, on = function(v, ctx)
+          ctx:deadline("a", ctx.time + 1000) ctx:deadline("b", ctx.time + 2000) end } :to "out" """
+        self.check(job, send("a", 0, "fails = true") + send("b", 8000), None)
+
     def test_a_switch_with_a_late_parked_record(self):
         job = 'source() :window { size = "1m" } :aggregate { n = count() } :final() :to "out"'
         new = HEAD.replace("{ edition", "{ version = 2, edition") + job
