@@ -116,6 +116,9 @@ static int process_open(struct operator *o, struct err *e)
         return rc;
     p->disorder_ms = disorder_of(run_plan(o->run), o->node);
     p->version = run_plan(o->run)->version | generation << GENERATION_SHIFT;
+    // A parked timer does not store its kind, so its retry gets that of the operator's other
+    // timers. An operator with both kinds is warned of when the job is loaded.
+    p->took_deadline = plan_node_has(o->node, TRAIT_DEADLINES);
     return keyed_open(&p->keyed, o, settings_of(o->node)->ttl_ms, e);
 }
 

@@ -215,6 +215,33 @@ class Timers(Case):
             self.assertEqual(self.rows(1, "select count(*) from _leat_upgrades"), [(0,)])
 
 
+class Retries(Case):
+    JOB = 'local rows = table "rows" "id text primary key"\nlocal all = ' + SOURCE + """
+    all:where "id == 'row'" :into(rows)
+    local s = all %s :process {
+      on = function(v, ctx) if v.due then ctx:deadline("due", ctx.time + v.due * 60000) end end,
+      timer = function(name, ctx)
+        if %s and not ctx.db.rows:get "row" then ctx:retry "no row" end
+        return { id = ctx.key } end }"""
+
+    def test_a_deadline_that_a_rebuild_retries_after_a_restart_is_still_a_deadline(self):
+        self.start(self.JOB % ("", "false"))
+        self.t = ago(600)
+        self.send(self.at("a", 0, due=200), self.at("clock", 100))
+        self.expect("a")
+        self.switch(2, self.JOB % (':where "drop == nil"', "true"), code=4)
+        self.server.terminate()
+        self.server.start()
+        self.send(self.at("row", 101), self.at("a", 102, due=2000, drop=True))
+        until("the retry succeeds", lambda: not self.rows(2, "select 1 from _leat_parked"),
+              seconds=600)
+        said = self.leat("switch", "j", "--accept")
+        self.assertIn("deadlines that continue", said)
+        self.assertNotIn("timers that continue", said)
+        self.send(self.at("last", 103, due=1))
+        self.expect("a", "last")
+
+
 class Repeats(Case):
     AGAIN = SOURCE + """ :process {
       on = function(v, ctx) if v.id ~= "clock" then ctx:timer("due", ctx.time + %d * 60000) end end,
