@@ -189,10 +189,10 @@ static bool compares_well(struct typer *t, const struct sql_item *date, const st
         return true; // sql_dates.c formats it or warns
     if (orders && !sorts_by_time(date->pattern))
         return false;
-    if (x->kind != KIND_INTEGER && sql_is_made_of_parameters(t, x)) // the query sets their format
-        return true;
     if (x->kind != KIND_TEXT && x->kind != KIND_ANY && x->kind != KIND_PARAM) // as numbers
         return strpbrk(date->pattern, "-:/ ") == NULL;
+    if (x->kind == KIND_PARAM || sql_is_made_of_parameters(t, x)) // the query sets their format
+        return true;
     return agree(date->pattern, pattern_of(t, x)) ||
            (orders && (is_prefix_bound(t, x, date) || is_prefix_bound(t, date, x)));
 }

@@ -154,6 +154,8 @@ class StoredText(unittest.TestCase):
             sql = "select :month as m from t where strftime('%%Y-%%m', at) = %s" }"""
         self.assertIn("as a string", self.check(query % "day"))
         self.assertNotIn("as a string", self.check(query % ":month"))
+        for number in "integer", "real":
+            self.assertIn("as a string", self.check(query.replace("text", number) % ":month"))
 
     def test_a_merge_knows_the_formats_of_dates(self) -> None:
         sql = ("select at, day, time(at) as clock, coalesce(date(at), day) as mixed,"
