@@ -53,6 +53,7 @@ struct process {
     int64_t disorder_ms; // how much older than an earlier record a record on time can be
     uint64_t occurrence; // that of the timer which take_timer has last removed
     bool took_deadline;  // whether that timer was a deadline
+    bool only_deadlines; // whether the code sets deadlines, and no timers in event time
     const uint8_t *pending_mode;
     struct buf item; // the name of a pending item
 };
@@ -119,6 +120,8 @@ static int process_open(struct operator *o, struct err *e)
     // A parked timer does not store its kind, so its retry gets that of the operator's other
     // timers. An operator with both kinds is warned of when the job is loaded.
     p->took_deadline = plan_node_has(o->node, TRAIT_DEADLINES);
+    p->only_deadlines = p->took_deadline && !fn_calls_method(settings_of(o->node)->on, "timer") &&
+                        !fn_calls_method(settings_of(o->node)->timer, "timer");
     return keyed_open(&p->keyed, o, settings_of(o->node)->ttl_ms, e);
 }
 
@@ -345,7 +348,7 @@ static int call_keyed(struct process *p, struct keyed_entry *x, struct event *ev
     int rc = keyed_unpack(x, run_arena(o->run), &b, e);
 
     for (size_t i = 0; rc == 0 && o->has_deadlines && i < b.n_timers; i++)
-        if (b.timers[i].deadline)
+        if (b.timers[i].deadline && !(firing && p->only_deadlines && ev->time <= b.timers[i].at))
             operator_watch_deadline(o, b.timers[i].at);
     if (rc == 0 && f == NULL)
         rc = err_set(e, LEAT_ELUA, "process no longer has a timer function");

@@ -225,7 +225,7 @@ class Retries(Case):
         return { id = ctx.key } end }"""
 
     def test_a_deadline_that_a_rebuild_retries_after_a_restart_is_still_a_deadline(self):
-        self.start(self.JOB % ("", "false"))
+        self.start(self.JOB % ("", "false"), options="errors = { retry = { %s} }" % ('"2s",' * 500))
         self.t = ago(600)
         self.send(self.at("a", 0, due=200), self.at("clock", 100))
         self.expect("a")
@@ -233,8 +233,7 @@ class Retries(Case):
         self.server.terminate()
         self.server.start()
         self.send(self.at("row", 101), self.at("a", 102, due=2000, drop=True))
-        until("the retry succeeds", lambda: not self.rows(2, "select 1 from _leat_parked"),
-              seconds=600)
+        until("the retry succeeds", lambda: not self.rows(2, "select 1 from _leat_parked"))
         said = self.leat("switch", "j", "--accept")
         self.assertIn("deadlines that continue", said)
         self.assertNotIn("timers that continue", said)

@@ -108,6 +108,12 @@ class Reordered(unittest.TestCase):
           ctx:deadline("a", ctx.time + 1000) ctx:deadline("b", ctx.time + 2000) end } :to "out" """
         self.check(job, send("a", 0, "fails = true") + send("b", 8000), None)
 
+    def test_a_retried_deadline_that_precedes_another_gets_no_warning(self):
+        job = """source() :process { on = function(v, ctx)
+            ctx:deadline("a", ctx.time - 2000) ctx:deadline("b", ctx.time - 1000) end,
+          timer = function(_, ctx) assert(ctx.now >= T0 + 10000) return {} end } :to "out" """
+        self.check(job, send("a", 0) + 't:advance "15s" t:retry()', None)
+
     def test_a_switch_with_a_late_parked_record(self):
         job = 'source() :window { size = "1m" } :aggregate { n = count() } :final() :to "out"'
         new = HEAD.replace("{ edition", "{ version = 2, edition") + job
