@@ -129,6 +129,7 @@ static void add_parked(struct primary_file *f, struct db_stmt *s)
     p->already_published =
         (int)db_column_int(s, 6) | (db_column_int(s, 7) != 0 ? PUBLISHED_DEAD_LETTER : 0);
     p->entry = copy(f->primary, db_column_text(s, 10));
+    p->parked_at = db_column_int(s, 11);
     p->next = hashmap_put(&f->primary->parked, primary_name(&r, &f->name), p);
 }
 
@@ -240,8 +241,8 @@ static int read_commit(struct primary_file *f, int64_t id, struct err *e)
     static const char parked[] =
         "SELECT topic, partition, offset, time, key, iif(state = 'skipped', reason, NULL),"
         " (SELECT n.value FROM _leat_numbers n WHERE name = '" PUBLISHED_PREFIX "' || id),"
-        " state IN ('final', 'overtaken'), holds, state = 'skipped' AND waits_for > 0, entry"
-        " FROM _leat_parked WHERE " JF_IS_RECORD;
+        " state IN ('final', 'overtaken'), holds, state = 'skipped' AND waits_for > 0, entry,"
+        " parked_at FROM _leat_parked WHERE " JF_IS_RECORD;
     static const char edits[] = "SELECT subject, content FROM _leat_journal WHERE kind = 'edit'"
                                 " AND subject IS NOT NULL ORDER BY commit_id, id";
     static const char disorders[] =

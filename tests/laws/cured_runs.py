@@ -97,6 +97,11 @@ local made = input%s
 %s:select { i = "i + 100" }%s
 made%s:select { "i" }%s
 """
+FILTERED = """job "j" { version = %d, edition = 4 }
+from "in" { disorder = "%s" }%s :process {
+  on = function(v, ctx) ctx.state.i = v.i ctx:%s("t", ctx.time + 5000) end,
+  timer = function(_, ctx) return { i = ctx.state.i } end }%s
+"""
 
 
 class Case(NamedTuple):
@@ -106,6 +111,7 @@ class Case(NamedTuple):
     may_be_held: bool
     objection: str = OBJECTION
     has_late: bool = False  # then a rebuild may differ, and only the receiver checks for repeats
+    is_filtered: bool = False  # then the versions differ, but neither sends an event twice
 
 
 def _is_overtaken(records, fault, shared):
@@ -210,7 +216,25 @@ def draw_postponed(seed):
     return _partly_run(seed, r, steps, old, new, sinks, ORIGINS[origin])._replace(has_late=has_late)
 
 
-PARTLY_RUN = (draw_branched, draw_derived, draw_postponed)
+def draw_filtered(seed):
+    """Draws a job whose next version drops records that have set a postponed timer or deadline."""
+    r = random.Random(f"filtered {seed}")
+    disorder, kind = r.choice((("0s", "timer"), ("0s", "deadline"), ("10m", "deadline")))
+    sink = r.choice(list(SINKS))
+    old, new = (FILTERED % (version, disorder, steps, kind, sink) for version, steps in (
+        (1, FAILS + ':where "i >= 0"'), (2, FAILS + f':where "i ~= {r.randint(2, 3)}"')))
+    sends = [(0, 1, 0), (1, 1, 0), (2, 1, 0), (3, r.choice((1, '"bad"')), r.choice((0, 200))),
+             (4, '"bad"', r.choice((0, 200)))]
+    steps, now = [], 0
+    for i, n, delay in sends:
+        pause = r.choice((1, 40)) if i > 0 else 300
+        steps.append(f't:send("in", {{ i = {i}, n = {n} }}, {{ key = "{"a" if i else "c"}", '
+                     f'time = {START + (now - delay) * SECOND} }}) t:advance "{pause}s"')
+        now += pause
+    return _partly_run(seed, r, steps, old, new, [sink] * 2, True)._replace(is_filtered=True)
+
+
+PARTLY_RUN = (draw_branched, draw_derived, draw_postponed, draw_filtered)
 
 
 def judge(case, edited, live):
@@ -220,7 +244,9 @@ def judge(case, edited, live):
         return "failed", f"the job does not run: {live if got else edited}"
     if case.objection in edited:
         return ("held", None) if case.may_be_held else ("failed", "held without cause")
-    if case.has_late:
+    if case.is_filtered and len(set(got[1].split())) < len(got[1].split()):
+        return "failed", f"events are repeated: {got[0]}"
+    if case.has_late or case.is_filtered:
         return "not repeated", None
     if Counter(got[1].split()) != Counter(want[1].split()):
         return "failed", f"events are repeated or lost: {got[0]} instead of [{want[1]}]"

@@ -31,6 +31,7 @@ enum already_published { PUBLISHED_OUTPUTS = 1, PUBLISHED_DEAD_LETTER = 2 };
 struct primary_parked {
     int already_published;
     bool is_derived;                   // it has no position in an input
+    int64_t parked_at;                 // the job's clock when it was parked
     struct bytes skipped;              // why the record was skipped; BYTES_NULL: it is still parked
     struct bytes holds;                // the record's encoded locks (parked_record_locks.c)
     struct bytes entry;                // where it is parked, as in struct parked_row

@@ -31,7 +31,7 @@ bool parked_work_is_result(struct parked_work *w, const struct primary_parked *p
 
 // --- postponed timers and windows ---
 
-#define NOT_POSTPONED ((struct postponed){INT64_MAX, INT64_MAX})
+#define NOT_POSTPONED ((struct postponed){INT64_MAX, INT64_MAX, INT64_MAX})
 
 static struct bytes deferred_name(struct parked_work *w, uint64_t op, struct bytes key)
 {
@@ -51,7 +51,7 @@ static bool closes_windows(const struct plan *p, uint64_t op)
 
 // Notes that a failed record postpones the timers and windows of its key, from the record's event
 // time on. The time is capped at the watermark plus 1.
-static void note_deferred(struct parked_work *w, uint64_t op, const struct touch *t)
+static void note_deferred(struct parked_work *w, uint64_t op, const struct touch *t, int64_t clock)
 {
     struct arena *a = &w->arena;
     int64_t time = t->time > t->watermark || t->time == INT64_MIN ? t->watermark + 1 : t->time;
@@ -68,14 +68,38 @@ static void note_deferred(struct parked_work *w, uint64_t op, const struct touch
             *x = NOT_POSTPONED;
             (void)hashmap_put(&w->deferred, name, x);
         }
-        *x = (struct postponed){min_i64(x->from, time), min_i64(x->watermark, t->watermark)};
+        *x = (struct postponed){min_i64(x->from, time), min_i64(x->watermark, t->watermark),
+                                min_i64(x->clock, clock)};
     }
     buf_deinit(&key);
 }
 
-void parked_work_load(struct parked_work *w, const struct plan *p, struct pending_handover *h)
+// Notes what one parked record postpones. Returns whether that includes windows.
+static bool load_record(struct parked_work *w, const struct plan *p, struct pending_handover *h,
+                        const struct primary_parked *x)
 {
     struct touches all = {0};
+    bool has_windows = false;
+
+    (void)record_locks_decode(x->holds, &all);
+    for (size_t i = 0; i < all.n; i++) {
+        const struct touch *t = &all.items[i];
+
+        if (t->op == 0)
+            continue;
+        note_deferred(w, t->op, t, x->parked_at);
+        pending_handover_watch(h, t->op);
+        if (closes_windows(p, t->op)) { // its outputs name no operator as their cause
+            note_deferred(w, record_locks_operator(BYTES_LIT("")), t, x->parked_at);
+            has_windows = true;
+        }
+    }
+    heap_free(all.items);
+    return has_windows;
+}
+
+void parked_work_load(struct parked_work *w, const struct plan *p, struct pending_handover *h)
+{
     bool watches_all = false; // the outputs of other operators may have the same keys and times
     struct bytes name;
     void *parked;
@@ -84,28 +108,14 @@ void parked_work_load(struct parked_work *w, const struct plan *p, struct pendin
     hashmap_init(&w->deferred, random_entropy_u64());
     arena_reset(&w->arena);
     for (size_t i = 0; hashmap_next(&w->old->parked, &i, &name, &parked);)
-        for (const struct primary_parked *x = parked; x != NULL; x = x->next) {
-            (void)record_locks_decode(x->holds, &all);
-            watches_all = watches_all || parked_work_is_result(w, x);
-        }
-    for (size_t i = 0; i < all.n; i++) {
-        const struct touch *t = &all.items[i];
-
-        if (t->op == 0)
-            continue;
-        note_deferred(w, t->op, t);
-        pending_handover_watch(h, t->op);
-        if (closes_windows(p, t->op)) { // its outputs name no operator as their cause
-            note_deferred(w, record_locks_operator(BYTES_LIT("")), t);
-            watches_all = true;
-        }
-    }
+        for (const struct primary_parked *x = parked; x != NULL; x = x->next)
+            if (load_record(w, p, h, x) || parked_work_is_result(w, x))
+                watches_all = true;
     if (watches_all)
         pending_handover_watch_all(h);
-    heap_free(all.items);
 }
 
-struct postponed parked_work_postponed(struct parked_work *w, struct bytes op, struct bytes key)
+static struct postponed postponed_of(struct parked_work *w, struct bytes op, struct bytes key)
 {
     if (bytes_is_null(key))
         return NOT_POSTPONED;
@@ -115,10 +125,21 @@ struct postponed parked_work_postponed(struct parked_work *w, struct bytes op, s
     return x != NULL ? *x : NOT_POSTPONED;
 }
 
+int64_t parked_work_first_unfired(struct parked_work *w, struct bytes op,
+                                  const struct pending_item *x)
+{
+    struct postponed since = postponed_of(w, op, x->key);
+
+    if (x->kind != PENDING_DEADLINE)
+        return add_saturated(since.watermark, 1);
+    // If `x` was overdue when the record was parked, the deadlines were waiting for a backlog.
+    return x->at <= since.clock ? since.from : since.clock + 1;
+}
+
 static bool is_deferred(struct parked_work *w, struct bytes op, struct bytes key, int64_t time,
                         int64_t due)
 {
-    struct postponed x = parked_work_postponed(w, op, key);
+    struct postponed x = postponed_of(w, op, key);
 
     return time >= x.from && due > x.watermark;
 }

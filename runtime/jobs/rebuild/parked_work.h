@@ -17,10 +17,12 @@
 #include "runtime/jobs/rebuild/parked_reach.h"
 
 struct pending_handover;
+struct pending_item;
 
 // A key's results wait if their time is at least `from`, and they were not due at `watermark`.
 struct postponed {
     int64_t from, watermark;
+    int64_t clock; // when the key's first record was parked
 };
 
 // All zero is valid, but `old` and `reach.lineage` must be set before any use.
@@ -45,8 +47,10 @@ void parked_work_load(struct parked_work *w, const struct plan *p, struct pendin
 // Finds whether the old version has run what caused the row, at the question's place.
 enum reach parked_work_ask(struct parked_work *w, const struct outbox_row *r,
                            struct reach_question q);
-// Returns what the old operator `op` has postponed for the key, or INT64_MAX twice.
-struct postponed parked_work_postponed(struct parked_work *w, struct bytes op, struct bytes key);
+// Returns the time from which the old operator `op` has postponed the timers or deadlines of the
+// key of `x`, whichever kind that is; INT64_MAX if it has not.
+int64_t parked_work_first_unfired(struct parked_work *w, struct bytes op,
+                                  const struct pending_item *x);
 // Tests whether the result of `op` with this key and time is parked or postponed. `due` is the
 // watermark at which it is emitted, or INT64_MAX if it is known to be pending.
 bool parked_work_has_result(struct parked_work *w, struct bytes op, struct bytes key, int64_t time,

@@ -372,7 +372,7 @@ static int put_overdue(struct listing *l, const struct pending_item *x)
     if (!parked_work_has_result(w, op, x->key, x->at, INT64_MAX))
         return 0;
     if (l->subject->has_changed && !l->subject->may_repeat)
-        first.at = min_i64(x->at, parked_work_postponed(w, op, x->key).from);
+        first.at = min_i64(x->at, parked_work_first_unfired(w, op, x));
     return pending_table_put_overdue(l->h->table, l->subject->id, &first, l->err);
 }
 
