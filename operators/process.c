@@ -52,7 +52,7 @@ struct process {
     int64_t version;     // the version that states are written with
     int64_t disorder_ms; // how much older than an earlier record a record on time can be
     uint64_t occurrence; // that of the timer which take_timer has last removed
-    bool took_deadline;  // whether that timer was a deadline
+    bool took_deadline;  // whether that timer was a deadline; at first, whether any can be
     bool only_deadlines; // whether the code sets deadlines, and no timers in event time
     const uint8_t *pending_mode;
     struct buf item; // the name of a pending item

@@ -21,6 +21,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
 #include "runtime/engine/run/run_reordering.h"
 
@@ -206,11 +207,12 @@ static int note_write(struct parking *p, struct entity_write w, struct err *e)
     return store_note(p, &w, e);
 }
 
-// Tests whether the current record was parked, and nobody has allowed it to run out of order.
+// Tests whether the current record was parked or postponed, and nobody has allowed it to run out of
+// order.
 static bool is_promised_order(const struct parking *p)
 {
-    return p->tracer.past != NULL && !p->tracer.releasing && !p->may_overwrite &&
-           p->plan->errors.park == PARK_KEY && !run_leaves_out(p->run, NULL);
+    return p->tracer.past != NULL && !p->may_overwrite && p->plan->errors.park == PARK_KEY &&
+           !run_leaves_out(p->run, NULL);
 }
 
 int parking_admitted(struct tracer *t, struct err *e)
@@ -224,6 +226,10 @@ int parking_admitted(struct tracer *t, struct err *e)
         return 0;
     if (rank == RANK_LAST.major)
         rank = p->holds.last->rank.major + 1;
+    if (t->releasing) { // the odd rank of postponed work is also that of the next live records
+        q.rank = t->past->rank;
+        rank = min_i64(rank, q.rank.major);
+    }
     if (p->written == NULL)
         p->written = heap_zalloc(WRITTEN_CACHED * sizeof *p->written);
     if (is_promised_order(p))

@@ -327,6 +327,28 @@ struct holder *record_locks_blocker(const struct holds *h, const struct request 
     return search(h, q, true);
 }
 
+// A record's event time is stored only where it postpones timers or windows.
+static bool may_be_before(const struct queue *q, int64_t time)
+{
+    const struct touches *all = q->first != NULL ? &q->first->holder->touches : NULL;
+
+    for (size_t i = 0; all != NULL && i < all->n; i++)
+        if (all->items[i].op != 0 && all->items[i].time != INT64_MIN)
+            return all->items[i].time < time;
+    return all != NULL;
+}
+
+bool record_locks_may_precede(const struct holds *h, const struct touch *use, int64_t time)
+{
+    const struct entity *en = entity_find(h, use->entity);
+    enum queue_kind own = queue_of(use->modes);
+
+    for (enum queue_kind kind = QUEUE_READ; en != NULL && kind <= QUEUE_ORDER; kind++)
+        if ((kind != own || kind == QUEUE_ORDER) && may_be_before(&en->queues[kind], time))
+            return true;
+    return false;
+}
+
 int64_t record_locks_worst_blocker(struct holds *h, int64_t *keys)
 {
     const struct holder *worst = NULL;

@@ -6,14 +6,16 @@
 // nothing, and it is reported here if
 //
 //   a later record has used an order-dependent state that it uses
-//   a later record has read a row that it writes
+//   a later record has read a row that it writes, or one of its source has written a row it reads
 //   a later record has overwritten a column that it adds to, or changes() shows their order
 //   a later record of the same event time has entered the waiting join that it enters
 //   the watermark has passed it, at a key that it did not hold and whose state can expire
 //   it runs before a deadline of its key that was due when it arrived
 //   a timer or sorted record that it has postponed runs before an overdue deadline of its key
+//   work that it has postponed shares a row with a later record, or with one that is still parked
 //
-// The first four are found in the notes of later writes, under the watch's `watched` columns.
+// The first four and the last are found in the notes of later writes, under the watch's `watched`
+// columns.
 #include "runtime/engine/run/run_reordering.h"
 
 #include "runtime/base/array.h"
@@ -72,6 +74,7 @@ static void add_watch(struct tracer *t, struct watch w)
         x->noted |= w.noted;
         x->watched |= w.watched;
         x->is_behind |= w.is_behind;
+        x->passes_parked |= w.passes_parked;
         x->precedes_deadline |= w.precedes_deadline;
         x->node = x->node != NULL ? x->node : w.node;
         return;
@@ -115,7 +118,7 @@ void reordering_watch_key(struct tracer *t, const struct touch *x, const struct 
 static void watch_add(struct tracer *t, const struct touch *x, const struct table_touch *row,
                       const struct plan_node *n)
 {
-    struct watch w = {.entity = x->entity, .node = n, .has_own_note = true};
+    struct watch w = {.entity = x->entity, .node = n, .has_own_note = true, .is_row = true};
 
     if (row->modes & TOUCH_OVERWRITE) {
         w.noted = row->columns;
@@ -128,10 +131,31 @@ static void watch_add(struct tracer *t, const struct touch *x, const struct tabl
     add_watch(t, w);
 }
 
+// Watches a row that postponed work uses. A probe runs no timer function, so the parked record may
+// not have held the row. The work also runs before the blocked records that do not postpone it.
+static void watch_postponed(struct tracer *t, const struct touch *x, bool only_reads,
+                            const struct plan_node *n)
+{
+    int64_t time = t->event != NULL ? t->event->time : INT64_MAX;
+
+    add_watch(t, (struct watch){.entity = x->entity,
+                                .watched = only_reads ? UINT64_MAX : x->overwritten,
+                                .node = n,
+                                .is_row = true,
+                                .passes_parked = record_locks_may_precede(t->holds, x, time)});
+}
+
+// Tests whether another source fills the table. A retry is meant to see corrections of its rows.
+static bool is_reference_data(const struct tracer *t, int table)
+{
+    return t->node < 0 || plan_racing_source(t->run->plan, t->node, table) != NULL;
+}
+
 void reordering_watch_row(struct tracer *t, const struct touch *x, const struct table_touch *row)
 {
     const struct plan_node *n = &t->run->plan->nodes[t->node >= 0 ? t->node : 0];
-    struct watch reads = {.entity = x->entity ^ READS_BIT, .node = n, .has_own_note = true};
+    struct watch reads = {
+        .entity = x->entity ^ READS_BIT, .node = n, .has_own_note = true, .is_row = true};
     bool writes = row->modes & (TOUCH_ADD | TOUCH_ORDER);
 
     if (x->lock == LOCK_NONE || t->run->probe != 0 || row->version != NULL)
@@ -142,6 +166,10 @@ void reordering_watch_row(struct tracer *t, const struct touch *x, const struct 
     reads.watched = t->past != NULL && writes;
     if (reads.noted != 0 || reads.watched != 0)
         add_watch(t, reads);
+    if (t->releasing)
+        watch_postponed(t, x, reads.noted != 0, n);
+    else if (t->past != NULL && reads.noted != 0 && !is_reference_data(t, row->table))
+        add_watch(t, (struct watch){.entity = x->entity, .watched = UINT64_MAX, .node = n});
 }
 
 void operator_watch_forgotten(struct operator *o, const struct value *key)
@@ -195,35 +223,53 @@ void operator_watch_deadline(struct operator *o, int64_t at)
 
 // --- checking ---
 
-int reordering_check(struct tracer *t, int64_t rank, struct err *e)
+#define MAY_DIFFER                                                                                 \
+    "so results that depend on the order may differ. A new version of the job computes its "       \
+    "tables again, but does not correct the events that were published (law 3)"
+
+// `later` is the result of parking_find_write for the watch.
+static void report(struct tracer *t, const struct watch *x, int later)
 {
     struct run *r = t->run;
+    struct operator *o = r->ops[x->node - r->plan->nodes];
+    long long id = t->past->rank.id;
 
+    run_count(r, r->reordered);
+    if (t->releasing)
+        run_reordered(o,
+                      "a timer, window or buffered record that parked record %lld had postponed "
+                      "may have used a row out of order, " MAY_DIFFER,
+                      id);
+    else if (x->precedes_deadline)
+        run_reordered(o,
+                      "parked record %lld was applied before a deadline of its key that was "
+                      "due earlier, so it may have cancelled, moved or changed that deadline's "
+                      "result. Compare ctx.time with the deadline in `on` (law 3)",
+                      id);
+    else
+        run_reordered(o, "%s %s passed parked record %lld before it was applied, " MAY_DIFFER,
+                      later != LATER_NONE ? "later records" : "the watermark",
+                      later == LATER_POSSIBLE ? "may have" : "had", id);
+}
+
+int reordering_check(struct tracer *t, int64_t rank, struct err *e)
+{
     for (size_t i = 0; i < t->watches.n; i++) {
         const struct watch *x = &t->watches.items[i];
         struct entity_write later = {x->entity, x->watched, rank, x->has_own_note};
+
+        // The keys that postponed work reaches are held, or their watermark is, or the plan has a
+        // warning.
+        if (t->releasing && !x->is_row)
+            continue;
         int rc = x->watched == 0 ? 0 : parking_find_write(t, later, e);
 
         if (rc < 0)
             return rc;
-        if (rc == 0 && !x->is_behind && !x->precedes_deadline)
-            continue;
-        run_count(r, r->reordered);
-        if (x->precedes_deadline) {
-            run_reordered(r->ops[x->node - r->plan->nodes],
-                          "parked record %lld was applied before a deadline of its key that was "
-                          "due earlier, so it may have cancelled, moved or changed that deadline's "
-                          "result. Compare ctx.time with the deadline in `on` (law 3)",
-                          (long long)t->past->rank.id);
+        if (rc != LATER_NONE || x->is_behind || x->passes_parked || x->precedes_deadline) {
+            report(t, x, rc);
             break;
         }
-        run_reordered(r->ops[x->node - r->plan->nodes],
-                      "%s %s passed parked record %lld before it was applied, so results that "
-                      "depend on the order may differ. A new version of the job computes its "
-                      "tables again, but does not correct the events that were published (law 3)",
-                      rc != LATER_NONE ? "later records" : "the watermark",
-                      rc == LATER_POSSIBLE ? "may have" : "had", (long long)t->past->rank.id);
-        break;
     }
     return 0;
 }

@@ -13,8 +13,8 @@ uint64_t reordering_added_tables(const struct plan *p);
 void reordering_watch_key(struct tracer *t, const struct touch *x, const struct operator *o);
 // Watches a row that one record may read or overwrite before another has written it.
 void reordering_watch_row(struct tracer *t, const struct touch *x, const struct table_touch *row);
-// Reports the parked record that has just been applied, if later records or the watermark have
-// passed it. `rank` is its place in arrival order.
+// Reports the parked record that has just been applied, or work that it had postponed, if later
+// records or the watermark have passed it. `rank` is its place in arrival order.
 int reordering_check(struct tracer *t, int64_t rank, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -33,6 +33,7 @@ source() :join(prices, { on = "'p'", at = "$time", wait = "1s", as = "price", ki
 PAIRS = """local other = from "other"
 source() :join(other, { within = { "-1m", "1m" }, as = "other" }) :sort() :to "out" """
 LATER, WATERMARK = "later records had passed", "the watermark had passed"
+POSTPONED = "had postponed may have used a row out of order"
 
 
 def send(key, ms, fields="", topic="in", partition=0):
@@ -114,6 +115,32 @@ class Reordered(unittest.TestCase):
           timer = function(_, ctx) assert(ctx.now >= T0 + 10000) return {} end } :to "out" """
         self.check(job, send("a", 0) + 't:advance "15s" t:retry()', None)
 
+    def test_a_row_of_a_postponed_timer(self):
+        job = """table "r" "id text primary key, n integer"
+          local function read(id, ctx) return ctx.db.r:get(id) end
+          local function write(id, ctx) ctx.db.r:put { id = id, n = ctx.time } end
+          source() :process { timer = function(_, ctx) return %s(ctx.key, ctx) end,
+            on = function(v, ctx)
+              if v.row then return %s(v.row, ctx) end
+              ctx:timer("t", ctx.time + 1000) end } :to "out" """
+        for timer, record, warning in (("write", "read", POSTPONED), ("read", "write", POSTPONED),
+                                       ("write", "write", POSTPONED), ("read", "read", None)):
+            first = send("a", 0, "fails = true")
+            self.check(job % (timer, record), first + send("b", 5000, 'row = "a"'), warning)
+            self.check(job % (timer, record), first + send("b", 5000, 'row = "b"'), None)
+            own = send("a", 500, 'row = "a"') + send("a", 5000, 'row = "a"') + send("b", 6000)
+            self.check(job % (timer, record), first + own, None)
+
+    def test_a_postponed_window_and_the_blocked_records_of_its_row(self):
+        job = """local r = table "r" "id text primary key, n integer"
+          local s = source() s:into(r)
+          s%s :window { size = "3s" } :aggregate { n = count() } :final()
+            :map(function(_, ctx) return ctx.db.r:get(ctx.key) end) :to "out" """
+        sends = "".join(send("a", n * 2000, f'id = "a", n = {n}, fails = {str(n == 0).lower()}')
+                        for n in range(4))
+        self.check(job % "", sends, None)
+        self.check(job % ':where "n ~= 1"', sends, POSTPONED)  # that record postpones nothing
+
     def test_a_switch_with_a_late_parked_record(self):
         job = 'source() :window { size = "1m" } :aggregate { n = count() } :final() :to "out"'
         new = HEAD.replace("{ edition", "{ version = 2, edition") + job
@@ -160,6 +187,16 @@ class Reordered(unittest.TestCase):
             later = send("b", 5, 'g = "x", n = 9') + send("c", 8000, 'g = "z", n = 9')
             self.check(table + job, first + later, LATER)
             self.check(table + job, first.replace("hidden", "g") + later, None)
+
+    def test_a_row_that_a_later_record_has_written(self):
+        job = """local r = table "r" "g text primary key, n integer" %s
+          source() :map(function(v, ctx)
+            if v.n then ctx.db.r:put(v) else return ctx.db.r:get(v.g) end end) :to "out" """
+        first = send("a", 0, 'g = "x", fails = true')
+        self.check(job % "", first + send("b", 5, 'g = "x", n = 1'), LATER)
+        self.check(job % "", first + send("b", 5, 'g = "y", n = 1'), None)
+        self.check(job % 'from "other" :into(r)', first + send("b", 5, 'g = "x", n = 1', "other"),
+                   None)
 
     def test_watches_do_not_hide_that_a_counter_was_read(self):
         job = """local counts = table "counts" "id text primary key, n integer"
