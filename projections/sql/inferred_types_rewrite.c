@@ -141,6 +141,7 @@ void sql_inferred_order(struct typer *t, struct sql_item *term, const struct sql
     if (t->unparsed != NULL || t->rc < 0)
         return;
     const struct sql_item *result = r != NULL ? result_of(t, term, r->fields, r->n) : NULL;
+    sql_warn_of_pattern_order(t, result != NULL ? result : term);
     if (!may_be_text(result != NULL ? result : term))
         return;
     if (result == NULL) {

@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Format inference for the date strings that sql_dates.c cannot normalize: those of time(), of
-// strftime with another format, and of `||`. It decides only about a warning.
+// strftime with another format, of `||` and of string functions. It decides only about a warning.
 //
 // A pattern has a byte for each byte of the string: the field of that digit, or else the byte
 // itself. Fields are numbered from the most significant one. UNKNOWN stands for any text.
 #include <ctype.h>
 #include <string.h>
+#include <strings.h>
 
 #include "projections/sql/sql_types_internal.h"
+#include "runtime/base/number.h"
 
 #define YEAR "\20\20\20\20"
 #define MONTH "\21\21"
@@ -72,6 +74,12 @@ static const char *joined(struct typer *t, const char *a, const char *b)
     return strlen(a) + strlen(b) > LENGTH_MAX ? UNKNOWN : arena_printf(t->arena, "%s%s", a, b);
 }
 
+// Returns the pattern of a string that agrees with no other, but may have these fields and signs.
+static const char *perhaps(struct typer *t, const char *pattern)
+{
+    return *pattern == UNKNOWN[0] ? pattern : joined(t, UNKNOWN, pattern);
+}
+
 const char *sql_pattern_of_format(struct typer *t, const char *format)
 {
     const char *out = "";
@@ -122,6 +130,64 @@ struct sql_item sql_concatenated(struct typer *t, const struct sql_item *a,
     return out;
 }
 
+// Returns the value of an integer literal, or -1.
+static int64_t count_of(struct typer *t, const struct sql_item *x)
+{
+    int64_t n;
+
+    return number_parse_int(typer_text(t, x), &n) == 0 && n >= 0 ? n : -1;
+}
+
+static const char *pattern_of_substr(struct typer *t, const char *whole,
+                                     const struct sql_item *args, int n)
+{
+    int64_t known = (int64_t)strcspn(whole, UNKNOWN);
+    int64_t start = count_of(t, &args[1]) - 1, length = n > 2 ? count_of(t, &args[2]) : INT64_MAX;
+
+    if (start < 0 || start >= known || length < 0)
+        return UNKNOWN;
+    return length > known - start ? whole + start
+                                  : arena_printf(t->arena, "%.*s", (int)length, whole + start);
+}
+
+static const char *pattern_of_replace(struct typer *t, const char *whole,
+                                      const struct sql_item *args)
+{
+    const char *from = literal_of(t, &args[1]), *to = literal_of(t, &args[2]), *out = "";
+
+    if (from == NULL || to == NULL || *from == 0 || strpbrk(from, "0123456789") != NULL)
+        return perhaps(t, whole);
+    for (const char *c = whole; *c != 0;) {
+        bool matches = strncmp(c, from, strlen(from)) == 0;
+        char plain[] = {*c, 0};
+
+        out = joined(t, out, matches ? to : plain);
+        c += matches ? strlen(from) : 1;
+    }
+    return out;
+}
+
+const char *sql_pattern_of_call(struct typer *t, const char *name, const struct sql_item *args,
+                                int n)
+{
+    if (strcasecmp(name, "printf") == 0 || strcasecmp(name, "format") == 0) {
+        for (int i = 1; i < n; i++)
+            if (may_be_date(&args[i]))
+                return perhaps(t, pattern_of(t, &args[i]));
+        return NULL;
+    }
+    if (n == 0 || (args[0].kind != KIND_TIME && !may_be_date(&args[0])))
+        return NULL;
+
+    const char *whole = args[0].kind == KIND_TIME ? DATE "T" CLOCK UNKNOWN : pattern_of(t, args);
+
+    if (strncasecmp(name, "substr", 6) == 0 && n > 1)
+        return pattern_of_substr(t, whole, args, n);
+    if (strcasecmp(name, "replace") == 0 && n == 3)
+        return pattern_of_replace(t, whole, args);
+    return strcasestr(name, "trim") == NULL ? NULL : n == 1 ? whole : perhaps(t, whole);
+}
+
 static bool begins_like(const char *a, const char *start)
 {
     for (; *start != 0; a++, start++)
@@ -150,7 +216,8 @@ const char *sql_pattern_either(struct typer *t, const struct sql_item *a, const 
 
     if (!has_pattern(date))
         return NULL;
-    return is_no_date(t, x) || agree(date->pattern, pattern_of(t, x)) ? date->pattern : UNKNOWN;
+    return is_no_date(t, x) || agree(date->pattern, pattern_of(t, x)) ? date->pattern
+                                                                      : perhaps(t, date->pattern);
 }
 
 static bool sorts_by_time(const char *pattern)
@@ -191,7 +258,8 @@ static bool compares_well(struct typer *t, const struct sql_item *date, const st
         return false;
     if (x->kind != KIND_TEXT && x->kind != KIND_ANY && x->kind != KIND_PARAM) // as numbers
         return strpbrk(date->pattern, "-:/ ") == NULL;
-    if (x->kind == KIND_PARAM || sql_is_made_of_parameters(t, x)) // the query sets their format
+    // The caller chooses a parameter's format, but cannot give a number in `||` a leading zero.
+    if (x->kind == KIND_PARAM || (x->constant && sql_is_made_of_parameters(t, x)))
         return true;
     return agree(date->pattern, pattern_of(t, x)) ||
            (orders && (is_prefix_bound(t, x, date) || is_prefix_bound(t, date, x)));
@@ -205,7 +273,15 @@ void sql_warn_of_patterns(struct typer *t, const struct sql_item *a, const struc
     if (t->warning == NULL && !t->file && has_pattern(date) &&
         !compares_well(t, date, date == a ? b : a, orders))
         t->warning =
-            "a date or time from time(), strftime() or || is compared as a string, so both "
-            "sides need the same format, with leading zeros and the largest unit first. "
-            "Compare times or numbers, or write cast(x as text) if the formats always agree";
+            "a date or time from time(), strftime(), || or a string function is compared as a "
+            "string, so both sides need the same format, with leading zeros and the largest unit "
+            "first. Compare times or numbers, or write cast(x as text) if the formats always agree";
+}
+
+void sql_warn_of_pattern_order(struct typer *t, const struct sql_item *x)
+{
+    if (t->warning == NULL && !t->file && has_pattern(x) && !sorts_by_time(x->pattern))
+        t->warning = "a formatted date is ordered as a string, and its largest unit is not first, "
+                     "so 02/04 precedes 05/03. Order the times and format the result, or write "
+                     "cast(x as text) for the order of strings";
 }

@@ -506,9 +506,14 @@ struct sql_item sql_call(struct typer *t, const char *name, size_t from)
         sql_truth(t, &c->args[0]);
     if ((rule == SUM || rule == MEAN) && c->n > 0)
         sql_warn_of_date_as_number(t, &c->args[0]);
+    if (rule == MIN_MAX && c->n == 1)
+        sql_warn_of_pattern_order(t, &c->args[0]);
+    const char *pattern = sql_pattern_of_call(t, name, c->args, c->n);
     plain_arguments(t, c, rule);
     if (!sql_wide_call(t, from, c->args, c->n, &out))
         out = result(t, c, rule);
+    if (pattern != NULL)
+        out.pattern = pattern;
     if (rule == MIN_MAX || rule == NULLIF)
         sql_warn_of_date_formats(t, c->args, c->n);
     if (t->json)

@@ -344,12 +344,18 @@ const char *sql_pattern_of_format(struct typer *t, const char *format);
 const char *sql_pattern_of_strftime(struct typer *t, const struct sql_item *format);
 // Returns the pattern of a value that is either `a` or `b`, as in CASE.
 const char *sql_pattern_either(struct typer *t, const struct sql_item *a, const struct sql_item *b);
+// Returns the pattern of a string function's result, or NULL if it does not reshape a date. Call it
+// before the arguments are converted.
+const char *sql_pattern_of_call(struct typer *t, const char *name, const struct sql_item *args,
+                                int n);
 // Returns the type of a || b.
 struct sql_item sql_concatenated(struct typer *t, const struct sql_item *a,
                                  const struct sql_item *b);
 // Sets t->warning if one of two compared values has a pattern that the other may not have.
 void sql_warn_of_patterns(struct typer *t, const struct sql_item *a, const struct sql_item *b,
                           bool orders);
+// Sets t->warning if `x` is a date string that does not sort by time.
+void sql_warn_of_pattern_order(struct typer *t, const struct sql_item *x);
 
 // --- user-defined SQL functions: sql_functions.c ---
 

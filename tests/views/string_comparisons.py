@@ -56,6 +56,13 @@ OTHERS: Operands = {
     **dict.fromkeys(("#.at", "datetime(#.at)"), lambda x: x.at),
     **dict.fromkeys(("'2026/03/01'", "'2026-03-01'", "('2026/03' || '/01')"), lambda _: FIRST),
 }
+RESHAPED: Operands = {
+    **dict.fromkeys(("substr(#.at, 1, 10)", "substr(datetime(#.at), 1, 10)", "trim(date(#.at))",
+                     "replace(date(#.at), '-', '/')", "printf('%s', date(#.at))"),
+                    lambda x: x.at.replace(hour=0)),
+    **dict.fromkeys(("substr(datetime(#.at), 1, 16)", "replace(datetime(#.at), ' ', 'T')"),
+                    lambda x: x.at),
+}
 # These keep the value of X.
 WRAPPERS = ["X"] * 8 + ["coalesce(X, X)", "case when #.id > 0 then X end", "(select X)",
                         "max(X, X)", "coalesce(X, #.day)", "ifnull(X, '2026-01-01')"]
@@ -105,6 +112,19 @@ class Comparisons:
         ])
         return Case(sql, want, "with a date as a string")
 
+    def reshaped(self) -> Case:
+        """A string function has changed a date's string, or a date is ordered as a string."""
+        r, rows = self.r, self.rows
+        if r.random() < 0.2:
+            form = r.choice(["%Y/%m/%d %H", "%H %d.%m.%Y"])
+            date = f"strftime('{form}', at)"
+            sql = r.choice([f"max({date}) from t", f"{date} as d from t order by d desc limit 1"])
+            return Case(f"select {sql}", [max(x.at for x in rows).strftime(form)], "as a string")
+        (x, f), (y, g) = self.operand(RESHAPED), self.operand(r.choice([DATES, OTHERS, RESHAPED]))
+        sign, holds = r.choice(list(SIGNS.items()))
+        return Case(f"select id from plain a where {x} {sign} {y}".replace("#", "a"),
+                    [a.id for a in rows if holds(f(a), g(a))], "as a string")
+
     def compound(self) -> Case:
         """Decimals are equal by value, and texts by spelling. No text is spelled like a total."""
         r, sql, want = self.r, "", set[Any]()
@@ -124,4 +144,4 @@ class Comparisons:
                     lambda x: x if x in codes else Decimal(x))
 
     def case(self) -> Case:
-        return self.dates() if self.r.random() < 0.75 else self.compound()
+        return self.r.choices([self.dates, self.compound, self.reshaped], [6, 2, 2])[0]()
