@@ -5,6 +5,7 @@
 #include "runtime/plan/plan_debezium.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/plan/effects/copied_columns.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/effects/plan_compared_columns.h"
@@ -86,6 +87,25 @@ static void warn_of_envelopes(struct plan *p, const struct plan_node *source)
     }
 }
 
+// Warns if a Lua function orders a column that may be a decimal. An expression that does so parks
+// the record, but which values a function compares is known only roughly.
+static void warn_of_ordering_functions(struct plan *p, const struct plan_node *source,
+                                       const struct compared_columns *c)
+{
+    for (const struct name_list *x = c->in_functions; x != NULL; x = x->next) {
+        if (!name_list_has(c->compared, x->text))
+            continue;
+        bool has_name = !bytes_eq(x->text, REF_ANY) && !bytes_eq(x->text, COPIED_KEY);
+
+        plan_warn(p, source->line,
+                  "in from: a function orders %.*s, and \"%s\" has no schema, so a numeric column "
+                  "is ordered as text (\"7.50\" above \"19.90\"): give it a schema, with numerics "
+                  "as decimals",
+                  BYTES_FMT(has_name ? x->text : BYTES_LIT("a column")), source->source.topic);
+        return;
+    }
+}
+
 // Tests whether the job keeps the changelog's rows, and has no function that could delete them.
 static bool would_keep_rows(const struct plan *p, int source)
 {
@@ -144,7 +164,7 @@ int plan_pass_debezium(struct plan *p, struct err *e)
 {
     struct destinations times = {.kind = TYPE_TIME}, decimals = {.kind = TYPE_DECIMAL},
                         blobs = {.kind = TYPE_BYTES};
-    const struct compared_columns *columns = NULL;
+    const struct compared_columns *columns = NULL, *followed = NULL;
     struct avro_times avro = {0};
 
     for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
@@ -170,6 +190,10 @@ int plan_pass_debezium(struct plan *p, struct err *e)
             columns = columns != NULL ? columns : plan_compared_columns(p, true, &p->arena);
             o->compared = (struct schema_names){name_list_has, columns[n - p->nodes].compared};
             o->equated = (struct schema_names){is_equated_with_numbers, &columns[n - p->nodes]};
+            if (s->schema.type == NULL) {
+                followed = followed != NULL ? followed : plan_compared_columns(p, false, &p->arena);
+                warn_of_ordering_functions(p, n, &followed[n - p->nodes]);
+            }
             continue;
         }
         if (s->format == FORMAT_AVRO)

@@ -225,7 +225,8 @@ static void warn_of_lost_jobs(struct server *s, struct arena *a)
             trace_job(TRACE_WARN, *name,
                       "the job has run here, but " PATH_JOB " is gone, so it does not run: restore "
                       "it, or deploy its last code again. If it was removed on purpose, also "
-                      "delete its files in editions/ and published/",
+                      "delete its files in editions/ and published/. If the topics are an older "
+                      "copy, restore it before they get new records, which it would skip",
                       data_dir, *name);
         } else if (!replication_options_include(&s->config.replication, *name)) {
             trace_job(TRACE_WARN, *name,

@@ -22,15 +22,17 @@ static void note_limits(const struct plan *p, const struct plan_source *s)
                   "a null in %s may stand for a numeric NaN or infinity, unless the connector has "
                   "decimal.handling.mode=string",
                   s->topic);
-    if (s->debezium.complete_snapshots)
+    if (s->debezium.on)
         trace_job(TRACE_INFO, p->job,
-                  "complete_snapshots deletes no rows of %s after an incremental snapshot or that "
-                  "of an empty table: send {\"op\":\"t\"} before such a snapshot",
+                  "%s no stale rows of %s after an incremental snapshot or that of an empty table: "
+                  "send {\"op\":\"t\"} before such a snapshot",
+                  s->debezium.complete_snapshots ? "complete_snapshots deletes" : "the job detects",
                   s->topic);
     if (s->postgres.polls)
         trace_job(TRACE_INFO, p->job,
                   "%s is polled, so in rare cases the job misses that PostgreSQL was restored from "
-                  "a copy of its files, and skips the events that reuse transaction ids",
+                  "a copy of its files, and skips the events that reuse transaction ids. It can "
+                  "also miss that its own files were rolled back, and lack the rows read since",
                   s->topic);
 }
 

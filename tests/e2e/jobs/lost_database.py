@@ -442,6 +442,7 @@ class OtherLosses(Case):
         self.lose()
         self.server.start()
         until("the warning", lambda: "jobs/j is gone, so it does not run" in self.server.trace())
+        self.assertIn("restore it before they get new records", self.server.trace())
         self.leat("deploy", file)
         self.send(2)
         self.expect(1, 3)

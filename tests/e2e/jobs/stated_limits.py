@@ -2,12 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a server reports the wrong results that it cannot prevent."""
 import sys
+import tempfile
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.server import Server, main, until
+from tests.support.server import Server, leat, main, until
 
 # Each commit emits one change of v, and the job stops at the last one.
 FILLED = """job "j" { edition = 4, commit = { bytes = 1 }, errors = { park = "stop" } }
@@ -48,6 +49,29 @@ class StatedLimits(unittest.TestCase):
         server = self.start("""job "j" { edition = 4 }
             from "in" { format = "debezium" } :into(table "t" "id integer primary key")""")
         until(server.trace, lambda: "may stand for a numeric NaN" in server.trace())
+        until(server.trace, lambda: "no stale rows of in after an incremental" in server.trace())
+
+    def test_a_function_that_orders_debeziums_columns(self) -> None:
+        job = '''job "j" { edition = 4 }
+            from "in" { format = "debezium", %s }
+              :map(function(v) return v and { id = v.id, above = %s } end)
+              :into(table "t" "id integer primary key, above bool")
+            test("decimals", function(t)
+              t:send("in", { op = "c", after = { id = 1, price = "7.50", cap = "19.90" },
+                             source = { table = "x" } }, { key = { id = 1 } })
+              t:rows("select above from t", { { above = 0 } })
+            end)'''
+        schema = ('schema = schema "s" '
+                  '{ id = "integer", price = "decimal(9,2)", cap = "decimal(9,2)" }')
+        with tempfile.TemporaryDirectory() as folder:
+            path = Path(folder, "j.lua")
+            for setting, test, warns in (("", "v.price > v.cap", True),
+                                         (schema, "v.price > v.cap", False),
+                                         ("", "dec(v.price) > dec(v.cap)", False),
+                                         ("", "v.id > 1", False)):
+                path.write_text(job % (setting, test))
+                self.assertEqual("a function orders" in leat("check", path).out, warns, test)
+                self.assertEqual(leat("test", path, code=None).code != 0, warns, test)
 
     def test_the_log_names_computed_shard_keys(self) -> None:
         server = self.start("""job "j" { edition = 4, shards = "by key" }
