@@ -226,9 +226,12 @@ int parking_admitted(struct tracer *t, struct err *e)
         return 0;
     if (rank == RANK_LAST.major)
         rank = p->holds.last->rank.major + 1;
-    if (t->releasing) { // the odd rank of postponed work is also that of the next live records
+    // The odd rank of postponed work is also that of the next live records, so the work takes the
+    // rank of its record. But it does overtake a record that has failed again.
+    if (t->releasing) {
         q.rank = t->past->rank;
-        rank = min_i64(rank, q.rank.major);
+        if (record_locks_find(&p->holds, q.rank.id) == t->past)
+            rank = min_i64(rank, q.rank.major);
     }
     if (p->written == NULL)
         p->written = heap_zalloc(WRITTEN_CACHED * sizeof *p->written);

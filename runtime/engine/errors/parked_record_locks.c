@@ -332,9 +332,12 @@ static bool may_be_before(const struct queue *q, int64_t time)
 {
     const struct touches *all = q->first != NULL ? &q->first->holder->touches : NULL;
 
-    for (size_t i = 0; all != NULL && i < all->n; i++)
-        if (all->items[i].op != 0 && all->items[i].time != INT64_MIN)
-            return all->items[i].time < time;
+    for (size_t i = 0; all != NULL && i < all->n; i++) {
+        const struct touch *x = &all->items[i];
+
+        if (x->op != 0)
+            return (x->time != INT64_MIN ? x->time : x->watermark) < time;
+    }
     return all != NULL;
 }
 

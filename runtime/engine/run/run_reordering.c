@@ -6,7 +6,7 @@
 // nothing, and it is reported here if
 //
 //   a later record has used an order-dependent state that it uses
-//   a later record has read a row that it writes, or one of its source has written a row it reads
+//   a later record has read a row that it writes, or has written one that it reads
 //   a later record has overwritten a column that it adds to, or changes() shows their order
 //   a later record of the same event time has entered the waiting join that it enters
 //   the watermark has passed it, at a key that it did not hold and whose state can expire
@@ -14,8 +14,7 @@
 //   a timer or sorted record that it has postponed runs before an overdue deadline of its key
 //   work that it has postponed shares a row with a later record, or with one that is still parked
 //
-// The first four and the last are found in the notes of later writes, under the watch's `watched`
-// columns.
+// What later records have done is found in their notes, under the watch's `watched` columns.
 #include "runtime/engine/run/run_reordering.h"
 
 #include "runtime/base/array.h"
@@ -145,10 +144,14 @@ static void watch_postponed(struct tracer *t, const struct touch *x, bool only_r
                                 .passes_parked = record_locks_may_precede(t->holds, x, time)});
 }
 
-// Tests whether another source fills the table. A retry is meant to see corrections of its rows.
+// Tests whether the running node only looks up a table that another source fills. A retry is meant
+// to see corrections of its rows.
 static bool is_reference_data(const struct tracer *t, int table)
 {
-    return t->node < 0 || plan_racing_source(t->run->plan, t->node, table) != NULL;
+    const struct plan *p = t->run->plan;
+
+    return t->node < 0 || (!plan_node_uses(&p->nodes[t->node], table, TABLE_WRITES) &&
+                           plan_racing_source(p, t->node, table) != NULL);
 }
 
 void reordering_watch_row(struct tracer *t, const struct touch *x, const struct table_touch *row)

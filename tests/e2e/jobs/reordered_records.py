@@ -140,6 +140,21 @@ class Reordered(unittest.TestCase):
                         for n in range(4))
         self.check(job % "", sends, None)
         self.check(job % ':where "n ~= 1"', sends, POSTPONED)  # that record postpones nothing
+        self.check("""source() :by "id" :window { size = "3s" } :aggregate { n = sum "n" } :final()
+          :into(table "r" "id text primary key, n integer")""", sends, None)
+
+    def test_a_postponed_timer_overtakes_a_record_that_has_failed_again(self):
+        path = self.directory / "j.lua"
+        path.write_text(HEAD + """table "r" "id text primary key, n integer"
+          from "in" { schema = schema "s" { n = "integer" } } :process {
+            on = function(v, ctx) assert(v.n ~= 0)
+              ctx.db.r:put { id = ctx.key, n = v.n } ctx:timer("t", ctx.time + 5000) end,
+            timer = function(_, ctx) ctx.db.r:put { id = ctx.key, n = -1 } end }
+          test("it", function(t) """ + send("a", 0, "n = 1") + send("a", 1000, "n = 0") + """
+            t:advance "1m" t:retry { value = { n = "typo" } } t:retry { value = { n = 2 } }
+            t:rows("select state from _leat_parked", { { state = "overtaken" } })
+          end)""")
+        leat("test", path)
 
     def test_a_switch_with_a_late_parked_record(self):
         job = 'source() :window { size = "1m" } :aggregate { n = count() } :final() :to "out"'
@@ -195,8 +210,9 @@ class Reordered(unittest.TestCase):
         first = send("a", 0, 'g = "x", fails = true')
         self.check(job % "", first + send("b", 5, 'g = "x", n = 1'), LATER)
         self.check(job % "", first + send("b", 5, 'g = "y", n = 1'), None)
-        self.check(job % 'from "other" :into(r)', first + send("b", 5, 'g = "x", n = 1', "other"),
-                   None)
+        both, correction = job % 'from "other" :into(r)', send("b", 5, 'g = "x", n = 1', "other")
+        self.check(both, first + send("b", 5, 'g = "x", n = 1'), LATER)
+        self.check(both.replace("ctx.db.r:put(v)", "return"), first + correction, None)
 
     def test_watches_do_not_hide_that_a_counter_was_read(self):
         job = """local counts = table "counts" "id text primary key, n integer"
