@@ -117,10 +117,15 @@ static bool adds_zone(struct typer *t, const char *rest)
     return sql_time_of(text, &ms) == NULL;
 }
 
+static bool has_number(const struct sql_item *x)
+{
+    return x->joins_number || x->kind == KIND_INTEGER || x->kind == KIND_REAL;
+}
+
 struct sql_item sql_concatenated(struct typer *t, const struct sql_item *a,
                                  const struct sql_item *b)
 {
-    struct sql_item out = {.kind = KIND_TEXT};
+    struct sql_item out = {.kind = KIND_TEXT, .joins_number = has_number(a) || has_number(b)};
 
     if (!may_be_date(a) && !may_be_date(b))
         return out;
@@ -130,21 +135,21 @@ struct sql_item sql_concatenated(struct typer *t, const struct sql_item *a,
     return out;
 }
 
-// Returns the value of an integer literal, or -1.
-static int64_t count_of(struct typer *t, const struct sql_item *x)
-{
-    int64_t n;
-
-    return number_parse_int(typer_text(t, x), &n) == 0 && n >= 0 ? n : -1;
-}
-
 static const char *pattern_of_substr(struct typer *t, const char *whole,
                                      const struct sql_item *args, int n)
 {
-    int64_t known = (int64_t)strcspn(whole, UNKNOWN);
-    int64_t start = count_of(t, &args[1]) - 1, length = n > 2 ? count_of(t, &args[2]) : INT64_MAX;
+    int64_t known = (int64_t)strcspn(whole, UNKNOWN), start, length = INT64_MAX;
 
-    if (start < 0 || start >= known || length < 0)
+    if (number_parse_int(typer_text(t, &args[1]), &start) != 0 ||
+        (n > 2 && number_parse_int(typer_text(t, &args[2]), &length) != 0) || length <= 0)
+        return UNKNOWN;
+    if (start == 0) // SQLite counts a position before the first character
+        length--;
+    else if (start > 0)
+        start--;
+    else if (whole[known] == 0)
+        start += known;
+    if (start < 0 || start >= known)
         return UNKNOWN;
     return length > known - start ? whole + start
                                   : arena_printf(t->arena, "%.*s", (int)length, whole + start);
@@ -220,15 +225,17 @@ const char *sql_pattern_either(struct typer *t, const struct sql_item *a, const 
                                                                       : perhaps(t, date->pattern);
 }
 
+// Returns whether the largest unit comes first. Only the first of several dates matters.
 static bool sorts_by_time(const char *pattern)
 {
-    char last = 0;
+    char first = 0, last = 0;
 
     for (const char *c = pattern; *c != 0; c++) {
         if (!is_field(*c))
             continue;
         if (*c < last)
-            return false;
+            return *c == first;
+        first = first != 0 ? first : *c;
         last = *c;
     }
     return true;
@@ -258,9 +265,8 @@ static bool compares_well(struct typer *t, const struct sql_item *date, const st
         return false;
     if (x->kind != KIND_TEXT && x->kind != KIND_ANY && x->kind != KIND_PARAM) // as numbers
         return strpbrk(date->pattern, "-:/ ") == NULL;
-    // The caller chooses a parameter's format, but cannot give a number in `||` a leading zero.
-    if (x->kind == KIND_PARAM || (x->constant && sql_is_made_of_parameters(t, x)))
-        return true;
+    if (x->kind == KIND_PARAM || (sql_is_made_of_parameters(t, x) && !x->joins_number))
+        return true; // the caller chooses the format
     return agree(date->pattern, pattern_of(t, x)) ||
            (orders && (is_prefix_bound(t, x, date) || is_prefix_bound(t, date, x)));
 }

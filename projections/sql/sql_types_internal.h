@@ -64,6 +64,7 @@ struct sql_item {
     enum sql_unit unit;
     enum sql_date_format date_format;
     const char *pattern;    // any other format of a date string (sql_date_patterns.c), or NULL
+    bool joins_number;      // the value is made by || from a number, which has no leading zeros
     bool is_either;         // the value is one of several, as in CASE or UNION
     bool mixes_formats;     // the value is a date's string or another, as in coalesce(date(a), b)
     bool mixes_zones;       // the value is a local date in only some rows

@@ -120,6 +120,7 @@ struct sql_named_window sql_window(struct typer *t)
         do {
             struct sql_item term = sql_expression(t);
             tree_partition_term(t, w.over);
+            term.pattern = NULL; // the order of the partitions does not matter
             sql_inferred_order(t, &term, NULL);
         } while (typer_take(t, ","));
     }

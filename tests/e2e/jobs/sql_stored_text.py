@@ -156,8 +156,9 @@ class StoredText(unittest.TestCase):
         self.assertNotIn("as a string", self.check(query % ":month"))
         for number in "integer", "real":
             self.assertIn("as a string", self.check(query.replace("text", number) % ":month"))
-        self.assertIn("as a string",
-                      self.check(query.replace("text", "integer") % "'2026-' || :month"))
+        joined = query % "'2026-' || :month"
+        self.assertNotIn("as a string", self.check(joined))
+        self.assertIn("as a string", self.check(joined.replace("text", "integer")))
 
     def test_a_date_that_a_string_function_has_reshaped(self) -> None:
         for condition in ("substr(datetime(at), 1, 16) >= '2026-03-05T09:00'",
@@ -168,7 +169,8 @@ class StoredText(unittest.TestCase):
             self.assertIn("as a string", self.remarks(f"select {condition} from t"), condition)
         for condition in ("substr(date(at), 1, 7) = '2026-03'", "substr(at, 12, 2) = '10'",
                           "substr(at, 1, 10) = date(day)", "substr(day, 1, 4) = '2026'",
-                          "substr(datetime(at), 12) > '09:00:00'",
+                          "substr(datetime(at), 12) > '09:00:00'", "substr(date(at), -2) = '05'",
+                          "substr(date(at), 0, 8) = '2026-03'",
                           "replace(date(at), '-', '') = '20260305'",
                           "replace(datetime(at), ' ', 'T') >= '2026-03-05T09:00'"):
             sql = f"select id from t where id = 1 and {condition}"
@@ -180,8 +182,11 @@ class StoredText(unittest.TestCase):
                     "select max(%s) from t", "select rank() over (order by %s) from t"):
             for date, warns in (("strftime('%d/%m/%Y', at)", True), ("time(at)", False),
                                 ("strftime('%Y-%m', at)", False),
+                                ("date(at, '-6 days') || ' to ' || date(at)", False),
                                 ("cast(strftime('%d/%m/%Y', at) as text)", False)):
                 self.assertEqual("ordered as a string" in self.remarks(sql % date), warns, sql)
+        self.assertNotIn("as a string", self.remarks(
+            "select rank() over (partition by strftime('%d/%m/%Y', at) order by id) from t"))
 
     def test_a_merge_knows_the_formats_of_dates(self) -> None:
         sql = ("select at, day, time(at) as clock, coalesce(date(at), day) as mixed,"
