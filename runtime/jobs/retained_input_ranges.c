@@ -101,6 +101,7 @@ static enum input_loss inspect_input(struct retained_input *l, const char *data_
                       .external = datadir_check(fs_posix(), data_dir, NULL) == DATADIR_EXTERNAL};
     const struct checked_topic *t =
         external != NULL ? cluster_check_find(external, s->topic, USE_INPUT) : NULL;
+    bool may_be_kept = s->outbox.path != NULL && s->outbox.after == OUTBOX_BACKUP;
     int64_t gone, rows;
 
     if (t != NULL && t->records >= 0) {
@@ -122,7 +123,8 @@ static enum input_loss inspect_input(struct retained_input *l, const char *data_
         l->there += rows - gone;
     }
     if (gone > 0)
-        buf_printf(&l->where, "%s%lld of %s", l->gone > 0 ? ", " : "", (long long)gone, i.name);
+        buf_printf(&l->where, "%s%s%lld of %s", l->gone > 0 ? ", " : "",
+                   may_be_kept ? "up to " : "", (long long)gone, i.name);
     l->gone += gone;
     if (i.read + i.read_elsewhere == 0 || (gone == 0 && !s->from_latest && !i.compacted))
         return LOSS_NONE;

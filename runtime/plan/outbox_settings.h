@@ -19,6 +19,12 @@ static inline bool outbox_deletes(const struct plan_outbox *o)
     return o->after == OUTBOX_DELETE || o->after == OUTBOX_BACKUP;
 }
 
+// Tests for a SQLite outbox without `time`, whose rows get the time at which they are read.
+static inline bool outbox_reads_clock(const struct plan_source *s)
+{
+    return s->outbox.path != NULL && !s->has_time;
+}
+
 // Tests whether `columns` names the column that after = "mark" sets. Such a column may have the
 // marks of another program, so marked rows are never read.
 bool outbox_names_mark(const struct plan_source *s);

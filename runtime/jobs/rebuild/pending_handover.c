@@ -17,6 +17,7 @@
 #include "runtime/jobs/rebuild/pending_splits.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/fn_facts.h"
+#include "runtime/plan/outbox_settings.h"
 
 #define LAST_FIRING_NUMBER COMPARED "firing"
 
@@ -105,7 +106,8 @@ static bool may_read_clock(const struct pending_handover *h, int node, struct ar
 
         if (i != node && !sketch_downstream(&h->config.changes->lineage.is, i, a)[node])
             continue;
-        found = fn_facts_may_read_clock(n);
+        found = n->kind == NODE_SOURCE && outbox_reads_clock(&n->source);
+        found = found || fn_facts_may_read_clock(n);
     }
     return found;
 }

@@ -92,7 +92,9 @@ void pending_report_objections(const struct pending_report *r, int from, struct 
                         "its timer function sets timers, so a firing may be skipped or repeated",
                         out);
         object_to_moved(r->by_clock[k], k, from,
-                        "a time that is computed from the clock starts over (use ctx.time)", out);
+                        "a time that is computed from the clock starts over (use ctx.time, and "
+                        "give an outbox a `time`)",
+                        out);
     }
     if (r->refiring_line != 0)
         buf_printf(out,

@@ -11,6 +11,7 @@
 #include "runtime/plan/lint/plan_lint_table_reads.h"
 #include "runtime/plan/lint/plan_lint_totals.h"
 #include "runtime/plan/lint/plan_lint_writers.h"
+#include "runtime/plan/outbox_settings.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_postgres_validation.h"
@@ -183,6 +184,32 @@ static void lint_globals(void *arg, const struct fn_facts *facts)
     }
 }
 
+// Finds a downstream operator whose result depends on the event time that its source has given.
+static enum search_step step_to_timed(const struct plan *p, struct plan_edge edge, void *arg)
+{
+    const struct operator_effects *of = &edge.to->effects->of;
+
+    (void)p, (void)arg;
+    if (of->sets_time)
+        return SEARCH_SKIP;
+    return edge.to->traits.waits != NULL || of->has_ttl || of->drops_duplicates ? SEARCH_FOUND
+                                                                                : SEARCH_CONTINUE;
+}
+
+static void lint_untimed_outbox(struct plan *p, const struct plan_node *n)
+{
+    const struct plan_node *timed = n->kind == NODE_SOURCE && outbox_reads_clock(&n->source)
+                                        ? plan_search_downstream(p, n, step_to_timed, NULL)
+                                        : NULL;
+
+    if (timed != NULL)
+        plan_warn(p, n->line,
+                  "in from.outbox: without `time`, a row's event time is when the job reads it, so "
+                  "the %s on line %d gives other results after a pause or in a new version. Store "
+                  "the time in each row, and set time = \"created_at\" (law 2)",
+                  plan_node_word(timed), timed->line);
+}
+
 void plan_pass_lint(struct plan *p)
 {
     for (int i = 0; i < p->n_nodes; i++) {
@@ -190,6 +217,7 @@ void plan_pass_lint(struct plan *p)
             p->nodes[i].word->lint(p, &p->nodes[i]);
         lint_unread(p, &p->nodes[i]);
         lint_idle(p, i);
+        lint_untimed_outbox(p, &p->nodes[i]);
         lint_order(p, &p->nodes[i]);
         plan_lint_cut_times(p, &p->nodes[i]);
         lint_keyless(p, &p->nodes[i]);

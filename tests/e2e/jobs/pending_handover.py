@@ -7,6 +7,7 @@ import re
 import signal
 import sqlite3
 import sys
+import tempfile
 import time
 import unittest
 from contextlib import closing
@@ -278,6 +279,24 @@ class Repeats(Case):
             self.leat("switch", "j", "--accept")
             self.send({"id": "last", "at": ago(0), "wait": 2})
             self.expect("done", "last")
+
+    def test_a_deadline_from_an_outbox_without_a_time_holds_the_switch(self):
+        path = Path(self.enterContext(tempfile.TemporaryDirectory()), "app.db")
+        app = self.enterContext(closing(sqlite3.connect(path, timeout=30, isolation_level=None)))
+        app.executescript("""create table outbox (seq integer primary key autoincrement, id text,
+            aggregatetype text, aggregateid text, type text, payload text, at integer)""")
+        app.executemany("insert into outbox values (null, ?1, 'a', ?1, 'T', ?2, ?3)",
+                        [("waits", 60 * MINUTE_MS, ago(0)), ("done", 1, ago(0))])
+        for setting, is_held in ('time = "at"', False), ("", True):
+            stream = f"""from.outbox {{ name = "app", sqlite = "{path}", table = "outbox",
+                after = "keep", {setting} }} :process {{
+                on = function(v, ctx) ctx:deadline("due", ctx.time + v.payload) end,
+                timer = function(_, ctx) return {{ id = ctx.key }} end }}"""
+            self.start(stream)
+            self.expect("done")
+            self.assertEqual("without `time`" in self.server.trace(), is_held)
+            said = self.switch(2, stream, code=4 if is_held else 0)
+            self.assertEqual("give an outbox a `time`" in said, is_held)
 
     def expire(self, rows, minutes):
         self.start(self.EXPIRY % (minutes, rows), sink=True)
