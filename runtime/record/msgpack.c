@@ -322,7 +322,8 @@ static int scan_value(struct reader *r, const struct field_node *node, int depth
 int msgpack_scan(enum format f, struct bytes raw, const struct field_node *root,
                  struct slots *slots, struct value *out, struct err *e)
 {
-    struct reader r = {raw.p, raw.p, raw.p + raw.n, f, slots, e};
+    const uint8_t *start = raw.p != NULL ? raw.p : (const uint8_t *)""; // NULL + 0 is undefined
+    struct reader r = {start, start, start + raw.n, f, slots, e};
     int rc = scan_value(&r, root, 0, out);
 
     if (rc == 0 && r.p != r.end)
