@@ -3,6 +3,7 @@
 
 #include <dlfcn.h>
 #include <errno.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,11 +12,28 @@
 
 #include "runtime/base/err.h"
 
+// By default OpenSSL frees its locks at exit, which crashes a thread that still uses it, such as
+// one that waits for a slow peer (github.com/openssl/openssl/issues/6214). The option has an effect
+// only before the first use, which may come from librdkafka, libpq or libcurl.
+static void keep_openssl_at_exit(void *library)
+{
+    enum { OPENSSL_INIT_NO_ATEXIT = 0x00080000 };
+    int (*init)(uint64_t options, const void *settings);
+
+    if (dynlib_bind(library, "OPENSSL_init_crypto", (void *)&init))
+        (void)init(OPENSSL_INIT_NO_ATEXIT, NULL);
+    else
+        (void)dlerror(); // clears the error
+}
+
 void *dynlib_open(const char *variable, const char *soname)
 {
     const char *path = variable != NULL ? getenv(variable) : NULL;
+    void *library = dlopen(path != NULL && path[0] != 0 ? path : soname, RTLD_NOW | RTLD_LOCAL);
 
-    return dlopen(path != NULL && path[0] != 0 ? path : soname, RTLD_NOW | RTLD_LOCAL);
+    if (library != NULL)
+        keep_openssl_at_exit(library);
+    return library;
 }
 
 // The mapping is never writable and executable at once, so systemd's MemoryDenyWriteExecute allows

@@ -115,9 +115,10 @@ static void on_error(rd_kafka_t *rk, int code, const char *reason, void *opaque)
         kafka_topic_error(
             c, forbidden ? RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED : RD_KAFKA_RESP_ERR__FATAL,
             reason, "Write", &c->delivery);
-    }
-    if (!summary || c->gone.code == 0) // "1/1 brokers are down" says less than what came before it
+        c->gone = c->delivery;
+    } else if (!summary || c->gone.code == 0) { // "1/1 brokers are down" says less than the last
         kafka_error(c, (rd_kafka_resp_err_t)code, reason, &c->gone);
+    }
 }
 
 // --- settings ---

@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A consumer whose destruction hangs blocks no caller, and its log callback loses the opaque.
+// Its threads can still use TLS while the process exits.
 #include <semaphore.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #include "runtime/client/kafka/consumer_destroy.h"
 #include "tests/support/unit.h"
@@ -51,9 +55,37 @@ static void test_a_hanging_consumer_loses_its_opaque(void **state)
     consumer_destroy(&library, other);
 }
 
+static bool can_set_up_tls(void)
+{
+    rd_kafka_conf_t *conf = library.rd_kafka_conf_new();
+    char text[128];
+
+    library.rd_kafka_conf_set(conf, "security.protocol", "ssl", text, sizeof text);
+    rd_kafka_t *rk = library.rd_kafka_new(RD_KAFKA_PRODUCER, conf, text, sizeof text);
+    if (rk != NULL)
+        library.rd_kafka_destroy(rk);
+    return rk != NULL;
+}
+
+// Runs after any exit handler that OpenSSL has registered.
+static void require_tls(void)
+{
+    if (!can_set_up_tls())
+        _exit(1);
+}
+
+static void test_tls_outlives_main(void **state)
+{
+    (void)state;
+    assert_int_equal(atexit(require_tls), 0);
+    assert_int_equal(rdk_load(&library, NULL), 0);
+    assert_true(can_set_up_tls());
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_tls_outlives_main), // first, since it must precede OpenSSL's start
         cmocka_unit_test(test_a_hanging_consumer_loses_its_opaque),
     };
 
