@@ -187,13 +187,17 @@ static void lint_globals(void *arg, const struct fn_facts *facts)
 // Finds a downstream operator whose result depends on the event time that its source has given.
 static enum search_step step_to_timed(const struct plan *p, struct plan_edge edge, void *arg)
 {
-    const struct operator_effects *of = &edge.to->effects->of;
+    const struct plan_node *n = edge.to;
+    const struct operator_effects *of = &n->effects->of;
+    bool joins_by_time =
+        plan_node_has(n, TRAIT_AS_OF) || (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES));
 
     (void)p, (void)arg;
     if (of->sets_time)
         return SEARCH_SKIP;
-    return edge.to->traits.waits != NULL || of->has_ttl || of->drops_duplicates ? SEARCH_FOUND
-                                                                                : SEARCH_CONTINUE;
+    return n->traits.waits != NULL || joins_by_time || of->has_ttl || of->drops_duplicates
+               ? SEARCH_FOUND
+               : SEARCH_CONTINUE;
 }
 
 static void lint_untimed_outbox(struct plan *p, const struct plan_node *n)

@@ -73,6 +73,24 @@ class StatedLimits(unittest.TestCase):
                 self.assertEqual("a function orders" in leat("check", path).out, warns, test)
                 self.assertEqual(leat("test", path, code=None).code != 0, warns, test)
 
+    def test_event_time_after_a_sqlite_outbox_needs_a_time(self) -> None:
+        job = '''job "j" { edition = 4 }
+            local t = table "t" "id text primary key" { history = "1d" } from "t" :into(t)
+            from.outbox { name = "app", sqlite = "app.db", table = "outbox", %s }%s :to "out"'''
+        timed = (':window { size = "1m" }:aggregate { n = count() }:final()',
+                 ':dedupe { by = "id", within = "1h" }',
+                 ':join(from "in", { as = "r", within = { "0s", "1m" } })',
+                 ':join(t, { as = "r", on = "id", at = "$time" })')
+        with tempfile.TemporaryDirectory() as folder:
+            path = Path(folder, "j.lua")
+            for setting, steps, warns in (*(("", x, True) for x in timed),
+                                          ('time = "at"', timed[0], False),
+                                          ("", ':time "at"' + timed[0], False),
+                                          ("", ':join(t, { as = "r", on = "id" })', False),
+                                          ("", ':merge(from "in")', False)):
+                path.write_text(job % (setting, steps))
+                self.assertEqual("without `time`" in leat("check", path).out, warns, steps)
+
     def test_the_log_names_computed_shard_keys(self) -> None:
         server = self.start("""job "j" { edition = 4, shards = "by key" }
             from "in" { key = "n" } :select { id = "n % 3" }
