@@ -327,17 +327,14 @@ struct holder *record_locks_blocker(const struct holds *h, const struct request 
     return search(h, q, true);
 }
 
-// A record's event time is stored only where it postpones timers or windows.
-static bool may_be_before(const struct queue *q, int64_t time)
+// The watermark at a record's arrival is stored only where it postpones timers or windows.
+static bool may_be_before(const struct queue *q, int64_t due)
 {
     const struct touches *all = q->first != NULL ? &q->first->holder->touches : NULL;
 
-    for (size_t i = 0; all != NULL && i < all->n; i++) {
-        const struct touch *x = &all->items[i];
-
-        if (x->op != 0)
-            return (x->time != INT64_MIN ? x->time : x->watermark) < time;
-    }
+    for (size_t i = 0; all != NULL && i < all->n; i++)
+        if (all->items[i].op != 0)
+            return all->items[i].watermark < due;
     return all != NULL;
 }
 

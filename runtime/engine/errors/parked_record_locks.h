@@ -144,8 +144,8 @@ struct rank record_locks_effective_rank(const struct holds *h, const struct requ
 bool record_locks_block(const struct holds *h, const struct request *q);
 // Returns the most recent of the earlier parked records that block the request, or NULL.
 struct holder *record_locks_blocker(const struct holds *h, const struct request *q);
-// Tests whether a parked record conflicts with this use of a row, and may have an event time before
-// `time`. Only the heads of queues are read.
+// Tests whether a parked record conflicts with this use of a row, and may have arrived before the
+// watermark reached `time`. Only the heads of queues are read.
 bool record_locks_may_precede(const struct holds *h, const struct touch *use, int64_t time);
 // Returns the id of the failed record that blocks the most other keys, directly or not,
 // and sets *keys to their number. A record without a key counts as one. Returns 0 if there is none.

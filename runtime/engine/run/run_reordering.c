@@ -18,9 +18,11 @@
 #include "runtime/engine/run/run_reordering.h"
 
 #include "runtime/base/array.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
 #include "runtime/engine/errors/parking.h"
 #include "runtime/plan/effects/effects.h"
+#include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"
 
 #include <stdio.h>
@@ -130,18 +132,28 @@ static void watch_add(struct tracer *t, const struct touch *x, const struct tabl
     add_watch(t, w);
 }
 
+// Returns the watermark at which the running work was due, or a later one.
+static int64_t due_at(const struct tracer *t)
+{
+    const struct plan *p = t->run->plan;
+    int64_t grace_ms = 0;
+
+    for (int i = 0; i < t->node; i++)
+        if (p->nodes[i].kind == NODE_AGGREGATE && plan_reaches(p, i, t->node))
+            grace_ms = max_i64(grace_ms, p->nodes[i].aggregate.window.grace_ms);
+    return t->event != NULL ? add_saturated(t->event->time, grace_ms) : INT64_MAX;
+}
+
 // Watches a row that postponed work uses. A probe runs no timer function, so the parked record may
 // not have held the row. The work also runs before the blocked records that do not postpone it.
 static void watch_postponed(struct tracer *t, const struct touch *x, bool only_reads,
                             const struct plan_node *n)
 {
-    int64_t time = t->event != NULL ? t->event->time : INT64_MAX;
-
     add_watch(t, (struct watch){.entity = x->entity,
                                 .watched = only_reads ? UINT64_MAX : x->overwritten,
                                 .node = n,
                                 .is_row = true,
-                                .passes_parked = record_locks_may_precede(t->holds, x, time)});
+                                .passes_parked = record_locks_may_precede(t->holds, x, due_at(t))});
 }
 
 // Tests whether the running node only looks up a table that another source fills. A retry is meant

@@ -143,6 +143,12 @@ class Reordered(unittest.TestCase):
         self.check("""source() :by "id" :window { size = "3s" } :aggregate { n = sum "n" } :final()
           :into(table "r" "id text primary key, n integer")""", sends, None)
 
+    def test_a_late_record_that_is_blocked_does_not_precede_a_timer(self):
+        job = """source() :process { on = function(v, ctx) ctx:timer("t", ctx.time + 1000) end,
+          timer = function(_, ctx) return { id = ctx.key } end }
+          :into(table "r" "id text primary key")"""
+        self.check(job, send("a", 0, "fails = true") + send("b", 5000) + send("a", 500), None)
+
     def test_a_postponed_timer_overtakes_a_record_that_has_failed_again(self):
         path = self.directory / "j.lua"
         path.write_text(HEAD + """table "r" "id text primary key, n integer"
