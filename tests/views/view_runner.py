@@ -32,7 +32,7 @@ class Failure(NamedTuple):
 
 def shape_case(name: str, steps: int, seed: int = 0) -> Case:
     """Returns the shape with the first writes from this seed on that change its rows."""
-    for attempt in range(20):
+    for attempt in range(1000):
         case = with_writes(name, SHAPES[name], random.Random(f"{name} {seed} {attempt}"), steps)
         if Model(case).changing_steps() >= MIN_CHANGING_STEPS:
             return case

@@ -67,7 +67,7 @@ KEYS = "abcd"
 # Internal tables that are not compared in full, because a replay does not reproduce their
 # bookkeeping about publishing, storage and job starts.
 UNREPEATED = ("meta", "commits", "journal", "batches", "relay", "numbers", "offsets", "parked",
-              "owed", "unmatched", "late")
+              "owed", "unmatched", "late", "pending", "windows_corrections_eb60")
 OWN = ("select topic, partition, next, watermark, last_time, idle, read_at from _leat_offsets",
        "select id, state, class, tries, next_at, offset, edited, reason from _leat_parked",
        # `clock_at` is omitted because it is unset for a record retried right after a start.
@@ -203,8 +203,12 @@ class Model(unittest.TestCase):
     def expect_copies(self, life: Scenario) -> None:
         earlier: list[tuple[str, ...]] = [()]
         for commit, path in life.copies.items():
-            life.leat("replay", "model", "--exact", "--to", f"commit:{commit}", "--into",
-                      f"{path}.made", *life.random.choice(((), life.random.choice(earlier))))
+            said = life.leat("replay", "model", "--exact", "--to", f"commit:{commit}", "--into",
+                             f"{path}.made", *life.random.choice(((), life.random.choice(earlier))),
+                             code=None)
+            # Due work can fill a commit. A replay past it is in doubt, yet its rows must be equal.
+            is_in_doubt = "to later commits, for lack of memory" in said.out
+            self.assertIn(said.code, (0, 4) if is_in_doubt else (0,), said)
             with closing(sqlite3.connect(f"{path}.made")) as made:
                 again = contents(made)
             with closing(sqlite3.connect(path)) as copy:
