@@ -136,12 +136,21 @@ static void watch_add(struct tracer *t, const struct touch *x, const struct tabl
 static int64_t due_at(const struct tracer *t)
 {
     const struct plan *p = t->run->plan;
-    int64_t grace_ms = 0;
+    int64_t due = t->event != NULL ? t->event->time : INT64_MAX;
+    bool has_waited = false;
 
-    for (int i = 0; i < t->node; i++)
-        if (p->nodes[i].kind == NODE_AGGREGATE && plan_reaches(p, i, t->node))
-            grace_ms = max_i64(grace_ms, p->nodes[i].aggregate.window.grace_ms);
-    return t->event != NULL ? add_saturated(t->event->time, grace_ms) : INT64_MAX;
+    for (int i = 0; i < t->node; i++) {
+        const struct plan_node *n = &p->nodes[i];
+
+        if (!plan_reaches(p, i, t->node))
+            continue;
+        if (has_waited && plan_node_sets_time(n))
+            return INT64_MAX;
+        has_waited = has_waited || n->traits.waits != NULL;
+        if (n->kind == NODE_AGGREGATE) // a closed window's result has the time before its end
+            due = add_saturated(due, n->aggregate.window.grace_ms + (n->n_outs[OUT_FINAL] > 0));
+    }
+    return due;
 }
 
 // Watches a row that postponed work uses. A probe runs no timer function, so the parked record may

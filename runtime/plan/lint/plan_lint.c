@@ -190,7 +190,8 @@ static enum search_step step_to_timed(const struct plan *p, struct plan_edge edg
     const struct plan_node *n = edge.to;
     const struct operator_effects *of = &n->effects->of;
     bool joins_by_time =
-        plan_node_has(n, TRAIT_AS_OF) || (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES));
+        plan_node_has(n, TRAIT_AS_OF) ||
+        (n->n_inputs > 1 && n->kind != NODE_CHANGES && !plan_node_has(n, TRAIT_MERGES));
 
     (void)p, (void)arg;
     if (of->sets_time)

@@ -87,6 +87,7 @@ class StatedLimits(unittest.TestCase):
                                           ('time = "at"', timed[0], False),
                                           ("", ':time "at"' + timed[0], False),
                                           ("", ':join(t, { as = "r", on = "id" })', False),
+                                          ("", ":into(t) t:changes()", False),
                                           ("", ':merge(from "in")', False)):
                 path.write_text(job % (setting, steps))
                 self.assertEqual("without `time`" in leat("check", path).out, warns, steps)
