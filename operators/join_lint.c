@@ -85,11 +85,6 @@ static int count_flagged_inputs(const struct plan_node *n, const bool *flagged)
     return count;
 }
 
-static bool is_stream_join(const struct plan_node *n)
-{
-    return n->n_inputs > 1 && n->kind != NODE_CHANGES && !plan_node_has(n, TRAIT_MERGES);
-}
-
 // Flags the nodes whose records have a key_raw that names a window's row. The caller frees that.
 static bool *find_window_names(const struct plan *p)
 {
@@ -102,7 +97,7 @@ static bool *find_window_names(const struct plan *p)
             names[i] = n->changes.table < 0 &&
                        p->nodes[n->inputs[0].node].aggregate.window.kind != WINDOW_NONE;
         else if (n->kind != NODE_BY && n->kind != NODE_AGGREGATE)
-            names[i] = count_flagged_inputs(n, names) >= (is_stream_join(n) ? SIDES : 1);
+            names[i] = count_flagged_inputs(n, names) >= (plan_is_stream_join(n) ? SIDES : 1);
     }
     return names;
 }

@@ -13,8 +13,8 @@
 #include "runtime/base/err.h"
 
 // By default OpenSSL frees its locks at exit, which crashes a thread that still uses it, such as
-// one that waits for a slow peer (github.com/openssl/openssl/issues/6214). The option has an effect
-// only before the first use, which may come from librdkafka, libpq or libcurl.
+// one that waits for a slow peer (github.com/openssl/openssl/issues/6214). Turning that off works
+// only before OpenSSL's first use, which may come from librdkafka, libpq or libcurl.
 static void keep_openssl_at_exit(void *library)
 {
     enum { OPENSSL_INIT_NO_ATEXIT = 0x00080000 };

@@ -22,6 +22,11 @@ bool plan_reaches(const struct plan *p, int from, int to)
     return plan_search_upstream(p, &p->nodes[to], step_to_node, &p->nodes[from]) != NULL;
 }
 
+bool plan_is_stream_join(const struct plan_node *n)
+{
+    return n->n_inputs > 1 && n->kind != NODE_CHANGES && !plan_node_has(n, TRAIT_MERGES);
+}
+
 static bool has_native_writer(const struct plan *p, int table)
 {
     for (int i = 0; i < p->n_nodes; i++)

@@ -22,6 +22,8 @@ bool plan_is_table_source(const struct plan *p, int source);
 bool plan_is_timed_source(const struct plan *p, int source);
 // Returns whether the source's records reach a temporal join that waits for its table.
 bool plan_waits_for_table(const struct plan *p, int source);
+// Returns whether the node joins two streams, rather than a stream and a table.
+bool plan_is_stream_join(const struct plan_node *n);
 // Returns whether the node is a source whose records reach a temporal join.
 bool plan_joins_history(const struct plan *p, int node);
 // Returns whether the node's rows reach a table with a history without passing an aggregate.

@@ -116,7 +116,8 @@ static void on_error(rd_kafka_t *rk, int code, const char *reason, void *opaque)
             c, forbidden ? RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED : RD_KAFKA_RESP_ERR__FATAL,
             reason, "Write", &c->delivery);
         c->gone = c->delivery;
-    } else if (!summary || c->gone.code == 0) { // "1/1 brokers are down" says less than the last
+    } else if (!summary || c->gone.code == 0) {
+        // "1/1 brokers are down" says less than the error that came before it.
         kafka_error(c, (rd_kafka_resp_err_t)code, reason, &c->gone);
     }
 }

@@ -189,9 +189,7 @@ static enum search_step step_to_timed(const struct plan *p, struct plan_edge edg
 {
     const struct plan_node *n = edge.to;
     const struct operator_effects *of = &n->effects->of;
-    bool joins_by_time =
-        plan_node_has(n, TRAIT_AS_OF) ||
-        (n->n_inputs > 1 && n->kind != NODE_CHANGES && !plan_node_has(n, TRAIT_MERGES));
+    bool joins_by_time = plan_node_has(n, TRAIT_AS_OF) || plan_is_stream_join(n);
 
     (void)p, (void)arg;
     if (of->sets_time)
