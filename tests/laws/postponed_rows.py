@@ -3,8 +3,8 @@
 """A property test of laws 3 and 5: work that a parked record postpones shares rows with other keys.
 
 A seed chooses the work (a timer, a sorted record or a closing window), how it and the records use
-a table, and the input. A run in which one record fails for a while must publish and store what a
-run without the failure does, unless the running job reports it. This needs a test build.
+a table, and the input. A run in which records fail for a while must publish and store what a
+run without the failures does, unless the running job reports it. This needs a test build.
 """
 
 import argparse
@@ -29,7 +29,14 @@ USE = "function(g, i, ctx) local seen = 0 %s return { said = i .. ':' .. seen } 
 NOW = ":map(function(v, ctx) return v.waits and v or now(v.g, v.i, ctx) end)"
 LATER = ":map(function(v, ctx) return later(v.g, v.i + 100, ctx) end)"
 WAITING = f's = s{NOW} s:where "said ~= nil" :to "out" s:where "waits ~= nil"'
+# The records that do not wait come from another source, whose watermark is ahead, and may fail too.
+TWO_SOURCES = """from "ahead" :map(check) :process { timer = function() end,
+      on = function(v, ctx) ctx:timer("t", ctx.time + 1e9) return now(v.g, v.i, ctx) end } :to "out"
+    s:process { on = function(v, ctx)
+        ctx.state.g, ctx.state.i = v.g, v.i ctx:timer("t", ctx.time + 2500) end,
+      timer = function(_, ctx) return later(ctx.state.g, ctx.state.i + 100, ctx) end }"""
 WORK = (
+    TWO_SOURCES,
     """s:process { on = function(v, ctx)
         if not v.waits then return now(v.g, v.i, ctx) end
         ctx.state.g, ctx.state.i = v.g, v.i ctx:timer("t", ctx.time + 2500) end,
@@ -41,7 +48,8 @@ JOB = """job "j" { edition = 4 }
 local T0 = 1767225600000
 local r = table "r" "id text primary key, n integer"
 local now, later = %s, %s
-local s = from "in" :map(function(v, ctx) assert(not v.fails or ctx.now > T0 + 60000) return v end)
+local function check(v, ctx) assert(not v.fails or ctx.now > T0 + 60000) return v end
+local s = from "in" :map(check)
 %s :to "out"
 test("it", function(t)
   %s
@@ -54,7 +62,7 @@ test("it", function(t)
     from _leat_parked ]], { { x = "" } })
 end)
 """
-SEND = ('t:send("in", { g = "%s", i = %d, waits = %s, fails = %s }, '
+SEND = ('t:send("%s", { g = "%s", i = %d, waits = %s, fails = %s }, '
         '{ key = "%s", time = T0 + %d, partition = 0 }) t:advance "2s"')
 
 
@@ -74,11 +82,16 @@ def check(seed, folder):
     has_own_rows = r.random() < 0.3
     keys = r.choices("abc", k=r.randint(4, 9))
     failing = r.randrange(3)
-    sends = [SEND % (key if has_own_rows else r.choice("xxy"), i + 1,
-                     "true" if i == failing else r.choice(("true", "nil")),
-                     "FAILS" if i == failing else "nil", key, i * 2000)
-             for i, key in enumerate(keys)]
-    job = JOB % (USE % r.choice(USES), USE % r.choice(USES), r.choice(WORK), "\n  ".join(sends))
+    work, sends = r.choice(WORK), []
+    for i, key in enumerate(keys):
+        waits = i == failing or r.random() < 0.5
+        is_ahead = work is TWO_SOURCES and not waits
+        fails = i == failing or (is_ahead and i > failing and r.random() < 0.7)
+        sends.append(SEND % ("ahead" if is_ahead else "in",
+                             key if has_own_rows else r.choice("xxy"), i + 1,
+                             "true" if waits else "nil", "FAILS" if fails else "nil", key,
+                             i * 2000 + 30000 * is_ahead))
+    job = JOB % (USE % r.choice(USES), USE % r.choice(USES), work, "\n  ".join(sends))
     (want, _), (got, is_reported) = run(folder, job, False), run(folder, job, True)
     if got == want:
         return "right"

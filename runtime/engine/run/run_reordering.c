@@ -132,25 +132,37 @@ static void watch_add(struct tracer *t, const struct touch *x, const struct tabl
     add_watch(t, w);
 }
 
-// Returns the watermark at which the running work was due, or a later one.
+// Tests whether a parked record may store the node's watermark.
+static bool has_watermark(const struct plan_node *n)
+{
+    return n->traits.waits != NULL || n->effects->of.has_ttl || n->effects->of.drops_duplicates ||
+           plan_is_stream_join(n) || plan_node_slides(n);
+}
+
+// Returns the watermark at which the running work was due, or INT64_MAX if that cannot be compared
+// with a parked record's: the watermarks of two operators may be far apart.
 static int64_t due_at(const struct tracer *t)
 {
     const struct plan *p = t->run->plan;
-    int64_t due = t->event != NULL ? t->event->time : INT64_MAX;
-    bool has_waited = false;
+    const struct plan_node *waiting = NULL;
 
-    for (int i = 0; i < t->node; i++) {
+    if (t->node < 0 || t->event == NULL)
+        return INT64_MAX;
+    for (int i = 0; i < p->n_nodes; i++) {
         const struct plan_node *n = &p->nodes[i];
 
-        if (!plan_reaches(p, i, t->node))
-            continue;
-        if (has_waited && plan_node_sets_time(n))
+        if (waiting != NULL &&
+            (has_watermark(n) || (plan_node_sets_time(n) && plan_reaches(p, i, t->node))))
             return INT64_MAX;
-        has_waited = has_waited || n->traits.waits != NULL;
-        if (n->kind == NODE_AGGREGATE) // a closed window's result has the time before its end
-            due = add_saturated(due, n->aggregate.window.grace_ms + (n->n_outs[OUT_FINAL] > 0));
+        waiting = has_watermark(n) ? n : waiting;
     }
-    return due;
+    if (waiting == NULL)
+        return INT64_MAX;
+    if (waiting->kind != NODE_AGGREGATE)
+        return t->event->time;
+    // A closed window's result has the time before its end.
+    return add_saturated(t->event->time,
+                         waiting->aggregate.window.grace_ms + (waiting->n_outs[OUT_FINAL] > 0));
 }
 
 // Watches a row that postponed work uses. A probe runs no timer function, so the parked record may
