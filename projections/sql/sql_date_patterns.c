@@ -172,6 +172,15 @@ static const char *pattern_of_replace(struct typer *t, const char *whole,
     return out;
 }
 
+static const char *pattern_in_case(struct typer *t, const char *whole, int (*convert)(int))
+{
+    char *out = arena_strdup(t->arena, whole);
+
+    for (char *c = out; *c != 0; c++)
+        *c = (char)convert((uint8_t)*c);
+    return out;
+}
+
 const char *sql_pattern_of_call(struct typer *t, const char *name, const struct sql_item *args,
                                 int n)
 {
@@ -190,6 +199,8 @@ const char *sql_pattern_of_call(struct typer *t, const char *name, const struct 
         return pattern_of_substr(t, whole, args, n);
     if (strcasecmp(name, "replace") == 0 && n == 3)
         return pattern_of_replace(t, whole, args);
+    if (strcasecmp(name, "upper") == 0 || strcasecmp(name, "lower") == 0)
+        return pattern_in_case(t, whole, strcasecmp(name, "upper") == 0 ? toupper : tolower);
     return strcasestr(name, "trim") == NULL ? NULL : n == 1 ? whole : perhaps(t, whole);
 }
 
@@ -225,16 +236,19 @@ const char *sql_pattern_either(struct typer *t, const struct sql_item *a, const 
                                                                       : perhaps(t, date->pattern);
 }
 
-// Returns whether the largest unit comes first. Only the first of several dates matters.
+// Returns whether the largest unit comes first. Of several dates, the first one decides the order,
+// so it must not lack a larger unit that a later one has.
 static bool sorts_by_time(const char *pattern)
 {
     char first = 0, last = 0;
+    bool is_later_date = false;
 
     for (const char *c = pattern; *c != 0; c++) {
         if (!is_field(*c))
             continue;
-        if (*c < last)
-            return *c == first;
+        if (*c < first || (*c < last && *c != first && !is_later_date))
+            return false;
+        is_later_date = is_later_date || *c < last;
         first = first != 0 ? first : *c;
         last = *c;
     }

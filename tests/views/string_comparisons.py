@@ -58,9 +58,11 @@ OTHERS: Operands = {
 }
 RESHAPED: Operands = {
     **dict.fromkeys(("substr(#.at, 1, 10)", "substr(datetime(#.at), 1, 10)", "trim(date(#.at))",
-                     "replace(date(#.at), '-', '/')", "printf('%s', date(#.at))"),
+                     "replace(date(#.at), '-', '/')", "printf('%s', date(#.at))",
+                     "upper(date(#.at))"),
                     lambda x: x.at.replace(hour=0)),
-    **dict.fromkeys(("substr(datetime(#.at), 1, 16)", "replace(datetime(#.at), ' ', 'T')"),
+    **dict.fromkeys(("substr(datetime(#.at), 1, 16)", "replace(datetime(#.at), ' ', 'T')",
+                     "lower(datetime(#.at))"),
                     lambda x: x.at),
 }
 # These keep the value of X.

@@ -165,12 +165,14 @@ class StoredText(unittest.TestCase):
                           "substr(at, 1, 16) >= '2026-03-05 11:00'", "substr(at, id) = '2026'",
                           "replace(date(at), '-', '/') < '2026-12-31'",
                           "printf('%s', datetime(at)) >= '2026-03-05T09:00'",
+                          "upper(datetime(at)) >= '2026-03-05T09:00'",
+                          "lower(substr(at, 1, 16)) < '2026-03-05T11:00'",
                           "trim(datetime(at)) >= '2026-03-05T09:00'"):
             self.assertIn("as a string", self.remarks(f"select {condition} from t"), condition)
         for condition in ("substr(date(at), 1, 7) = '2026-03'", "substr(at, 12, 2) = '10'",
                           "substr(at, 1, 10) = date(day)", "substr(day, 1, 4) = '2026'",
                           "substr(datetime(at), 12) > '09:00:00'", "substr(date(at), -2) = '05'",
-                          "substr(date(at), 0, 8) = '2026-03'",
+                          "substr(date(at), 0, 8) = '2026-03'", "upper(date(at)) = '2026-03-05'",
                           "replace(date(at), '-', '') = '20260305'",
                           "replace(datetime(at), ' ', 'T') >= '2026-03-05T09:00'"):
             sql = f"select id from t where id = 1 and {condition}"
@@ -182,6 +184,8 @@ class StoredText(unittest.TestCase):
                     "select max(%s) from t", "select rank() over (order by %s) from t"):
             for date, warns in (("strftime('%d/%m/%Y', at)", True), ("time(at)", False),
                                 ("strftime('%Y-%m', at)", False),
+                                ("upper(strftime('%d/%m/%Y', at))", True),
+                                ("strftime('%m/%d', at) || strftime(' to %m/%d/%Y', at)", True),
                                 ("date(at, '-6 days') || ' to ' || date(at)", False),
                                 ("cast(strftime('%d/%m/%Y', at) as text)", False)):
                 self.assertEqual("ordered as a string" in self.remarks(sql % date), warns, sql)
