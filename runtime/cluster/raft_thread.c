@@ -67,7 +67,7 @@ struct raft_thread {
     int64_t logged_term;
     int32_t logged_ahead, logged_diverged;
     bool logged_uncompared[RAFT_MEMBERS_MAX];
-    bool was_failing;
+    bool was_failing, was_leading;
 };
 
 #define NOTIFY(t, hook, ...)                                                                       \
@@ -141,6 +141,12 @@ static void log_change(struct raft_thread *t, const struct raft_view *v)
     else if (!v->is_failing && t->was_failing)
         trace(TRACE_INFO, "raft", "this node stores metadata again");
     t->was_failing = v->is_failing;
+    if (t->was_leading && v->leader != v->node)
+        trace(TRACE_INFO, "raft",
+              "this node no longer leads. If it was cut off, its last reads, for up to %" PRId64
+              " ms, may have lacked the newest records",
+              2 * t->config.timeout_ms);
+    t->was_leading = v->leader != 0 && v->leader == v->node;
     if (v->leader != 0 && (v->leader != t->logged_leader || v->term != t->logged_term)) {
         trace(TRACE_INFO, "raft", "node %d%s was elected in term %" PRId64, v->leader,
               v->leader == v->node ? " (this node)" : "", v->term);

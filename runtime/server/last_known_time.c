@@ -5,6 +5,7 @@
 
 #include "runtime/base/bytes_split.h"
 #include "runtime/base/clock_jump.h"
+#include "runtime/base/datetime.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/number.h"
 #include "runtime/base/trace.h"
@@ -34,6 +35,20 @@ static struct clock_doubt doubt_after(int64_t gap_ms, struct clock_doubt stored)
     return (struct clock_doubt){0};
 }
 
+// A gap that is too short for a hold can come from a wrong clock too, so it is made visible.
+static void log_downtime(int64_t downtime_ms)
+{
+    char text[32];
+
+    if (downtime_ms < INT64_C(2) * SAVE_EVERY_MS) // the stored time was up to one interval old
+        return;
+    duration_format(downtime_ms / SAVE_EVERY_MS * SAVE_EVERY_MS, text);
+    trace(TRACE_INFO, "server",
+          "the server was stopped for about %s. If it was not, the system's time is ahead, and "
+          "data expires early",
+          text);
+}
+
 void last_known_time_load(struct last_known_time *t, const char *data_dir)
 {
     struct clock_jump *j = clock_jump_of_process();
@@ -51,6 +66,8 @@ void last_known_time_load(struct last_known_time *t, const char *data_dir)
         t->ahead_ms = stored.ahead_ms;
         t->due_ms = clock_mono_ms(j->clock) + SAVE_EVERY_MS - downtime_ms;
         clock_jump_resume(j, doubt_after(downtime_ms, stored));
+        if (!j->is_from_start)
+            log_downtime(downtime_ms);
     }
     arena_deinit(&a);
 }

@@ -143,6 +143,7 @@ class SingleServer(unittest.TestCase):
         until("the tombstone expires", lambda: self.values() == [b"2"])
         self.assertEqual(reports(server), [])
         self.assertNotIn("clock", server.trace().replace(server.folder, ""))
+        self.assertIn("stopped for about 3d", server.trace())
 
     def test_an_idempotency_key_outlives_a_jump(self):
         self.begin(COUNTER % 1)

@@ -27,6 +27,7 @@
 #include "runtime/connect/postgres/reused_ids.h"
 #include "runtime/connect/postgres/session_fencing.h"
 #include "runtime/plan/effects/effects.h"
+#include "runtime/plan/outbox_settings.h"
 
 #define OR_POLL "; or read an outbox with by = \"polling\""
 
@@ -547,6 +548,13 @@ static int note_lost_rows(struct pg_session *v, struct pg_session_table *t,
         return warn_of_rollback(v, t, e);
     if (rc == 0 && verdict == PG_BEGIN) // no slot tells of an earlier reader
         rc = find_cleaned(v, &t->table, e);
+    if (rc == 0 && verdict == PG_BEGIN && outbox_deletes(&t->table.plan->outbox) &&
+        plan_has_state(v->receiver->plan))
+        trace_job(TRACE_INFO, v->receiver->plan->job,
+                  "PostgreSQL: nothing shows that rows of %s were deleted before this first start. "
+                  "If they were, and the statistics were reset since, the job's tables and state "
+                  "lack them without being marked as incomplete",
+                  t->table.name);
     if (rc != 1)
         return rc;
     t->table.stream.has_lost_rows = true;

@@ -4,6 +4,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/jobs/broker_backend.h"
 #include "runtime/plan/lint/plan_lint_totals.h"
+#include "runtime/plan/outbox_settings.h"
 #include "runtime/plan/plan_errors.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
@@ -27,6 +28,11 @@ static void note_limits(const struct plan *p, const struct plan_source *s)
                   "%s no stale rows of %s after an incremental snapshot or that of an empty table: "
                   "send {\"op\":\"t\"} before such a snapshot",
                   s->debezium.complete_snapshots ? "complete_snapshots deletes" : "the job detects",
+                  s->topic);
+    if (outbox_reads_clock(s))
+        trace_job(TRACE_INFO, p->job,
+                  "%s has no `time`, so ctx.time and $time are when the job reads a row, and a new "
+                  "version computes other values from them",
                   s->topic);
     if (s->postgres.polls)
         trace_job(TRACE_INFO, p->job,

@@ -62,6 +62,7 @@ class Outbox(RelayTest):
         self.server.start()
         self.await_cleaned()
         self.assertNotIn("incomplete", self.server.job("relay"))
+        self.assertEqual("the statistics were reset" in self.server.trace(), after == "delete")
         self.stop()
         shutil.rmtree(Path(self.server.data, "jobs"))
         self.app.sql(meanwhile)

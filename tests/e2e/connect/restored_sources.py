@@ -324,6 +324,7 @@ class ReusedIds(RestoreCase):
         self.receiver.wait_accepted(3)
         self.assertRegex(self.server.trace(), "the id e1 in .* after its row is deleted")
         self.assertEqual(self.server.trace().count("is not a UUID"), 1)
+        self.assertEqual(self.server.trace().count("uses an id twice"), 1)
 
     def test_a_message_needs_a_uuid(self) -> None:
         self.start(OUTBOX % 'messages = "outbox"' + ' :http "web"')

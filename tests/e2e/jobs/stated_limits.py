@@ -92,6 +92,13 @@ class StatedLimits(unittest.TestCase):
                 path.write_text(job % (setting, steps))
                 self.assertEqual("without `time`" in leat("check", path).out, warns, steps)
 
+    def test_the_log_names_an_outbox_without_a_time(self) -> None:
+        server = self.start("""job "j" { edition = 4 }
+            from.outbox { name = "timed", sqlite = "a.db", table = "outbox", time = "at" } :to "a"
+            from.outbox { name = "untimed", sqlite = "b.db", table = "outbox" } :to "b" """)
+        until(server.trace, lambda: "untimed has no `time`" in server.trace())
+        self.assertEqual(server.trace().count("has no `time`"), 1)
+
     def test_the_log_names_computed_shard_keys(self) -> None:
         server = self.start("""job "j" { edition = 4, shards = "by key" }
             from "in" { key = "n" } :select { id = "n % 3" }
