@@ -277,6 +277,15 @@ static bool may_be_forgotten(const struct dedupe *d, const struct seen *s, int64
            is_bucket_over(d, bucket_of(d, since), d->op.watermark);
 }
 
+// Only reports whether there are stored ids, because their encoding does not tell true from 1.
+static int sample_ids(void *arg, struct err *e)
+{
+    struct dedupe *d = arg;
+
+    (void)e;
+    return d->n_buckets == 0 ? 0 : key_spellings_sampled(&d->spellings, NULL);
+}
+
 static int dedupe_process(struct operator *o, struct event *ev, int input, struct err *e)
 {
     struct dedupe *d = (struct dedupe *)o;
@@ -285,6 +294,8 @@ static int dedupe_process(struct operator *o, struct event *ev, int input, struc
     int rc = d->known ? 0 : read_buckets(d, e);
 
     (void)input;
+    if (rc == 0 && !d->spellings.has_started)
+        rc = key_spellings_start(&d->spellings, sample_ids, d, e);
     if (rc == 0)
         rc = encode_id(d, ev, &part, e);
     if (rc == 0)

@@ -12,6 +12,7 @@
 enum { NOTATION_PLAIN = 1, NOTATION_DECIMAL, NOTATION_STRING, NOTATION_DAY, NOTATION_MIXED };
 enum { SCALE_BITS = 6, NOTATION_BITS = 48 }; // their widths in a stored number
 enum { BITS_PER_PART = 4, BITS_PARTS = 16 }; // further parts share the bits of these
+enum { SAMPLE_KEYS = 256 };
 
 #define LOW_BITS(x, n) ((x) & ((UINT64_C(1) << (n)) - 1))
 #define BITS_OF_NUMBERS UINT64_C(0x3333333333333333)
@@ -248,13 +249,70 @@ static struct key_spelling part_unpack(uint64_t n)
                                  .scale_min = DECIMAL_DIGITS_MAX - (int)LOW_BITS(n, SCALE_BITS)};
 }
 
-// Merges the stored number of a part, or for part n_parts that of the bits, and stores the result.
+// Here and below, the part n_parts stands for the bits.
+static bool has_number(const struct key_spellings *s, int part)
+{
+    return part == s->n_parts || s->parts[part].is_watched;
+}
+
+// Returns the name of a part's number, which the caller frees.
+static char *number_name(const struct key_spellings *s, int part)
+{
+    const char *id = s->op->node->id;
+
+    return part == s->n_parts ? heap_printf("key-spellings-bits:%s", id)
+                              : heap_printf("key-spellings-%d:%s", part, id);
+}
+
+// Returns 1 if the job file has any of the operator's numbers, 0 if it has none, or an error.
+static int find_any_number(const struct key_spellings *s, struct err *e)
+{
+    int rc = 0;
+
+    for (int i = s->n_parts; i >= 0 && rc == 0; i--) {
+        char *name = number_name(s, i);
+        int64_t stored;
+
+        rc = has_number(s, i) ? run_number_get(s->op->run, name, &stored, e) : 0;
+        heap_free(name);
+    }
+    return rc;
+}
+
+int key_spellings_start(struct key_spellings *s, key_sample_cb sample, void *arg, struct err *e)
+{
+    int rc = find_any_number(s, e);
+
+    s->n_sampled = 0;
+    if (rc == 0) {
+        s->has_news = true;
+        rc = sample(arg, e);
+    }
+    if (rc < 0)
+        return rc;
+    s->has_started = true;
+    if (s->n_sampled > 0)
+        trace_job(TRACE_INFO, run_plan(s->op->run)->job,
+                  "line %d: the state of %s does not record how its keys were spelled, as after an "
+                  "upgrade, so a new spelling of a stored key, such as 1.50 for 1.5 or true for 1, "
+                  "may cause no warning. If the key's type or scale can vary, declare it in a "
+                  "schema or convert the key (law 1)",
+                  s->op->node->line, plan_node_word(s->op->node));
+    return 0;
+}
+
+int key_spellings_sampled(struct key_spellings *s, const struct value *parts)
+{
+    if (parts != NULL)
+        key_spellings_note(s, parts);
+    return ++s->n_sampled >= SAMPLE_KEYS;
+}
+
+// Merges the stored number of a part, and stores the result.
 static int flush_number(struct key_spellings *s, int part, struct err *e)
 {
     bool is_bits = part == s->n_parts;
-    const char *id = s->op->node->id;
-    char *name = is_bits ? heap_printf("key-spellings-bits:%s", id)
-                         : heap_printf("key-spellings-%d:%s", part, id);
+    char *name = number_name(s, part);
     int64_t stored = 0;
     int rc = run_number_get(s->op->run, name, &stored, e);
     struct key_spelling earlier = part_unpack((uint64_t)stored);
@@ -268,7 +326,7 @@ static int flush_number(struct key_spellings *s, int part, struct err *e)
 
     if (s->warning.code != 0)
         now = 0;
-    if (rc >= 0 && now != stored)
+    if (rc >= 0 && (now != stored || (is_bits && rc == 0)))
         rc = run_number_put(s->op->run, name, now, e);
     heap_free(name);
     return rc < 0 ? rc : 0;
@@ -278,11 +336,13 @@ int key_spellings_flush(struct key_spellings *s, struct err *e)
 {
     int rc = 0;
 
+    if (!s->has_started) // a number would make key_spellings_start skip the sample
+        return 0;
     while (s->has_news && rc == 0) { // a new warning needs a second round, which clears all numbers
         run_undo_bytes(s->op->run, &s->has_news, sizeof s->has_news);
         s->has_news = false;
         for (int i = 0; i <= s->n_parts && rc == 0; i++)
-            if (i == s->n_parts || s->parts[i].is_watched)
+            if (has_number(s, i))
                 rc = flush_number(s, i, e);
     }
     return rc;

@@ -17,6 +17,10 @@
 //   key-spellings-bits:<id>     key_spellings.bits
 //
 // A warning clears them, so it recurs after a restart only if the keys are mixed again.
+//
+// The step of an operator's first record stores the second number, even if it is 0. State without
+// any number is therefore older than the notes, as after an upgrade. The operator then notes a
+// sample of its stored keys, once, and logs that the warnings may miss the other keys.
 #ifndef LEAT_OPERATORS_CACHE_KEY_SPELLINGS_H
 #define LEAT_OPERATORS_CACHE_KEY_SPELLINGS_H
 
@@ -40,6 +44,8 @@ struct key_spellings {
     uint64_t bits;      // four for each part: whether it was 0, 1, false or true
     bool merges_scales; // the operator makes one key of decimals that differ only in scale
     bool has_news;      // something was noted that the job file may lack
+    bool has_started;   // key_spellings_start has succeeded; nothing is stored before that
+    int n_sampled;      // number of stored keys in the sample
     struct err warning;
 };
 
@@ -75,6 +81,17 @@ static inline bool key_may_be_bit(const struct value *v)
 // Notes a part if it is 0, 1, false or true. An operator whose keys are those of group_key_encode
 // sets s->op, and calls this for every record.
 void key_spellings_note_bit(struct key_spellings *s, int part, const struct value *v);
+
+// Scans the operator's state, and calls key_spellings_sampled for each row. Returns 0 or 1, or an
+// error.
+typedef int (*key_sample_cb)(void *arg, struct err *e);
+
+// Calls `sample` if the job file has none of the operator's numbers. Before it handles a record,
+// the operator calls this unless s->has_started is set.
+int key_spellings_start(struct key_spellings *s, key_sample_cb sample, void *arg,
+                        struct err *e) LEAT_CHECKED;
+// Counts a stored key, and notes its parts unless they are NULL. Returns 1 if the sample is full.
+int key_spellings_sampled(struct key_spellings *s, const struct value *parts);
 
 // These belong in the operator's hooks of the same names.
 int key_spellings_flush(struct key_spellings *s, struct err *e) LEAT_CHECKED;

@@ -316,14 +316,6 @@ static int load_row(void *arg, const struct state_key *key, struct bytes row)
     return rc != 0;
 }
 
-// Notes how the first stored key is spelt, and stops the scan.
-static int sample_row(void *arg, const struct state_key *key, struct bytes row)
-{
-    (void)row;
-    key_spellings_note(&((struct keyed *)arg)->spellings, key->parts);
-    return 1;
-}
-
 // Fills the empty cache with all keys, if the marker demands it or they are few.
 static int load(struct keyed *k, struct err *e)
 {
@@ -337,8 +329,6 @@ static int load(struct keyed *k, struct err *e)
         rc = ops->scan(k->state, 0, 1, load_row, k, e);
         k->whole = k->filtered = rc == 0;
         k->outgrown = rc > 0;
-    } else if (rc >= 0 && k->spellings.parts[0].notation == 0) {
-        rc = ops->scan(k->state, 0, 1, sample_row, k, e);
     }
     if (rc >= 0 && k->marked && !k->whole)
         rc = err_set(e, LEAT_ECORRUPT, "the state of a key is corrupt: it was not written by leat");
@@ -424,11 +414,27 @@ int keyed_find_parts(struct keyed *k, const struct value *parts, struct keyed_en
     return 0;
 }
 
+static int sample_row(void *arg, const struct state_key *key, struct bytes row)
+{
+    (void)row;
+    return key_spellings_sampled(arg, key->parts);
+}
+
+static int sample_keys(void *arg, struct err *e)
+{
+    struct keyed *k = arg;
+
+    return run_states(k->op->run)->ops->scan(k->state, 0, 1, sample_row, &k->spellings, e);
+}
+
 int keyed_find(struct keyed *k, const struct value *key, struct keyed_entry **out, struct err *e)
 {
     const struct value *parts;
     int n = group_key_parts(key, &parts);
+    int rc = k->spellings.has_started ? 0 : key_spellings_start(&k->spellings, sample_keys, k, e);
 
+    if (rc < 0)
+        return rc;
     if (n == 0)
         return err_set(e, LEAT_EKEY, "the record has no key: put :by before it");
     if (n != k->n_key)

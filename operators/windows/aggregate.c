@@ -578,6 +578,25 @@ static int windows_of(struct aggregate *g, int64_t t, int64_t *first, int64_t *l
     return rc;
 }
 
+// An unreadable blob is reported when its group is read.
+static int sample_row(void *arg, const struct state_key *k, struct bytes blob)
+{
+    struct aggregate *g = arg;
+    struct bytes exact;
+
+    return unpack_front(g, &blob, NULL, &exact) < 0 ? 1 : results_sampled(&g->r, k, exact);
+}
+
+static int sample_keys(void *arg, struct err *e)
+{
+    struct aggregate *g = arg;
+
+    if (g->groups.n_windows == 0) // aggregate_reload has found no row with state
+        return 0;
+    return run_states(g->op.run)->ops->scan(g->r.state, g->groups.windows[0]->start, INT64_MAX,
+                                            sample_row, g, e);
+}
+
 static int aggregate_process(struct operator *o, struct event *ev, int input, struct err *e)
 {
     struct aggregate *g = (struct aggregate *)o;
@@ -586,6 +605,8 @@ static int aggregate_process(struct operator *o, struct event *ev, int input, st
     int rc = g->stale ? aggregate_reload(g, e) : 0;
 
     (void)input;
+    if (rc == 0 && !g->r.spellings.has_started)
+        rc = key_spellings_start(&g->r.spellings, sample_keys, g, e);
     if (g->of_rows)
         return rc < 0 ? rc : aggregate_rows_process(g, ev, e);
     rc = rc < 0 ? rc : windows_of(g, ev->time, &first, &last, e);

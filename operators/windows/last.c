@@ -282,6 +282,15 @@ static int note_pending(struct last *x, const struct event *ev, struct err *e)
     return pending_change(&x->op, &item, false, ev, e);
 }
 
+// Only reports whether there are stored readings, because their keys have no watched spellings.
+static int sample_keys(void *arg, struct err *e)
+{
+    struct last *x = arg;
+
+    (void)e;
+    return x->lanes.whole ? 0 : key_spellings_sampled(&x->r.spellings, NULL);
+}
+
 static int last_process(struct operator *o, struct event *ev, int input, struct err *e)
 {
     struct last *x = (struct last *)o;
@@ -291,6 +300,8 @@ static int last_process(struct operator *o, struct event *ev, int input, struct 
     int rc = lanes_know(&x->lanes, e);
 
     (void)input;
+    if (rc == 0 && !x->r.spellings.has_started)
+        rc = key_spellings_start(&x->r.spellings, sample_keys, x, e);
     rc = rc < 0 ? rc : window_time_check(ev->time, e);
     rc = rc < 0 ? rc : results_key(&x->r, ev, &parts, e);
     if (rc < 0)

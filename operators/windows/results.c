@@ -323,6 +323,13 @@ void results_pack_exact(const struct results *r, struct bytes exact, struct buf 
     buf_append_bytes(out, exact);
 }
 
+// Tests whether a part that is stored without `exact` has the notation of an integer. Under nocase,
+// a string has the notation of its letters instead.
+static bool is_plain_if_exact(const struct results *r, int part)
+{
+    return !r->typed_keys && !r->spellings.parts[part].ignores_case;
+}
+
 int results_unpack_exact(struct results *r, struct bytes *in, struct value *parts,
                          struct bytes *exact)
 {
@@ -337,13 +344,18 @@ int results_unpack_exact(struct results *r, struct bytes *in, struct value *part
         struct value *v = n > 0 && parts != NULL ? &parts[i] : &part;
 
         rc = n > 0 ? unpack_value(in, v) : 0;
-        if (rc == 0 && (n > 0 || !r->typed_keys))
+        if (rc == 0 && (n > 0 || is_plain_if_exact(r, i)))
             key_spellings_note_part(&r->spellings, i, v);
         if (rc == 0 && n > 0 && v->type == VALUE_BOOL)
             key_spellings_note_bit(&r->spellings, i, v);
     }
     exact->n -= in->n;
     return rc;
+}
+
+int results_sampled(struct results *r, const struct state_key *k, struct bytes exact)
+{
+    return key_spellings_sampled(&r->spellings, exact.n == 0 && !r->typed_keys ? k->parts : NULL);
 }
 
 // --- results ---

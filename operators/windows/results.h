@@ -70,6 +70,8 @@ struct value *results_row_parts(struct results *r, struct bytes key, struct byte
 void results_pack_exact(const struct results *r, struct bytes exact, struct buf *out);
 int results_unpack_exact(struct results *r, struct bytes *in, struct value *parts,
                          struct bytes *exact) LEAT_CHECKED;
+// Calls key_spellings_sampled for a state row whose `exact` has been read, and thereby noted.
+int results_sampled(struct results *r, const struct state_key *k, struct bytes exact);
 
 // The group's present row for changes(), copied into the record's arena.
 struct value results_row(struct results *r, struct value *parts, const void *acc, int64_t start,

@@ -304,6 +304,8 @@ static int sessions_process(struct operator *o, struct event *ev, int input, str
     int rc = session_keys_know(x, e);
 
     (void)input;
+    if (rc >= 0 && !x->r.spellings.has_started)
+        rc = key_spellings_start(&x->r.spellings, session_rows_sample, x, e);
     rc = rc < 0 ? rc : window_time_check(ev->time, e);
     rc = rc < 0 ? rc : results_key(&x->r, ev, &parts, e);
     rc = rc < 0 ? rc : session_key_find(x, parts, &k, e);

@@ -142,6 +142,8 @@ int session_rows_load(struct sessions *x, struct session_key *k, struct err *e) 
 // Reads all open sessions into an empty cache. Returns 1, and leaves the cache empty, if they need
 // more than `bytes`.
 int session_rows_load_all(struct sessions *x, size_t bytes, struct err *e) LEAT_CHECKED;
+// Implements key_sample_cb for a struct sessions.
+int session_rows_sample(void *arg, struct err *e) LEAT_CHECKED;
 // Has the flush write the row under the session's present start, or with `leave` delete it.
 void session_row_op(struct sessions *x, struct session *s, bool leave);
 int session_rows_flush(struct sessions *x, struct err *e) LEAT_CHECKED;

@@ -138,6 +138,23 @@ int session_rows_load(struct sessions *x, struct session_key *k, struct err *e)
                                                 load_row, &l, e);
 }
 
+// An unreadable blob is reported when its session is read.
+static int sample_row(void *arg, const struct state_key *row, struct bytes blob)
+{
+    struct sessions *x = arg;
+    struct front f;
+
+    return unpack_front(x, &blob, &f, NULL) < 0 ? 1 : results_sampled(&x->r, row, f.exact);
+}
+
+int session_rows_sample(void *arg, struct err *e)
+{
+    struct sessions *x = arg;
+
+    return run_states(x->op.run)->ops->scan_key(x->r.state, NULL, INT64_MIN, INT64_MAX, sample_row,
+                                                x, e);
+}
+
 // --- writing ---
 
 void session_row_op(struct sessions *x, struct session *s, bool leave)

@@ -4,9 +4,11 @@
 
 import itertools
 import json
+import sqlite3
 import sys
 import tempfile
 import unittest
+from contextlib import closing
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
@@ -15,6 +17,7 @@ from tests.support.raw_kafka import batch
 from tests.support.server import Server, leat, main, until
 
 WARNING = "several spellings"
+LIMIT = "does not record how its keys were spelled"
 BY = ':by "exact and dec(k) or k"'
 COUNT = ':aggregate({ n = count() }, { ttl = "1d" })'
 PROCESS = f'from "in" {BY} :process {{ on = function(v, ctx) ctx.state.n = 1 end }} :to "out"'
@@ -81,6 +84,53 @@ class KeySpellings(unittest.TestCase):
                 with self.subTest(job=job, first=first, second=second):
                     done = leat("test", path)
                     self.assertEqual((done.out + done.err).count(WARNING), 1, done)
+
+    def after_upgrade(self, job: str, stored: list[object], new: dict[str, object],
+                      **env: str) -> str:
+        """Returns the log of a job whose state has lost its numbers, like that of release 0.2."""
+        server = Server("--topic", "in=1", "--topic", "out=1", "--verbose", command="run", env=env)
+        server.args[:0] = [server.file("j.lua", 'job "j" { version = 1 }\n' + job)]
+
+        def send(*records: dict[str, object]) -> None:
+            server.leat("query", "j", "select 1", "--min-position", server.produce("in", *records))
+
+        with server:
+            for _ in range(2):
+                send(*({"k": k, "exact": new.get("exact")} for k in stored))
+                server.terminate()
+                server.start()
+            server.terminate()
+            self.assertNotIn("law 1", Path(server.trace_path).read_text())
+            with closing(sqlite3.connect(Path(server.data, "jobs/j/1.db"))) as db, db:
+                db.execute("delete from _leat_numbers where name glob 'key-spellings-*'")
+            for record in ({"k": stored[0], "exact": new.get("exact")}, new):
+                server.start()
+                send(record)
+                server.terminate()
+            return Path(server.trace_path).read_text()
+
+    def test_a_sample_of_the_keys_of_an_earlier_release_counts(self) -> None:
+        window = f'from "in" {BY} :window {{ size = "100d" }} :aggregate {{ n = count() }}'
+        for job, stored, new, warns in [
+            (counted("any"), ["1.25", "1.5"], "1.50", True),
+            (counted("any"), ["1.25", "1.5"], "2.5", False),
+            (sessions("any"), ["1.25", "1.5"], "2.50", True),
+            (PROCESS, ["1.25", "1.5"], "1.50", True),
+            (window + ':final() :to "out"', ["1.25", "1.5"], "1.50", False),
+        ]:
+            with self.subTest(job=job, new=new):
+                # The fast paths read a small state whole, and so note all its keys.
+                log = self.after_upgrade(job, stored, {"k": new, "exact": True}, LEAT_FAIL="plain")
+                self.assertEqual((log.count(WARNING), log.count(LIMIT)), (int(warns), 1), log)
+
+    def test_the_limit_is_logged_once_for_the_state_of_an_earlier_release(self) -> None:
+        last = ':window { last = "1h", grace = "1ms" } :aggregate { n = count() }'
+        for job in [counted("text"), counted("any collate nocase"),
+                    f'from "in" {BY} {last} :to "out"',
+                    'from "in" :dedupe { by = "k", within = "1h" } :to "out"']:
+            with self.subTest(job=job):
+                log = self.after_upgrade(job, ["A"], {"k": "B"})
+                self.assertEqual((log.count(WARNING), log.count(LIMIT)), (0, 1), log)
 
     def test_booleans_and_numbers(self) -> None:
         keyed = 'from "in" :by "k"'
