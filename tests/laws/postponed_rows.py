@@ -30,8 +30,11 @@ NOW = ":map(function(v, ctx) return v.waits and v or now(v.g, v.i, ctx) end)"
 LATER = ":map(function(v, ctx) return later(v.g, v.i + 100, ctx) end)"
 WAITING = f's = s{NOW} s:where "said ~= nil" :to "out" s:where "waits ~= nil"'
 # The records that do not wait come from another source, whose watermark is ahead, and may fail too.
-TWO_SOURCES = """from "ahead" :map(check) :process { timer = function() end,
-      on = function(v, ctx) ctx:timer("t", ctx.time + 1e9) return now(v.g, v.i, ctx) end } :to "out"
+AHEAD = (':process { on = function(v, ctx) ctx:timer("t", 2e12) return v end,'
+         ' timer = function() end }',
+         ":process { on = function(v) return v end }", ':lag { before = "i" }',
+         ':dedupe { by = "i", within = "1h" }')
+TWO_SOURCES = 'from "ahead" :map(check) AHEAD' + NOW + """ :to "out"
     s:process { on = function(v, ctx)
         ctx.state.g, ctx.state.i = v.g, v.i ctx:timer("t", ctx.time + 2500) end,
       timer = function(_, ctx) return later(ctx.state.g, ctx.state.i + 100, ctx) end }"""
@@ -91,7 +94,8 @@ def check(seed, folder):
                              key if has_own_rows else r.choice("xxy"), i + 1,
                              "true" if waits else "nil", "FAILS" if fails else "nil", key,
                              i * 2000 + 30000 * is_ahead))
-    job = JOB % (USE % r.choice(USES), USE % r.choice(USES), work, "\n  ".join(sends))
+    job = JOB % (USE % r.choice(USES), USE % r.choice(USES), work.replace("AHEAD", r.choice(AHEAD)),
+                 "\n  ".join(sends))
     (want, _), (got, is_reported) = run(folder, job, False), run(folder, job, True)
     if got == want:
         return "right"

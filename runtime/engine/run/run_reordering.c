@@ -132,11 +132,12 @@ static void watch_add(struct tracer *t, const struct touch *x, const struct tabl
     add_watch(t, w);
 }
 
-// Tests whether a parked record may store the node's watermark.
-static bool has_watermark(const struct plan_node *n)
+// Tests whether the operator postpones work, or a parked record may store its watermark. A dedupe
+// reports its keys itself.
+static bool has_watermark(const struct operator *o)
 {
-    return n->traits.waits != NULL || n->effects->of.has_ttl || n->effects->of.drops_duplicates ||
-           plan_is_stream_join(n) || plan_node_slides(n);
+    return o->node->traits.waits != NULL || o->node->effects->of.drops_duplicates ||
+           (o->type->touches != NULL && (o->type->touches(o) & TOUCH_DEFERS));
 }
 
 // Returns the watermark at which the running work was due, or INT64_MAX if that cannot be compared
@@ -150,11 +151,11 @@ static int64_t due_at(const struct tracer *t)
         return INT64_MAX;
     for (int i = 0; i < p->n_nodes; i++) {
         const struct plan_node *n = &p->nodes[i];
+        bool has_one = has_watermark(t->run->ops[i]);
 
-        if (waiting != NULL &&
-            (has_watermark(n) || (plan_node_sets_time(n) && plan_reaches(p, i, t->node))))
+        if (waiting != NULL && (has_one || (plan_node_sets_time(n) && plan_reaches(p, i, t->node))))
             return INT64_MAX;
-        waiting = has_watermark(n) ? n : waiting;
+        waiting = has_one ? n : waiting;
     }
     if (waiting == NULL)
         return INT64_MAX;
