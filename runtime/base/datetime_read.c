@@ -393,7 +393,7 @@ const char *datetime_why(struct bytes s)
     if (s.n > 0 && (s.p[0] == ' ' || s.p[s.n - 1] == ' '))
         return "it has leading or trailing spaces";
     shape(s, text);
-    if (strstr(text, " a") == text + s.n - 2 && s.n > 12 && s.n < 31 &&
+    if (s.n > 12 && s.n < 31 && strstr(text, " a") == text + s.n - 2 &&
         (s.p[s.n - 1] | 0x20) == 'z')
         return "there is a space before the Z";
     if (s.n > 12 && memcmp(s.p + 11, "24", 2) == 0)
