@@ -489,5 +489,10 @@ enum replica_outcome applier_promote(struct applier *a, const char *peer, struct
     if (directory_copy_publish(a->copy, &a->last, &p->err) != 0 ||
         write_base(a, base, &p->err) != 0)
         return replica_problem_of_disk(p);
+    if (a->last_offset < 0 && !a->place->starts_empty)
+        trace(TRACE_INFO, "replica",
+              "%s: nothing shows that the job has run before, so it begins with empty state. If "
+              "another data directory has its state, see `leat docs failover-reference`",
+              a->place->log->name);
     return REPLICA_OUTCOME_DONE;
 }

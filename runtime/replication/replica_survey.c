@@ -17,7 +17,6 @@
 #include "runtime/replication/replica_survey.h"
 
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/replication/directory_copy.h"
 
@@ -102,11 +101,6 @@ static enum replica_outcome check_never_ran(const struct replica_place *place, s
                 "empty state instead, start once with --start-empty JOB",
                 buf_cstr(&evidence), place->log->name);
     }
-    if (rc == 0)
-        trace(TRACE_INFO, "replica",
-              "%s: nothing shows that the job has run before, so it begins with empty state. If "
-              "another data directory has its state, see `leat docs failover-reference`",
-              place->log->name);
     buf_deinit(&evidence);
     return rc < 0 ? replica_problem_of_log(p, place->log) : REPLICA_OUTCOME_DONE;
 }

@@ -44,8 +44,8 @@ static void log_downtime(int64_t downtime_ms)
         return;
     duration_format(downtime_ms / SAVE_EVERY_MS * SAVE_EVERY_MS, text);
     trace(TRACE_INFO, "server",
-          "the server was stopped for about %s. If it was not, the system's time is ahead, and "
-          "data expires early",
+          "the server was stopped for about %s, give or take an hour. If it was not, the system's "
+          "time is ahead, and data expires early",
           text);
 }
 

@@ -548,18 +548,26 @@ static int note_lost_rows(struct pg_session *v, struct pg_session_table *t,
         return warn_of_rollback(v, t, e);
     if (rc == 0 && verdict == PG_BEGIN) // no slot tells of an earlier reader
         rc = find_cleaned(v, &t->table, e);
-    if (rc == 0 && verdict == PG_BEGIN && outbox_deletes(&t->table.plan->outbox) &&
-        plan_has_state(v->receiver->plan))
-        trace_job(TRACE_INFO, v->receiver->plan->job,
-                  "PostgreSQL: nothing shows that rows of %s were deleted before this first start. "
-                  "If they were, and the statistics were reset since, the job's tables and state "
-                  "lack them without being marked as incomplete",
-                  t->table.name);
     if (rc != 1)
         return rc;
     t->table.stream.has_lost_rows = true;
     pg_session_set_note(&t->notes[TABLE_LOST_ROWS], "yes");
     return 0;
+}
+
+// Logs what leat cannot detect about an outbox.
+static void note_limits(const struct pg_session *v, const struct pg_table *t, bool is_first_start)
+{
+    const struct plan *p = v->receiver->plan;
+
+    if (is_first_start && pg_outbox_is_cleaned(t) && outbox_deletes(&t->plan->outbox) &&
+        !t->stream.has_lost_rows && plan_has_state(p))
+        trace_job(TRACE_INFO, p->job,
+                  "PostgreSQL: nothing shows that rows of %s were deleted before this first start. "
+                  "If they were, and the statistics were reset since, the job's tables and state "
+                  "may lack them without being marked as incomplete",
+                  t->name);
+    reused_ids_note_limit(t);
 }
 
 // Makes this data directory the original, so that warn_of_rollback can tell a copy of it.
@@ -682,6 +690,9 @@ int pg_handshake(struct pg_session *v, struct err *e)
         if (rc == 0)
             rc = outbox_partitions_begin(v, &v->tables[i], e);
     }
+    for (int i = 0; i < v->n_tables && rc == 0 && !v->receiver->has_noted_limits; i++)
+        note_limits(v, &v->tables[i].table, verdict == PG_BEGIN);
+    v->receiver->has_noted_limits = v->receiver->has_noted_limits || rc == 0;
     if (rc == 0 && v->plan->polls)
         mark_original(v);
     if (rc == 0 && verdict != PG_CONTINUE)

@@ -70,6 +70,7 @@ struct pg_receiver {
 
     bool is_copy;              // the job's files were a copy when it started
     bool has_checked_rollback; // set by the first handshake; private to the receiver's thread
+    bool has_noted_limits;     // likewise, but also if the job does not poll
 };
 
 // Tests whether the job applies the source's transactions whole (job_whole_transactions.h).

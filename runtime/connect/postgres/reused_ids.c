@@ -88,15 +88,19 @@ int reused_ids_begin(struct pg_session *v, struct pg_session_table *t, bool same
     int rc = id != NULL ? check_column(v, &t->table, id, e) : 0;
     bool has_ranges = strncmp(buf_cstr(sample), RANGES_TAG, SLOT_BYTES) == 0;
 
-    if (rc == 0 && !v->receiver->has_checked_rollback) { // once for each start of the job
-        trace_job(TRACE_INFO, v->receiver->plan->job,
-                  "PostgreSQL: leat can miss that %s uses an id twice, even a UUID. " DISCARDS,
-                  t->table.name);
-    }
     if (rc == 0 && has_ranges != (t->table.ids->sequence != 0)) {
         pg_session_set_note(sample, has_ranges ? "" : RANGES_TAG);
     }
     return rc == 0 ? reused_ids_check_sequence(v, &t->table, e) : rc;
+}
+
+void reused_ids_note_limit(const struct pg_table *t)
+{
+    if (t->ids != NULL) {
+        trace_job(TRACE_INFO, t->ids->job,
+                  "PostgreSQL: leat can miss that %s uses an id twice, even a UUID. " DISCARDS,
+                  t->name);
+    }
 }
 
 int reused_ids_check_sequence(struct pg_session *v, const struct pg_table *t, struct err *e)

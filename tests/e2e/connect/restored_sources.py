@@ -324,6 +324,10 @@ class ReusedIds(RestoreCase):
         self.receiver.wait_accepted(3)
         self.assertRegex(self.server.trace(), "the id e1 in .* after its row is deleted")
         self.assertEqual(self.server.trace().count("is not a UUID"), 1)
+        self.app.sql("select pg_terminate_backend(active_pid) from pg_replication_slots"
+                     " where database = current_database()")
+        self.insert(4)
+        self.receiver.wait_accepted(4)
         self.assertEqual(self.server.trace().count("uses an id twice"), 1)
 
     def test_a_message_needs_a_uuid(self) -> None:
