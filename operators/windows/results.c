@@ -355,7 +355,11 @@ int results_unpack_exact(struct results *r, struct bytes *in, struct value *part
 
 int results_sampled(struct results *r, const struct state_key *k, struct bytes exact)
 {
-    return key_spellings_sampled(&r->spellings, exact.n == 0 && !r->typed_keys ? k->parts : NULL);
+    const struct value *parts = exact.n == 0 && !r->typed_keys ? k->parts : NULL;
+
+    for (int i = 0; parts != NULL && i < r->n_key; i++) // a boolean would have been in `exact`
+        key_spellings_note_bit(&r->spellings, i, &parts[i]);
+    return key_spellings_sampled(&r->spellings, parts);
 }
 
 // --- results ---

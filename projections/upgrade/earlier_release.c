@@ -36,6 +36,8 @@ int earlier_release_reconcile(struct db *db, struct err *e)
         rc = db_exec(db, "DELETE FROM _leat_numbers WHERE name GLOB 'unread *'", e);
     if (rc == 0) // it may have resumed an input in another log
         rc = db_exec(db, "DELETE FROM _leat_numbers WHERE name GLOB 'anchor *'", e);
+    if (rc == 0) // it has not noted how the keys that it has stored are spelled
+        rc = db_exec(db, "DELETE FROM _leat_numbers WHERE name GLOB 'key-spellings-*'", e);
     // That release may have finished the restore, and the decision must not cover a later failure.
     return rc == 0 ? restore_mark_withdraw_decision(db, e) : rc;
 }

@@ -86,8 +86,8 @@ class KeySpellings(unittest.TestCase):
                     self.assertEqual((done.out + done.err).count(WARNING), 1, done)
 
     def after_upgrade(self, job: str, stored: list[object], new: dict[str, object],
-                      **env: str) -> str:
-        """Returns the log of a job whose state has lost its numbers, like that of release 0.2."""
+                      first: object = None, **env: str) -> str:
+        """Returns the log of a job after a release that knows no stamps, like 0.2, has run it."""
         server = Server("--topic", "in=1", "--topic", "out=1", "--verbose", command="run", env=env)
         server.args[:0] = [server.file("j.lua", 'job "j" { version = 1 }\n' + job)]
 
@@ -102,8 +102,8 @@ class KeySpellings(unittest.TestCase):
             server.terminate()
             self.assertNotIn("law 1", Path(server.trace_path).read_text())
             with closing(sqlite3.connect(Path(server.data, "jobs/j/1.db"))) as db, db:
-                db.execute("delete from _leat_numbers where name glob 'key-spellings-*'")
-            for record in ({"k": stored[0], "exact": new.get("exact")}, new):
+                db.execute("update _leat_meta set value = value + 1 where name = 'owner_epoch'")
+            for record in ({"k": first or stored[0], "exact": new.get("exact")}, new):
                 server.start()
                 send(record)
                 server.terminate()
@@ -122,6 +122,12 @@ class KeySpellings(unittest.TestCase):
                 # The fast paths read a small state whole, and so note all its keys.
                 log = self.after_upgrade(job, stored, {"k": new, "exact": True}, LEAT_FAIL="plain")
                 self.assertEqual((log.count(WARNING), log.count(LIMIT)), (int(warns), 1), log)
+
+    def test_a_boolean_meets_a_number_of_an_earlier_release(self) -> None:
+        for stored, new, warns in (1, True, True), (True, 1, True), (True, True, False):
+            job = counted("any").replace(BY, ':by "k or k"')
+            log = self.after_upgrade(job, [stored], {"k": new}, first="other")
+            self.assertEqual("true from 1" in log, warns, log)
 
     def test_the_limit_is_logged_once_for_the_state_of_an_earlier_release(self) -> None:
         last = ':window { last = "1h", grace = "1ms" } :aggregate { n = count() }'

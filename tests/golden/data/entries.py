@@ -129,7 +129,7 @@ side "a" :join(side "b", { as = "b", within = { "-1m", "1m" } })
 class KeySpellings(Entry):
     """The key true meets the key 1 of an earlier run."""
     job = """from "a" :by "k" :aggregate { n = count() } :into "counts" """
-    removal = "delete from _leat_numbers where name glob 'key-spellings-*'"
+    removal = "update _leat_numbers set value = 0 where name glob 'key-spellings-*'"
 
     def leave(self) -> None:
         with self.server() as s:

@@ -115,7 +115,7 @@ static void test_undo(void **state)
     struct run *r = given_dedupe(HOUR);
 
     (void)state;
-    r->fail_at = 2; // behind reading the buckets and no row: the sink is not reached
+    r->fail_at = 3; // behind reading the buckets, a number and no row: the sink is not reached
     (void)fake_send(r, 0, "{\"id\":1}", VALUE_OF_MISSING, 5);
     r->fail_at = -1;
     assert_true(sent(r, 3, 5));
