@@ -150,7 +150,11 @@ static int sample_row(void *arg, const struct state_key *row, struct bytes blob)
 int session_rows_sample(void *arg, struct err *e)
 {
     struct sessions *x = arg;
+    int64_t first;
+    int rc = dueindex_first(&x->due, &first, e);
 
+    if (rc < 0 || first == DUE_NEVER) // without an open session, the scan would read all rows
+        return rc < 0 ? rc : 0;
     return run_states(x->op.run)->ops->scan_key(x->r.state, NULL, INT64_MIN, INT64_MAX, sample_row,
                                                 x, e);
 }
