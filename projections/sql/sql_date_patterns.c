@@ -60,6 +60,8 @@ static bool has_pattern(const struct sql_item *x)
 
 static const char *pattern_of(struct typer *t, const struct sql_item *x)
 {
+    if (x->kind == KIND_TIME)
+        return DATE "T" CLOCK UNKNOWN;
     if (x->date_format != DATE_FORMAT_OTHER)
         return x->date_format == DATE_FORMAT_DAY ? DATE : DATE " " CLOCK;
     const char *known = has_pattern(x) ? x->pattern : literal_of(t, x);
@@ -102,7 +104,8 @@ const char *sql_pattern_of_strftime(struct typer *t, const struct sql_item *form
 
 static bool may_be_date(const struct sql_item *x)
 {
-    return has_pattern(x) || x->date_format != DATE_FORMAT_OTHER || x->mixes_formats;
+    return x->kind == KIND_TIME || has_pattern(x) || x->date_format != DATE_FORMAT_OTHER ||
+           x->mixes_formats;
 }
 
 // Returns whether a date that is followed by `rest` has an offset or the name of a zone.
@@ -190,10 +193,10 @@ const char *sql_pattern_of_call(struct typer *t, const char *name, const struct 
                 return perhaps(t, pattern_of(t, &args[i]));
         return NULL;
     }
-    if (n == 0 || (args[0].kind != KIND_TIME && !may_be_date(&args[0])))
+    if (n == 0 || !may_be_date(&args[0]))
         return NULL;
 
-    const char *whole = args[0].kind == KIND_TIME ? DATE "T" CLOCK UNKNOWN : pattern_of(t, args);
+    const char *whole = pattern_of(t, args);
 
     if (strncasecmp(name, "substr", 6) == 0 && n > 1)
         return pattern_of_substr(t, whole, args, n);

@@ -274,9 +274,11 @@ static struct sql_item concat(struct typer *t, struct bytes sign, struct sql_ite
         return (struct sql_item){.kind = t->json ? KIND_JSON : KIND_ANY, .marked = true};
     if (!bytes_eq_str(sign, "||")) // the JSON operator ->> can yield any type
         return of_kind(KIND_ANY);
+    struct sql_item a = *x, b = *y; // a time no longer has its kind once it is displayed
+
     sql_to_display(t, x);
     sql_to_display(t, y);
-    return sql_concatenated(t, x, y);
+    return sql_concatenated(t, a.kind == KIND_TIME ? &a : x, b.kind == KIND_TIME ? &b : y);
 }
 
 static struct sql_item bits(struct typer *t, const struct sql_item *x)

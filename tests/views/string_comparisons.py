@@ -62,7 +62,7 @@ RESHAPED: Operands = {
                      "upper(date(#.at))"),
                     lambda x: x.at.replace(hour=0)),
     **dict.fromkeys(("substr(datetime(#.at), 1, 16)", "replace(datetime(#.at), ' ', 'T')",
-                     "lower(datetime(#.at))"),
+                     "lower(datetime(#.at))", "(#.at || '')"),
                     lambda x: x.at),
 }
 # These keep the value of X.

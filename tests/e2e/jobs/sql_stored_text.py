@@ -165,6 +165,8 @@ class StoredText(unittest.TestCase):
                           "substr(at, 1, 16) >= '2026-03-05 11:00'", "substr(at, id) = '2026'",
                           "replace(date(at), '-', '/') < '2026-12-31'",
                           "printf('%s', datetime(at)) >= '2026-03-05T09:00'",
+                          "at || '' >= '2026-03-05 11:00'", "'' || at >= '2026-03-05 11:00'",
+                          "printf('%s', at) >= '2026-03-05 11:00'",
                           "upper(datetime(at)) >= '2026-03-05T09:00'",
                           "lower(substr(at, 1, 16)) < '2026-03-05T11:00'",
                           "trim(datetime(at)) >= '2026-03-05T09:00'"):
