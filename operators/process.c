@@ -418,6 +418,17 @@ static int run_timer(struct process *p, struct event *ev, struct err *e)
     return rc;
 }
 
+// A failure parks the running record, so the error has to say that the timer has caused it.
+static int call_earlier_timer(struct process *p, struct keyed_entry *x, struct event *ev,
+                              struct err *e)
+{
+    struct bytes name = ev->view.root.s;
+    int rc = call_timer(p, x, ev, e);
+
+    return rc < 0 ? err_wrap(e, rc, "timer \"%.*s\" was due before this record", BYTES_FMT(name))
+                  : rc;
+}
+
 // Fires the key's timers up to `until` inside the running record, also those that they set.
 static int fire_until(struct process *p, struct keyed_entry *x, int64_t until, struct err *e)
 {
@@ -439,7 +450,7 @@ static int fire_until(struct process *p, struct keyed_entry *x, int64_t until, s
         }
         uint64_t outer = run_set_occurrence(p->op.run, p->occurrence);
         if (rc == 0)
-            rc = call_timer(p, x, &ev, e);
+            rc = call_earlier_timer(p, x, &ev, e);
         (void)run_set_occurrence(p->op.run, outer);
     }
     if (t != NULL) {

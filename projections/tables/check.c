@@ -89,6 +89,16 @@ static void warn_views(struct db *db, const struct ddl *d, const struct plan *p,
         db_stmt_free(prepared.s);
         arena_reset(&a);
     }
+    arena_deinit(&a);
+}
+
+static void warn_materialized_views(struct db *db, const struct ddl *d, const struct plan *p,
+                                    struct buf *warnings)
+{
+    struct sql_prepared prepared = {0};
+    struct err why = {0};
+    struct arena a = {0};
+
     for (const struct plan_table *t = p->tables; t < p->tables + p->n_tables; t++) {
         struct sql_request q = {.db = db, .ddl = d, .sql = bytes_str(t->select), .json = true};
 
@@ -359,6 +369,7 @@ int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct buf *w
         rc = feed_sources_check(p, db, d, e);
     if (rc == 0 && warnings != NULL) {
         warn_views(db, d, p, warnings);
+        warn_materialized_views(db, d, p, warnings);
         warn_indexes(p, a, warnings);
         complete_results_mark(&(struct query_scratch){db, d, p});
         warn_view_changes(p, d, warnings);
@@ -382,4 +393,20 @@ int jobfile_check(const struct plan *p, struct buf *warnings, struct err *e)
     int rc = jf_check(p, &a, &d, warnings, e);
     arena_deinit(&a);
     return rc;
+}
+
+void jobfile_check_views(const struct plan *p, struct buf *warnings)
+{
+    struct arena a = {0};
+    struct db *db = NULL;
+    struct err e = {0};
+    struct ddl d;
+    bool has_views = false;
+
+    for (int i = 0; i < p->n_tables; i++)
+        has_views = has_views || p->tables[i].select != NULL;
+    if (has_views && jf_scratch(p, &a, &d, &db, &e) == 0 && sql_functions_install(db, &e) == 0)
+        warn_materialized_views(db, &d, p, warnings);
+    db_close(db);
+    arena_deinit(&a);
 }

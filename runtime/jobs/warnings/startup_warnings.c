@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/jobs/warnings/startup_warnings.h"
 
+#include "projections/jobfile.h"
+#include "runtime/base/bytes_split.h"
 #include "runtime/base/trace.h"
 #include "runtime/jobs/broker_backend.h"
 #include "runtime/plan/lint/plan_lint_totals.h"
@@ -66,6 +68,20 @@ static void note_output_limits(const struct plan *p)
     }
 }
 
+// A query of a materialized view reads stored rows, so its response cannot have these warnings.
+static void warn_of_views(const struct plan *p)
+{
+    struct buf warnings = BUF_EMPTY;
+
+    jobfile_check_views(p, &warnings);
+    for (struct bytes rest = buf_bytes(&warnings); rest.n > 0;) {
+        struct bytes line = bytes_take_until(&rest, '\n');
+
+        trace_job(TRACE_WARN, p->job, "%.*s", BYTES_FMT(line));
+    }
+    buf_deinit(&warnings);
+}
+
 void startup_warn_of_laws(const struct plan *p)
 {
     if (plan_is_sharded(p) && p->shard.index != 0)
@@ -79,6 +95,7 @@ void startup_warn_of_laws(const struct plan *p)
         if (p->nodes[i].kind == NODE_SOURCE)
             note_limits(p, &p->nodes[i].source);
     note_output_limits(p);
+    warn_of_views(p);
 }
 
 void startup_warn_of_compaction(const struct plan *p, struct backend *h)

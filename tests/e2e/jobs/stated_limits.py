@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a server reports the wrong results that it cannot prevent."""
+import json
 import sys
 import tempfile
 import unittest
@@ -8,6 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
+from tests.support.raw_kafka import batch
 from tests.support.server import Server, leat, main, until
 
 # Each commit emits one change of v, and the job stops at the last one.
@@ -44,6 +46,28 @@ class StatedLimits(unittest.TestCase):
         self.assertIn("partly", server.leat("query", "j", "select n from w").err)
         self.assertIn("table u is filled from the changes of view v", server.trace())
         self.assertNotIn("table t is filled", server.trace())
+
+    def test_the_log_names_a_view_that_compares_dates_as_strings(self) -> None:
+        server = self.start("""job "j" { edition = 4 }
+            from "in" :into(table "t" "id integer primary key, at time")
+            view("good", "select id from t where at >= '2026-03-05 09:00'", { materialized = true })
+            view("wrong", "select id from t where at || '' >= '2026-03-05 09:00'",
+                 { materialized = true })""")
+        until(server.trace, lambda: "view wrong may have wrong rows" in server.trace())
+        self.assertNotIn("view good may", server.trace())
+
+    def test_a_record_that_fails_by_an_earlier_timer_names_it(self) -> None:
+        server = self.start("""job "j" { edition = 4 }
+            from "in" { time = "at", idle = false } :by "k" :process {
+              on = function(_, ctx) ctx:timer("due", ctx.time + 1000) end,
+              timer = function() error "broken" end } :to "out" """)
+        with server.connect() as c:  # the other partition holds the watermark back
+            for partition, key, second in (1, "b", 0), (0, "a", 0), (0, "a", 5):
+                value = json.dumps({"k": key, "at": f"2026-01-01T00:00:0{second}Z"})
+                c.produce("in", partition, batch([(None, value.encode())]))
+        server.wait_job("j", lambda j: j["parked"] == 1)
+        shown = leat("dlq", "show", "j", "1", "--data", server.data).out
+        self.assertIn("was due before this record", shown)
 
     def test_the_log_names_debeziums_null(self) -> None:
         server = self.start("""job "j" { edition = 4 }
