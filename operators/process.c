@@ -422,11 +422,9 @@ static int run_timer(struct process *p, struct event *ev, struct err *e)
 static int call_earlier_timer(struct process *p, struct keyed_entry *x, struct event *ev,
                               struct err *e)
 {
-    struct bytes name = ev->view.root.s;
     int rc = call_timer(p, x, ev, e);
 
-    return rc < 0 ? err_wrap(e, rc, "timer \"%.*s\" was due before this record", BYTES_FMT(name))
-                  : rc;
+    return rc < 0 ? err_wrap(e, rc, "in a timer that was due before this record") : rc;
 }
 
 // Fires the key's timers up to `until` inside the running record, also those that they set.

@@ -153,8 +153,12 @@ int session_rows_sample(void *arg, struct err *e)
     int64_t first;
     int rc = dueindex_first(&x->due, &first, e);
 
-    if (rc < 0 || first == DUE_NEVER) // without an open session, the scan would read all rows
-        return rc < 0 ? rc : 0;
+    if (rc < 0)
+        return rc;
+    // Without an open session, the scan would read all rows. Resident and postponed ones are not in
+    // the index.
+    if (first == DUE_NEVER && !x->resident.marked && !operator_may_defer(&x->op))
+        return 0;
     return run_states(x->op.run)->ops->scan_key(x->r.state, NULL, INT64_MIN, INT64_MAX, sample_row,
                                                 x, e);
 }

@@ -131,7 +131,7 @@ class KeySpellings(unittest.TestCase):
 
     def test_the_limit_is_logged_once_for_the_state_of_an_earlier_release(self) -> None:
         last = ':window { last = "1h", grace = "1ms" } :aggregate { n = count() }'
-        for job in [counted("text"), counted("any collate nocase"),
+        for job in [counted("text"), counted("any collate nocase"), sessions("any"),
                     f'from "in" {BY} {last} :to "out"',
                     'from "in" :dedupe { by = "k", within = "1h" } :to "out"']:
             with self.subTest(job=job):

@@ -56,7 +56,7 @@ class StatedLimits(unittest.TestCase):
         until(server.trace, lambda: "view wrong may have wrong rows" in server.trace())
         self.assertNotIn("view good may", server.trace())
 
-    def test_a_record_that_fails_by_an_earlier_timer_names_it(self) -> None:
+    def test_a_record_that_fails_by_an_earlier_timer_says_so(self) -> None:
         server = self.start("""job "j" { edition = 4 }
             from "in" { time = "at", idle = false } :by "k" :process {
               on = function(_, ctx) ctx:timer("due", ctx.time + 1000) end,
