@@ -34,6 +34,7 @@ struct lua_fn {
     struct direct_code *direct; // the code for calls that bypass Lua; NULL: there are none
     const struct fn_facts *facts; // NULL until they are first asked for
     struct arena facts_memory;
+    struct buf fingerprint; // empty until the function is bound to a plan
     const struct restored_null *nulls;
     const struct name_set *untyped_fields; // NULL if it makes no difference
     const char *job; // NULL until the function is bound to a plan
@@ -212,6 +213,10 @@ static void lua_fn_fingerprint(struct fn *base, struct buf *out)
     struct err e;
     size_t before = out->n;
 
+    if (d.f->job != NULL) { // another thread may be running the Lua state
+        buf_append_bytes(out, buf_bytes(&d.f->fingerprint));
+        return;
+    }
     if (d.f->script->host.spent || host_run(&d.f->script->host, describe, &d, 0, &e) != 0) {
         out->n = before; // only fn_ops.behavior shows a change of such a function
         buf_printf(out, "%s:%d", base->file, base->line);
@@ -265,6 +270,7 @@ static void lua_fn_free(struct fn *base)
     struct lua_fn *f = container_of(base, struct lua_fn, base);
 
     buf_deinit(&f->assignments);
+    buf_deinit(&f->fingerprint);
     direct_code_free(f->direct);
     arena_deinit(&f->facts_memory);
     heap_free(f);
@@ -341,6 +347,8 @@ static struct lua_fn *bind_bytes(const struct binding *b, struct fn *base)
     struct lua_fn *f = container_of(base, struct lua_fn, base);
 
     ASSERT(base->ops == &lua_fn_ops);
+    if (f->job == NULL)
+        lua_fn_fingerprint(base, &f->fingerprint);
     f->job = b->plan->job;
     if (f->script->host.lacks_binary_words && f->script->host.has_typed_bytes)
         f->untyped_fields = binary_untyped_fields(b->plan, b->node);

@@ -89,6 +89,7 @@ def company() -> Iterator[Server]:
         server.produce("orders", *({"id": i, "customer": i % 7} for i in range(1234)))
         server.settled("shop")
         yield server
+        server.ended()  # shows the log of a server that has died
 
 
 class Pages(ConsoleTest):

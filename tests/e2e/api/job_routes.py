@@ -191,6 +191,22 @@ class Changing(unittest.TestCase):
             # Five records emit nothing: two duplicates, and three older than the stored row.
             self.assertEqual(len(results[0][2]), 19)
 
+    def test_reading_the_plan_does_not_disturb_a_running_function(self) -> None:
+        server = Server("--topic", "in=1")
+        server.args.append(server.file("j.lua", """job "j" { version = 1 }
+            from "in" :map(function(v)
+                local sum = 0
+                for i = 1, 20000 do sum = sum + #tostring(i) end
+                return { id = v.id, sum = sum }
+              end) :into(table "t" "id integer primary key, sum integer")"""))
+        with server:
+            server.produce("in", *({"id": i} for i in range(60)))
+            while server.get("/v1/jobs/j").json["status"]["lag"] > 0:
+                pass
+            server.settled("j")
+            rows = server.leat("query", "j", "select count(*) from t where sum = 88894").out
+            self.assertIn("60", rows)
+
     def test_a_job_that_is_far_behind_is_not_tried_after_every_step(self) -> None:
         """Sends trace requests to a job that would need many minutes to process its backlog."""
         server = Server("--topic", "heat=1")
