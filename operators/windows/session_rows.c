@@ -155,8 +155,8 @@ int session_rows_sample(void *arg, struct err *e)
 
     if (rc < 0)
         return rc;
-    // Without an open session, the scan would read all rows. Resident and postponed ones are not in
-    // the index.
+    // Without an open session, the scan would read all rows. Sessions that are resident or
+    // postponed are open although the due index lacks them.
     if (first == DUE_NEVER && !x->resident.marked && !operator_may_defer(&x->op))
         return 0;
     return run_states(x->op.run)->ops->scan_key(x->r.state, NULL, INT64_MIN, INT64_MAX, sample_row,

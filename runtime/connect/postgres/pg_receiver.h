@@ -70,7 +70,7 @@ struct pg_receiver {
 
     bool is_copy;              // the job's files were a copy when it started
     bool has_checked_rollback; // set by the first handshake; private to the receiver's thread
-    bool has_noted_limits;     // likewise, but also if the job does not poll
+    bool has_noted_limits;     // the outboxes' limits are logged; private to the receiver's thread
 };
 
 // Tests whether the job applies the source's transactions whole (job_whole_transactions.h).

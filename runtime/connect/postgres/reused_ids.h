@@ -26,7 +26,7 @@
 // rows that the job has cleaned up may be back.
 int reused_ids_begin(struct pg_session *v, struct pg_session_table *t, bool same_history,
                      struct err *e) LEAT_CHECKED;
-// Logs that the detection can miss a reused id, if the table has it.
+// Logs that a reused id can go unnoticed. Does nothing unless the table's ids are checked.
 void reused_ids_note_limit(const struct pg_table *t);
 // Warns if the sequence is below an id that was read, provided that the role may read its value.
 int reused_ids_check_sequence(struct pg_session *v, const struct pg_table *t,

@@ -132,8 +132,8 @@ static void watch_add(struct tracer *t, const struct touch *x, const struct tabl
     add_watch(t, w);
 }
 
-// Tests whether the operator postpones work, or a parked record may store its watermark. A dedupe
-// reports its keys itself.
+// Tests whether the operator postpones work, or a parked record may store its watermark. That
+// includes :dedupe, which has no `touches` hook.
 static bool has_watermark(const struct operator *o)
 {
     return o->node->traits.waits != NULL || o->node->effects->of.drops_duplicates ||
