@@ -176,7 +176,7 @@ size_t script_heap_bytes(const struct plan *p)
 {
     const struct script *s = p->owner_free == script_free ? p->owner : NULL;
 
-    // While a switch holds the job, the main thread may describe its functions.
+    // The count is atomic, so the caller need not own the Lua state.
     return s != NULL ? __atomic_load_n(&s->host.memory_used, __ATOMIC_RELAXED) : 0;
 }
 

@@ -8,6 +8,14 @@
 #include "runtime/engine/output/corrections.h"
 #include "runtime/plan/plan_shard.h"
 
+enum entry {
+    ENTRY_CURRENT,  // an output of a current row
+    ENTRY_UNSENT,   // the old code has yet to publish a change of the key, so its value is unknown
+    ENTRY_COMING,   // the new code will publish the key's value in any case
+    ENTRY_IN_USE,   // in row 0: the new code has some row for the key
+    ENTRY_REPLACED, // in row 0: a waiting change replaces a row of the key, and may retract it
+};
+
 // The entries of one destination, key and row. Each buffer is an encoded correction, or empty.
 struct group {
     struct buf key;
@@ -20,6 +28,7 @@ struct shared_key {
     struct group visible;                    // row 0
     int64_t remaining, deleted;              // numbers of rows
     uint64_t remaining_order, deleted_order; // as from order_of, for the last of each
+    bool is_pending, is_corrected; // whether any row has a pending change, or a correction
 };
 
 static inline void group_deinit(struct group *g)

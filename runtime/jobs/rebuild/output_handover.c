@@ -38,13 +38,6 @@
 
 enum { PREVIEW_OUTPUTS_MAX = 200000, SUMMARY_TEXT_BYTES = 400 };
 
-enum entry {
-    ENTRY_CURRENT, // an output of a current row
-    ENTRY_UNSENT,  // the old code has yet to publish a change of the key, so its value is unknown
-    ENTRY_COMING,  // the new code will publish the key's value in any case
-    ENTRY_IN_USE,  // in row 0: the new code has some row for the key
-};
-
 // What a sort key has after the output's key and row.
 enum { SUFFIX_BYTES = 1 + sizeof(((struct listed_output *)0)->content) };
 
@@ -87,6 +80,8 @@ struct differ {
     bool gains_keys;          // it gets a key that this shard has not given it before
     bool loses_foreign_key;   // it loses a key that belongs to another shard
     struct buf racing;        // the first destination whose keys may move to another shard
+    int64_t repeated;         // how many of its corrected keys also have a pending change
+    struct buf repeating;     // a warning for each destination with such keys
     struct corrections_summary summary;
 };
 
@@ -99,8 +94,8 @@ void corrections_summary_deinit(struct corrections_summary *s)
 
 static void differ_deinit(struct differ *d)
 {
-    struct buf *all[] = {&d->key,     &d->destination, &d->racing, &d->discarding,
-                         &d->passing, &d->missing,     &d->resumed};
+    struct buf *all[] = {&d->key,     &d->destination, &d->racing,  &d->discarding,
+                         &d->passing, &d->missing,     &d->resumed, &d->repeating};
 
     group_deinit(&d->group);
     group_deinit(&d->shared.visible);
@@ -139,12 +134,13 @@ static int add_output(void *arg, const struct listed_output *o, struct err *e)
         !(is_sink && (plan_sink_has_business_ids(d->config.plan, name) ||
                       plan_sink_has_path_parameters(d->config.plan, name))))
         return 0;
-    if (d->is_preview && !d->only_checks && ++d->n_listed > PREVIEW_OUTPUTS_MAX)
+    if (d->is_preview && !d->only_checks && d->entry != ENTRY_REPLACED &&
+        ++d->n_listed > PREVIEW_OUTPUTS_MAX)
         return err_set(e, LEAT_ECANCELED, "there are too many outputs");
     if (!keyed_change_covers(&d->change, d->config.plan, !is_sink, name))
         return 0;
 
-    int rc = add_entry(d, o, hash_row(o->row), d->entry, e);
+    int rc = add_entry(d, o, d->entry == ENTRY_REPLACED ? 0 : hash_row(o->row), d->entry, e);
     if (rc != 0 || d->entry != ENTRY_CURRENT || !is_sink)
         return rc;
     d->had_visible = d->had_visible || (o->is_visible && !d->is_new);
@@ -156,13 +152,16 @@ static int add_output(void *arg, const struct listed_output *o, struct err *e)
 static int add_change(void *arg, const struct table_change *c, struct err *e)
 {
     struct differ *d = arg;
+    struct table_change old = {.table = c->table, .key = c->key, .row = c->old};
 
-    if (d->entry != ENTRY_UNSENT)
+    if (d->entry == ENTRY_CURRENT || value_is_nil(&c->old))
         return output_listing_add_change(d->listing, c, e);
-
-    struct table_change row = {.table = c->table, .key = c->key, .row = c->old};
-    return value_is_nil(&c->old) ? output_listing_add_change(d->listing, c, e)
-                                 : output_listing_add_change(d->listing, &row, e);
+    if (d->entry == ENTRY_UNSENT)
+        return output_listing_add_change(d->listing, &old, e);
+    d->entry = ENTRY_REPLACED;
+    int rc = output_listing_add_change(d->listing, &old, e);
+    d->entry = ENTRY_COMING;
+    return rc == 0 ? output_listing_add_change(d->listing, c, e) : rc;
 }
 
 static int add_stored(void *arg, const struct outbox_row *r)
@@ -257,6 +256,15 @@ static void end_destination(struct differ *d)
                    "sink %s sets `id`, so its receiver may discard %lld correction%s as already "
                    "seen (to have them applied, change `id` too)",
                    name, COUNTED(d->replaced));
+    if (d->repeated > 0 && d->repeating.n < SUMMARY_TEXT_BYTES) {
+        buf_printf(&d->repeating,
+                   "%s%s %s may get the same update or deletion twice, for %lld key%s with both a "
+                   "pending change and a correction (if its reader does not apply them by key or "
+                   "path, check it for duplicates)",
+                   d->repeating.n > 0 ? "; " : "", is_sink ? "sink" : "topic", name,
+                   COUNTED(d->repeated));
+        buf_append_str(&d->repeating, d->repeating.n < SUMMARY_TEXT_BYTES ? "" : "; ...");
+    }
     if (text->n < SUMMARY_TEXT_BYTES) {
         buf_printf(text, "%s%s %s: %lld key%s to update, %lld to delete", text->n > 0 ? "; " : "",
                    is_sink ? "sink" : "topic", name, COUNTED(d->updated), (long long)d->deleted);
@@ -267,7 +275,7 @@ static void end_destination(struct differ *d)
     json_put_int(json, "updated", d->updated);
     json_put_int(json, "deleted", d->deleted);
     buf_append_byte(json, '}');
-    d->updated = d->deleted = d->replaced = 0;
+    d->updated = d->deleted = d->replaced = d->repeated = 0;
     d->gains_keys = d->gains_foreign_key = d->loses_foreign_key = false;
 }
 
@@ -283,6 +291,7 @@ static int queue_group(struct differ *d, const struct group *g, struct err *e)
         buf_clear(&d->destination);
         buf_append_str(&d->destination, (const char *)g->key.p);
     }
+    d->shared.is_corrected = true;
     d->deleted += deletes;
     d->updated += !deletes;
     bool gains = g->deletion.n == 0 && g->kept.n == 0;
@@ -356,6 +365,7 @@ static int end_group(struct differ *d, struct bytes next, struct err *e)
         rc = queue_group(d, &s->visible, e);
     else if (s->remaining == 1 && s->deleted == 1 && s->remaining_order != s->deleted_order)
         note_passing(d);
+    d->repeated += s->is_pending && s->is_corrected;
     group_deinit(&s->visible);
     *s = (struct shared_key){0};
     return rc;
@@ -375,7 +385,9 @@ static int merge_entry(struct differ *d, const struct row_version *first,
         g->is_coming = g->is_in_use = false;
     }
     if (first->key.p[key.n] == ENTRY_COMING)
-        g->is_coming = true;
+        g->is_coming = d->shared.is_pending = true;
+    else if (first->key.p[key.n] == ENTRY_REPLACED)
+        d->shared.is_pending = true;
     else if (first->key.p[key.n] == ENTRY_IN_USE)
         g->is_in_use = true;
     else if (!last->is_new)
@@ -454,6 +466,8 @@ static void report(struct differ *d)
         trace_job(TRACE_WARN, job, "%s", buf_cstr(&d->change.stale));
     if (d->resumed.n > 0)
         trace_job(TRACE_WARN, job, "%s", buf_cstr(&d->resumed));
+    if (d->repeating.n > 0)
+        trace_job(TRACE_WARN, job, "%s", buf_cstr(&d->repeating));
     if (d->missing.n > 0)
         trace_job(TRACE_INFO, job, "%s", buf_cstr(&d->missing));
     if (d->dropped > 0)
@@ -589,6 +603,8 @@ static void give_summary(struct differ *d, bool is_valid)
     corrections_summary_deinit(d->config.summary);
     if (!is_valid)
         return;
+    if (d->repeating.n > 0) // it follows the counts of the corrections
+        buf_printf(&d->summary.text, "; %s", buf_cstr(&d->repeating));
     output_handover_advise(&d->config, false, &d->summary.text);
     if (d->missing.n > 0)
         buf_printf(&d->summary.text, "%s%s", d->summary.text.n > 0 ? "; " : "",

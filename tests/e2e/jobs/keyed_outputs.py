@@ -175,6 +175,48 @@ class Changes(Case):
         self.leat("switch", "j", "--accept")
         until("a new id has arrived", lambda: self.requests()[1:] == [("ann", 1)])
 
+    def switch_with_a_parked_record(self, sink: str) -> str:
+        """Switches to a version that accepts a parked record, and returns what leat says."""
+        job = """local rows = table "rows" "user text primary key, team text, n integer"
+                 from "views" { key = "user" }
+                   :map(function(v) assert(%s, "refused") return v end) :into(rows)
+                 rows:changes() """ + sink
+        self.start(job % "v.n ~= 2")
+        self.send({"user": "ann", "team": "a", "n": 1}, {"user": "bob", "team": "b", "n": 2})
+        until("the first row has arrived", self.requests)
+        self.save(2, job % "true")
+        said = self.leat("switch", "j", "--accept")
+        self.send({"user": "bob", "team": "b", "n": 3})
+        until("a later row has arrived", lambda: 3 in [n for _, n in self.requests()])
+        return said
+
+    def test_a_correction_that_may_repeat_a_pending_request_is_warned_of(self) -> None:
+        said = self.switch_with_a_parked_record(':by "team" :http "crm"')
+        risk = "sink crm may get the same update or deletion twice, for 1 key"
+        self.assertIn(risk, said)
+        self.assertIn(risk, self.server.trace())
+        self.assertEqual([n for _, n in self.requests()], [1, 2, 2, 3])
+
+    def test_a_pending_request_with_the_key_of_its_row_is_sent_once(self) -> None:
+        self.assertNotIn("twice", self.switch_with_a_parked_record(':http "crm"'))
+        self.assertEqual([n for _, n in self.requests()], [1, 2, 3])
+
+    def test_a_deletion_that_a_changed_view_and_a_correction_both_send_is_warned_of(self) -> None:
+        job = """local rows = table "rows" "user text primary key, n integer%s"
+                 from "views" { key = "user" } :into(rows)
+                 local small = view "small" [[ select user, n from rows where n < %d ]]
+                   { materialized = true, key = "user" }
+                 small:changelog() :where "n > 0" :http("crm", { path = "/:$key" })
+                 rows:changes() :http("crm", { path = "/all/:$key" })"""
+        self.start(job % ("", 9))
+        self.send({"user": "bob", "n": 5})
+        until("both requests have arrived", lambda: len(self.requests()) == 2)
+        self.save(1, job % (", note text", 3))
+        self.leat("reload", "j")
+        until("both deletions have arrived", lambda: self.requests().count(("bob", None)) == 2)
+        self.assertIn("sink crm may get the same update or deletion twice, for 1 key",
+                      self.server.trace())
+
     def test_control_without_the_handover_the_old_rows_stay(self) -> None:
         self.given(fail="no_output_handover")
         self.save(2, PEOPLE)
