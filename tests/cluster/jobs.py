@@ -346,14 +346,15 @@ class Requests(ClusterJobCase):
 class QueryCommand(ClusterJobCase):
     """`leat query` begins on the leader's files, and the job moves before it ends."""
 
-    def begin(self, query, records_ahead, fail=""):
+    def begin(self, query, records_ahead, fail="", options=()):
         self.old = self.create(settings="return { sql = true }").start().leader()
         self.send(self.old, 1)
         self.query(self.old)
         partition, _, offset = self.position.partition("@")
         command = self.enterContext(subprocess.Popen(
             [binary(), "query", "sums", query, "--format", "ndjson", "--data", self.old.data,
-             "--min-position", f"{partition}@{int(offset) + records_ahead}", "--wait", "60000"],
+             "--min-position", f"{partition}@{int(offset) + records_ahead}", "--wait", "60000",
+             *options],
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
             env=os.environ | {"LEAT_FAIL": fail}))
         self.addCleanup(command.kill)
@@ -378,7 +379,8 @@ class QueryCommand(ClusterJobCase):
         self.expect_three(command)
 
     def test_a_result_from_overwritten_files_is_discarded(self):
-        command = self.begin(SLOW_BELOW_THREE, 0)
+        # The release build ignores LEAT_QUERY_MS, and would end the statement after a second.
+        command = self.begin(SLOW_BELOW_THREE, 0, options=("--timeout", "10m"))
         stat = Path(f"/proc/{command.pid}/stat")
         ticks = int(stat.read_text().split()[13])
         self.until("the query runs", lambda: int(stat.read_text().split()[13]) > ticks + 20)
