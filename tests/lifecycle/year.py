@@ -144,11 +144,6 @@ class Year(Life):
         if code := self.machine.process.wait(self.limit_s):
             raise Violation("alive", f"the server stops with the exit code {code}")
         self.machine.kill()
-        # A WAL stays if retention reads the job's file just as the job closes it. That depends on
-        # the machine's load, and would add to the size of the files and to the next start's reads.
-        for wal in self.machine.data.glob("jobs/*/*.db-wal"):
-            with closing(sqlite3.connect(str(wal).removesuffix("-wal"))) as db:
-                db.execute("pragma wal_checkpoint(truncate)")
 
     def check_running(self):
         jobs = self.clients.status(self.machine)["jobs"]
