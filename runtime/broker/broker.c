@@ -353,6 +353,11 @@ static void halt(struct broker *b)
     sessions_drop(b);
 }
 
+void broker_stop_maintenance(struct broker *b)
+{
+    maintenance_stop(&b->keeper);
+}
+
 void broker_stop(struct broker *b)
 {
     if (!b->started)

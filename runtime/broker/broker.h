@@ -81,6 +81,8 @@ void broker_config_default(struct broker_config *c);
 
 int broker_open(struct broker **out, const struct broker_config *c, struct err *e) LEAT_CHECKED;
 int broker_start(struct broker *b, struct err *e) LEAT_CHECKED;
+// Ends retention, compaction and redaction ahead of broker_stop, on the thread that will call that.
+void broker_stop_maintenance(struct broker *b);
 void broker_stop(struct broker *b); // nothing when it does not run
 void broker_free(struct broker *b); // NULL is fine
 

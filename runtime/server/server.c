@@ -471,6 +471,9 @@ void server_stop(struct server *s)
     for (size_t i = s->n_parts; i-- > 0;)
         if (s->config.api->parts[i]->stop != NULL)
             s->config.api->parts[i]->stop(s->parts[i]);
+    // Maintenance reads the jobs' databases, and one that is still open elsewhere keeps its WAL.
+    if (s->backend != NULL && s->backend->broker != NULL && !fail_switch("retention_outlives_jobs"))
+        broker_stop_maintenance(s->backend->broker);
     for (size_t i = 0; i < s->n_jobs; i++)
         server_discard(s->jobs[i]);
     if (s->backend != NULL && s->backend->ops->stop != NULL)
@@ -728,73 +731,4 @@ void server_look(struct server *s)
             start_again(s, at);
         return;
     }
-}
-
-// --- what it is doing ---
-
-int server_failure(struct server *s, struct err *e)
-{
-    return s->backend->cluster != NULL ? cluster_failure(s->backend->cluster, e) : 0;
-}
-
-int server_http_port(const struct server *s)
-{
-    return http_port(s->http);
-}
-
-struct backend *server_home(struct server *s)
-{
-    return s->backend;
-}
-
-size_t server_jobs(const struct server *s, struct hosted_job ***jobs)
-{
-    *jobs = s->jobs;
-    return s->n_jobs - s->n_hidden;
-}
-
-const struct server_config *server_settings(const struct server *s)
-{
-    return &s->config;
-}
-
-struct http_server *server_http(struct server *s)
-{
-    return s->http;
-}
-
-int64_t server_uptime_ms(const struct server *s)
-{
-    return clock_mono_ms(clock_system()) - s->started_ms;
-}
-
-struct catalog *server_catalog(struct server *s)
-{
-    return s->config.script.catalog;
-}
-
-struct registry *server_registry(struct server *s)
-{
-    return s->registry->registry;
-}
-
-struct remote *server_remote(struct server *s)
-{
-    return s->remote_registry.for_routes;
-}
-
-const char *server_registry_address(struct server *s)
-{
-    return s->registry->listening;
-}
-
-size_t server_jobs_lock(struct server *s, struct hosted_job ***jobs)
-{
-    pthread_rwlock_rdlock(&s->lock);
-    return server_jobs(s, jobs);
-}
-
-void server_jobs_unlock(struct server *s)
-{
-    pthread_rwlock_unlock(&s->lock);
 }

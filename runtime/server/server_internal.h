@@ -7,7 +7,7 @@
 
 #include "runtime/jobs/rebuild/version_files.h"
 #include "runtime/jobs/rebuild/rebuild.h"
-#include "runtime/server/http_logins.h"
+#include "runtime/server/access/http_logins.h"
 #include "runtime/server/last_known_time.h"
 #include "runtime/server/node_role.h"
 #include "runtime/server/registry/remote_schema_registry.h"

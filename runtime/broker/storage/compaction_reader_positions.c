@@ -4,6 +4,8 @@
 #include <stdlib.h>
 
 #include "runtime/base/array.h"
+#include "runtime/base/failpoint.h"
+#include "runtime/base/trace.h"
 #include "runtime/broker/core.h"
 
 enum { VALID_MS = 1000, NAME_BYTES_MAX = 200 };
@@ -13,6 +15,10 @@ void positions_add_job(struct positions *ps, const char *job, struct position at
     at.reader = arena_printf(&ps->names, "job %s", job);
     at.holds = true;
     ARRAY_PUSH(ps->list, ps->n, ps->cap, at);
+    if (ps->for_retention && at.next > 0 && fail_switch("retention_reads_until_stop")) {
+        trace(TRACE_WARN, "broker", "retention keeps the database of %s open", at.reader);
+        (void)maintenance_await(&ps->broker->keeper, &(atomic_bool){true});
+    }
 }
 
 static const char *group_name(struct positions *ps, struct bytes id)

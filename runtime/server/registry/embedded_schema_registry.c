@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/server/registry/embedded_schema_registry.h"
 
-#include "runtime/server/http_logins.h"
+#include "runtime/server/access/http_logins.h"
 #include "runtime/server/server.h"
 #include "runtime/backup/restored_ids.h"
 #include "runtime/base/heap.h"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/server/http_logins.h"
+#include "runtime/server/access/http_logins.h"
 
 #include "runtime/base/clock.h"
 #include "runtime/base/trace.h"

@@ -3,8 +3,8 @@
 // The source of the credentials that HTTP accepts. With the embedded broker, these are the broker's
 // users and tokens. On an external cluster they are the tokens in the file that `auth.tokens`
 // names, which is polled for changes.
-#ifndef LEAT_SERVER_HTTP_LOGINS_H
-#define LEAT_SERVER_HTTP_LOGINS_H
+#ifndef LEAT_SERVER_ACCESS_HTTP_LOGINS_H
+#define LEAT_SERVER_ACCESS_HTTP_LOGINS_H
 
 #include "runtime/base/buf.h"
 #include "runtime/base/err.h"
