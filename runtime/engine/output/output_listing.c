@@ -15,6 +15,7 @@
 #include "runtime/engine/http_delivery.h"
 #include "runtime/engine/input/input.h"
 #include "runtime/engine/output/corrections.h"
+#include "runtime/engine/output/routed_topics.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/sinks/delivery_id.h"
@@ -242,6 +243,7 @@ int run_listed(struct run *r, struct err *e)
         else
             l->outputs[sorted[i + 1] - l->outputs].is_visible |= sorted[i]->is_visible;
     l->n = r->n_undo = r->undo_bytes.n = 0;
+    routed_topics_drop_uncounted(&r->out);
     arena_reset(&l->arena);
     return rc;
 }
@@ -330,6 +332,11 @@ int output_listing_add_change(struct output_listing *l, const struct table_chang
         rc = run_row(l, i, &ev, e);
     }
     return rc == 0 ? run_listed(&l->run, e) : rc;
+}
+
+void output_listing_lift_topic_limit(struct output_listing *l)
+{
+    routed_topics_lift_limit(&l->run.out);
 }
 
 int output_listing_add_state(struct output_listing *l, struct err *e)

@@ -52,6 +52,9 @@ bool output_listing_reads(const struct output_listing *l, int table);
 // Lists the outputs of a row, or of a deletion.
 int output_listing_add_change(struct output_listing *l, const struct table_change *c,
                               struct err *e) LEAT_CHECKED;
+// Exempts later rows from max_topics. That is for changes that the job will route itself, since it
+// may count other topics than the listing, and in another order.
+void output_listing_lift_topic_limit(struct output_listing *l);
 // Lists the outputs of the rows that operators store.
 int output_listing_add_state(struct output_listing *l, struct err *e) LEAT_CHECKED;
 // Lists an output that is stored already, such as a correction.

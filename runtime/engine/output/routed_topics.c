@@ -33,6 +33,7 @@ struct routed_topics {
     int *unsaved;         // the dests that the open step has counted
     size_t n_unsaved, unsaved_cap;
     bool restored, requested;
+    bool is_unlimited; // after routed_topics_lift_limit
 };
 
 // --- destinations ---
@@ -217,7 +218,7 @@ int run_route(struct run *r, const struct plan_node *to, const char *topic, stru
 
     ASSERT(to->to.has_route && dest >= 0);
     r->dest_of[to - r->plan->nodes] = dest;
-    if (o->dests[dest].counted)
+    if (o->dests[dest].counted || o->routed->is_unlimited)
         return 0;
 
     struct first_record *before = arena_alloc(r->arena, sizeof *before);
@@ -227,6 +228,20 @@ int run_route(struct run *r, const struct plan_node *to, const char *topic, stru
     if (dest == n_dests && check_new_name(o, dest, e) != 0)
         return err_wrap(e, e->code = LEAT_ETYPE, "the route for %s", to->to.topic);
     return count_topic(r, to, dest, e);
+}
+
+void routed_topics_lift_limit(struct outputs *o)
+{
+    if (o->routed == NULL || fail_switch("listing_counts_pending_topics")) // negative control
+        return;
+    o->routed->is_unlimited = true;
+    o->routed->n_kept = o->n_dests;
+}
+
+void routed_topics_drop_uncounted(struct outputs *o)
+{
+    if (o->routed != NULL && o->routed->is_unlimited)
+        drop_dests_from(o, o->routed->n_kept);
 }
 
 // --- steps ---

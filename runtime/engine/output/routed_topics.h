@@ -44,6 +44,11 @@ bool routed_topics_withdraw(struct outputs *o, int dest, struct publisher *p);
 // Stores the step's new topics.
 int routed_topics_write(struct outputs *o, struct store *s, struct err *e) LEAT_CHECKED;
 
+// For a listing: later topics are neither counted nor refused. To bound their number, it must call
+// routed_topics_drop_uncounted after each row.
+void routed_topics_lift_limit(struct outputs *o);
+void routed_topics_drop_uncounted(struct outputs *o);
+
 // These are called by outputs.c. `kinds` has each node's enum output_kind.
 void routed_topics_init(struct outputs *o, const struct plan *p, const int *kinds);
 void routed_topics_deinit(struct outputs *o);

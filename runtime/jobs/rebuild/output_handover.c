@@ -177,6 +177,8 @@ static int add_waiting(struct differ *d, const struct plan *p, struct store *s, 
     int rc = 0;
 
     d->entry = d->is_new ? ENTRY_COMING : ENTRY_UNSENT;
+    if (d->is_new)
+        output_listing_lift_topic_limit(d->listing);
     for (int i = 0; i < p->n_tables && rc == 0; i++)
         if (output_listing_reads(d->listing, i))
             rc = current_rows_each_waiting(s, i, add_change, d, e);

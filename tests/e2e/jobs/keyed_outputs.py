@@ -2,11 +2,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that keyed outputs equal their rows after a switch, a rollback or a reload."""
 import json
+import re
 import signal
 import sqlite3
 import sys
 import unittest
 from contextlib import closing
+from itertools import pairwise, product
+from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
@@ -268,6 +271,47 @@ class Changes(Case):
             self.server.terminate()
             self.assertIn("before 4 corrections could be published",
                           self.server.trace().rpartition("outputs may keep")[2])
+
+
+class TopicLimit(Case):
+    """A reload changes both a view and the route of its changes."""
+
+    def repeats(self, limit: int, value: str, fail: str = "") -> list[str]:
+        """Returns the topics that get a record twice in a row without a warning."""
+        job = """local rows = table "rows" "user text primary key, n integer"
+                 from "views" { key = "user" } :into(rows)
+                 local v = view "v" [[ select user, %s as n from rows ]]
+                   { materialized = true, key = "user" }
+                 v:changes() :where "coalesce(n, 0) < 100"
+                   :to("out.*", { route = "%s", max_topics = %d })"""
+        self.start(job % ("n", "n", limit), fail=fail)
+        self.send({"user": "ann", "n": 1}, {"user": "bob", "n": 5})
+        self.server.settled("j")
+        self.save(1, job % (value, "n + 10", limit))
+        said = self.leat("reload", "j", code=0 if limit > 3 else None)  # 4 topics always suffice
+        if "needs --from-now" in said:
+            return []
+        self.send({"user": "last", "n": 200})
+        self.server.settled("j")
+        repeating = []
+        for topic in re.findall(r"out\.\d+", self.server.leat("topics").out):
+            lines = self.server.leat("consume", topic, "--json").out.splitlines()
+            records = [(r["key"], r["value"]) for r in map(json.loads, lines)]
+            if (any(a == b for a, b in pairwise(sorted(records, key=itemgetter(0))))
+                    and f"topic {topic} may get the same" not in self.server.trace()):
+                repeating.append(topic)
+        return repeating
+
+    def test_nothing_is_repeated_silently_below_at_or_above_the_limit(self) -> None:
+        for limit, ann, bob in product((3, 4, 5), (1, 200), (5, 7)):
+            with self.subTest(limit=limit, ann=ann, bob=bob):
+                value = f"case n when 1 then {ann} when 5 then {bob} else n end"
+                self.assertEqual(self.repeats(limit, value), [])
+            self.doCleanups()
+
+    def test_control_a_pending_change_that_the_listing_refuses_is_repeated(self) -> None:
+        value = "case n when 5 then 7 else 200 end"
+        self.assertEqual(self.repeats(4, value, "listing_counts_pending_topics"), ["out.17"])
 
 
 class Kills(Case):
