@@ -60,6 +60,23 @@ int current_rows_each_waiting(struct store *store, int table, current_rows_cb ea
     return rc;
 }
 
+int current_rows_each_parked(struct store *store,
+                             void (*each)(void *arg, struct bytes entry, struct bytes key),
+                             void *arg, struct err *e)
+{
+    struct db_stmt *s = NULL;
+    int rc = db_prepare(jobfile_of(store)->db,
+                        "SELECT entry, key FROM _leat_parked WHERE state <> 'skipped' ORDER BY id",
+                        &s, e);
+
+    while (rc == 0 && (rc = db_next(s, e)) == 1) {
+        each(arg, db_column_text(s, 0), db_column_blob(s, 1));
+        rc = 0;
+    }
+    db_stmt_free(s);
+    return rc;
+}
+
 int current_rows_last_commit(struct store *s, int64_t *id, struct err *e)
 {
     return db_query_int(jobfile_of(s)->db, "SELECT coalesce(max(id), 0) FROM _leat_commits", id, e);

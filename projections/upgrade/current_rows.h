@@ -15,6 +15,11 @@ int current_rows_each(struct store *s, int table, current_rows_cb each, void *ar
 // Calls `each` for the stored changes of a view that have not been emitted, oldest first.
 int current_rows_each_waiting(struct store *s, int table, current_rows_cb each, void *arg,
                               struct err *e) LEAT_CHECKED;
+// Calls `each` for the parked records that are not skipped, oldest first. Unlike the store's own
+// functions, it also reads a snapshot of an earlier format.
+int current_rows_each_parked(struct store *s,
+                             void (*each)(void *arg, struct bytes entry, struct bytes key),
+                             void *arg, struct err *e) LEAT_CHECKED;
 // Returns a sorter that spills beside the job database. `a` must outlive it, but `s` need not.
 struct version_sorter *current_rows_new_sorter(struct store *s, struct arena *a);
 // Reads the id of the commit that has left these rows, also while the store is being opened.

@@ -25,6 +25,7 @@
 #include "runtime/engine/output/corrections.h"
 #include "runtime/engine/output/output_listing.h"
 #include "runtime/jobs/rebuild/output_groups.h"
+#include "runtime/jobs/rebuild/parked_changes.h"
 #include "runtime/jobs/rebuild/resumed_topics.h"
 #include "runtime/jobs/rebuild/sink_gaps.h"
 #include "runtime/jobs/stored_plan.h"
@@ -81,7 +82,7 @@ struct differ {
     bool loses_foreign_key;   // it loses a key that belongs to another shard
     struct buf racing;        // the first destination whose keys may move to another shard
     int64_t repeated;         // how many of its corrected keys also have a pending change
-    struct buf repeating;     // a warning for each destination with such keys
+    struct buf repeating;     // warnings about parked changes, and about such keys
     struct corrections_summary summary;
 };
 
@@ -216,6 +217,8 @@ static int list_side(struct differ *d, const struct plan *p, struct store *s, st
     (void)err_set(&d->failure, LEAT_EINVAL, "%s", first);
     if (rc == 0)
         rc = add_waiting(d, p, s, e);
+    if (rc == 0)
+        rc = parked_changes_explain(s, p, c.nodes, &d->repeating, e);
     output_listing_close(d->listing);
     d->listing = NULL;
     return rc;
@@ -421,6 +424,12 @@ static int queue_difference(struct differ *d, const struct plan *p, struct store
     return rc;
 }
 
+static void add_sentence(struct buf *out, const struct buf *sentence)
+{
+    if (sentence->n > 0)
+        buf_printf(out, "%s%.*s", out->n > 0 ? "; " : "", BYTES_FMT(buf_bytes(sentence)));
+}
+
 // Appends a sentence about what the listings have failed to do, if anything.
 static void add_failures(const struct differ *d, struct buf *out)
 {
@@ -440,8 +449,7 @@ static void add_failures(const struct differ *d, struct buf *out)
 // In place these are only warnings, since a shard must not refuse what the others have applied.
 static void add_risks(const struct differ *d, struct buf *out)
 {
-    if (d->discarding.n > 0)
-        buf_printf(out, "%s%.*s", out->n > 0 ? "; " : "", BYTES_FMT(buf_bytes(&d->discarding)));
+    add_sentence(out, &d->discarding);
     if (d->passing.n > 0)
         buf_printf(
             out,
@@ -459,17 +467,15 @@ static void add_risks(const struct differ *d, struct buf *out)
 static void report(struct differ *d)
 {
     const char *job = plan_instance(d->config.plan);
+    struct buf *warnings[] = {&d->change.stale, &d->resumed, &d->repeating};
 
     if (d->summary.text.n > 0)
         trace_job(TRACE_INFO, job, "outputs are corrected (%s)", buf_cstr(&d->summary.text));
     add_failures(d, &d->change.stale);
     add_risks(d, &d->change.stale);
-    if (d->change.stale.n > 0)
-        trace_job(TRACE_WARN, job, "%s", buf_cstr(&d->change.stale));
-    if (d->resumed.n > 0)
-        trace_job(TRACE_WARN, job, "%s", buf_cstr(&d->resumed));
-    if (d->repeating.n > 0)
-        trace_job(TRACE_WARN, job, "%s", buf_cstr(&d->repeating));
+    for (size_t i = 0; i < ARRAY_LEN(warnings); i++)
+        if (warnings[i]->n > 0)
+            trace_job(TRACE_WARN, job, "%s", buf_cstr(warnings[i]));
     if (d->missing.n > 0)
         trace_job(TRACE_INFO, job, "%s", buf_cstr(&d->missing));
     if (d->dropped > 0)
@@ -605,12 +611,9 @@ static void give_summary(struct differ *d, bool is_valid)
     corrections_summary_deinit(d->config.summary);
     if (!is_valid)
         return;
-    if (d->repeating.n > 0) // it follows the counts of the corrections
-        buf_printf(&d->summary.text, "; %s", buf_cstr(&d->repeating));
+    add_sentence(&d->summary.text, &d->repeating);
     output_handover_advise(&d->config, false, &d->summary.text);
-    if (d->missing.n > 0)
-        buf_printf(&d->summary.text, "%s%s", d->summary.text.n > 0 ? "; " : "",
-                   buf_cstr(&d->missing));
+    add_sentence(&d->summary.text, &d->missing);
     *d->config.summary = d->summary;
     d->summary = (struct corrections_summary){0};
 }

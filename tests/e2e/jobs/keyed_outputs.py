@@ -314,6 +314,60 @@ class TopicLimit(Case):
         self.assertEqual(self.repeats(4, value, "listing_counts_pending_topics"), ["out.17"])
 
 
+class ParkedChanges(Case):
+    """The change of bob's row from 1 to 2 is parked, and then the code is repaired."""
+    JOB = """local rows = table "rows" "user text primary key, n integer"
+             local views = from "views" { key = "user" }
+             views:into(rows)
+             local v = view "v" [[ select user, n from rows ]] { materialized = true, key = "user" }
+             %s :map(function(r) assert(not r or %s, "refused") return r end) %s :to "counts" """
+    WARNING = "because of 1 parked change of rows, first for the key bob"
+
+    def change(self, source: str, version: int, parks: str, after: str = "") -> str:
+        self.start(self.JOB % (source, parks, ""))
+        for n in (1, 2):
+            self.send({"user": "bob", "n": n})
+            self.server.settled("j")
+        self.save(version, self.JOB % (source, "r.n > 0", after))
+        said = self.leat(*(("reload", "j") if version == 1 else ("switch", "j", "--accept")))
+        self.leat("dlq", "retry", "j", "--all")
+        return said
+
+    def test_each_kind_of_change_is_warned_of_at_a_reload_and_a_switch(self) -> None:
+        sources = ("v:changes()", "rows:changes { latest = true }",
+                   'views:aggregate { n = max "n" } :changes { latest = true }')
+        for source, version in product(sources, (1, 2)):
+            with self.subTest(source=source, version=version):
+                said = self.change(source, version, "r.n ~= 2")
+                self.assertIn(self.WARNING, self.server.trace())
+                self.assertEqual(self.WARNING in said, version == 2)
+                self.assertEqual(self.records()[-1], ("bob", 2))
+            self.doCleanups()
+
+    def test_a_key_that_only_the_earlier_row_had_is_warned_of(self) -> None:
+        said = self.change("v:changes()", 2, "r.n ~= 2", ':where "n > 2"')
+        self.assertIn(self.WARNING, said)
+        self.assertEqual(self.records(), [("bob", 1)])
+
+    def test_an_output_that_remembers_its_rows_is_corrected_without_a_warning(self) -> None:
+        for after, last in (("", 2), (':where "n > 2"', None)):
+            with self.subTest(after=after):
+                said = self.change("v:changelog()", 2, "r.n ~= 2", after)
+                self.assertNotIn("parked change", said)
+                self.assertEqual(self.records(), [("bob", 1), ("bob", last)])
+            self.doCleanups()
+
+    def test_no_warning_without_a_parked_change(self) -> None:
+        self.change("v:changes()", 1, "true", ':set { n = "n * 10" }')
+        self.assertEqual(self.records(), [("bob", 1), ("bob", 2), ("bob", 20)])
+        self.assertNotIn("parked change", self.server.trace())
+
+    def test_no_warning_if_the_whole_record_is_parked(self) -> None:
+        self.change("rows:changes()", 1, "r.n ~= 2")
+        self.assertEqual(self.records(), [("bob", 1), ("bob", 2)])
+        self.assertNotIn("parked change", self.server.trace())
+
+
 class Kills(Case):
     def test_a_switch_publishes_the_difference_once(self) -> None:
         self.given()
