@@ -16,8 +16,10 @@ void positions_add_job(struct positions *ps, const char *job, struct position at
     at.holds = true;
     ARRAY_PUSH(ps->list, ps->n, ps->cap, at);
     if (ps->for_retention && at.next > 0 && fail_switch("retention_reads_until_stop")) {
+        const atomic_bool forever = true;
+
         trace(TRACE_WARN, "broker", "retention keeps the database of %s open", at.reader);
-        (void)maintenance_await(&ps->broker->keeper, &(atomic_bool){true});
+        (void)maintenance_await(&ps->broker->keeper, &forever);
     }
 }
 

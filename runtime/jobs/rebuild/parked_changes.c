@@ -4,13 +4,15 @@
 #include "projections/upgrade/current_rows.h"
 #include "runtime/base/plural.h"
 #include "runtime/record/keys/key_text.h"
+#include "runtime/record/value.h"
 
-enum { KEY_TEXT_BYTES = 80 };
+enum { KEY_TEXT_BYTES = 256 };
 
 struct tally {
     const struct plan *plan;
     const bool *nodes;
     int64_t count;
+    int first_node;
     char first_key[KEY_TEXT_BYTES];
 };
 
@@ -40,8 +42,10 @@ static void count_change(void *arg, struct bytes entry, struct bytes key)
 
     if (node < 0 || !t->nodes[node] || t->plan->nodes[node].kind != NODE_CHANGES)
         return;
-    t->count++;
-    if (t->first_key[0] == 0 && key.n > 0)
+    if (t->count++ > 0)
+        return;
+    t->first_node = node;
+    if (key.n > 0)
         key_text_format(key, t->first_key, sizeof t->first_key);
 }
 
@@ -51,11 +55,13 @@ int parked_changes_explain(struct store *s, const struct plan *p, const bool *no
     struct tally t = {.plan = p, .nodes = nodes};
     int rc = out->n > 0 ? 0 : current_rows_each_parked(s, count_change, &t, e);
 
-    if (rc == 0 && t.count > 0)
-        buf_printf(out,
-                   "outputs may keep an old key or get an update twice, because of %lld parked "
-                   "change%s of rows%s%s (check what their readers have for those rows)",
-                   COUNTED(t.count), t.first_key[0] != 0 ? ", first for the key " : "",
-                   t.first_key);
-    return rc;
+    if (rc != 0 || t.count == 0)
+        return rc;
+    buf_printf(out,
+               "outputs may keep an old key or get an update twice, because of %lld parked "
+               "change%s, first at line %d for the key ",
+               COUNTED(t.count), p->nodes[t.first_node].line);
+    json_write_text(bytes_str(t.first_key), out);
+    buf_append_str(out, " (check what their readers have for the keys of those dead letters)");
+    return 0;
 }

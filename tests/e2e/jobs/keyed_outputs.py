@@ -321,7 +321,7 @@ class ParkedChanges(Case):
              views:into(rows)
              local v = view "v" [[ select user, n from rows ]] { materialized = true, key = "user" }
              %s :map(function(r) assert(not r or %s, "refused") return r end) %s :to "counts" """
-    WARNING = "because of 1 parked change of rows, first for the key bob"
+    WARNING = 'because of 1 parked change, first at line 6 for the key "bob"'
 
     def change(self, source: str, version: int, parks: str, after: str = "") -> str:
         self.start(self.JOB % (source, parks, ""))
@@ -356,6 +356,13 @@ class ParkedChanges(Case):
                 self.assertNotIn("parked change", said)
                 self.assertEqual(self.records(), [("bob", 1), ("bob", last)])
             self.doCleanups()
+
+    def test_a_key_cannot_begin_a_line_of_the_warning(self) -> None:
+        self.start(self.JOB % ("v:changes()", "r.n ~= 2", ""))
+        self.send({"user": "ann", "n": 1}, {"user": "a\nb", "n": 2})
+        self.server.settled("j")
+        self.save(2, self.JOB % ("v:changes()", "true", ""))
+        self.assertIn('for the key "a\\nb"', self.leat("switch", "j", "--accept"))
 
     def test_no_warning_without_a_parked_change(self) -> None:
         self.change("v:changes()", 1, "true", ':set { n = "n * 10" }')
