@@ -376,7 +376,8 @@ static const struct system_column journal[] = {
     {"number", "INTEGER", "",
      "The `id` of the parked record. For a position, the records processed since the first row. "
      "For rules, their version. For deadlines, a number that ascends from row to row. For silence, "
-     "1 if the next commit was full and left due work to later ones."},
+     "1 if the next commit was full and left due work to later ones, and 2 if it only published "
+     "corrections."},
     {"subject", "TEXT", "", "Where the parked record entered the job, and its position."},
     {"content", "ANY", "",
      "The code with its parameters, the offsets, or the edited value. Queries cannot read this "

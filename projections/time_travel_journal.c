@@ -123,11 +123,12 @@ int journal_before(struct jobfile *jf, const struct store_commit *c, struct err 
         rc = add_position(jf, jf->journal.records, e);
     if (rc == 0 && (jf->commit_id + 1) % every == 0)
         rc = move_interim_position(jf, e);
-    if (rc != 0 || (c->silence.n == 0 && !c->is_paused))
+    if (rc != 0 || (c->silence.n == 0 && c->pause == PAUSE_NONE))
         return rc;
     return jf_run(jf, JF_JOURNAL_ADD,
                   DB_ARGS(db_str("silence"), db_int(jf->commit_id), db_int(c->now),
-                          c->is_paused ? db_int(1) : db_blob(BYTES_NULL), db_blob(c->silence)),
+                          c->pause != PAUSE_NONE ? db_int(c->pause) : db_blob(BYTES_NULL),
+                          db_blob(c->silence)),
                   e);
 }
 

@@ -11,7 +11,7 @@
 //   position   before a code change or an action on a parked  _leat_offsets as JSON
 //              record, around an offset jump, and periodically
 //   silence    a partition goes idle, a source wakes up,      store_commit.silence
-//              the job runs in shadow mode, an unread record  (`number` is 1 for is_paused)
+//              the job runs in shadow mode, an unread record  (`number` is its `pause`)
 //              has advanced the watermark, or a step pauses
 //   deadlines  a round of deadlines begins, with `at` as clock the round's offsets
 //   retry, skip, edit   a user acts on a parked record        the reason, or the new value

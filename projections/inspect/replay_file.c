@@ -83,7 +83,7 @@ static int read_logged(struct replay_file *f, const struct commit_span *before, 
                                 .wall = c.time,
                                 .records = before->records + c.value / 2,
                                 .silence = arena_copy(a, db_column_blob(s, 3)),
-                                .is_paused = db_column_int(s, 4) == 1};
+                                .pause = (enum store_pause)db_column_int(s, 4)};
     if (rc == 1 && c.number != before->commit + 1)
         rc = 0;
     if (rc == 1 && !offsets_parse((const char *)c.text.p, a, &out->offsets, &out->n_offsets))

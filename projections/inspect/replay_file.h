@@ -22,7 +22,7 @@ struct commit_span {
     struct store_offset *offsets; // the offsets that changed; for SPAN_MERGED, all offsets
     size_t n_offsets;
     struct bytes silence;
-    bool is_paused; // as in store_commit
+    enum store_pause pause;
 };
 
 // A row of _leat_journal that a replay must act on: a code change, or a failed record's event.

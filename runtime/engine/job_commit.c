@@ -322,7 +322,9 @@ static int prepare(struct job *j, struct store_commit *c, struct err *e)
                                .micros = step_micros(j),
                                .silence = buf_bytes(&j->silence),
                                .starts = input_starts_report(j),
-                               .is_paused = run_time_is_paused(j->time)};
+                               .pause = j->run.has_corrections        ? PAUSE_CORRECTIONS
+                                        : run_time_is_paused(j->time) ? PAUSE_FULL
+                                                                      : PAUSE_NONE};
     c->n_rounds = job_deadlines_rounds(j, &c->rounds);
     return 0;
 }

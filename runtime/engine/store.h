@@ -44,6 +44,13 @@ struct deadline_round {
     struct bytes offsets; // the next offset of each input partition (deadlines/round_offsets.h)
 };
 
+// Why a step has left due work to the next one. The journal stores these numbers.
+enum store_pause {
+    PAUSE_NONE = 0,
+    PAUSE_FULL = 1,        // it has done as much as it had room for
+    PAUSE_CORRECTIONS = 2, // it has only published corrections (output/corrections.h)
+};
+
 struct store_commit {
     const struct store_offset *offsets; // the offsets that have changed
     size_t n_offsets;
@@ -54,7 +61,7 @@ struct store_commit {
     const struct deadline_round *rounds; // the rounds of deadlines that the step has begun
     size_t n_rounds;
     struct bytes starts; // where the inputs begin now (input/input_starts.h); usually empty
-    bool is_paused;      // the step was full, and has left due work to the next one
+    enum store_pause pause;
 };
 
 // One output record.

@@ -373,6 +373,7 @@ static int turn(struct step_replay *t, struct err *e)
     struct job_turn result;
 
     j->state = JOB_RUNNING;
+    j->run.replays_corrections = t->first && t->span->is_corrections;
     int rc = job_turn(j, t->span->now, &result, e);
     bool committed = j->commits > commits;
     j->mode.now = NULL;
@@ -403,7 +404,8 @@ int step_replay_step(struct step_replay *t, struct err *e)
     if (rc <= 0)
         return rc < 0 ? rc : 1;
     t->first = false;
-    t->is_paused = run_time_was_paused(t->job->time);
+    if (!t->job->run.replays_corrections) // such a step leaves the due work as it was
+        t->is_paused = run_time_was_paused(t->job->time);
     if (t->span->merged != NULL &&
         (run_time_was_held(t->job->time) || job_deadlines_are_firing(t->job)))
         return 1;

@@ -57,6 +57,7 @@ struct step_replay_span {
     struct bytes silence; // a single step's recorded idleness (partition_idleness.h)
     const struct step_replay_position *merged; // end offsets of a multi-batch replay, or NULL
     const struct hashmap *outcomes;            // keyed by "ENTRY PARTITION@OFFSET TIMESTAMP"
+    bool is_corrections;                       // the step has only published corrections
 };
 
 struct step_replay {

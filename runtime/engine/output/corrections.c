@@ -214,6 +214,8 @@ int corrections_publish(struct run *r, struct err *e)
 {
     struct reading x = {publish_one, r, -1, e};
 
+    if (r->replays_corrections)
+        r->views_full = true;
     if (!r->has_corrections)
         return 0;
     const struct states_ops *ops = r->store->states->ops;

@@ -148,6 +148,6 @@ int run_view_changes(struct run *r, struct err *e)
 
 bool run_has_backlog(const struct run *r)
 {
-    return r->has_corrections ||
+    return r->has_corrections || r->replays_corrections ||
            (r->store->views != NULL && r->store->views->backlog(r->store) > 0);
 }

@@ -162,7 +162,9 @@ static int run_steps(struct replayer *m, struct err *e)
     struct step_replay_span leg = {.now = r->span.wall,
                                    .silence = r->span.silence,
                                    .merged = r->span.kind == SPAN_MERGED ? &end : NULL,
-                                   .outcomes = &m->verdicts};
+                                   .outcomes = &m->verdicts,
+                                   .is_corrections = r->span.pause == PAUSE_CORRECTIONS &&
+                                                     !fail_switch("rerun_ignores_corrections")};
     int64_t steps = r->replay.steps;
     int rc;
 
@@ -182,8 +184,10 @@ static int run_steps(struct replayer *m, struct err *e)
     r->undecided -= (int64_t)r->replay.primary.edits.n;
     r->decisions += (int64_t)r->replay.primary.edits.n;
     r->split += leg.merged == NULL && r->replay.steps > steps + 1;
-    r->overrun += r->span.is_paused && !r->replay.is_paused;
-    r->is_paused = r->span.is_paused || r->replay.is_paused;
+    if (!leg.is_corrections) {
+        r->overrun += r->span.pause != PAUSE_NONE && !r->replay.is_paused;
+        r->is_paused = r->span.pause != PAUSE_NONE || r->replay.is_paused;
+    }
     if (r->replay.saw_older || r->span.wall <= r->replay.until)
         r->older_to = r->span.commit;
     return rc;

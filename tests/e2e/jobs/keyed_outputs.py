@@ -314,6 +314,40 @@ class TopicLimit(Case):
         self.assertEqual(self.repeats(4, value, "listing_counts_pending_topics"), ["out.17"])
 
 
+class Replay(Case):
+    """A tick is due in each of the commits that publish corrections, and has to wait."""
+    TICKS = """every "1ms" :select { at = "$time", seen = "$now" }
+                 :into(table "ticks" "at time primary key, seen integer")"""
+
+    def change(self, version: int) -> list[int]:
+        """Returns the commits that have published corrections."""
+        self.start(ALL + self.TICKS)
+        self.send({"user": "ann"}, {"user": "bob"})
+        self.save(version, TENFOLD + self.TICKS)
+        self.leat(*(("reload", "j") if version == 1 else ("switch", "j", "--accept")))
+        self.send({"user": "cy"})
+        self.server.terminate()
+        with closing(sqlite3.connect(Path(self.server.data, f"jobs/j/{version}.db"))) as db:
+            return [commit for commit, in db.execute(
+                "select commit_id + 1 from _leat_journal where kind = 'silence' and number > 0")]
+
+    def test_the_commits_of_corrections_are_replayed_exactly(self) -> None:
+        for version in 1, 2:
+            with self.subTest(version=version):
+                commits = self.change(version)
+                self.assertGreater(len(commits), 1)
+                self.assertIn("reproduces its stored rows", self.leat("replay", "j", "--exact"))
+                for commit in commits:
+                    self.leat("query", "j", "select * from ticks", "--at", f"commit:{commit}")
+            self.doCleanups()
+
+    @runner.needs_test_build
+    def test_control_a_replay_that_ticks_during_corrections_is_not_exact(self) -> None:
+        self.change(1)
+        leat("replay", "j", "--exact", "--data", self.server.data,
+             env={"LEAT_FAIL": "rerun_ignores_corrections"}, code=4)
+
+
 class ParkedChanges(Case):
     """The change of bob's row from 1 to 2 is parked, and then the code is repaired."""
     JOB = """local rows = table "rows" "user text primary key, n integer"

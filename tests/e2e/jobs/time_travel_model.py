@@ -203,12 +203,8 @@ class Model(unittest.TestCase):
     def expect_copies(self, life: Scenario) -> None:
         earlier: list[tuple[str, ...]] = [()]
         for commit, path in life.copies.items():
-            said = life.leat("replay", "model", "--exact", "--to", f"commit:{commit}", "--into",
-                             f"{path}.made", *life.random.choice(((), life.random.choice(earlier))),
-                             code=None)
-            # Due work can fill a commit. A replay past it is in doubt, yet its rows must be equal.
-            is_in_doubt = "to later commits, for lack of memory" in said.out
-            self.assertIn(said.code, (0, 4) if is_in_doubt else (0,), said)
+            life.leat("replay", "model", "--exact", "--to", f"commit:{commit}", "--into",
+                      f"{path}.made", *life.random.choice(((), life.random.choice(earlier))))
             with closing(sqlite3.connect(f"{path}.made")) as made:
                 again = contents(made)
             with closing(sqlite3.connect(path)) as copy:

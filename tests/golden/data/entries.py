@@ -965,6 +965,24 @@ class PausedCommit(Entry):
         leat("replay", "j", "--exact", "--data", self.data, code=4)
 
 
+class CorrectingCommit(Entry):
+    """A replay knows that a commit has only published corrections."""
+    archive = "correcting"
+    rows = """local t = table "t" "k text primary key, n integer"
+from "a" :into(t)
+t:changes() :set { n = "n * %d" } :to "out" """
+    job = rows % 10
+    removal = "update _leat_journal set number = 1 where kind = 'silence' and number = 2"
+
+    def leave(self) -> None:
+        for job in self.rows % 1, self.job:
+            with self.server(job) as s:
+                send(s, "a", {"k": "x", "n": 1})
+
+    def check(self) -> None:
+        leat("replay", "j", "--exact", "--data", self.data)
+
+
 class ZeroByteKeys(Entry):
     """A late write ends at the logged write of its key, also if that key has a zero byte."""
     archive = "history"
@@ -1319,7 +1337,7 @@ WITHOUT_POSTGRES = (Floor, KeyKinds, KeySpellings, VanishedFields, SharedSchema,
                     RetriedRequest, BirthTime, UncheckedOutbox, Backfill, DuplicateKey,
                     JournalBlocks, PausedCommit, Erasures, KeptRow, KeptField, IncompleteTrial,
                     PurgedPast, FormerOutputs, ZeroByteKeys, AlteredValues, JoinedTime,
-                    UnappliedErasures, Anchor, ZoneRules)
+                    UnappliedErasures, Anchor, ZoneRules, CorrectingCommit)
 
 
 def check(archive: Path, kind: type[Entry], without_entry: bool = False) -> None:
