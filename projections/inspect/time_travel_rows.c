@@ -2,7 +2,7 @@
 #include "projections/inspect/time_travel_rows.h"
 
 #include "projections/tables/history.h"
-#include "projections/sql/sql_types.h"
+#include "projections/sql/sql_prepare.h"
 #include "projections/views/compile/view_compile.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/base/sql_text.h"
@@ -212,34 +212,26 @@ static bool record_read(void *ctx, const struct db_access *a)
     return a->kind == DB_ACCESS_READ;
 }
 
-// Detects USING and NATURAL joins, whose column reads SQLite does not report to an authorizer.
-static bool joins_by_name(const char *sql)
+// Returns whether the policy has seen every table. SQLite omits those that only USING joins.
+static bool record_reads(struct replay_file *f, const char *sql, struct read_set *out)
 {
-    struct sql_lexer l;
-    struct sql_token t;
+    struct sql_request q = {.db = f->db, .ddl = &f->ddl, .sql = bytes_str(sql)};
+    struct db_policy policy = {.may = record_read, .ctx = out};
+    struct sql_prepared prepared;
 
-    sql_lexer_init(&l, bytes_str(sql));
-    while ((t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD)
-        if (sql_is(t, "using") || sql_is(t, "natural"))
-            return true;
-    return false;
+    int rc = sql_prepare(&q, &policy, &f->arena, &prepared, NULL);
+    db_stmt_free(prepared.s);
+    db_set_policy(f->db, NULL);
+    return rc == 0 && prepared.typed.unparsed == NULL;
 }
 
 void read_set_find(struct replay_file *f, const char *sql, struct read_set *out)
 {
-    struct db_policy policy = {.may = record_read, .ctx = out};
-    struct db_stmt *s = NULL;
-    bool all = sql == NULL || sql_functions_install(f->db, NULL) != 0;
-
     *out = (struct read_set){.ddl = &f->ddl,
                              .tables = arena_zalloc(&f->arena, (size_t)f->ddl.n_tables + 1)};
-    db_set_policy(f->db, &policy);
-    all = all || db_prepare(f->db, sql, &s, NULL) != 0 || joins_by_name(sql);
-    db_stmt_free(s);
-    db_set_policy(f->db, NULL);
-    for (int i = 0; i < f->ddl.n_views && !all; i++)
-        all = joins_by_name(f->ddl.views[i].sql);
-    for (int i = 0; i < f->ddl.n_tables && all; i++)
+    out->is_unknown =
+        sql == NULL || sql_functions_install(f->db, NULL) != 0 || !record_reads(f, sql, out);
+    for (int i = 0; i < f->ddl.n_tables && out->is_unknown; i++)
         out->tables[i] = true;
 }
 

@@ -24,9 +24,11 @@ static bool may_read(void *ctx, const struct db_access *a)
 {
     struct reader *r = ctx;
 
+    if (!query_may((void *)(uintptr_t)r->ddl, a))
+        return false;
     r->read_partitioned |= query_tables_is_partitioned(r->ddl, r->plan, a->table);
     r->reads |= query_read_bit(r->ddl, a->table);
-    return query_may((void *)(uintptr_t)r->ddl, a);
+    return true;
 }
 
 int reader_prepare(struct reader *r, struct bytes sql, struct db_stmt **out, struct err *e)

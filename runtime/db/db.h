@@ -205,7 +205,9 @@ void db_set_now(struct db *db, int64_t wall_ms, uint64_t seed);
 
 // --- guarding foreign SQL ---
 enum db_access_kind {
-    DB_ACCESS_READ, // table, column ("" when a table is read without a column, as by count(*))
+    // table, column. For count(*) the column is "", the name may be that of a common table
+    // expression, and a refusal may be ignored. A table that is only joined with USING is left out.
+    DB_ACCESS_READ,
     DB_ACCESS_INSERT,
     DB_ACCESS_UPDATE, // table, column
     DB_ACCESS_DELETE,

@@ -174,10 +174,13 @@ static int on_authorize(void *ctx, int action, const char *a1, const char *a2, c
     case SQLITE_RECURSIVE:
         return SQLITE_OK;
     case SQLITE_READ:
-        // The columns of a common table expression or a table-valued function are not a table's.
-        if (dbname == NULL || strcmp(a1, "json_each") == 0 || strcmp(a1, "json_tree") == 0)
+        // The columns of a table-valued function are not a table's.
+        if (strcmp(a1, "json_each") == 0 || strcmp(a1, "json_tree") == 0)
             return SQLITE_OK;
-        return ask(db, DB_ACCESS_READ, a1, a2, via);
+        // A source whose columns are not read has no database. It may be a table or a common table
+        // expression, so the policy sees it but cannot refuse it.
+        return ask(db, DB_ACCESS_READ, a1, a2, via) == SQLITE_OK || dbname == NULL ? SQLITE_OK
+                                                                                   : SQLITE_DENY;
     case SQLITE_FUNCTION:
         return function_allowed(a2) ? SQLITE_OK : SQLITE_DENY;
     case SQLITE_INSERT:

@@ -18,6 +18,8 @@ static int build_database(struct replay_session *p, const struct args *a, const 
     if (rc == 1) {
         replay_note(p, REPLAY_BASIS, "As of the event time %s, from the history of the tables.",
                     point_format_time(&p->arena, r.until.n));
+        if (reading.is_unknown)
+            replay_note(p, REPLAY_BASIS, "History tables and system tables are not rewound.");
         replay_note_purge(p);
         *path = p->file.path;
         return 0;

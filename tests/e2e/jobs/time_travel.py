@@ -132,6 +132,21 @@ class TimeTravel(unittest.TestCase):
                       self.leat("why", "totals", "a", code=4).out)
         self.refused(4, "different rows in totals", "query", TOTAL, "--at", "in:0@1")
 
+    def test_a_query_that_names_no_column_sees_the_past(self) -> None:
+        self.send(10, 11, 12)
+        for table, says in ("last", "from the history"), ("totals", "Computed by"):
+            for sql in (f"select count(*) from {table}", f"select exists (select 1 from {table})",
+                        f"with x as (select 1 from {table}) select count(*) from x"):
+                self.expect(hour(9), 0, says, sql=f"select ({sql}) n")
+        self.expect(hour(10), 1, "Computed by", sql="select count(*) n from last__history")
+        self.expect(hour(10), 1, "Computed by",  # leat cannot analyze IN with a table
+                    sql="with x as (select 1), y as (select 1 in x) select count(*) n from brief")
+
+        self.server.terminate()
+        self.sql("delete from totals")
+        self.refused(4, "different rows in totals",
+                     "query", "select count(*) from totals", "--at", "in:0@1")
+
     def test_the_newest_backup_that_is_old_enough_is_used(self) -> None:
         vault = f"{self.server.folder}/backups"
         for numbers in (1, 2), (3, 4):

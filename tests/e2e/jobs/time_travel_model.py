@@ -17,6 +17,7 @@ import sqlite3
 import sys
 import unittest
 from contextlib import closing
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -64,6 +65,9 @@ every "1s" :select { at = "$time", seen = "$now" } :into(ticks)
 """
 BEGIN = 1_700_000_000_000
 KEYS = "abcd"
+COUNTS = ("select count(*) n from {}", "select count(*) n from (select 1 from {})",
+          "with x as (select 1 from {}) select count(*) n from x",
+          "select (select count(1) from {}) n")
 # Internal tables that are not compared in full, because a replay does not reproduce their
 # bookkeeping about publishing, storage and job starts.
 UNREPEATED = ("meta", "commits", "journal", "batches", "relay", "numbers", "offsets", "parked",
@@ -230,6 +234,19 @@ class Model(unittest.TestCase):
             said = life.leat("query", "model", sql, "--at", moment, "--json")
             self.assertEqual([tuple(x.values()) for x in json.loads(said.out)], rows, moment)
 
+    def expect_counts(self, life: Scenario) -> None:
+        """Checks that a query which names no column sees the same past as one that does."""
+        table = life.random.choice(("trails", "closed", "windows", "sessions"))
+        at = datetime.fromtimestamp(life.random.randrange(BEGIN, life.time) // 1000, UTC)
+
+        def ask(sql: str) -> Any:
+            return json.loads(life.leat("query", "model", sql.format(table), "--at", at.isoformat(),
+                                        "--json", "--anyway", code=None).out)
+
+        n = len(ask("select k from {}"))
+        for sql in life.random.sample(COUNTS, 2):
+            self.assertEqual(ask(sql), [{"n": n}], (sql, table, at))
+
     def ids(self, life: Scenario, *row: Any) -> list[int]:
         said = json.loads(life.leat("why", "model", *row, "--json", "--limit", 10 ** 6).out)
         return [x["value"]["id"] for x in said["events"]
@@ -275,6 +292,7 @@ class Model(unittest.TestCase):
                 life.server.terminate()
                 self.expect_positions(life)
                 self.expect_reasons(life)
+                self.expect_counts(life)
                 if life.version == 1:
                     self.expect_outputs(life, published)
                 if seed == self.options.seed:

@@ -127,6 +127,13 @@ class WithServer(unittest.TestCase):
         self.send("items", {"id": "a", "extra": "{}"})
         self.assertIsNone(self.server.get("/q/shop/n").headers.get("Leat-Remark"))
 
+    def test_errors_show_in_a_count_that_cannot_be_analyzed(self) -> None:
+        self.given(SIZES)
+        self.send("items", {"id": "a", "extra": "{"})
+        for source, says in ("sizes", "view sizes lacks rows"), ("items", "stored integers"):
+            sql = f"with x as (select 1), y as (select 1 in x) select count(*) from {source}"
+            self.assertIn(says, self.server.leat("query", "shop", sql).err)
+
     def test_a_reload_adds_a_view_and_why_traces_its_row(self) -> None:
         self.given("")
         self.reload(HEAD + TABLES + CITIES)
