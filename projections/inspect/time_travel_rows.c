@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "projections/inspect/time_travel_rows.h"
 
+#include <strings.h>
+
 #include "projections/tables/history.h"
-#include "projections/sql/sql_prepare.h"
+#include "projections/sql/sql_types.h"
 #include "projections/views/compile/view_compile.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/base/sql_text.h"
@@ -202,7 +204,7 @@ static bool record_read(void *ctx, const struct db_access *a)
     struct read_set *r = ctx;
     const struct jobtable *read = ddl_readable(r->ddl, a->table);
 
-    r->other = r->other || strncmp(a->table, "_leat_", 6) == 0;
+    r->other = r->other || strncasecmp(a->table, "_leat_", 6) == 0;
     for (int i = 0; i < r->ddl->n_tables && read != NULL; i++) {
         const struct jobtable *t = &r->ddl->tables[i];
 
@@ -212,27 +214,36 @@ static bool record_read(void *ctx, const struct db_access *a)
     return a->kind == DB_ACCESS_READ;
 }
 
-// Returns whether the policy has seen every table. SQLite omits those that only USING joins.
-static bool record_reads(struct replay_file *f, const char *sql, struct read_set *out)
+// Detects USING and NATURAL joins, whose column reads SQLite does not report to an authorizer.
+static bool joins_by_name(const char *sql)
 {
-    struct sql_request q = {.db = f->db, .ddl = &f->ddl, .sql = bytes_str(sql)};
-    struct db_policy policy = {.may = record_read, .ctx = out};
-    struct sql_prepared prepared;
+    struct sql_lexer l;
+    struct sql_token t;
 
-    int rc = sql_prepare(&q, &policy, &f->arena, &prepared, NULL);
-    db_stmt_free(prepared.s);
-    db_set_policy(f->db, NULL);
-    return rc == 0 && prepared.typed.unparsed == NULL;
+    sql_lexer_init(&l, bytes_str(sql));
+    while ((t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD)
+        if (sql_is(t, "using") || sql_is(t, "natural"))
+            return true;
+    return false;
 }
 
 void read_set_find(struct replay_file *f, const char *sql, struct read_set *out)
 {
+    struct db_policy policy = {.may = record_read, .ctx = out};
+    struct db_stmt *s = NULL;
+    bool all = sql == NULL || sql_functions_install(f->db, NULL) != 0;
+
     *out = (struct read_set){.ddl = &f->ddl,
                              .tables = arena_zalloc(&f->arena, (size_t)f->ddl.n_tables + 1)};
-    out->is_unknown =
-        sql == NULL || sql_functions_install(f->db, NULL) != 0 || !record_reads(f, sql, out);
-    for (int i = 0; i < f->ddl.n_tables && out->is_unknown; i++)
+    db_set_policy(f->db, &policy);
+    all = all || db_prepare(f->db, sql, &s, NULL) != 0 || joins_by_name(sql);
+    db_stmt_free(s);
+    db_set_policy(f->db, NULL);
+    for (int i = 0; i < f->ddl.n_views && !all; i++)
+        all = joins_by_name(f->ddl.views[i].sql);
+    for (int i = 0; i < f->ddl.n_tables && all; i++)
         out->tables[i] = true;
+    out->is_unknown = all;
 }
 
 // Returns 1 if the table's history still has all row versions of event time `at`, else 0.

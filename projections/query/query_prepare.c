@@ -24,11 +24,13 @@ static bool may_read(void *ctx, const struct db_access *a)
 {
     struct reader *r = ctx;
 
-    if (!query_may((void *)(uintptr_t)r->ddl, a))
-        return false;
+    if (a->may_be_cte) {
+        r->may_read |= query_read_bit(r->ddl, a->table);
+        return true;
+    }
     r->read_partitioned |= query_tables_is_partitioned(r->ddl, r->plan, a->table);
     r->reads |= query_read_bit(r->ddl, a->table);
-    return true;
+    return query_may((void *)(uintptr_t)r->ddl, a);
 }
 
 int reader_prepare(struct reader *r, struct bytes sql, struct db_stmt **out, struct err *e)
@@ -58,7 +60,7 @@ static int understand(struct reader *r, const struct plan_query *named, struct b
     struct sql_prepared prepared;
 
     r->read_partitioned = false;
-    r->reads = 0;
+    r->reads = r->may_read = 0;
     int rc = sql_prepare(&asked, &(struct db_policy){.may = may_read, .ctx = r}, a, &prepared, e);
     if (r->borrowed)
         db_set_policy(r->db, NULL);
@@ -71,7 +73,7 @@ static int understand(struct reader *r, const struct plan_query *named, struct b
     out->key = query_tables_key(r->ddl, out->s, a);
     out->partitioned = r->read_partitioned || prepared.typed.unparsed != NULL;
     out->warning = prepared.typed.warning;
-    out->reads = r->reads;
+    out->reads = r->reads | (prepared.typed.unparsed != NULL ? r->may_read : 0);
     out->sql = prepared.typed.sql;
     out->remark = prepared.remark;
     return 0;

@@ -205,9 +205,7 @@ void db_set_now(struct db *db, int64_t wall_ms, uint64_t seed);
 
 // --- guarding foreign SQL ---
 enum db_access_kind {
-    // table, column. For count(*) the column is "", the name may be that of a common table
-    // expression, and a refusal may be ignored. A table that is only joined with USING is left out.
-    DB_ACCESS_READ,
+    DB_ACCESS_READ, // table, column ("" when a table is read without a column, as by count(*))
     DB_ACCESS_INSERT,
     DB_ACCESS_UPDATE, // table, column
     DB_ACCESS_DELETE,
@@ -221,6 +219,9 @@ struct db_access {
     const char *table;
     const char *column;
     const char *via; // the view through which it happens, or NULL
+    // No column is read, so SQLite does not say whether `table` is a common table expression. Such
+    // a read cannot be refused.
+    bool may_be_cte;
 };
 
 // Asked while a statement is prepared; false refuses it. Everything that has no kind above is

@@ -66,6 +66,11 @@ class Queries(unittest.TestCase):
         self.assertEqual(answer.status, status, answer.body)
         self.assertIn(text, answer.json["error"])
 
+    def test_a_cte_with_the_name_of_a_split_table_is_not_that_table(self):
+        statement = "with orders as (select distinct id from towns) select count(*) n from orders"
+        want, got = (sql(server, statement) for server in (self.one, self.sharded))
+        self.assertEqual((got.status, got.body), (200, want.body))
+
     def test_ad_hoc_rows_that_every_shard_returns_are_warned_of(self):
         statement = "select t.id from towns t left join orders o on o.town = t.id and o.id < 0"
         for server, n in (self.one, 1), (self.sharded, SHARDS):

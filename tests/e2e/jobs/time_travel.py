@@ -139,8 +139,9 @@ class TimeTravel(unittest.TestCase):
                         f"with x as (select 1 from {table}) select count(*) from x"):
                 self.expect(hour(9), 0, says, sql=f"select ({sql}) n")
         self.expect(hour(10), 1, "Computed by", sql="select count(*) n from last__history")
-        self.expect(hour(10), 1, "Computed by",  # leat cannot analyze IN with a table
-                    sql="with x as (select 1), y as (select 1 in x) select count(*) n from brief")
+        self.expect(hour(9), 0, "Computed by", sql="select count(*) n from _LEAT_PARKED")
+        self.expect(hour(9), 0, "from the history",  # leat cannot analyze IN with a table
+                    sql="with x as (select 1), y as (select 1 in x) select count(*) n from last")
 
         self.server.terminate()
         self.sql("delete from totals")
