@@ -397,3 +397,18 @@ int scratch_parked(struct store *s, const struct replay_entry *n, int64_t *id, s
 
     return rc < 0 ? rc : 0;
 }
+
+int scratch_lacks_try(struct store *s, int64_t id, struct replay_file *f,
+                      const struct replay_entry *n, struct err *e)
+{
+    int64_t tries = 0;
+    int rc = db_query_number(f->db, "SELECT tries FROM _leat_parked WHERE id = ?1 AND state = ?2",
+                             DB_ARGS(db_int(n->number), db_str("skipped")), &tries, e);
+
+    if (rc < 0)
+        return rc;
+    return db_query_exists(
+        jobfile_of(s)->db,
+        "SELECT 1 FROM _leat_parked WHERE id = ?1 AND state = 'sequence' AND tries < ?2",
+        DB_ARGS(db_int(id), db_int(tries)), e);
+}

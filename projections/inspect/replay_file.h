@@ -90,5 +90,9 @@ int scratch_jump(struct store *s, const struct commit_span *to, struct err *e) L
 // Gets the id that the replay has given to the parked record named by journal row `n`, or 0.
 int scratch_parked(struct store *s, const struct replay_entry *n, int64_t *id,
                    struct err *e) LEAT_CHECKED;
+// Returns 1 if the replay's parked record `id` is blocked, whereas the job has tried it again
+// before the skip in its journal row `n`. Returns 0 otherwise.
+int scratch_lacks_try(struct store *s, int64_t id, struct replay_file *f,
+                      const struct replay_entry *n, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -191,6 +191,28 @@ static int repeat_actions(struct job *j, const struct parking_again *again, stru
     return t->span->outcomes->n > 0 ? shadow_repeat_actions(j, &t->primary, again, e) : 0;
 }
 
+static int act(struct job *j, const struct parking_again *again, struct err *e)
+{
+    struct step_replay *t = j->mode.arg;
+    int rc = 0;
+
+    if (!t->first || t->acted > 0)
+        return 0;
+    for (size_t i = 0; i < t->span->n_actions && rc == 0; i++) {
+        const struct step_replay_action *a = &t->span->actions[i];
+
+        if (a->follows_retries && (rc = parking_load(&j->parking, e)) == 0)
+            rc = parking_retry(&j->parking, again, e);
+        if (rc != 0)
+            return rc;
+        rc = decision_apply(j->store, &a->decision, again->now, e);
+        t->acted += rc == 0;
+        if (rc == LEAT_EINVAL || rc == LEAT_ENOTFOUND) // the caller reports the missing action
+            rc = 0;
+    }
+    return rc == 0 && t->acted > 0 ? parking_load(&j->parking, e) : rc;
+}
+
 static void apply_outcome(struct step_replay *t, struct input_part *p)
 {
     const struct input_source *s = &t->job->in.sources[p->source];
@@ -325,6 +347,7 @@ int step_replay_open(struct step_replay *t, const struct plan *p, struct store *
                            .mode = {.arg = t,
                                     .dictates_steps = true,
                                     .set_time = set_idleness,
+                                    .act = act,
                                     .parked = repeat_actions,
                                     .after_records = repeat_unread},
                            .ends_step = look_ahead,
@@ -373,6 +396,8 @@ static int turn(struct step_replay *t, struct err *e)
     struct job_turn result;
 
     j->state = JOB_RUNNING;
+    if (t->first) // the span is new, or its first step was rolled back
+        t->acted = 0;
     j->run.replays_corrections = t->first && t->span->is_corrections;
     int rc = job_turn(j, t->span->now, &result, e);
     bool committed = j->commits > commits;

@@ -11,6 +11,7 @@
 #define LEAT_ENGINE_MODES_STEP_REPLAY_H
 
 #include "runtime/base/hashmap.h"
+#include "runtime/engine/errors/decision.h"
 #include "runtime/engine/job.h"
 #include "runtime/engine/modes/primary_version_position.h"
 
@@ -47,6 +48,12 @@ struct step_replay_outcome {
     struct bytes edited;
 };
 
+// An action on a parked record that a shadow version has repeated inside its step.
+struct step_replay_action {
+    struct decision decision;
+    bool follows_retries; // the actions before it had let the record run
+};
+
 struct step_replay_position {
     struct store_offset *offsets;
     size_t n;
@@ -58,6 +65,8 @@ struct step_replay_span {
     const struct step_replay_position *merged; // end offsets of a multi-batch replay, or NULL
     const struct hashmap *outcomes;            // keyed by "ENTRY PARTITION@OFFSET TIMESTAMP"
     bool is_corrections;                       // the step has only published corrections
+    const struct step_replay_action *actions;  // applied in the first step, before its retries
+    size_t n_actions;
 };
 
 struct step_replay {
@@ -70,6 +79,7 @@ struct step_replay {
     struct deadline_history *deadlines; // the rounds of deadlines up to the span's end, or NULL
 
     int64_t records, outputs, steps;
+    size_t acted;    // how many of the span's actions have been applied
     bool saw_older;  // the batches just replayed had a record at or before `until`
     bool saw_newer;  // a record after `until` has been seen
     bool disordered; // a record at or before `until` followed one after it

@@ -26,6 +26,9 @@ struct replayer {
     struct decision *decisions;
     size_t n_decisions, cap_decisions;
     int64_t decided_at;
+    bool has_step;                      // the group is more than a commit of actions
+    struct step_replay_action *actions; // the decisions that have to wait for that step
+    size_t n_actions, cap_actions;
 };
 
 static void close_job(struct rerun *r)
@@ -96,6 +99,25 @@ static struct step_replay_outcome *verdict_of(struct replayer *m, const struct r
     return v;
 }
 
+// A shadow version may repeat several commits of actions in one step, and run the records that
+// they release in between. So a skip of such a record and all later actions wait for the step.
+static int add_decision(struct replayer *m, struct decision d, const struct replay_entry *n,
+                        struct err *e)
+{
+    int rc = d.kind == DECISION_SKIP && m->has_step && !fail_switch("rerun_skips_at_once")
+                 ? scratch_lacks_try(m->r->store, d.id, &m->session->file, n, e)
+                 : 0;
+    struct step_replay_action a = {.decision = d, .follows_retries = rc == 1};
+
+    if (rc < 0)
+        return rc;
+    if (a.follows_retries || m->n_actions > 0)
+        ARRAY_PUSH(m->actions, m->n_actions, m->cap_actions, a);
+    else
+        ARRAY_PUSH(m->decisions, m->n_decisions, m->cap_decisions, d);
+    return 0;
+}
+
 static int note_decision(struct replayer *m, enum decision_kind kind, const struct replay_entry *n,
                          struct err *e)
 {
@@ -106,10 +128,8 @@ static int note_decision(struct replayer *m, enum decision_kind kind, const stru
     if (rc != 0 || fail_switch("rerun_without_decisions"))
         return rc;
     m->decided_at = n->at;
-    if (d.id != 0) {
-        ARRAY_PUSH(m->decisions, m->n_decisions, m->cap_decisions, d);
-        return 0;
-    }
+    if (d.id != 0)
+        return add_decision(m, d, n, e);
     struct step_replay_outcome *v = verdict_of(m, n); // the record has not failed yet
     m->r->undecided += !v->decided;
     v->decided = true;
@@ -138,11 +158,16 @@ static int take_note(void *arg, const struct replay_entry *n, struct err *e)
     return 0;
 }
 
-static int take_notes(struct replayer *m, int64_t from, int64_t to, struct err *e)
+// Takes the journal's entries from the commit `from` up to `span`, or to the end if that is NULL.
+static int take_notes(struct replayer *m, int64_t from, const struct commit_span *span,
+                      struct err *e)
 {
+    int64_t to = span != NULL ? span->commit : INT64_MAX;
+
+    m->has_step = span != NULL && span->kind != SPAN_ACTION;
     hashmap_deinit(&m->verdicts);
     hashmap_init(&m->verdicts, 0);
-    m->n_decisions = 0;
+    m->n_decisions = m->n_actions = 0;
     int rc = replay_file_entries(&m->session->file, from, to, take_note, m, e);
     if (rc == 0)
         rc = scratch_renumber(m->r->store, from, e);
@@ -163,6 +188,8 @@ static int run_steps(struct replayer *m, struct err *e)
                                    .silence = r->span.silence,
                                    .merged = r->span.kind == SPAN_MERGED ? &end : NULL,
                                    .outcomes = &m->verdicts,
+                                   .actions = m->actions,
+                                   .n_actions = m->n_actions,
                                    .is_corrections = r->span.pause == PAUSE_CORRECTIONS &&
                                                      !fail_switch("rerun_ignores_corrections")};
     int64_t steps = r->replay.steps;
@@ -181,8 +208,9 @@ static int run_steps(struct replayer *m, struct err *e)
         progress_step(&m->progress, r->replay.records, r->replay.records);
     } while (rc == 1);
     r->replay.span = NULL;
-    r->undecided -= (int64_t)r->replay.primary.edits.n;
-    r->decisions += (int64_t)r->replay.primary.edits.n;
+    int64_t repeated = (int64_t)(r->replay.primary.edits.n + r->replay.acted);
+    r->undecided += (int64_t)m->n_actions - repeated;
+    r->decisions += repeated;
     r->split += leg.merged == NULL && r->replay.steps > steps + 1;
     if (!leg.is_corrections) {
         r->overrun += r->span.pause != PAUSE_NONE && !r->replay.is_paused;
@@ -198,7 +226,7 @@ static int replay_logged_step(struct replayer *m, const struct commit_span *span
     struct rerun *r = m->r;
     bool counted = r->span.commit >= m->session->file.counted_from;
     int64_t expected = span->records - r->span.records, before = r->replay.records;
-    int rc = take_notes(m, r->span.commit, span->commit, e);
+    int rc = take_notes(m, r->span.commit, span, e);
     int64_t moved = segment_source_move(&m->source, span, counted && expected == 0);
 
     r->span = *span;
@@ -259,7 +287,7 @@ static int replay_all(struct replayer *m, struct err *e)
         struct commit_span next;
 
         if (r->span.commit == f->end.commit) // applies code changes made after the last commit
-            return r->until.kind == POINT_NONE ? take_notes(m, f->end.commit, INT64_MAX, e) : 0;
+            return r->until.kind == POINT_NONE ? take_notes(m, f->end.commit, NULL, e) : 0;
         arena_reset(&m->arena);
         int rc = replay_file_span(f, &r->span, &m->arena, &next, e);
         if (rc == 0 && point_precedes(&r->until, &next))
@@ -319,6 +347,7 @@ int rerun(struct replay_session *p, struct rerun *r, struct err *e)
     segment_source_deinit(&m.source);
     hashmap_deinit(&m.verdicts);
     heap_free(m.decisions);
+    heap_free(m.actions);
     arena_deinit(&m.arena);
     return rc;
 }

@@ -13,6 +13,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.e2e.operate.monitoring import remove_before
+from tests.support import runner
 from tests.support.raw_kafka import batch
 from tests.support.server import Server, leat, main, until
 
@@ -294,6 +295,45 @@ class TimeTravel(unittest.TestCase):
         self.server.terminate()
         self.refused(2, "use --brokers", "replay")
         self.assertEqual(len(self.why("totals", "a", "--brokers", cluster)), 3)
+
+
+class Skips(unittest.TestCase):
+    """A new version repeats several skips in one step, and runs a record between two of them."""
+    JOB = """job "j" { version = %d, edition = 4 }
+from "in" :by "k" :process { on = function(v) assert(v.good, "bad") return v end }
+  :into(table "t" [[ k text, n integer primary key ]])"""
+    PARKED = "select id, state, class, tries from _leat_parked order by id"
+
+    def setUp(self) -> None:
+        self.server = s = Server("--topic", "in=1")
+        s.args.append(s.file("j.lua", self.JOB % 1))
+        self.enterContext(s)
+        s.produce("in", *({"k": "a", "n": n, "good": n % 2 == 0} for n in range(1, 7)))
+        s.settled("j")
+        for number in 5, 1, 3:  # the first of them is still blocked
+            leat("dlq", "skip", "j", number, "--reason", "bad", "--data", s.data)
+            s.settled("j")
+        until("the rest has run", lambda: self.rows("select n from t where n = 6"))
+        s.file("j.lua", self.JOB % 2)
+        leat("switch", "j", "--data", s.data)
+        s.terminate()
+
+    def rows(self, sql: str, *more: str, **options: Any) -> list[tuple[Any, ...]]:
+        done = leat("query", "j", sql, "--json", "--data", self.server.data, *more, **options)
+        return [tuple(row.values()) for row in json.loads(done.out)]
+
+    def test_a_replay_has_the_same_tries(self) -> None:
+        right = [(1, "skipped", "lua", 1), (3, "skipped", "lua", 1), (5, "skipped", None, 0)]
+        self.assertEqual(self.rows(self.PARKED), right)
+        self.assertEqual(self.rows(self.PARKED, "--at", "clock:2200-01-01"), right)
+        self.assertEqual(self.rows("select n from t", "--at", "clock:2200-01-01"),
+                         [(2,), (4,), (6,)])
+        leat("replay", "j", "--exact", "--data", self.server.data)
+
+    @runner.needs_test_build
+    def test_control_a_skip_at_once_loses_the_try(self) -> None:
+        self.assertIn((3, "skipped", None, 0), self.rows(
+            self.PARKED, "--at", "clock:2200-01-01", env={"LEAT_FAIL": "rerun_skips_at_once"}))
 
 
 if __name__ == "__main__":
