@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/broker/metadata/cluster_rows.h"
 
+#include <string.h>
+
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/broker/metadata/metadata_log.h"
@@ -51,7 +53,8 @@ static int check_restored(struct metadata_commit *commit, struct err *e)
     const struct metadata_command *c = &commit->command;
 
     if (commit->origin != ORIGIN_SNAPSHOT || c->n_settings != 1 || c->settings[0].value.n == 0 ||
-        c->settings[0].value.n >= UUID_BASE64_SIZE)
+        c->settings[0].value.n >= UUID_BASE64_SIZE ||
+        memchr(c->settings[0].value.p, 0, c->settings[0].value.n) != NULL)
         return err_set(e, LEAT_EPROTO, "malformed end of a metadata snapshot");
     return cluster_state_decode(c->name, commit->cluster, e);
 }
