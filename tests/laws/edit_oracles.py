@@ -74,6 +74,7 @@ class Runs(NamedTuple):
     new: list  # likewise for the new version
     from_now: bool  # a reload has needed `from_now`, so stored results keep their old meaning
     before_idle: list  # each version's live run up to the last input before it takes over, or None
+    drained: list  # each version's live run to the end, but only with those inputs; or None
 
 
 def is_expected(failure):
@@ -207,6 +208,12 @@ def _records(edit, output, runs):
     for before, own, other in zip(runs.before_idle, (old[1], new[0]), (new[1], old[0])):
         if before:
             most = most + ((own - _count(output, before)) & (own - other))
+    # The version that reads a record decides whether it passes a filter. So its successor does
+    # not owe a record that it holds in a sort, if the other's filter has kept it from this output.
+    if "sort" in generate_job_edits.path_to(edit.new, output):
+        for drained, own, other in zip(runs.drained, (old[1], new[0]), (new[-1], old[-1])):
+            if drained:
+                want = want - (_count(output, drained) - own - other)
     if edit.way == "reload":  # a record that waits in a join has already passed the old code
         want, most = want & old[-1], most | old[-1]
     if any(f'"{output.name}"' in x and "503" in x for x in edit.job.prelude):

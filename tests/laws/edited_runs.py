@@ -13,6 +13,7 @@ from run_check_random_jobs import Verdict, excused
 
 NEW = "new.lua"
 BEFORE_IDLE = "before idle"  # a live run up to the last input before its version takes over
+DRAINED = "drained"  # a live run without the inputs that come after its version takes over
 # `heard` collects the objections, which the runner returns with the results.
 DEPLOYMENTS = {
     "switch": [f'local heard = {{ t:switch("{NEW}", {{ accept = true }}) or "" }}'],
@@ -50,6 +51,8 @@ def _live_run(edit, is_new):
         scripts[BEFORE_IDLE] = sum(parts[: 1 if is_new else 2], [])
         while scripts[BEFORE_IDLE] and scripts[BEFORE_IDLE][-1].startswith("t:advance"):
             scripts[BEFORE_IDLE].pop()
+        if edit.kind == "filter":
+            scripts[DRAINED] = [*sum(parts[: 1 if is_new else 2], []), parts[-1][-1]]
     return Run(edit.job.without_copies(), _texts(edit)[is_new], scripts)
 
 
@@ -84,6 +87,7 @@ def _is_refused(edit, result):
 def _judge_edit(engine, edit, exempt, old, new, run, got):
     notes = {"edit": edit}
     before_idle = [x.pop(BEFORE_IDLE, None) for x in (old, new)]
+    drained = [x.pop(DRAINED, None) for x in (old, new)]
     old, new = list(old.values()), list(new.values())
     verdict = Verdict(edit.job, exempt, [], {edit.way: run}, {edit.way: got}, notes)
     if any(x.error for x in old + new):
@@ -98,7 +102,7 @@ def _judge_edit(engine, edit, exempt, old, new, run, got):
     if _is_refused(edit, got):
         notes["outcome"] = "refused"
         return verdict
-    runs = edit_oracles.Runs(got, old, new, from_now, before_idle)
+    runs = edit_oracles.Runs(got, old, new, from_now, before_idle, drained)
     failures, notes["announced"] = edit_oracles.judge(edit, excused(edit.job, exempt), runs)
     verdict.failures.extend(failures)
     notes["outcome"] = "exempt" if 2 in excused(edit.job, exempt) else "compared"
