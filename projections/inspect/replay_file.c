@@ -173,6 +173,15 @@ int replay_file_entries(struct replay_file *f, int64_t from, int64_t to,
     return rc;
 }
 
+int replay_file_tries(struct replay_file *f, const struct replay_entry *n, int64_t *out,
+                      struct err *e)
+{
+    int rc = db_query_number(f->db, "SELECT tries FROM _leat_parked WHERE id = ?1 AND state = ?2",
+                             DB_ARGS(db_int(n->number), db_str("skipped")), out, e);
+
+    return rc < 0 ? rc : 0;
+}
+
 int replay_file_code(struct replay_file *f, int64_t commit, struct arena *a,
                      struct replay_entry *out, struct err *e)
 {
@@ -398,15 +407,8 @@ int scratch_parked(struct store *s, const struct replay_entry *n, int64_t *id, s
     return rc < 0 ? rc : 0;
 }
 
-int scratch_lacks_try(struct store *s, int64_t id, struct replay_file *f,
-                      const struct replay_entry *n, struct err *e)
+int scratch_is_blocked(struct store *s, int64_t id, int64_t tries, struct err *e)
 {
-    int64_t tries = 0;
-    int rc = db_query_number(f->db, "SELECT tries FROM _leat_parked WHERE id = ?1 AND state = ?2",
-                             DB_ARGS(db_int(n->number), db_str("skipped")), &tries, e);
-
-    if (rc < 0)
-        return rc;
     return db_query_exists(
         jobfile_of(s)->db,
         "SELECT 1 FROM _leat_parked WHERE id = ?1 AND state = 'sequence' AND tries < ?2",

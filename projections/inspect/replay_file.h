@@ -72,6 +72,9 @@ int replay_file_span(struct replay_file *f, const struct commit_span *before, st
 int replay_file_entries(struct replay_file *f, int64_t from, int64_t to,
                         int (*each)(void *arg, const struct replay_entry *n, struct err *e),
                         void *arg, struct err *e) LEAT_CHECKED;
+// Gets the tries of the record that journal row `n` has skipped, or 0 if its row has expired.
+int replay_file_tries(struct replay_file *f, const struct replay_entry *n, int64_t *out,
+                      struct err *e) LEAT_CHECKED;
 // Gets the job code that was running at `commit`, or else the earliest code in the journal.
 int replay_file_code(struct replay_file *f, int64_t commit, struct arena *a,
                      struct replay_entry *out, struct err *e) LEAT_CHECKED;
@@ -90,9 +93,7 @@ int scratch_jump(struct store *s, const struct commit_span *to, struct err *e) L
 // Gets the id that the replay has given to the parked record named by journal row `n`, or 0.
 int scratch_parked(struct store *s, const struct replay_entry *n, int64_t *id,
                    struct err *e) LEAT_CHECKED;
-// Returns 1 if the replay's parked record `id` is blocked, whereas the job has tried it again
-// before the skip in its journal row `n`. Returns 0 otherwise.
-int scratch_lacks_try(struct store *s, int64_t id, struct replay_file *f,
-                      const struct replay_entry *n, struct err *e) LEAT_CHECKED;
+// Returns 1 if the replay's parked record `id` is blocked and has fewer tries than that, else 0.
+int scratch_is_blocked(struct store *s, int64_t id, int64_t tries, struct err *e) LEAT_CHECKED;
 
 #endif

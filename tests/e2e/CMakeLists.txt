@@ -68,6 +68,8 @@ leat_outside_tests(e2e commands/large_entities.py VARIANT long WITH ENV LEAT_LON
 leat_outside_test(e2e_owned_topics@kafka commands/owned_topics.py --cluster kafka TIER kafka)
 leat_outside_test(e2e_time_travel_model@soak jobs/time_travel_model.py --seed {seed} --seeds 2
                   --acts 60 TIER soak)
+leat_outside_test(e2e_time_travel@soak jobs/time_travel.py -k random_actions ENV LEAT_SEED={seed}
+                  TIER soak)
 leat_outside_tests(e2e jobs/decimal_differential.py jobs/decode_ahead_thread.py
                    jobs/sql_differential.py connect/postgres_histories.py
                    VARIANT soak WITH ENV LEAT_SEED={seed} TIER soak)

@@ -43,7 +43,8 @@ struct step_replay_observer {
 struct step_replay_outcome {
     int class; // if not 0, the record is parked with this error class instead of running
     char *message;
-    bool decided; // a shadow version skipped or edited the record right after parking it
+    bool decided;    // a shadow version skipped or edited the record right after parking it
+    bool is_retried; // that edit was followed by a retry
     struct primary_parked parked;
     struct bytes edited;
 };

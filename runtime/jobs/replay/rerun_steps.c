@@ -99,14 +99,25 @@ static struct step_replay_outcome *verdict_of(struct replayer *m, const struct r
     return v;
 }
 
+// Returns 1 if the earlier actions of the step may have let a blocked record run before `d`. One
+// command can skip several records while they are blocked, so a skip needs the tries as evidence.
+static int follows_retries(struct replayer *m, struct decision d, const struct replay_entry *n,
+                           struct err *e)
+{
+    int64_t tries = INT64_MAX;
+
+    if (!m->has_step || m->n_decisions + m->n_actions == 0 || fail_switch("rerun_acts_at_once"))
+        return 0;
+    int rc = d.kind == DECISION_SKIP ? replay_file_tries(&m->session->file, n, &tries, e) : 0;
+    return rc != 0 ? rc : scratch_is_blocked(m->r->store, d.id, tries, e);
+}
+
 // A shadow version may repeat several commits of actions in one step, and run the records that
-// they release in between. So a skip of such a record and all later actions wait for the step.
+// they release in between. So an action on such a record and all later ones wait for the step.
 static int add_decision(struct replayer *m, struct decision d, const struct replay_entry *n,
                         struct err *e)
 {
-    int rc = d.kind == DECISION_SKIP && m->has_step && !fail_switch("rerun_skips_at_once")
-                 ? scratch_lacks_try(m->r->store, d.id, &m->session->file, n, e)
-                 : 0;
+    int rc = follows_retries(m, d, n, e);
     struct step_replay_action a = {.decision = d, .follows_retries = rc == 1};
 
     if (rc < 0)
@@ -133,6 +144,7 @@ static int note_decision(struct replayer *m, enum decision_kind kind, const stru
     struct step_replay_outcome *v = verdict_of(m, n); // the record has not failed yet
     m->r->undecided += !v->decided;
     v->decided = true;
+    v->is_retried |= kind == DECISION_RETRY;
     if (kind == DECISION_EDIT || kind == DECISION_SKIP)
         *(kind == DECISION_EDIT ? &v->edited : &v->parked.skipped) = text;
     return 0;

@@ -3,6 +3,7 @@
 """Tests time travel and row lineage: `leat why`, `leat replay` and `leat query --at`."""
 import json
 import os
+import random
 import sqlite3
 import sys
 import unittest
@@ -297,43 +298,70 @@ class TimeTravel(unittest.TestCase):
         self.assertEqual(len(self.why("totals", "a", "--brokers", cluster)), 3)
 
 
-class Skips(unittest.TestCase):
-    """A new version repeats several skips in one step, and runs a record between two of them."""
+class Actions(unittest.TestCase):
+    """A new version repeats several actions in one step, and runs records between them."""
     JOB = """job "j" { version = %d, edition = 4 }
 from "in" :by "k" :process { on = function(v) assert(v.good, "bad") return v end }
   :into(table "t" [[ k text, n integer primary key ]])"""
-    PARKED = "select id, state, class, tries from _leat_parked order by id"
+    PARKED = "select id, state, class, tries, edited from _leat_parked order by id"
+    END = "--at", "clock:2200-01-01"
 
-    def setUp(self) -> None:
+    def act(self, actions: str) -> None:
+        """The odd ones of ten records fail. A blocked one is skipped, so order matters."""
         self.server = s = Server("--topic", "in=1")
         s.args.append(s.file("j.lua", self.JOB % 1))
         self.enterContext(s)
-        s.produce("in", *({"k": "a", "n": n, "good": n % 2 == 0} for n in range(1, 7)))
+        s.produce("in", *({"k": "a", "n": n, "good": n % 2 == 0} for n in range(1, 11)))
         s.settled("j")
-        for number in 5, 1, 3:  # the first of them is still blocked
-            leat("dlq", "skip", "j", number, "--reason", "bad", "--data", s.data)
-            s.settled("j")
-        until("the rest has run", lambda: self.rows("select n from t where n = 6"))
+        for verb, n, *more in map(str.split, f"skip 9; {actions}".split(";")):
+            value = s.file("v.json", json.dumps({"k": "a", "n": int(n), "good": verb == "cure"}))
+            words = ("skip", "j", n, "-r", "bad") if verb == "skip" else ("edit", "j", n, value)
+            leat("dlq", *words, *more, "--data", s.data, code=None)
+            until("the released records have run", lambda: self.rows(
+                "select state from _leat_parked where state <> 'skipped' order by id limit 1"
+            ) in ([], [("final",)]))
         s.file("j.lua", self.JOB % 2)
-        leat("switch", "j", "--data", s.data)
+        leat("switch", "j", "--accept", "--data", s.data)
         s.terminate()
 
     def rows(self, sql: str, *more: str, **options: Any) -> list[tuple[Any, ...]]:
         done = leat("query", "j", sql, "--json", "--data", self.server.data, *more, **options)
         return [tuple(row.values()) for row in json.loads(done.out)]
 
-    def test_a_replay_has_the_same_tries(self) -> None:
-        right = [(1, "skipped", "lua", 1), (3, "skipped", "lua", 1), (5, "skipped", None, 0)]
-        self.assertEqual(self.rows(self.PARKED), right)
-        self.assertEqual(self.rows(self.PARKED, "--at", "clock:2200-01-01"), right)
-        self.assertEqual(self.rows("select n from t", "--at", "clock:2200-01-01"),
-                         [(2,), (4,), (6,)])
+    def expect_exact_replay(self) -> None:
+        self.assertEqual(self.rows(self.PARKED, *self.END), self.rows(self.PARKED))
         leat("replay", "j", "--exact", "--data", self.server.data)
+
+    def test_a_replay_has_the_same_rows_and_tries(self) -> None:
+        for actions, stored in (("skip 1; skip 3", [2, 4]),
+                                ("skip 1; cure 3 --retry", [2, 3, 4]),
+                                ("skip 1; skip 3; cure 5 --retry", [2, 4, 5, 6]),
+                                ("skip 1; skip 3; cure 5", [2, 4]),
+                                ("cure 1 --retry; skip 3; cure 7; skip 5", [1, 2, 4, 6, 7, 8, 10]),
+                                ("edit 1; skip 1", [2])):
+            with self.subTest(actions):
+                self.act(actions)
+                self.assertEqual(self.rows("select n from t", *self.END), [(n,) for n in stored])
+                self.expect_exact_replay()
+            self.doCleanups()
+
+    def test_random_actions_are_replayed_exactly(self) -> None:
+        r = random.Random(int(os.environ.get("LEAT_SEED", "1")))
+        verbs = "skip {}", "skip {}", "edit {}", "edit {} --retry", "cure {}", "cure {} --retry"
+        for _ in range(4):
+            numbers = sorted(r.choices((1, 3, 5, 7), k=6), key=lambda n: n + 3 * r.random())
+            actions = "; ".join(r.choice(verbs).format(n) for n in numbers)
+            with self.subTest(actions):
+                self.act(actions)
+                self.expect_exact_replay()
+            self.doCleanups()
 
     @runner.needs_test_build
     def test_control_a_skip_at_once_loses_the_try(self) -> None:
-        self.assertIn((3, "skipped", None, 0), self.rows(
-            self.PARKED, "--at", "clock:2200-01-01", env={"LEAT_FAIL": "rerun_skips_at_once"}))
+        self.act("skip 1; skip 3")
+        self.assertIn((3, "skipped", "lua", 1, None), self.rows(self.PARKED))
+        self.assertIn((3, "skipped", None, 0, None),
+                      self.rows(self.PARKED, *self.END, env={"LEAT_FAIL": "rerun_acts_at_once"}))
 
 
 if __name__ == "__main__":
