@@ -64,6 +64,9 @@ DELETED_ROWS = r"records that version \d+ has read were deleted, and are missing
 # The operators that treat each version of a row as an event, and those that store what they get.
 MAKES_EVENTS = r":(process|match|changes|join|merge)\("
 STORES = r":(process|match|lag|sort|into|aggregate|dedupe|join)\("
+# The operators that hold no record back.
+IMMEDIATE = {"by", "dedupe", "explode", "flatmap", "http", "lag", "map", "name", "select", "set",
+             "split", "time", "to", "where"}
 
 
 class Runs(NamedTuple):
@@ -195,6 +198,13 @@ def _delayed_records(edit, output, runs):
         yield from _compare(output, noun, old, most, got)
 
 
+def _sorts_after_edit(edit, output):
+    """Tests whether a sort, and no other wait, lies between the edit and an output."""
+    later = generate_job_edits.downstream(edit.new, edit.place)[1:]
+    path = set(generate_job_edits.path_to(later, output))
+    return "sort" in path and path <= IMMEDIATE | {"sort"}
+
+
 def _records(edit, output, runs):
     """While a version runs, it publishes what its live run publishes in that time."""
     old, new = ([_count(output, x) for x in results] for results in (runs.old, runs.new))
@@ -210,7 +220,7 @@ def _records(edit, output, runs):
             most = most + ((own - _count(output, before)) & (own - other))
     # The version that reads a record decides whether it passes a filter. So its successor does
     # not owe a record that it holds in a sort, if the other's filter has kept it from this output.
-    if "sort" in generate_job_edits.path_to(edit.new, output):
+    if _sorts_after_edit(edit, output):
         for drained, own, other in zip(runs.drained, (old[1], new[0]), (new[-1], old[-1])):
             if drained:
                 want = want - (_count(output, drained) - own - other)
