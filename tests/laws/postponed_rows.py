@@ -65,6 +65,7 @@ test("it", function(t)
     from _leat_parked ]], { { x = "" } })
 end)
 """
+RACE = "what ctx.db finds in r depends on whether a record arrives before or after a change"
 SEND = ('t:send("%s", { g = "%s", i = %d, waits = %s, fails = %s }, '
         '{ key = "%s", time = T0 + %d, partition = 0 }) t:advance "2s"')
 
@@ -79,27 +80,38 @@ def run(folder, job, fails):
     return found[0], found[1] != "0" or "(law 3)" in done.err  # an overtaken record stays parked
 
 
+def differs_in_lookups(folder, want, got, retried):
+    """Tests whether only the retried records have seen other rows, and `leat check` warns of that.
+    A retry is meant to see the current rows of a table that another source fills."""
+    differing = {int(x.partition(":")[0]) if ":" in x else None
+                 for x in set(want.split()) ^ set(got.split())}
+    return differing <= retried and RACE in str(leat("check", "j.lua", cwd=folder))
+
+
 def check(seed, folder):
     """Returns "right", "warned" or "wrong"."""
     r = random.Random(seed)
     has_own_rows = r.random() < 0.3
     keys = r.choices("abc", k=r.randint(4, 9))
     failing = r.randrange(3)
-    work, sends = r.choice(WORK), []
+    work, sends, held, retried = r.choice(WORK), [], set(), set()
     for i, key in enumerate(keys):
         waits = i == failing or r.random() < 0.5
         is_ahead = work is TWO_SOURCES and not waits
         fails = i == failing or (is_ahead and i > failing and r.random() < 0.7)
+        if is_ahead and (fails or key in held):
+            held.add(key)
+            retried.add(i + 1)
         sends.append(SEND % ("ahead" if is_ahead else "in",
                              key if has_own_rows else r.choice("xxy"), i + 1,
                              "true" if waits else "nil", "FAILS" if fails else "nil", key,
                              i * 2000 + 30000 * is_ahead))
-    job = JOB % (USE % r.choice(USES), USE % r.choice(USES), work.replace("AHEAD", r.choice(AHEAD)),
-                 "\n  ".join(sends))
+    now, later = r.choice(USES), r.choice(USES)
+    job = JOB % (USE % now, USE % later, work.replace("AHEAD", r.choice(AHEAD)), "\n  ".join(sends))
     (want, _), (got, is_reported) = run(folder, job, False), run(folder, job, True)
     if got == want:
         return "right"
-    if is_reported:
+    if is_reported or (now == USES[0] and differs_in_lookups(folder, want, got, retried)):
         return "warned"
     print(f"seed {seed}: {got} instead of {want}\n{job}")
     return "wrong"
