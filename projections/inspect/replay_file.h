@@ -93,7 +93,7 @@ int scratch_jump(struct store *s, const struct commit_span *to, struct err *e) L
 // Gets the id that the replay has given to the parked record named by journal row `n`, or 0.
 int scratch_parked(struct store *s, const struct replay_entry *n, int64_t *id,
                    struct err *e) LEAT_CHECKED;
-// Returns 1 if the replay's parked record `id` is blocked and has fewer tries than that, else 0.
+// Returns 1 if the replay's parked record `id` is blocked with fewer than `tries` tries, else 0.
 int scratch_is_blocked(struct store *s, int64_t id, int64_t tries, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -44,7 +44,7 @@ struct read_set {
     const struct ddl *ddl;
     bool *tables;    // for each table: the statement reads it or its history
     bool other;      // the statement reads a history table or a system table
-    bool is_unknown; // it counts as reading all tables, and `other` may be wrongly false
+    bool is_unknown; // all tables are marked, and `other` may be wrongly false
 };
 
 // Finds the tables that `sql` reads. A NULL or invalid statement counts as reading all of them.

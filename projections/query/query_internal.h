@@ -35,7 +35,7 @@ struct reader {
     bool awaits_repair;    // another SQLite may have computed the file's views and indexes
     bool read_partitioned; // the authorizer has seen a table that shards do not hold whole
     uint64_t reads;        // what the authorizer has seen, as in question.reads
-    uint64_t may_read;     // such bits for names that only sql_types can tell from a CTE
+    uint64_t may_read;     // bits as in question.reads, for names that may be those of CTEs
     const char *path;      // the file, if the reader has the plan of a job in this process
     const struct view_key_set *key_set; // the keys that VIEW_KEY_FUNCTION returns, or NULL
     struct bytes pinned; // the position of the commit that all runs see; BYTES_NULL: the newest

@@ -77,7 +77,7 @@ class Runs(NamedTuple):
     new: list  # likewise for the new version
     from_now: bool  # a reload has needed `from_now`, so stored results keep their old meaning
     before_idle: list  # each version's live run up to the last input before it takes over, or None
-    drained: list  # each version's live run to the end, but only with those inputs; or None
+    drained: list  # each version's live run without the inputs after it takes over, or None
 
 
 def is_expected(failure):

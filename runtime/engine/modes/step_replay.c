@@ -174,7 +174,7 @@ static void set_primary_action(struct step_replay *t, const struct input_part *p
 
     (void)hashmap_put(&t->primary.parked, primary_name(&row, &name), &v->parked);
     (void)hashmap_put(&t->primary.edits, primary_subject(&row, &name), &v->edited);
-    // The shadow has only edited the record, which awaits a later action.
+    // A shadow edits without a retry if the record awaits a later action, so declare one.
     if (!v->is_retried && bytes_is_null(v->parked.skipped)) {
         t->primary.is_continued = true;
         (void)hashmap_put(&t->primary.resolved, buf_bytes(&name), &t->primary.next_actions);

@@ -44,7 +44,7 @@ struct step_replay_outcome {
     int class; // if not 0, the record is parked with this error class instead of running
     char *message;
     bool decided;    // a shadow version skipped or edited the record right after parking it
-    bool is_retried; // that edit was followed by a retry
+    bool is_retried; // the shadow version has also retried the record that it edited
     struct primary_parked parked;
     struct bytes edited;
 };
@@ -52,7 +52,7 @@ struct step_replay_outcome {
 // An action on a parked record that a shadow version has repeated inside its step.
 struct step_replay_action {
     struct decision decision;
-    bool follows_retries; // the actions before it had let the record run
+    bool follows_retries; // due retries run first, since earlier actions may release the record
 };
 
 struct step_replay_position {

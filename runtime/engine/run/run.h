@@ -159,7 +159,7 @@ struct run {
 
     struct state *corrections; // their queue (output/corrections.h); NULL if the job had none
     bool has_corrections;      // the queue may have rows, so a step does nothing else
-    bool replays_corrections;  // the step repeats such a step, with or without its queue
+    bool replays_corrections;  // the step replays one that has only published corrections
     bool lists;                // this is the run of an output_listing
 
     struct delivery_buffer *deliveries; // the job owns it; NULL for a plan without sinks

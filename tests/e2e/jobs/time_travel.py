@@ -150,6 +150,20 @@ class TimeTravel(unittest.TestCase):
         self.refused(4, "different rows in totals",
                      "query", "select count(*) from totals", "--at", "in:0@1")
 
+    def test_a_shell_says_which_tables_are_not_rewound(self) -> None:
+        self.server = s = Server("--topic", "in=1")
+        os.mkdir(f"{s.folder}/tmp")
+        s.args.append(s.file("j.lua", """job "j" { version = 1 }
+            from "in" { time = "at" } :into(table "t" "k text primary key" { history = "1d" })"""))
+        self.enterContext(s)
+        self.path = f"{s.data}/jobs/j/1.db"
+        self.send(10)
+        sql, warning = "select count(*) n from t", "system tables are not rewound"
+        shell = self.leat("query", "--at", hour(9), "--csv", stdin=f"{sql};\n")
+        self.assertEqual(shell.out.split(), ["n", "0"])
+        self.assertIn(warning, shell.err)
+        self.assertNotIn(warning, self.leat("query", sql, "--at", hour(9)).err)
+
     def test_the_newest_backup_that_is_old_enough_is_used(self) -> None:
         vault = f"{self.server.folder}/backups"
         for numbers in (1, 2), (3, 4):
