@@ -107,7 +107,7 @@ endfunction()
 
 set(on_release LEAT=${CMAKE_SOURCE_DIR}/build/leat LEAT_BUILD_KIND=release)
 
-# The script's path is relative to the calling directory. PIP names a file in tests/clients with the
+# The script's path is relative to the calling directory. PIP names a file in tests/interop/clients with the
 # packages that it needs. By default, CI runs it on the optimised test build, and `make check-long`
 # under the sanitizers and on the release build.
 function(leat_outside_test name script)
@@ -117,7 +117,7 @@ function(leat_outside_test name script)
     endif()
     cmake_path(ABSOLUTE_PATH script NORMALIZE)
     if(O_PIP)
-        list(PREPEND script ${CMAKE_SOURCE_DIR}/tests/clients/with_newest_clients.py --from ${O_PIP})
+        list(PREPEND script ${CMAKE_SOURCE_DIR}/tests/interop/clients/with_newest_clients.py --from ${O_PIP})
     endif()
     set(test COMMAND ${O_LAUNCHER} /usr/bin/python3 ${script} ${O_UNPARSED_ARGUMENTS} AREA ${O_AREA})
     if(O_RANDOM_FAULTS)

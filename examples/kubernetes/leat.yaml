@@ -11,7 +11,7 @@
 #   kubectl -n leat exec leat-0 -- leat token add shop --query '*' --data /var/lib/leat
 #
 # THIS FILE HAS NEVER RUN ON KUBERNETES. It conforms to the schemas of Kubernetes 1.30.
-# tests/cluster/deployment.py runs its command, settings, probes and preStop hook as root in Linux
+# tests/e2e/cluster/deployment.py runs its command, settings, probes and preStop hook as root in Linux
 # namespaces, with names that resolve late. The image, the security context, the ownership of the
 # volumes, the services, the disruption budget and rolling updates are untested.
 apiVersion: v1

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// t:raw_records(topic), which only test builds have. It gives the generated jobs of tests/laws a
-// topic's records byte for byte, as {partition, offset, key, value, headers}.
+// t:raw_records(topic), which only test builds have. It gives the generated jobs of
+// tests/model/laws a topic's records byte for byte, as {partition, offset, key, value, headers}.
 // t:raw_records(sink, table) gives the rows that were appended in PostgreSQL, with JSON as values.
 // t:raw_records("sink:NAME") gives the accepted requests as {key, path, options, value, applied}.
 #include "scripts/testkit/trial_raw_records.h"

@@ -32,7 +32,7 @@ from table import Table, figure
 
 sys.path.insert(0, ROOT)
 
-from tests.clients.with_newest_clients import librdkafka as newest_library
+from tests.interop.clients.with_newest_clients import librdkafka as newest_library
 
 TIMES_STREAMS = 5
 SHARE_OF_OWN, SHARE_FROM_KEYS = 0.7, 100_000

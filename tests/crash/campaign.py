@@ -47,7 +47,7 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from tests.checker.broker_fault_injection import Down
+from tests.interop.checker.broker_fault_injection import Down
 from tests.crash.transaction_workload import Transactions
 from tests.support.disk import Disk, no_disk_here
 from tests.support.server import Server, leat, until

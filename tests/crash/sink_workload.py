@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A job with an HTTP sink and a PostgreSQL sink, and the invariants that faults must not break.
 
-The crash campaign (sink_faults.py) and the failover campaign (tests/cluster/sinks.py) share it.
+The crash campaign (sink_faults.py) and the failover campaign (tests/e2e/cluster/sinks.py) share it.
 
     complete   the receiver has accepted every input record
     ordered    a record first arrives only after the previous one of its key was accepted

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A workload of transactions and compacted records for campaign.py, checked by tests/checker.
+"""Transactions and compacted records for campaign.py, checked by tests/interop/checker.
 
 A transaction writes to up to four partitions, some compacted, and commits a group's offset.
 Segments are small, so that they constantly roll and are compacted. The clients send raw requests,
@@ -23,11 +23,15 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from tests.checker import find_history_anomalies, recording_kafka_clients, verifiable_records
-from tests.checker import operation_history as h
-from tests.checker.broker_fault_injection import Broker
-from tests.checker.history_index import Facts
-from tests.checker.workload_phases import CHECKER, Phases
+from tests.interop.checker import (
+    find_history_anomalies,
+    recording_kafka_clients,
+    verifiable_records,
+)
+from tests.interop.checker import operation_history as h
+from tests.interop.checker.broker_fault_injection import Broker
+from tests.interop.checker.history_index import Facts
+from tests.interop.checker.workload_phases import CHECKER, Phases
 from tests.support import raw_kafka
 from tests.support.kafka_wire_codec import Codec
 from tests.support.server import Server, until

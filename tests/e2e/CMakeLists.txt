@@ -21,6 +21,7 @@ set(options_http_requests PIP webhooks.txt)
 set(options_outbox_cleanup TIER faults)
 
 file(GLOB scripts CONFIGURE_DEPENDS */*.py)
+list(FILTER scripts EXCLUDE REGEX "/(cluster|console|external|upgrade)/[^/]+$") # they list their own
 foreach(script IN LISTS scripts)
     cmake_path(GET script STEM name)
     cmake_path(GET script PARENT_PATH directory)
@@ -78,3 +79,8 @@ leat_outside_tests(e2e connect/cdc.py connect/cdc_options.py connect/postgres_tr
                    sinks/postgres_tables.py
                    VARIANT newest_postgres WITH TIER platforms
                    LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-newest-postgres)
+
+add_subdirectory(cluster)
+add_subdirectory(console)
+add_subdirectory(external)
+add_subdirectory(upgrade)

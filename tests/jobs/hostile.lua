@@ -1,7 +1,7 @@
 -- Tests hostile or broken functions that misuse ctx: the record is parked promptly with the right
 -- class, nothing is written, and the records before and after it are processed.
 -- The tests of the time limit are named "time: ..." and run with a short one. The others are named
--- "other: ..." and run with a limit that they never reach (tests/integration/CMakeLists.txt).
+-- "other: ..." and run with a limit that they never reach (tests/unit/pipeline/CMakeLists.txt).
 job "hostile" { version = 1 }
 
 local rows = table "rows" [[

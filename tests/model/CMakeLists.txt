@@ -12,3 +12,8 @@ endforeach()
 # These trials are shorter, because those with the smallest memory budgets take quadratic time: each
 # record reloads all buffered records of its key.
 leat_add_test(model@look-back COMMAND test_model look-back {seed} 20 20000 TIER soak)
+
+add_subdirectory(laws)
+add_subdirectory(lifecycle)
+add_subdirectory(targets)
+add_subdirectory(views)

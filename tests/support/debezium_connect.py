@@ -6,7 +6,8 @@
         connect.crash()         # kill -9
         connect.start()         # continues from its stored offsets
 
-Maven fetches the jars of tests/debezium/java/pom.xml into build/debezium, or $LEAT_DEBEZIUM_JARS.
+Maven fetches the jars of tests/interop/debezium/java/pom.xml into build/debezium, or
+$LEAT_DEBEZIUM_JARS.
 """
 
 import json
@@ -42,7 +43,7 @@ class Connect:
                  settings: dict[str, str] | None = None, jvm: Iterable[str] = ()) -> None:
         """`settings` are added to each connector's configuration, and `jvm` to Java's options."""
         problem = kafka_jars.why_not() or kafka_jars.maven_package(
-            ROOT / "tests/debezium/java", BUILT, programs=False)
+            ROOT / "tests/interop/debezium/java", BUILT, programs=False)
         if problem:
             raise SystemExit(f"cannot run Debezium: {problem}")
         self.folder, self.pg = Path(server.folder), pg

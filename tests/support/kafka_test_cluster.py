@@ -32,7 +32,7 @@ from typing import Any, Self
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from tests.clients import with_newest_clients
+from tests.interop.clients import with_newest_clients
 from tests.support import kafka_jars
 from tests.support.kafka_fault_proxy import Fields, codec, port_of
 from tests.support.raw_kafka import Closed, Connection

@@ -6,7 +6,7 @@ import re
 import signal
 import subprocess
 
-from tests.cluster.namespaced_cluster import enter_namespaces
+from tests.e2e.cluster.namespaced_cluster import enter_namespaces
 from tests.support import runner
 from tests.support.disk import no_disk_here
 from tests.support.erasure import places, search

@@ -12,3 +12,5 @@ if(LEAT_SANITIZE STREQUAL "address,undefined")
     set_tests_properties(ubsan_control PROPERTIES PASS_REGULAR_EXPRESSION
                          "Sanitizer.*deliberate_overflow.c:10.*failed: exit code 1")
 endif()
+
+add_subdirectory(tsan)

@@ -12,10 +12,10 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
+from tests.e2e.upgrade.job_files import run
 from tests.support.ledger import paged_rows, pages
 from tests.support.runner import size
 from tests.support.server import Server, leat, main
-from tests.upgrade.job_files import run
 
 TABLES = """
 job "j" { edition = 4, shards = "by key" }

@@ -10,7 +10,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.clients.answers.kafka_parity_admin_requests import (
+from tests.interop.clients.answers.kafka_parity_admin_requests import (
     APPEND,
     BROKER,
     DELETE,
@@ -19,7 +19,7 @@ from tests.clients.answers.kafka_parity_admin_requests import (
     alter_body,
     describe_body,
 )
-from tests.clients.answers.kafka_parity_all_requests import (
+from tests.interop.clients.answers.kafka_parity_all_requests import (
     Fields,
     commit_body,
     fetch_body,
@@ -27,7 +27,7 @@ from tests.clients.answers.kafka_parity_all_requests import (
     offsets_body,
     produce_body,
 )
-from tests.clients.kafka_equivalence import Broker
+from tests.interop.clients.kafka_equivalence import Broker
 from tests.support.kafka_wire_codec import Codec
 from tests.support.raw_kafka import LOG_APPEND_TIME, Batch, batch, parse_batches
 from tests.support.server import ROOT, Server, main, until

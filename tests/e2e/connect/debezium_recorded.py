@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Replays the records of a real Debezium, in its three encodings, without Java or PostgreSQL.
 
-tests/debezium/compare.py --record stored them with the tables that it had found equal to the
-source. They have every built-in type, placeholders, key changes, truncates, DDL and repeats.
+tests/interop/debezium/compare.py --record stored them with the tables that it had found equal to
+the source. They have every built-in type, placeholders, key changes, truncates, DDL and repeats.
 """
 
 import sys
@@ -12,7 +12,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.debezium import recording
+from tests.interop.debezium import recording
 from tests.support.server import Server, main
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.cluster.records import directory, flip_a_bit, stored
+from tests.e2e.cluster.records import directory, flip_a_bit, stored
 from tests.support.cluster import Cluster, Node
 from tests.support.erasure import copy_of, forget, job_code, marker, places, purge, register
 from tests.support.server import Server, free_port, leat, main, until

@@ -158,7 +158,7 @@ class ResidentState(unittest.TestCase):
                 self.assertEqual(outcome(seed, "before_sealed_commit=drop@2"), plain)
 
     def test_negative_control(self):
-        """tests/integration/test_keyed.c has the control for the timers' index."""
+        """tests/unit/pipeline/test_keyed.c has the control for the timers' index."""
         self.assertNotEqual(outcome(2, "sessions_skip_indexing"), outcome(2, "plain"))
 
     def test_a_job_with_much_state_rarely_repeats_a_step(self):

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests jobs with shards in one server: partitions, the key check, restarts, reloads and versions.
 
-tests/external/sharded_jobs.py runs the class `OnAnyBackend` against an external cluster.
+tests/e2e/external/sharded_jobs.py runs the class `OnAnyBackend` against an external cluster.
 """
 import json
 import signal

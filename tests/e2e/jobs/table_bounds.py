@@ -61,7 +61,7 @@ class Case(unittest.TestCase):
         library, clock = (Path(self.server.folder, name) for name in ("clock.so", "clock"))
         if not library.exists():
             subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", library,
-                            Path(ROOT, "tests/lifecycle/machine_faults.c")], check=True)
+                            Path(ROOT, "tests/model/lifecycle/machine_faults.c")], check=True)
         clock.write_bytes(struct.pack("qq", self.days * DAY_S, 0))
         Path(self.server.data, "clock").unlink()
         asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"

@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests `leat backup` and `leat restore`: consistency, the repository, kills and corruption.
 
-tests/external/backup_restore.py tests jobs after a restore, and tests/crash/backups_under_load.py
-tests backups under load.
+tests/e2e/external/backup_restore.py tests jobs after a restore, and
+tests/crash/backups_under_load.py tests backups under load.
 """
 import itertools
 import json

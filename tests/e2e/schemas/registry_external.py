@@ -19,7 +19,7 @@ import confluent_kafka
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.external.secured_kafka import KEY_PASSWORD, make_certificates
+from tests.e2e.external.secured_kafka import KEY_PASSWORD, make_certificates
 from tests.support.mock_schema_registry import MockRegistry
 from tests.support.schema_validation_client import (
     INVALID_RECORD,

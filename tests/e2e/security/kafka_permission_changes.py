@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """Permissions of Kafka requests beyond a single request: revocation, fetch sessions, subscriptions,
-producer ids and the audit trail. tests/clients/kafka_permissions.py has the error codes."""
+producer ids and the audit trail. tests/interop/clients/kafka_permissions.py has the error codes."""
 
 import contextlib
 import json

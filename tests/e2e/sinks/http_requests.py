@@ -4,7 +4,7 @@
 
 The reference library of Standard Webhooks verifies the signatures:
 
-    tests/clients/with_newest_clients.py --from webhooks.txt THIS_FILE
+    tests/interop/clients/with_newest_clients.py --from webhooks.txt THIS_FILE
 """
 import json
 import re

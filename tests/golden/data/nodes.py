@@ -20,7 +20,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.cluster.metadata import SecuredNode, register
+from tests.e2e.cluster.metadata import SecuredNode, register
 from tests.golden.data import folders
 from tests.support.cluster import Cluster
 from tests.support.cluster_job_case import job_code, node_has_copy

@@ -5,7 +5,7 @@
     tests/golden/data/queues.py LEAT NAME      writes NAME.tar.gz, with that binary
 
 The number in NAME is the version of DELIVERY_RECORD, and 0 is from leat 0.2.0, which stores none.
-tests/upgrade/queued_deliveries.py opens them.
+tests/e2e/upgrade/queued_deliveries.py opens them.
 """
 import os
 import sqlite3

@@ -1,5 +1,6 @@
 -- SPDX-License-Identifier: Apache-2.0
--- The changes that sinks get from changelogs. tests/laws/receiver_runs.py combines them at random.
+-- The changes that sinks get from changelogs. tests/model/laws/receiver_runs.py combines them at
+-- random.
 job "row_changes" { edition = 4 }
 
 local parts = table "parts" [[ id integer primary key, name text ]]

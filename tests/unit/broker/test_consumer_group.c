@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Tests the timeouts and limits of a consumer group, with a fake clock. See tests/sim for
-// randomized schedules, and tests/clients/kip848_raw_requests.py for request sequences.
+// Tests the timeouts and limits of a consumer group, with a fake clock. See tests/fault/sim for
+// randomized schedules, and tests/interop/clients/kip848_raw_requests.py for request sequences.
 #include "tests/unit/broker/broker_tests.h"
 
 #include "runtime/base/heap.h"

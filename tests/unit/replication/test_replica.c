@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Tests the replica with real SQLite files and the real capture, over a log in memory. Most tests
-// step it without threads. tests/sim/replication_sim.c covers the interleavings.
+// step it without threads. tests/fault/sim/replication_sim.c covers the interleavings.
 //
 //   test_replica record DIR    writes a directory for tests/golden/replication, after a new format
 //   LEAT_STATE_MB=1024         the size of the state in the test with threads, which prints times

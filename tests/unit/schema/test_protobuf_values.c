@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Tests the Protobuf codec where it has rules of its own: job values, errors, limits, framing and
-// schema evolution. tests/conformance/protobuf compares the rest with Google's library.
+// schema evolution. tests/interop/conformance/protobuf compares the rest with Google's library.
 #include "tests/unit/schema/avro_fixture.h"
 
 #include <time.h>

@@ -204,8 +204,8 @@ static void expect_frame(const struct wire_message *m, int version)
 
     snprintf(prefix, sizeof prefix, "%s %d ", m->name, version);
     if (check_lines(GOLDEN "java.txt", prefix, check_message) != 1)
-        fail_msg("%s v%d has no golden frame: run tests/clients/run --record kcat produce", m->name,
-                 version);
+        fail_msg("%s v%d has no golden frame: run tests/interop/clients/run --record kcat produce",
+                 m->name, version);
 }
 
 static void test_every_served_version_has_frames(void **state)

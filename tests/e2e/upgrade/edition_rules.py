@@ -1,0 +1,383 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Each rule of an edition holds from that edition on, and earlier editions keep their behaviour."""
+import re
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.e2e.upgrade.job_files import noted_rules, run
+from tests.support.server import ROOT, leat, main
+
+# The rule, a job, its input, and the assertions that hold only without the rule, and only with it.
+CASES = [
+    ("time-notation",
+     """from "in" { schema = schema "s" { at = "time", more = { at = "time" } } }
+          :map(function(v) return { a = v.at, b = v.more.at } end) :to "out" """,
+     't:send("in", { at = "2020-01-01T10:00:00Z", more = { at = "2020-01-01" } })',
+     't:expect("out", { { a = 1577872800000, b = 1577836800000 } })',
+     't:expect("out", { { a = "2020-01-01T10:00:00Z", b = "2020-01-01" } })'),
+    ("nulls", 'from "in" :select { "id", "x" } :into(rows)',
+     't:send("in", { id = 1, x = 5 }) t:send("in", { id = 1, x = null })',
+     't:rows("select x from rows", { { x = 5 } })',
+     't:rows("select x from rows", { { x = null } })'),
+    ("nulls",
+     """from "in" :join(rows, { on = "id", as = "r", kind = "left" })
+          :into(table "u" [[ id integer primary key, x integer default 7 ]],
+                { id = "id", x = "r.x" })""",
+     't:send("in", { id = 1 })',
+     't:rows("select x from u", { { x = 7 } })', 't:rows("select x from u", { { x = null } })'),
+    *(("nulls", f"""from "in" :by "id" {operators}
+                     :map(function(v) return {{ has = has({field}, "x") }} end) :to "out" """,
+       't:send("in", { id = 1, x = null }) ' * 2,
+       't:expect("out", { {}, { has = false } })', 't:expect("out", { {}, { has = true } })')
+      for operators, field in (
+          ("", "copy(v)"), (':lag { x = "x" }', "v"),
+          (':aggregate { t = top(3, "id", { "x" }) } :changes()', "v.t[1]"),
+          (""":process { on = function(v, ctx)
+                local was = ctx.state.v ctx.state.v = v return was or v end }""", "v"))),
+    ("http-bodies", 'from "in" { format = "text" } :http "web"', 't:send("in", "<a/>")',
+     't:requests("web", { { body = { text = "<a/>" } } })',
+     't:requests("web", { { body = "<a/>" } })'),
+    ("expiry-deletions",
+     """from "in" :by "id" :aggregate({ n = count() }, { ttl = "1m" }) :changes()
+          :select { "n", was = "$old.n" } :to "out" """,
+     't:send("in", { id = 1 }) t:advance "1h" t:send("in", { id = 1 })',
+     't:expect("out", { { n = 1 }, { n = 1 } })',
+     't:expect("out", { { n = 1 }, { n = null, was = 1 }, { n = 1 } })'),
+    ("exact-time-keys", 'from "in" :into(table "u" [[ at time primary key ]])',
+     't:send("in", { at = "2020-01-01T10:00:00.123456Z" })',
+     't:rows("select at from u", { { at = 1577872800123 } })',
+     't:parked { { class = "key" } }'),
+    ("row-holds", 'from "in" :into(rows)',
+     't:send("in", { id = 1, x = -1 }, { key = "a" }) t:send("in", { id = 1 }, { key = "b" })',
+     't:parked { { key = "a" } }', 't:parked { { key = "a" }, { key = "b" } }'),
+    ("event-types",
+     """local thing = entity "thing" { evolve = function() end }
+        thing:command "make" { create = true, params = { price = "decimal(9,2)" },
+          decide = function(c, s, ctx) ctx:event("Made", c) end }
+        thing:events() :map(function(e) return { is_text = type(e.data.price) == "string" } end)
+          :to "out" """,
+     't:command("make", { id = "a", price = 9.5 })',
+     't:expect("out", { { is_text = true } })', 't:expect("out", { { is_text = false } })'),
+    ("sink-changes", 'from "in" { changelog = true } :http("web", { key = "mail" })',
+     't:send("in", { mail = "a" }, { key = "1" }) t:send("in", { mail = "b" }, { key = "1" })',
+     't:requests("web", { { key = "a" }, { key = "b" } })',
+     't:requests("web", { { key = "a" }, { key = "a", body = null }, { key = "b" } })'),
+    *(("unique-conflicts",
+       f"""local user = entity "user" {{ evolve = function() end }}
+          user:command "add" {{ create = true, decide = function(c, s, ctx) ctx:event "Added" end }}
+          local u = table "u" [[ id text primary key, type text unique ]]
+          user:events() :select {{ "id", "type" }} {write}""",
+       't:command("add", { id = "a" })',
+       't:command("add", { id = "b" }, { status = 500, code = "constraint" })',
+       't:command("add", { id = "b" }, { status = 409, code = "not_unique", version = 0,'
+       ' columns = { "u.type" } }) t:parked {} t:expect("j.events", { { id = "a" } }) t:rebuild()')
+      for write in (
+          ":into(u)", ":map(function(e, ctx) ctx.db.u:insert(e) end)",
+          """:by "id" :aggregate { type = last "type" } :into(u)""",
+          """:map(function(e, ctx) ctx.db:sql("insert into u values (:id, 'x')", e) end)""")),
+    ("set-tombstones",
+     """from.outbox { name = "in", sqlite = "app.db", table = "outbox", value = "payload" }
+          :set { kind = "$header.eventType" } :to "out" """,
+     't:send("in", { id = "e", aggregatetype = "a", aggregateid = "1", type = "T",'
+     ' payload = null })',
+     't:expect("out", { { kind = "T" } })', 't:expect("out", { null })'),
+    ("declared-units",
+     """from "in" { format = "debezium" }
+          :postgres("pg", { table = "log", columns = "id integer, at time" })""",
+     't:send("in", { op = "c", after = { id = 1, at = 1767225600000 } }, { key = { id = 1 } })',
+     't:parked {}', 't:parked { { topic = "in" } }'),
+    ("unpacked-any",
+     """from "in" { proto = "box.proto" } :map(function(v)
+          local n = 0 for _ in pairs(v.any) do n = n + 1 end
+          return { n = n, url = v.any.type_url } end) :to "out" """,
+     't:send("in", { any = { ["@type"] = "x/Box" } })',
+     't:expect("out", { { n = 2, url = "x/Box" } })',
+     't:expect("out", { { n = 3, url = "x/Box" } })'),
+    ("text-as-bytes", 'from "in" :to("out", { proto = "seal.proto" })',
+     't:send("in", { mark = "YW5u" })',
+     't:expect("out", { { mark = "ann" } })', 't:expect("out", { { mark = "YW5u" } })'),
+    ("nulls", 'from "in" :map(function(v) return { id = v.id, x = v.x } end) :into(rows)',
+     't:send("in", { id = 1, x = 5 }) t:send("in", { id = 1, x = null })',
+     't:rows("select count(x) as n from rows", { { n = 1 } })',
+     't:rows("select count(x) as n from rows", { { n = 0 } })'),
+    ("nested-json",
+     """from "in" :into(table "u" [[ id integer primary key, j json ]])
+        query "q" { sql = "select json_array(j) as a from u", json = { "a" } }""",
+     't:send("in", { id = 1, j = { 5 } })',
+     't:query("q", {}, { { a = { "[5]" } } })', 't:query("q", {}, { { a = { { 5 } } } })'),
+    ("result-types",
+     'from "in" :into(rows) query "q" { sql = "select json_array(id > 0) as a from rows" }',
+     't:send("in", { id = 1 })',
+     't:query("q", {}, { { a = "[1]" } })', 't:query("q", {}, { { a = { true } } })'),
+    ("computed-affinity",
+     """from "in" :into(rows) view "v" "select id + 4 as n from rows"
+        query "q" { sql = [[ select n from v where n = '"5"' ->> '$' ]] }""",
+     't:send("in", { id = 1 })', 't:query("q", {}, {})', 't:query("q", {}, { { n = 5 } })'),
+    ("change-times",
+     """from "in" :time "$time + 5" :into(rows)
+        rows:changes() :select { after = "$time % 1000" } :to "out" """,
+     't:send("in", { id = 1 })',
+     't:expect("out", { { after = 0 } })', 't:expect("out", { { after = 5 } })'),
+    *(("binary-keys",
+       f'from "in" :map(function(v, ctx) return {{ id = "n-" .. {part} }} end) :to "out"',
+       r't:send("in", { x = "YWI=" }, { key = "\xffab", headers = { h = "\xffab" } })',
+       't:expect("out", { { id = "n-ab" } })', 't:expect("out", { { id = "bi1hYg==" } })')
+      for part in ("ctx.key:sub(2)", "string.sub(ctx.headers.h, 2)", "unbase64(v.x)")),
+]
+# The other rules, and the scripts that test them.
+ELSEWHERE = {"captured-decimals": "tests/e2e/connect/cdc_types.py",
+             "complete-results": "tests/e2e/api/complete_results.py",
+             "exact-targets": "tests/e2e/sinks/postgres_tables.py",
+             "money-amounts": "tests/e2e/upgrade/stored_editions.py",
+             "steady-expiry": "tests/e2e/jobs/commit_pacing.py",
+             "string-arithmetic": "tests/e2e/upgrade/edition_rules.py",
+             "free-constant-keys": "tests/e2e/upgrade/constant_keys.py"}
+SINCE = {name: int(since) for name, since in re.findall(
+    r'=\s+\{"([a-z-]+)",\s+(\d+),', (ROOT / "runtime/plan/editions/editions.c").read_text())}
+
+
+def job(body, test="", settings=""):
+    return f"""job "j" {{ {settings} }}
+        local rows = table "rows" [[ id integer primary key, x integer check (x > 0) ]]
+        {body}
+        test("it", function(t) {test} end)"""
+
+
+class Rules(unittest.TestCase):
+    def test_each_rule_begins_with_its_edition(self):
+        for rule, body, records, without, following in CASES:
+            for edition in 2, 3, 4:
+                follows = edition >= SINCE[rule]
+                with self.subTest(rule=rule, edition=edition, job=body):
+                    for assertion, holds in (without, not follows), (following, follows):
+                        run("test", job(body, f"{records} {assertion}"), "--edition", edition,
+                            code=0 if holds else 1)
+                    self.assertEqual(rule in noted_rules(job(body), edition), not follows)
+
+    def test_each_rule_has_a_test_and_a_row_in_the_manual(self):
+        self.assertEqual({case[0] for case in CASES} | set(ELSEWHERE), set(SINCE))
+        for rule, script in ELSEWHERE.items():
+            self.assertIn(rule, (ROOT / script).read_text())
+        for rule, since in SINCE.items():
+            self.assertIn(f"| `{rule}` | {since} |", (ROOT / "docs/jobs/editions.md").read_text())
+
+    def test_string_arithmetic_is_an_error(self):
+        body = """local one = "1" + 0
+            from "in" :map(function(v) return { x = v.x + one } end) :to "out" """
+        for edition, outcome in ((3, 'expect("out", { { x = 3 } })'),
+                                 (4, 'parked { { class = "type" } }')):
+            run("test", job(body, 't:send("in", { x = "2" }) t:' + outcome), "--edition", edition)
+
+    def test_complete_results_names_the_queries_that_could_be_cut(self):
+        for query, is_named in (
+                ('sql = "select * from rows"', True),
+                ('sql = "select * from rows where id = 1 or x = 1"', True),
+                ('sql = "select x, count(*) from rows group by x"', True),
+                ('sql = "select count(*) over () from rows"', True),
+                ('sql = "select b.* from rows a join rows b using (x) where a.id = 1"', True),
+                ('params = { n = "integer" }, sql = "select * from rows limit :n"', True),
+                ('params = { n = "integer" }, sql = "select * from rows where id = :n"', False),
+                ('sql = "select b.* from rows a join rows b on b.id = a.x where a.id = 1"', False),
+                ('sql = "select sum(x) from rows union all select 1"', False),
+                ('sql = "select * from rows limit 5000"', False),
+                ('sql = "select * from rows", merge = "select count(*) from rows"', False),
+                ('sql = "select * from rows", one = true', False),
+                ('sql = "select * from rows", rows = "all"', False),
+                ('sql = "select * from rows", page = "id"', False)):
+            text = job(f'from "in" :into(rows) query "my_query" {{ {query} }}')
+            self.assertEqual("my_query" in run("check", text, "--edition", 3).err, is_named, query)
+            self.assertNotIn("complete-results", noted_rules(text, 4))
+
+    def test_exact_targets_are_noted_for_mirrors_and_appends(self):
+        for sink in ("", 'rows:postgres "pg"',
+                     'from "b" :postgres("pg", { table = "log", columns = "id integer" })'):
+            for edition in 3, 4:
+                noted = noted_rules(job('from "in" :into(rows) ' + sink), edition)
+                self.assertEqual("exact-targets" in noted, bool(sink) and edition == 3)
+
+    def test_binary_keys_are_noted_only_where_they_may_change(self):
+        body = 'from "in" :map(function(v, ctx) return { id = %s } end) :to "out" %s'
+        for value, comment in ("ctx.key", ""), ("v.x:sub(2)", ""), ("ctx.key:sub(2)", "-- bytes"):
+            self.assertNotIn("binary-keys", noted_rules(job(body % (value, comment)), 3))
+        test = r"""t:send("in", {}, { key = "\xffab" }) t:expect("out", { { id = "YWI=" } })"""
+        run("test", job(body % ("ctx.key:sub(2)", "-- bytes"), test), "--edition", 3)
+
+    def test_a_null_that_cannot_be_restored_gets_a_warning(self):
+        into = 'from "in" %s :map(function(v, ctx) %s end) :into(rows)'
+        some = "local r = { id = v.id } if %s then r.x = v.x end return r"
+        for source, code, is_warned in (
+                ("", "return { id = v.id, x = v.x }", False),
+                ("", some % "v.x", False), ("", some % "v.x ~= nil", False),
+                ("", some % "v.y", True), ("", some % "has(v, 'x')", True),
+                ('{ schema = schema "s" { id = "integer", x = "integer", y = "bool" } }',
+                 some % "v.y", False),
+                ("", "if v.y then return { id = 1 } end return { id = 1, x = v.x }", True),
+                ("", "local r = { id = 1 } ctx:emit(r) r.x = v.x ctx:emit(r)", True),
+                ("", "local r = { id = 1, x = v.x } if v.y then r.x = nil end return r", True),
+                ("", "for _, i in ipairs(v.l) do ctx:emit { id = i.id, x = i.x } end", True),
+                ("", "ctx.db.rows:put(ctx.db.rows:get(1) or { id = 1, x = v.x })", False),
+                ("", "local r = ctx.db.rows:get(1) r.x = v.x ctx.db.rows:put(r)", True)):
+            with self.subTest(code):
+                out = run("check", job(into % (source, code), settings="edition = 3")).out
+                self.assertEqual("rows.x keeps its old value" in " ".join(out.split()), is_warned)
+
+    def test_a_null_that_takes_a_longer_way_gets_a_warning(self):
+        def mapped(code, source="", into=":into(rows)"):
+            return f'from "in" {source} :map(function(v, ctx) {code} end) {into}'
+
+        def stored(write, read="ctx.state.x"):
+            return f"""from "in" :process {{
+                on = function(v, ctx) {write} ctx:timer("t", ctx.time + 1) end,
+                timer = function(_, ctx) return {{ id = ctx.key, x = {read} }} end }} :into(rows)"""
+
+        typed = '{ schema = schema "s" { id = "integer", y = "integer?" } }'
+        other = ' table "u" [[ id integer primary key, a integer, b integer not null ]]'
+        changelog = "{ changelog = true }"
+        loop = "local r = %s for k, x in pairs(v) do r[k] = %s end "
+        listed = "local r = {} for _, k in ipairs { 'id', 'x' } do r[k] = %s end return r"
+        some = "local r = { id = v.id } if v.y then r.x = v.x end return r"
+        joined = """from "left" :join(%s, { as = "r", within = { "0s", "1m" } })
+                      :into(rows, { id = "id", x = "r.x" })"""
+        for text, is_warned in (
+                (mapped("return with(v, { x = v.y })"), True),
+                (mapped("return with(v, { x = v.y })", typed), False),
+                (mapped("return with(v, { x = v.y or nil })"), False),
+                (mapped("return with(v, { x = v.x })"), False),
+                (mapped("return with(v.old, { x = v.x })"), True),
+                (mapped(loop % ("{}", "x") + "return r"), True),
+                (mapped(loop % ("{}", "x or null") + "return r"), True),
+                (mapped(loop % ("copy(v)", "x") + "return r"), False),
+                (mapped(loop % ("{}", "x") + "ctx.db.rows:put(r)", into=""), True),
+                (mapped(loop % ("{}", "x") + "return r", into=':to "out"'), False),
+                (mapped(listed % "v[k]"), True), (mapped(listed % "v[k] or null"), False),
+                (stored("ctx.state.x = v.x"), True), (stored("ctx.state.x = v.x or null"), True),
+                (stored("ctx.state = { x = v.y }"), True),
+                (stored("ctx.state.last = v", "ctx.state.last.x"), True),
+                (stored("ctx.state.x = v.x", "ctx.state.x or null"), False),
+                (stored("ctx.state.x = (ctx.state.x or 0) + v.x"), False),
+                (stored("if v.x then ctx.state.x = v.x end"), False),
+                (mapped("return { id = 1, x = ctx.db.u:get(1).a }") + other, True),
+                (mapped("return { id = 1, x = ctx.db.u:get(1).b }") + other, False),
+                (mapped("return { id = 1, x = ctx.db.rows:get(1).x }"), False),
+                (joined % mapped(some, into=""), True),
+                (mapped("return { id = v.id, a = { b = v.x } }",
+                        into=':select { "id", c = "a" } :into(rows, { id = "id", x = "c.b" })'),
+                 True),
+                (mapped(some, changelog), False),
+                (mapped(some, changelog) + ' from "more" :into(rows)', True)):
+            with self.subTest(text):
+                out = run("check", job(text, settings="edition = 3")).out
+                self.assertEqual("the column rows.x" in " ".join(out.split()), is_warned, out)
+
+    def test_a_computed_null_that_is_lost_gets_a_warning(self):
+        for value, is_warned in (("lower(v.x)", False), ("v.x and v.x:lower()", False),
+                                 ("v.x and v.x:match 'a'", True), ("round(v.x, v.y)", True),
+                                 ("v.x and v.x:match 'a' or nil", False),
+                                 ("round(v.x, v.y) or null", False)):
+            with self.subTest(value):
+                code = f"return {{ id = 1, x = {value} }}"
+                text = f'from "in" :map(function(v) {code} end) :into(rows)'
+                out = run("check", job(text, settings="edition = 3")).out
+                self.assertEqual("the column rows.x" in " ".join(out.split()), is_warned, out)
+
+    def test_one_warning_names_all_lost_nulls(self):
+        text = """from "in" :map(function(v)
+                    if v.k then return { id = 1, a = v.a } end return { id = 1, b = v.b, c = v.d }
+                  end) :into(table "u" [[ id integer primary key, a text, b text, c text ]])"""
+        out = " ".join(run("check", job(text, settings="edition = 3")).out.split())
+        self.assertIn("u.a keeps its old value. A null is also lost from b (u.b), d (u.c).", out)
+
+    def test_a_null_that_an_event_omits_gets_a_warning(self):
+        text = """local e = entity "e" { evolve = function() end }
+                  e:command "set" { params = { x = "%s" }, decide = function(p, s, ctx) %s end }
+                  e:events() %s"""
+        mapped = ":map(function(v) return { id = 1, x = v.data.x%s } end) :into(rows)"
+        copied = 'ctx:event("Set", { x = p.x })'
+        for kind, code, reader, is_warned in (
+                ("integer?", copied, mapped % "", True),
+                ("integer?", copied, ':select { id = "1", "data.x" } :into(rows)', True),
+                ("integer?", 'ctx:event("Set", { x = abs(p.x) })', mapped % "", True),
+                ("integer", copied, mapped % "", False),
+                ("integer?", copied, mapped % " or null", False),
+                ("integer?", copied, ':to "out"', False),
+                ("integer?", f"if p.x then {copied} end", mapped % "", False),
+                ("integer?", 'ctx:event("Set", p)', mapped % "", False),
+                ("integer?", 'ctx:event("Set", with(p, { x = abs(p.x) }))', mapped % "", False),
+                ("integer?", 'ctx:event("Set", { x = p.x or null })', mapped % "", False),
+                ("integer?", 'ctx:event("Set", { y = p.x })', mapped % "", False)):
+            with self.subTest(kind=kind, code=code, reader=reader):
+                out = run("check", job(text % (kind, code, reader), settings="edition = 4")).out
+                self.assertEqual("the event omits it" in " ".join(out.split()), is_warned, out)
+
+    def test_a_function_that_is_too_large_to_rewrite_loads(self):
+        def names(prefix):
+            return ", ".join(f"{prefix}{i}" for i in range(127))
+
+        wide = "string.char(" + ", ".join(["65"] * 251) + ")"
+        loop = "for _ = 1, 1 do if " + "v == 1 or " * 14000 + "false then v = 2 end end"
+        for before, body, after in (
+                ("", wide, ""), ("", loop, ""),
+                (f"local {names('a')} local function make() local {names('b')} ",
+                 f"local _ = {{ {names('a')}, {names('b')} }}", "return f end local f = make()")):
+            text = job(f"""{before} local function f(v) {body}
+                             return (function() return v end)(), v == 1 end {after}
+                           from "in" :map(function(v) return {{ x = f(v.x) }} end) :to "out" """,
+                       't:send("in", { x = 5 }) t:expect("out", { { x = 5 } })', "edition = 3")
+            self.assertIn("job.lua:3 is so large", run("check", text).out)
+            run("test", text)
+
+    def test_the_types_of_stored_events_are_read(self):
+        leat("test", ROOT / "tests/golden/event-types-1.lua")
+
+    def test_binary_data_is_written_alike_in_every_edition(self):
+        for source in ('from "in" :select { mark = "unhex(x)" }',
+                       'from "in" { format = "bytes" } :select { mark = "bytes" }',
+                       'from "in" { proto = "seal.proto" }',
+                       'from "in" :join(table "u" [[ id integer primary key, b BLOB ]], '
+                       '{ on = "id", as = "u" }) :select { mark = "u.b" }'):
+            body = source + ' :to("out", { proto = "seal.proto" })'
+            self.assertNotIn("text-as-bytes", noted_rules(job(body), 3))
+        body = """from "in" :select { mark = "coalesce(unhex(x), y)" }
+            :to("out", { proto = "seal.proto" })"""
+        self.assertIn("text-as-bytes", noted_rules(job(body), 3))
+
+    def test_a_required_column_gets_its_default_in_every_edition(self):
+        body = """from "in" :join(rows, { on = "id", as = "r", kind = "left" })
+            :select { "id", tier = "r.x", fee = "r.x" }
+            :into(table "u" [[ id integer primary key, tier integer not null default 3,
+                               fee decimal(9,2) not null default 150 ]])"""
+        test = """t:send("in", { id = 1 })
+                  t:rows("select tier, fee from u", { { tier = 3, fee = "1.50" } })"""
+        for edition in 2, 3, 4:
+            run("test", job(body, test), "--edition", edition)
+
+    def test_entities_and_sagas_keep_their_order_in_every_edition(self):
+        for edition in 2, 4:
+            leat("test", *(ROOT / "tests/jobs/entities").glob("*.lua"), "--edition", edition)
+
+    def test_only_an_assumed_edition_that_matters_is_warned_of(self):
+        body, warning = 'from "in" :select { "id" } :into(rows)', "assuming edition 3"
+        for command in "check", "test":
+            self.assertIn(warning, run(command, job(body), "--strict").err)
+            self.assertNotIn(warning, run(command, job(body), "--edition", 3).err)
+            self.assertNotIn(warning, run(command, job(body, settings="edition = 3")).err)
+        self.assertEqual(run("check", 'job "j" {} from "in" :to "out"').err, "")
+
+    def test_settings_that_cannot_apply_are_refused(self):
+        for settings, message in (
+                ("edition = 5", "only the editions 2 to 4"), ("edition = 1", "only the editions"),
+                ("edition = 4294967300", "edition"), ('edition = "4"', "edition"),
+                ("errors = { hold_constant_keys = false }", "needs edition = 4"),
+                ('edition = 4, errors = { hold_constant_keys = true, park = "record" }', "park")):
+            with self.subTest(settings):
+                refused = run("check", job('from "in" :into(rows)', settings=settings), code=1)
+                self.assertIn(message, refused.err)
+        self.assertIn("from 2 to 4", run("check", job(""), "--edition", 9, code=2).err)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,286 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Rolling upgrades under load lose nothing, stop no job, and can be undone until the level rises.
+
+LEAT_BEFORE names a binary of the previous release, for the class PreviousRelease.
+"""
+import os
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.cluster import Cluster
+from tests.support.failover_cluster import FailoverCluster
+from tests.support.numbered_load import Load
+from tests.support.runner import needs_test_build
+from tests.support.server import Server, binary, leat, main, until
+
+JOB = """job "j" { version = 1 }
+local events = from "events"
+events :into(table "t" [[ i integer primary key ]])
+events :to "copies"
+view "v" [[ select i % 7 as k, count(*) as n from t group by 1 ]] { materialized = true, key = "k" }
+query "total" { sql = "select coalesce(sum(n), 0) as n from v" }
+"""
+SHARDED = """job "s" { version = 1 }
+from "keyed" :aggregate { n = count() } :into "counts"
+query "total" { sql = "select sum(n) as n from counts", merge = "select sum(n) as n from rows" }
+"""
+PARKING = """job "p" { version = 1 }
+from "events" :map(function(r) assert(r.i >= 0, "negative") return r end) :to "copies"
+"""
+DECLARED = JOB.replace("version = 1", "version = 1, edition = 4")
+TOPICS = "--topic", "events=1", "--topic", "copies=1", "--topic", "keyed=2"
+KAFKA = """return { broker = { ["group.min.session.timeout.ms"] = 100,
+                               ["group.initial.rebalance.delay.ms"] = 0 } }"""
+
+
+def command(process, *args):
+    return leat(*args, "--data", process.data, code=None)
+
+
+def level(process):
+    return process.get("/status").json["level"]
+
+
+def total(process, job="j"):
+    answer = process.get(f"/q/{job}/total")
+    return answer.json[0]["n"] if answer.status == 200 else -1
+
+
+def install(process, program, *args):
+    """Stops the process, and chooses the binary and the further options of its next starts."""
+    process.terminate()
+    process.command = lambda: [program, *type(process).command(process)[1:], *args]
+
+
+class Hosting(unittest.TestCase):
+    def create_cluster(self, jobs, *args):
+        self.group = Cluster(*TOPICS, *args, jobs=jobs)
+        self.addCleanup(self.group.close)
+        self.processes = self.brokers = self.group.nodes
+        self.owner = self.broker = self.group.leader
+
+    def create_replicas(self, jobs, *args):
+        kafka = self.enterContext(Server(*TOPICS, settings=KAFKA))
+        self.group = self.enterContext(FailoverCluster(kafka.address, jobs, "--standby", *args))
+        self.processes, self.brokers = [self.group.add(), self.group.add()], [kafka]
+        self.owner, self.broker = lambda: self.group.owner("j"), lambda: kafka
+
+    def start(self):
+        if isinstance(self.group, Cluster):
+            self.group.start()
+        for process in self.processes:
+            if not process.is_running():
+                process.start()
+
+    def until(self, what, condition):
+        return until(lambda: f"{what}:\n{self.group.traces()}", condition)
+
+    def succeeds(self, process, *args):
+        self.until(args, lambda: command(process, *args).code == 0)
+
+    def is_refused(self, process, message, *args):
+        self.until(message, lambda: message in " ".join(command(process, *args).err.split()))
+
+    def runs_edition(self, edition):
+        self.until(f"edition {edition} runs",
+                   lambda: self.owner().job("j").get("edition") == edition)
+
+
+class OneRelease(Hosting):
+    def test_a_new_deployment_has_the_newest_level(self):
+        for create in self.create_cluster, self.create_replicas:
+            create({"j.lua": DECLARED})
+            self.start()
+            self.runs_edition(4)
+            self.until("all have it", lambda: {level(p) for p in self.processes} == {2})
+            self.group.close()
+
+    def test_a_new_job_waits_for_a_held_level(self):
+        for create in self.create_cluster, self.create_replicas:
+            create({"j.lua": JOB}, "--hold-level", "--edition", "4")
+            self.start()
+            self.until("it waits", lambda: "leat nodes raise" in self.owner().job("j")["why"])
+            self.succeeds(self.processes[-1], "nodes", "raise")
+            if create == self.create_replicas:  # nothing else would remember it after a crash
+                self.assertEqual({level(p) for p in self.processes}, {2})
+            self.runs_edition(4)
+            self.group.close()
+
+    def test_a_new_process_does_not_raise_a_level_that_another_holds(self):
+        self.create_replicas({"j.lua": JOB})
+        install(self.processes[0], binary(), "--hold-level")
+        self.processes[0].start()
+        self.runs_edition(3)
+        new = self.group.start(jobs={"j.lua": JOB, "n.lua": DECLARED.replace('"j"', '"n"')})
+        self.until("it is refused twice", lambda: new.trace().count("leat nodes raise") > 1)
+        self.assertEqual(level(new), 1)
+
+    def test_shards_cannot_get_different_editions(self):
+        self.create_replicas({"s.lua": SHARDED}, "--shards", "s=2", "--edition", "4")
+        process = self.processes[0].start()
+        self.until("it is refused", lambda: "declare edition = 4" in process.trace())
+
+    def test_a_level_of_a_later_release_is_refused(self):
+        self.create_replicas({"j.lua": JOB})
+        process = self.processes[0].start()
+        process.terminate()
+        Path(process.data, "level").write_text("99\n")
+        self.assertIn("feature level 99", process.refused())
+
+    def restart_with_an_edition(self, **env):
+        self.create_replicas({"j.lua": JOB})
+        process = self.processes[0].start()
+        self.until("it is submitted", Path(process.data, "jobs/j/submitted").exists)
+        self.until("it runs", lambda: total(process) == 0)
+        process.terminate()
+        process.file("j.lua", DECLARED)
+        process.env = env
+        process.start()
+        return self.until("it runs", lambda: process.job("j").get("edition"))
+
+    def test_a_changed_file_that_needs_a_higher_level_leaves_the_deployed_code_running(self):
+        self.assertEqual(self.restart_with_an_edition(), 3)
+        self.processes[0].wait_job("j", lambda job: "feature level 2" in job["note"])
+
+    def test_only_views_that_level_1_refuses_need_a_higher_level(self):
+        job = JOB + 'view "one" [[ select count(*) as n from t ]] { materialized = true }\n'
+        pairs = """view "pairs" [[ select %s from (select i, i from t) s ]]
+          { materialized = true, key = "i" }"""
+        listed = """view "listed" "select value from json_each('[]')"
+          query "listed" { sql = "select * from listed" }"""
+        self.create_replicas({"j.lua": job + listed + pairs % "*"})
+        process = self.processes[0].start()
+        self.until("it is submitted", Path(process.data, "jobs/j/submitted").exists)
+        self.until("it runs", lambda: total(process) == 0)
+        self.assertEqual(level(process), 1)
+        for changed in (job.replace(', key = "k"', ""), job + pairs % 'i, s."i:1" as other',
+                        job + 'query "q" { sql = "select printf(i) as s from t" }',
+                        job + 'query "q" { sql = "select value from t, json_each(i)" }'):
+            process.terminate()
+            process.file("j.lua", changed)
+            process.start().wait_job("j", lambda job: "feature level 2" in (job.get("note") or ""))
+
+    @needs_test_build
+    def test_control_without_the_gate_the_edition_runs_at_level_1(self):
+        self.assertEqual(self.restart_with_an_edition(LEAT_FAIL="deploy_at_any_level"), 4)
+        self.assertEqual(level(self.processes[0]), 1)
+
+
+class PreviousRelease(Hosting):
+    def continues(self):
+        """Waits until each live process shows records that were acknowledged after this call."""
+        self.load.wait_for_more()
+        wanted = self.load.acknowledged
+        self.until("the jobs continue", lambda: all(
+            total(p) >= wanted and total(p, "s") == 20 for p in self.group.awake()))
+
+    def restart(self, process, program, *args):
+        install(process, program, *args)
+        self.start()
+        self.continues()
+
+    def let_lead(self, process):
+        while (owner := self.owner()) is not process:
+            if isinstance(self.group, Cluster):
+                self.succeeds(owner, "nodes", "lead", process.number)
+            else:
+                owner.terminate()
+                self.owner()
+        self.continues()
+        self.start()
+        self.continues()
+
+    def upgrade(self, create):
+        old, new = os.environ["LEAT_BEFORE"], binary()
+        create({"j.lua": JOB, "s.lua": SHARDED}, "--shards", "s=2")
+        for process in self.processes:
+            install(process, old)
+        self.start()
+        self.broker().produce("keyed", *({"k": i} for i in range(20)), key="k")
+        self.load = Load(self.broker(), self.brokers)
+        self.addCleanup(self.load.done.set)
+        self.load.start()
+        self.continues()
+
+        first = self.processes[0]
+        self.restart(first, new)
+        self.succeeds(first, "reload", "j")
+        self.let_lead(first)
+        self.until("it is reported", lambda: "mixed-versions" in first.get("/status").body)
+        self.is_refused(first, "upgrade", "nodes", "raise")
+        first.kill()
+        self.continues()
+        self.restart(first, old)
+        self.let_lead(first)
+
+        for process in self.processes:
+            self.restart(process, new, "--hold-level")
+        self.restart(first, old)
+        self.restart(first, new, "--hold-level")
+        first.file("j.lua", DECLARED)
+        self.is_refused(first, "feature level 2", "reload", "j")
+        self.succeeds(first, "nodes", "raise")
+        self.until("the level rises", lambda: {level(p) for p in self.processes} == {2})
+        self.succeeds(first, "reload", "j")
+        self.runs_edition(4)
+        self.continues()
+
+        self.load.done.set()
+        self.load.join()
+        n = self.load.acknowledged
+        self.until("all is counted", lambda: total(first) == n)
+        for topic in "events", "copies":
+            self.until(f"{topic} has each record once", lambda topic=topic: [
+                record["i"] for record in self.broker().consume(topic)] == list(range(n)))
+        for process in self.processes:
+            self.assertNotRegex(Path(process.trace_path).read_text(),
+                                r"error.*(stopped|not running)")
+        print(f"{n} acknowledged records are counted and published once")
+        install(first, old)
+        return first
+
+    def test_commands_beside_a_new_follower_reach_the_old_owner(self):
+        self.create_replicas({"p.lua": PARKING})
+        owner, follower = self.processes
+        install(owner, os.environ["LEAT_BEFORE"])
+        owner.start()
+        self.broker().produce("events", {"i": -1})
+        self.until("it is parked", lambda: owner.job("p")["parked"] == 1)
+        follower.start()
+        self.until("the follower forwards",
+                   lambda: "negative" in command(follower, "dlq", "list", "p").out)
+        for words in (("dlq", "causes", "p"), ("dlq", "retry", "p", "--all"),
+                      ("dlq", "skip", "p", 1, "-r", "a test"), ("outbox",), ("inputs", "p"),
+                      ("outbox", "accept", "p", "--dry-run"),
+                      ("inputs", "resume", "p", "events", "-r", "a test")):
+            with self.subTest(words):
+                leat(*words, "--data", follower.data)
+        self.assertIn("events", command(follower, "inputs", "p").out)
+
+    def test_three_nodes(self):
+        self.assertIn("install leat", self.upgrade(self.create_cluster).refused())
+
+    def test_replicated_processes(self):
+        self.upgrade(self.create_replicas)
+
+    def test_a_process_that_has_not_heard_the_old_one_does_not_raise_the_level(self):
+        def refusal():
+            answer = new.request("POST", "/v1/level/raise", {})
+            self.assertNotEqual(answer.status, 200)
+            return answer.body
+
+        self.create_replicas({"j.lua": JOB})
+        old, new = self.processes
+        install(old, os.environ["LEAT_BEFORE"])
+        self.start()
+        self.until("it is heard", lambda: "older release" in refusal())
+        self.brokers[0].kill()
+        self.until("it is forgotten", lambda: "heartbeats" in refusal())
+
+
+if __name__ == "__main__":
+    main()
