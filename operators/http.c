@@ -15,6 +15,7 @@
 
 #include "runtime/base/bytes_split.h"
 #include "runtime/expr/expr.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/sinks/http_request_rules.h"
 #include "runtime/plan/sinks/plan_http_settings.h"
 #include "runtime/plan/sinks/plan_sink_changes.h"

@@ -22,6 +22,7 @@
 #include "operators/support/object_builder.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/heap.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/record/cleared_fields.h"
 #include "runtime/record/passthrough_token.h"
 #include "runtime/record/timestamp.h"

@@ -10,6 +10,7 @@
 #include "operators/support/cells.h"
 #include "operators/support/object_builder.h"
 #include "operators/support/mixed_keys.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_key_flow.h"
 
 struct lag_settings {

@@ -3,6 +3,7 @@
 // map: a function's values go on instead of the record. A function that returns the value it was
 // given changes nothing: the event goes on with its original bytes.
 #include "operators/support/calls.h"
+#include "runtime/plan/editions/editions.h"
 
 struct map_settings {
     struct fn *fn;

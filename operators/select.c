@@ -14,6 +14,7 @@
 #include "operators/support/cells.h"
 #include "operators/support/object_builder.h"
 #include "runtime/expr/expr.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_key_flow.h"
 
 struct select_settings {

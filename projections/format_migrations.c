@@ -14,7 +14,7 @@
 #include "runtime/expr/operand_fields.h"
 
 // steps[n] migrates format n to n + 1.
-static const char *const steps[JF_FORMAT] = {
+static const char *const steps[] = {
     [0] = "",
     // Format 2 adds _leat_rulings and the columns below (system_tables.c describes them).
     // Format 1 did not store `read_at`, and its watermarks followed the wall clock. So a migrated
@@ -111,6 +111,7 @@ int formats_take_up(struct jobfile *jf, struct err *e)
                        (int)format, JF_FORMAT);
     if (format == JF_FORMAT)
         return 0;
+    ASSERT(ARRAY_LEN(steps) == JF_FORMAT);
     if (format == 1 && jf->plan != NULL)
         warn_case_mapping(jf->plan);
     for (int64_t at = format < 0 ? 0 : format; at < JF_FORMAT && rc == 0; at++) {

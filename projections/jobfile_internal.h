@@ -140,7 +140,7 @@ enum jf_statement {
         JF_N
 };
 
-#define JF_FORMAT VERSION_OF_JOB_DATABASE // the format that is written, and the newest one read
+#define JF_FORMAT VERSION_OF(JOB_DATABASE) // the format that is written, and the newest one read
 #define JF_SAVEPOINTS_MAX 16 // how deeply savepoints can nest
 
 // A row of _leat_offsets as committed.

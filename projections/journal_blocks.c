@@ -105,7 +105,7 @@ int journal_blocks_pack(struct jobfile *jf, int64_t new_rounds, struct err *e)
 {
     int64_t n = journal_block_entries(), packed = 0;
 
-    if (feature_level() < LEVEL_OF_TRIMMED_JOURNAL || !fast_path("journal_blocks"))
+    if (feature_level() < LEVEL_OF(TRIMMED_JOURNAL) || !fast_path("journal_blocks"))
         return 0;
     int rc = pack(jf, &commits, jf->commit_id - n * n, 4 * n, e); // the newest n * n stay rows
     if (rc == 0)

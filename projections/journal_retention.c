@@ -137,7 +137,7 @@ int journal_retention_apply(struct jobfile *jf, const struct store_commit *c, st
     if (rc == 0 && (is_due || c->n_rounds > 1))
         rc = journal_blocks_pack(jf, (int64_t)c->n_rounds, e);
     if (rc != 0 || c->starts.n == 0 || jf->path == NULL ||
-        feature_level() < LEVEL_OF_TRIMMED_JOURNAL)
+        feature_level() < LEVEL_OF(TRIMMED_JOURNAL))
         return rc;
     return run_all(jf, by_starts, c, e);
 }

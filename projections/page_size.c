@@ -59,7 +59,7 @@ static bool has_wide_rows(const char *path)
 
 int page_size_choose(const struct plan *p, const struct ddl *d, const char *previous)
 {
-    if (p == NULL || feature_level() < LEVEL_OF_SMALL_PAGES || fail_switch("no_small_pages"))
+    if (p == NULL || feature_level() < LEVEL_OF(SMALL_PAGES) || fail_switch("no_small_pages"))
         return stored_page_bytes(false);
     if (p->page_size != PAGES_AUTO)
         return stored_page_bytes(p->page_size == PAGES_SMALL);

@@ -5,9 +5,6 @@
 #ifndef LEAT_PROJECTIONS_POOLED_FORMAT_H
 #define LEAT_PROJECTIONS_POOLED_FORMAT_H
 
-#include "runtime/base/formats.h"
-
 enum { JF_FORMAT_POOLED = 1007, JF_POOL_ENTITY = 1 };
-_Static_assert(VERSION_OF_JOB_DATABASE == 7, "migrate JF_FORMAT_POOLED as 7, and stop writing it");
 
 #endif

@@ -33,7 +33,7 @@ struct jobfile;
 //   1   the rules of a database whose journal has no `rules` row
 //   2   passed-through fields are not decoded; timers, TTLs, watermarks inside a plan and the merge
 //       order do not depend on processing speed; parked records lock their entity
-enum { JOURNAL_RULES = VERSION_OF_JOURNAL_RULES };
+#define JOURNAL_RULES VERSION_OF(JOURNAL_RULES)
 
 // An SQL expression that identifies a row of _leat_parked independently of its id.
 #define JOURNAL_PARKED_NAME                                                                        \

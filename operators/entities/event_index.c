@@ -24,7 +24,7 @@ void event_index_append(struct event_index *x, struct entity_state *s, int64_t s
     int64_t first = 0;
 
     s->body.trailer = BYTES_NULL;
-    if (feature_level() < LEVEL_OF_EVENT_INDEX || !fast_path("event_index")) {
+    if (feature_level() < LEVEL_OF(EVENT_INDEX) || !fast_path("event_index")) {
         return;
     }
     while (block.n > 0 && block.p[block.n - 1] == PADDING) {

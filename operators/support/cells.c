@@ -2,6 +2,7 @@
 #include "operators/support/cells.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/record/passthrough_token.h"
 
 int field_eval(struct operator *o, const struct plan_expr *x, struct event *ev, struct value *out,

@@ -11,6 +11,7 @@
 #include "runtime/base/hex.h"
 #include "runtime/base/http_escape.h"
 #include "runtime/expr/expr.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/plan/sinks/http_request_rules.h"
 #include "runtime/plan/sinks/plan_sink_changes.h"

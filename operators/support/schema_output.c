@@ -2,6 +2,7 @@
 #include "operators/support/schema_output.h"
 
 #include "runtime/base/trace.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_errors.h"
 #include "runtime/plan/schemas/plan_protobuf.h"
 #include "runtime/record/conform.h"

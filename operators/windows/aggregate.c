@@ -36,7 +36,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 
-#define BLOB_VERSION VERSION_OF_AGGREGATE_STATE
+#define BLOB_VERSION VERSION_OF(AGGREGATE_STATE)
 #if LEAT_TESTING
 #define CLOSE_ROWS_DEFAULT 3
 #else

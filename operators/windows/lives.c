@@ -18,6 +18,7 @@
 
 #include "runtime/base/datetime.h"
 #include "runtime/base/minmax.h"
+#include "runtime/plan/editions/editions.h"
 
 #if LEAT_TESTING
 #define SWEEP_ROWS 3

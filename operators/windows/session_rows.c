@@ -21,7 +21,7 @@
 
 #include <stdlib.h>
 
-#define BLOB_VERSION VERSION_OF_SESSION_STATE
+#define BLOB_VERSION VERSION_OF(SESSION_STATE)
 #define BATCH_ROWS 256
 
 static int unreadable(const struct sessions *x, struct err *e)

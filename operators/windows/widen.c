@@ -36,7 +36,7 @@ static int skip_group_front(const struct plan_node *n, struct bytes *in)
     int64_t end, due_at;
 
     if (unpack_u8(in, &version) != 0 ||
-        version != (is_session ? VERSION_OF_SESSION_STATE : VERSION_OF_AGGREGATE_STATE) ||
+        version != (is_session ? VERSION_OF(SESSION_STATE) : VERSION_OF(AGGREGATE_STATE)) ||
         (is_session && (unpack_int(in, &end) != 0 || unpack_int(in, &due_at) != 0)) ||
         unpack_u8(in, &n_parts) != 0)
         return LEAT_ECORRUPT;

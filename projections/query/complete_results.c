@@ -4,6 +4,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/sql_text.h"
+#include "runtime/plan/editions/editions.h"
 
 // Tests whether the outermost select ends with LIMIT N, LIMIT N OFFSET x or LIMIT x, N. It reads
 // tokens, because a recursive statement has no tree.

@@ -29,6 +29,7 @@
 #include "runtime/base/sql_text.h"
 #include "runtime/base/time_limit.h"
 #include "runtime/db/db_query.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_query_routing.h"
 
 // Tests whether each use of the column in `merge` has a COLLATE. A `*` is a use without one.

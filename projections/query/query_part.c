@@ -13,7 +13,8 @@
 #include "runtime/base/formats.h"
 #include "runtime/base/varint.h"
 
-enum { PART_FORMAT = VERSION_OF_QUERY_PART, COLUMNS_MAX = 2000 };
+#define PART_FORMAT VERSION_OF(QUERY_PART)
+enum { COLUMNS_MAX = 2000 };
 
 // --- encoding ---
 

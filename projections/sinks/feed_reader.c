@@ -12,6 +12,7 @@
 #include "runtime/base/array.h"
 #include "runtime/base/number.h"
 #include "runtime/db/db_query.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/record/json_put.h"
 
 enum { CANCEL_CHECK_OPERATIONS = 10000 };

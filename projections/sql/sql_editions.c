@@ -8,7 +8,7 @@
 
 struct search {
     struct sql_request request;
-    enum language_rule rule;
+    uint64_t rules;
     int line;
 };
 
@@ -20,7 +20,7 @@ static void visit(struct search *s, const char *sql, int line)
     if (sql == NULL || (s->line != 0 && s->line <= line))
         return;
     s->request.sql = bytes_str(sql);
-    if (sql_types(&s->request, &a, &typed, NULL) == 0 && (typed.rules & RULE_BIT(s->rule)) != 0)
+    if (sql_types(&s->request, &a, &typed, NULL) == 0 && (typed.rules & s->rules) != 0)
         s->line = line;
     arena_deinit(&a);
 }
@@ -40,12 +40,12 @@ static void visit_all(struct search *s, const struct plan *p, struct arena *a)
         visit(s, p->tables[i].select, p->tables[i].line);
 }
 
-int sql_editions_line(const struct plan *p, enum language_rule rule)
+int sql_editions_line(const struct plan *p, uint64_t rules)
 {
     bool has_sql = p->n_views + p->n_queries > 0;
     struct arena a = {0};
     struct ddl d;
-    struct search s = {.request.ddl = &d, .rule = rule};
+    struct search s = {.request.ddl = &d, .rules = rules};
 
     for (int i = 0; i < p->n_tables; i++)
         has_sql |= p->tables[i].select != NULL;

@@ -7,6 +7,6 @@
 #include "runtime/plan/plan.h"
 
 // Implements plan.sql_rule_line.
-int sql_editions_line(const struct plan *p, enum language_rule rule);
+int sql_editions_line(const struct plan *p, uint64_t rules);
 
 #endif

@@ -8,6 +8,7 @@
 
 #include "projections/query/query_params.h"
 #include "projections/sql/sql_tree_record.h"
+#include "runtime/plan/editions/editions.h"
 
 enum {
     LEVEL_OR = 1,

@@ -53,5 +53,5 @@ int sql_feature_level(const struct plan *p)
         db_close(r.db);
     }
     arena_deinit(&a);
-    return needs_level_2 ? LEVEL_OF_JOB_LANGUAGE : FEATURE_LEVEL_FIRST;
+    return needs_level_2 ? LEVEL_OF(JOB_LANGUAGE) : FEATURE_LEVEL_FIRST;
 }

@@ -9,6 +9,7 @@
 
 #include "projections/sql/sql_tree_record.h"
 #include "runtime/base/number.h"
+#include "runtime/plan/editions/editions.h"
 
 enum { ARGS_MAX = 128 };
 // The largest scale of a cast to a 64-bit decimal. More would leave too few integer digits.

@@ -9,6 +9,7 @@
 
 #include "projections/sql/sql_types_internal.h"
 #include "runtime/db/db_query.h"
+#include "runtime/plan/editions/editions.h"
 
 void sql_subtype_may_be_lost(struct sql_item *x)
 {

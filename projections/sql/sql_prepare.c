@@ -11,6 +11,7 @@
 #include "projections/sql/sql_hidden_columns.h"
 #include "projections/tables/rows.h"
 #include "runtime/base/err_tag.h"
+#include "runtime/plan/editions/editions.h"
 
 static int prepare_written(struct sql_request *q, struct arena *a, struct sql_prepared *out,
                            struct err *e)

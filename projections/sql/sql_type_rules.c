@@ -6,6 +6,7 @@
 #include "runtime/base/decimal.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/number.h"
+#include "runtime/plan/editions/editions.h"
 
 enum { SCALE_MAX = 18 };
 

@@ -50,6 +50,7 @@
 #include <string.h>
 
 #include "projections/sql/sql_types_internal.h"
+#include "runtime/plan/editions/editions.h"
 
 // Returns whether an index uses lower() or upper(). Only SQLite's built-ins can use such an index.
 static bool has_case_index(const struct ddl *d)

@@ -25,7 +25,7 @@ struct sql_typed {
     int n;
     bool portable;        // `sql` was rewritten, but calls none of leat's own SQL functions
     bool converts;        // the original SQL must not be run in place of `sql`
-    unsigned rules;       // the RULE_BIT of each rule of an edition that affects the SQL
+    uint64_t rules;       // the RULE_BIT of each rule of an edition that affects the SQL
     unsigned features;    // each sql_feature that was found, even after an error
     const char *unparsed; // why the SQL could not be analyzed and is unchanged, or NULL
 };

@@ -165,7 +165,7 @@ struct typer {
     bool stored; // the SQL is a materialized view
     bool json;   // JSON functions yield the type json
     bool declared_only;   // see sql_request
-    unsigned rules;       // see sql_typed
+    uint64_t rules;       // see sql_typed
     unsigned features;    // see sql_typed
     bool edited;          // the SQL as written would compute other values
     bool expanded;        // a `*`, or a view that is stored with its conversions, was written out
@@ -179,10 +179,8 @@ struct typer {
     struct sql_recorder *tree;
 };
 
-static inline bool typer_follows(const struct typer *t, enum language_rule rule)
-{
-    return edition_has(t->ddl->edition, rule);
-}
+// Returns whether the typed SQL follows a rule. The caller includes editions.h.
+#define typer_follows(t, rule) edition_has((t)->ddl->edition, rule)
 
 // --- tokens: sql_token_rewriter.c ---
 

@@ -32,6 +32,7 @@
 #include "projections/sql/wide_decimal.h"
 #include "runtime/db/db_query.h"
 #include "runtime/base/err_tag.h"
+#include "runtime/plan/editions/editions.h"
 
 struct tokens {
     struct sql_token *items;

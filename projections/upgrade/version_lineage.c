@@ -7,6 +7,7 @@
 #include "projections/upgrade/protobuf_names.h"
 #include "runtime/record/json_get.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/outbox_settings.h"
 #include "runtime/plan/plan_postgres_validation.h"

@@ -36,7 +36,7 @@ bool shared_session_is_valid(struct access_entry entry)
     if (entry.key.n != KEY_SIZE || !is_shared_session_id(load_be64(entry.key.p + 1)))
         return false;
     return bytes_is_null(v) || (v.n > AT_PRINCIPAL && v.n <= AT_PRINCIPAL + PRINCIPAL_NAME_MAX &&
-                                v.p[0] == VERSION_OF_SHARED_SESSION &&
+                                v.p[0] == VERSION_OF(SHARED_SESSION) &&
                                 v.p[AT_STATE] <= SHARED_CLOSED && v.p[AT_KIND] <= SHARED_USER);
 }
 
@@ -61,7 +61,7 @@ static void put(struct access_changes *changes, const struct shared_session *s)
     struct buf key = BUF_EMPTY, value = BUF_EMPTY;
 
     access_key_session(s->id, &key);
-    buf_append_byte(&value, VERSION_OF_SHARED_SESSION);
+    buf_append_byte(&value, VERSION_OF(SHARED_SESSION));
     buf_append_byte(&value, (uint8_t)s->state);
     buf_append_byte(&value, (uint8_t)s->login.kind);
     buf_append_be64(&value, (uint64_t)s->expires_ms);

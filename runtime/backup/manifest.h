@@ -12,7 +12,8 @@
 
 // Format 2 has jobs with shards, or lacks jobs. Any other backup is written in format 1, which
 // older releases can restore.
-enum { MANIFEST_FORMAT = VERSION_OF_BACKUP_MANIFEST, PIECE_BYTES = 4 * 1024 * 1024 };
+#define MANIFEST_FORMAT VERSION_OF(BACKUP_MANIFEST)
+enum { PIECE_BYTES = 4 * 1024 * 1024 };
 
 // What a backup has found in the batches of a segment. Older releases neither check nor read this.
 enum manifest_batches { BATCHES_UNCHECKED, BATCHES_INTACT, BATCHES_DAMAGED };

@@ -1,9 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The feature level of the process, which the server keeps equal to that of its peers.
+// The table of formats, and the feature level of the process, which the server keeps equal to that
+// of its peers.
 #include "runtime/base/formats.h"
 
 #include <stdatomic.h>
+
+#define VERSIONED(name, version, level)                                                            \
+    const uint8_t format_version_##name = (version), format_level_##name = (level);                \
+    enum { VERSION_OF_##name = (version) };                                                        \
+    _Static_assert((level) <= FEATURE_LEVEL, #name " has a level that this release lacks");
+#include "runtime/base/formats.def"
+#undef VERSIONED
+
+_Static_assert(VERSION_OF_JOB_DATABASE == 7, "migrate JF_FORMAT_POOLED as 7, and stop writing it");
+_Static_assert(VERSION_OF_SPOOL == 3, "change_spool.c sets user_version in its SQL");
+_Static_assert(VERSION_OF_SUBMITTED_SETTINGS == 1, "change FORMAT_LINE in settings_submission.c");
 
 static atomic_int level_in_use = FEATURE_LEVEL;
 static atomic_bool is_held;

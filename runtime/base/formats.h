@@ -6,22 +6,27 @@
 //
 // Anything that the previous release would reject or misread needs a new version in formats.def,
 // with the level FEATURE_LEVEL, and data in tests/golden/formats.txt. Its writer must compare
-// LEVEL_OF_name with feature_level(), and keep writing the previous version until that is reached.
+// LEVEL_OF(name) with feature_level(), and keep writing the previous version until that is reached.
 #ifndef LEAT_BASE_FORMATS_H
 #define LEAT_BASE_FORMATS_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 enum {
     FEATURE_LEVEL_FIRST = 1, // the level of 0.2.0, and of any process that reports none
     FEATURE_LEVEL = 2,       // the highest level that this release knows
 };
 
-enum {
-#define VERSIONED(name, version, level) VERSION_OF_##name = (version), LEVEL_OF_##name = (level),
-#include "runtime/base/formats.def"
-#undef VERSIONED
-};
+// The columns of a row of formats.def. The linker finds them, so a new row recompiles only
+// formats.c, which also has the assertions that need them at compile time.
+#define VERSION_OF(name) FORMAT_SYMBOL(format_version_##name)
+#define LEVEL_OF(name) FORMAT_SYMBOL(format_level_##name)
+#define FORMAT_SYMBOL(symbol)                                                                      \
+    ({                                                                                             \
+        extern const uint8_t symbol;                                                               \
+        symbol;                                                                                    \
+    })
 
 // What the other live processes of replicated jobs have announced.
 struct peer_levels {

@@ -12,7 +12,8 @@
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 
-enum { NODE_FILE_FORMAT = VERSION_OF_NODE_FILE, NODE_FILE_BYTES_MAX = 4096 };
+#define NODE_FILE_FORMAT VERSION_OF(NODE_FILE)
+enum { NODE_FILE_BYTES_MAX = 4096 };
 
 static void put_uuid(struct buf *out, const char *name, struct uuid id)
 {

@@ -14,7 +14,6 @@
 #include "runtime/db/db_query.h"
 
 enum {
-    FORMAT = VERSION_OF_RAFT_DATABASE,
     SPARE_BYTES = 512 * 1024,
     CHECKPOINT_BYTES = SPARE_BYTES / 2,
     LARGE_BYTES = SPARE_BYTES / 8, // an entry of this size may have used up the spare room
@@ -333,7 +332,7 @@ static int create_tables(struct raft_db *r, const struct raft_db_config *c, stru
         rc = db_query_run(r->db,
                           "INSERT INTO state VALUES('format', ?1), ('node', ?2), ('disk_id', ?3), "
                           "('term', 0), ('vote', 0)",
-                          DB_ARGS(db_int(FORMAT), db_int(c->node),
+                          DB_ARGS(db_int(VERSION_OF(RAFT_DATABASE)), db_int(c->node),
                                   db_blob(bytes_of(c->disk.b, sizeof c->disk.b))),
                           e);
     rc = finish(r, rc, e);
@@ -345,12 +344,12 @@ static int check_owner(struct raft_db *r, const struct raft_db_config *c, struct
     int64_t format = 0, node = 0;
     int rc = get_number(r, "format", &format, e);
 
-    if (rc == 0 && format != FORMAT)
+    if (rc == 0 && format != VERSION_OF(RAFT_DATABASE))
         return err_set(e, LEAT_EUNSUPPORTED,
                        "it has format %" PRId64
                        ", and this release knows format %d: upgrade leat. If no newer release has "
                        "run here, the file is damaged: empty the data directory",
-                       format, FORMAT);
+                       format, VERSION_OF(RAFT_DATABASE));
     if (rc == 0)
         rc = get_number(r, "node", &node, e);
     if (rc == 0)

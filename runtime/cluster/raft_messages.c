@@ -4,8 +4,8 @@
 #include "runtime/base/endian.h"
 #include "runtime/base/formats.h"
 
+#define MEMBERS_FORMAT VERSION_OF(RAFT_MEMBERS)
 enum {
-    MEMBERS_FORMAT = VERSION_OF_RAFT_MEMBERS,
     MEMBER_BYTES = 7, // without the address
     HEADER_BYTES = 34,
     ENTRY_HEADER_BYTES = 9,

@@ -12,8 +12,8 @@
 #include "runtime/base/trace.h"
 #include "runtime/peer/peer_channel.h"
 
+#define GREETING_FORMAT VERSION_OF(RAFT_GREETING)
 enum {
-    GREETING_FORMAT = VERSION_OF_RAFT_GREETING,
     GREETING_FIXED_BYTES = 23,
     REMOTES_MAX = 2 * RAFT_MEMBERS_MAX,
     FRAME_BYTES_MAX = RAFT_SNAPSHOT_BYTES_MAX + 64 * 1024,

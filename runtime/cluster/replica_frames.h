@@ -9,8 +9,8 @@
 #include "runtime/base/formats.h"
 #include "runtime/cluster/replication_protocol.h"
 
+#define REPLICA_FRAMES_VERSION VERSION_OF(REPLICA_FRAMES)
 enum {
-    REPLICA_FRAMES_VERSION = VERSION_OF_REPLICA_FRAMES,
     REPLICA_FRAME_BYTES_MAX = 128 * 1024 * 1024, // twice the largest batch
     REPLICA_RECORDS_HEADER_BYTES = 73,           // a `records` frame without batches
 };

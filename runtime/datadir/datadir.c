@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/datadir/datadir.h"
 
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/number.h"
 #include "runtime/base/uuid.h"
@@ -48,11 +49,11 @@ static int version_parse(const struct datadir *d, struct bytes text, struct err 
                        "file is damaged: restore it from a backup, or in a cluster empty the "
                        "directory, which the other nodes fill again",
                        d->path);
-    if (v > DATADIR_NODE)
+    if (v > VERSION_OF(DATA_DIRECTORY))
         return err_set(e, LEAT_EUNSUPPORTED,
                        "%s was written by a newer leat (format %d, this version supports %d): use "
                        "the newer leat",
-                       d->path, (int)v, DATADIR_NODE);
+                       d->path, (int)v, VERSION_OF(DATA_DIRECTORY));
     return v < 1 ? 1 : (int)v;
 }
 

@@ -10,7 +10,6 @@
 #ifndef LEAT_DATADIR_DATADIR_H
 #define LEAT_DATADIR_DATADIR_H
 
-#include "runtime/base/formats.h"
 #include "runtime/db/db.h"
 #include "runtime/io/fs.h"
 
@@ -22,7 +21,7 @@
 enum datadir_format {
     DATADIR_EMBEDDED = 2,
     DATADIR_EXTERNAL = 3,
-    DATADIR_NODE = VERSION_OF_DATA_DIRECTORY,
+    DATADIR_NODE = 4,
 };
 
 // What VERSION holds until `leat restore` has finished. Opening and checking give LEAT_ETORN then.

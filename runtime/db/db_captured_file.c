@@ -436,7 +436,7 @@ static int open_keeper(struct captured_file *f, const char *path, struct err *e)
                        "%s has pages of %lld bytes, and replication needs %d or %d; convert it "
                        "with PRAGMA page_size and VACUUM, or build a new version of the job",
                        path, (long long)f->page_bytes, CHANGE_PAGE_BYTES, SMALL_PAGE_BYTES);
-    if (f->page_bytes == SMALL_PAGE_BYTES && feature_level() < LEVEL_OF_SMALL_PAGES)
+    if (f->page_bytes == SMALL_PAGE_BYTES && feature_level() < LEVEL_OF(SMALL_PAGES))
         trace(TRACE_WARN, path,
               "leat 0.2.0 cannot replicate this file's pages of 2 KiB: run `leat nodes raise`, or "
               "build a new version of the job if a process must run that release");

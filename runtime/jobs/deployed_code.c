@@ -21,7 +21,8 @@
 #include "runtime/io/file.h"
 #include "scripts/script.h"
 
-enum { DEPLOYED_FORMAT = VERSION_OF_DEPLOYED_CODE, SEEN_BYTES_MAX = 16 };
+#define DEPLOYED_FORMAT VERSION_OF(DEPLOYED_CODE)
+enum { SEEN_BYTES_MAX = 16 };
 
 #define PATH_DEPLOYED PATH_JOB "/deployed.db"
 #define SUBMITTED_HEADER_1 "leat submitted code 1\n"
@@ -200,7 +201,7 @@ int submitted_code_store(const char *data_dir, const char *instance, struct byte
     char *path = heap_printf(PATH_JOB_SUBMITTED, data_dir, instance);
     struct buf text = BUF_EMPTY;
 
-    if (feature_level() >= LEVEL_OF_SUBMITTED_CODE) {
+    if (feature_level() >= LEVEL_OF(SUBMITTED_CODE)) {
         uint8_t crc[sizeof(uint32_t)];
 
         store_be32(crc, crc32c(code));

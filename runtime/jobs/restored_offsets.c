@@ -102,7 +102,7 @@ int restored_offsets_record(const struct restore *r, struct metadata *m, struct 
     struct recording x = {.restore = r};
     uint64_t nonce = random_entropy_u64() | 1;
 
-    ASSERT(feature_level() >= LEVEL_OF_REUSED_OFFSETS); // a restore has no peers
+    ASSERT(feature_level() >= LEVEL_OF(REUSED_OFFSETS)); // a restore has no peers
     x.topics = metadata_topics(m, &x.n_topics);
     x.is_output = arena_zalloc(&r->repo->arena, x.n_topics + 1);
     int rc = each_database(&x, read_job, e);

@@ -92,11 +92,11 @@ static int check(const struct call *c, struct err *e)
 {
     const struct deadline_shift *deadlines = &c->result->survey.deadlines;
 
-    if (feature_level() < LEVEL_OF_TIME_SET_BACK)
+    if (feature_level() < LEVEL_OF(TIME_SET_BACK))
         return err_set(e, LEAT_EBUSY,
                        "the previous release could not rebuild job %s after a set-back: raise the "
                        "feature level to %d with `leat nodes raise` (see `leat docs upgrading`)",
-                       c->name, LEVEL_OF_TIME_SET_BACK);
+                       c->name, LEVEL_OF(TIME_SET_BACK));
     if (deadlines->n_found > 0 && c->action->move == NULL)
         return err_set(e, LEAT_EINVAL,
                        "nothing was changed: job %s has deadlines after its time (%lld), and "

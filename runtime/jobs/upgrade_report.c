@@ -10,6 +10,7 @@
 #include "runtime/datadir/layout.h"
 #include "runtime/db/db_inspect.h"
 #include "runtime/plan/editions/edition_notes.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/plan_schema_subjects.h"
@@ -154,7 +155,7 @@ void upgrade_report_job(struct upgrade_report *r, const char *data_dir, const st
 
     if (provenance_of_file(path, &was, &(struct err){0}) != 0)
         return;
-    add_format(r, "the job database", was.format, VERSION_OF_JOB_DATABASE, a);
+    add_format(r, "the job database", was.format, VERSION_OF(JOB_DATABASE), a);
     if (was.needs_repair)
         add(r, "repair",
             arena_printf(a,
@@ -164,7 +165,7 @@ void upgrade_report_job(struct upgrade_report *r, const char *data_dir, const st
                          db_library_version()));
     if (was.knows_editions)
         return;
-    add_format(r, "the spool", spool_format(data_dir, p, a), VERSION_OF_SPOOL, a);
+    add_format(r, "the spool", spool_format(data_dir, p, a), VERSION_OF(SPOOL), a);
     if (was.edition == p->edition)
         add(r, "edition", arena_printf(a, "the job keeps edition %d", p->edition));
     for (const struct correction *c = corrections; c < corrections + ARRAY_LEN(corrections); c++)

@@ -41,7 +41,7 @@
 #include "runtime/base/heap.h"
 
 enum { SLOT_MAGIC = 0x4c545250, SLOT_STRIDE = 512, SLOT_BYTES = 100 };
-enum { SLOT_VERSION = VERSION_OF_CHECKPOINT_SLOT };
+#define SLOT_VERSION VERSION_OF(CHECKPOINT_SLOT)
 enum { REPLICATED_SLOT_BYTES = 112 };
 enum { EPOCHS_MAX = 100000, SMALL_FILE_MAX = 64 * 1024 * 1024 };
 
@@ -252,7 +252,7 @@ void epoch_witness_encode(const struct epochs *es, uint8_t out[WITNESS_BYTES])
 
     memset(out, 0, WITNESS_BYTES);
     store_be32(out, WITNESS_MAGIC);
-    store_be32(out + 4, VERSION_OF_EPOCH_WITNESS);
+    store_be32(out + 4, VERSION_OF(EPOCH_WITNESS));
     store_be32(out + 8, (uint32_t)n_older);
     store_be32(out + 12, crc_of_first(es, n_older));
     store_be32(out + 16, (uint32_t)(es->n - n_older));
@@ -269,7 +269,7 @@ bool epoch_witness_decode(const uint8_t in[WITNESS_BYTES], struct epoch_witness 
 
     *out = (struct epoch_witness){
         .n_older = load_be32(in + 8), .older_crc = load_be32(in + 12), .n = load_be32(in + 16)};
-    if (load_be32(in) != WITNESS_MAGIC || load_be32(in + 4) != VERSION_OF_EPOCH_WITNESS ||
+    if (load_be32(in) != WITNESS_MAGIC || load_be32(in + 4) != VERSION_OF(EPOCH_WITNESS) ||
         load_be32(in + WITNESS_CRC_AT) != crc32c(bytes_of(in, WITNESS_CRC_AT)) ||
         out->n > WITNESS_ENTRIES_MAX)
         return false;

@@ -23,9 +23,9 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 
+#define INDEX_VERSION VERSION_OF(SEGMENT_INDEX)
 enum {
     INDEX_MAGIC = 0x4c544958,
-    INDEX_VERSION = VERSION_OF_SEGMENT_INDEX,
     INDEX_VERSION_UNTRUE = 1,
     ENTRY_BYTES = 24,
 };

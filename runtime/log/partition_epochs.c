@@ -87,7 +87,7 @@ int partition_save_epochs(struct partition *p, struct err *e)
 static bool keeps_witness(const struct partition *p)
 {
     return p->config.replicated && p->config.level != NULL &&
-           *p->config.level >= LEVEL_OF_EPOCH_WITNESS;
+           *p->config.level >= LEVEL_OF(EPOCH_WITNESS);
 }
 
 static int remove_witness(struct partition *p, struct err *e)

@@ -42,12 +42,8 @@
 
 #define RESET_FILE "reset"
 
-enum {
-    POINT_MAGIC = 0x4c545253,
-    POINT_VERSION = VERSION_OF_RESET_POINT,
-    POINT_HEAD = 28,
-    CRC_BYTES = 4
-};
+#define POINT_VERSION VERSION_OF(RESET_POINT)
+enum { POINT_MAGIC = 0x4c545253, POINT_HEAD = 28, CRC_BYTES = 4 };
 
 struct reset_point {
     int64_t from, rewritten_below;

@@ -14,7 +14,7 @@
 #include "runtime/log/producers.h"
 #include "runtime/log/open_txns.h"
 
-enum { PRODUCER_SNAPSHOT_VERSION = VERSION_OF_PRODUCER_SNAPSHOT };
+#define PRODUCER_SNAPSHOT_VERSION VERSION_OF(PRODUCER_SNAPSHOT)
 
 struct producer_tracker {
     struct producers producers;

@@ -15,9 +15,9 @@
 #include "runtime/base/err.h"
 #include "runtime/base/formats.h"
 
+#define PEER_VERSION VERSION_OF(PEER_PROTOCOL)
 enum {
     PEER_VERSION_OLDEST = 1,
-    PEER_VERSION = VERSION_OF_PEER_PROTOCOL,
     // What a connection is for. After HELLO, all but the first have frames of their own, which
     // peer_channel.h carries.
     PEER_SERVICE_REQUESTS = 1,

@@ -15,7 +15,7 @@
 #define LEAT_PLAN_PLAN_H
 
 #include "runtime/base/formats.h"
-#include "runtime/plan/editions/editions.h"
+#include "runtime/plan/editions/edition_numbers.h"
 #include "runtime/plan/fn.h"
 #include "runtime/record/type.h"
 
@@ -252,7 +252,7 @@ enum plan_trait {
 
 struct plan_traits {
     unsigned flags;      // enum plan_trait
-    unsigned rules;      // the RULE_BIT of each rule of an edition that the operator asks for
+    uint64_t rules;      // the RULE_BIT of each rule of an edition that the operator asks for
     uint8_t row_effects; // with TRAIT_PASSES_ROWS: a mask of enum row_effects
     // Set if the operator cannot read a changelog source. The text starts the error message:
     // "windows are" gives "windows are for events".
@@ -422,7 +422,7 @@ struct plan_query {
 };
 
 // The version of the algorithm for plan_node.own, .fingerprint and .shape; stored with them.
-#define FINGERPRINT_FORMAT VERSION_OF_PLAN_FINGERPRINT
+#define FINGERPRINT_FORMAT VERSION_OF(PLAN_FINGERPRINT)
 
 enum park_mode { PARK_KEY, PARK_RECORD, PARK_STOP };
 
@@ -499,8 +499,8 @@ struct plan {
     // Loads the `code` of another plan in the way that this one was loaded. May be NULL.
     int (*load_other)(const struct plan *p, struct bytes code, int edition, struct plan **out,
                       struct err *e);
-    // Returns the first line whose SQL the rule affects, or 0. May be NULL.
-    int (*sql_rule_line)(const struct plan *p, enum language_rule rule);
+    // Returns the first line whose SQL one of the rules affects, or 0. May be NULL.
+    int (*sql_rule_line)(const struct plan *p, uint64_t rules);
 };
 
 // Creates an empty plan with the default job settings.

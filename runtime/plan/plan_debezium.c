@@ -5,6 +5,7 @@
 #include "runtime/plan/plan_debezium.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/effects/copied_columns.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/fn_facts.h"

@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "runtime/expr/expr.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/plan_errors.h"
 #include "runtime/plan/operator_definition.h"

@@ -113,11 +113,11 @@ static bool check_as_new(struct registry_call *c, struct submission *o)
     if (o->contents.text.n > SCHEMA_BYTES_MAX)
         return call_refuse(c, REGISTRY_TOO_LARGE,
                            "the schema's canonical text is larger than %d bytes", SCHEMA_BYTES_MAX);
-    if (feature_level() < LEVEL_OF_JOB_LANGUAGE && pb_has_similar_names(o->schema))
+    if (feature_level() < LEVEL_OF(JOB_LANGUAGE) && pb_has_similar_names(o->schema))
         return call_refuse(c, REGISTRY_BAD_SCHEMA,
                            "field names that differ only in case and underscores need feature "
                            "level %d: upgrade all nodes, and run `leat nodes raise`",
-                           LEVEL_OF_JOB_LANGUAGE);
+                           LEVEL_OF(JOB_LANGUAGE));
     return schema_parse(&o->text, SCHEMA_AS_NEW, c->arena, &o->schema, &e) == 0 ||
            refuse_schema(c, &e);
 }

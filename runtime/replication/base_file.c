@@ -10,7 +10,8 @@
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 
-enum { BASE_FORMAT = VERSION_OF_REPLICA_BASE, BASE_BYTES_MAX = 1024 };
+#define BASE_FORMAT VERSION_OF(REPLICA_BASE)
+enum { BASE_BYTES_MAX = 1024 };
 
 static const char *const state_names[] = {
     [BASE_SEED] = "seed", [BASE_OWNER] = "owner", [BASE_STANDBY] = "standby"};

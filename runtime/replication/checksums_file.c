@@ -19,14 +19,14 @@ void checksums_file_store(struct fs *fs, const char *directory, uint64_t stamp,
 {
     size_t size = HEADER_BYTES + CRC_BYTES;
 
-    if (feature_level() < LEVEL_OF_PAGE_CHECKSUMS)
+    if (feature_level() < LEVEL_OF(PAGE_CHECKSUMS))
         return;
     for (size_t i = 0; i < checksums->n; i++)
         size += ENTRY_BYTES + 4 * (size_t)checksums->files[i].table.pages;
     uint8_t *bytes = heap_zalloc(size), *at = bytes + HEADER_BYTES;
     char *path = heap_printf("%s/checksums", directory);
 
-    store_be32(bytes, VERSION_OF_PAGE_CHECKSUMS);
+    store_be32(bytes, VERSION_OF(PAGE_CHECKSUMS));
     store_be64(bytes + 4, stamp);
     for (size_t i = 0; i < checksums->n; i++) {
         const struct file_checksums *file = &checksums->files[i];
@@ -49,7 +49,7 @@ static bool decode(const uint8_t *at, size_t size, uint64_t stamp, struct direct
     const uint8_t *end = at + size - CRC_BYTES;
 
     if (load_be32(end) != crc32c(bytes_of(at, size - CRC_BYTES)) ||
-        load_be32(at) != VERSION_OF_PAGE_CHECKSUMS || load_be64(at + 4) != stamp)
+        load_be32(at) != VERSION_OF(PAGE_CHECKSUMS) || load_be64(at + 4) != stamp)
         return false;
     for (at += HEADER_BYTES; end - at >= ENTRY_BYTES;) {
         const char *name = (const char *)at;

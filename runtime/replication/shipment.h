@@ -21,8 +21,8 @@
 #include "runtime/db/change_source.h"
 #include "runtime/replication/state_log.h"
 
+#define SHIPMENT_FORMAT VERSION_OF(SHIPMENT)
 enum {
-    SHIPMENT_FORMAT = VERSION_OF_SHIPMENT,
     SHIPMENT_PAGE_BYTES = CHANGE_PAGE_BYTES, // a small page is padded to this size
     SHIPMENT_NAME_SIZE = CHANGE_NAME_SIZE,
     SHIPMENT_RECORD_BYTES = 512 * 1024, // the limit of a record, compressed or not

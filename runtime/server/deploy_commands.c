@@ -192,7 +192,7 @@ static void await_level(struct server *s)
     int64_t deadline = clock_mono_ms(clock_system()) + LEVEL_WAIT_MS;
     int rc = 0;
 
-    while (rc == 0 && feature_level() < LEVEL_OF_DEPLOYMENT_RECORD && !feature_level_is_held() &&
+    while (rc == 0 && feature_level() < LEVEL_OF(DEPLOYMENT_RECORD) && !feature_level_is_held() &&
            failover_first(s) == NULL && clock_mono_ms(clock_system()) < deadline) {
         rc = server_on_main(s, begin_on_main, NULL, &(struct err){0});
     }
@@ -209,11 +209,11 @@ int server_deploy_code(struct server *s, const struct submission *how, struct bu
     if (how->action == SUBMISSION_RELOAD) {
         await_level(s);
     }
-    if (feature_level() < LEVEL_OF_DEPLOYMENT_RECORD) {
+    if (feature_level() < LEVEL_OF(DEPLOYMENT_RECORD)) {
         return err_set(e, LEAT_EUNSUPPORTED,
                        "this command needs feature level %d, but level %d is in use: upgrade all "
                        "processes, and run `leat nodes raise`",
-                       LEVEL_OF_DEPLOYMENT_RECORD, feature_level());
+                       LEVEL_OF(DEPLOYMENT_RECORD), feature_level());
     }
     checked.is_remote = true;
     if (how->action == SUBMISSION_RETIRE) {

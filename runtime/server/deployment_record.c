@@ -60,7 +60,7 @@ int deployment_record_write(struct server *s, size_t i, const struct submission 
 
     // The version that ran last may be unable to start, and is then only the base of a rebuild.
     bool resumes = job->shards[j->shard].is_retired && rebuild_is_active(j->rebuild);
-    if ((j->db == NULL && !retires && !resumes) || feature_level() < LEVEL_OF_DEPLOYMENT_RECORD) {
+    if ((j->db == NULL && !retires && !resumes) || feature_level() < LEVEL_OF(DEPLOYMENT_RECORD)) {
         return 0;
     }
     job_roles_read(s->config.data_dir, plan_instance(p), &roles);

@@ -36,13 +36,13 @@ static int check_can_hold(const char *data_dir, struct err *e)
         return err_set(e, LEAT_EUNSUPPORTED,
                        "%s has been purged, so its cluster needs feature level %d: start without "
                        "--hold-level, and with this release on all nodes",
-                       data_dir, LEVEL_OF_REDACTIONS);
+                       data_dir, LEVEL_OF(REDACTIONS));
     if (!has_overlap)
         return 0;
     return err_set(e, LEAT_EUNSUPPORTED,
                    "token %s has two secrets, which a cluster can store only at feature level %d: "
                    "run `leat token end-overlap %s`, or start without --hold-level",
-                   rotated.name, LEVEL_OF_TOKEN_OVERLAP, rotated.name);
+                   rotated.name, LEVEL_OF(TOKEN_OVERLAP), rotated.name);
 }
 
 int level_control_start(const struct server_config *c, struct err *e)

@@ -8,7 +8,6 @@
 
 #include "runtime/auth/audit.h"
 #include "runtime/base/failpoint.h"
-#include "runtime/base/formats.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/metadata/broker_settings.h"
 #include "runtime/broker/metadata/metadata_command_queue.h"
@@ -17,7 +16,6 @@
 
 #define FILE_NAME "submitted-settings"
 #define FORMAT_LINE "format 1\n"
-_Static_assert(VERSION_OF_SUBMITTED_SETTINGS == 1, "FORMAT_LINE names the version");
 #define BROKER_PREFIX "broker "
 
 struct submission {

@@ -6,7 +6,7 @@
 //
 // The table is first turned into a plain value, then read: after that no Lua is left.
 #include "runtime/base/memory_budget.h"
-#include "runtime/plan/editions/editions.h"
+#include "runtime/plan/editions/edition_numbers.h"
 #include "scripts/settings.h"
 
 #include <glob.h>

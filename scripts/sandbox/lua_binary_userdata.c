@@ -5,6 +5,7 @@
 #include "scripts/sandbox/lua_binary_userdata.h"
 
 #include "runtime/expr/operand_fields.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_lookup_joins.h"

@@ -6,6 +6,7 @@
 
 #include "runtime/base/suggest.h"
 #include "runtime/engine/entities/decider.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/entities/command_caller.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"

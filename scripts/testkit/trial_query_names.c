@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "runtime/base/suggest.h"
+#include "runtime/plan/editions/editions.h"
 #include "scripts/testkit/testing.h"
 
 // Fails the test. In the editions whose tests have passed with such a name, only warns.

@@ -12,7 +12,7 @@
 
 bool planner_has_level_2(void)
 {
-    return feature_level() >= LEVEL_OF_VIEW_STAGES && !fail_switch("view_rereads");
+    return feature_level() >= LEVEL_OF(VIEW_STAGES) && !fail_switch("view_rereads");
 }
 
 const char *planner_stage_name(struct planner *p)

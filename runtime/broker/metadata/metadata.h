@@ -34,7 +34,7 @@
 #include "runtime/broker/metadata/topic_config.h"
 #include "runtime/db/db.h"
 
-#define METADATA_FORMAT VERSION_OF_METADATA_DATABASE
+#define METADATA_FORMAT VERSION_OF(METADATA_DATABASE)
 #define PARTITIONS_MAX 1000000 // partitions of all topics together; more are refused
 #define PRODUCER_ID_BLOCK 1000
 // At least the last 1,000 deleted topics are remembered in the table `meta`, under this prefix and

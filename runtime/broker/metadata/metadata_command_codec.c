@@ -12,8 +12,6 @@
 #include "runtime/base/varint.h"
 #include "runtime/broker/metadata/metadata.h"
 
-enum { VERSION = VERSION_OF_METADATA_COMMAND };
-
 static void put_number(struct buf *out, int64_t v)
 {
     uint8_t bytes[VARINT64_MAX];
@@ -34,7 +32,7 @@ void metadata_encode(const struct metadata_command *c, struct buf *out)
         c->partition,    c->offset,   c->epoch, c->n_settings + c->n_entries};
 
     ASSERT((c->kind == METADATA_ACCESS ? c->n_settings : c->n_entries) == 0);
-    put_number(out, VERSION);
+    put_number(out, VERSION_OF(METADATA_COMMAND));
     put_number(out, c->kind);
     put_text(out, c->name);
     put_text(out, bytes_of(c->id.b, sizeof c->id.b));
@@ -87,7 +85,7 @@ int metadata_decode(struct bytes in, struct arena *a, struct metadata_command *o
     struct topic_setting *settings;
     struct access_entry *entries;
 
-    take_number(&c, VERSION, VERSION);
+    take_number(&c, VERSION_OF(METADATA_COMMAND), VERSION_OF(METADATA_COMMAND));
     out->kind = (enum metadata_kind)take_number(&c, 0, METADATA_AUDIT);
     out->name = take_text(&c);
     struct bytes id = take_text(&c);

@@ -11,7 +11,7 @@
 #include "runtime/broker/metadata/metadata_log.h"
 #include "runtime/broker/metadata/tagged_fields.h"
 
-enum { ENTRY_FORMAT = VERSION_OF_METADATA_ENTRY };
+#define ENTRY_FORMAT VERSION_OF(METADATA_ENTRY)
 enum { TAG_TICKET = 1, TAG_COMMAND = 2, TAG_SNAPSHOT = 3 };
 
 // --- encoding ---
@@ -83,10 +83,10 @@ void metadata_first_snapshot(struct metadata *m, struct buf *out)
     struct token rotated;
     bool has_overlap = access_table_find_overlap(m->authorizer, &rotated);
     bool has_redactions = resources_next(&m->resources, RESOURCE_REDACTIONS, &(size_t){0}) != NULL;
-    int level = has_overlap ? LEVEL_OF_TOKEN_OVERLAP : FEATURE_LEVEL_FIRST;
+    int level = has_overlap ? LEVEL_OF(TOKEN_OVERLAP) : FEATURE_LEVEL_FIRST;
 
-    if (has_redactions && level < LEVEL_OF_REDACTIONS)
-        level = LEVEL_OF_REDACTIONS;
+    if (has_redactions && level < LEVEL_OF(REDACTIONS))
+        level = LEVEL_OF(REDACTIONS);
     if (cluster_state_level(&state) >= level) {
         metadata_snapshot(m, out);
         return;

@@ -41,7 +41,7 @@ static bool parse(struct bytes text, struct partition_ends *out)
 {
     struct bytes rest = text;
 
-    if (!has_value(bytes_take_until(&rest, '\n'), "format", VERSION_OF_PARTITION_ENDS))
+    if (!has_value(bytes_take_until(&rest, '\n'), "format", VERSION_OF(PARTITION_ENDS)))
         return false;
     while (rest.n > 0) {
         struct bytes before = bytes_of(text.p, text.n - rest.n),
@@ -81,7 +81,7 @@ int partition_ends_read(struct fs *fs, const char *data_dir, struct partition_en
 
 static bool is_kept(const struct slots *s)
 {
-    return !s->replicated && feature_level() >= LEVEL_OF_PARTITION_ENDS;
+    return !s->replicated && feature_level() >= LEVEL_OF(PARTITION_ENDS);
 }
 
 static struct topic_partition *find(struct slots *s, struct uuid topic, int32_t partition)
@@ -171,7 +171,7 @@ static int write_file(struct slots *s, const struct partition_ends *all, struct 
     struct buf text = BUF_EMPTY;
     char id[UUID_TEXT_SIZE];
 
-    buf_printf(&text, "format %d\n", VERSION_OF_PARTITION_ENDS);
+    buf_printf(&text, "format %d\n", VERSION_OF(PARTITION_ENDS));
     for (size_t i = 0; i < all->n; i++) {
         uuid_text(all->items[i].topic, id);
         buf_printf(&text, "%s %d %lld\n", id, all->items[i].partition,

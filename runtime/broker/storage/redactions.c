@@ -23,9 +23,9 @@ enum {
 static int submit(struct broker *b, struct redactions_key key, const struct topic_setting *settings,
                   int n, struct err *e)
 {
-    if (feature_level() < LEVEL_OF_REDACTIONS)
+    if (feature_level() < LEVEL_OF(REDACTIONS))
         return err_set(e, LEAT_EUNSUPPORTED, "redactions need feature level %d: upgrade all nodes",
-                       LEVEL_OF_REDACTIONS);
+                       LEVEL_OF(REDACTIONS));
     int rc = broker_submit_and_wait(b,
                                     &(struct metadata_command){.kind = METADATA_SETTINGS,
                                                                .resource = RESOURCE_REDACTIONS,

@@ -29,7 +29,6 @@
 #include "runtime/record/json_put.h"
 
 enum {
-    FORMAT = VERSION_OF_PROCESS_HEARTBEAT,
     TURN_MS = 100,
     EVERY_MS = 2000,
     REQUEST_MS = 4000,
@@ -72,7 +71,7 @@ static void write_clocks(const struct election *election, struct buf *out)
 static void write_record(const struct election *election, struct buf *out)
 {
     json_put_open(out, NULL, '{');
-    json_put_int(out, "format", FORMAT);
+    json_put_int(out, "format", VERSION_OF(PROCESS_HEARTBEAT));
     json_put_text(out, "peer", election->peer);
     json_put_int(out, "knows_level", FEATURE_LEVEL);
     json_put_int(out, "level", feature_level());
@@ -139,7 +138,7 @@ static bool read_record(struct bytes json, const char *own_peer, struct announce
     struct bytes name;
 
     if (value_decode(FORMAT_JSON, json, a, &root, NULL) != 0 ||
-        json_get_int(&root, "format", 0, a) != FORMAT)
+        json_get_int(&root, "format", 0, a) != VERSION_OF(PROCESS_HEARTBEAT))
         return false;
     struct value jobs = json_get(&root, "jobs", a);
     out->peer = json_get_text(&root, "peer", "", a);

@@ -13,8 +13,8 @@
 #include "runtime/connect/kafka/state_topic_reader.h"
 #include "runtime/connect/kafka/topic_admin.h"
 
+#define KEY_FORMAT VERSION_OF(STATE_TOPIC_KEY)
 enum {
-    KEY_FORMAT = VERSION_OF_STATE_TOPIC_KEY,
     SLICE_MS = 50,
     RECORDS_IN_FLIGHT = 16,
     // A large shipment takes several transactions, so that none times out and standbys keep up.

@@ -22,6 +22,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/connect/postgres/outbox_messages.h"
 #include "runtime/connect/postgres/type_conversion.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_columns.h"
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"

@@ -37,7 +37,6 @@
 #include "runtime/record/binary_fields.h"
 
 enum {
-    FORMAT = VERSION_OF_SPOOL,
     OFFSET_BITS = 48,
     RECORD_OVERHEAD = 32,
     PURGE_ROWS = 10000,
@@ -58,7 +57,6 @@ static const char schema[] =
     "CREATE TABLE records (at INTEGER PRIMARY KEY, replaces INTEGER, bytes INTEGER, time INTEGER,"
     " handle TEXT, key BLOB, headers BLOB, value BLOB);" CREATE_LATEST
     "PRAGMA user_version = 3; COMMIT";
-_Static_assert(FORMAT == 3, "the schema and the last migration set user_version");
 
 // Format 2 has the tables of format 1. A release that knows only format 1 would ignore its further
 // notes and baseline streams, and deliver rows, columns and encodings that the job does not expect.
@@ -158,9 +156,9 @@ static int check_format(struct spool *s, struct err *e)
     int64_t format = 0;
     int rc = db_query_int(s->db, "PRAGMA user_version", &format, e);
 
-    if (rc == 0 && format > FORMAT)
+    if (rc == 0 && format > VERSION_OF(SPOOL))
         return err_set(e, LEAT_EUNSUPPORTED, "it was written by a newer version of leat");
-    if (rc != 0 || format == FORMAT)
+    if (rc != 0 || format == VERSION_OF(SPOOL))
         return rc;
     if (format == 0)
         return db_exec(s->db, schema, e);

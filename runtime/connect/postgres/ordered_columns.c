@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "runtime/base/trace.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/effects/copied_columns.h"
 #include "runtime/plan/effects/plan_compared_columns.h"
 #include "runtime/plan/plan_postgres_validation.h"

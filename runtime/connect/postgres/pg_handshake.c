@@ -381,7 +381,7 @@ static void identify_from_end(struct pg_session *v, struct pg_session_table *t)
 {
     struct spool_stream *l = &t->table.stream;
 
-    if (l->identified_from != 0 || feature_level() < LEVEL_OF_OUTBOX_IDS)
+    if (l->identified_from != 0 || feature_level() < LEVEL_OF(OUTBOX_IDS))
         return;
     l->identified_from = l->end;
     pg_session_set_note(&t->notes[TABLE_IDENTIFIED],
@@ -397,7 +397,7 @@ static int note_repeats(struct pg_session *v, const struct pg_facts *f, struct e
     int rc = spool_note(v->spool, PG_NOTE_RESTORED, &v->scratch, &restored, e);
     bool behind = restored[0] != 0 || access(restored_mark(v), F_OK) == 0 ||
                   (f->slot.exists && v->lsn != 0 && f->slot.confirmed > v->lsn);
-    bool may_reuse_ids = v->n_keyed < v->n_tables || feature_level() < LEVEL_OF_OUTBOX_IDS;
+    bool may_reuse_ids = v->n_keyed < v->n_tables || feature_level() < LEVEL_OF(OUTBOX_IDS);
 
     for (int i = 0; i < v->n_tables && behind && !fail_switch("pg_trust_restored"); i++)
         if (v->tables[i].table.kind->keyed) {

@@ -377,7 +377,7 @@ static int purge(struct pg_session *v, struct pg_session_table *t, bool *changed
     int64_t now = clock_wall_ms(host->clock), from = l->swept, to = l->trimmed - 1;
 
     if (!l->keyed || host->oldest_reader == NULL || to <= from ||
-        llabs(now - t->purged_at_ms) < PURGE_MS || feature_level() < LEVEL_OF_PURGED_SPOOL)
+        llabs(now - t->purged_at_ms) < PURGE_MS || feature_level() < LEVEL_OF(PURGED_SPOOL))
         return 0;
     t->purged_at_ms = now;
     if (v->receiver->sources[t - v->tables].needs_tombstones)

@@ -21,6 +21,7 @@
 #include "runtime/engine/input/input_ends.h"
 #include "runtime/engine/modes/lost_database.h"
 #include "runtime/engine/modes/shadow_job_version.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/entities/command_caller.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
@@ -237,7 +238,7 @@ static void choose_ids(struct job *j)
     struct job_entities *x = j->entities;
     bool has_none = x->now.identified == 0 && x->now.log.sequence > 0;
 
-    x->decider->records_ids = !has_none && feature_level() >= LEVEL_OF_EVENT_IDS;
+    x->decider->records_ids = !has_none && feature_level() >= LEVEL_OF(EVENT_IDS);
     if (!has_none || x->noted_no_ids)
         return;
     x->noted_no_ids = true;

@@ -55,7 +55,7 @@ bool parking_is_complete(const struct parking *p, const struct touches *locks)
     for (size_t i = 0; i < locks->n; i++)
         if (!(locks->items[i].modes & (TOUCH_ORDER | TOUCH_ADD | TOUCH_NEEDED)))
             return false;
-    return feature_level() >= LEVEL_OF_POOLED_WRITES && !p->tracer.may_lack_keys && locks->n > 0 &&
+    return feature_level() >= LEVEL_OF(POOLED_WRITES) && !p->tracer.may_lack_keys && locks->n > 0 &&
            locks->n == p->tracer.touches.n;
 }
 

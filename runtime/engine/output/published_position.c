@@ -29,7 +29,7 @@ static void put_offset(struct buf *out, const struct store_offset *o)
 void published_position_encode(const struct published_position *p, struct buf *out)
 {
     buf_clear(out);
-    put_int(out, VERSION_OF_PUBLISHED_POSITION);
+    put_int(out, VERSION_OF(PUBLISHED_POSITION));
     put_int(out, p->producer_id);
     buf_append(out, p->incarnation.b, sizeof p->incarnation.b);
     put_int(out, p->version);
@@ -150,7 +150,7 @@ static int decode(struct published_position *p, struct bytes encoded, struct err
         return err_set(e, LEAT_ECORRUPT, "the published position is damaged");
 
     struct reader r = {.rest = bytes_of(encoded.p, n)};
-    if (take_int(&r) != VERSION_OF_PUBLISHED_POSITION)
+    if (take_int(&r) != VERSION_OF(PUBLISHED_POSITION))
         return err_set(e, LEAT_EUNSUPPORTED, "the published position is from a newer release");
     take_position(&r, p);
     return r.is_short ? err_set(e, LEAT_ECORRUPT, "the published position is incomplete") : 0;

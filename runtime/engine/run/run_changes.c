@@ -11,6 +11,7 @@
 
 #include "runtime/base/limits.h"
 #include "runtime/engine/run/pending_log.h"
+#include "runtime/plan/editions/editions.h"
 
 int run_watch(struct run *r, struct err *e)
 {

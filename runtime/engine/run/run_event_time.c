@@ -23,6 +23,7 @@
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
+#include "runtime/plan/editions/editions.h"
 
 // operator_pause checks memory usage only on every CHECK_EVERY-th call, since that is costly.
 #if LEAT_TESTING

@@ -25,6 +25,7 @@
 #include "runtime/expr/expr.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/editions/constant_keys.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/record/keys/key_parts.h"
 #include "runtime/record/passthrough_token.h"
 

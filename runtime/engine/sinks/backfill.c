@@ -412,11 +412,11 @@ static int prepare_start(struct backfill *b, const struct backfill_request *r, s
 {
     const struct plan *p = b->job->plan;
 
-    if (feature_level() < LEVEL_OF_BACKFILL)
+    if (feature_level() < LEVEL_OF(BACKFILL))
         return err_set(e, LEAT_EINVAL,
                        "a backfill needs feature level %d: upgrade all processes, and run "
                        "`leat nodes raise`",
-                       LEVEL_OF_BACKFILL);
+                       LEVEL_OF(BACKFILL));
     if (b->status.state == BACKFILL_RUNNING)
         return err_set(e, LEAT_EINVAL,
                        "a backfill of sink %s is running: wait for it, or end it with `leat outbox "

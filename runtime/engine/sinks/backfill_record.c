@@ -27,7 +27,7 @@ void backfill_status_put(const struct backfill_status *s, struct buf *out)
 void backfill_record_encode(const struct backfill_record *r, struct buf *out)
 {
     json_put_open(out, NULL, '{');
-    json_put_int(out, "format", VERSION_OF_BACKFILL);
+    json_put_int(out, "format", VERSION_OF(BACKFILL));
     backfill_status_put(&r->status, out);
     json_put_text(out, "table", r->table);
     json_put_int(out, "nonce", r->nonce);
@@ -45,7 +45,7 @@ struct backfill_record backfill_record_decode(struct bytes json, struct arena *a
     if (json.n == 0)
         return (struct backfill_record){0};
     if (value_decode(FORMAT_JSON, json, a, &v, NULL) != 0 ||
-        json_get_int(&v, "format", 0, a) != VERSION_OF_BACKFILL)
+        json_get_int(&v, "format", 0, a) != VERSION_OF(BACKFILL))
         return (struct backfill_record){
             .status = {.state = BACKFILL_FAILED, .error = "its stored position cannot be read"}};
 

@@ -54,7 +54,7 @@ void delivery_record_write(const struct delivery_record *r, struct bytes body, s
                            struct buf *options)
 {
     bool is_body = !bytes_is_null(r->parts[RECORD_VALUE]) && bytes_eq(r->parts[RECORD_VALUE], body);
-    uint8_t head[HEAD_BYTES] = {VERSION_OF_DELIVERY_RECORD, (uint8_t)r->format,
+    uint8_t head[HEAD_BYTES] = {VERSION_OF(DELIVERY_RECORD), (uint8_t)r->format,
                                 (uint8_t)r->raw_format,
                                 (uint8_t)(is_body * VALUE_IS_BODY | r->lacks_old * LACKS_OLD)};
 
@@ -139,7 +139,7 @@ void record_writer_append(struct record_writer *w, const struct event *ev, struc
         .n_headers = (int32_t)ev->n_headers,
         .parts[RECORD_BINARY_FIELDS] = ev->binary_fields};
 
-    if (feature_level() < LEVEL_OF_DELIVERY_RECORD || !keep_value(w, ev, body, a, &r) ||
+    if (feature_level() < LEVEL_OF(DELIVERY_RECORD) || !keep_value(w, ev, body, a, &r) ||
         !keep_state(w, &ev->key, a, &r.parts[RECORD_KEY]) ||
         (keeps_old && !keep_state(w, &ev->old->root, a, &r.parts[RECORD_OLD])))
         return;
@@ -155,7 +155,7 @@ void delivery_record_add_headers(struct delivery *d, const struct event *ev, str
                                 .parts[RECORD_VALUE] = d->body};
     struct buf options = BUF_EMPTY, scratch = BUF_EMPTY;
 
-    if (ev->n_headers == 0 || feature_level() < LEVEL_OF_DELIVERY_RECORD)
+    if (ev->n_headers == 0 || feature_level() < LEVEL_OF(DELIVERY_RECORD))
         return;
     r.parts[RECORD_HEADERS] = encode_headers(ev, &scratch, a);
     buf_append_bytes(&options, d->options);
@@ -180,7 +180,7 @@ static bool parse(struct bytes in, struct bytes body, struct delivery_record *r)
     const uint8_t *head = in.p;
     int64_t n;
 
-    if (in.n < HEAD_BYTES || head[0] != VERSION_OF_DELIVERY_RECORD || head[1] > FORMAT_BYTES)
+    if (in.n < HEAD_BYTES || head[0] != VERSION_OF(DELIVERY_RECORD) || head[1] > FORMAT_BYTES)
         return false;
     *r = (struct delivery_record){
         .renderer = {load_be32(head + 4), load_be32(head + 8), load_be32(head + 12)},

@@ -88,7 +88,7 @@ bool cluster_sessions_offer(struct http_server *s, const struct http_caller *cal
 
     ASSERT(caller_has_logged_in(caller));
     *out = (struct shared_change){.event = SHARED_OFFER};
-    if (s->session_store.commit == NULL || feature_level() < LEVEL_OF_SHARED_SESSION ||
+    if (s->session_store.commit == NULL || feature_level() < LEVEL_OF(SHARED_SESSION) ||
         fail_switch("sessions_stay_local") ||
         !shared_login_init(&out->login, s->config.authorizer, kind, &caller->principal,
                            &caller->token))

@@ -150,7 +150,7 @@ static int read_list(struct erasure_list *l, struct bytes text, struct arena *a,
                        "the list of erasures is incomplete, damaged or edited: use the unchanged "
                        "output of `leat purge JOB --export`");
     struct value items = json_get(&root, "erasures", a);
-    if (json_get_int(&root, "format", 0, a) != VERSION_OF_ERASURE_LIST || !value_is_array(&items))
+    if (json_get_int(&root, "format", 0, a) != VERSION_OF(ERASURE_LIST) || !value_is_array(&items))
         return err_set(
             e, LEAT_EUNSUPPORTED,
             "the list of erasures has an unknown format: use the release that exported it");
@@ -221,7 +221,7 @@ int erasure_list_write(const struct erasure_list *l, struct buf *out, struct err
     int rc = 0;
 
     json_put_open(out, NULL, '{');
-    json_put_int(out, "format", VERSION_OF_ERASURE_LIST);
+    json_put_int(out, "format", VERSION_OF(ERASURE_LIST));
     json_put_text(out, "job", l->job);
     json_put_text(out, "cluster", l->cluster);
     if (l->n_lost > 0)
@@ -248,7 +248,7 @@ int erasure_list_store(const struct erasure_list *l, const char *data_dir, struc
     struct buf text = BUF_EMPTY;
     int rc = erasure_list_write(l, &text, e);
 
-    ASSERT(feature_level() >= LEVEL_OF_ERASURE_LIST); // a restore has no peers, and a purge checks
+    ASSERT(feature_level() >= LEVEL_OF(ERASURE_LIST)); // a restore has no peers, and a purge checks
     if (rc == 0)
         rc = file_replace(fs_posix(), dir, JOB_ERASURES, buf_bytes(&text), true, e);
     if (rc == 0)

@@ -329,7 +329,7 @@ int purge_load_findings(struct purge *p, struct db *db, struct erased_values *va
     struct buf stored = BUF_EMPTY;
     int rc = db_query_append(db, META_SQL, DB_ARGS(db_str(ERASURE_FINDINGS)), &stored, e);
 
-    if (stored.n > 0 && (stored.p[0] != VERSION_OF_PURGE ||
+    if (stored.n > 0 && (stored.p[0] != VERSION_OF(PURGE) ||
                          !erased_values_load(values, bytes_of(stored.p + 1, stored.n - 1))))
         rc = err_set(e, LEAT_ECORRUPT,
                      "the findings of the last purge in %s are damaged or from a newer leat",
@@ -363,7 +363,7 @@ static int store_findings(struct sweep *s, struct err *e)
     struct stored_findings f = {0};
     int rc = db_query_exists(s->reader, META_SQL, DB_ARGS(db_str(FINDINGS_OVERFLOW)), e);
 
-    buf_append_byte(&f.bytes, VERSION_OF_PURGE);
+    buf_append_byte(&f.bytes, VERSION_OF(PURGE));
     f.overflows = erased_values_save(s->values, FINDINGS_BYTES_MAX, &f.bytes) > 0 || rc == 1;
     if (f.overflows && s->reports)
         purge_note(s->purge,

@@ -42,7 +42,7 @@ static int put(struct position_store *s, struct bytes encoded, struct err *e)
     const struct position_file *f = of(s);
     struct stat home;
 
-    if (feature_level() < LEVEL_OF_PUBLISHED_POSITION)
+    if (feature_level() < LEVEL_OF(PUBLISHED_POSITION))
         return 0;
     if (stat(f->data_dir, &home) != 0 || home.st_ino != f->home.st_ino)
         return err_set(e, LEAT_ENOTFOUND, "%s was removed or replaced", f->data_dir);
@@ -62,7 +62,7 @@ static bool has_other_shard(struct position_store *s, const struct plan *p)
 {
     // Without stored positions, the first shard stands for all.
     bool found =
-        !of(s)->is_new || (feature_level() < LEVEL_OF_PUBLISHED_POSITION && p->shard.index > 0);
+        !of(s)->is_new || (feature_level() < LEVEL_OF(PUBLISHED_POSITION) && p->shard.index > 0);
 
     for (int i = 0; i < p->shard.count && !found; i++)
         found = i != p->shard.index && stat(shard_path(of(s), p, i), &(struct stat){0}) == 0;

@@ -83,7 +83,7 @@ int version_files_begin(const char *data_dir, const struct plan *p, int from, st
 int version_files_hold(const char *data_dir, const struct plan *p, int from, bool hold, bool accept,
                        struct err *e)
 {
-    bool is_stored = accept && feature_level() >= LEVEL_OF_DEPLOYMENT_RECORD;
+    bool is_stored = accept && feature_level() >= LEVEL_OF(DEPLOYMENT_RECORD);
     uint64_t accepted = is_stored ? script_code_digest(p->code, true) : 0;
     struct job_roles roles;
 

@@ -20,9 +20,6 @@ struct constant_key {
 };
 
 // Returns whether a parked record leaves the job's constant keys to other records.
-static inline bool plan_frees_constant_keys(const struct plan *p)
-{
-    return plan_follows(p, RULE_FREE_CONSTANT_KEYS) && !p->errors.hold_constant_keys;
-}
+bool plan_frees_constant_keys(const struct plan *p);
 
 #endif

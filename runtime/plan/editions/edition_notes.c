@@ -4,6 +4,7 @@
 #include "runtime/plan/editions/edition_notes.h"
 
 #include "runtime/plan/editions/constant_keys.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/record/json_put.h"
 
 static const char *constant_key_choice(const struct plan *p)
@@ -47,7 +48,7 @@ const struct edition_note *edition_notes(const struct plan *p, struct arena *a)
             text = add_unbounded_queries(p, text, a);
         struct edition_note *note = arena_alloc(a, sizeof *note);
         *note =
-            (struct edition_note){first, rule, !follows && r->prevents_harm,
+            (struct edition_note){first, r->name, !follows && r->prevents_harm,
                                   arena_printf(a, "%s:%d: %s (%s)", p->file, line, text, r->name)};
         first = note;
     }
@@ -61,7 +62,7 @@ void edition_notes_json(const struct plan *p, struct buf *out)
     json_put_open(out, "edition_notes", '[');
     for (const struct edition_note *n = edition_notes(p, &a); n != NULL; n = n->next) {
         json_put_open(out, NULL, '{');
-        json_put_text(out, "rule", edition_rules[n->rule].name);
+        json_put_text(out, "rule", n->rule);
         json_put_bool(out, "warning", n->is_warning);
         json_put_text(out, "text", n->text);
         json_put_close(out, '}');

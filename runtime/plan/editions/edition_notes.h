@@ -8,7 +8,7 @@
 
 struct edition_note {
     const struct edition_note *next;
-    enum language_rule rule;
+    const char *rule; // its name
     bool is_warning;
     const char *text; // "FILE:LINE: ..."
 };

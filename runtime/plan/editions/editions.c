@@ -70,9 +70,9 @@ static bool writes_text_as_protobuf_bytes(const struct plan_node *n)
            may_put_text_into_bytes(plan_type_or_any(n->in.value), s->type);
 }
 
-static unsigned rules_of_node(const struct plan_node *n)
+static uint64_t rules_of_node(const struct plan_node *n)
 {
-    unsigned rules = n->traits.rules;
+    uint64_t rules = n->traits.rules;
 
     if (n->kind == NODE_SOURCE && reads_times_from_text(&n->source.schema))
         rules |= RULE_BIT(RULE_TIME_NOTATION);
@@ -209,7 +209,7 @@ static int line_of_table_beside_entities(const struct plan *p, enum language_rul
 
 static int line_of_sql(const struct plan *p, enum language_rule rule)
 {
-    return p->sql_rule_line != NULL ? p->sql_rule_line(p, rule) : 0;
+    return p->sql_rule_line != NULL ? p->sql_rule_line(p, RULE_BIT(rule)) : 0;
 }
 
 static int line_of_unbounded_query(const struct plan *p, enum language_rule rule)
@@ -445,6 +445,11 @@ bool plan_holds_rows(const struct plan *p)
     return plan_follows(p, RULE_ROW_HOLDS) || needs_row_holds(p);
 }
 
+bool plan_frees_constant_keys(const struct plan *p)
+{
+    return plan_follows(p, RULE_FREE_CONSTANT_KEYS) && !p->errors.hold_constant_keys;
+}
+
 bool plan_changes_keep_input_time(const struct plan *p, const struct plan_node *changes)
 {
     return !plan_follows(p, RULE_CHANGE_TIMES) && are_retimed_changes(p, changes);
@@ -484,36 +489,36 @@ int plan_feature_level(const struct plan *p)
 {
     bool uses_editions = p->edition_origin == EDITION_DECLARED || p->edition != EDITION_DEFAULT;
     const struct plan_commands *commands = plan_commands(p);
-    int level = uses_editions ? LEVEL_OF_JOB_LANGUAGE : FEATURE_LEVEL_FIRST;
+    int level = uses_editions ? LEVEL_OF(JOB_LANGUAGE) : FEATURE_LEVEL_FIRST;
 
     for (int i = 0; commands != NULL && i < commands->n; i++)
         if (declares_bytes(commands->items[i].params.type) ||
             value_is_object(&commands->items[i].defaults))
-            level = LEVEL_OF_JOB_LANGUAGE;
+            level = LEVEL_OF(JOB_LANGUAGE);
     for (int i = 0; i < p->n_tables; i++)
         if (p->tables[i].n_key > 0 && p->tables[i].key[0].was_split)
-            level = LEVEL_OF_JOB_LANGUAGE;
+            level = LEVEL_OF(JOB_LANGUAGE);
     if (p->page_size != PAGES_AUTO)
-        level = LEVEL_OF_SMALL_PAGES;
+        level = LEVEL_OF(SMALL_PAGES);
     if (p->commit.delay_ms >= 0)
-        level = LEVEL_OF_JOB_LANGUAGE;
+        level = LEVEL_OF(JOB_LANGUAGE);
     if (plan_paths_overlap(p) || plan_protobuf_reads_name(p) || plan_protobuf_has_similar_names(p))
-        level = LEVEL_OF_JOB_LANGUAGE;
+        level = LEVEL_OF(JOB_LANGUAGE);
     for (const struct plan_query *q = p->queries; q < p->queries + p->n_queries; q++)
         if (q->page != NULL || q->all_rows || q->timeout_ms != 0)
-            level = LEVEL_OF_JOB_LANGUAGE;
+            level = LEVEL_OF(JOB_LANGUAGE);
     for (int i = 0; i < p->n_nodes; i++) {
         const struct plan_entity *entity = plan_node_entity(&p->nodes[i]);
 
-        if (has_new_setting(&p->nodes[i]) && level < LEVEL_OF_JOB_LANGUAGE)
-            level = LEVEL_OF_JOB_LANGUAGE;
+        if (has_new_setting(&p->nodes[i]) && level < LEVEL_OF(JOB_LANGUAGE))
+            level = LEVEL_OF(JOB_LANGUAGE);
         if (p->nodes[i].word->level > level)
             level = p->nodes[i].word->level;
         if (entity != NULL && (entity->events.type != NULL || plan_follows(p, RULE_EVENT_TYPES)) &&
-            level < LEVEL_OF_EVENT_TYPES)
-            level = LEVEL_OF_EVENT_TYPES;
-        if (entity != NULL && entity->personal != NULL && level < LEVEL_OF_ERASURES)
-            level = LEVEL_OF_ERASURES;
+            level < LEVEL_OF(EVENT_TYPES))
+            level = LEVEL_OF(EVENT_TYPES);
+        if (entity != NULL && entity->personal != NULL && level < LEVEL_OF(ERASURES))
+            level = LEVEL_OF(ERASURES);
     }
     return level;
 }

@@ -2,19 +2,17 @@
 //
 // Language editions, as in Rust: a rule that would change a right result applies only to the jobs
 // of the edition that introduced it, and of later ones. Code asks for a rule with plan_follows, and
-// never compares editions.
+// never compares editions. No header includes this one, so a new rule recompiles few files.
 #ifndef LEAT_PLAN_EDITIONS_EDITIONS_H
 #define LEAT_PLAN_EDITIONS_EDITIONS_H
 
 #include <stdbool.h>
+#include <stdint.h>
+
+#include "runtime/plan/editions/edition_numbers.h"
 
 struct plan;
 struct plan_node;
-
-enum { EDITION_OLDEST = 2, EDITION_DEFAULT = 3, EDITION_NEWEST = 4 };
-
-// Where a job's edition comes from, in ascending precedence.
-enum edition_origin { EDITION_ASSUMED, EDITION_CONFIGURED, EDITION_STORED, EDITION_DECLARED };
 
 enum language_rule {
     RULE_TIME_NOTATION,
@@ -45,7 +43,9 @@ enum language_rule {
     EDITION_RULES
 };
 
-#define RULE_BIT(rule) (1U << (unsigned)(rule))
+// A set of rules is a uint64_t. No set or number of a rule is stored or transmitted.
+#define RULE_BIT(rule) (UINT64_C(1) << (unsigned)(rule))
+_Static_assert(EDITION_RULES <= 64, "a set of rules needs more bits");
 
 struct edition_rule {
     const char *name;

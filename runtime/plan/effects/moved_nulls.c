@@ -7,6 +7,7 @@
 
 #include "runtime/expr/expr.h"
 #include "runtime/expr/operand_fields.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/operator_definition.h"

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/plan/lint/plan_lint_view_reads.h"
 
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/lint/plan_lint_table_reads.h"
 #include "runtime/plan/plan_lookup_joins.h"

@@ -96,10 +96,10 @@ static int read_scope(const struct access_call *c, enum token_scope scope, struc
                    ? token_add_grant(t, scope, BYTES_LIT("*"), e)
                    : 0;
     int n = access_read_strings(c, field, &patterns, e);
-    int level = scope == TOKEN_PURGE ? LEVEL_OF_PURGE : 0;
+    int level = scope == TOKEN_PURGE ? LEVEL_OF(PURGE) : 0;
 
     if (scope == TOKEN_DEPLOY)
-        level = LEVEL_OF_DEPLOYMENT_RECORD;
+        level = LEVEL_OF(DEPLOYMENT_RECORD);
     if (n > 0 && feature_level() < level)
         return err_set(e, LEAT_EEXISTS,
                        "the scope %s needs feature level %d, and the cluster uses %d: upgrade "
@@ -198,11 +198,11 @@ static int read_rotation(const struct access_call *c, struct rotation *r, struct
                                         r->overlap_ms > DATETIME_MAX - r->fresh.created_ms))
         return err_set(e, LEAT_EINVAL, "overlap must be a duration such as 24h, or 0, not \"%.*s\"",
                        BYTES_FMT(overlap));
-    if (r->overlap_ms > 0 && feature_level() < LEVEL_OF_TOKEN_OVERLAP)
+    if (r->overlap_ms > 0 && feature_level() < LEVEL_OF(TOKEN_OVERLAP))
         return err_set(e, LEAT_EEXISTS,
                        "a token with two secrets needs feature level %d, and the cluster uses %d: "
                        "upgrade all nodes and run `leat nodes raise`, or use an overlap of 0",
-                       LEVEL_OF_TOKEN_OVERLAP, feature_level());
+                       LEVEL_OF(TOKEN_OVERLAP), feature_level());
     return read_expiry(c, &r->fresh, e);
 }
 

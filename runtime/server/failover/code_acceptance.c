@@ -14,11 +14,8 @@
 #include "runtime/server/purge/purge_task.h"
 #include "runtime/server/server_hardening.h"
 
-enum {
-    REQUEST_WITHOUT_REVISION = 1,
-    REQUEST_FORMAT = VERSION_OF_DEPLOY_REQUEST,
-    REQUEST_HEAD_BYTES = 8
-};
+#define REQUEST_FORMAT VERSION_OF(DEPLOY_REQUEST)
+enum { REQUEST_WITHOUT_REVISION = 1, REQUEST_HEAD_BYTES = 8 };
 enum { FLAG_FROM_NOW = 1, FLAG_DROP = 2, FLAG_ACCEPT = 4, FLAG_HOLD = 8, FLAG_REMOTE = 16 };
 enum { FLAG_BASE = 32 }; // the field of the version has `base`
 

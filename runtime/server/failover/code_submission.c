@@ -61,11 +61,11 @@ bool submission_file_has_changed(const struct replicated_shard *shard)
 
 void submission_warn_if_blind(const struct replicated_shard *shard, bool lacked_revision)
 {
-    if (feature_level() < LEVEL_OF_DEPLOY_REQUEST) {
+    if (feature_level() < LEVEL_OF(DEPLOY_REQUEST)) {
         trace_job(TRACE_WARN, shard->job,
                   "the changed job file undoes any deployment that this process has missed. Only "
                   "feature level %d prevents that: run `leat nodes raise`",
-                  LEVEL_OF_DEPLOY_REQUEST);
+                  LEVEL_OF(DEPLOY_REQUEST));
     } else if (lacked_revision) {
         trace_job(TRACE_WARN, shard->job,
                   "the changed job file undoes any deployment that this process has missed before "
@@ -412,7 +412,7 @@ static int send_to_peer(struct replicated_shard *shard, const char *address,
     struct buf target = BUF_EMPTY;
     struct buf request = BUF_EMPTY;
     struct buf response = BUF_EMPTY;
-    bool has_revisions = feature_level() >= LEVEL_OF_DEPLOY_REQUEST;
+    bool has_revisions = feature_level() >= LEVEL_OF(DEPLOY_REQUEST);
     int status = 0;
 
     buf_append_str(&target, "/v1/jobs/");

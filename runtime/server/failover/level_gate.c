@@ -4,6 +4,7 @@
 // previous release could not take that job over.
 #include "projections/sql/sql_feature_level.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/server/failover/failover_internal.h"
 #include "runtime/server/level_control.h"
 

@@ -15,8 +15,8 @@
 #include "runtime/server/peers.h"
 #include "runtime/server/purge/purge_files.h"
 
+#define REPORT_FORMAT VERSION_OF(PEER_REPORT)
 enum {
-    REPORT_FORMAT = VERSION_OF_PEER_REPORT,
     REWRITE_MS = 500,
     REPORT_MS_MAX = 3000, // the age after which a report no longer describes its process
     // The size after which a report omits the jobs' statuses, so that it stays below 1 MiB.

@@ -331,11 +331,11 @@ static int check_may_begin(struct tasks *all, struct hosted_job *j, struct err *
 {
     struct job_status status;
 
-    if (feature_level() < LEVEL_OF_PURGE)
+    if (feature_level() < LEVEL_OF(PURGE))
         return err_set(e, LEAT_EEXISTS,
                        "a purge needs feature level %d, and the server uses %d: upgrade all nodes "
                        "and run `leat nodes raise` (see `leat docs upgrading`)",
-                       LEVEL_OF_PURGE, feature_level());
+                       LEVEL_OF(PURGE), feature_level());
     hosted_job_read(j, &status);
     if (j->state != HOSTED_RUNNING || status.state == JOB_STOPPED)
         return err_set(e, LEAT_EEXISTS,

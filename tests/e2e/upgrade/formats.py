@@ -33,7 +33,7 @@ def faults(table, listed, code):
     for name, version, level in re.findall(r"(?m)^VERSIONED\((\w+), (\d+), (\d+)\)", table):
         if [name, version, level] not in [r[:3] for r in rows]:
             yield f"{name} {version} is not in formats.txt"
-        if f"{'VERSION' if level == '1' else 'LEVEL'}_OF_{name}" not in code:
+        if not re.search(rf"{'VERSION' if level == '1' else 'LEVEL'}_OF[(_]{name}\b", code):
             yield f"no writer consults the row of {name}"
     for name in re.findall(r"(?:#define +|enum \{ |\n    )((?:[A-Z_]+_)?FORMAT)(?: =)? +\d", code):
         yield f"{name} is a version without a row"
