@@ -12,6 +12,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
+from tests.support import netns
 from tests.support.server import ROOT, binary, main
 
 
@@ -36,12 +37,23 @@ def expected():
 
 
 class Demo(unittest.TestCase):
+    def follow(self, advice, home):
+        """Runs the commands that the demo ends with. The server stops when it has caught up."""
+        commands = [line + " --until end" * line.startswith("  leat run ")
+                    for line in advice.splitlines() if line.startswith("  ")]
+        done = subprocess.run(["bash", "-ec", "\n".join(commands)], cwd=ROOT, capture_output=True,
+                              text=True, timeout=250, env={**os.environ, "HOME": home})
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertIn("2010-01-01", done.stdout)
+        self.assertTrue(Path(home, "myproject/leat.lua").exists())
+
     def test_its_figures_are_those_of_the_readings(self):
-        with tempfile.TemporaryDirectory(prefix="leat-demo-") as folder:
+        with tempfile.TemporaryDirectory(prefix="leat demo-") as folder:
             done = subprocess.run(
                 [str(ROOT / "examples/demo"), folder], capture_output=True, text=True, timeout=250,
                 env={**os.environ, "LEAT": binary(), "RATE": "20000"})
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+            self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+            self.follow(done.stdout.split("What to do next:")[1], folder)
         rows, hot, frost = expected()
         for station, figures in rows.items():
             line = next(x for x in done.stdout.splitlines() if x.split()[:1] == [station])
@@ -51,4 +63,5 @@ class Demo(unittest.TestCase):
 
 
 if __name__ == "__main__":
+    netns.enter()
     main()
