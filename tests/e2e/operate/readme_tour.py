@@ -79,7 +79,7 @@ class Tour(unittest.TestCase):
         self.terminal.serve(first[-1])
         answers = {command: self.terminal.type(command) for command in second}
         for command, answer in answers.items():
-            if re.match("leat (query|consume)|sqlite3", command):
+            if re.match("leat (query|consume)|sqlite3|curl .*/q/", command):
                 self.assertEqual(self.terminal.type(command), answer)
         jobs = json.loads(self.terminal.type("leat status --json"))["jobs"]
         self.assertEqual([(j["state"], j["late"], j["parked"]) for j in jobs], [("running", 0, 0)])
@@ -87,7 +87,7 @@ class Tour(unittest.TestCase):
     def test_readme(self) -> None:
         os.symlink(ROOT / "examples", f"{self.terminal.folder}/examples")
         section = re.split("^## ", (ROOT / "README.md").read_text(), flags=re.M)[1]
-        self.assertTrue(section.startswith("A job in ten lines"))
+        self.assertTrue(section.startswith("A job\n"))
         job, = re.findall(r"^```lua\n(-- weather.lua\n.*?)^```$", section, re.M | re.S)
         Path(self.terminal.folder, "weather.lua").write_text(job)
         first, second = blocks(section)
