@@ -4,6 +4,11 @@
 
     docs.py [--prefix DIR] [-k PAGE]
     docs.py --print PAGE.md      prints the page as a script
+    docs.py --check-budgets      checks only the word budgets, at once and without a build
+    docs.py --write-budgets [PAGE.md...]  sets the budgets of these pages, or of all, to their sizes
+
+Each hand-written page has a budget of words in docs.budgets. A commit may raise one if its message
+gives the reason. README.md and each release in CHANGELOG.md have fixed limits instead.
 
 Without --prefix, the build in LEAT_BUILD (by default build/release) is installed into a temporary
 directory with a space in its name. Each page is run from top to bottom in one shell, in its own
@@ -36,7 +41,10 @@ from tests.support import netns
 from tests.support.server import ROOT, main
 
 PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/**/*.md")])
-LINES_MAX = 400
+BUDGETS = Path(__file__).resolve().with_suffix(".budgets")
+README_WORDS_MAX = 700
+RELEASE_WORDS_MAX = 800
+GENERATED = "<!-- Written by `make docs`"
 PART = re.compile(r"^<!-- given: (?P<given>.*?) -->$|^```(?P<kind>\w*)\n(?P<text>.*?)^```\n"
                   r"(?:\n```text\n(?P<shown>.*?)^```$)?", re.M | re.S)
 SERVER = re.compile(r"^(?=leat (?:run|serve)\b(?!.* --(?:until|exec|help)))(.*?)(?: &)?(?: +#.*)?$",
@@ -92,6 +100,75 @@ def anchors_of(page: Path) -> set[str]:
     return {re.sub(r"[^\w\- ]", "", title.lower()).replace(" ", "-") for title in titles}
 
 
+def hand_written_pages() -> dict[str, str]:
+    texts = {page.relative_to(ROOT).as_posix(): page.read_text() for page in PAGES}
+    return {name: text for name, text in texts.items() if not text.startswith(GENERATED)}
+
+
+def budgeted_sizes(pages: dict[str, str]) -> dict[str, int]:
+    return {name: len(text.split()) for name, text in pages.items()
+            if name not in ("README.md", "CHANGELOG.md")}
+
+
+def read_budgets() -> dict[str, int]:
+    rows = [line.split() for line in BUDGETS.read_text().splitlines() if not line.startswith("#")]
+    return {name: int(words) for words, name in rows}
+
+
+def write_budgets(chosen: list[Path]) -> None:
+    """Sets the budgets of the chosen pages, or of all, and drops those of removed pages."""
+    sizes, before = budgeted_sizes(hand_written_pages()), read_budgets()
+    names = {os.path.relpath(page.resolve(), ROOT) for page in chosen} or set(sizes)
+    if unknown := names - set(sizes):
+        sys.exit(f"not a page with an adjustable budget: {', '.join(sorted(unknown))}")
+    after = {name: sizes[name] if name in names else before[name]
+             for name in sorted(sizes) if name in names or name in before}
+    for name, words in after.items():
+        if words != before.get(name):
+            print(f"{name}: {before.get(name, 'new')} -> {words}")
+    head = re.findall(r"^#.*\n", BUDGETS.read_text(), re.M)
+    BUDGETS.write_text("".join([*head, *(f"{words} {name}\n" for name, words in after.items())]))
+
+
+def budget_failures(pages: dict[str, str], budgets: dict[str, int]) -> list[str]:
+    sizes = budgeted_sizes(pages)
+    write = f"{Path(__file__).resolve().relative_to(ROOT)} --write-budgets"
+    failures = [f"{name} no longer exists: remove its line from {BUDGETS.name}"
+                for name in budgets if name not in sizes]
+    for name, words in sizes.items():
+        if name not in budgets:
+            failures.append(f"{name} is new, and needs a budget of words: run `{write} {name}`")
+        elif words > budgets[name]:
+            failures.append(f"{name} has {words} words, and a budget of {budgets[name]}. Shorten "
+                            f"it, or run `{write} {name}`: a commit may raise a budget if its "
+                            "message gives the reason")
+    fixed = [("README.md", pages["README.md"], README_WORDS_MAX)]
+    for release in re.split(r"^(?=## )", pages["CHANGELOG.md"], flags=re.M)[1:]:
+        fixed.append((f"CHANGELOG.md: {release.splitlines()[0][3:]}", release, RELEASE_WORDS_MAX))
+    return failures + [f"{name} has {len(text.split())} words, and a fixed limit of {limit}. Move "
+                       "details to the manual, and link to them"
+                       for name, text, limit in fixed if len(text.split()) > limit]
+
+
+class Budgets(unittest.TestCase):
+    def test_each_page_is_within_its_budget(self) -> None:
+        failures = budget_failures(hand_written_pages(), read_budgets())
+        self.assertFalse(failures, "\n" + "\n".join(failures))
+
+    def test_one_word_too_many_is_detected(self) -> None:
+        release = "## 1.0" + "\nword" * (RELEASE_WORDS_MAX - 2)
+        full = {"README.md": "word " * README_WORDS_MAX, "a.md": "two words",
+                "CHANGELOG.md": f"# Changelog\n{release}\n{release}"}
+        self.assertEqual(budget_failures(full, {"a.md": 2}), [])
+        for name, text in full.items():
+            failure, = budget_failures({**full, name: f"{text} more"}, {"a.md": 2})
+            self.assertRegex(failure, f"^{name}.* has [0-9]+ words")
+        new, = budget_failures(full, {})
+        self.assertIn("a.md is new", new)
+        removed, = budget_failures(full, {"a.md": 2, "b.md": 1})
+        self.assertIn("b.md no longer exists", removed)
+
+
 class Manual(unittest.TestCase):
     prefix: Path
 
@@ -144,17 +221,14 @@ class Manual(unittest.TestCase):
                     dead.append(f"{page.relative_to(ROOT)}: {path}#{anchor}")
         self.assertEqual(dead, [])
 
-    def test_each_page_is_short_and_listed(self) -> None:
+    def test_each_page_is_listed(self) -> None:
         index = (ROOT / "docs/README.md").read_text()
         for page in ROOT.glob("docs/**/[a-z]*.md"):
             if page.parent.name in ("problems", "reference"):
                 continue
             path = page.relative_to(ROOT / "docs").as_posix()
             with self.subTest(path):
-                self.assertLessEqual(len(page.read_text().splitlines()), LINES_MAX)
                 self.assertTrue(f"({path})" in index, "docs/README.md does not list it")
-        for page in [*ROOT.glob("docs/problems/*.md"), *ROOT.glob("docs/reference/leat-*.md")]:
-            self.assertLessEqual(len(page.read_text().splitlines()), LINES_MAX, page.name)
 
 
 def test_of(page: Path) -> Callable[[Manual], None]:
@@ -165,7 +239,14 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(add_help=False)
     parser.add_argument("--prefix", type=Path)
     parser.add_argument("--print", type=Path)
+    parser.add_argument("--check-budgets", action="store_true")
+    parser.add_argument("--write-budgets", type=Path, nargs="*")
     chosen, sys.argv[1:] = parser.parse_known_args()
+    if chosen.write_budgets is not None:
+        write_budgets(chosen.write_budgets)
+        sys.exit()
+    if chosen.check_budgets:
+        sys.exit("\n".join(budget_failures(hand_written_pages(), read_budgets())) or None)
     if chosen.print:
         print(f"{SHELL}{script_of(chosen.print)[0]}stop_server")
         sys.exit()
