@@ -9,6 +9,7 @@
 #   make demo-cluster  three nodes on this machine, whose leader is killed under load
 #   make test        the fast tests, on one build with sanitizers; AREA=broker (jobs, connect, schemas,
 #                    api, cli, operate, ...) adds the slow tests of that area
+#   make t T=REGEX   the matching tests, after building only their programs
 #   make test-all    the rest of CI: the linters, every functional test, a round of each campaign
 #   make docs        docs/reference, from the tables in the code
 #   make site        the manual as a static site with search, in build/site
@@ -19,9 +20,10 @@
 #                    platforms) runs one part
 #   make soak        generators, simulators, campaigns and fuzzers with new seeds, for MINUTES (30)
 .PHONY: all install uninstall package release dev crash tsan fuzz demo docs test test-all bench
-.PHONY: site demo-cluster check-long soak clean
+.PHONY: t site demo-cluster check-long soak clean
 .PHONY: packages-build packages-test packages-test-all packages-fresh
 
+PRESET ?= dev
 PREFIX ?= /usr/local
 MINUTES ?= 30
 PARTS = clients kafka faults sanitizers release platforms
@@ -29,7 +31,7 @@ PARTS = clients kafka faults sanitizers release platforms
 JOBS ?= $(shell echo $$((3 * $$(nproc))))
 CTEST = ctest --output-on-failure --no-tests=error
 # $(call tier,TIER,PRESET) runs a tier of cmake/tests.cmake.
-tier = $(CTEST) --test-dir build/$(2) -j $(JOBS) -L '^tier:$(1)$$'
+tier = tests/tools/run-tests $(2) -j $(JOBS) -L '^tier:$(1)$$'
 
 all: release
 
@@ -104,7 +106,11 @@ endif
 	@$(CTEST) --test-dir build/dev -j $$(($$(nproc) + 1)) \
 	    -L '^(tier:fast$(if $(AREA),|area:$(AREA)))$$' -L '^tier:(fast|slow|sanitizers)$$'
 
-test-all: packages-test-all dev release crash tsan
+t: packages-test
+	$(if $(T),,$(error name the tests, as in: make t T=engine_job))
+	@tests/tools/run-tests $(PRESET) -j $$(nproc) -R '$(value T)' $(if $(findstring @,$(value T)),,-E @)
+
+test-all: packages-test-all release
 	@$(call tier,slow,dev)
 	@$(call tier,optimised,crash)
 	@$(call tier,tsan,tsan)

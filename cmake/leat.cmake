@@ -4,6 +4,8 @@
 #
 #   leat_layer(name USES layer... LIBS pkg...)               a static library of all C files in and
 #       [GENERATED file...] [EXCEPT file...] [SOURCES ...]   below the directory, or of SOURCES
+#       [ALONE file...]                                      files that a test links without the rest
+#   leat_unity(target file...)                               compiles the files as a few units
 #   leat_embed(name path)                                    a file as an array, in ${embedded_c}
 #
 # cmake/tests.cmake has those for tests.
@@ -12,8 +14,10 @@ add_library(leat_flags INTERFACE)
 target_include_directories(leat_flags INTERFACE ${CMAKE_SOURCE_DIR})
 target_compile_definitions(leat_flags INTERFACE _GNU_SOURCE LEAT_VERSION="${PROJECT_VERSION}")
 target_compile_options(leat_flags INTERFACE
-    -Wall -Wextra -Wshadow -Wconversion -Wstrict-prototypes -Wmissing-prototypes -Wvla -Wundef
+    -Wall -Wextra -Wconversion -Wstrict-prototypes -Wmissing-prototypes -Wvla -Wundef
     -Wimplicit-fallthrough -fno-common)
+# In a unit, -Wshadow would also see the statics of other files. tests/tools/lint gives it to each file.
+target_compile_options(leat_flags INTERFACE $<$<C_COMPILER_ID:GNU>:-Wshadow=local>)
 target_link_libraries(leat_flags INTERFACE Threads::Threads m)
 if(LEAT_WERROR)
     target_compile_options(leat_flags INTERFACE -Werror)
@@ -39,8 +43,8 @@ if(LEAT_SANITIZE STREQUAL "address,undefined")
     target_link_libraries(leat_flags INTERFACE sanitizer_options $<TARGET_OBJECTS:sanitizer_options>)
     target_link_options(leat_flags INTERFACE -no-pie)
 endif()
-# A test build links some 200 programs, which takes minutes with the default linker. mold 1.10 is no
-# alternative: it can start the RELRO segment at an unmapped .tbss, and such a program never loads.
+# The default linker takes seconds for each program of a test build. mold 1.10 is no alternative:
+# it can start the RELRO segment at an unmapped .tbss, and such a program never loads.
 if(LEAT_TESTING)
     include(CheckLinkerFlag)
     check_linker_flag(C -fuse-ld=lld LEAT_HAVE_LLD)
@@ -49,13 +53,38 @@ if(LEAT_TESTING)
     endif()
 endif()
 
+function(leat_unity target)
+    foreach(source IN LISTS ARGN)
+        cmake_path(ABSOLUTE_PATH source NORMALIZE)
+        cmake_path(RELATIVE_PATH source BASE_DIRECTORY ${CMAKE_SOURCE_DIR})
+        string(APPEND row " ${source}")
+    endforeach()
+    set_property(GLOBAL APPEND_STRING PROPERTY unity_targets "${target}${row}\n")
+endfunction()
+
+# Gives each target of leat_unity its translation units, after all directories have been read.
+function(leat_add_units)
+    set(units ${CMAKE_BINARY_DIR}/units)
+    get_property(targets GLOBAL PROPERTY unity_targets)
+    file(WRITE ${units}/targets.txt "${targets}")
+    execute_process(COMMAND ${Python3_EXECUTABLE} -S ${CMAKE_SOURCE_DIR}/cmake/unity.py
+                            ${CMAKE_SOURCE_DIR} ${units}
+                    OUTPUT_VARIABLE rows COMMAND_ERROR_IS_FATAL ANY)
+    string(REGEX MATCHALL "[^\n]+" rows "${rows}")
+    foreach(row IN LISTS rows)
+        string(REGEX MATCH "^[^.]+" target ${row})
+        target_sources(${target} PRIVATE ${units}/${row})
+    endforeach()
+endfunction()
+
 function(leat_layer name)
-    cmake_parse_arguments(A "" "" "SOURCES;GENERATED;EXCEPT;USES;LIBS" ${ARGN})
+    cmake_parse_arguments(A "" "" "SOURCES;GENERATED;EXCEPT;ALONE;USES;LIBS" ${ARGN})
     if(NOT A_SOURCES)
         file(GLOB_RECURSE A_SOURCES CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c)
-        list(REMOVE_ITEM A_SOURCES "" ${A_EXCEPT})
+        list(REMOVE_ITEM A_SOURCES "" ${A_EXCEPT} ${A_ALONE})
     endif()
-    add_library(leat_${name} STATIC ${A_SOURCES} ${A_GENERATED})
+    add_library(leat_${name} STATIC ${A_GENERATED} ${A_ALONE})
+    leat_unity(leat_${name} ${A_SOURCES})
     target_link_libraries(leat_${name} PUBLIC leat_flags)
     foreach(use IN LISTS A_USES)
         target_link_libraries(leat_${name} PUBLIC leat_${use})

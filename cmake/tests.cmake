@@ -9,8 +9,9 @@
 #       [WITH argument... OPTION...])                        PREFIX_SCRIPT
 #   leat_campaign(name script argument...                    a script that takes --seed: a short
 #       SHORT argument... LONG argument... [PART part])      run in CI, and long ones with new seeds
-#   leat_test(name SOURCES ... USES layer... [LIBS pkg...]   a cmocka program; SLICE gives the
-#       [TIER tier] [SLICE argument|name=value...])          settings of a short run for `make test`
+#   leat_suites(directory USES layer... [EXCEPT file...])    the program test_DIRECTORY. Each function
+#       [ONLY test_PROGRAM.c]                                suite_NAME in it is the test NAME, with
+#                                                            the TIER or SLICE in ${options_NAME}
 #   leat_fuzzer(name SOURCES ... USES layer...)              a libFuzzer target
 #
 # The options:
@@ -155,21 +156,62 @@ function(leat_campaign name)
                       TIER ${C_PART} soak RANDOM_FAULTS)
 endfunction()
 
-function(leat_test name)
-    cmake_parse_arguments(A "" "TIER" "SOURCES;USES;LIBS;SLICE" ${ARGN})
-    add_executable(test_${name} ${A_SOURCES})
-    foreach(use IN LISTS A_USES)
-        target_link_libraries(test_${name} PRIVATE leat_${use})
-    endforeach()
-    target_link_libraries(test_${name} PRIVATE leat_flags PkgConfig::CMOCKA ${A_LIBS})
-    if(A_SLICE)
-        set(variables ${A_SLICE})
+# SLICE gives the settings of a short run for `make test`, as arguments or as name=value.
+function(add_suite name program area)
+    cmake_parse_arguments(S "" "TIER" "SLICE" ${ARGN})
+    if(S_SLICE)
+        set(variables ${S_SLICE})
         list(FILTER variables INCLUDE REGEX "=")
-        list(FILTER A_SLICE EXCLUDE REGEX "=")
-        leat_add_test(${name}@fast COMMAND test_${name} ${A_SLICE} ENV ${variables})
-        set(A_TIER slow)
+        list(FILTER S_SLICE EXCLUDE REGEX "=")
+        leat_add_test(${name}@fast COMMAND ${program} ${name} ${S_SLICE} ENV ${variables}
+                      AREA ${area})
+        set(S_TIER slow)
     endif()
-    leat_add_test(${name} COMMAND test_${name} TIER ${A_TIER})
+    leat_add_test(${name} COMMAND ${program} ${name} TIER ${S_TIER} AREA ${area})
+endfunction()
+
+# Writes the table that tests/support/suite_main.c searches, and the prototypes of the suites.
+function(write_suite_table stem signatures)
+    foreach(signature IN LISTS signatures)
+        string(APPEND prototypes "${signature};\n")
+        string(REGEX REPLACE "int (suite_(.*))\\(void\\)" "{\"\\2\", \\1, NULL}," row "${signature}")
+        string(REGEX REPLACE "int (suite_(.*))\\(.*" "{\"\\2\", NULL, \\1}," row "${row}")
+        string(APPEND rows "    ${row}\n")
+    endforeach()
+    file(CONFIGURE OUTPUT ${stem}.h CONTENT "${prototypes}")
+    file(CONFIGURE OUTPUT ${stem}.c CONTENT
+         "#include \"tests/support/suite_main.h\"\nconst struct suite suites[] = {\n${rows}    {0}};\n")
+endfunction()
+
+function(leat_suites directory)
+    cmake_parse_arguments(A "" "ONLY" "EXCEPT;USES" ${ARGN})
+    get_filename_component(directory ${directory} ABSOLUTE)
+    cmake_path(GET directory FILENAME area)
+    set(program test_${area})
+    file(GLOB sources CONFIGURE_DEPENDS ${directory}/*.c)
+    list(TRANSFORM A_EXCEPT PREPEND ${directory}/)
+    list(REMOVE_ITEM sources "" ${A_EXCEPT})
+    if(A_ONLY)
+        cmake_path(GET A_ONLY STEM program)
+        set(sources ${directory}/${A_ONLY})
+    endif()
+    foreach(source IN LISTS sources)
+        file(STRINGS ${source} found REGEX "^int suite_[a-z0-9_]+\\(.*\\)$")
+        list(APPEND signatures ${found})
+    endforeach()
+    set(table ${CMAKE_CURRENT_BINARY_DIR}/${program}_suites)
+    write_suite_table(${table} "${signatures}")
+
+    add_executable(${program} ${table}.c)
+    leat_unity(${program} ${sources})
+    target_compile_options(${program} PRIVATE -include ${table}.h)
+    list(TRANSFORM A_USES PREPEND leat_)
+    target_link_libraries(${program} PRIVATE leat_suite_main ${A_USES} PkgConfig::CMOCKA)
+    set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
+    foreach(signature IN LISTS signatures)
+        string(REGEX REPLACE "int suite_(.*)\\(.*" "\\1" name "${signature}")
+        add_suite(${name} ${program} ${area} ${options_${name}})
+    endforeach()
 endfunction()
 
 # Without LEAT_FUZZ a fuzzer is only compiled, so that it keeps up with the code and is linted.

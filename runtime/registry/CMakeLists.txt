@@ -1,2 +1,3 @@
 leat_layer(registry USES base record schema client
+    ALONE remote_catalog.c
     LIBS PkgConfig::MD)

@@ -1,2 +1,3 @@
 leat_layer(replication USES base io db datadir
+    ALONE state_log_resume.c
     LIBS PkgConfig::ZSTD)

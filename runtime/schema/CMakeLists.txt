@@ -29,8 +29,6 @@ if(PROTOBUF_FOUND AND PROTOBUF_PARSER_HEADER AND LEAT_CXX)
         string(APPEND package t64)
     endif()
     set(LEAT_PROTOBUF_PACKAGE ${package} CACHE INTERNAL "")
-    set_source_files_properties(protobuf/pb_parser.c PROPERTIES
-        COMPILE_DEFINITIONS LEAT_PROTOBUF_PACKAGE="${package}")
 else()
     unset(LEAT_PROTOBUF_PACKAGE CACHE)
     leat_missing_feature(protobuf "this leat refuses Protobuf schemas. Install g++, and protobuf "
@@ -40,3 +38,6 @@ endif()
 leat_layer(schema USES base record
     GENERATED ${embedded_c}
     LIBS PkgConfig::PCRE2 PkgConfig::MD)
+if(LEAT_PROTOBUF_PACKAGE)
+    target_compile_definitions(leat_schema PRIVATE LEAT_PROTOBUF_PACKAGE="${LEAT_PROTOBUF_PACKAGE}")
+endif()

@@ -305,7 +305,7 @@ static void test_controls(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int suite_broker_history(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_faults),
                                        cmocka_unit_test(test_controls)};

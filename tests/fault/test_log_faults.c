@@ -375,7 +375,7 @@ static void test_control_without_sync(void **state)
     assert_true(lost * 10 >= cuts * 9);
 }
 
-int main(int argc, char **argv)
+int suite_fault_log(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_power_cut_at_every_operation),

@@ -158,7 +158,7 @@ static int enumerate(const struct kind *k, int64_t stride, uint64_t seeds, struc
     return tried;
 }
 
-int main(int argc, char **argv)
+int suite_fault_history(int argc, char **argv)
 {
     int64_t stride = argc > 1 ? strtol(argv[1], NULL, 10) : 7;
     uint64_t seeds = argc > 2 ? strtoul(argv[2], NULL, 10) : 1;

@@ -139,7 +139,7 @@ static void send_name(const char *version, struct bytes input)
 static void clean_up(void)
 {
     tls_pair_deinit(&billing);
-    rig_close(&rig);
+    tls_rig_close(&rig);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -147,7 +147,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0)
         return 0;
     if (rig.net == NULL) {
-        rig_open(&rig);
+        tls_rig_open(&rig);
         rig.listener.methods = AUTH_CERT;
         billing = rig_issue(rig_request(&rig, TLS_CLIENT, "billing"));
         ASSERT(atexit(clean_up) == 0);

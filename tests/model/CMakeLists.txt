@@ -1,6 +1,6 @@
 # Semantics against independent models.
-add_executable(test_model main.c trial.c engine.c model.c timeline.c windows.c sessions.c
-    look_back.c joins.c)
+add_executable(test_model main.c)
+leat_unity(test_model trial.c engine.c model.c timeline.c windows.c sessions.c look_back.c joins.c)
 target_link_libraries(test_model PRIVATE leat_scripts leat_operators leat_projections leat_testkit
     leat_flags)
 leat_add_test(model@fast COMMAND test_model all 4 1 300)

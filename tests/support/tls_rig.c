@@ -107,7 +107,7 @@ static void create_files(struct tls_rig *r)
     buf_deinit(&revoked);
 }
 
-void rig_open(struct tls_rig *r)
+void tls_rig_open(struct tls_rig *r)
 {
     static const struct net_hooks hooks = {
         .opened = on_opened, .framed = on_framed, .closed = on_closed};
@@ -134,7 +134,7 @@ void rig_hang_up(struct tls_rig *r)
     ASSERT(r->net->handshakes.n_slots == 0);
 }
 
-void rig_close(struct tls_rig *r)
+void tls_rig_close(struct tls_rig *r)
 {
     rig_hang_up(r);
     net_free(r->net);

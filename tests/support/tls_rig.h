@@ -40,8 +40,8 @@ struct rig_client {
 };
 
 // Creates an authority and the server's files, and starts the server.
-void rig_open(struct tls_rig *r);
-void rig_close(struct tls_rig *r);
+void tls_rig_open(struct tls_rig *r);
+void tls_rig_close(struct tls_rig *r);
 // Closes every connection, and waits until the net is empty.
 void rig_hang_up(struct tls_rig *r);
 // Returns a request for a certificate of the rig's authority that is valid now.

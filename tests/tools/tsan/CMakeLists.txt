@@ -16,14 +16,12 @@ endforeach()
 set(run ${CMAKE_CURRENT_SOURCE_DIR}/run)
 add_executable(leat_with_race ${CMAKE_SOURCE_DIR}/runtime/app/main.c)
 target_link_libraries(leat_with_race PRIVATE tsan_race leat_cli)
-add_custom_target(tsan_programs DEPENDS leat leat_with_race)
 
-# tsan_unit(area name...) runs unit tests.
+# tsan_unit(area name...) runs suites of the program test_AREA.
 function(tsan_unit area)
     foreach(name IN LISTS ARGN)
-        add_dependencies(tsan_programs test_${name})
-        leat_add_test(${name}@tsan COMMAND ${run} $<TARGET_FILE:test_${name}> TIER tsan AREA ${area}
-                      ENV LEAT_SEEDS=2)
+        leat_add_test(${name}@tsan COMMAND ${run} $<TARGET_FILE:test_${area}> ${name} TIER tsan
+                      AREA ${area} ENV LEAT_SEEDS=2)
     endforeach()
 endfunction()
 
@@ -46,7 +44,8 @@ tsan_unit(broker broker_roles broker_slow_disk_isolation broker_txns)
 tsan_unit(http http_server)
 tsan_unit(connect embedded)
 tsan_unit(engine engine_write_queue)
-tsan_unit(replication shipper replica)
+tsan_unit(replication replica)
+tsan_unit(shipper shipper)
 tsan_unit(cluster peer_channel raft_thread)
 
 tsan_outside(e2e/smoke.py ENV LEAT_SCOUT=always)

@@ -226,7 +226,7 @@ static void threads_lose_no_count(void **state)
 
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
-int main(void)
+int suite_auth_audit_queue(void)
 {
     const struct CMUnitTest tests[] = {
         CASE(a_record_has_every_field_and_stays_until_it_is_removed),

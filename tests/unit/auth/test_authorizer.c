@@ -530,7 +530,7 @@ static void a_token_works_until_it_expires_changes_or_is_removed(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-int main(void)
+int suite_auth_authorizer(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(verdicts_follow_kafkas_rules),

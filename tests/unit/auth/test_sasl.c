@@ -453,7 +453,7 @@ static void the_oldest_address_is_evicted(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-int main(void)
+int suite_auth_sasl(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(the_published_exchange_succeeds),

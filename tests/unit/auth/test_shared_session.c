@@ -163,7 +163,7 @@ static void the_golden_session_opens(void **state)
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
-int main(void)
+int suite_auth_shared_session(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(codes_and_idle_sessions_expire),

@@ -36,7 +36,7 @@ static void test_reserve(void **state)
     heap_free(items);
 }
 
-int main(void)
+int suite_base_array(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_push),

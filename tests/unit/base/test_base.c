@@ -336,7 +336,7 @@ static void test_bytes_of_every_short_length(void **state)
     assert_int_equal(hash, 0xd03bc816c6d57c74u);
 }
 
-int main(void)
+int suite_base(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_bytes_of_every_short_length),

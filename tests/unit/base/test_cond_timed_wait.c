@@ -45,7 +45,7 @@ static void test_wakeup(void **state)
     wakeup_deinit(&w);
 }
 
-int main(void)
+int suite_base_cond(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_timeout_is_never_early),

@@ -75,7 +75,7 @@ static void test_the_smallest_quota_applies(void **state)
             fail_msg("case %zu gives %d cores", i, cores_in(&cases[i]));
 }
 
-int main(void)
+int suite_base_cpu_count(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_the_smallest_quota_applies)};
 

@@ -69,7 +69,7 @@ static void test_continues(void **state)
     }
 }
 
-int main(void)
+int suite_base_crc32c(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_vectors),

@@ -294,7 +294,7 @@ static void test_duration(void **state)
     assert_string_equal(text, "-106751991167d7h12m55s808ms");
 }
 
-int main(int argc, char **argv)
+int suite_base_datetime(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_parse),      cmocka_unit_test(test_why),

@@ -275,7 +275,7 @@ static void test_short_way(void **state)
     assert_in_range(read, 50000, 250000);
 }
 
-int main(int argc, char **argv)
+int suite_base_decimal(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_parse),      cmocka_unit_test(test_of_float),

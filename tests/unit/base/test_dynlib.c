@@ -33,7 +33,7 @@ static void test_variable(void **state)
     assert_non_null(strstr(dynlib_error(), "/nowhere.so"));
 }
 
-int main(void)
+int suite_base_dynlib(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_bind),

@@ -23,7 +23,7 @@ static void trimming_follows_the_load(void **state)
     assert_int_equal(trims_in(&t, 100, 0), 0);
 }
 
-int main(void)
+int suite_base_heap_trim(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(trimming_follows_the_load)};
 

@@ -53,7 +53,7 @@ static void test_percent_decoding(void **state)
     arena_deinit(&a);
 }
 
-int main(void)
+int suite_base_hex(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_digits_agree_with_libc),

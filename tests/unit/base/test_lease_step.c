@@ -162,7 +162,7 @@ static void calls_beyond_the_limit_leave_no_trace(void **unused)
     assert_int_equal(disk_observer_look(&o, STEP_MS).waited_ms, 0);
 }
 
-int main(void)
+int suite_base_lease_step(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_an_unbroken_lapse_expires),

@@ -73,7 +73,7 @@ static void ranks_must_rise(void **state)
     assert_int_not_equal(status_of_nesting(LOCK_RANK_CAPTURE, LOCK_RANK_CAPTURE), 0);
 }
 
-int main(void)
+int suite_base_lock(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(held_between_lock_and_unlock),

@@ -93,7 +93,7 @@ static void test_the_pool_shrinks_at_once_and_grows_gradually(void **state)
     assert_in_range(memory_next_pool(0, 800, 100), 1, 100);
 }
 
-int main(void)
+int suite_base_memory_shares(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_default_follows_the_smallest_limit),

@@ -258,7 +258,7 @@ static void test_parse_size(void **state)
     assert_int_equal(number_parse_size(BYTES_LIT("KiB"), &v), LEAT_EINVAL);
 }
 
-int main(int argc, char **argv)
+int suite_base_number(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_parse_int),         cmocka_unit_test(test_parse_float),

@@ -102,7 +102,7 @@ static void test_chosen_keys_do_not_collide_in_a_map(void **state)
     hashmap_deinit(&m);
 }
 
-int main(void)
+int suite_base_ordered_set(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_agrees_with_an_array),

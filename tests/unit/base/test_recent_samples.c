@@ -34,7 +34,7 @@ static void percentiles_have_their_rank_among_the_recent_samples(void **state)
     }
 }
 
-int main(void)
+int suite_base_recent_samples(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(percentiles_have_their_rank_among_the_recent_samples)};

@@ -71,7 +71,7 @@ static void test_lookalikes(void **state)
     assert_false(lookalike_in_sql(bytes_str("select température from t"), &l));
 }
 
-int main(void)
+int suite_base_unicase(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_letters),

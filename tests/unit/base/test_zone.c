@@ -294,7 +294,7 @@ static void test_names(void **state)
     arena_deinit(&a);
 }
 
-int main(void)
+int suite_base_zone(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_offsets_are_those_of_libc),

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/unit/broker/broker_tests.h"
 
-int main(void)
+int suite_broker(void)
 {
     int failed = 0;
 

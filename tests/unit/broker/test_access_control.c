@@ -406,7 +406,7 @@ static void all_quotas_of_a_request_take_one_commit_up_to_the_limit(void **state
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown)
 
-int main(void)
+int suite_broker_access_control(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(acls_are_created_described_and_deleted),

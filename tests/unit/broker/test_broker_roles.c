@@ -686,7 +686,7 @@ static void only_a_leader_without_the_job_deletes_its_state_log(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-int main(void)
+int suite_broker_roles(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(each_role_responds_as_its_row_says),

@@ -32,7 +32,7 @@ static void test_a_pass_takes_several_steps(void **state)
     group_pass_clear(&pass);
 }
 
-int main(void)
+int suite_broker_group_sampler(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_a_pass_takes_several_steps, rig_setup, rig_teardown),

@@ -673,7 +673,7 @@ static void the_stored_entries_snapshot_and_database_of_format_1_open(void **sta
 
 #define ON_TWO_NODES(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
-int main(int argc, char **argv)
+int suite_broker_metadata_log(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         ON_TWO_NODES(every_node_applies_a_command_and_the_proposer_gets_the_verdict),

@@ -52,7 +52,7 @@ static void test_more_principals_than_ids_fit(void **state)
     producer_owners_free(t);
 }
 
-int main(void)
+int suite_producer_owners(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_id_stays_with_its_first_principal_until_it_is_assigned),

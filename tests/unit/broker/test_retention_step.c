@@ -59,7 +59,7 @@ static void test_the_floor(void **state)
     assert_int_equal(retention_floor(-1, INT64_MAX), INT64_C(10) << 30);
 }
 
-int main(void)
+int suite_retention_step(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_verdicts),

@@ -468,7 +468,7 @@ static void a_flush_wakes_only_its_own_waiters(void **state)
     slot_unref(slots[1]);
 }
 
-int main(void)
+int suite_broker_slow_disk_isolation(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(partitions_are_synced_in_parallel, setup, teardown),

@@ -60,7 +60,7 @@ static void test_the_removal_is_synced(void **state)
     assert_true(leaves_unsynced("nosync"));
 }
 
-int main(void)
+int suite_broker_topic_removal(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_the_removal_is_synced)};
 

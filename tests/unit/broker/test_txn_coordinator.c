@@ -342,7 +342,7 @@ static void the_cleaner_survives_a_canceled_request_to_the_loop(void **state)
     loop_turn(f->b->loop);
 }
 
-int main(void)
+int suite_broker_txns(void)
 {
     const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)

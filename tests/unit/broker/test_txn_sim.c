@@ -357,7 +357,7 @@ static void injected_bugs_are_detected(void **state)
     }
 }
 
-int main(void)
+int suite_txn_sim(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(no_schedule_has_an_anomaly),
                                        cmocka_unit_test(injected_bugs_are_detected)};

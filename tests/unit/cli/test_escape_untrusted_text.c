@@ -44,7 +44,7 @@ static void invalid_utf8_is_escaped(void **state)
                    ESCAPE_LINES, "st\\xf8rrelse \\x9b2J \\xe2\\x80");
 }
 
-int main(void)
+int suite_cli_escape(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(plain_text_is_unchanged),

@@ -92,7 +92,7 @@ static void only_yes_confirms(void **state)
     assert_int_equal(confirm_on(nobody, &a), 0);
 }
 
-int main(void)
+int suite_cli_output(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_format_has_its_escapes),

@@ -28,7 +28,7 @@ static void test_timeouts(void **state)
     rdk.rd_kafka_destroy(rk);
 }
 
-int main(void)
+int suite_client_admin_request(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_timeouts),

@@ -200,7 +200,7 @@ static void versions_with_known_bugs_are_reported(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-int main(void)
+int suite_client_client_config(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_java_properties_file_is_accepted_unchanged),

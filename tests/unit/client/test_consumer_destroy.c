@@ -82,7 +82,7 @@ static void test_tls_outlives_main(void **state)
     assert_true(can_set_up_tls());
 }
 
-int main(void)
+int suite_client_consumer_destroy(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_tls_outlives_main), // first, since it must precede OpenSSL's start

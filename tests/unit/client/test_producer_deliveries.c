@@ -53,7 +53,7 @@ static void a_long_gap_grows_the_ring(void **state)
     deliveries_deinit(&l);
 }
 
-int main(void)
+int suite_client_deliveries(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_gap_holds_back_later_records),

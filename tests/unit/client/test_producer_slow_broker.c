@@ -128,7 +128,7 @@ static void idle_input_causes_no_timeout(void **state)
     assert_int_equal(send_all(fx), 0);
 }
 
-int main(void)
+int suite_client_slow_broker(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_slow_broker_causes_no_timeout, set_up, tear_down),

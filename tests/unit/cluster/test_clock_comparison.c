@@ -99,7 +99,7 @@ static void an_own_step_shows_at_once(void **state)
     failpoint_arm(NULL);
 }
 
-int main(void)
+int suite_clock_comparison(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_odd_one_out_is_wrong_in_either_direction),

@@ -603,7 +603,7 @@ static void a_follower_waits_for_the_term_and_bounds_its_queue(void **state)
     follow_destroy(f);
 }
 
-int main(void)
+int suite_lead_step(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {

@@ -111,7 +111,7 @@ static void a_leader_with_a_sick_disk_hands_over_after_its_tenure(void **unused)
     assert_false(lease_renewal_step(&r, &f));
 }
 
-int main(void)
+int suite_lease_renewal(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_leader_counts_from_its_last_majority_of_voters),

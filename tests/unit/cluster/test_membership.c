@@ -297,7 +297,7 @@ static void test_stored_and_sent_forms_still_open(void **state)
     buf_deinit(&again);
 }
 
-int main(void)
+int suite_membership(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_an_empty_directory_replaces_a_silent_node, form),

@@ -204,7 +204,7 @@ static int teardown(void **state)
     return 0;
 }
 
-int main(void)
+int suite_peer_channel(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {

@@ -765,7 +765,7 @@ static void a_log_that_does_not_fit_is_refused(void **state)
     assert_int_equal(try_start(3, &e), LEAT_ECORRUPT);
 }
 
-int main(void)
+int suite_raft_driver(void)
 {
 #define TEST(name) cmocka_unit_test_teardown(name, reset)
     const struct CMUnitTest tests[] = {

@@ -352,7 +352,7 @@ static int teardown(void **state)
     return 0;
 }
 
-int main(int argc, char **argv)
+int suite_raft_formats(int argc, char **argv)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {

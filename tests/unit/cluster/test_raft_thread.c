@@ -270,7 +270,7 @@ static int teardown(void **state)
     return 0;
 }
 
-int main(void)
+int suite_raft_thread(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {

@@ -173,7 +173,7 @@ static void entries_are_decoded_and_checked(void **state)
     buf_deinit(&entries);
 }
 
-int main(void)
+int suite_replica_frames(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(frames_keep_their_released_format),

@@ -65,7 +65,7 @@ static void test_a_backlog_is_committed_in_parts(void **state)
     assert_in_range(simulate(10, 20).n, 190, 205);
 }
 
-int main(void)
+int suite_commit_pacing(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_busy_stream_commits_once_for_each_pause),

@@ -146,7 +146,7 @@ static void only_a_majority_shows_that_a_clock_is_wrong(void **state)
     assert_int_equal(process_clocks_skew(&c), -FAR_MS);
 }
 
-int main(void)
+int suite_election_policy(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_process_joins_only_when_it_would_not_stall_a_running_shard),

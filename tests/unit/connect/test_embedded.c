@@ -214,7 +214,7 @@ static void test_source_ends_where_the_disk_does(void **state)
     buf_deinit(&out);
 }
 
-int main(void)
+int suite_embedded(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_source_holds_on_to_the_id, given_broker, after),

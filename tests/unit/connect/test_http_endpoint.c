@@ -185,7 +185,7 @@ static void a_batch_is_an_array_of_ids_keys_and_records(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
-int main(void)
+int suite_http_endpoint(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(signatures_follow_the_secret_file),

@@ -177,7 +177,7 @@ static void out_of_range_is_resolved_by_later_offsets(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
-int main(void)
+int suite_connect_partition_state(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(the_mark_is_the_last_record_before_any_gap),

@@ -69,7 +69,7 @@ static void an_unreachable_cluster_is_reported(void **state)
     close(fd);
 }
 
-int main(void)
+int suite_connect_metadata_thread(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(an_unreachable_cluster_is_reported)};
 

@@ -279,7 +279,7 @@ static void a_job_without_outputs_needs_no_cluster_to_claim_them(void **state)
     external_publisher_free(p);
 }
 
-int main(void)
+int suite_connect_send_queue(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_progress_record_is_checked_against_the_database),

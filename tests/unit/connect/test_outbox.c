@@ -706,7 +706,7 @@ static void test_any_write_fails(void **state)
     }
 }
 
-int main(void)
+int suite_outbox(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {

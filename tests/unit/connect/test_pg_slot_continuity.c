@@ -73,7 +73,7 @@ static void test_only_a_slot_recorded_in_the_spool_is_replaced(void **state)
     assert_int_equal(continuity_check(&f), PG_BEGIN);
 }
 
-int main(void)
+int suite_continuity(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_slot_may_lag_but_not_lead),

@@ -189,7 +189,7 @@ static void cells_are_exact_or_remain_strings(void **state)
     assert_true(bytes_eq_str(yen.s, "1000") && bytes_eq_str(dinars.s, "-0.005"));
 }
 
-int main(void)
+int suite_pgoutput(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(transactions_have_positions_and_times),

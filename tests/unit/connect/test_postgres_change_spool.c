@@ -201,7 +201,7 @@ static void test_compaction_continues_after_the_migration_from_format_2(void **s
     expect_records(f, &f->plain, "1:a1 2:a2 ");
 }
 
-int main(void)
+int suite_spool(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_records_and_notes_commit_atomically, set_up,

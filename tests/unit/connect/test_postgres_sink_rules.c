@@ -216,7 +216,7 @@ static void test_slices_get_a_twentieth_of_the_time_under_constant_writes(void *
     assert_in_range(compared_ms, 4500, 5000);
 }
 
-int main(void)
+int suite_postgres_sink_rules(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_row_within_the_history_is_continued),

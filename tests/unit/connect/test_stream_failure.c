@@ -44,7 +44,7 @@ static void test_errors_are_classified_by_sqlstate(void **state)
         assert_false(stream_error_is_transient(permanent[i]));
 }
 
-int main(void)
+int suite_stream_failure(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_only_failures_at_one_position_count),

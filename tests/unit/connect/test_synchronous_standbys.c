@@ -32,7 +32,7 @@ static void test_a_transaction_has_ended_if_it_is_older_and_not_running(void **s
     assert_false(standby_has_ended("4294967290:4294967290:", 4));
 }
 
-int main(void)
+int suite_standby(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_names_match_by_wildcard_and_in_any_case),

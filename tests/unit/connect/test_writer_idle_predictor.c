@@ -127,7 +127,7 @@ static void test_writes_stop(void **state)
     assert_true(idle_predictor_is_good(&r, 3700, 20));
 }
 
-int main(void)
+int suite_idle_predictor(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_periodic_writers_never_collide),

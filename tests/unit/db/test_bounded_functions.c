@@ -162,7 +162,7 @@ static void test_json_patch_refuses_two_large_objects(void **state)
     arena_deinit(&a);
 }
 
-int main(void)
+int suite_db_bounded_functions(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_instr_and_trim_agree_with_sqlite, setup, teardown),

@@ -744,7 +744,7 @@ static void memory_behaves_like_a_writer(void **state)
     assert_int_equal(n_files(fx->dir), 0);
 }
 
-int main(void)
+int suite_db(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {

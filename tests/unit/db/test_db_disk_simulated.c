@@ -89,7 +89,7 @@ static void a_writer_that_does_not_sync_loses_commits_and_its_file(void **state)
     assert_true(outcomes[LOST] > 0 && outcomes[DAMAGED] > 0);
 }
 
-int main(void)
+int suite_db_disk(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_writer_that_syncs_loses_nothing),

@@ -187,7 +187,7 @@ static int tear_down(void **state)
 
 #define RIG_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
-int main(void)
+int suite_db_housekeeping(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(pages_must_stay_free_longer_the_second_time),

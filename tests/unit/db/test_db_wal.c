@@ -225,7 +225,7 @@ static void a_new_database_that_cannot_enter_wal_mode_is_not_opened(void **state
     assert_int_equal(rmdir(dir), 0);
 }
 
-int main(void)
+int suite_db_wal(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(buffered_bytes_end_with_their_transaction),

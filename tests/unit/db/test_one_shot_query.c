@@ -96,7 +96,7 @@ static void test_each_stops_at_a_result_other_than_zero(void **state)
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
-int main(void)
+int suite_db_query(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_binds_each_type_and_ignores_extra_arguments),

@@ -49,7 +49,7 @@ static void an_ineffective_cache_is_released(void **state)
     assert_int_equal(rmdir(dir), 0);
 }
 
-int main(void)
+int suite_db_cache(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(an_ineffective_cache_is_released)};
 

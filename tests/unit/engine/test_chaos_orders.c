@@ -103,7 +103,7 @@ static void test_one_ahead(void **state)
     assert_memory_equal(order, ((int[]){1, 4, 0, 2, 3}), sizeof order);
 }
 
-int main(void)
+int suite_engine_chaos_orders(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_order_once),

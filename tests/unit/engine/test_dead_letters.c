@@ -203,7 +203,7 @@ static void test_topic_away(void **state)
     rig_stop(&r);
 }
 
-int main(void)
+int suite_engine_dead_letters(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_headers),

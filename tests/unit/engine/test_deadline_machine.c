@@ -105,7 +105,7 @@ static void test_a_forced_round_gives_up_on_a_backlog(void **state)
     assert_int_equal(m.state, DEADLINES_IDLE);
 }
 
-int main(void)
+int suite_engine_deadline_machine(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_round_waits_for_the_backlog_of_its_clock),

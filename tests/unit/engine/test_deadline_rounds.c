@@ -91,7 +91,7 @@ static void test_round_has_an_offset_for_a_partition_that_has_just_appeared(void
     assert_false(is_due_before_new_partition("1@1"));
 }
 
-int main(void)
+int suite_engine_deadline_rounds(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_round_has_an_offset_for_a_partition_that_has_just_appeared),

@@ -280,7 +280,7 @@ static void test_without_the_job(void **state)
     expect_rows(r, "3:final 4:skipped(no such b)");
 }
 
-int main(void)
+int suite_engine_decisions(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, given, after)
     const struct CMUnitTest tests[] = {

@@ -73,7 +73,7 @@ static void test_echoes_are_applied_once(void **state)
     assert_int_equal(event_log_classify(&l, 3), EVENT_OWN);
 }
 
-int main(void)
+int suite_engine_event_log(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_imports_end_with_the_first_decision),

@@ -726,7 +726,7 @@ static void test_a_job_reads_its_share_of_partitions(void **state)
     assert_true(rig_status(r).lag == 0 && rig_status(r).watermark > INT64_MIN);
 }
 
-int main(void)
+int suite_engine_job(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_where_select_to),

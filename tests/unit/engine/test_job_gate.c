@@ -223,7 +223,7 @@ static void test_suspect_runs_after_its_count_is_confirmed(void **state)
     assert_int_equal(f->n_calls, 1);
 }
 
-int main(void)
+int suite_engine_job_gate(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_steps_continue_while_outputs_wait, start, stop),

@@ -220,7 +220,7 @@ static void test_zeroed_mode_is_an_ordinary_job(void **state)
     rig_expect(&f->rig, "out", "{\"n\":2}");
 }
 
-int main(void)
+int suite_engine_modes(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_hooks_bound_the_input_and_take_the_outputs, given_job,

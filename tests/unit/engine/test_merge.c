@@ -142,7 +142,7 @@ static void test_table_sent_after_its_events(void **state)
     assert_int_equal(merge_top(&m)->part, 0);
 }
 
-int main(void)
+int suite_engine_merge(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_order),
                                        cmocka_unit_test(test_tables_and_two_clocks),

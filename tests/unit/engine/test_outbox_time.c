@@ -35,7 +35,7 @@ static void only_a_time_that_this_server_has_given_is_corrected(void **state)
     assert_int_equal(time_of(&plan, NOW + HOUR_MS + 1), LEAT_EAHEAD);
 }
 
-int main(void)
+int suite_engine_outbox_time(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_time_that_this_server_has_given_is_corrected),

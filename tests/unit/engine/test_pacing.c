@@ -210,7 +210,7 @@ static void test_the_plan_decides_the_delay(void **state)
     plan_free(p);
 }
 
-int main(void)
+int suite_engine_pacing(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_latency_and_commits_are_bounded),

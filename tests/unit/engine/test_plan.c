@@ -162,7 +162,7 @@ static void test_unfinished(void **state)
     plan_free(NULL);
 }
 
-int main(void)
+int suite_engine_plan(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_ids),          cmocka_unit_test(test_made_table),

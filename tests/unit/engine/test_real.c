@@ -286,7 +286,7 @@ static void test_born_letter(void **state)
     stop(&r);
 }
 
-int main(void)
+int suite_engine_real(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_windows),      cmocka_unit_test(test_guilty_record),

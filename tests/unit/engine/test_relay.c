@@ -324,7 +324,7 @@ static void test_decisions(void **state)
     assert_int_equal(relay_next(&d, 100), RELAY_NOTHING);
 }
 
-int main(void)
+int suite_engine_relay(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_decisions),

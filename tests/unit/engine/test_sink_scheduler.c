@@ -603,7 +603,7 @@ static void test_an_outage_after_failing_keys_parks_nothing(void **state)
     }
 }
 
-int main(void)
+int suite_engine_sink_scheduler(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_outage_parks_nothing),

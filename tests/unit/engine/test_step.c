@@ -210,7 +210,7 @@ static void test_a_slow_refresh_shrinks_the_next_step(void **state)
     assert_int_equal(step_refresh_cap(100000, 100000, 40, 100), 0);
 }
 
-int main(void)
+int suite_engine_step(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_slow_refresh_shrinks_the_next_step),

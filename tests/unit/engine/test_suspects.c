@@ -451,7 +451,7 @@ static void test_page_of_another(void **state)
     assert_int_equal(r->shared->flight.phase, FLIGHT_IDLE);
 }
 
-int main(void)
+int suite_engine_suspects(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, given, after)
     const struct CMUnitTest tests[] = {

@@ -262,7 +262,7 @@ static void test_held(void **state)
     assert_int_equal(r.m.w, 900);
 }
 
-int main(void)
+int suite_engine_watermark(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_record),  cmocka_unit_test(test_minimum),

@@ -259,7 +259,7 @@ static void test_free_runs_what_is_queued(void **state)
     {#test " with a thread", test, with_thread, tear_down, NULL},                                  \
         cmocka_unit_test_setup_teardown(test, without_thread, tear_down)
 
-int main(void)
+int suite_engine_write_queue(void)
 {
     const struct CMUnitTest tests[] = {
         BOTH_WAYS(test_writes_run_once_and_in_order),

@@ -300,7 +300,7 @@ static void test_long_chain(void **state)
 
 uint64_t test_seed = 1;
 
-int main(int argc, char **argv)
+int suite_expr(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_binds),      cmocka_unit_test(test_normalised),

@@ -715,7 +715,7 @@ static void other_clusters_and_protocol_versions_are_refused(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-int main(void)
+int suite_http_forwarding(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(the_owner_answers_with_its_headers_and_body),

@@ -247,7 +247,7 @@ static void wrong_passwords_are_delayed_and_then_throttled(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-int main(void)
+int suite_http_credentials(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(authorization_headers_are_parsed),

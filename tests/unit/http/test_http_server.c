@@ -509,7 +509,7 @@ static void codes_and_sessions_expire(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-int main(void)
+int suite_http_server(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_handler_sees_only_checked_fields),

@@ -235,7 +235,7 @@ static void test_a_full_log_is_conservative_and_keeps_advancing(void **state)
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
-int main(void)
+int suite_http_position_paths(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_each_hop_reads_after_the_one_before_has_published),

@@ -54,7 +54,7 @@ static void colliding(void **state)
     assert_int_equal(path_compare("/a/:x", "/a/:x/c"), PATH_DISJOINT);
 }
 
-int main(void)
+int suite_http(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(legal_paths),

@@ -544,7 +544,7 @@ static void damaged_text(void **state)
     }
 }
 
-int main(void)
+int suite_ingest_lines(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(plain_lines),

@@ -114,7 +114,7 @@ static void binary_formats_are_identified(void **state)
     expect_text(BYTES_LIT("\x1f\x8b\x08\0"), NULL, "!is not text but compressed: zcat");
 }
 
-int main(void)
+int suite_ingest_text_source(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(byte_order_marks_are_read),

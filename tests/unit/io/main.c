@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/unit/io/io_tests.h"
 
-int main(void)
+int suite_io(void)
 {
     int failed = 0;
 

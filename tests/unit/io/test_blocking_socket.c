@@ -157,7 +157,7 @@ static void a_call_times_out(void **state)
     }
 }
 
-int main(void)
+int suite_io_blocking_socket(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_suspended_call_goes_on),

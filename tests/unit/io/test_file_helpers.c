@@ -48,7 +48,7 @@ static void test_write_read_and_list(void **state)
     arena_deinit(&a);
 }
 
-int main(void)
+int suite_io_file(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_write_read_and_list),

@@ -144,7 +144,7 @@ static void test_ways_of_reading(void **state)
     fs->close(fs, f);
 }
 
-int main(void)
+int suite_io_fs(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_bytes, setup, teardown),

@@ -205,7 +205,7 @@ static void test_few_descriptors(void **state)
     fs_pool_free(pool);
 }
 
-int main(void)
+int suite_io_fs_pool(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_all_can_be_used, setup, teardown),

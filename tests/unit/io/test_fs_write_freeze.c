@@ -44,7 +44,7 @@ static void test_changes_are_noticed(void **state)
     fs_gate_free(gate);
 }
 
-int main(void)
+int suite_io_fs_gate(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_pause_holds),

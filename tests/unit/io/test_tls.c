@@ -17,14 +17,14 @@ static const char *const versions[] = {RIG_TLS_12, RIG_TLS_13};
 static int set_up(void **state)
 {
     *state = heap_alloc(sizeof(struct tls_rig));
-    rig_open(*state);
+    tls_rig_open(*state);
     return 0;
 }
 
 static int tear_down(void **state)
 {
     failpoint_arm(NULL);
-    rig_close(*state);
+    tls_rig_close(*state);
     heap_free(*state);
     return 0;
 }
@@ -537,7 +537,7 @@ static void revocation_refuses_new_connections_and_tickets(void **state)
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
-int main(void)
+int suite_io_tls(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(frames_of_any_size_come_back),

@@ -14,13 +14,13 @@
 static int set_up(void **state)
 {
     *state = heap_alloc(sizeof(struct tls_rig));
-    rig_open(*state);
+    tls_rig_open(*state);
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    rig_close(*state);
+    tls_rig_close(*state);
     heap_free(*state);
     return 0;
 }
@@ -193,7 +193,7 @@ static void the_primitives_match_another_implementation(void **state)
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
-int main(void)
+int suite_io_tls_files(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(each_bad_certificate_has_its_sentence),

@@ -169,7 +169,7 @@ static void resume_describes_each_input_once(void **state)
     assert_string_equal(s.result.outcomes[0], "the job has not read from this input yet");
 }
 
-int main(void)
+int suite_jobs_override_action(void)
 {
     const struct CMUnitTest tests[] = {
         T(records_in_flight_are_spared_if_the_status_is_known),

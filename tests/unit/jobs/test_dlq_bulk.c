@@ -91,7 +91,7 @@ static void values_are_left_out_of_causes(void **state)
     }
 }
 
-int main(void)
+int suite_jobs_dlq_bulk(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_rate_limit_is_respected),

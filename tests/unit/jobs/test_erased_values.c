@@ -69,7 +69,7 @@ static void stored_findings_keep_their_meaning(void **unused)
     erased_values_free(later);
 }
 
-int main(void)
+int suite_jobs_erased_values(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_whole_values_match),

@@ -56,7 +56,7 @@ static void every_reason_has_a_name_of_its_own(void **unused)
     }
 }
 
-int main(void)
+int suite_jobs_lifecycle(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_event_in_every_state_has_its_outcome),

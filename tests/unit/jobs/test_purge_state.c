@@ -78,7 +78,7 @@ static void a_full_report_still_counts_everything(void **unused)
     purge_report_deinit(&s.report);
 }
 
-int main(void)
+int suite_jobs_purge_state(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_event_in_every_stage_has_its_outcome),

@@ -109,7 +109,7 @@ static void test_the_timeout_doubles_up_to_its_limit(void **state)
     }
 }
 
-int main(void)
+int suite_jobs_switchover(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_each_report_leads_to_its_state),

@@ -766,7 +766,7 @@ static void drop_line(struct trace_sink *s, const char *text)
 
 #define WITH_RIG(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
-int main(void)
+int suite_log_cleaner(void)
 {
     struct trace_sink quiet = {drop_line};
     const struct CMUnitTest tests[] = {

@@ -49,7 +49,7 @@ static void only_a_write_at_the_failed_size_clears_disk_full(void **state)
     assert_int_equal(rmdir(dir), 0);
 }
 
-int main(void)
+int suite_log_storage(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_write_at_the_failed_size_clears_disk_full),

@@ -195,7 +195,7 @@ static void test_the_stored_sample_opens(void **state)
     buf_deinit(&stored);
 }
 
-int main(int argc, char **argv)
+int suite_log_witness(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_changed_batch_is_cut_or_marks_the_copy),

@@ -312,7 +312,7 @@ static void test_deferred(void **state)
     batch_builder_deinit(&b);
 }
 
-int main(void)
+int suite_log_flusher(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_threads, setup, teardown),

@@ -607,7 +607,7 @@ static void test_leader_epochs(void **state)
         buf_bytes(fs_fake_contents(r->fake, RIG_DIR "/leader-epoch-checkpoint")), text));
 }
 
-int main(int argc, char **argv)
+int suite_log(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_empty, setup, teardown),

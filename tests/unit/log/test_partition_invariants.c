@@ -144,7 +144,7 @@ static void a_test_build_aborts(void **state)
     expect_abort(*state, roll_without_the_lock, "lock_is_held(&p->append_lock)");
 }
 
-int main(void)
+int suite_log_invariants(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(wrong_positions_are_noticed),

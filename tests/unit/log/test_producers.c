@@ -264,7 +264,7 @@ static void test_asking(void **state)
     assert_int_equal(offset, 4);
 }
 
-int main(void)
+int suite_log_producers(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_duplicates, setup, teardown),

@@ -343,7 +343,7 @@ static void test_originals_that_are_copied_later(void **state)
     rig_deinit(&r);
 }
 
-int main(void)
+int suite_log_redaction(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_fault_at_each_call),

@@ -293,7 +293,7 @@ static void test_faults_while_following(void **state)
     level = FEATURE_LEVEL;
 }
 
-int main(void)
+int suite_log_replica(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_external_watermark),

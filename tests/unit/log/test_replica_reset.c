@@ -601,7 +601,7 @@ static int record_samples(void)
     return rc != 0;
 }
 
-int main(int argc, char **argv)
+int suite_log_reset(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_new_epoch_writes_only_its_batches),

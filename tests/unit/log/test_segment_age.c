@@ -352,7 +352,7 @@ static void test_writes_to_a_removed_directory_are_not_acknowledged(void **state
     assert_non_null(strstr(why.text, "no longer exists"));
 }
 
-int main(void)
+int suite_log_ages(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_old_timestamps_get_the_full_retention, setup,

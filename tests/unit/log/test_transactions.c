@@ -365,7 +365,7 @@ static void test_random_histories(void **state)
     assert_string_equal(random_history(1), "the last stable offset is wrong");
 }
 
-int main(void)
+int suite_log_transactions(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_marker_bytes, setup, teardown),

@@ -316,7 +316,7 @@ static void a_running_server_causes_no_false_positives(void **state)
     failpoint_arm(NULL);
 }
 
-int main(void)
+int suite_log_verify(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_flip_in_any_byte_is_found_in_its_batch),

@@ -563,7 +563,7 @@ static void test_faults(void **state)
     fake_free(want);
 }
 
-int main(void)
+int suite_operators_aggregate(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_count),

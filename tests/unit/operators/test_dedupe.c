@@ -142,7 +142,7 @@ static void test_rows_go(void **state)
     fake_free(r);
 }
 
-int main(int argc, char **argv)
+int suite_operators_dedupe(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_model),

@@ -350,7 +350,7 @@ static void test_refused(void **state)
     fake_free(r);
 }
 
-int main(int argc, char **argv)
+int suite_operators_functions(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_model),

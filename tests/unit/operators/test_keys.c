@@ -270,7 +270,7 @@ static void test_window_refusals(void **state)
     }
 }
 
-int main(void)
+int suite_operators_keys(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_order_is_sqls),     cmocka_unit_test(test_equal_numbers_are_one_key),

@@ -267,7 +267,7 @@ static void test_model(void **state)
         run_model(seed);
 }
 
-int main(int argc, char **argv)
+int suite_operators_last(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_model)};
 

@@ -133,7 +133,7 @@ static void test_slabs(void **state)
         assert_null(slabs.room[i]);
 }
 
-int main(void)
+int suite_operators_session_schedule(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_queue_orders_like_heap),
                                        cmocka_unit_test(test_slabs)};

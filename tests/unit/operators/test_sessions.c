@@ -526,7 +526,7 @@ static void test_indexed_before_eviction(void **state)
     assert_int_equal(closed_after_outgrowing(), 1);
 }
 
-int main(int argc, char **argv)
+int suite_operators_sessions(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_model),
                                        cmocka_unit_test(test_indexed_before_eviction),

@@ -224,7 +224,7 @@ static void test_heap_clear(void **state)
     dueheap_clear(&h);
 }
 
-int main(void)
+int suite_operators_cache(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_dirty_list),        cmocka_unit_test(test_evict_all),

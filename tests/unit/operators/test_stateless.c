@@ -532,7 +532,7 @@ static void test_faults(void **state)
     }
 }
 
-int main(void)
+int suite_operators_stateless(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_where),

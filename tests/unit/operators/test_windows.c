@@ -345,7 +345,7 @@ static void test_model(void **state)
         run_model(seed, i % 2 == 0);
 }
 
-int main(int argc, char **argv)
+int suite_operators_windows(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_model)};
 

@@ -1,5 +1,6 @@
-leat_test(pipeline SOURCES test_pipeline.c ${CMAKE_SOURCE_DIR}/tests/support/plan_build.c
-          USES operators projections testkit engine)
+set(options_restarts SLICE LEAT_SLICE=1)
+set(options_pipeline_keyed SLICE LEAT_SLICE=1)
+leat_suites(. USES scripts operators projections testkit engine plan_build)
 
 # Whole jobs with their own tests, as users write them. hostile.lua has its own tests below.
 file(GLOB_RECURSE jobs CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/jobs/*.lua)
@@ -54,38 +55,16 @@ endforeach()
 # The queries of NEXMark, which tests/bench measures.
 file(GLOB nexmark CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/bench/nexmark/jobs/*.lua)
 leat_add_test(nexmark COMMAND leat check ${nexmark})
-leat_test(pipeline_raw SOURCES test_raw.c USES scripts operators projections testkit engine)
 leat_add_test(pipeline_hostile
               COMMAND leat test tests/jobs/hostile.lua -k "other: ")
 leat_add_test(pipeline_hostile_time
               COMMAND leat test tests/jobs/hostile.lua -k "time: ")
-leat_test(pipeline_statements SOURCES test_statements.c driven.c
-          USES scripts operators projections testkit engine)
-leat_test(pipeline_writes SOURCES test_writes.c driven.c
-          USES scripts operators projections testkit engine)
-leat_test(pipeline_uncatchable SOURCES test_uncatchable.c driven.c
-          USES scripts operators projections testkit engine)
-leat_test(pipeline_memory SOURCES test_memory.c driven.c
-          USES scripts operators projections testkit engine)
-leat_test(sink_queue SOURCES test_sink_queue.c driven.c
-          USES scripts operators projections testkit engine)
-leat_test(join_blocks SOURCES test_join_blocks.c driven.c
-          USES scripts operators projections testkit engine)
-leat_test(restarts SOURCES test_restarts.c ${CMAKE_SOURCE_DIR}/tests/support/plan_build.c
-          USES operators projections testkit engine SLICE LEAT_SLICE=1)
-leat_test(pipeline_keyed SOURCES test_keyed.c ${CMAKE_SOURCE_DIR}/tests/support/plan_build.c
-          USES operators projections testkit engine SLICE LEAT_SLICE=1)
-leat_test(upgrades SOURCES test_upgrades.c USES scripts operators projections testkit engine)
-leat_test(lineage SOURCES test_version_lineage_changes.c USES scripts operators projections testkit engine)
-leat_test(harmless_edits SOURCES test_harmless_edits.c USES scripts operators projections testkit engine)
 # The examples in all their variations.
 file(GLOB examples CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/examples/*/job.lua)
 list(APPEND examples examples/bookshop/orders.lua examples/helpdesk/helpdesk.lua
      examples/nursery/nursery.lua examples/blog/blog_test.lua)
 leat_add_test(examples COMMAND leat test ${examples})
 leat_add_test(examples@chaos COMMAND leat test --chaos ${examples} TIER optimised sanitizers)
-leat_test(plan_lint SOURCES test_lint.c USES scripts operators projections testkit engine)
-leat_test(plan_lint_laws SOURCES test_lint_laws.c USES scripts operators projections testkit engine)
 
 # No test of this directory can reach the time limit of a call, except those that are about it.
 get_property(tests DIRECTORY PROPERTY TESTS)

@@ -210,7 +210,7 @@ static void only_harmful_edits_differ(void **state)
     (void)rmdir(dir);
 }
 
-int main(void)
+int suite_harmless_edits(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(only_harmful_edits_differ)};
 

@@ -349,7 +349,7 @@ static void test_damaged_blocks_are_refused(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int suite_join_blocks(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_blocks_equal_rows),
                                        cmocka_unit_test(test_lost_flags_are_noticed),

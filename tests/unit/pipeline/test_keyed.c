@@ -778,7 +778,7 @@ static void test_the_slowest_input_is_named(void **state)
     done(&f);
 }
 
-int main(int argc, char **argv)
+int suite_pipeline_keyed(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_joins),

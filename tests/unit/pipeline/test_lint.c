@@ -434,7 +434,7 @@ static void deadlines(void **state)
     }
 }
 
-int main(void)
+int suite_plan_lint(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(growing_state),

@@ -751,7 +751,7 @@ static void partial_totals(void **state)
     check_laws(list, ARRAY_LEN(list));
 }
 
-int main(void)
+int suite_plan_lint_laws(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(view_readers),

@@ -159,7 +159,7 @@ static void test_memory_does_not_matter(void **state)
     }
 }
 
-int main(int argc, char **argv)
+int suite_pipeline_memory(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_memory_does_not_matter)};
 

@@ -399,7 +399,7 @@ static void test_match(void **state)
     done(&f);
 }
 
-int main(int argc, char **argv)
+int suite_pipeline(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_windows),

@@ -313,7 +313,7 @@ static void test_partition_is_fixed_in_the_outbox(void **state)
     plan_free(plan);
 }
 
-int main(void)
+int suite_pipeline_raw(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_cases),

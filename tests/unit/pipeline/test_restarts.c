@@ -462,7 +462,7 @@ static void test_full_disks_do_not_matter(void **state)
     assert_int_equal(system(command), 0);
 }
 
-int main(int argc, char **argv)
+int suite_restarts(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_restarts_do_not_matter),

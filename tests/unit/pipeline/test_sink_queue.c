@@ -389,7 +389,7 @@ static void test_only_a_step_that_is_not_full_is_followed_by_a_pause(void **stat
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
-int main(void)
+int suite_sink_queue(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_a_delivery_waits_for_its_confirmation),

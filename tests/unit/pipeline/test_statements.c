@@ -237,7 +237,7 @@ static void test_a_scan_is_seen(void **state)
     sqlite3_close(db);
 }
 
-int main(void)
+int suite_pipeline_statements(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_scan_is_seen),

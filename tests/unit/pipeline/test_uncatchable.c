@@ -110,7 +110,7 @@ static void test_close(void **state)
     expect_waiting(*state, "{\"by\":\"close\"}");
 }
 
-int main(void)
+int suite_pipeline_uncatchable(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_pcall, given_job, after),

@@ -762,7 +762,7 @@ static void all_or_nothing(void **state)
     rows(r, "select name from sqlite_schema where name in ('gone', 'fresh')", "fresh");
 }
 
-int main(void)
+int suite_upgrades(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {

@@ -102,7 +102,7 @@ static void lost_input_propagates_downstream(void **state)
         expect_parts(cases[i].job, cases[i].job, cases[i].loss, cases[i].want);
 }
 
-int main(void)
+int suite_lineage(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(changes_propagate_downstream),
                                        cmocka_unit_test(lost_input_propagates_downstream)};

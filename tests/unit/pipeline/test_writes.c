@@ -173,7 +173,7 @@ static void test_what_is_over_leaves_no_row(void **state)
     assert_int_equal(rows_of_state(d), n);
 }
 
-int main(void)
+int suite_pipeline_writes(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_one_write_for_a_key, given_job, after),

@@ -252,7 +252,7 @@ static void test_fingerprints_are_stable(void **state)
     assert_int_equal(loaded(&f, ":probe()", "", ""), plain);
 }
 
-int main(void)
+int suite_plan_words(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_incomplete_entries),

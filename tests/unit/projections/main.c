@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/unit/projections/fixture.h"
 
-int main(void)
+int suite_projections(void)
 {
     int failed = 0;
 

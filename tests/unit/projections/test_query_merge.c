@@ -144,7 +144,7 @@ static void the_majority_decides_and_damage_is_reported(void **state)
     arena_deinit(&a);
 }
 
-int main(void)
+int suite_query_merge(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(positions_are_united),

@@ -220,7 +220,7 @@ static void stars_omit_hidden_columns(void **state)
 
 #define TREE_TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
-int main(void)
+int suite_sql_tree(void)
 {
     const struct CMUnitTest tests[] = {
         TREE_TEST(printed_trees_give_the_same_rows),

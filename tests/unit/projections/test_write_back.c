@@ -320,7 +320,7 @@ static void negative_controls_are_caught(void **state)
     }
 }
 
-int main(void)
+int suite_write_back(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(optimistic_steps_equal_plain_steps),
                                        cmocka_unit_test(negative_controls_are_caught)};

@@ -526,7 +526,7 @@ static void retention_matters_only_to_older_writes(void **state)
         assert_true(seed < SEEDS);
 }
 
-int main(void)
+int suite_write_cost(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_costs_more_with_more_versions),

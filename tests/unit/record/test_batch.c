@@ -412,7 +412,7 @@ static void test_lz4_blocks_are_independent(void **state)
     buf_deinit(&out);
 }
 
-int main(void)
+int suite_record_batch(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_round_trip),

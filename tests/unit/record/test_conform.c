@@ -360,7 +360,7 @@ static void test_type_names(void **state)
     arena_deinit(&a);
 }
 
-int main(void)
+int suite_record_conform(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_scalars),   cmocka_unit_test(test_decimal_of_token),

@@ -78,7 +78,7 @@ static void test_put_separates_and_escapes(void **state)
     buf_deinit(&out);
 }
 
-int main(void)
+int suite_record_json_fields(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_get_returns_fields_of_the_requested_type),

@@ -126,7 +126,7 @@ static void test_cleared_is_stored_but_not_published(void **state)
     arena_deinit(&a);
 }
 
-int main(void)
+int suite_record_token(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_numbers_keep_their_digits),

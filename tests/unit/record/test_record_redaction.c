@@ -124,7 +124,7 @@ static void test_headers(void **state)
     arena_deinit(&a);
 }
 
-int main(void)
+int suite_record_redaction(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_random_documents),
                                        cmocka_unit_test(test_headers)};

@@ -53,7 +53,7 @@ static void test_a_doubling_type_stays_printable(void **state)
     arena_deinit(&a);
 }
 
-int main(void)
+int suite_record_type_size(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_fields_are_sorted_and_the_last_of_a_name_counts),

@@ -420,7 +420,7 @@ static int run_value_tests(void)
     return cmocka_run_group_tests_name("value", tests, NULL, NULL);
 }
 
-int main(int argc, char **argv)
+int suite_record_value(int argc, char **argv)
 {
     if (argc > 1)
         test_seed = strtoull(argv[1], NULL, 10);

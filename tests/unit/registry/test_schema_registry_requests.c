@@ -460,7 +460,7 @@ static void a_full_registry_rejects_new_schemas(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_setup, rig_teardown)
 
-int main(void)
+int suite_registry_decide(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(responses_match_confluents_registry),

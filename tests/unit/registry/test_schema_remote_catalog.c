@@ -208,7 +208,7 @@ static void the_least_recently_used_entry_is_evicted(void **state)
     done(&r);
 }
 
-int main(void)
+int suite_remote_catalog(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_unknown_id_is_requested_again_after_a_second),

@@ -462,7 +462,7 @@ static void at_the_first_feature_level_a_start_scans_instead(void **state)
 
 #define RIG_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
-int main(int argc, char **argv)
+int suite_damaged_copies(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(a_takeover_scans_nothing_and_the_first_read_finds_the_damage),

@@ -651,7 +651,7 @@ static void the_shard_moves_back_and_forth_between_threads(void **state)
 
 #define RIG_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
-int main(int argc, char **argv)
+int suite_replica(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(a_standby_takes_over_with_the_same_bytes),

@@ -171,7 +171,7 @@ static void a_stored_purge_mark_is_read(void **state)
     buf_deinit(&text);
 }
 
-int main(void)
+int suite_shipment(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(changes_fewer_than_eight_bytes_apart_are_joined),

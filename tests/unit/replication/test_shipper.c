@@ -403,8 +403,6 @@ static void the_log_equals_the_files_through_random_histories(void **state)
     assert_true(r->last.snapshot_offset > (int64_t)r->confirmed * 3 / 4);
 }
 
-static const char *program;
-
 // Checkpoints in every way that SQLite offers, the last of which is to close the connection.
 static int checkpoint_plainly(const char *path)
 {
@@ -421,11 +419,11 @@ static int checkpoint_plainly(const char *path)
 
 static void checkpoint_in_another_process(const char *path)
 {
-    char *arguments[] = {(char *)program, "checkpoint", (char *)path, NULL};
+    char *arguments[] = {"test_shipper", "shipper", "checkpoint", (char *)path, NULL};
     int status = -1;
     pid_t pid;
 
-    assert_int_equal(posix_spawn(&pid, program, NULL, NULL, arguments, environ), 0);
+    assert_int_equal(posix_spawn(&pid, "/proc/self/exe", NULL, NULL, arguments, environ), 0);
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_int_equal(status, 0);
 }
@@ -730,7 +728,7 @@ static void a_writer_that_never_pauses_still_checkpoints(void **state)
 
 #define RIG_TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
-int main(int argc, char **argv)
+int suite_shipper(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(the_log_equals_the_files_through_random_histories),
@@ -751,6 +749,5 @@ int main(int argc, char **argv)
 
     if (argc == 3 && strcmp(argv[1], "checkpoint") == 0)
         return checkpoint_plainly(argv[2]);
-    program = argv[0];
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -79,7 +79,7 @@ static void a_comparison_is_bounded_in_steps_and_in_depth(void **state)
                 "limit reached: *levels");
 }
 
-int main(void)
+int suite_schema_avro_compat(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(the_cases_of_other_projects_have_their_verdicts),

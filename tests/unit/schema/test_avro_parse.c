@@ -264,7 +264,7 @@ static void comments_are_ignored_outside_strings(void **state)
     assert_int_equal(schema_parse(&t, SCHEMA_AS_NEW, &r->arena, &s, &r->e), LEAT_EINVAL);
 }
 
-int main(void)
+int suite_schema_avro_parse(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(a_bad_schema_is_refused_with_its_place_and_reason),

@@ -517,7 +517,7 @@ static void only_a_field_that_the_job_takes_marks_its_record(void **state)
     }
 }
 
-int main(void)
+int suite_schema_avro_values(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(each_type_has_the_bytes_that_the_specification_gives_it),

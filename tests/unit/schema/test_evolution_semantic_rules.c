@@ -171,7 +171,7 @@ static void every_difference_is_listed_and_only_a_doc_is_reported(void **state)
     }
 }
 
-int main(void)
+int suite_schema_meaning(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(a_logical_type_may_be_declared_but_not_changed),

@@ -224,7 +224,7 @@ static void test_a_new_default_of_an_optional_property_is_reported(void **state)
     assert_int_equal(f->findings.n[FINDING_REPORTED], 1);
 }
 
-int main(void)
+int suite_schema_json_compat(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_tables),

@@ -538,7 +538,7 @@ static void a_declared_type_comes_back_from_its_schema(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, rig_new, rig_free)
 
-int main(void)
+int suite_schema_json(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(an_error_is_reported_with_its_location),

@@ -475,7 +475,7 @@ static void test_generated_files(void **state)
     assert_null(generated(&(struct type_field){BYTES_LIT("a-b"), &type_text}, 1));
 }
 
-int main(void)
+int suite_schema_protobuf(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_invalid_text),

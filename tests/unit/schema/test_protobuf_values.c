@@ -576,7 +576,7 @@ static void a_value_that_the_reader_cannot_hold_marks_its_record(void **state)
     }
 }
 
-int main(void)
+int suite_schema_protobuf_values(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(scalars_have_their_values_and_keep_their_bytes),

@@ -160,7 +160,7 @@ static void without_a_reader_no_program_is_evicted(void **state)
     decoder_free(d);
 }
 
-int main(void)
+int suite_schema_decoder(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(records_of_several_writers_fill_the_same_slots),

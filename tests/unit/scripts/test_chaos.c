@@ -302,7 +302,7 @@ static void test_restarts_are_part_of_it(void **state)
                   0, 6, 0);
 }
 
-int main(void)
+int suite_scripts_chaos(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_what_must_not_matter),

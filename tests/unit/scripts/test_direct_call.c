@@ -402,7 +402,7 @@ static void the_first_bad_field_by_name_is_reported(void **state)
     }
 }
 
-int main(void)
+int suite_scripts_direct(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(direct_calls_equal_calls_in_lua),

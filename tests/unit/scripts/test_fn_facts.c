@@ -262,7 +262,7 @@ static void a_field_is_no_method_of_an_escaped_ctx(void **state)
     assert_false(fn_calls_method(fx->fn, "deadline"));
 }
 
-int main(void)
+int suite_scripts_facts(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(each_case_has_its_facts, setup, teardown),

@@ -219,7 +219,7 @@ static void the_line_of_an_entry(void **state)
                         0, 5);
 }
 
-int main(void)
+int suite_scripts_job_permissions(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(topics_and_dead_letters),

@@ -660,7 +660,7 @@ static void test_frozen_tables(void **state)
                 "{\"all\":{\"inner\":[1,2],\"s\":1},\"len\":2,\"n\":3,\"ok\":false}");
 }
 
-int main(void)
+int suite_scripts_load(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_refusals),

@@ -109,7 +109,7 @@ static int free_job(void **state)
     return 0;
 }
 
-int main(void)
+int suite_scripts_terms(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_ctx_its_tables_and_tests),

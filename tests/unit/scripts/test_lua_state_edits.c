@@ -323,7 +323,7 @@ static void test_memory_is_bounded(void **state)
     assert_in_range(r.held_max, STEP_BYTES / 2, 2 * STEP_BYTES);
 }
 
-int main(void)
+int suite_scripts_state(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_same_as_copying),

@@ -185,7 +185,7 @@ static void test_modules_are_read_once(void **state)
     plan_free(plan);
 }
 
-int main(void)
+int suite_scripts_modules(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_where_modules_are, setup_project, teardown_project),

@@ -312,7 +312,7 @@ static void test_every_allocation_fails_once(void **state)
     }
 }
 
-int main(void)
+int suite_scripts_sandbox(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_library_and_values, setup, teardown),

@@ -202,7 +202,7 @@ static void test_bad_settings(void **state)
     }
 }
 
-int main(void)
+int suite_scripts_settings(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_settings, setup_folder, teardown_folder),

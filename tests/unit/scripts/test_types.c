@@ -269,7 +269,7 @@ static void test_arguments(void **state)
     EXPECT(rows);
 }
 
-int main(void)
+int suite_scripts_types(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_schema),    cmocka_unit_test(test_built_values),

@@ -292,7 +292,7 @@ static void test_null_is_a_deletion(void **state)
                    "  1    want  {}\n       got   {\"$value\":null,\"$key\":null}");
 }
 
-int main(int argc, char **argv)
+int suite_scripts_words(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_job_with_its_tests), cmocka_unit_test(test_failures),

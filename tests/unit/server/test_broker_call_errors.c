@@ -17,7 +17,7 @@ static void errors_of_a_cluster_are_not_blamed_on_the_request(void **unused)
                      LEAT_EIO);
 }
 
-int main(void)
+int suite_server_broker_errors(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(errors_of_a_cluster_are_not_blamed_on_the_request),

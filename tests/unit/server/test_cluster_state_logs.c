@@ -56,7 +56,7 @@ static void the_last_bytes_of_a_topic_id_mark_a_seed(void **unused)
     assert_false(job_state_topic_is_seeded(id));
 }
 
-int main(void)
+int suite_server_state_logs(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_description_keeps_its_text),

@@ -64,7 +64,7 @@ static void the_negative_control_replies_before_the_events_are_durable(void **un
     failpoint_arm(NULL);
 }
 
-int main(void)
+int suite_command_wait(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_event_in_every_state_has_its_outcome),

@@ -203,7 +203,7 @@ static void a_listener_inherits_what_it_does_not_set(void **state)
     settings_deinit(&s);
 }
 
-int main(void)
+int suite_server_listener_policy(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_listener_gets_its_protection),

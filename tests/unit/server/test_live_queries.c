@@ -116,7 +116,7 @@ static void policy_actions(void **state)
     assert_int_equal(live_policy_log_bytes(1024), 8 * 1024);
 }
 
-int main(void)
+int suite_server_live_queries(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(differences_by_key),

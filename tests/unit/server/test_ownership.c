@@ -146,7 +146,7 @@ static void readers_are_counted_and_refused_by_directory(void **unused)
     heap_free(path);
 }
 
-int main(void)
+int suite_server_ownership(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_failed_start_is_retried_after_a_pause),

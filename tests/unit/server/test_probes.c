@@ -328,7 +328,7 @@ static void a_node_may_stop_if_a_majority_remains_in_sync(void **state)
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
-int main(void)
+int suite_server_probes(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_follower_serves_only_with_a_working_leader_and_current_metadata),

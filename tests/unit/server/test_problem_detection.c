@@ -429,7 +429,7 @@ static void a_file_that_differs_from_the_deployed_code_is_a_problem(void **state
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
-int main(void)
+int suite_server_problems(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(each_fault_is_one_problem_until_it_is_resolved),

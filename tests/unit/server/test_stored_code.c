@@ -169,7 +169,7 @@ static void a_standby_names_the_noted_owner(void **state)
     assert_non_null(strstr(e.text, "last known: 127.0.0.1:27988;"));
 }
 
-int main(void)
+int suite_server_stored_code(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_deployed_and_the_submitted_code_are_read),

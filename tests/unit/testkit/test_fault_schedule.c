@@ -99,7 +99,7 @@ static void shrinking_finds_the_smallest_feasible_schedule(void **state)
     buf_deinit(&text);
 }
 
-int main(void)
+int suite_schedule(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(seeds_have_every_disturbance_but_those_left_out),

@@ -12,7 +12,7 @@ void each_version(void (*visit)(const struct wire_message *m, int version))
             visit(wire_messages[i], v);
 }
 
-int main(int argc, char **argv)
+int suite_wire(int argc, char **argv)
 {
     if (argc > 1)
         test_seed = strtoull(argv[1], NULL, 0);

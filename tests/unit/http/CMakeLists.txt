@@ -1,5 +1,0 @@
-leat_test(http SOURCES test_route.c USES http)
-leat_test(http_server SOURCES test_http_server.c USES http client)
-leat_test(http_credentials SOURCES test_http_credentials.c USES http client auth)
-leat_test(http_position_paths SOURCES test_position_paths.c USES http)
-leat_test(http_forwarding SOURCES test_forwarding.c USES http client auth)

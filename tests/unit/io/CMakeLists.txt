@@ -1,8 +1,0 @@
-leat_test(io SOURCES main.c test_conn.c test_loop.c USES io)
-leat_test(io_fs SOURCES test_fs.c USES io)
-leat_test(io_fs_pool SOURCES test_fs_pool.c USES io fake_log)
-leat_test(io_fs_gate SOURCES test_fs_write_freeze.c USES io)
-leat_test(io_file SOURCES test_file_helpers.c USES io)
-leat_test(io_tls SOURCES test_tls.c USES tls_rig)
-leat_test(io_tls_files SOURCES test_tls_files.c USES tls_rig)
-leat_test(io_blocking_socket SOURCES test_blocking_socket.c USES io)

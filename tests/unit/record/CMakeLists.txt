@@ -1,7 +1,0 @@
-leat_test(record_batch SOURCES test_batch.c USES record)
-leat_test(record_value SOURCES test_value.c test_json.c test_view.c USES record SLICE LEAT_SLICE=1)
-leat_test(record_token SOURCES test_passthrough_token.c USES record)
-leat_test(record_redaction SOURCES test_record_redaction.c USES record)
-leat_test(record_conform SOURCES test_conform.c USES record)
-leat_test(record_json_fields SOURCES test_json_get_put.c USES record)
-leat_test(record_type_size SOURCES test_type_size.c USES record)

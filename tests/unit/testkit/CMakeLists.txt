@@ -1,3 +1,0 @@
-leat_test(schedule
-    SOURCES test_fault_schedule.c
-    USES testkit base)
