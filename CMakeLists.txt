@@ -3,7 +3,7 @@ cmake_minimum_required(VERSION 3.22)
 if(POLICY CMP0174)
     cmake_policy(SET CMP0174 NEW) # a keyword may have an empty value
 endif()
-project(leat VERSION 0.3.0 LANGUAGES C)
+project(leat VERSION 0.4.0 LANGUAGES C)
 
 option(LEAT_TESTING "Failpoints, fault injection and negative controls (never in a release)" OFF)
 option(LEAT_WERROR "Warnings are errors" OFF)

@@ -7,6 +7,8 @@
 // Anything that the previous release would reject or misread needs a new version in formats.def,
 // with the level FEATURE_LEVEL, and data in tests/golden/formats.txt. Its writer must compare
 // LEVEL_OF(name) with feature_level(), and keep writing the previous version until that is reached.
+// No writer compares with FEATURE_LEVEL, which the next release raises. If writers already wait for
+// a row's level, give the new version a row of its own, so that they do not wait for the new level.
 #ifndef LEAT_BASE_FORMATS_H
 #define LEAT_BASE_FORMATS_H
 
@@ -15,7 +17,7 @@
 
 enum {
     FEATURE_LEVEL_FIRST = 1, // the level of 0.2.0, and of any process that reports none
-    FEATURE_LEVEL = 2,       // the highest level that this release knows
+    FEATURE_LEVEL = 3,       // the highest level that this release knows; 0.3.0 knows 2
 };
 
 // The columns of a row of formats.def. The linker finds them, so a new row recompiles only
@@ -35,6 +37,7 @@ struct peer_levels {
     bool is_held;      // one of them holds the level
     bool is_lower;     // one of them uses a level below FEATURE_LEVEL
     int highest_used;
+    int common;         // the highest level that they and this process all know
     char outdated[256]; // the address of one that does not know FEATURE_LEVEL, or ""
 };
 

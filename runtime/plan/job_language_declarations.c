@@ -99,7 +99,7 @@ static const struct setting job_settings[] = {
      .about = "A new version is built from the start of the inputs, in its own database.",
      .example = "job \"shop\" { version = 2 }"},
     {SETTING("edition", INTEGER, struct plan, edition), .flags = SETTING_BY_LUA,
-     .about = "The edition of the job language, from 2 to 4. Without it, a job keeps the edition "
+     .about = "The edition of the job language, from 2 to 5. Without it, a job keeps the edition "
               "of its stored data, and a new job gets 3 or the server's default.",
      .example = "job \"shop\" { edition = 4 }"},
     {SETTING("errors", PART, struct plan, errors), .rows = errors_settings,

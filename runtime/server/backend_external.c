@@ -258,7 +258,7 @@ static size_t backend_list_peers(struct backend *h, struct buf *addresses)
 static struct peer_levels backend_peer_levels(struct backend *h)
 {
     struct external_backend *own = own_of(h);
-    struct peer_levels levels = {0};
+    struct peer_levels levels = {.common = FEATURE_LEVEL};
 
     pthread_mutex_lock(&own->lock);
     if (own->election != NULL)

@@ -98,9 +98,8 @@ void level_control_begin_deployment(struct server *s)
         return;
 
     struct peer_levels peers = peer_levels_of(s);
-    if (peers.outdated[0] == 0 && !peers.is_held &&
-        (peers.have_replied || server_uptime_ms(s) > HEARTBEAT_WAIT_MS))
-        level_control_adopt(s, FEATURE_LEVEL);
+    if (!peers.is_held && (peers.have_replied || server_uptime_ms(s) > HEARTBEAT_WAIT_MS))
+        level_control_adopt(s, peers.common);
 }
 
 // Raises the level of this process, and tells whether another one may use a lower level.

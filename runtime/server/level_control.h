@@ -21,7 +21,8 @@ int level_control_start(const struct server_config *c, struct err *e) LEAT_CHECK
 void level_control_tick(struct server *s);
 // Adopts a level that is known to be in use.
 void level_control_adopt(struct server *s, int level);
-// Raises the level for a job and a process that have never been replicated, if nothing forbids it.
+// Raises the level for a job and a process that have never been replicated, unless it is held, to
+// the highest that all running processes know.
 void level_control_begin_deployment(struct server *s);
 // Raises the level to this release's, and returns it. LEAT_EEXISTS: an older release still runs.
 // It blocks, and is not for the main thread.

@@ -104,6 +104,7 @@ static void print_summary(struct api_client *q, int64_t tolerated)
 {
     const struct value *s = &q->root;
     int64_t voters = json_get_int(s, "voters", 0, &q->arena);
+    int64_t level = json_get_int(s, "level", FEATURE_LEVEL, &q->arena);
     const char *risk = json_get_text(s, "job_at_risk", NULL, &q->arena);
     int64_t n_spare = json_get_int(s, "in_sync", 0, &q->arena) - (voters / 2 + 1);
 
@@ -126,11 +127,12 @@ static void print_summary(struct api_client *q, int64_t tolerated)
     if (risk != NULL) {
         terminal_printf(stdout, "%s\n", risk);
     }
-    if (json_get_int(s, "level", FEATURE_LEVEL, &q->arena) < FEATURE_LEVEL) {
-        terminal_printf(stdout,
-                        "feature level %s of %d: an upgrade can still be undone, and some "
-                        "damage to files is not detected yet\n",
-                        api_client_text(q, s, "level"), FEATURE_LEVEL);
+    if (level < FEATURE_LEVEL) {
+        terminal_printf(stdout, "feature level %d of %d: an upgrade can still be undone%s\n",
+                        (int)level, FEATURE_LEVEL,
+                        level < LEVEL_OF(EPOCH_WITNESS)
+                            ? ", and some damage to files is not detected yet"
+                            : "");
     }
     if (voters > 0 && voters % 2 == 0) {
         printf("%lld nodes survive no more failures than %lld: add%s one\n", (long long)voters,

@@ -8,6 +8,7 @@
 #include "runtime/base/crc32c.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/lock_assertions.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/number.h"
 #include "runtime/base/thread_start.h"
 #include "runtime/connect/kafka/election_internal.h"
@@ -49,6 +50,7 @@ struct peer_levels election_peer_levels(struct election *election)
     int64_t now = clock_mono_ms(clock_system());
     bool hears = election->hears_others && now - election->heard_at <= election->session_ms / 2;
     struct peer_levels levels = {
+        .common = FEATURE_LEVEL,
         .have_replied = hears && now - election->heard_since >= REPLY_MS,
         .is_complete = hears && election->heard_at - election->heard_since >= election->session_ms};
     for (size_t i = 0; i < election->n_others; i++) {
@@ -58,8 +60,10 @@ struct peer_levels election_peer_levels(struct election *election)
             levels.highest_used = (int)other->used_level;
         levels.is_lower |= other->used_level < FEATURE_LEVEL;
         levels.is_held |= other->holds_level;
-        if (other->known_level < FEATURE_LEVEL)
+        if (other->known_level < levels.common) {
+            levels.common = (int)max_i64(other->known_level, FEATURE_LEVEL_FIRST);
             snprintf(levels.outdated, sizeof levels.outdated, "%s", other->peer);
+        }
     }
     pthread_mutex_unlock(&election->lock);
     return levels;

@@ -4,7 +4,12 @@
 #ifndef LEAT_PLAN_EDITIONS_EDITION_NUMBERS_H
 #define LEAT_PLAN_EDITIONS_EDITION_NUMBERS_H
 
-enum { EDITION_OLDEST = 2, EDITION_DEFAULT = 3, EDITION_NEWEST = 4 };
+enum {
+    EDITION_OLDEST = 2,
+    EDITION_DEFAULT = 3, // of a new job that declares none
+    EDITION_STABLE = 4,  // the newest whose meaning is fixed, and the one that messages recommend
+    EDITION_NEWEST = 5,  // open: it may gain rules until this release is published
+};
 
 // Where a job's edition comes from, in ascending precedence.
 enum edition_origin { EDITION_ASSUMED, EDITION_CONFIGURED, EDITION_STORED, EDITION_DECLARED };

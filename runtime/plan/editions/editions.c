@@ -485,40 +485,50 @@ static bool has_new_setting(const struct plan_node *n)
 
 // Level 1 rejects the settings `edition`, `page`, `rows` and `timeout`, after = "backup" and the
 // types `bytes` and `delivery_id`, and runs every job under the default edition.
-int plan_feature_level(const struct plan *p)
+static bool needs_job_language_2(const struct plan *p)
 {
-    bool uses_editions = p->edition_origin == EDITION_DECLARED || p->edition != EDITION_DEFAULT;
     const struct plan_commands *commands = plan_commands(p);
-    int level = uses_editions ? LEVEL_OF(JOB_LANGUAGE) : FEATURE_LEVEL_FIRST;
 
     for (int i = 0; commands != NULL && i < commands->n; i++)
         if (declares_bytes(commands->items[i].params.type) ||
             value_is_object(&commands->items[i].defaults))
-            level = LEVEL_OF(JOB_LANGUAGE);
+            return true;
     for (int i = 0; i < p->n_tables; i++)
         if (p->tables[i].n_key > 0 && p->tables[i].key[0].was_split)
-            level = LEVEL_OF(JOB_LANGUAGE);
-    if (p->page_size != PAGES_AUTO)
-        level = LEVEL_OF(SMALL_PAGES);
-    if (p->commit.delay_ms >= 0)
-        level = LEVEL_OF(JOB_LANGUAGE);
-    if (plan_paths_overlap(p) || plan_protobuf_reads_name(p) || plan_protobuf_has_similar_names(p))
-        level = LEVEL_OF(JOB_LANGUAGE);
+            return true;
     for (const struct plan_query *q = p->queries; q < p->queries + p->n_queries; q++)
         if (q->page != NULL || q->all_rows || q->timeout_ms != 0)
-            level = LEVEL_OF(JOB_LANGUAGE);
-    for (int i = 0; i < p->n_nodes; i++) {
-        const struct plan_entity *entity = plan_node_entity(&p->nodes[i]);
+            return true;
+    for (int i = 0; i < p->n_nodes; i++)
+        if (has_new_setting(&p->nodes[i]))
+            return true;
+    return p->edition_origin == EDITION_DECLARED || p->edition != EDITION_DEFAULT ||
+           p->commit.delay_ms >= 0 || plan_paths_overlap(p) || plan_protobuf_reads_name(p) ||
+           plan_protobuf_has_similar_names(p);
+}
 
-        if (has_new_setting(&p->nodes[i]) && level < LEVEL_OF(JOB_LANGUAGE))
-            level = LEVEL_OF(JOB_LANGUAGE);
-        if (p->nodes[i].word->level > level)
-            level = p->nodes[i].word->level;
-        if (entity != NULL && (entity->events.type != NULL || plan_follows(p, RULE_EVENT_TYPES)) &&
-            level < LEVEL_OF(EVENT_TYPES))
-            level = LEVEL_OF(EVENT_TYPES);
-        if (entity != NULL && entity->personal != NULL && level < LEVEL_OF(ERASURES))
-            level = LEVEL_OF(ERASURES);
+static void require_level(int *level, bool applies, int needed)
+{
+    if (applies && needed > *level)
+        *level = needed;
+}
+
+int plan_feature_level(const struct plan *p)
+{
+    int level = FEATURE_LEVEL_FIRST;
+
+    require_level(&level, needs_job_language_2(p), LEVEL_OF(JOB_LANGUAGE));
+    require_level(&level, p->edition >= 5, LEVEL_OF(EDITION_5));
+    require_level(&level, p->page_size != PAGES_AUTO, LEVEL_OF(SMALL_PAGES));
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        const struct plan_entity *entity = plan_node_entity(n);
+
+        require_level(&level, true, n->word->level);
+        if (entity == NULL)
+            continue;
+        require_level(&level, entity->events.type != NULL || plan_follows(p, RULE_EVENT_TYPES),
+                      LEVEL_OF(EVENT_TYPES));
+        require_level(&level, entity->personal != NULL, LEVEL_OF(ERASURES));
     }
     return level;
 }

@@ -4,6 +4,7 @@
 // previous release could not take that job over.
 #include "projections/sql/sql_feature_level.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/base/minmax.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/server/failover/failover_internal.h"
 #include "runtime/server/level_control.h"
@@ -38,8 +39,8 @@ int failover_check_level(struct server *s, size_t i, const struct plan *p, struc
     const struct replicated_shard *shard = failover_shard_at(s, i);
     int needed = plan_feature_level(p);
 
-    if (shard != NULL && needed == FEATURE_LEVEL_FIRST)
-        needed = sql_feature_level(p);
+    if (shard != NULL)
+        needed = (int)max_i64(needed, sql_feature_level(p));
     level_control_tick(s);
     if (shard != NULL && feature_level() > FEATURE_LEVEL)
         return err_set(e, LEAT_EBUSY, "the other processes use feature level %d: upgrade this one",

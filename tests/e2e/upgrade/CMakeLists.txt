@@ -8,9 +8,12 @@ leat_outside_test(upgrade_rolling@previous rolling.py PreviousRelease TIER platf
                   LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-previous-release)
 leat_outside_test(upgrade_sink_rows sink_rows.py Golden Gaps)
 leat_outside_test(upgrade_sink_rows@previous sink_rows.py PreviousRelease TIER platforms
+                  ENV LEAT_RELEASE=e0253fd2
                   LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-previous-release)
 leat_outside_test(upgrade_rotated_secrets rotated_secrets.py TIER platforms
+                  ENV LEAT_RELEASE=e0253fd2
                   LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-previous-release)
 leat_outside_test(upgrade_queued_deliveries queued_deliveries.py Golden)
 leat_outside_test(upgrade_queued_deliveries@previous queued_deliveries.py PreviousRelease
+                  ENV LEAT_RELEASE=e0253fd2
                   TIER platforms LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-previous-release)

@@ -367,16 +367,22 @@ class Rules(unittest.TestCase):
             self.assertNotIn(warning, run(command, job(body, settings="edition = 3")).err)
         self.assertEqual(run("check", 'job "j" {} from "in" :to "out"').err, "")
 
+    def test_the_open_edition_is_accepted_but_not_recommended(self):
+        body = 'from "in" :select { "a" } :into(rows)'
+        self.assertIn("edition = 4 in a new job", run("check", job(body)).err)
+        self.assertEqual(run("check", job(body, settings="edition = 5")).err, "")
+        self.assertEqual(run("check", job(body), "--edition", 5).err, "")
+
     def test_settings_that_cannot_apply_are_refused(self):
         for settings, message in (
-                ("edition = 5", "only the editions 2 to 4"), ("edition = 1", "only the editions"),
+                ("edition = 6", "only the editions 2 to 5"), ("edition = 1", "only the editions"),
                 ("edition = 4294967300", "edition"), ('edition = "4"', "edition"),
                 ("errors = { hold_constant_keys = false }", "needs edition = 4"),
                 ('edition = 4, errors = { hold_constant_keys = true, park = "record" }', "park")):
             with self.subTest(settings):
                 refused = run("check", job('from "in" :into(rows)', settings=settings), code=1)
                 self.assertIn(message, refused.err)
-        self.assertIn("from 2 to 4", run("check", job(""), "--edition", 9, code=2).err)
+        self.assertIn("from 2 to 5", run("check", job(""), "--edition", 9, code=2).err)
 
 
 if __name__ == "__main__":

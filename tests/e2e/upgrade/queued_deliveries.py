@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Deliveries that another release has queued arrive with their ids and bodies.
 
-LEAT_BEFORE names a binary of the previous release, for the class PreviousRelease.
+LEAT_BEFORE names a binary of e0253fd2, which queued no records, for the class PreviousRelease.
 """
 import json
 import os

@@ -15,7 +15,7 @@ from tests.support.cluster import Cluster
 from tests.support.failover_cluster import FailoverCluster
 from tests.support.numbered_load import Load
 from tests.support.runner import needs_test_build
-from tests.support.server import Server, binary, leat, main, until
+from tests.support.server import ROOT, Server, binary, leat, main, until
 
 JOB = """job "j" { version = 1 }
 local events = from "events"
@@ -32,6 +32,8 @@ PARKING = """job "p" { version = 1 }
 from "events" :map(function(r) assert(r.i >= 0, "negative") return r end) :to "copies"
 """
 DECLARED = JOB.replace("version = 1", "version = 1, edition = 4")
+EDITION_5 = (ROOT / "tests/golden/edition-5.lua").read_text()
+PREVIOUS_LEVEL, LEVEL = 2, 3
 TOPICS = "--topic", "events=1", "--topic", "copies=1", "--topic", "keyed=2"
 KAFKA = """return { broker = { ["group.min.session.timeout.ms"] = 100,
                                ["group.initial.rebalance.delay.ms"] = 0 } }"""
@@ -85,6 +87,10 @@ class Hosting(unittest.TestCase):
     def is_refused(self, process, message, *args):
         self.until(message, lambda: message in " ".join(command(process, *args).err.split()))
 
+    def has_level(self, wanted):
+        self.until(f"all use level {wanted}",
+                   lambda: {level(p) for p in self.group.awake()} == {wanted})
+
     def runs_edition(self, edition):
         self.until(f"edition {edition} runs",
                    lambda: self.owner().job("j").get("edition") == edition)
@@ -96,7 +102,7 @@ class OneRelease(Hosting):
             create({"j.lua": DECLARED})
             self.start()
             self.runs_edition(4)
-            self.until("all have it", lambda: {level(p) for p in self.processes} == {2})
+            self.has_level(LEVEL)
             self.group.close()
 
     def test_a_new_job_waits_for_a_held_level(self):
@@ -106,9 +112,28 @@ class OneRelease(Hosting):
             self.until("it waits", lambda: "leat nodes raise" in self.owner().job("j")["why"])
             self.succeeds(self.processes[-1], "nodes", "raise")
             if create == self.create_replicas:  # nothing else would remember it after a crash
-                self.assertEqual({level(p) for p in self.processes}, {2})
+                self.assertEqual({level(p) for p in self.processes}, {LEVEL})
             self.runs_edition(4)
             self.group.close()
+
+    def test_level_2_runs_edition_4_and_refuses_edition_5(self):
+        self.create_replicas({"j.lua": DECLARED}, "--hold-level")
+        for process in self.processes:
+            process.start().terminate()
+            Path(process.data, "level").write_text("2\n")
+        self.start()
+        self.runs_edition(4)
+        first = self.processes[0]
+        first.file("j.lua", EDITION_5)
+        self.is_refused(first, "need feature level 3, but level 2 is in use", "reload", "j")
+        self.succeeds(first, "nodes", "raise")
+        self.succeeds(first, "reload", "j")
+        self.runs_edition(5)
+
+    def test_a_configured_edition_5_needs_level_3(self):
+        self.create_cluster({"j.lua": JOB}, "--hold-level", "--edition", "5")
+        self.start()
+        self.until("it waits", lambda: "feature level 3" in self.owner().job("j")["why"])
 
     def test_a_new_process_does_not_raise_a_level_that_another_holds(self):
         self.create_replicas({"j.lua": JOB})
@@ -196,7 +221,7 @@ class PreviousRelease(Hosting):
 
     def upgrade(self, create):
         old, new = os.environ["LEAT_BEFORE"], binary()
-        create({"j.lua": JOB, "s.lua": SHARDED}, "--shards", "s=2")
+        create({"j.lua": DECLARED, "s.lua": SHARDED}, "--shards", "s=2")
         for process in self.processes:
             install(process, old)
         self.start()
@@ -205,6 +230,7 @@ class PreviousRelease(Hosting):
         self.addCleanup(self.load.done.set)
         self.load.start()
         self.continues()
+        self.has_level(PREVIOUS_LEVEL)
 
         first = self.processes[0]
         self.restart(first, new)
@@ -221,12 +247,16 @@ class PreviousRelease(Hosting):
             self.restart(process, new, "--hold-level")
         self.restart(first, old)
         self.restart(first, new, "--hold-level")
-        first.file("j.lua", DECLARED)
-        self.is_refused(first, "feature level 2", "reload", "j")
+        self.has_level(PREVIOUS_LEVEL)
+        if isinstance(self.group, Cluster):
+            self.until("it is reported", lambda: "level 2 of 3: an upgrade can still be undone\n"
+                       in command(first, "nodes", "status").out)
+        first.file("j.lua", EDITION_5)
+        self.is_refused(first, f"feature level {LEVEL}", "reload", "j")
         self.succeeds(first, "nodes", "raise")
-        self.until("the level rises", lambda: {level(p) for p in self.processes} == {2})
+        self.has_level(LEVEL)
         self.succeeds(first, "reload", "j")
-        self.runs_edition(4)
+        self.runs_edition(5)
         self.continues()
 
         self.load.done.set()
@@ -241,6 +271,7 @@ class PreviousRelease(Hosting):
                                 r"error.*(stopped|not running)")
         print(f"{n} acknowledged records are counted and published once")
         install(first, old)
+        first.file("j.lua", DECLARED)
         return first
 
     def test_commands_beside_a_new_follower_reach_the_old_owner(self):
@@ -262,10 +293,20 @@ class PreviousRelease(Hosting):
         self.assertIn("events", command(follower, "inputs", "p").out)
 
     def test_three_nodes(self):
-        self.assertIn("install leat", self.upgrade(self.create_cluster).refused())
+        self.assertIn("install leat 0.4.0", self.upgrade(self.create_cluster).refused())
 
     def test_replicated_processes(self):
-        self.upgrade(self.create_replicas)
+        self.assertIn(f"uses feature level {LEVEL}", self.upgrade(self.create_replicas).refused())
+
+    def test_a_new_deployment_of_both_releases_has_the_level_that_both_know(self):
+        self.create_replicas({"j.lua": JOB})
+        old = self.processes[0]
+        install(old, os.environ["LEAT_BEFORE"])
+        old.start()
+        self.runs_edition(3)
+        new = self.group.start(jobs={"j.lua": JOB, "n.lua": DECLARED.replace('"j"', '"n"')})
+        self.until("the job of the new process runs", lambda: total(new, "n") == 0)
+        self.has_level(PREVIOUS_LEVEL)
 
     def test_a_process_that_has_not_heard_the_old_one_does_not_raise_the_level(self):
         def refusal():

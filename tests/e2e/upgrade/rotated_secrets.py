@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Rotated tokens and lists of peer secrets beside the previous release, which LEAT_BEFORE names."""
+"""Rotated tokens and lists of peer secrets beside e0253fd2, which LEAT_BEFORE names."""
 
 import os
 import sys

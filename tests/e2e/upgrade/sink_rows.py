@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""The rows that a sink has sent, across releases. LEAT_BEFORE names the previous release.
+"""The rows that a sink has sent, across releases. LEAT_BEFORE names a binary of e0253fd2.
 
 The golden directories are the result of Case.begin: sent-rows-0 under e0253fd2, which stored no
 rows, and sent-rows-1 under 0.3.0. sent-rows-2 is the result of Gaps.begin under 0.3.0.

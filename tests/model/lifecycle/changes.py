@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from tests.model.lifecycle.edits import Version
 from tests.model.lifecycle.events import Event, Kill, MachineFault, Partition, Pause
-from tests.model.lifecycle.hostings import External, Replicated, ThreeNodes
+from tests.model.lifecycle.hostings import External, Replicated, ThreeNodes, capabilities
 from tests.model.lifecycle.machines import DAY_S, Unavailable
 from tests.support.server import binary
 
@@ -330,7 +330,8 @@ class Upgrade(Event):
     def install_previous(life):
         for m in life.hosting.nodes:
             m.program = os.environ["LEAT_BEFORE"]
-        life.capabilities = life.first_capabilities = set()
+        life.first_capabilities = life.capabilities & capabilities(os.environ["LEAT_BEFORE"])
+        life.capabilities = life.first_capabilities
 
     def begin(self, life):
         hosting, leader = life.hosting, life.choose("leader")

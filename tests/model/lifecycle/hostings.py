@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shutil
+import subprocess
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -17,7 +18,7 @@ from tests.model.lifecycle.machines import (
     Unavailable,
     host_of,
 )
-from tests.support.server import leat
+from tests.support.server import binary, leat
 
 SHARDS = 2
 USER, PASSWORD = "admin", "first-password"
@@ -258,8 +259,9 @@ CAPABILITIES["deploy"] = (0, 3, 0)  # with revisions
 CAPABILITIES["previous-release"] = (0, 3, 0)  # it also needs that binary, in LEAT_BEFORE
 
 
-def capabilities() -> set[str]:
-    """Returns the interfaces of the binary under test."""
-    release = tuple(map(int, re.search(r"(\d+)\.(\d+)\.(\d+)", leat("--version").out).groups()))
+def capabilities(program: str | None = None) -> set[str]:
+    """Returns the interfaces of a binary, by default of the one under test."""
+    version = subprocess.check_output([program or binary(), "--version"], text=True)
+    release = tuple(map(int, re.search(r"(\d+)\.(\d+)\.(\d+)", version).groups()))
     found = {name for name, since in CAPABILITIES.items() if release >= since}
     return found if "LEAT_BEFORE" in os.environ else found - {"previous-release"}
