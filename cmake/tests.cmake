@@ -4,11 +4,12 @@
 #
 #   leat_add_test(name COMMAND ... [OPTION...])              any command
 #   leat_outside_test(name script argument... [OPTION...]    a Python program that tests the real
-#       [LAUNCHER program] [PIP list])                       binary (tests/support/server.py)
+#       [LAUNCHER program] [PIP download])                   binary (tests/support/server.py)
 #   leat_outside_tests(prefix script... [VARIANT variant]    the same for each script, named
 #       [WITH argument... OPTION...])                        PREFIX_SCRIPT
 #   leat_campaign(name script argument...                    a script that takes --seed: a short
-#       SHORT argument... LONG argument... [PART part])      run in CI, and long ones with new seeds
+#       SHORT argument... LONG argument... [PART part]       run in CI, and long ones with new seeds
+#       [NEEDS download...] [LONG_NEEDS download...])
 #   leat_suites(directory USES layer... [EXCEPT file...])    the program test_DIRECTORY. Each function
 #       [ONLY test_PROGRAM.c]                                suite_NAME in it is the test NAME, with
 #                                                            the TIER or SLICE in ${options_NAME}
@@ -19,6 +20,7 @@
 #   TIER tier...         the tiers that run the test (see below)
 #   AREA area            the label for `make test AREA=`; by default, the name of the directory
 #   ENV name=value...    environment variables
+#   NEEDS download...    what the test uses of tests/install/downloads.py; fetched before it runs
 #   RANDOM_FAULTS        the test draws failpoints at random, so some may never act
 #
 # NAME@VARIANT is the test NAME with another size, build or peer. tests/tools/run-test runs each test.
@@ -48,8 +50,11 @@ function(register_test name tiers_of_test runner_options)
              COMMAND /usr/bin/python3 -S ${CMAKE_SOURCE_DIR}/tests/tools/run-test ${runner_options}
                      --times ${CMAKE_BINARY_DIR}/test-times.txt ${name} ${A_COMMAND} ${ARGN})
     list(TRANSFORM tiers_of_test PREPEND tier:)
+    list(JOIN A_NEEDS , needs)
+    list(TRANSFORM A_NEEDS PREPEND needs:)
     set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout} SKIP_RETURN_CODE 77
-                         LABELS "${tiers_of_test};area:${A_AREA}" ENVIRONMENT "${A_ENV}")
+                         LABELS "${tiers_of_test};area:${A_AREA};${A_NEEDS}"
+                         ENVIRONMENT "LEAT_NEEDS=${needs};${A_ENV}")
     string(REGEX REPLACE "@.*" "" base ${name})
     if(base IN_LIST longest_tests)
         set_tests_properties(${name} PROPERTIES COST 1000)
@@ -86,7 +91,7 @@ function(require_registered_controls)
 endfunction()
 
 function(leat_add_test name)
-    cmake_parse_arguments(PARSE_ARGV 1 A "RANDOM_FAULTS" "AREA" "COMMAND;ENV;TIER")
+    cmake_parse_arguments(PARSE_ARGV 1 A "RANDOM_FAULTS" "AREA" "COMMAND;ENV;NEEDS;TIER")
     if(NOT A_TIER)
         set(A_TIER fast)
     endif()
@@ -108,19 +113,20 @@ endfunction()
 
 set(on_release LEAT=${CMAKE_SOURCE_DIR}/build/leat LEAT_BUILD_KIND=release)
 
-# The script's path is relative to the calling directory. PIP names a file in tests/interop/clients with the
-# packages that it needs. By default, CI runs it on the optimised test build, and `make check-long`
+# The script's path is relative to the calling directory. PIP names the download whose Python runs
+# the script. By default, CI runs it on the optimised test build, and `make check-long`
 # under the sanitizers and on the release build.
 function(leat_outside_test name script)
-    cmake_parse_arguments(O "RANDOM_FAULTS" "AREA;LAUNCHER;PIP" "ENV;TIER" ${ARGN})
+    cmake_parse_arguments(O "RANDOM_FAULTS" "AREA;LAUNCHER;PIP" "ENV;NEEDS;TIER" ${ARGN})
     if(NOT O_TIER)
         set(O_TIER optimised sanitizers release)
     endif()
     cmake_path(ABSOLUTE_PATH script NORMALIZE)
     if(O_PIP)
-        list(PREPEND script ${CMAKE_SOURCE_DIR}/tests/interop/clients/with_newest_clients.py --from ${O_PIP})
+        list(PREPEND script ${CMAKE_SOURCE_DIR}/tests/install/use ${O_PIP} python)
     endif()
-    set(test COMMAND ${O_LAUNCHER} /usr/bin/python3 ${script} ${O_UNPARSED_ARGUMENTS} AREA ${O_AREA})
+    set(test COMMAND ${O_LAUNCHER} /usr/bin/python3 ${script} ${O_UNPARSED_ARGUMENTS} AREA ${O_AREA}
+             NEEDS ${O_PIP} ${O_NEEDS})
     if(O_RANDOM_FAULTS)
         list(APPEND test RANDOM_FAULTS)
     endif()
@@ -146,14 +152,14 @@ function(leat_outside_tests prefix)
 endfunction()
 
 function(leat_campaign name)
-    cmake_parse_arguments(C "" "PART" "SHORT;LONG" ${ARGN})
+    cmake_parse_arguments(C "" "PART" "SHORT;LONG;NEEDS;LONG_NEEDS" ${ARGN})
     if(NOT C_PART)
         set(C_PART faults)
     endif()
     leat_outside_test(${name} ${C_UNPARSED_ARGUMENTS} ${C_SHORT} --seed 7
-                      TIER optimised RANDOM_FAULTS)
+                      TIER optimised RANDOM_FAULTS NEEDS ${C_NEEDS})
     leat_outside_test(${name}@long ${C_UNPARSED_ARGUMENTS} ${C_LONG} --seed {seed}
-                      TIER ${C_PART} soak RANDOM_FAULTS)
+                      TIER ${C_PART} soak RANDOM_FAULTS NEEDS ${C_NEEDS} ${C_LONG_NEEDS})
 endfunction()
 
 # SLICE gives the settings of a short run for `make test`, as arguments or as name=value.

@@ -32,7 +32,7 @@ from table import Table, figure
 
 sys.path.insert(0, ROOT)
 
-from tests.interop.clients.with_newest_clients import librdkafka as newest_library
+from tests.interop.clients.client_commands import newest_librdkafka
 
 TIMES_STREAMS = 5
 SHARE_OF_OWN, SHARE_FROM_KEYS = 0.7, 100_000
@@ -84,7 +84,7 @@ class OnCluster(Table):
         self.n = args.records or (250_000 if args.quick else 1_000_000)
         # For each librdkafka build, the command prefix that makes leat load it.
         self.libraries = {"system": ["env", "-u", "LEAT_RDKAFKA"],
-                          "newest": ["env", f"LEAT_RDKAFKA={newest_library()}"]}
+                          "newest": ["env", f"LEAT_RDKAFKA={newest_librdkafka()}"]}
         self.n_names = 0
         super().__init__(args.dir, "leat on Apache Kafka, with the system's librdkafka and the "
                          f"newest; {self.pairs} alternating runs each of {self.n} records")
@@ -232,7 +232,7 @@ class OnCluster(Table):
                              note=f"of {self.n_timed(load)} records")
 
     def all(self) -> None:
-        missing = kafka_peer.why_not() or kafka_peer.build()
+        missing = kafka_peer.why_not()
         if missing:
             raise SystemExit(f"bench: --cluster needs Apache Kafka: {missing}")
         self.kafka = kafka_peer.Kafka(self)

@@ -12,9 +12,9 @@ from servers import ROOT, Process, free_port
 
 sys.path.insert(0, ROOT)
 
-from tests.support.kafka_jars import BUILT, CLASSES, JARS, LOGGING, build, why_not
+from tests.support.kafka_jars import CLASSES, JARS, LOGGING, SOURCE, why_not
 
-__all__ = ["Kafka", "build", "java", "why_not"]
+__all__ = ["Kafka", "java", "why_not"]
 
 # What Kafka's own start script gives to the JVM.
 JVM = ("-server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 "
@@ -35,7 +35,7 @@ class Kafka(Process):
         self.port, self.where = free_port(), bench.fresh(folder)
         self.kafka = f"127.0.0.1:{self.port}"
         settings = os.path.join(self.where, "server.properties")
-        with open(os.path.join(BUILT, "server.properties")) as f:
+        with open(os.path.join(SOURCE, "server.properties")) as f:
             text = f.read() + more
         for word, value in (("@DATA@", os.path.join(self.where, "log")),
                             ("@PORT@", str(self.port)), ("@CONTROLLER@", str(free_port()))):

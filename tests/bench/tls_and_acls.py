@@ -92,7 +92,6 @@ class Bench(Table):
 
     def start_kafka(self, running):
         missing = "asked not to" if self.args.no_kafka else kafka_peer.why_not()
-        missing = missing or kafka_peer.build(programs=False)
         if missing:
             print(f"Kafka is left out: {missing}")
             return None

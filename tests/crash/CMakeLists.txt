@@ -60,7 +60,7 @@ foreach(fault failover deploy external takeover)
 endforeach()
 foreach(fault external takeover)
     leat_outside_test(crash_commands_${fault}@kafka commands.py ${fault} 6 --cluster kafka
-                      TIER kafka RANDOM_FAULTS)
+                      TIER kafka RANDOM_FAULTS NEEDS kafka)
 endforeach()
 foreach(control result-lookup version-check durable-reply)
     crash_test(commands_control_${control} commands.py control ${control} --seed 7)

@@ -17,7 +17,8 @@ set(options_docs TIER optimised ENV ${on_release} LEAT_BUILD=${CMAKE_SOURCE_DIR}
 set(options_demo TIER optimised ENV ${on_release})
 set(options_redacted_segments TIER optimised)
 set(options_replay_copies TIER optimised sanitizers) # each case needs a failpoint
-set(options_http_requests PIP webhooks.txt)
+set(options_http_requests PIP webhooks)
+set(options_monitoring NEEDS promtool)
 set(options_outbox_cleanup TIER faults)
 
 file(GLOB scripts CONFIGURE_DEPENDS */*.py)
@@ -64,9 +65,11 @@ leat_outside_test(e2e_dlq_outbox_routes@long api/dlq_outbox_routes.py Many ENV L
 leat_outside_test(e2e_live_many_subscribers@long api/live_many_subscribers.py --subscribers 1000
                   --waves 20 TIER faults)
 leat_outside_test(e2e_event_stream_memory ../bench/monitoring_cost.py streams TIER release)
-leat_outside_test(e2e_event_index@kafka commands/event_index.py --cluster kafka TIER kafka)
+leat_outside_test(e2e_event_index@kafka commands/event_index.py --cluster kafka TIER kafka
+                  NEEDS kafka)
 leat_outside_tests(e2e commands/large_entities.py VARIANT long WITH ENV LEAT_LONG=1 TIER faults)
-leat_outside_test(e2e_owned_topics@kafka commands/owned_topics.py --cluster kafka TIER kafka)
+leat_outside_test(e2e_owned_topics@kafka commands/owned_topics.py --cluster kafka TIER kafka
+                  NEEDS kafka)
 leat_outside_test(e2e_time_travel_model@soak jobs/time_travel_model.py --seed {seed} --seeds 2
                   --acts 60 TIER soak)
 leat_outside_test(e2e_time_travel@soak jobs/time_travel.py -k random_actions ENV LEAT_SEED={seed}
@@ -77,7 +80,7 @@ leat_outside_tests(e2e jobs/decimal_differential.py jobs/decode_ahead_thread.py
 leat_outside_tests(e2e connect/cdc.py connect/cdc_options.py connect/postgres_troubleshooting.py
                    connect/postgres_histories.py sinks/postgres_ownership.py
                    sinks/postgres_tables.py
-                   VARIANT newest_postgres WITH TIER platforms
+                   VARIANT newest_postgres WITH TIER platforms NEEDS postgres
                    LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-newest-postgres)
 
 add_subdirectory(cluster)

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+leat_add_test(install_downloads COMMAND /usr/bin/python3 -B tests/install/downloads_test.py)
 leat_add_test(install_debian_12 COMMAND tests/install/fresh 12 TIER release)
 leat_add_test(install_debian_13 COMMAND tests/install/fresh 13 TIER platforms)
 leat_add_test(install_newest_libraries COMMAND nice tests/install/newest-libraries TIER platforms)

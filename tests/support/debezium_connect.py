@@ -6,8 +6,7 @@
         connect.crash()         # kill -9
         connect.start()         # continues from its stored offsets
 
-Maven fetches the jars of tests/interop/debezium/java/pom.xml into build/debezium, or
-$LEAT_DEBEZIUM_JARS.
+The jars are those of tests/interop/debezium/java/pom.xml, the download `debezium`.
 """
 
 import json
@@ -18,11 +17,11 @@ import urllib.request
 from collections.abc import Iterable
 from pathlib import Path
 
+from tests.install import downloads
 from tests.support import kafka_jars
 from tests.support.postgres_test_server import Postgres
-from tests.support.server import ROOT, Server, free_port, until
+from tests.support.server import Server, free_port, until
 
-BUILT = Path(os.environ.get("LEAT_DEBEZIUM_JARS", ROOT / "build/debezium")).resolve()
 JSON_CONVERTER = "org.apache.kafka.connect.json.JsonConverter"
 # JSON with schemas, JSON without schemas, and Avro with a schema registry.
 ENCODINGS = ("json", "plain", "avro")
@@ -42,10 +41,7 @@ class Connect:
     def __init__(self, server: Server, pg: Postgres, database: str, encodings: Iterable[str],
                  settings: dict[str, str] | None = None, jvm: Iterable[str] = ()) -> None:
         """`settings` are added to each connector's configuration, and `jvm` to Java's options."""
-        problem = kafka_jars.why_not() or kafka_jars.maven_package(
-            ROOT / "tests/interop/debezium/java", BUILT, programs=False)
-        if problem:
-            raise SystemExit(f"cannot run Debezium: {problem}")
+        self.jars = downloads.path("debezium") / "target"
         self.folder, self.pg = Path(server.folder), pg
         self.encodings, self.jvm = list(encodings), list(jvm)
         self.offsets = self.folder / "connect.offsets"
@@ -82,7 +78,7 @@ class Connect:
         with open(self.folder / "connect.log", "ab") as log:
             self.process = subprocess.Popen(
                 ["setpriv", "--pdeathsig=KILL", "java", *self.jvm, kafka_jars.LOGGING,
-                 "-cp", f"{BUILT}/target/classes:{BUILT}/target/lib/*",
+                 "-cp", f"{self.jars}/classes:{self.jars}/lib/*",
                  "org.apache.kafka.connect.cli.ConnectStandalone", *self.files],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 

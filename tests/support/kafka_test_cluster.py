@@ -32,7 +32,8 @@ from typing import Any, Self
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from tests.interop.clients import with_newest_clients
+from tests.install import downloads
+from tests.interop.clients.client_commands import newest_librdkafka
 from tests.support import kafka_jars
 from tests.support.kafka_fault_proxy import Fields, codec, port_of
 from tests.support.raw_kafka import Closed, Connection
@@ -264,7 +265,7 @@ class ApacheKafka(Cluster):
                  listeners: Mapping[str, str] | None = None, format_args: Sequence[str] = (),
                  controllers: int | None = None, port: int | None = None,
                  jvm: Sequence[str] | None = None):
-        require_jars()
+        downloads.path("kafka")
         if jvm is None and not ARCHIVE.exists():
             write_archive()
         super().__init__("kafka", [port + i if port else free_port() for i in range(nodes)])
@@ -313,14 +314,6 @@ class ApacheKafka(Cluster):
         return super().start()
 
 
-def require_jars() -> None:
-    if why := kafka_jars.why_not():
-        print(f"did not run: Apache Kafka needs Java 17 and Maven, and {why}")
-        sys.exit(77)
-    if why := kafka_jars.build(programs=False):
-        sys.exit(why)
-
-
 def write_archive() -> None:
     """Runs a broker once, so that its JVM writes ARCHIVE on a clean shutdown."""
     partial = ARCHIVE.with_suffix(f".{os.getpid()}")
@@ -350,9 +343,9 @@ def options(parser: argparse.ArgumentParser | None = None) -> argparse.Namespace
         add_options(parser)
         chosen = parser.parse_args()
     if chosen.cluster == "kafka" and not chosen.brokers:
-        require_jars()
+        downloads.path("kafka")
     if chosen.library == "newest":
-        os.environ["LEAT_RDKAFKA"] = str(with_newest_clients.librdkafka())
+        os.environ["LEAT_RDKAFKA"] = str(newest_librdkafka())
     return chosen
 
 

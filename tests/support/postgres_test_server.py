@@ -22,6 +22,7 @@ import functools
 import os
 import shutil
 import signal
+import stat
 import subprocess
 import sys
 import tempfile
@@ -139,10 +140,13 @@ class Postgres:
         launcher = ["setpriv", "--pdeathsig=QUIT"]
         if os.getuid() != 0:
             return launcher
+        mapped = ["unshare", f"--map-user={NOBODY}", f"--map-group={NOBODY}", *launcher]
+        if not all(parent.stat().st_mode & stat.S_IXOTH for parent in programs().parents):
+            return mapped  # the real `nobody` cannot reach the programs, for example below /root
         try:
             os.chown(self.folder, NOBODY, NOBODY)
         except OSError:  # we are root in netns.py's user namespace, where `nobody` does not exist
-            return ["unshare", f"--map-user={NOBODY}", f"--map-group={NOBODY}", *launcher]
+            return mapped
         return [*launcher, f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"]
 
     def launch(self, program: str, *args: str) -> subprocess.Popen[bytes]:

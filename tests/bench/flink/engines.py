@@ -12,14 +12,14 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from servers import LEAT, ROOT, Leat, program, remove_jobs
+from servers import LEAT, Leat, program, remove_jobs
 from table import Table
 from workloads import Workload
 
-from tests.support import kafka_jars
+from tests.install import downloads
 
 HERE = Path(__file__).resolve().parent
-BUILT = Path(ROOT, "build/flink")
+BUILT = downloads.CACHE / "flink"
 # The throughput collector and a fixed heap whose pages are mapped before the first job starts.
 JVM = ["-XX:+UseParallelGC", "-Xms4g", "-Xmx4g", "-XX:+AlwaysPreTouch",
        "-XX:-UseDynamicNumberOfCompilerThreads", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"]
@@ -106,7 +106,7 @@ def list_of(choices: list[str]) -> Callable[[str], list[str]]:
 
 def build_flink() -> str | None:
     """Fetches Flink and compiles its jobs. Returns the reason if that is impossible, or None."""
-    return kafka_jars.why_not() or kafka_jars.maven_package(HERE, BUILT)
+    return downloads.why_not("flink")
 
 
 class Flink:

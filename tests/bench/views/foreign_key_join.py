@@ -158,7 +158,7 @@ def main():
     if args.changes < PEOPLE + TEAMS + 2:
         p.error(f"--changes must be at least {PEOPLE + TEAMS + 2}")
     bench = Comparison(args)
-    peers = {"streams": (lambda: kafka_peer.why_not() or kafka_peer.build(), bench.beside_streams),
+    peers = {"streams": (kafka_peer.why_not, bench.beside_streams),
              "flink": (build_flink, bench.beside_flink)}
     for name in [args.only] if args.only else peers:
         build, compare = peers[name]

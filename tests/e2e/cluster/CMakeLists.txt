@@ -14,14 +14,16 @@ leat_outside_test(cluster_complete_results complete_results.py TIER optimised)
 leat_outside_tests(cluster read_repair.py revisions.py)
 leat_outside_test(cluster_purge purge.py TIER optimised RANDOM_FAULTS)
 leat_outside_test(cluster_purge@long purge.py ENV LEAT_LONG=1 TIER faults RANDOM_FAULTS)
-leat_outside_test(cluster_clients clients.py --failovers 4 TIER clients)
+leat_outside_test(cluster_clients clients.py --failovers 4 TIER clients
+                  NEEDS python-clients aiokafka java-clients-4 go-clients)
 
 leat_campaign(cluster_sinks sinks.py SHORT 3 LONG 12)
 leat_campaign(cluster_campaign campaign.py --clusters 1 --only
               SHORT kill=1,pause=1,cut=1,power=1,blackout=1
-              LONG kill=8,pause=4,cut=12,power=4,blackout=2,stop=2,outage=2,full=2,empty=2,stale=2)
+              LONG kill=8,pause=4,cut=12,power=4,blackout=2,stop=2,outage=2,full=2,empty=2,stale=2
+              NEEDS python-clients)
 leat_outside_test(cluster_campaign_control campaign.py --clusters 1 --only outage=3,stop=1
-                  --workloads keys --control skip_reset TIER faults)
+                  --workloads keys --control skip_reset TIER faults NEEDS python-clients)
 
 # A preloaded library cannot precede the sanitizers' runtime.
 add_library(fast_clock MODULE fast_clock.c)

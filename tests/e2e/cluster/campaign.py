@@ -36,10 +36,10 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.interop.clients import with_newest_clients
+from tests.install import downloads
 
-if __name__ == "__main__" and Path(sys.prefix) != with_newest_clients.environment():  # for KIP-848
-    PYTHON = with_newest_clients.environment() / "bin/python"
+if __name__ == "__main__" and Path(sys.prefix) != downloads.path("python-clients"):  # for KIP-848
+    PYTHON = downloads.path("python-clients") / "bin/python"
     os.execv(PYTHON, [PYTHON, "-B", *sys.argv])
 
 from tests.crash.campaign import Violation

@@ -22,7 +22,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.interop.clients import install_client_libraries as libraries
+from tests.interop.clients import client_commands as libraries
 from tests.interop.clients.client_driver_control import PATIENCE_S, Driver, Member
 from tests.interop.clients.kafka_cli_tools import CLASSES
 from tests.interop.clients.scenario_fixture import kill, same

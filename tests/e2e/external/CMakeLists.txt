@@ -4,7 +4,7 @@
 add_executable(state_log_shell state_log_shell.c)
 target_link_libraries(state_log_shell PRIVATE leat_connect)
 
-set(on_kafka --cluster kafka --library newest TIER kafka)
+set(on_kafka --cluster kafka --library newest TIER kafka NEEDS kafka python-clients)
 set(scripts job_publishing.py backup_restore.py examples_match_embedded.py doc_commands.py
     server_lifecycle.py sharded_jobs.py client_config.py failover_forwarding.py failover.py
     shard_queries.py failover_refusals.py troubleshooting.py replication_status.py
@@ -14,14 +14,16 @@ leat_outside_tests(external ${scripts} failover_guide.py probes.py damaged_copie
 leat_outside_tests(external ${need_test_build} WITH TIER optimised sanitizers)
 leat_outside_tests(external ${scripts} ${need_test_build} VARIANT kafka WITH ${on_kafka})
 leat_outside_tests(external lease.py rollouts.py)
-leat_outside_tests(external tls_sasl_acls.py replication_acls.py WITH --cluster kafka TIER kafka)
+leat_outside_tests(external tls_sasl_acls.py replication_acls.py WITH --cluster kafka TIER kafka
+                   NEEDS kafka)
 
 # How soon the lag is 0 depends on the machine. --fan 4 keeps one job from dominating the outputs.
 set(exactly_once exactly_once.py --within inf)
 leat_campaign(external_exactly_once ${exactly_once}
-              SHORT 20000 LONG 50000 --faults 60 --fan 4 --library newest PART kafka)
+              SHORT 20000 LONG 50000 --faults 60 --fan 4 --library newest PART kafka
+              LONG_NEEDS python-clients)
 leat_outside_test(external_exactly_once@kafka ${exactly_once} --fan 4 --nodes 3 --cluster kafka
-                  TIER kafka RANDOM_FAULTS)
+                  TIER kafka RANDOM_FAULTS NEEDS kafka)
 foreach(control progress_apart read_uncommitted new_txn_id keep_producer)
     leat_outside_test(external_control_${control} ${exactly_once} 100 --seed 7
                       --control ext_${control} TIER optimised RANDOM_FAULTS)
@@ -30,7 +32,7 @@ endforeach()
 leat_campaign(external_takeovers takeovers.py SHORT 10 LONG 30 PART kafka)
 leat_outside_test(external_takeovers@kafka takeovers.py 25 ${on_kafka} RANDOM_FAULTS)
 leat_outside_test(external_takeovers@long_pause takeovers.py 5 --only pause --pause 30
-                  --cluster kafka TIER kafka)
+                  --cluster kafka TIER kafka NEEDS kafka)
 foreach(control publish_unconfirmed pg_confirm_unreplicated)
     leat_outside_test(external_control_${control} takeovers.py 2 --seed 7 --control ${control}
                       TIER optimised RANDOM_FAULTS)

@@ -18,13 +18,13 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.e2e.operate.verify_datadir import fill
+from tests.install import downloads
 from tests.support import netns
 from tests.support.raw_kafka import batch, i32, i64, string
 from tests.support.server import ROOT, Server, free_port, leat, main, until
 
 EXAMPLE = ROOT / "examples/monitoring"
 ALERTS = (EXAMPLE / "alerts.yml").read_text()
-PROMTOOL = ROOT / "tests/tools/promtool"
 DELETE_RECORDS = 21
 JOB = """job "shop" { version = 1 }
 local orders = table "orders" [[ id text primary key, n integer check (n > 0), at time ]] {
@@ -309,8 +309,10 @@ class Statistics(unittest.TestCase):
         self.assertCountEqual([p.stem for p in ROOT.glob("docs/problems/*.md")], codes)
 
     def test_promtool(self) -> None:
+        program = downloads.path("promtool") / "bin/promtool"
+
         def promtool(*args: str, text: str = "", code: int = 0) -> str:
-            done = subprocess.run([PROMTOOL, *args], input=text, capture_output=True, text=True)
+            done = subprocess.run([program, *args], input=text, capture_output=True, text=True)
             self.assertEqual(done.returncode, code, done.stdout + done.stderr)
             return done.stderr
 
@@ -329,6 +331,6 @@ class Statistics(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    subprocess.run([PROMTOOL, "--version"], check=True)  # its download needs the network
+    downloads.path("promtool")  # outside ctest this may fetch it, which needs the network
     netns.enter()
     main()

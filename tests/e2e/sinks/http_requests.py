@@ -4,7 +4,7 @@
 
 The reference library of Standard Webhooks verifies the signatures:
 
-    tests/interop/clients/with_newest_clients.py --from webhooks.txt THIS_FILE
+    tests/install/use webhooks python THIS_FILE
 """
 import json
 import re

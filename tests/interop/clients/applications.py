@@ -4,7 +4,6 @@
 
 import os
 import re
-import shutil
 import subprocess
 import sys
 import unittest
@@ -13,7 +12,8 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.e2e.console.selenium_browser import Browser
-from tests.interop.clients import install_client_libraries, with_newest_clients
+from tests.install import downloads
+from tests.interop.clients import client_commands
 from tests.interop.clients.typescript_client import compile_client
 from tests.support.server import ROOT, Server, leat, main
 
@@ -79,13 +79,11 @@ class Page(unittest.TestCase):
         paging, export = self.code("python")
         printed = self.output(sys.executable, "-c", paging)
         self.assertEqual(printed, ["oat NA", "rye ann", "spelt ann", "wheat ann"])
-        packages = with_newest_clients.environment(with_newest_clients.HERE / "dataframes.txt")
-        printed = self.output(packages / "bin/python", "-c", export)
+        printed = self.output(downloads.path("pandas") / "bin/python", "-c", export)
         self.assertEqual(printed, ["{'NA': 1, 'ann': 3}"])
 
-    @unittest.skipUnless(shutil.which("micromamba"), "DuckDB is installed with micromamba")
     def test_duckdb(self):
-        printed = self.output(*install_client_libraries.duckdb(), "-csv", "-c", *self.code("sql"))
+        printed = self.output(*client_commands.duckdb(), "-csv", "-c", *self.code("sql"))
         self.assertEqual(printed[-2:], ["NA,1", "ann,3"])
 
     def test_typescript(self):

@@ -6,7 +6,6 @@ With LEAT_LONG the table has 5 million rows.
 """
 
 import os
-import shutil
 import subprocess
 import sys
 import time
@@ -15,7 +14,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.interop.clients import install_client_libraries, with_newest_clients
+from tests.install import downloads
+from tests.interop.clients import client_commands
 from tests.support import ledger
 from tests.support.runner import size
 from tests.support.secured_server import SecuredServer, bearer
@@ -42,17 +42,14 @@ class Bank(SecuredServer):
         ledger.fill(self, rows, bearer(self.secret))
 
     def pandas(self):
-        packages = with_newest_clients.environment(with_newest_clients.HERE / "dataframes.txt")
         url = f"{self.url}/q/bank/ledger.csv"
-        return [packages / "bin/python", "-c", PANDAS, url, self.token_file]
+        return [downloads.path("pandas") / "bin/python", "-c", PANDAS, url, self.token_file]
 
     def duckdb(self):
-        if not shutil.which("micromamba"):
-            raise unittest.SkipTest("DuckDB is installed with micromamba")
         sql = f"""set ca_cert_file = '{self.ca}'; set http_timeout = 900;
             create secret (type http, bearer_token '{self.secret}');
             select count(*), sum(cents) from '{self.url}/q/bank/ledger.csv'"""
-        return [*install_client_libraries.duckdb(), "-csv", "-noheader", "-c", sql]
+        return [*client_commands.duckdb(), "-csv", "-noheader", "-c", sql]
 
     def curl(self, query="ledger"):
         login = f"--cacert {self.ca} --oauth2-bearer {self.secret}"
@@ -109,7 +106,7 @@ class Clients(unittest.TestCase):
                 s.start()
                 self.assertNotEqual(done.returncode, 0, done.stdout)
 
-    @unittest.skipUnless(shutil.which("micromamba"), "DuckDB is installed with micromamba")
+    @unittest.skipIf(downloads.missing_tool("duckdb"), "DuckDB is installed with micromamba")
     def test_a_retry_of_duckdb_does_not_mix_two_downloads(self):
         s = self.enterContext(Bank(env={"LEAT_FAIL": "export_read=eio@3"}))
         s.fill(20_000)

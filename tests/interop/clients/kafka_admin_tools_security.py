@@ -11,7 +11,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.kafka_test_cluster import java, require_jars
+from tests.install import downloads
+from tests.support.kafka_test_cluster import java
 from tests.support.raw_kafka import batch
 from tests.support.secured_server import SecuredServer, password_of
 from tests.support.server import main
@@ -93,5 +94,5 @@ class Tools(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    require_jars()
+    downloads.path("kafka")
     main()

@@ -3,7 +3,7 @@
 import json
 import re
 
-from tests.interop.clients import install_client_libraries
+from tests.interop.clients import client_commands
 from tests.interop.clients.client_compat_scenarios import begin_with, pairs, placed
 from tests.interop.clients.client_driver_control import Member
 from tests.interop.clients.scenario_fixture import Stage, same
@@ -28,9 +28,9 @@ PACKAGES_IN_3 = {"broker-api-versions": "kafka.admin", "configs": "kafka.admin",
 
 
 def command(stage: Stage, name: str) -> list[str]:
-    moved = PACKAGES_IN_3 if stage.client.release == install_client_libraries.KAFKA_3 else {}
+    moved = PACKAGES_IN_3 if stage.client.release == client_commands.KAFKA_3 else {}
     package = moved.get(name, "org.apache.kafka.tools")
-    return install_client_libraries.java(stage.client.release, f"{package}.{CLASSES[name]}")
+    return client_commands.java(stage.client.release, f"{package}.{CLASSES[name]}")
 
 
 def tool(stage: Stage, line: str, *patterns: str, stdin: str = "") -> str:

@@ -203,7 +203,7 @@ def of_kafka(codec: Codec) -> dict[str, str]:
     sys.path.insert(0, str(ROOT / "tests" / "bench"))
     import kafka_peer
 
-    why = kafka_peer.why_not() or kafka_peer.build()
+    why = kafka_peer.why_not()
     if why:
         raise SystemExit(f"no Kafka to ask: {why}")
     import tempfile

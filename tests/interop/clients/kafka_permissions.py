@@ -137,7 +137,7 @@ def of_kafka():
     sys.path.insert(0, str(ROOT / "tests" / "bench"))
     import kafka_peer
 
-    why = kafka_peer.why_not() or kafka_peer.build(programs=False)
+    why = kafka_peer.why_not()
     if why:
         raise SystemExit(f"Kafka cannot run: {why}")
     with tempfile.TemporaryDirectory() as directory:

@@ -8,7 +8,7 @@ import urllib.request
 from collections import Counter
 from collections.abc import Callable
 
-from tests.interop.clients import install_client_libraries
+from tests.interop.clients import client_commands
 from tests.interop.clients.scenario_fixture import Stage, kill, same
 from tests.support.server import free_port, until
 
@@ -26,7 +26,7 @@ class Counting:
 
     def __init__(self, stage: Stage, guarantee: str):
         self.stage, self.input, self.output = stage, f"{guarantee}-in", f"{guarantee}-out"
-        self.command = [*install_client_libraries.java(stage.client.release, "WindowedCount"),
+        self.command = [*client_commands.java(stage.client.release, "WindowedCount"),
                         stage.address,
                         guarantee]
         self.minute = int(time.time()) // 60 - 60
@@ -128,8 +128,8 @@ def connect(stage: Stage) -> str:
           for part in ("key", "value")),
         *(f"{store}.storage.topic={store}\n{store}.storage.replication.factor=1"
           for store in stores)]))
-    command = install_client_libraries.java(stage.client.release,
-                                            "org.apache.kafka.connect.cli.ConnectDistributed")
+    command = client_commands.java(stage.client.release,
+                                   "org.apache.kafka.connect.cli.ConnectDistributed")
     source, sink = stage.folder / "source.txt", stage.folder / "sink.txt"
     source.touch()
     sink.touch()

@@ -2,7 +2,7 @@
 """Writes the golden frames that tests/unit/wire/test_golden.c reads."""
 import subprocess
 
-from tests.interop.clients import install_client_libraries
+from tests.interop.clients import client_commands
 from tests.support.kafka_fault_proxy import api_of
 from tests.support.kafka_wire_codec import Codec
 from tests.support.server import ROOT
@@ -38,9 +38,9 @@ def record(runs: list[tuple[str, list[bytes]]]) -> None:
 
     wanted = [f"{name}:{key}:{version}" for (key, version), name in sorted(names.items())]
     WRITTEN.write_text(
-        f"# Written by the message classes of Apache Kafka {install_client_libraries.KAFKA_4}, "
+        f"# Written by the message classes of Apache Kafka {client_commands.KAFKA_4}, "
         "sent by no client.\n"
         "# The format is that of messages.txt. `tests/interop/clients/run --record` rewrites this"
         " file.\n"
-        + subprocess.check_output([*install_client_libraries.java(install_client_libraries.KAFKA_4,
-                                                                  "Messages"), *wanted], text=True))
+        + subprocess.check_output([*client_commands.java(client_commands.KAFKA_4, "Messages"),
+                                   *wanted], text=True))

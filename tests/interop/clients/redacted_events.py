@@ -12,7 +12,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from confluent_kafka import Producer
 
 from tests.e2e.cluster.records import stored
-from tests.interop.clients.install_client_libraries import KAFKA_3, java
+from tests.interop.clients.client_commands import KAFKA_3, java
 from tests.support.erasure import forget, job_code, marker, places, purge, register
 from tests.support.raw_kafka import parse_batches
 from tests.support.server import Server, leat, main

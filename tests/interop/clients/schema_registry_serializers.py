@@ -29,7 +29,7 @@ from typing import IO, Any, TypeVar
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.interop.clients import install_client_libraries, protobuf_serializers
+from tests.interop.clients import client_commands, protobuf_serializers
 from tests.interop.clients.client_driver_control import Driver, StepError
 from tests.support.avro_records import Registry
 from tests.support.server import Server, until
@@ -54,26 +54,24 @@ class Client:
 NO_HEADER = ("register", "latest")
 CLIENTS = [
     Client("confluent", "confluent-kafka",
-           partial(install_client_libraries.serializers, "serializers.txt")),
+           partial(client_commands.serializers, "serializers")),
     # This version's guid lookup raises UnboundLocalError before it sends a request.
     Client("confluent-2.11", "confluent-kafka",
-           partial(install_client_libraries.serializers, "serializers-2.11.txt"),
+           partial(client_commands.serializers, "serializers-2.11"),
            reads_guids=False),
     Client("kafkajs", "@kafkajs/confluent-schema-registry",
-           lambda: [*install_client_libraries.node("node/serializers"),
-                    "@kafkajs/confluent-schema-registry"],
+           partial(client_commands.node_serializers, "@kafkajs/confluent-schema-registry"),
            NO_HEADER),
     Client("confluent-js", "@confluentinc/schemaregistry",
-           lambda: [*install_client_libraries.node("node/serializers"),
-                    "@confluentinc/schemaregistry"]),
-    Client("franz-go", "franz-go sr", partial(install_client_libraries.go, "serializers"),
+           partial(client_commands.node_serializers, "@confluentinc/schemaregistry")),
+    Client("franz-go", "franz-go sr", partial(client_commands.go, "serializers"),
            NO_HEADER),
 ]
 PROTOBUF_CLIENTS = [
     Client("protobuf-python", "confluent-kafka",
-           partial(install_client_libraries.serializers, "serializers-protobuf.txt",
+           partial(client_commands.serializers, "serializers-protobuf",
                    "drive_protobuf.py")),
-    Client("protobuf-go", "confluent-kafka-go", install_client_libraries.go_confluent),
+    Client("protobuf-go", "confluent-kafka-go", client_commands.go_confluent),
 ]
 
 

@@ -22,7 +22,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.interop.clients import install_client_libraries as install
+from tests.interop.clients import client_commands as commands
 from tests.interop.clients.client_driver_control import PATIENCE_S, Driver, StepError
 from tests.interop.clients.scenario_fixture import kill, same
 from tests.support.secured_server import SecuredServer, password_of
@@ -76,39 +76,39 @@ SARAMA = Errors(
     "not authorized to access this group",
 )
 
-# The name on the command line: the title, a function that installs the driver, and its errors.
+# The name on the command line: the title, a function for the driver's command, and its errors.
 CLIENTS = {
-    "java-4": ("Java", partial(install.java, install.KAFKA_4, "Driver"), JAVA),
-    "java-3": ("Java", partial(install.java, install.KAFKA_3, "Driver"), JAVA),
-    "c": ("librdkafka", partial(install.c, True), LIBRDKAFKA),
-    "c-debian": ("librdkafka", partial(install.c, False), LIBRDKAFKA),
-    "kcat": ("kcat", partial(install.kcat, True), LIBRDKAFKA),
-    "kcat-debian": ("kcat", partial(install.kcat, False), LIBRDKAFKA),
+    "java-4": ("Java", partial(commands.java, commands.KAFKA_4, "Driver"), JAVA),
+    "java-3": ("Java", partial(commands.java, commands.KAFKA_3, "Driver"), JAVA),
+    "c": ("librdkafka", partial(commands.c, True), LIBRDKAFKA),
+    "c-debian": ("librdkafka", partial(commands.c, False), LIBRDKAFKA),
+    "kcat": ("kcat", partial(commands.kcat, True), LIBRDKAFKA),
+    "kcat-debian": ("kcat", partial(commands.kcat, False), LIBRDKAFKA),
     "confluent": (
         "confluent-kafka",
-        partial(install.python, "drive_confluent.py", True),
+        partial(commands.python, "drive_confluent.py", True),
         LIBRDKAFKA,
     ),
     "confluent-debian": (
         "confluent-kafka",
-        partial(install.debian_python, "drive_confluent.py"),
+        partial(commands.debian_python, "drive_confluent.py"),
         LIBRDKAFKA,
     ),
-    "node-rdkafka": ("node-rdkafka", partial(install.node_rdkafka, True), NODE_RDKAFKA),
-    "node-rdkafka-debian": ("node-rdkafka", partial(install.node_rdkafka, False), NODE_RDKAFKA),
+    "node-rdkafka": ("node-rdkafka", partial(commands.node_rdkafka, True), NODE_RDKAFKA),
+    "node-rdkafka-debian": ("node-rdkafka", partial(commands.node_rdkafka, False), NODE_RDKAFKA),
     "kafka-python": (
         "kafka-python",
-        partial(install.python, "drive_kafka_python.py", True),
+        partial(commands.python, "drive_kafka_python.py", True),
         KAFKA_PYTHON,
     ),
     "kafka-python-debian": (
         "kafka-python",
-        partial(install.debian_python, "drive_kafka_python.py"),
+        partial(commands.debian_python, "drive_kafka_python.py"),
         KAFKA_PYTHON_2,
     ),
-    "kafkajs": ("kafkajs", install.node, KAFKAJS),
-    "franz-go": ("franz-go", partial(install.go, "franz"), FRANZ),
-    "sarama": ("sarama", partial(install.go, "sarama"), SARAMA),
+    "kafkajs": ("kafkajs", commands.kafkajs, KAFKAJS),
+    "franz-go": ("franz-go", partial(commands.go, "franz"), FRANZ),
+    "sarama": ("sarama", partial(commands.go, "sarama"), SARAMA),
 }
 
 

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the shop example with its real till programs, changing the schema while they run.
 
-Run by with_newest_clients.py. --node adds the till in JavaScript, which needs npm.
+Run it with `tests/install/use serializers python`. --node adds the till in JavaScript.
 """
 import json
 import subprocess
@@ -17,14 +17,14 @@ from confluent_kafka.schema_registry import SchemaRegistryClient
 from confluent_kafka.schema_registry.avro import AvroDeserializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 
-from tests.interop.clients import install_client_libraries
+from tests.interop.clients import client_commands
 from tests.support.server import ROOT, Server, main, until
 
 SHOP = ROOT / "examples/shop"
 PROGRAMS = [[sys.executable, SHOP / "till.py"]]
 if "--node" in sys.argv:
     sys.argv.remove("--node")
-    PROGRAMS.append([*install_client_libraries.node("node/serializers")[:-1], SHOP / "till.js"])
+    PROGRAMS.append(client_commands.node("node-serializers", SHOP / "till.js"))
 
 
 class Shop(unittest.TestCase):

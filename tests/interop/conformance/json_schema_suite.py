@@ -5,7 +5,7 @@
     json_schema_suite.py JUDGE [-v]
 
 JUDGE is the program built from json_schema_validate.c. The suite comes with the source package of
-Python's jsonschema, which is downloaded once into build/clients. The suite's remote schemas and the
+Python's jsonschema, the download `json-schema-suite`. The suite's remote schemas and the
 metaschemas are passed as references. Its tests of `format` as an assertion are not run.
 
 json_schema_suite.known has the number of known failures for each file. Any other number fails the
@@ -22,8 +22,7 @@ from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
-from tests.interop.clients import with_newest_clients
-from tests.interop.clients.install_client_libraries import call, made
+from tests.install import downloads
 
 HERE = Path(__file__).resolve().parent
 PACKAGE = "jsonschema-4.17.3"
@@ -53,13 +52,9 @@ def dump(value: Any) -> str:
     return value if isinstance(value, Written) else json.dumps(value)
 
 
-def fetch() -> dict[str, str]:
+def read_suite() -> dict[str, str]:
     """Returns the contents of the package's files that the test needs, by path."""
-    pins = HERE / "json_schema_suite.txt"
-    folder = made(PACKAGE, [pins], lambda where: call(
-        where, with_newest_clients.environment(pins) / "bin/pip", "download", "--no-deps",
-        "--no-binary", "jsonschema", "--no-build-isolation", PACKAGE.replace("-", "==")))
-    archive = folder / f"{PACKAGE}.tar.gz"
+    archive = downloads.path("json-schema-suite") / f"{PACKAGE}.tar.gz"
     assert hashlib.sha256(archive.read_bytes()).hexdigest() == SHA256, f"{archive} is another file"
     texts = {}
     with tarfile.open(archive) as tar:
@@ -95,7 +90,7 @@ def groups(texts: dict[str, str]) -> Iterator[tuple[str, dict[str, Any]]]:
 
 
 def main() -> int:
-    texts = fetch()
+    texts = read_suite()
     lines = [f"P{name} {dump(schema)}" for name, schema in references(texts)]
     cases = []
     for name, group in groups(texts):

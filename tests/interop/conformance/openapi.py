@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that /openapi.json is valid, and that a client generated from it works.
 
-    with_newest_clients.py --from openapi.txt openapi.py
+    tests/install/use openapi python openapi.py
 """
 import compileall
 import os

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that the responses of generated queries are valid under their schemas in /openapi.json.
 
-    [LEAT_SEED=N] with_newest_clients.py --from openapi.txt openapi_row_types.py
+    [LEAT_SEED=N] tests/install/use openapi python openapi_row_types.py
 """
 
 import os

@@ -6,4 +6,4 @@ leat_campaign(targets main.py SHORT 25 --controls LONG 500)
 leat_campaign(targets_edition_3 main.py --edition 3
               SHORT --seeds 10017 10025 10029 10045 10093 10094 10002 10013 LONG 100)
 leat_outside_test(targets@newest_postgres main.py 100 --seed {seed} TIER platforms RANDOM_FAULTS
-                  LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-newest-postgres)
+                  LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-newest-postgres NEEDS postgres)

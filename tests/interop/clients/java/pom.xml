@@ -1,7 +1,7 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!-- The jars of one release of Apache Kafka: clients, tools, Streams and Connect. Maven only fetches
-     them; install_client_libraries.py gives the release as -Dkafka.version and compiles the programs. The file
-     connectors are a plugin with a version of its own. -->
+     them; tests/install/downloads.py gives the release as -Dkafka.version and compiles the programs.
+     The file connectors are a plugin with a version of its own. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>leat</groupId>
