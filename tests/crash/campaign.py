@@ -53,7 +53,7 @@ from tests.support.disk import Disk, no_disk_here
 from tests.support.server import Server, leat, until
 
 LEDGER = Path(__file__).resolve().parent / "ledger.lua"
-SETTINGS = LEDGER.parents[1] / "checker" / "leat.lua"
+SETTINGS = LEDGER.parents[1] / "interop/checker/leat.lua"
 PARTITIONS = 3
 KEYS = 50
 CRASHES_PER_FOLDER = 10
