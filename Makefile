@@ -16,8 +16,8 @@
 #   make bench       benchmarks on this machine, beside baselines and (with Java) Kafka and Flink;
 #                    PART=broker (streams, flink, nexmark, jobs, services, cluster) runs one part, of
 #                    at most 30 minutes; with BEFORE=LEAT the jobs run beside that build too
-#   make check-long  the checks before a release; PART=clients (kafka, faults, sanitizers, release,
-#                    platforms) runs one part
+#   make check-long  the checks before a release; PART=clients (kafka, faults, controls, sanitizers,
+#                    release, platforms) runs one part
 #   make soak        generators, simulators, campaigns and fuzzers with new seeds, for MINUTES (30)
 .PHONY: all install uninstall package release dev crash tsan fuzz demo docs test test-all bench
 .PHONY: t site demo-cluster check-long soak clean
@@ -26,7 +26,7 @@
 PRESET ?= dev
 PREFIX ?= /usr/local
 MINUTES ?= 30
-PARTS = clients kafka faults sanitizers release platforms
+PARTS = clients kafka faults controls sanitizers release platforms
 # Most tests of a server wait for longer than they compute.
 JOBS ?= $(shell echo $$((3 * $$(nproc))))
 CTEST = ctest --output-on-failure --no-tests=error

@@ -30,7 +30,7 @@ set(tiers
     fast=dev                                    # make test
     slow=dev optimised=crash tsan=tsan          # make test-all
     clients=crash kafka=crash faults=crash      # make check-long
-    sanitizers=dev release=crash platforms=crash
+    controls=crash sanitizers=dev release=crash platforms=crash
     soak=crash fuzz=fuzz)                       # make soak
 
 set(controls_file ${CMAKE_SOURCE_DIR}/tests/controls.txt)
@@ -72,13 +72,14 @@ function(register_controls name)
         separate_arguments(row UNIX_COMMAND "${row}")
         list(POP_FRONT row switch test)
         string(JOIN . variant control ${row})
+        string(REPLACE .-k. . variant ${variant})
         list(APPEND variants ${variant})
         list(APPEND options_${variant} --control ${switch})
         set(arguments_${variant} ${row})
     endforeach()
     list(REMOVE_DUPLICATES variants)
     foreach(variant IN LISTS variants)
-        register_test(${name}@${variant} faults "${options_${variant}}" ${arguments_${variant}})
+        register_test(${name}@${variant} controls "${options_${variant}}" ${arguments_${variant}})
     endforeach()
 endfunction()
 

@@ -305,13 +305,11 @@ static void test_controls(void **state)
     }
 }
 
-int suite_broker_history(int argc, char **argv)
+int suite_broker_history(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_faults),
                                        cmocka_unit_test(test_controls)};
 
-    if (argc > 1)
-        cmocka_set_test_filter(argv[1]);
     trace_level_set(TRACE_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

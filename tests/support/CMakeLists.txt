@@ -1,5 +1,5 @@
 leat_layer(fake_log SOURCES fs_fake.c log_rig.c txn_fixture.c USES log io)
-leat_layer(suite_main SOURCES suite_main.c)
+leat_layer(suite_main SOURCES suite_main.c LIBS PkgConfig::CMOCKA)
 leat_layer(fake_store SOURCES fake_store.c USES engine LIBS PkgConfig::CMOCKA)
 leat_layer(plan_build SOURCES plan_build.c USES operators engine)
 # It takes the engine's place below the operators.

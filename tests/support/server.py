@@ -32,7 +32,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.sse_reader import Events
 from tests.support.raw_kafka import Connection
-from tests.support.runner import main, require_failpoints  # the scripts import main from here
+from tests.support.runner import log, main, require_failpoints  # the scripts import main from here
 
 ROOT = Path(__file__).resolve().parents[2]
 READY_S = 60
@@ -74,15 +74,19 @@ def free_port():
 
 
 def until(what, condition, seconds=60):
-    """The first true value of condition()."""
-    deadline = time.monotonic() + seconds
-    while True:
-        value = condition()
-        if value:
-            return value
-        if time.monotonic() > deadline:
-            raise AssertionError(f"not within {seconds} s: {what() if callable(what) else what}")
-        time.sleep(0.02)
+    """Returns the first true value of condition(). For the negative controls, tests/tools/run-test
+    learns how long that took, and may shorten the timeout."""
+    began = time.monotonic()
+    seconds = min(seconds, float(os.environ.get("LEAT_WAIT_MAX", "inf")))
+    try:
+        while not (value := condition()):
+            if time.monotonic() - began > seconds:
+                text = what() if callable(what) else what
+                raise AssertionError(f"not within {seconds} s: {text}")
+            time.sleep(0.02)
+        return value
+    finally:
+        log("waited", f"{time.monotonic() - began:.2f}")
 
 
 def await_stop(process):

@@ -14,11 +14,14 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from tests.support.server import ROOT, main
 
 SCRIPT = """
+import os
 import unittest
-from tests.support.server import leat, main
+from tests.support.runner import log
+from tests.support.server import leat, main, until
 
 def job_test(fail, code):
-    leat("test", "tests/jobs/sinks/http_ids_of_timers.lua", env={"LEAT_FAIL": fail}, code=code)
+    return leat("test", "tests/jobs/sinks/http_ids_of_timers.lua", env={"LEAT_FAIL": fail},
+                code=code)
 
 class T(unittest.TestCase):
     def test_skip(self): self.skipTest("no tool")
@@ -26,12 +29,18 @@ class T(unittest.TestCase):
     def test_idle(self): job_test("before_commit=kill@99999", 0)
     def test_control(self): job_test("sink_no_occurrence", 1)
     def test_empty_control(self): job_test("sink_no_occurrence", None)
+    def test_awaited_harm(self):
+        has_failed = job_test("sink_no_occurrence", None).code != 0
+        until("the harm", lambda: has_failed, 600)
+    def test_slow_control(self):
+        log("waited", 100)
+        print("the limit is", os.environ.get("LEAT_WAIT_MAX"))
+        job_test("sink_no_occurrence", 1)
     def test_setting(self): job_test("roomy_cache,plain_keyed", 0)
     def test_unknown(self): job_test("roomy", 2)
 
 main()
 """
-CONTROL = ("--control", "sink_no_occurrence")
 
 
 def cases(*names):
@@ -49,6 +58,10 @@ class RunTest(unittest.TestCase):
                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         self.assertEqual(done.returncode, code, done.stdout)
         self.assertRegex(done.stdout, text)
+
+    def expect_control(self, code, text, case, *options):
+        self.expect(code, text, cases(case), ["--control", "sink_no_occurrence", *options],
+                    f"sink_no_occurrence t T.test_{case}")
 
     def test_a_failure_or_a_signal_fails(self):
         self.expect(1, "exit code 3", ["sh", "-c", "exit 3"])
@@ -76,6 +89,7 @@ class RunTest(unittest.TestCase):
     def test_a_switch_needs_a_row(self):
         row = "sink_no_occurrence t T.test_control"
         self.expect(1, f"lacks the row: {row}", cases("control"), controls=row + "_other")
+        self.expect(1, f"lacks the row: {row}", cases("control"), controls="sink_no_occurrence t")
         self.expect(0, "OK", cases("control"), controls=row)
 
     def test_a_setting_needs_no_row(self):
@@ -85,10 +99,21 @@ class RunTest(unittest.TestCase):
         self.expect(0, "OK", cases("unknown"))
 
     def test_a_control_must_fail_without_its_switch(self):
-        row = "sink_no_occurrence t"
-        self.expect(0, "FAILED", cases("control"), CONTROL, row)
-        self.expect(1, "proves nothing", cases("empty_control"), CONTROL, row)
-        self.expect(1, "does not turn on", cases("acts"), CONTROL, row)
+        self.expect_control(0, "FAILED", "control")
+        self.expect_control(1, "proves nothing", "empty_control")
+        self.expect_control(1, "does not turn on", "acts")
+
+    def test_a_wait_for_the_harm_ends_early_without_the_switch(self):
+        self.expect_control(0, r"not within (?!600)[\d.]+ s: the harm", "awaited_harm")
+
+    def test_the_limit_follows_the_waits_with_the_switch(self):
+        self.expect_control(0, "(?s)the limit is None.*the limit is 305", "slow_control")
+        self.expect_control(0, "the limit is inf", "slow_control", "--random-faults")
+
+    def test_a_wait_is_logged(self):
+        wait = "from tests.support.server import until; until('now', lambda: True)"
+        self.expect(0, r"^waited \d", ["sh", "-c", '"$0" -c "$1" && cat $LEAT_TEST_LOG',
+                                       sys.executable, wait])
 
     def test_a_soak_prints_its_seeds_and_ends(self):
         self.expect(0, r"seed (\d+): .*\ngot \1\n", ["echo", "got", "{seed}"])
