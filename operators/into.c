@@ -12,7 +12,7 @@
 //   from a stream       the columns given, or all columns by name; a field that the record does not
 //                       have is absent (a part of the key with that name stands in); null and a
 //                       cleared field (record/cleared_fields.h) are NULL, but a cleared field gives
-//                       a NOT NULL column its default
+//                       a NOT NULL column its default (RULE_REQUIRED_DEFAULTS)
 //
 // When columns are filled by name, fields without a column are ignored. Columns that the job names
 // must exist.
@@ -23,6 +23,7 @@
 #include "operators/cache/pack.h"
 #include "runtime/base/heap.h"
 #include "runtime/expr/expr.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_columns.h"
 
 static const char *into_table(const struct into *in)
@@ -126,7 +127,8 @@ static int into_prepare(struct into *in, struct err *e)
     if (rc == 0 && (in->op.node->on_changelog || in->from_changes))
         rc = t->ops->prepare(t, &del, &in->del, e);
     for (int i = 0; i < in->n && rc == 0 && t->ops->required_default != NULL; i++)
-        if (!is_computed(in->fields[i]))
+        if (!is_computed(in->fields[i]) &&
+            plan_follows(run_plan(in->op.run), RULE_REQUIRED_DEFAULTS))
             rc = t->ops->required_default(t, put.table, in->names[i], &in->cleared[i], e);
     put.in_order = false;
     if (rc == 0 && in->retracts && run_plan(in->op.run)->tables[put.table].history != NULL)

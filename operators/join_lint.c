@@ -10,6 +10,18 @@
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/plan_lookup_joins.h"
 
+// Tests whether the race does not depend on a function that writes the table beside an operator.
+static bool has_racing_filler(const struct plan *p, const struct plan_node *join)
+{
+    for (int writer = 0; writer < p->n_nodes; writer++)
+        for (int reader = 0; reader < p->n_nodes && p->nodes[writer].kind == NODE_SOURCE; reader++)
+            if (reader != writer && p->nodes[reader].kind == NODE_SOURCE &&
+                plan_reaches(p, reader, (int)(join - p->nodes)) &&
+                plan_source_fills(p, writer, join->traits.table))
+                return true;
+    return false;
+}
+
 static void lint_lookup(struct plan *p, const struct plan_node *n)
 {
     const struct plan_node *from =
@@ -35,7 +47,8 @@ static void lint_lookup(struct plan *p, const struct plan_node *n)
         p, n,
         "in join: the result depends on whether a record arrives before or after a change of "
         "its row in \"%s\". %s",
-        from->source.topic, advice);
+        from->source.topic, advice)
+        ->is_established = has_racing_filler(p, n);
 }
 
 const struct plan_node *join_that_times(const struct plan *p, const struct plan_input *in)
@@ -73,7 +86,8 @@ static void lint_chain(struct plan *p, const struct plan_node *n, int side)
               "in join: within counts from the later record of each pair of line %d%s. To count "
               "from the first stream's record, put :set { t = \"$time\" } before that join and "
               ":time \"t\" after it, and give this join grace = \"%s\" (law 4)",
-              first->line, x->kind == JOIN_INNER ? "" : ", or from the end of its wait", grace);
+              first->line, x->kind == JOIN_INNER ? "" : ", or from the end of its wait", grace)
+        ->is_established = true;
 }
 
 static int count_flagged_inputs(const struct plan_node *n, const bool *flagged)

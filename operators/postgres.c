@@ -373,7 +373,8 @@ static void postgres_lint(struct plan *p, const struct plan_node *n)
             "is left out. Set operation_column to record it. To keep the current rows there, store "
             "them with :into(t) and write "
             "t:postgres(\"%s\") (law 4)",
-            t->table, t->sink.name);
+            t->table, t->sink.name)
+            ->is_established = true;
     if (plan_appends_ids(n))
         lint_equal_ids(p, n);
 }

@@ -153,7 +153,8 @@ static void lint_closed(struct plan *p, const struct plan_node *n, const struct 
               "grace = \"%s\" (law 4)",
               from->line, to->kind == NODE_AGGREGATE ? to->aggregate.window.line : to->line,
               to->kind == NODE_AGGREGATE ? "window" : "join",
-              w->kind == WINDOW_SESSION ? "session" : "window", grace);
+              w->kind == WINDOW_SESSION ? "session" : "window", grace)
+        ->is_established = true;
 }
 
 // Warns if the new event times may be behind the watermark, which would make records late.
@@ -170,7 +171,8 @@ static void time_lint(struct plan *p, const struct plan_node *n)
         plan_warn(p, n->line,
                   "in time: a time earlier than the record's own is late for windows: give from "
                   "\"%s\" a disorder that covers the difference, such as disorder = \"2m\"",
-                  from->source.topic);
+                  from->source.topic)
+            ->is_established = true;
 }
 
 static void time_fields(struct declaring *d)

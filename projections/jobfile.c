@@ -37,6 +37,7 @@
 #include "projections/sinks/sink_queues.h"
 #include "projections/state/readahead.h"
 #include "projections/upgrade/earlier_release.h"
+#include "projections/upgrade/file_provenance.h"
 #include "projections/upgrade/sqlite_repair.h"
 #include "projections/upgrade/view_upgrade.h"
 #include "projections/tables/sum_range.h"
@@ -411,6 +412,7 @@ static struct jobfile *new_jobfile(const struct plan *p)
     *jf = (struct jobfile){.plan = p, .lock = {.fd = -1}};
     jf->store =
         (struct store){.ops = &jobfile_store_ops, .tables = &jf->tables, .states = &jf->states};
+    jf->store.edition = p != NULL ? p->edition : 0;
     jf->store.results = &jobfile_result_store;
     jf->tables.ops = &jobfile_tables_ops;
     jf->states.ops = &jobfile_states_ops;
@@ -462,8 +464,18 @@ int jobfile_open_snapshot(struct store **out, const struct plan *p, const char *
 int jobfile_open_parked(struct store **out, const char *path, struct err *e)
 {
     struct jobfile_options o = {.path = path};
+    struct provenance found;
+    int rc = open_new(out, NULL, &o, NULL, e);
 
-    return open_new(out, NULL, &o, NULL, e);
+    if (rc != 0)
+        return rc;
+    rc = provenance_read(jobfile_of(*out)->db, &found, e);
+    (*out)->edition = found.edition;
+    if (rc != 0) {
+        jobfile_close(*out);
+        *out = NULL;
+    }
+    return rc;
 }
 
 int jobfile_open(struct store **out, const struct plan *p, const struct jobfile_options *o,

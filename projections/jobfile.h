@@ -142,6 +142,9 @@ int jobfile_set_producer(struct store *s, int64_t producer_id, struct err *e) LE
 // Checks tables, indexes, views and queries of a plan without a file. Warnings ("jobs/a.lua:3:
 // ...", one a line) go to `warnings`, which may be NULL.
 int jobfile_check(const struct plan *p, struct buf *warnings, struct err *e) LEAT_CHECKED;
+// Like jobfile_check, and adds the number of established warnings (struct plan_warning) to `*n`.
+int jobfile_check_counting(const struct plan *p, struct buf *warnings, int *n,
+                           struct err *e) LEAT_CHECKED;
 // Appends only the warnings that a materialized view may have wrong rows. Errors are ignored.
 void jobfile_check_views(const struct plan *p, struct buf *warnings);
 

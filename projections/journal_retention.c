@@ -7,12 +7,13 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
 #include "runtime/db/db_query.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/entities/plan_entities.h"
 
 #define SKIPPED_KEEP_MS (30 * (int64_t)24 * 3600 * 1000)
 
 // The statements share their parameters: ?1 is the time a day ago, ?2 that 30 days ago, ?3 is
-// store_commit.starts, and ?4 says that a position needs no gap.
+// store_commit.starts, ?4 says that a position needs no gap, and ?5 that skipped records expire.
 // clang-format off
 #define STARTS                                                                                     \
     "WITH starts(input, part, start, input_id, is_captured, node) AS MATERIALIZED (SELECT"         \
@@ -57,7 +58,7 @@
     SUBJECTS("kind = 'skip'")
 #define EXPIRED_RECORDS                                                                            \
     " FROM _leat_parked LEFT JOIN starts ON input = topic AND part = partition"                    \
-    " WHERE state = 'skipped' AND holds IS NULL AND parked_at < ?2"                                \
+    " WHERE ?5 AND state = 'skipped' AND holds IS NULL AND parked_at < ?2"                         \
     " AND " JOURNAL_PARKED_NAME " NOT IN " SUBJECTS("NOT (" ACTION_IS_OLD ")")                     \
     " AND (entry = '" COMMANDS_ENTRY "' OR NOT " JF_IS_RECORD " OR parked_at < " HORIZON("at")     \
     " AND (offset BETWEEN 0 AND start - 1 OR " IS_COMPACTED " OR " JOURNAL_PARKED_NAME " IN "      \
@@ -119,13 +120,15 @@ static int run_all(struct jobfile *jf, const char *const *sql, const struct stor
     int64_t now = clock_jump_expiry_time(clock_jump_of_process(), c->now);
     // Negative control: the journal is trimmed by its age alone.
     bool needs_no_gap = cannot_be_replayed(jf->plan) || fail_switch("journal_trimmed_by_age");
+    bool expires_skipped = jf->plan != NULL && plan_follows(jf->plan, RULE_SKIPPED_EXPIRY);
     int rc = 0;
 
     for (; *sql != NULL && rc == 0; sql++)
-        rc = db_query_run(jf->db, *sql,
-                          DB_ARGS(db_int(now - COMMIT_LOG_KEEP_MS), db_int(now - SKIPPED_KEEP_MS),
-                                  db_text(c->starts), db_int(needs_no_gap)),
-                          e);
+        rc =
+            db_query_run(jf->db, *sql,
+                         DB_ARGS(db_int(now - COMMIT_LOG_KEEP_MS), db_int(now - SKIPPED_KEEP_MS),
+                                 db_text(c->starts), db_int(needs_no_gap), db_int(expires_skipped)),
+                         e);
     return rc;
 }
 

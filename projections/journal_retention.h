@@ -16,7 +16,8 @@
 //   position                   before the horizon, except the first and those of other rows
 //   deadlines                  before the horizon, except the last, which stands for them all
 //   a skipped record           30 days after the last action on it, if that precedes the horizon
-//                              and the record is gone; a command or delivery by age alone
+//                              and the record is gone; a command or delivery by age alone.
+//                              Never without RULE_SKIPPED_EXPIRY
 //   actions on a record        with a skipped record, or by the same rule once it is reprocessed
 //   code, rules                never
 //

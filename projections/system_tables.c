@@ -574,7 +574,8 @@ static const struct system_table tables[] = {
      .key = "topic_id, partition"},
     // _leat_parked_holds is a covering index, so that startup need not read the parked values.
     {TABLE("_leat_parked", parked, BOUND_INPUT,
-           "`errors.limit` records, and skipped ones for 30 days or while the input has them.",
+           "`errors.limit` records, and skipped ones; from edition 4 on, only for 30 days or "
+           "while the input has them.",
            "Records that failed, and later records of the same entity that are blocked by them. "
            "`leat dlq` works on this table."),
      .indexes = "CREATE INDEX _leat_parked_key ON _leat_parked (entry, key, state, class);"

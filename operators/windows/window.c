@@ -274,7 +274,7 @@ static void lint_weeks(struct plan *p, const struct plan_node *n)
     if (w->kind == WINDOW_TUMBLING && w->months == 0 && w->size_ms == week && w->offset_ms == 0)
         plan_warn(p, w->line,
                   "in window: 7 days begin on Thursdays; size = \"week\" begins on Mondays, and "
-                  "offset = \"1d\" moves the day");
+                  "offset = \"1d\" moves the day")->is_established = true;
 }
 
 void window_lint(struct plan *p, const struct plan_node *n)

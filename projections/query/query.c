@@ -144,7 +144,7 @@ static int run_sql(struct reader *r, const struct query_request *q, struct arena
     bool kept;
     int rc = reader_find_question(r, q, a, &asked, &kept, e);
 
-    *out = (struct query_answer){.remark = asked.remark};
+    *out = (struct query_answer){.remark = asked.remark, .edition = r->ddl->edition};
     if (rc == 0 && q->only_broadcast && asked.partitioned)
         rc = err_set_tagged(e, LEAT_EINVAL, ERR_TAG_NEEDS_SHARD,
                             "job %s has %d shards, and this query has neither a key nor a merge",

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "projections/sql/sql_types_internal.h"
+#include "runtime/plan/editions/editions.h"
 
 static bool is_string(const struct typer *t, const struct sql_item *x)
 {
@@ -118,10 +119,13 @@ void sql_require_fixed(struct typer *t, struct sql_item *x, bool is_modifier)
     if (is_literal || !(sql_is_string(x) || x->kind == KIND_ANY) ||
         x->date_format != DATE_FORMAT_OTHER)
         return;
-    if (t->stored)
-        typer_wrap(t, x, "_leat_fixed(", is_modifier ? ", 1)" : ", 0)");
-    else if (is_modifier && !t->file && !sql_is_made_of_parameters(t, x)) // those are probed
+    if (t->stored) {
+        t->rules |= RULE_BIT(RULE_CLOCKLESS_VIEWS);
+        if (typer_follows(t, RULE_CLOCKLESS_VIEWS))
+            typer_wrap(t, x, "_leat_fixed(", is_modifier ? ", 1)" : ", 0)");
+    } else if (is_modifier && !t->file && !sql_is_made_of_parameters(t, x)) { // those are probed
         typer_wrap(t, x, "_leat_no_zone(", ")");
+    }
 }
 
 void sql_warn_of_date_as_number(struct typer *t, const struct sql_item *x)
@@ -313,6 +317,17 @@ static bool needs_formatting(const struct typer *t, const struct sql_item *x,
     return reads == READS_NO_COLUMN || reads == READS_SAME_ROW;
 }
 
+// Tests whether `x`, which needs formatting, is compared as a string in the job's edition.
+static bool stays_string(struct typer *t, const struct sql_item *x, const struct sql_item *date,
+                         enum sql_coercion how)
+{
+    if (how != COERCE_EQUAL || date->date_format != DATE_FORMAT_DAY || is_date(x) ||
+        reads_of(t, x, date) != READS_SAME_ROW)
+        return false;
+    t->rules |= RULE_BIT(RULE_DATE_EQUALITY);
+    return !typer_follows(t, RULE_DATE_EQUALITY);
+}
+
 void sql_compare_dates(struct typer *t, struct sql_item **x, int n, enum sql_coercion how)
 {
     struct sql_item date = {0};
@@ -334,9 +349,10 @@ void sql_compare_dates(struct typer *t, struct sql_item **x, int n, enum sql_coe
         reject_unquoted(t, x[i]);
         if (has_time || i == at)
             continue;
-        if (is_date(&date) && needs_formatting(t, x[i], &date, how))
+        bool formats = is_date(&date) && needs_formatting(t, x[i], &date, how);
+        if (formats && !stays_string(t, x[i], &date, how))
             format_like(t, x[i], &date);
-        else if (!tests_format(t, x[i], &date))
+        else if (!formats && !tests_format(t, x[i], &date))
             warn_of_format(t, x[i], &date);
     }
 }

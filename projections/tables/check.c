@@ -24,6 +24,19 @@
 #include "runtime/plan/lint/plan_lint_view_reads.h"
 #include "runtime/plan/plan_query_routing.h"
 
+// The warnings so far. `text` is NULL if none are wanted.
+struct findings {
+    struct buf *text;
+    int n_established; // see struct plan_warning
+};
+
+// Counts the warnings from the byte `start` on as established.
+static void establish(struct findings *f, size_t start)
+{
+    for (size_t pos = start; pos < f->text->n; pos++)
+        f->n_established += f->text->p[pos] == '\n';
+}
+
 static int check_params(const struct plan_query *q, struct db_stmt *s, struct err *e)
 {
     int n = db_bind_count(s);
@@ -58,8 +71,11 @@ static int prepare(const struct sql_request *q, struct arena *a, struct sql_prep
 
 // Warns of SQL that is refused with `why`, or whose types are lost. `subject` has its place.
 static void warn_types(const char *subject, const struct sql_prepared *prepared,
-                       const struct err *why, struct buf *warnings)
+                       const struct err *why, struct findings *f)
 {
+    struct buf *warnings = f->text;
+
+    f->n_established += why != NULL || prepared->typed.unparsed != NULL;
     if (why != NULL)
         buf_printf(warnings, "%s will be rejected: %s\n", subject, why->text);
     else if (prepared->typed.warning != NULL)
@@ -73,8 +89,7 @@ static void warn_types(const char *subject, const struct sql_prepared *prepared,
         buf_printf(warnings, "%s runs as it is written: %s\n", subject, prepared->remark);
 }
 
-static void warn_views(struct db *db, const struct ddl *d, const struct plan *p,
-                       struct buf *warnings)
+static void warn_views(struct db *db, const struct ddl *d, const struct plan *p, struct findings *f)
 {
     struct sql_prepared prepared;
     struct err why = {0};
@@ -85,7 +100,7 @@ static void warn_views(struct db *db, const struct ddl *d, const struct plan *p,
         int rc = prepare(&q, &a, &prepared, &why);
 
         warn_types(arena_printf(&a, "%s:%d: view %s", p->file, v->line, v->name), &prepared,
-                   rc < 0 ? &why : NULL, warnings);
+                   rc < 0 ? &why : NULL, f);
         db_stmt_free(prepared.s);
         arena_reset(&a);
     }
@@ -107,7 +122,7 @@ static void warn_materialized_views(struct db *db, const struct ddl *d, const st
                        t->name, why.text);
         else if (t->select != NULL && prepared.typed.warning != NULL)
             warn_types(arena_printf(&a, "%s:%d: view %s", p->file, t->line, t->name), &prepared,
-                       NULL, warnings);
+                       NULL, &(struct findings){warnings, 0});
         arena_reset(&a);
     }
     arena_deinit(&a);
@@ -116,8 +131,9 @@ static void warn_materialized_views(struct db *db, const struct ddl *d, const st
 // Prepares `merge` against the columns of `sql`, and warns if a job with shards cannot route the
 // query.
 static int check_over_shards(struct db *db, const struct ddl *d, const struct plan *p,
-                             const struct plan_query *q, struct buf *warnings, struct err *e)
+                             const struct plan_query *q, struct findings *f, struct err *e)
 {
+    struct buf *warnings = f->text;
     struct query_request r = {.named = q, .only_columns = true, .only_broadcast = q->merge == NULL};
     struct query_answer columns;
     struct err why = {0};
@@ -136,11 +152,11 @@ static int check_over_shards(struct db *db, const struct ddl *d, const struct pl
         buf_printf(warnings, "%s:%d: the merge of query %s may have wrong rows: %s\n", p->file,
                    q->line, q->name, doubt);
     if (is_mistyped && warnings != NULL)
-        warn_types(arena_printf(&a, "%s:%d: query %s", p->file, q->line, q->name), NULL, &why,
-                   warnings);
+        warn_types(arena_printf(&a, "%s:%d: query %s", p->file, q->line, q->name), NULL, &why, f);
     arena_deinit(&a);
     if (is_mistyped)
         return 0;
+    f->n_established += rc < 0 && why.tag == ERR_TAG_NEEDS_SHARD;
     if (rc < 0 && why.tag == ERR_TAG_NEEDS_SHARD)
         buf_printf(warnings,
                    "%s:%d: query %s has neither `shard` nor `merge`, so each request must name one "
@@ -165,8 +181,9 @@ static int check_result_options(struct db *db, const struct ddl *d, const struct
 }
 
 static int check_query(struct db *db, const struct ddl *d, const struct plan *p,
-                       const struct plan_query *q, struct buf *warnings, struct err *e)
+                       const struct plan_query *q, struct findings *f, struct err *e)
 {
+    struct buf *warnings = f->text;
     struct sql_request asked = {.db = db, .ddl = d, .named = q, .sql = bytes_str(q->sql)};
     struct sql_prepared prepared;
     struct err why = {0};
@@ -180,15 +197,17 @@ static int check_query(struct db *db, const struct ddl *d, const struct plan *p,
     if (rc == 0)
         rc = plan_query_check_routing(p, q, e);
     if (rc == 0 && !prepared.is_mistyped)
-        rc = check_over_shards(db, d, p, q, warnings, e);
+        rc = check_over_shards(db, d, p, q, f, e);
     if (rc == 0 && !prepared.is_mistyped && q->merge == NULL)
         rc = check_result_options(db, d, p, q, e);
     if (rc == 0 && warnings != NULL) {
         warn_types(arena_printf(&a, "%s:%d: query %s", p->file, q->line, q->name), &prepared,
-                   prepared.is_mistyped ? &why : NULL, warnings);
+                   prepared.is_mistyped ? &why : NULL, f);
         routed_columns_warn(&asked, p, warnings);
         asked.sql = prepared.written;
+        size_t start = warnings->n;
         rc = query_scans_warn(&asked, p, warnings, e);
+        establish(f, start);
     }
     arena_deinit(&a);
     return rc;
@@ -346,9 +365,10 @@ static void warn_view_orders(const struct plan *p, const struct ddl *d, struct b
 
 // --- all checks ---
 
-int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct buf *warnings,
-             struct err *e)
+static int check_all(const struct plan *p, struct arena *a, struct ddl *d, struct findings *f,
+                     struct err *e)
 {
+    struct buf *warnings = f->text;
     struct db *db = NULL;
     int rc = jf_scratch(p, a, d, &db, e);
 
@@ -356,7 +376,7 @@ int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct buf *w
         rc = sql_functions_install(db, e);
     for (int i = 0; i < p->n_queries && rc == 0; i++) {
         const struct plan_query *q = &p->queries[i];
-        rc = check_query(db, d, p, q, warnings, e);
+        rc = check_query(db, d, p, q, f, e);
         if (rc == 0)
             rc = complete_results_check(&(struct query_scratch){db, d, p}, q, warnings, e);
         if (rc < 0) {
@@ -368,11 +388,13 @@ int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct buf *w
     if (rc == 0)
         rc = feed_sources_check(p, db, d, e);
     if (rc == 0 && warnings != NULL) {
-        warn_views(db, d, p, warnings);
+        warn_views(db, d, p, f);
         warn_materialized_views(db, d, p, warnings);
+        size_t start = warnings->n;
         warn_indexes(p, a, warnings);
         complete_results_mark(&(struct query_scratch){db, d, p});
         warn_view_changes(p, d, warnings);
+        establish(f, start);
         warn_view_orders(p, d, warnings);
         view_warn_rereads(p, d, warnings);
         stored_units_warn(db, d, p, warnings);
@@ -384,13 +406,26 @@ int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct buf *w
     return rc;
 }
 
+int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct buf *warnings,
+             struct err *e)
+{
+    return check_all(p, a, d, &(struct findings){warnings, 0}, e);
+}
+
 int jobfile_check(const struct plan *p, struct buf *warnings, struct err *e)
 {
+    return jobfile_check_counting(p, warnings, &(int){0}, e);
+}
+
+int jobfile_check_counting(const struct plan *p, struct buf *warnings, int *n, struct err *e)
+{
+    struct findings f = {warnings, 0};
     struct arena a;
     struct ddl d;
 
     arena_init(&a);
-    int rc = jf_check(p, &a, &d, warnings, e);
+    int rc = check_all(p, &a, &d, &f, e);
+    *n += f.n_established;
     arena_deinit(&a);
     return rc;
 }

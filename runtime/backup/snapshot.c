@@ -45,6 +45,7 @@ static const struct {
     {DATADIR_JOBS "/*/owner", EXCLUDED},
     {DATADIR_JOBS "/*/submitted", EXCLUDED},
     {DATADIR_JOBS "/*/seen", EXCLUDED},
+    {DATADIR_JOBS "/*/needs-file", EXCLUDED},
     {DATADIR_JOBS "/*/" JOB_UNRESTORED, EXCLUDED},
     {DATADIR_JOBS "/*/" BACKED_UP_FILE "*", EXCLUDED},
     {"*.db", BACKUP_SNAPSHOT_DATABASE},

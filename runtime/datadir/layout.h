@@ -28,10 +28,11 @@
 #define PATH_EDITION PATH_EDITIONS "/%s" // takes the job's name
 #define PATH_PUBLISHED "%s/published"
 #define PATH_JOBS "%s/" DATADIR_JOBS
-#define PATH_JOB PATH_JOBS "/%s"                 // takes the job's name
-#define PATH_JOB_ROLES PATH_JOB "/versions"      // takes the job's name
-#define PATH_JOB_SUBMITTED PATH_JOB "/submitted" // takes the job's name
-#define PATH_JOB_SEEN PATH_JOB "/seen"           // takes the job's name
+#define PATH_JOB PATH_JOBS "/%s"                   // takes the job's name
+#define PATH_JOB_ROLES PATH_JOB "/versions"        // takes the job's name
+#define PATH_JOB_SUBMITTED PATH_JOB "/submitted"   // takes the job's name
+#define PATH_JOB_NEEDS_FILE PATH_JOB "/needs-file" // takes the job's name
+#define PATH_JOB_SEEN PATH_JOB "/seen"             // takes the job's name
 // An empty file in a shard's directory: the shard has had state, which a restored backup lacked.
 #define JOB_UNRESTORED "unrestored"
 #define PATH_JOB_UNRESTORED PATH_JOB "/" JOB_UNRESTORED // takes the job's name

@@ -90,6 +90,7 @@ struct query_answer {
     bool needs_export;     // with LEAT_ETOOBIG: the result must not be cut, and needs a sink
     size_t n_before;       // the number of rows that earlier batches had
     bool continues;        // another batch follows
+    int edition;           // that of the job, which affects the form of CSV
     struct {
         int64_t rows_max;      // a bound on the number of rows; INT32_MAX: none is known
         bool has_unique_order; // the keys prove that no two rows are equal in plan_query.page

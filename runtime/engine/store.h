@@ -337,6 +337,7 @@ struct store {
     const struct result_store *results; // the results of commands; may be NULL without entities
     const struct view_store *views; // materialized views (view_store.h); NULL if the job has none
     struct uuid incarnation;
+    int edition; // that of the job, also if the store was opened without its plan
     int64_t owner_epoch;
     int64_t producer_id; // the producer id of this incarnation, from PRODUCER_ID_RESERVED up
     size_t spare_bytes;  // memory of its own that the store leaves to the next step

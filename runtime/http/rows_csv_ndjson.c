@@ -6,6 +6,7 @@
 
 #include "runtime/base/number.h"
 #include "runtime/http/pagination_cursor.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/record/csv_put.h"
 
 enum { COLUMNS_MAX = 128 };
@@ -49,10 +50,16 @@ static void write_cell(struct bytes text, struct buf *out)
     csv_put_cell(out, text, text.n == 0 || text.p[0] == ' ' || text.p[text.n - 1] == ' ');
 }
 
-// Ends cell `i` of `n`. A lone null is quoted, because readers skip a blank line.
-static void end_cell(const struct value *v, size_t i, size_t n, struct buf *out)
+// Tests whether a null is quoted, because readers would skip its blank line.
+static bool quotes_nulls(const struct query_answer *rows)
 {
-    if (n == 1 && value_is_nil(v))
+    return rows->n_columns == 1 && edition_has(rows->edition, RULE_QUOTED_LONE_NULLS);
+}
+
+// Ends cell `i` of `n`.
+static void end_cell(const struct value *v, bool quotes_null, size_t i, size_t n, struct buf *out)
+{
+    if (quotes_null && value_is_nil(v))
         write_cell(BYTES_LIT(""), out);
     buf_append_byte(out, i + 1 < n ? ',' : '\n');
 }
@@ -132,7 +139,7 @@ int http_rows_of_query(enum http_format f, const struct query_answer *rows, stru
     for (size_t i = 0; i < rows->n_rows && rc == 0; i++) {
         for (size_t k = 0; k < rows->n_columns && rc == 0; k++) {
             rc = write_query_cell(cell, &a, out, e);
-            end_cell(cell++, k, rows->n_columns, out);
+            end_cell(cell++, quotes_nulls(rows), k, rows->n_columns, out);
         }
     }
     arena_deinit(&a);
@@ -141,7 +148,7 @@ int http_rows_of_query(enum http_format f, const struct query_answer *rows, stru
 
 bool http_rows_lose_null(enum http_format f, const struct query_answer *rows)
 {
-    for (size_t i = 0; f == HTTP_CSV && rows->n_columns == 1 && i < rows->n_rows; i++)
+    for (size_t i = 0; f == HTTP_CSV && quotes_nulls(rows) && i < rows->n_rows; i++)
         if (value_is_nil(&rows->cells[i]))
             return true;
     return false;
@@ -162,7 +169,7 @@ static int write_csv(const struct value *row, const struct bytes *columns, size_
                 cells[i] = v;
     for (size_t i = 0; i < n && rc == 0; i++) {
         rc = write_value(&cells[i], a, out, e);
-        end_cell(&cells[i], i, n, out);
+        end_cell(&cells[i], n == 1, i, n, out);
     }
     return rc;
 }

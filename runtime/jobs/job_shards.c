@@ -46,7 +46,7 @@ void job_shards_log(const struct plan *p)
     if (!plan_is_sharded(p) || p->shard.index != 0)
         return;
     for (int i = p->first_shard_warning; i < p->first_shard_warning + p->n_shard_warnings; i++)
-        trace_job(TRACE_WARN, p->job, "%s", p->warnings[i]);
+        trace_job(TRACE_WARN, p->job, "%s", p->warnings[i].text);
     plan_shard_watermark_note(p, &note);
     if (note.n > 0)
         trace_job(TRACE_INFO, p->job, "%s", buf_cstr(&note));

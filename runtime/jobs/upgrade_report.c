@@ -39,14 +39,6 @@ static bool has_commands(const struct plan *p)
     return plan_commands_node(p) >= 0;
 }
 
-static bool has_defaults(const struct plan *p)
-{
-    for (int i = 0; i < p->n_nodes; i++)
-        if (p->nodes[i].kind == NODE_INTO && !p->tables[p->nodes[i].into.table].generated)
-            return plan_follows(p, RULE_NULLS) && plan_rule_line(p, RULE_NULLS) != 0;
-    return false;
-}
-
 static bool has_history(const struct plan *p)
 {
     for (int i = 0; i < p->n_tables; i++)
@@ -109,8 +101,6 @@ static const struct correction {
     {false, retracts_requests,
      ":http sends the body null for a changelog's row that leaves a filter or a path; to send "
      "only events, see `leat docs upgrading`"},
-    {false, has_defaults,
-     "a computed nil gives a `not null` column its default, and is not parked"},
     {false, has_commands, "only an admin token can choose ctx.user"},
 };
 

@@ -27,6 +27,7 @@ const struct fn_facts fn_facts_unknown = {
     .may_drop = FACT_UNKNOWN,
     .uses_db = FACT_UNKNOWN,
     .uses_sql = FACT_UNKNOWN,
+    .statements.is_open = true,
     .tables_read.is_open = true,
     .tables_written.is_open = true,
     .deletes_rows = FACT_UNKNOWN,

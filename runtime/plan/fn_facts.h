@@ -167,6 +167,7 @@ struct fn_facts {
     // Stored plans have this fact, so it is never FACT_NO for code with the constant "db".
     enum fact uses_db;
     enum fact uses_sql;
+    struct name_set statements;                  // the SQL that it gives to ctx.db:sql
     struct name_set tables_read, tables_written; // tables and views; SQL makes both sets open
     enum fact deletes_rows;
     const struct fn_row *rows;

@@ -456,6 +456,13 @@ struct plan_shard {
     int index, count;
 };
 
+struct plan_warning {
+    const char *text; // "jobs/a.lua:7: ..."
+    // Whether leat 0.2.0 gave it for this plan. Only those fail --strict without
+    // RULE_STRICT_WARNINGS, so a warning that is extended to more plans must leave it unset there.
+    bool is_established;
+};
+
 struct plan {
     struct arena arena; // owns everything below
     const char *file;   // the job file as the user named it, for messages
@@ -488,7 +495,8 @@ struct plan {
     struct plan_node *mirrors;
     int n_mirrors;
     struct constant_key *constant_keys; // a list, set by plan_finish
-    const char **warnings;              // each warning reads "jobs/a.lua:7: ..."
+    int copied_null_line;               // the first function whose null would clear a column, or 0
+    struct plan_warning *warnings;
     int n_warnings;
     int first_shard_warning, n_shard_warnings; // the warnings that only a job with shards gets
     struct bytes code; // the job's Lua source and parameters, from which script_load rebuilds it

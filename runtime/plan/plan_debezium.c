@@ -83,7 +83,8 @@ static void warn_of_envelopes(struct plan *p, const struct plan_node *source)
         plan_warn(p, source->line,
                   "in from: the job seems to take its rows from the field `after` of Debezium's "
                   "change events, and would store the placeholder of an unchanged value as data: "
-                  "use format = \"debezium\", which also converts types and applies truncates");
+                  "use format = \"debezium\", which also converts types and applies truncates")
+            ->is_established = true;
         return;
     }
 }

@@ -29,10 +29,11 @@ int plan_error(const struct plan *p, const struct plan_node *n, int line, struct
                          line > 0 ? line : n->line);
 }
 
-void plan_warn(struct plan *p, int line, const char *fmt, ...)
+struct plan_warning *plan_warn(struct plan *p, int line, const char *fmt, ...)
 {
     struct buf text = BUF_EMPTY;
-    const char **grown = arena_alloc(&p->arena, ((size_t)p->n_warnings + 1) * sizeof *grown);
+    struct plan_warning *grown =
+        arena_alloc(&p->arena, ((size_t)p->n_warnings + 1) * sizeof *grown);
     va_list ap;
 
     va_start(ap, fmt);
@@ -41,11 +42,13 @@ void plan_warn(struct plan *p, int line, const char *fmt, ...)
     va_end(ap);
     if (p->n_warnings > 0)
         memcpy(grown, p->warnings, (size_t)p->n_warnings * sizeof *grown);
-    grown[p->n_warnings++] = arena_move_str(&p->arena, &text);
+    grown[p->n_warnings] = (struct plan_warning){.text = arena_move_str(&p->arena, &text)};
     p->warnings = grown;
+    return &grown[p->n_warnings++];
 }
 
-void plan_warn_timing(struct plan *p, const struct plan_node *n, const char *fmt, ...)
+struct plan_warning *plan_warn_timing(struct plan *p, const struct plan_node *n, const char *fmt,
+                                      ...)
 {
     struct buf text = BUF_EMPTY;
     va_list ap;
@@ -53,9 +56,10 @@ void plan_warn_timing(struct plan *p, const struct plan_node *n, const char *fmt
     va_start(ap, fmt);
     buf_vprintf(&text, fmt, ap);
     va_end(ap);
-    plan_warn(p, n->line, "%s (law 2)", buf_cstr(&text));
+    struct plan_warning *warning = plan_warn(p, n->line, "%s (law 2)", buf_cstr(&text));
     buf_deinit(&text);
     n->effects->depends_on_timing = true;
+    return warning;
 }
 
 bool plan_warning_names_law(const char *warning)

@@ -55,8 +55,7 @@ static bool plan_fills(const struct plan *p, int node, int table)
            (plan_node_writes(n, table) || (!n->native && !has_native_writer(p, table)));
 }
 
-// Returns whether the source's records reach a writer of the table.
-static bool source_fills(const struct plan *p, int source, int table)
+bool plan_source_fills(const struct plan *p, int source, int table)
 {
     for (int i = source; i < p->n_nodes; i++)
         if (plan_reaches(p, source, i) && plan_fills(p, i, table))
@@ -69,7 +68,7 @@ static bool joins(const struct plan *p, int reader, int writer, enum plan_trait 
 {
     for (int i = reader; i < p->n_nodes; i++)
         if (plan_node_has(&p->nodes[i], trait) && plan_reaches(p, reader, i) &&
-            source_fills(p, writer, p->nodes[i].traits.table))
+            plan_source_fills(p, writer, p->nodes[i].traits.table))
             return true;
     return false;
 }
@@ -95,7 +94,7 @@ static bool may_look_up(const struct plan *p, int reader, int writer)
             continue;
         for (int t = 0; t < p->n_tables; t++)
             if (plan_node_writes(&p->nodes[i], t) && p->tables[t].aggregate < 0 &&
-                plan_fills(p, i, t) && !source_fills(p, reader, t))
+                plan_fills(p, i, t) && !plan_source_fills(p, reader, t))
                 return true;
     }
     return false;

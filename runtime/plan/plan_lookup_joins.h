@@ -14,6 +14,9 @@
 
 // Returns whether node `to` is the node `from` or is downstream of it.
 bool plan_reaches(const struct plan *p, int from, int to);
+// Returns whether the source's records reach a writer of the table. A function beside an operator
+// that writes the table counts only if that has a history.
+bool plan_source_fills(const struct plan *p, int source, int table);
 // Returns whether the source writes a table that the records of another source look up. It returns
 // false for two sources that look up each other's tables.
 bool plan_is_table_source(const struct plan *p, int source);

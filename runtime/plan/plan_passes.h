@@ -39,6 +39,8 @@ int plan_pass_shards(struct plan *p, struct err *e) LEAT_CHECKED;
 // Finds which fields of its sources' registry schemas the job uses.
 void plan_pass_uses(struct plan *p);
 void plan_pass_constant_keys(struct plan *p);
+// Sets plan.copied_null_line.
+void plan_pass_copied_nulls(struct plan *p);
 void plan_pass_fingerprints(struct plan *p);
 void plan_pass_lint(struct plan *p);
 // Warns where a null that is computed or passes through Lua would become an output's default.

@@ -175,6 +175,7 @@ int plan_finish(struct plan *p, struct err *e)
         return rc;
     plan_pass_uses(p);
     plan_pass_constant_keys(p);
+    plan_pass_copied_nulls(p);
     plan_pass_fingerprints(p);
     plan_pass_lint(p);
     plan_lint_nulls(p);

@@ -19,6 +19,7 @@
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_names.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/plan/sinks/plan_sinks.h"
 
 #define REPUBLISH                                                                                  \
     "republish the records under that key with a job that has no shards, and shard a job that "    \
@@ -408,7 +409,8 @@ static int check_operator(const struct analysis *a, int node, struct err *e)
         plan_warn(a->plan, n->line,
                   "in %s: with shards, %s is not known to contain the topic's key, so it finds "
                   "only what records with the same key have left in their shard (law 4)",
-                  plan_node_word(n), s->foreign_key);
+                  plan_node_word(n), s->foreign_key)
+            ->is_established = true;
     }
     // An operator that is stateless or only buffers records does not care where equal keys are.
     bool compares_keys = s->has_keyed_state || s->has_id_state || counts_rows;
@@ -500,7 +502,8 @@ int plan_pass_shards(struct plan *p, struct err *e)
     if (rc == 0 && !splits)
         plan_warn(p, p->nodes[0].line,
                   "in from: every shard reads all inputs, since they are changelogs that only fill "
-                  "tables or sinks, so shards do not make this job faster or smaller");
+                  "tables or sinks, so shards do not make this job faster or smaller")
+            ->is_established = !plan_has_sinks(p);
     p->n_shard_warnings = p->n_warnings - p->first_shard_warning;
     return rc;
 }

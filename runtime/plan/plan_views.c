@@ -88,6 +88,10 @@ static void scan(struct search *s, const char *sql)
             is_table = false;
         } else if ((sql_is(t, "from") && !sql_is(before, "distinct")) || sql_is(t, "join")) {
             in_from = is_table = true;
+        } else if (sql_is(t, "update") || sql_is(t, "into")) { // only in a function's statement
+            is_table = true;
+        } else if (is_table && (sql_is(t, "or") || sql_is(before, "or"))) { // update or ignore t
+            continue;
         } else if (ends_from(t)) {
             in_from = is_table = false;
         } else if (is_table && t.kind != SQL_PUNCT) {
@@ -114,6 +118,19 @@ static void find_sources(struct plan *p, struct plan_table *view)
     if (s.sources.n > 0)
         memcpy((void *)view->sources, s.sources.p, s.sources.n);
     buf_deinit(&s.sources);
+}
+
+bool plan_sql_uses_table(struct plan *p, struct bytes sql, const struct plan_table *table)
+{
+    struct search s = {.plan = p,
+                       .seen = arena_zalloc(&p->arena, (size_t)p->n_tables + (size_t)p->n_views)};
+
+    scan(&s, arena_printf(&p->arena, "%.*s", BYTES_FMT(sql)));
+    size_t n_found = s.sources.n;
+    add_source(&s, table->name);
+    bool was_found = s.sources.n == n_found;
+    buf_deinit(&s.sources);
+    return was_found;
 }
 
 static int check_view(const struct plan *p, int table, struct err *e)

@@ -10,5 +10,7 @@
 // Tests whether a record can pass the node, or be published by it, without changing the job's state
 // or tables.
 bool plan_node_only_forwards(const struct plan *p, int node);
+// Tests whether the statement reads or writes the table, directly or through views.
+bool plan_sql_uses_table(struct plan *p, struct bytes sql, const struct plan_table *table);
 
 #endif

@@ -30,6 +30,9 @@ struct deployed_shard {
     int base; // if it is replicated: its submission_stamp from before that code was wanted
 };
 
+// Whether a process needs the job's file in order to run it (job_roster.c).
+enum file_need { FILE_NEED_UNKNOWN, FILE_NEEDED, FILE_NOT_NEEDED };
+
 // Jobs and their shards are only added, so any thread may follow them without a lock.
 struct deployed_job {
     struct server *server;
@@ -38,6 +41,7 @@ struct deployed_job {
     atomic_bool is_merged;      // its file has turned out to be that of another job
     atomic_bool is_refused;     // it was added for `leat deploy`, which has only failed so far
     bool is_hidden;             // its slots come after those of server_jobs; for the main thread
+    _Atomic enum file_need file_need; // as last determined
     _Atomic(struct deployed_job *) next;
     atomic_int n_shards;
     struct deployed_shard shards[SHARDS_MAX];

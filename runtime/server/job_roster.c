@@ -4,7 +4,8 @@
 //
 //   a job without a file here is added if   it is learned from
 //   `leat deploy` has deployed it           the data directory, or another process's report
-//   it has a revision in this cluster       the same
+//   it has a revision in this cluster,      the same
+//   and follows RULE_FILELESS_JOBS
 //
 // Such a job begins as a placeholder that has only a name. A retired job is a placeholder too. It
 // keeps its slots and replicas, so its state is still replicated and backed up, but it has no
@@ -14,7 +15,9 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/datadir/layout.h"
+#include "runtime/datadir/marker_file.h"
 #include "runtime/io/file.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 #include "runtime/server/failover/failover_internal.h"
@@ -90,6 +93,42 @@ static void update_routes(struct deployed_job *job)
     }
 }
 
+static enum file_need find_file_need(const struct deployed_job *job)
+{
+    const struct plan *p = first_shard(job)->plan;
+
+    if (job->shards[0].revision != 0 && job->shards[0].is_remote) {
+        return FILE_NOT_NEEDED;
+    }
+    if (p == NULL || p->n_nodes == 0) { // an outline has no edition of its own
+        return FILE_NEED_UNKNOWN;
+    }
+    if (plan_follows(p, RULE_FILELESS_JOBS)) {
+        return FILE_NOT_NEEDED;
+    }
+    return job->shards[0].revision != 0 ? FILE_NEEDED : FILE_NEED_UNKNOWN;
+}
+
+// Stores the need for the next start, since a standby's directory has neither the job's edition nor
+// its deployment record. After a failure, the next tick tries again.
+static void update_file_need(struct deployed_job *job)
+{
+    enum file_need need = find_file_need(job);
+    struct arena a = {0};
+
+    if (need == FILE_NEED_UNKNOWN || need == job->file_need) {
+        return;
+    }
+    const char *path = arena_printf(&a, PATH_JOB_NEEDS_FILE, job->server->config.data_dir,
+                                    first_shard(job)->plan->job);
+    bool is_needed = need == FILE_NEEDED;
+    if ((marker_read_number(path) != 0) == is_needed ||
+        marker_write(path, is_needed ? "1" : "0", &(struct err){0}) == 0) {
+        job->file_need = need;
+    }
+    arena_deinit(&a);
+}
+
 void job_roster_tick(struct server *s)
 {
     for (struct deployed_job *job = s->deployed; job != NULL; job = job->next) {
@@ -107,6 +146,9 @@ void job_roster_tick(struct server *s)
             job_roster_renumber(s);
             update_routes(job);
             pthread_rwlock_unlock(&s->lock);
+        }
+        if (is_cluster(s) && job->shards[0].replica != NULL) {
+            update_file_need(job);
         }
     }
     job_loops_warn(s);
@@ -201,10 +243,12 @@ static bool runs_without_file(const struct server *s, const char *name, const ch
         return roles.overrides != 0 && roles.retired == 0;
     }
     // A standby's directory has no record. Only a job file leaves the file `submitted`.
-    return roles.overrides != 0 ||
-           (seen_revision_load(data_dir, instance) != 0 &&
-            (is_cluster(s) ||
-             access(arena_printf(a, PATH_JOB_SUBMITTED, data_dir, instance), F_OK) != 0));
+    if (roles.overrides != 0 || seen_revision_load(data_dir, instance) == 0) {
+        return roles.overrides != 0;
+    }
+    return is_cluster(s)
+               ? marker_read_number(arena_printf(a, PATH_JOB_NEEDS_FILE, data_dir, name)) == 0
+               : access(arena_printf(a, PATH_JOB_SUBMITTED, data_dir, instance), F_OK) != 0;
 }
 
 // Names the jobs that have run here, and have lost their directory. The code that `leat deploy` has
@@ -320,7 +364,7 @@ void job_roster_report(const struct server *s, struct buf *json)
         const struct replicated_shard *first = job->shards[0].replica;
 
         if (first != NULL && job->shards[0].revision != 0 &&
-            (is_cluster(s) || job->shards[0].is_remote)) {
+            (job->shards[0].is_remote || job->file_need == FILE_NOT_NEEDED)) {
             json_put_open(json, NULL, '{');
             json_put_text(json, "job", first->job);
             json_put_close(json, '}');

@@ -165,7 +165,7 @@ static bool has_failed_file(const struct server *s)
 
 // Hands over to a node that has the only copy of a job's state, since only a leader can ship it, or
 // else to one that can run a job which a fault of this node stops. A job whose file this node was
-// never given is no fault: the node runs its deployed code (job_roster.c).
+// never given is no fault: the node runs its deployed code (job_roster.c), or it is being removed.
 static void hand_over_for_jobs(struct server *s)
 {
     struct replica_thread *replicas = cluster_replicas(s->backend->cluster);

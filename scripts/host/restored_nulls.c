@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "scripts/host/restored_nulls.h"
 
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/effects/moved_nulls.h"
 #include "runtime/record/cleared_fields.h"
 
@@ -9,6 +10,8 @@ const struct restored_null *restored_nulls_find(struct plan *p, struct plan_node
     const struct fn_facts *facts = fn_facts(f);
     const struct restored_null *list = NULL;
 
+    if (!plan_follows(p, RULE_COPIED_NULLS))
+        return NULL;
     for (size_t i = 0; i < facts->n_null_moves; i++) {
         const struct fn_null_move *m = &facts->null_moves[i];
 

@@ -640,16 +640,16 @@ void value_note_copied(lua_State *L, int from, int to)
     origins_record(o, &at, &token, &decoded);
 }
 
-static bool copies_nulls(lua_State *L)
+// Tests whether the value is a null or a cleared field that a copy keeps in the job's edition.
+static bool is_copied_null(lua_State *L, const struct value *v)
 {
     const struct host *h = host_of(L);
+    bool is_null = v->type == VALUE_NULL;
 
-    return h->call == NULL || h->plan == NULL || plan_follows(h->plan, RULE_NULLS);
-}
-
-static bool clears_column(const struct value *v)
-{
-    return v->type == VALUE_NULL || (value_is_cleared(v) && !value_clears_others(v));
+    if (!is_null && (!value_is_cleared(v) || value_clears_others(v)))
+        return false;
+    return h->call == NULL || h->plan == NULL ||
+           plan_follows(h->plan, is_null ? RULE_NULLS : RULE_COPIED_NULLS);
 }
 
 // Puts a copy of a member or element into the table on top of the stack.
@@ -670,7 +670,7 @@ static void copy_member(lua_State *L, const struct origin_site *at, const struct
         value_push_copy(L, x, a);
     else
         value_push_from(L, at, x, a);
-    if (lua_isnil(L, -1) && (value_is_hidden(x) || (clears_column(x) && copies_nulls(L))))
+    if (lua_isnil(L, -1) && (value_is_hidden(x) || is_copied_null(L, x)))
         nulls_add(L, -3, at->name, x);
     lua_rawset(L, -3);
 }

@@ -20,7 +20,7 @@ struct testing {
     bool stopped;            // the job has stopped; t:stopped has not asked yet
     char why[ERR_TEXT_MAX];  // the reason why the job has stopped
     const char *failure;     // the message of the test's first failure, or NULL
-    const char *warning;     // the first unknown name in a t:query, or NULL
+    const char *warning;     // the first t:query that fails in a later edition, or NULL
     struct buf checked;      // the hashes of the parked records that the test has looked at
     const char *view_errors; // the view errors that the test has last looked at, or NULL
     struct response_script responses; // those of t:respond; the bytes are in the arena
@@ -67,6 +67,8 @@ void test_take_list(lua_State *L, struct testing *t, int i, const char *word, st
 
 // --- trial_query_names.c: an unknown name fails the test, or sets t->warning ---
 
+// Sets t->warning to "FILE:LINE: what: why", unless it is set.
+void test_warn(lua_State *L, struct testing *t, const char *what, const char *why);
 void test_check_params(lua_State *L, struct testing *t, const struct plan_query *q,
                        const struct value *given);
 // `got` has the rows of test_run_query.
@@ -129,10 +131,17 @@ int test_load_shards(struct testing *t, const struct script_options *o, const st
                      const struct plan *const **out, struct err *e) LEAT_CHECKED;
 // Returns driver_union, or fails the test.
 struct store *test_store(lua_State *L, struct testing *t);
-// Runs a named query as a server would, and returns a list of its rows. *next gets the cursor of
-// the next page, or NULL.
-struct value test_run_query(lua_State *L, struct testing *t, const struct plan_query *q,
-                            const struct value *given, const char **next);
+struct test_rows {
+    struct value rows;
+    const char *next; // the cursor of the next page, or NULL
+};
+
+// Runs a named query as a server does, over all shards that it concerns.
+int test_run_query(lua_State *L, struct testing *t, const struct plan_query *q,
+                   const struct value *given, struct test_rows *out, struct err *e) LEAT_CHECKED;
+// Runs its SQL as t:rows does. Returns false if that fails, or is not allowed for the query.
+bool test_run_stored_query(lua_State *L, struct testing *t, const struct plan_query *q,
+                           const struct value *given, struct value *rows);
 // For a job with shards, reorders the list `got` to follow `want` as far as it can. Items with the
 // same number in `sequences`, which may be NULL, keep their order.
 struct value test_interleave(struct testing *t, const struct value *want, const struct value *got,

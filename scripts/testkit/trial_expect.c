@@ -235,26 +235,43 @@ static const struct plan_query *find_query(lua_State *L, struct testing *t, cons
     UNREACHABLE("luaL_error returned");
 }
 
+// Returns the difference from the rows that the test wants, or NULL.
+static const char *query_diff(struct testing *t, const struct plan_query *q,
+                              const struct value *want, struct value got)
+{
+    if (q->page == NULL && !has_order_by(q->merge != NULL ? q->merge : q->sql))
+        got = test_interleave(t, want, &got, NULL, test_matches);
+    return test_diff(t, want, &got, test_matches);
+}
+
 // Like records: what a query answers besides is not the test's business.
 static int test_query(lua_State *L)
 {
     struct testing *t = test_observes(L);
     const struct plan_query *q = find_query(L, t, luaL_checkstring(L, 2));
-    struct value given = VALUE_OF_MISSING, want, got;
-    const char *diff, *next;
+    const char *what = arena_printf(&t->arena, "query \"%s\"", q->name);
+    struct value given = VALUE_OF_MISSING, want, stored = VALUE_OF_MISSING;
+    struct test_rows got = {0};
+    struct err e = {0};
 
     if (!lua_isnoneornil(L, 3))
         value_take(L, 3, &t->arena, &given);
     test_check_params(L, t, q, &given);
     test_take_list(L, t, 4, "t:query", &want);
-    got = test_run_query(L, t, q, &given, &next);
-    if (q->page == NULL && !has_order_by(q->merge != NULL ? q->merge : q->sql))
-        got = test_interleave(t, &want, &got, NULL, test_matches);
-    test_check_columns(L, t, q, &want, &got);
-    diff = test_diff(t, &want, &got, test_matches);
-    if (diff != NULL)
-        differs(L, t, arena_printf(&t->arena, "query \"%s\"", q->name), diff);
-    lua_pushstring(L, next);
+    int rc = test_run_query(L, t, q, &given, &got, &e);
+    if (rc == 0)
+        test_check_columns(L, t, q, &want, &got.rows);
+    const char *diff = rc == 0 ? query_diff(t, q, &want, got.rows) : e.text;
+    if (diff != NULL && test_run_stored_query(L, t, q, &given, &stored) &&
+        query_diff(t, q, &want, stored) == NULL)
+        test_warn(L, t, what,
+                  "the rows match only with the stored units of decimals and times, and a server "
+                  "responds differently. Write values as a client does, such as 12.50 for 1250");
+    else if (rc != 0)
+        test_fails(L, t, what, e.text);
+    else if (diff != NULL)
+        differs(L, t, what, diff);
+    lua_pushstring(L, got.next);
     return q->page != NULL;
 }
 

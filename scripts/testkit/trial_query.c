@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Runs a test's named queries through the reader that a server uses.
+// Runs a test's named queries through the reader that a server uses. Before edition 4, a test may
+// instead rely on running their SQL as t:rows does, over the stored units of decimals and times.
 #include <string.h>
 
 #include "runtime/base/datetime.h"
+#include "runtime/plan/editions/editions.h"
+#include "runtime/plan/plan_shard.h"
 #include "runtime/record/timestamp.h"
 #include "scripts/testkit/testing.h"
 
@@ -77,14 +80,13 @@ static int parse_json_columns(struct testing *t, const struct query_answer *a, s
     return rc;
 }
 
-struct value test_run_query(lua_State *L, struct testing *t, const struct plan_query *q,
-                            const struct value *given, const char **next)
+int test_run_query(lua_State *L, struct testing *t, const struct plan_query *q,
+                   const struct value *given, struct test_rows *out, struct err *e)
 {
     struct query_request request = {.named = q, .unformatted = true};
     struct query_answer answer = {0};
     struct store *stores[SHARDS_MAX];
     struct query_reader *r;
-    struct err e = {0};
     int n = 0;
 
     for (struct driver *d = t->driver; d != NULL; d = driver_next_shard(d))
@@ -96,15 +98,59 @@ struct value test_run_query(lua_State *L, struct testing *t, const struct plan_q
     if (q->merge == NULL && q->page == NULL)
         request.bytes_max = SIZE_MAX; // a server would export a large result
     take_params(t, given, &request);
-    int rc = t->options->open_reader(&r, stores, n, &e);
+    int rc = t->options->open_reader(&r, stores, n, e);
     if (rc == 0) {
-        rc = r->ops->run(r, &request, &t->arena, &answer, &e);
+        rc = r->ops->run(r, &request, &t->arena, &answer, e);
         r->ops->close(r);
     }
     if (rc == 0)
-        rc = parse_json_columns(t, &answer, &e);
-    if (rc != 0)
-        test_fails(L, t, arena_printf(&t->arena, "query \"%s\"", q->name), e.text);
-    *next = answer.next;
-    return rows_of(t, &answer);
+        rc = parse_json_columns(t, &answer, e);
+    if (rc == 0)
+        *out = (struct test_rows){rows_of(t, &answer), answer.next};
+    return rc;
+}
+
+// Gives a parameter as it is bound without conversion, except that a time becomes its integer.
+static struct value stored_param(struct testing *t, const struct plan_param *p,
+                                 const struct value *given)
+{
+    struct value v = VALUE_OF_MISSING;
+    struct timestamp time;
+    int64_t ms;
+
+    if (!value_is_object(given) ||
+        value_member(given, bytes_str(p->name), &t->arena, &v, NULL) != 0 ||
+        v.type == VALUE_MISSING)
+        v = p->fallback;
+    if (strcmp(p->type, "time") == 0 && v.type == VALUE_TEXT && datetime_parse(v.s, &ms) == 0)
+        return value_int(ms);
+    if (strcmp(p->type, "time(6)") == 0 && timestamp_of(&v, &time) && time.ms >= DATETIME_MIN &&
+        time.ms <= DATETIME_MAX)
+        return value_int(timestamp_micros(time));
+    return v;
+}
+
+bool test_run_stored_query(lua_State *L, struct testing *t, const struct plan_query *q,
+                           const struct value *given, struct value *rows)
+{
+    size_t n = (size_t)q->n_params;
+    struct value_object params = {.n = n,
+                                  .names = arena_alloc(&t->arena, (n + 1) * sizeof *params.names),
+                                  .values =
+                                      arena_alloc(&t->arena, (n + 1) * sizeof *params.values)};
+
+    if (plan_follows(t->plan, RULE_SERVED_TEST_QUERIES) || q->merge != NULL || q->page != NULL ||
+        q->n_json > 0 || (q->shard != NULL && plan_is_sharded(t->plan)))
+        return false;
+    for (size_t i = 0; i < n; i++) {
+        params.names[i] = bytes_str(q->params[i].name);
+        params.values[i] = stored_param(t, &q->params[i], given);
+        if (params.values[i].type == VALUE_MISSING && !q->params[i].nullable)
+            return false;
+    }
+
+    struct tables *tables = test_store(L, t)->tables;
+    return tables->ops->sql(tables, bytes_str(q->sql),
+                            &(struct value){.type = VALUE_OBJECT, .object = &params}, &t->arena,
+                            rows, &(struct err){0}) == 0;
 }

@@ -7,6 +7,13 @@
 #include "runtime/plan/editions/editions.h"
 #include "scripts/testkit/testing.h"
 
+void test_warn(lua_State *L, struct testing *t, const char *what, const char *why)
+{
+    if (t->warning == NULL)
+        t->warning =
+            arena_printf(&t->arena, "%s:%d: %s: %s", host_of(L)->file, host_line(L), what, why);
+}
+
 // Fails the test. In the editions whose tests have passed with such a name, only warns.
 static void report(lua_State *L, struct testing *t, const struct plan_query *q, const char *kind,
                    struct suggestion *s)
@@ -17,9 +24,7 @@ static void report(lua_State *L, struct testing *t, const struct plan_query *q, 
 
     if (plan_follows(t->plan, RULE_COMPLETE_RESULTS))
         test_fails(L, t, what, why);
-    if (t->warning == NULL)
-        t->warning =
-            arena_printf(&t->arena, "%s:%d: %s: %s", host_of(L)->file, host_line(L), what, why);
+    test_warn(L, t, what, why);
 }
 
 static const char *name_at(struct testing *t, const struct value *object, size_t i)

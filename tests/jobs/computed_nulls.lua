@@ -1,5 +1,5 @@
 -- Tests that a result which is nil because its field is null clears the column, as a copy does.
-job "computed_nulls" { edition = 3 }
+job "computed_nulls" { edition = 4 }
 
 local input = from "in"
 local function tidy(s) return s and s:gsub(" ", ""):upper() end

@@ -1,5 +1,5 @@
 -- Tests that a null which a function copies clears its column, and that nothing else does.
-job "moved_nulls" { edition = 3 }
+job "moved_nulls" { edition = 4 }
 
 local function users(name)
   return table(name) [[ id integer primary key, phone text, name text not null default 'x' ]]

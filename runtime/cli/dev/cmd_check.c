@@ -18,6 +18,7 @@
 #include "runtime/cli/term/terminal.h"
 #include "runtime/http/command_paths.h"
 #include "runtime/http/route.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_errors.h"
 #include "runtime/plan/path_patterns.h"
 #include "runtime/plan/editions/edition_notes.h"
@@ -35,7 +36,7 @@ struct checked {
     struct plan *plan;
     struct buf warnings;
     int n_warnings;
-    int n_tolerated; // those that do not fail --strict, which the job passed in an earlier release
+    int n_established; // see struct plan_warning
 };
 
 // --- where queries are found ---
@@ -103,15 +104,13 @@ static bool is_allowed(const struct plan *p, const char *warning)
 static int check_tables(struct checked *c, struct err *e)
 {
     struct buf all = BUF_EMPTY;
-    int rc = jobfile_check(c->plan, &all, e);
+    int rc = jobfile_check_counting(c->plan, &all, &c->n_established, e);
 
     buf_append_byte(&all, 0);
     for (char *line = (char *)all.p, *end; (end = strchr(line, '\n')) != NULL; line = end + 1) {
         *end = 0;
-        if (is_allowed(c->plan, line))
-            continue;
-        buf_printf(&c->warnings, "%s\n", line);
-        c->n_tolerated += is_about_rereads(line) && c->plan->edition < 4;
+        if (!is_allowed(c->plan, line))
+            buf_printf(&c->warnings, "%s\n", line);
     }
     buf_deinit(&all);
     return rc;
@@ -125,9 +124,14 @@ static int load(struct checked *c, struct script_options *o, struct err *e)
     rc = script_load(&c->plan, o, e);
     if (rc != 0)
         return rc;
-    for (int i = 0; i < c->plan->n_warnings; i++)
-        if (!is_allowed(c->plan, c->plan->warnings[i]))
-            buf_printf(&c->warnings, "%s\n", c->plan->warnings[i]);
+    for (int i = 0; i < c->plan->n_warnings; i++) {
+        const struct plan_warning *w = &c->plan->warnings[i];
+
+        if (is_allowed(c->plan, w->text))
+            continue;
+        buf_printf(&c->warnings, "%s\n", w->text);
+        c->n_established += w->is_established;
+    }
     rc = check_tables(c, e);
     if (rc == 0)
         rc = check_paths(c->plan, e);
@@ -236,7 +240,8 @@ static int check_file(struct args *a, struct script_options *o, const char *file
         print_json(&c);
     else if (rc == 0)
         print_text(&c);
-    *warnings += c.n_warnings - c.n_tolerated;
+    if (rc == 0)
+        *warnings += plan_follows(c.plan, RULE_STRICT_WARNINGS) ? c.n_warnings : c.n_established;
     buf_deinit(&c.warnings);
     plan_free(c.plan);
     return rc;
@@ -348,8 +353,9 @@ const struct command command_check = {
         "docs laws`). If that is intended, end the job's line with the comment `-- leat: allow law "
         "N`.\n\n"
         "One that ends with \"(rereads)\" marks a materialized view that slows as its groups grow. "
-        "`-- leat: allow rereads` suppresses it, and it fails --strict only from edition 4 on.\n\n"
-        "Messages about the job's edition go to stderr, and do not fail --strict.\n\n"
+        "`-- leat: allow rereads` suppresses it.\n\n"
+        "Before edition 4, only the warnings that leat 0.2.0 had fail --strict. "
+        "Messages about the job's edition go to stderr, and never fail it.\n\n"
         "A file named leat.lua is checked as a server's settings: the protection of its listeners, "
         "and then each job that it lists. Certificates are not opened.",
     .examples = "  leat check jobs/*.lua\n"

@@ -104,8 +104,9 @@ static bool is_ignored(const struct args *a, const char *code)
     return false;
 }
 
-// Appends the problems that count.
-static int check(const struct args *a, struct overview *o, struct buf *found, struct err *e)
+// Appends the problems that are not ignored, and sets *fails unless all of them are advisory.
+static int check(const struct args *a, struct overview *o, struct buf *found, bool *fails,
+                 struct err *e)
 {
     struct value problems = json_get(&o->status, "problems", &o->arena), p;
     struct value_iter it;
@@ -115,9 +116,12 @@ static int check(const struct args *a, struct overview *o, struct buf *found, st
     if (!value_is_array(&problems))
         return err_set(e, LEAT_EUNSUPPORTED, "the server is too old to report problems");
     value_iter_init(&it, &problems, &o->arena);
-    while ((rc = value_iter_next(&it, &name, &p, e)) == 1)
-        if (!is_ignored(a, overview_text(o, &p, "code")))
-            overview_problem(o, &p, found);
+    while ((rc = value_iter_next(&it, &name, &p, e)) == 1) {
+        if (is_ignored(a, overview_text(o, &p, "code")))
+            continue;
+        overview_problem(o, &p, found);
+        *fails = *fails || !json_get_flag(&p, "advisory", &o->arena);
+    }
     return rc;
 }
 
@@ -144,8 +148,9 @@ static int status_run(struct args *a)
         rc = ask(a, &body, &e);
     if (rc == 0)
         rc = overview_update(&o, buf_bytes(&body), &e);
+    bool fails = false;
     if (rc == 0 && args_has(a, "--check"))
-        rc = check(a, &o, &found, &e);
+        rc = check(a, &o, &found, &fails, &e);
     if (rc == 0 && args_has(a, "--json"))
         terminal_write(stdout, buf_bytes(&body));
     else if (rc == 0 && output_format(a) != TABLE_ALIGNED)
@@ -154,7 +159,7 @@ static int status_run(struct args *a)
         fputs(found.n > 0 ? buf_cstr(&found) : "ok\n", stdout);
     else if (rc == 0)
         print_status(a, &o);
-    int code = found.n > 0 ? EXIT_DECIDE : EXIT_OK;
+    int code = fails ? EXIT_DECIDE : EXIT_OK;
     buf_deinit(&body);
     buf_deinit(&found);
     overview_deinit(&o);

@@ -3,6 +3,7 @@
 
 #include "runtime/base/array.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/entities/command_caller.h"
 #include "runtime/record/batch.h"
 #include "runtime/record/json_get.h"
@@ -66,9 +67,9 @@ struct bytes parked_command_sender(const struct parked_row *row, bool is_old)
     return bytes_str(is_request(row) ? SENDER_REQUEST : SENDER_PRODUCED);
 }
 
-bool parked_is_failed_request(const struct parked_row *row)
+bool parked_is_failed_request(const struct parked_row *row, int edition)
 {
-    return row->state == PARKED_FINAL &&
+    return row->state == PARKED_FINAL && edition_has(edition, RULE_FAILED_REQUESTS) &&
            (bytes_eq_str(row->reason, SENDER_REQUEST) ||
             bytes_eq_str(row->reason, SENDER_UNKNOWN)) &&
            !fail_switch("failed_requests_are_owed");

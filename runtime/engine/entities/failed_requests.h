@@ -15,6 +15,7 @@
 // no headers, as each of its requests has, because a producer can send the same. Only such a
 // row needs a stored sender; for the others it is derived when they are read.
 //
+// Without RULE_FAILED_REQUESTS, every row is treated as `produced`.
 // The exempt rows are listed here instead of having a holder, so they cause no tracing either.
 #ifndef LEAT_ENGINE_ENTITIES_FAILED_REQUESTS_H
 #define LEAT_ENGINE_ENTITIES_FAILED_REQUESTS_H
@@ -33,8 +34,8 @@ struct failed_requests {
 // Returns the `reason` for a row that is being parked, or with `is_old` for a stored one that has
 // none. Returns BYTES_NULL unless the row is a command.
 struct bytes parked_command_sender(const struct parked_row *row, bool is_old);
-// Tests whether the row is exempt.
-bool parked_is_failed_request(const struct parked_row *row);
+// Tests whether the row is exempt in a job of this edition.
+bool parked_is_failed_request(const struct parked_row *row, int edition);
 
 void failed_requests_add(struct failed_requests *f, const struct parked_row *row);
 void failed_requests_clear(struct failed_requests *f);

@@ -14,7 +14,8 @@ bool request_must_not_wait(const struct parking *p, const struct parked_row *row
     struct parked_row failed = *row;
 
     failed.state = PARKED_FINAL;
-    return p->count >= p->plan->errors.limit / 2 && parked_is_failed_request(&failed);
+    return p->count >= p->plan->errors.limit / 2 &&
+           parked_is_failed_request(&failed, p->plan->edition);
 }
 
 static int note_copy(void *arg, const struct parked_row *row)

@@ -36,7 +36,7 @@ static int has_holder(void *arg, const struct parked_row *keys)
     struct arena a = {0};
     bool is_request = bytes_eq_str(keys->entry, COMMANDS_ENTRY) &&
                       s->ops->park_get(s, keys->id, &a, &row, NULL) == 1 &&
-                      parked_is_failed_request(&row);
+                      parked_is_failed_request(&row, s->edition);
 
     arena_deinit(&a);
     return !is_request;

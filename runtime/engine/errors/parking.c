@@ -174,7 +174,7 @@ static bool needs_review(const struct parking *p, const struct holder *x)
 
 static void load_row(struct parking *p, const struct parked_row *row)
 {
-    if (parked_is_failed_request(row)) {
+    if (parked_is_failed_request(row, p->plan->edition)) {
         failed_requests_add(&p->requests, row);
         return;
     }
@@ -495,7 +495,8 @@ static int failed_again(struct parking *p, struct parked_row *row, bool again, i
         blame_row(p, row, &b, class, why->text);
         row->state = p->overtaken ? PARKED_OVERTAKEN : v.state;
         row->next_at = row->state == PARKED_RETRY ? now + v.wait_ms : 0;
-        if (parked_is_failed_request(row)) // it is kept from now on, however long it has waited
+        // A failed request is kept from now on, however long it has waited.
+        if (parked_is_failed_request(row, p->plan->edition))
             row->next_at = now;
     }
     set_holds(p, row, p->tracer.past);

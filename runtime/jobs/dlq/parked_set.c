@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "projections/jobfile.h"
+#include "projections/upgrade/file_provenance.h"
 #include "runtime/engine/entities/failed_requests.h"
 #include "runtime/jobs/dlq/error_cause_fingerprint.h"
 #include "runtime/jobs/dlq/parked_transfer.h"
@@ -145,6 +146,7 @@ static int take_remote(struct parked_set *l, struct err *e)
         for (size_t i = 0; i < page.n && rc == 0; i++)
             ARRAY_PUSH(l->rows, l->n, l->cap, page.rows[i]);
         first = page.next;
+        l->edition = page.edition;
     }
     return rc;
 }
@@ -238,11 +240,26 @@ int parked_set_shard(const struct parked_set *l)
     return l->shard_paths != NULL ? l->shard : PARKED_NO_SHARD;
 }
 
+int parked_set_read_edition(struct parked_set *l, struct err *e)
+{
+    struct provenance found;
+    int rc = provenance_of_file(l->path, &found, e);
+
+    l->edition = rc == 0 ? found.edition : 0;
+    return rc;
+}
+
+static int take_file(struct parked_set *l, struct err *e)
+{
+    int rc =
+        l->whole ? jobfile_parked(l->path, take, l, e) : parked_file_outline(l->path, take, l, e);
+
+    return rc == 0 && l->n > 0 ? parked_set_read_edition(l, e) : rc;
+}
+
 int parked_set_load(struct parked_set *l, struct err *e)
 {
-    int rc = l->remote != NULL ? take_remote(l, e)
-             : l->whole        ? jobfile_parked(l->path, take, l, e)
-                               : parked_file_outline(l->path, take, l, e);
+    int rc = l->remote != NULL ? take_remote(l, e) : take_file(l, e);
 
     if (rc == 0)
         link_sequences(l);
@@ -441,7 +458,7 @@ void parked_set_choose(struct parked_set *l, const struct parked_filter *f)
 void parked_set_leave_out_requests(struct parked_set *l)
 {
     for (size_t i = 0; i < l->n; i++) {
-        if (l->rows[i].chosen && parked_is_failed_request(&l->rows[i].row)) {
+        if (l->rows[i].chosen && parked_is_failed_request(&l->rows[i].row, l->edition)) {
             l->rows[i].chosen = false;
             l->n_left_out++;
         }

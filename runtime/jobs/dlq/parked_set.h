@@ -60,6 +60,7 @@ struct parked_set {
     int shard;
     struct parked_record *rows; // the failed and blocked records, ordered by id
     size_t n, cap;
+    int edition;                       // that of the job; set by parked_set_load
     int64_t n_left_out;                // the count of parked_set_leave_out_requests
     struct deserializer *deserializer; // decodes values and keys that have a schema
     bool whole;                        // values and headers were loaded, not only metadata
@@ -76,6 +77,8 @@ void parked_set_use(struct parked_set *l, int shard, const char *path);
 int parked_set_shard(const struct parked_set *l);
 // Adds the failed records of that database.
 int parked_set_load(struct parked_set *l, struct err *e) LEAT_CHECKED;
+// Sets l->edition from that database.
+int parked_set_read_edition(struct parked_set *l, struct err *e) LEAT_CHECKED;
 // Adds a copy of one row of that database, without linking it to others. Ids must ascend.
 const struct parked_record *parked_set_add(struct parked_set *l, const struct parked_row *row);
 // Counts the deliveries that wait behind the dead letters of that database's sinks. This can scan

@@ -4,6 +4,7 @@
 #include <stddef.h>
 
 #include "runtime/base/base64.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 
@@ -145,7 +146,11 @@ int parked_transfer_write(struct parked_set *l, int64_t first, struct buf *out, 
     if (rc == 0 && l->whole) {
         rc = parked_set_count_queued(l, e);
     }
+    if (rc == 0) {
+        rc = parked_set_read_edition(l, e);
+    }
     json_put_open(out, NULL, '{');
+    json_put_int(out, "edition", l->edition);
     json_put_count(out, "next", s.next != 0 ? s.next : -1);
     json_put_open(out, "late", '[');
     if (rc == 0 && !l->whole) {
@@ -267,6 +272,9 @@ static bool read_page(struct bytes json, struct arena *a, struct parked_transfer
         struct value late = json_get(&root, "late", &tmp);
 
         page->late = value_copy(&late, a);
+        // Release 0.3.0 sends no edition, and treats the failed requests of every job by the rule.
+        page->edition =
+            (int)json_get_int(&root, "edition", edition_rules[RULE_FAILED_REQUESTS].since, &tmp);
         page->n_late = json_get_int(&root, "late_total", 0, &tmp);
         page->next = json_get_int(&root, "next", INT64_MAX, &tmp);
         page->rows = arena_zalloc(a, (value_count(&rows) + 1) * sizeof *page->rows);

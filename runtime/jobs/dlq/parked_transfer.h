@@ -24,6 +24,7 @@ struct parked_transfer {
     struct parked_record *rows;
     size_t n;
     struct value late;
+    int edition;    // that of the job
     int64_t n_late; // as from parked_file_count_late
 };
 

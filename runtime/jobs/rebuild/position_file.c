@@ -15,6 +15,7 @@
 #include "runtime/engine/modes/lost_database.h"
 #include "runtime/io/file.h"
 #include "runtime/io/file_replace.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_shard.h"
 
 enum { FILE_BYTES_MAX = 64 * 1024 * 1024 };
@@ -193,7 +194,10 @@ int position_file_adopt(struct position_store *s, const struct plan *p, struct s
 
     of(s)->is_new = !is_replicated || store->owner_epoch == 1;
     if (is_replicated)
-        rc = is_of_lost && published_position_has_input(&stored) ? adopt(store, NULL, 0, e) : 0;
+        rc = is_of_lost && published_position_has_input(&stored) &&
+                     plan_follows(p, RULE_CONFIRMED_RESTARTS)
+                 ? adopt(store, NULL, 0, e)
+                 : 0;
     else if (rc != 0 && rc != LEAT_ENOTFOUND)
         rc = err_set(e, rc,
                      "the job has no database, and %s cannot be read (%.200s). Restore the job "

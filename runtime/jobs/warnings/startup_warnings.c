@@ -88,9 +88,9 @@ void startup_warn_of_laws(const struct plan *p)
         return;
     for (int i = 0; i < p->n_warnings; i++)
         if ((i < p->first_shard_warning || i >= p->first_shard_warning + p->n_shard_warnings) &&
-            plan_warning_names_law(p->warnings[i]) &&
-            !plan_warning_is_allowed(p, script_source(p), p->warnings[i]))
-            trace_job(TRACE_WARN, p->job, "%s", p->warnings[i]);
+            plan_warning_names_law(p->warnings[i].text) &&
+            !plan_warning_is_allowed(p, script_source(p), p->warnings[i].text))
+            trace_job(TRACE_WARN, p->job, "%s", p->warnings[i].text);
     for (int i = 0; i < p->n_nodes; i++)
         if (p->nodes[i].kind == NODE_SOURCE)
             note_limits(p, &p->nodes[i].source);

@@ -7,6 +7,7 @@
 #include "runtime/expr/expr.h"
 #include "runtime/plan/editions/constant_keys.h"
 #include "runtime/plan/effects/lineage.h"
+#include "runtime/plan/effects/moved_nulls.h"
 #include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/fn_facts.h"
@@ -321,6 +322,70 @@ static int line_of_retimed_changes(const struct plan *p, enum language_rule rule
     return 0;
 }
 
+struct null_search {
+    struct plan *plan;
+    struct plan_node *node;
+    int line;
+};
+
+static void find_copied_null(void *arg, struct fn *f)
+{
+    struct null_search *s = arg;
+    const struct fn_facts *facts = fn_facts(f);
+
+    for (size_t i = 0; i < facts->n_null_moves && s->line == 0; i++) {
+        struct null_fate fate = plan_null_fate(s->plan, s->node, &facts->null_moves[i]);
+
+        s->line = fate.is_restored && fate.table != NULL ? s->node->line : 0;
+    }
+}
+
+void plan_pass_copied_nulls(struct plan *p)
+{
+    struct null_search s = {.plan = p};
+
+    for (s.node = p->nodes; s.node < p->nodes + p->n_nodes; s.node++)
+        plan_node_fns(s.node, find_copied_null, &s);
+    p->copied_null_line = s.line;
+}
+
+static int line_of_copied_null(const struct plan *p, enum language_rule rule)
+{
+    (void)rule;
+    return p->copied_null_line;
+}
+
+static enum search_step step_to_computed_nil(const struct plan *p, struct plan_edge edge, void *arg)
+{
+    (void)p, (void)arg;
+    if (edge.from->effects->n_writes > 0 && (rules_of_node(edge.from) & RULE_BIT(RULE_NULLS)))
+        return SEARCH_FOUND;
+    return SEARCH_CONTINUE;
+}
+
+// Without RULE_NULLS, a computed nil is omitted, which also gives a new row the default.
+static int line_of_required_default(const struct plan *p, enum language_rule rule)
+{
+    struct arena a = {0};
+    int line = 0;
+
+    (void)rule;
+    if (!plan_follows(p, RULE_NULLS))
+        return 0;
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes && line == 0; n++) {
+        const struct plan_table *t = n->kind == NODE_INTO ? &p->tables[n->into.table] : NULL;
+
+        for (size_t i = 0; t != NULL && !t->generated && t->row != NULL && i < t->row->n_fields;
+             i++)
+            if (plan_column_is_required(t, t->row->fields[i].name, &a) &&
+                plan_column_fills_itself(t, t->row->fields[i].name, &a) &&
+                plan_search_upstream(p, n, step_to_computed_nil, NULL) != NULL)
+                line = n->line;
+    }
+    arena_deinit(&a);
+    return line;
+}
+
 // --- the rules ---
 
 const struct edition_rule edition_rules[EDITION_RULES] = {
@@ -428,6 +493,46 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
     // It only moves the ends of commits, which a replay must find again, so no job gets a note.
     [RULE_STEADY_EXPIRY] = {"steady-expiry", 4, "a commit ends after 500 expired rows",
                             "each record lets it delete more", false, line_unknown},
+    [RULE_COPIED_NULLS] =
+        {"copied-nulls", 4,
+         "a null that a function copies is omitted, and leaves a column unchanged",
+         "it sets the column to NULL", true, line_of_copied_null},
+    [RULE_REQUIRED_DEFAULTS] = {"required-defaults", 4,
+                                "a computed nil for a `not null` column parks its record",
+                                "the column gets its default, if it has one", false,
+                                line_of_required_default},
+    [RULE_DATE_EQUALITY] = {"date-equality", 4,
+                            "date(at) = day compares strings if `day` is a text column",
+                            "it compares times if both columns are in one row", false, line_of_sql},
+    [RULE_CLOCKLESS_VIEWS] = {"clockless-views", 4,
+                              "a date function in a materialized view reads the clock if a column "
+                              "has the string 'now'",
+                              "that row is an error of the view", false, line_of_sql},
+    // These concern how a job is tested and operated, and not its code, so no job gets a note.
+    [RULE_QUOTED_LONE_NULLS] = {"quoted-lone-nulls", 4,
+                                "a null is a blank line in a CSV response with one column",
+                                "it is quoted like an empty string", false, line_unknown},
+    [RULE_SERVED_TEST_QUERIES] = {"served-test-queries", 4,
+                                  "t:query also passes if its rows match in stored units",
+                                  "it runs the query only as a server does", false, line_unknown},
+    [RULE_STRICT_WARNINGS] = {"strict-warnings", 4, "only the warnings of leat 0.2.0 fail --strict",
+                              "later ones do too", false, line_unknown},
+    [RULE_FAILED_REQUESTS] = {"failed-requests", 4, "a failed request is parked like any record",
+                              "it expires, and is left out of errors.limit and bulk retries", false,
+                              line_unknown},
+    [RULE_SKIPPED_EXPIRY] = {"skipped-expiry", 4, "a skipped record stays in the job's database",
+                             "it expires", false, line_unknown},
+    [RULE_SERVICE_HEALTH] = {"service-health", 4,
+                             "health checks fail only for the conditions of leat 0.2.0",
+                             "they also fail for later ones, and for those of other processes",
+                             false, line_unknown},
+    [RULE_FILELESS_JOBS] = {"fileless-jobs", 4,
+                            "a node of a cluster needs the job's file to run it",
+                            "a node without the file runs the deployed code", false, line_unknown},
+    [RULE_CONFIRMED_RESTARTS] = {"confirmed-restarts", 4,
+                                 "a cluster's job starts over once its state log is deleted",
+                                 "it waits for a decision if its published position remains", false,
+                                 line_unknown},
 };
 
 bool edition_has(int edition, enum language_rule rule)

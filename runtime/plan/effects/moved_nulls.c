@@ -7,7 +7,6 @@
 
 #include "runtime/expr/expr.h"
 #include "runtime/expr/operand_fields.h"
-#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/operator_definition.h"
@@ -345,13 +344,12 @@ struct null_fate plan_null_fate(struct plan *p, struct plan_node *n, const struc
     struct walk w = {.plan = p};
 
     // The first argument of an entity's functions is its state.
-    if (plan_follows(p, RULE_NULLS) && plan_node_entity(n) == NULL)
+    if (plan_node_entity(n) == NULL)
         follow_outlet((struct place){&w, n, m->to}, m);
-    else if (plan_follows(p, RULE_NULLS) && m->outlet == OUTLET_EVENT && !bytes_is_null(m->to))
+    else if (m->outlet == OUTLET_EVENT && !bytes_is_null(m->to))
         follow_output((struct place){
             &w, n, bytes_str(arena_printf(&w.arena, "data.%.*s", BYTES_FMT(m->to)))});
-    else if (plan_follows(p, RULE_NULLS) && m->outlet == OUTLET_EVENT &&
-             m->origin == ORIGIN_UNKNOWN)
+    else if (m->outlet == OUTLET_EVENT && m->origin == ORIGIN_UNKNOWN)
         follow_output((struct place){&w, n, BYTES_NULL});
     if (w.fate.table != NULL)
         w.fate.column = arena_copy(&p->arena, w.fate.column);

@@ -37,10 +37,12 @@ static void lint_unread(struct plan *p, struct plan_node *n)
     if (n->kind == NODE_AGGREGATE)
         plan_warn(
             p, n->line,
-            "in aggregate: its results are unused: add :into \"name\", :final() or :changes()");
+            "in aggregate: its results are unused: add :into \"name\", :final() or :changes()")
+            ->is_established = true;
     else
         plan_warn(p, n->line, "in %s: nothing reads this stream: end it with :to or :into",
-                  plan_node_word(n));
+                  plan_node_word(n))
+            ->is_established = true;
 }
 
 static void lint_unwritten(struct plan *p, int table)
@@ -50,7 +52,8 @@ static void lint_unwritten(struct plan *p, int table)
     for (int i = 0; i < p->n_nodes; i++)
         written = written || !p->nodes[i].native || plan_node_writes(&p->nodes[i], table);
     if (!written)
-        plan_warn(p, p->tables[table].line, "table %s: nothing writes it", p->tables[table].name);
+        plan_warn(p, p->tables[table].line, "table %s: nothing writes it", p->tables[table].name)
+            ->is_established = true;
 }
 
 static const struct plan_node *source_of(const struct plan *p, const char *topic)
@@ -69,14 +72,16 @@ static void lint_cycles(struct plan *p)
         plan_warn(p, source->line,
                   "from \"%s\" reads the dead-letter topic (errors.dead): each dead letter would "
                   "fail again, endlessly",
-                  p->errors.dead);
+                  p->errors.dead)
+            ->is_established = true;
     for (int i = 0; i < p->n_nodes; i++) {
         const struct plan_node *n = &p->nodes[i];
         if (n->kind == NODE_TO && (source = source_of(p, n->to.topic)) != NULL &&
             !plan_is_entity_source(source))
             plan_warn(p, n->line,
                       "in to: the job also reads \"%s\" (line %d), so it consumes its own output",
-                      n->to.topic, source->line);
+                      n->to.topic, source->line)
+                ->is_established = true;
     }
 }
 
@@ -93,7 +98,8 @@ static void lint_idle(struct plan *p, int source)
         plan_warn(p, s->line,
                   "from \"%s\" has idle = false: the %s of line %d wait for its next record, "
                   "however long that takes",
-                  s->source.topic, n->traits.waits, n->line);
+                  s->source.topic, n->traits.waits, n->line)
+            ->is_established = true;
         return;
     }
 }
@@ -106,7 +112,8 @@ static void lint_dropped(struct plan *p, const struct plan_table *t)
         plan_warn(p, t->line,
                   "table %s: the second options table overrides `%s` of the first: put all options "
                   "in one table",
-                  t->name, t->dropped);
+                  t->name, t->dropped)
+            ->is_established = true;
 }
 
 static void lint_dead(struct plan *p)
@@ -117,7 +124,8 @@ static void lint_dead(struct plan *p)
         plan_warn(p, p->errors.line,
                   "errors.dead: invalid topic name \"%s\", so the job cannot run on a server: fix "
                   "the name or remove the setting",
-                  dead);
+                  dead)
+            ->is_established = true;
 }
 
 static void lint_order(struct plan *p, struct plan_node *n)
@@ -125,7 +133,7 @@ static void lint_order(struct plan *p, struct plan_node *n)
     struct err warning = {0};
 
     if (plan_postgres_misorders(p, n, &warning))
-        plan_warn(p, n->line, "%s", warning.text);
+        plan_warn(p, n->line, "%s", warning.text)->is_established = true;
 }
 
 static enum search_step step_to_rekeyed_changelog(const struct plan *p, struct plan_edge edge,
@@ -145,7 +153,8 @@ static void lint_keyless(struct plan *p, const struct plan_node *n)
         plan_warn(p, n->line,
                   "in %s: after :by a tombstone of the changelog has no key, and is parked. Write "
                   "the changelog :into(t), and read t:changes(), which has the deleted row (law 4)",
-                  plan_node_word(n));
+                  plan_node_word(n))
+            ->is_established = true;
 }
 
 // Warns about ctx.db:sql. The engine cannot tell which rows raw SQL uses, so it cannot lock those
@@ -156,7 +165,8 @@ static void lint_sql(struct plan *p, struct plan_node *n)
         plan_warn(p, n->line,
                   "in %s: a parked record does not block records of other keys from the rows that "
                   "ctx.db:sql uses. Use get, put, patch, add and delete of ctx.db.TABLE (law 3)",
-                  plan_node_word(n));
+                  plan_node_word(n))
+            ->is_established = true;
 }
 
 struct linted_node {

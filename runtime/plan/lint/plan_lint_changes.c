@@ -404,6 +404,31 @@ static struct change_flow flow_into(const struct plan *p, const struct plan_node
 
 // --- the warnings ---
 
+// What lies between changes() and a node, by the first input of each. The established warnings
+// (struct plan_warning) are those that follow from this alone.
+struct plain_path {
+    bool exists; // every operator on it passes rows on
+    bool has_filter, has_by, changes_values;
+};
+
+static struct plain_path plain_path_to(const struct plan *p, const struct plan_node *n)
+{
+    struct plain_path path = {.exists = true};
+
+    while (n->n_inputs > 0 && (n->inputs[0].port == OUT_MAIN || n->inputs[0].port == OUT_REST)) {
+        n = &p->nodes[n->inputs[0].node];
+        if (n->kind == NODE_CHANGES)
+            return path;
+        if (!plan_node_has(n, TRAIT_SAME_VALUE | TRAIT_PASSES_ROWS))
+            break;
+        path.has_filter |= plan_node_has(n, TRAIT_SAME_VALUE) && !plan_node_has(n, TRAIT_MERGES) &&
+                           (n->traits.row_effects & ROWS_FILTERED);
+        path.has_by |= n->kind == NODE_BY;
+        path.changes_values |= !plan_node_has(n, TRAIT_SAME_VALUE);
+    }
+    return (struct plain_path){0};
+}
+
 static const char *advice(struct plan *p, const struct change_flow *f)
 {
     const char *read =
@@ -442,11 +467,14 @@ static void lint_sent(struct plan *p, const struct plan_node *n, const struct ch
     const char *remedy = advice(p, f);
 
     if (filter != NULL) {
+        struct plain_path path = plain_path_to(p, n);
+
         plan_warn(p, filter->line,
                   "in %s: no tombstone is published when a row stops passing, so %s keeps its last "
                   "value that passed. %s. If the changes are meant as events, read $old in this "
                   "condition, or end the line with `-- leat: allow law 4` (law 4)",
-                  plan_node_word(filter), target, remedy);
+                  plan_node_word(filter), target, remedy)
+            ->is_established = sink == NULL && !n->to.has_key && path.has_filter && !path.has_by;
         return;
     }
     if (f->reads_old || lint_lost_deletions(p, f, target, remedy))
@@ -577,19 +605,22 @@ static void lint_copy(struct plan *p, const struct plan_node *into, const struct
     int table = f->changes->changes.table;
     struct bytes missing = table >= 0 ? missing_key_column(p, into, f) : BYTES_NULL;
     struct bytes moving = f->reads_old ? BYTES_NULL : moving_key_column(p, into);
+    struct plain_path path = plain_path_to(p, into);
 
     if (f->drops_updates != NULL)
         plan_warn(p, f->drops_updates->line,
                   "in %s: a row of %s becomes stale when its next change is filtered out. %s "
                   "(law 4)",
-                  plan_node_word(f->drops_updates), name, advice(p, f));
+                  plan_node_word(f->drops_updates), name, advice(p, f))
+            ->is_established = path.has_filter;
     else
         (void)lint_lost_deletions(p, f, name, advice(p, f));
     if (!bytes_is_null(missing))
         plan_warn(p, into->line,
                   "in into: the primary key of %s lacks %.*s, so its rows stay when those of %s "
                   "are deleted or get another key. %s (law 4)",
-                  name, BYTES_FMT(missing), f->changes->changes.name, advice(p, f));
+                  name, BYTES_FMT(missing), f->changes->changes.name, advice(p, f))
+            ->is_established = path.exists && !path.changes_values;
     else if (!bytes_is_null(moving))
         plan_warn(p, into->line,
                   "in into: an update can change %.*s, which is in the primary key of %s, and the "
@@ -623,7 +654,8 @@ void plan_lint_changes(struct plan *p)
                 "in aggregate: downstream of changes() it counts changes, not rows: a row "
                 "that changes twice counts twice, and deletions count too. To count rows, "
                 "use a view (select ..., count(*) from the table group by ...). To count changes, "
-                "end the line with `-- leat: allow law 4` (law 4)");
+                "end the line with `-- leat: allow law 4` (law 4)")
+                ->is_established = plain_path_to(p, n).exists;
         has_counted = has_counted || n->kind == NODE_AGGREGATE;
     }
 }

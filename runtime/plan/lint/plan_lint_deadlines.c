@@ -79,25 +79,29 @@ static void lint_node(struct plan *p, struct plan_node *n)
             "in process: a deadline may fire while the record that cancels it waits for the "
             "watermark in the %s on line %d. Set deadlines before that operator, without "
             "ordered = true, or use ctx:timer",
-            plan_node_word(buffer), buffer->line);
+            plan_node_word(buffer), buffer->line)
+            ->is_established = true;
     if (by != NULL)
         plan_warn(p, n->line,
                   "in process: the key of a record that fails before the :by on line %d is "
                   "unknown, so a deadline that the record cancels may fire while it is parked. Put "
                   ":by first, with an expression, or key the topic (law 3)",
-                  by->line);
+                  by->line)
+            ->is_established = true;
     if (window != NULL)
         plan_warn_timing(
             p, n,
             "in process: the watermark may pass a deadline before it fires, and its result "
             "is then late for the %s on line %d. Use ctx:timer, or write the results to a "
             "table or a topic",
-            plan_node_word(window), window->line);
+            plan_node_word(window), window->line)
+            ->is_established = true;
     if (has_timers)
         plan_warn_timing(
             p, n,
             "in process: a key's timers and deadlines go by different clocks, so a rebuild "
-            "may fire them in another order. Use only one kind in a process");
+            "may fire them in another order. Use only one kind in a process")
+            ->is_established = true;
 }
 
 void plan_lint_deadlines(struct plan *p)

@@ -6,6 +6,7 @@
 // An expression that gives nil for a null has the same effect on a published record, and so has
 // an operator that leaves a field out.
 #include "runtime/expr/expr.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/effects/moved_nulls.h"
 #include "runtime/plan/entities/plan_entities.h"
@@ -18,6 +19,7 @@
 struct null_search {
     struct bytes name;
     bool found;
+    bool is_of_record; // it is found as a field of the record, and not only of a row or of state
 };
 
 static void search_null(void *arg, struct fn *f)
@@ -32,6 +34,7 @@ static void search_null(void *arg, struct fn *f)
                           : (m->kind != MOVE_COMPUTED || m->is_stored) && bytes_eq(m->to, s->name);
 
         s->found = s->found || (copies && !m->never_nil);
+        s->is_of_record |= copies && !m->never_nil && m->kind != MOVE_COMPUTED;
     }
 }
 
@@ -47,6 +50,14 @@ static const struct field_tree *defaulted_field(struct plan_node *n, const struc
     for (size_t i = 0; i < o->n_fields && !s.found && found == NULL; i++)
         found = defaulted_field(n, &o->fields[i]);
     return s.found ? o : found;
+}
+
+static bool moves_field(struct plan_node *n, const struct field_tree *field)
+{
+    struct null_search s = {.name = field->name};
+
+    plan_node_fns(n, search_null, &s);
+    return s.is_of_record;
 }
 
 // Returns whether `or` is no advice for the field, because it would replace false too.
@@ -83,7 +94,8 @@ static bool lint_moves(struct plan *p, int node)
                       BYTES_FMT(field->fallback),
                       may_be_false(field) ? ""
                                           : arena_printf(&p->arena, ", or write %.*s = ... or null",
-                                                         BYTES_FMT(field->name)));
+                                                         BYTES_FMT(field->name)))
+                ->is_established = to->kind == NODE_TO && moves_field(&p->nodes[node], field);
     }
     return has_warned;
 }
@@ -677,14 +689,16 @@ static void lint_command(struct plan *p, const struct plan_command *c)
 void plan_lint_nulls(struct plan *p)
 {
     const struct plan_commands *commands = plan_commands(p);
+    bool clears_columns = plan_follows(p, RULE_NULLS);
 
     for (int i = 0; i < p->n_nodes; i++) {
         if (!lint_moves(p, i))
             lint_computed(p, &p->nodes[i]);
         lint_absent(p, &p->nodes[i]);
-        plan_node_fns(&p->nodes[i], lint_columns,
-                      &(struct column_search){.plan = p, .node = &p->nodes[i]});
+        if (clears_columns)
+            plan_node_fns(&p->nodes[i], lint_columns,
+                          &(struct column_search){.plan = p, .node = &p->nodes[i]});
     }
-    for (int i = 0; commands != NULL && i < commands->n; i++)
+    for (int i = 0; clears_columns && commands != NULL && i < commands->n; i++)
         lint_command(p, &commands->items[i]);
 }

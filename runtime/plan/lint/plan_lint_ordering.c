@@ -111,6 +111,17 @@ static bool allows_disorder(const struct plan *p, const struct plan_node *n)
     return plan_search_upstream(p, n, step_to_disorder, NULL) != NULL;
 }
 
+static enum search_step step_to_own_disorder(const struct plan *p, struct plan_edge edge, void *arg)
+{
+    return edge.from->kind == NODE_AGGREGATE ? SEARCH_SKIP : step_to_disorder(p, edge, arg);
+}
+
+// Tests for an out-of-order source that reaches the node without passing an aggregate.
+static bool has_own_disorder(const struct plan *p, const struct plan_node *n)
+{
+    return plan_search_upstream(p, n, step_to_own_disorder, NULL) != NULL;
+}
+
 static void lint_operator(struct plan *p, struct plan_node *n, struct drivers in)
 {
     bool omits = in.latest != NULL && n->shape != 0 && n->kind != NODE_INTO && n->kind != NODE_TO &&
@@ -122,31 +133,36 @@ static void lint_operator(struct plan *p, struct plan_node *n, struct drivers in
             p, n,
             "in %s: view %s emits one change per key and commit, so the result depends on "
             "the load. Compute it in a materialized view instead",
-            plan_node_word(n), p->tables[table].name);
+            plan_node_word(n), p->tables[table].name)
+            ->is_established = true;
     else if (omits)
         plan_warn_timing(
             p, n,
             "in %s: changes { latest = true } on line %d omits changes depending on commit "
             "boundaries, so the result depends on the load. Use changes()",
-            plan_node_word(n), in.latest->line);
+            plan_node_word(n), in.latest->line)
+            ->is_established = true;
     else if (needs_order(n) && (!in.keys_in_order || (in.second != NULL && compares_keys(n))))
         plan_warn_timing(
             p, n,
             "in %s: the result depends on how the records of lines %d and %d interleave, "
             "which differs between a live job and a backlog. Write :sort() before it",
-            plan_node_word(n), in.first->line, in.second->line);
+            plan_node_word(n), in.first->line, in.second->line)
+            ->is_established = true;
     else if (has_timers(n) && !plan_node_has(n, TRAIT_DEADLINES) && allows_disorder(p, n))
         plan_warn_timing(
             p, n,
             "in %s: with an out-of-order source (disorder), whether a timer fires before a "
             "record depends on the records of other keys. Add ordered = true",
-            plan_node_word(n));
+            plan_node_word(n))
+            ->is_established = has_own_disorder(p, n);
     else if (plan_node_slides(n) && n->aggregate.window.grace_ms == 0)
         plan_warn_timing(
             p, n,
             "in aggregate: whether a record counts the later ones of its key in the same "
             "millisecond depends on the watermark. Give the window grace = \"1ms\" to wait "
-            "for them");
+            "for them")
+            ->is_established = true;
 }
 
 // Warns if a failed record can change the result by delaying later records of its key. Those
@@ -159,7 +175,8 @@ static void lint_released(struct plan *p, struct plan_node *n, struct drivers in
         plan_warn(p, n->line,
                   "in %s: with an out-of-order source (disorder), a retried record may overtake a "
                   "record that waits in the join on line %d. Write :sort() before it (law 3)",
-                  plan_node_word(n), in.second->line);
+                  plan_node_word(n), in.second->line)
+            ->is_established = has_own_disorder(p, n);
     if (needs_order(n) && !compares_keys(n) && in.regrouped != NULL && p->errors.park == PARK_KEY)
         plan_warn(p, n->line,
                   "in %s: line %d delays the records of a key that has a parked record, and after "
@@ -171,7 +188,8 @@ static void lint_released(struct plan *p, struct plan_node *n, struct drivers in
         plan_warn(
             p, n->line,
             "in dedupe: records that are blocked upstream by a parked record may arrive after "
-            "their ids have expired. Dedupe before the operator that blocks them (law 3)");
+            "their ids have expired. Dedupe before the operator that blocks them (law 3)")
+            ->is_established = true;
 }
 
 // Returns what the node's watermark can do to a key that no parked record holds, or NULL. A window
@@ -369,6 +387,8 @@ static struct bytes overlap(struct plan *p, int a, int b, int table)
 
 static void lint_table(struct plan *p, const struct drivers *of, int table)
 {
+    struct plan_warning *warning = NULL; // for the first pair of writers
+
     // Arrival order is harmless if the table belongs to an aggregate or keeps row versions by time.
     if (p->tables[table].aggregate >= 0 || p->tables[table].history != NULL)
         return;
@@ -382,14 +402,16 @@ static void lint_table(struct plan *p, const struct drivers *of, int table)
             column = overlap(p, a, b, table);
             if (bytes_is_null(column))
                 continue;
-            plan_warn_timing(
-                p, &p->nodes[b],
-                "in %s: the records of lines %d and %d may both overwrite %s.%.*s, so the "
-                "one that arrives last wins. Give each stream its own columns, give the "
-                "table a history, or write it from one stream, after :sort()",
-                plan_node_word(&p->nodes[b]), both.first->line, both.second->line,
-                p->tables[table].name, BYTES_FMT(column));
-            return;
+            if (warning == NULL)
+                warning = plan_warn_timing(
+                    p, &p->nodes[b],
+                    "in %s: the records of lines %d and %d may both overwrite %s.%.*s, so the "
+                    "one that arrives last wins. Give each stream its own columns, give the "
+                    "table a history, or write it from one stream, after :sort()",
+                    plan_node_word(&p->nodes[b]), both.first->line, both.second->line,
+                    p->tables[table].name, BYTES_FMT(column));
+            warning->is_established |=
+                plan_node_writes(&p->nodes[a], table) && plan_node_writes(&p->nodes[b], table);
         }
 }
 
@@ -413,7 +435,8 @@ static void lint_requeued(struct plan *p, const struct drivers *of, int node, in
               "in %s: a record that fails before the join of line %d is written after later "
               "records of other keys once it is retried. If different keys write one row of %s, "
               "give that table a history (law 3)",
-              plan_node_word(n), join->line, p->tables[table].name);
+              plan_node_word(n), join->line, p->tables[table].name)
+        ->is_established = plan_node_writes(n, table);
 }
 
 // Returns whether a primary key column of the table gets the record's key.

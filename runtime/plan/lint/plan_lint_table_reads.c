@@ -19,6 +19,7 @@
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_names.h"
 #include "runtime/plan/plan_passes.h"
+#include "runtime/plan/plan_views.h"
 #include "runtime/plan/schemas/plan_name_list.h"
 
 static void find_sql(void *arg, struct fn *f)
@@ -385,11 +386,35 @@ static bool lint_read(struct plan *p, int reader, int table)
     return writer != NULL;
 }
 
+struct sql_search {
+    struct plan *plan;
+    const struct plan_table *table;
+    bool is_found;
+};
+
+static void find_statement(void *arg, struct fn *f)
+{
+    struct sql_search *s = arg;
+    const struct name_set *all = &fn_facts(f)->statements;
+
+    s->is_found |= all->is_open;
+    for (size_t i = 0; i < all->n && !s->is_found; i++)
+        s->is_found = plan_sql_uses_table(s->plan, all->names[i], s->table);
+}
+
+static bool sql_may_use(struct plan *p, struct plan_node *n, const struct plan_table *table)
+{
+    struct sql_search s = {.plan = p, .table = table};
+
+    plan_node_fns(n, find_statement, &s);
+    return s.is_found;
+}
+
 // Warns that SQL does not hide expired rows, as the methods of a table do.
 static void lint_expired(struct plan *p, struct plan_node *n)
 {
     for (const struct plan_table *t = p->tables; t < p->tables + p->n_tables; t++) {
-        if (t->ttl == NULL || !plan_node_uses_sql(n))
+        if (t->ttl == NULL || !plan_node_uses_sql(n) || !sql_may_use(p, n, t))
             continue;
         plan_warn_timing(
             p, n,

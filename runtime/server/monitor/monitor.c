@@ -6,6 +6,7 @@
 #include "runtime/io/lease.h"
 #include "runtime/jobs/dlq/sink_backlog.h"
 #include "runtime/jobs/rebuild/rebuild.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/server/certificates.h"
 #include "runtime/server/listeners.h"
 #include "runtime/server/monitor/service_problems.h"
@@ -96,6 +97,7 @@ static void refresh_job(struct monitor *m, struct hosted_job *j, struct job_snap
     f->unswitched = j->note[0] == 0 && rebuild_is_stuck(j->rebuild, &why);
     f->note = arena_strdup(&m->arena, f->unswitched ? why.text : j->note);
     f->version = j->plan != NULL ? j->plan->version : 0;
+    f->has_old_health = j->plan != NULL && !plan_follows(j->plan, RULE_SERVICE_HEALTH);
     f->shard = j->plan != NULL ? j->plan->shard : (struct plan_shard){j->shard, 1};
     f->instance = arena_strdup(&m->arena, hosted_job_instance(j));
     f->replicated = server_replication_status(m->server, j, &f->replication);

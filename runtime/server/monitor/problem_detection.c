@@ -736,6 +736,7 @@ void problems_find(struct problems *ps, const struct server_snapshot *f)
         find_in_blocked_job(&s, b);
     for (size_t i = 0; i < f->n_retention; i++)
         find_in_retention(&s, &f->retention[i]);
+    problems_apply_editions(&s.found, f);
     if (s.found.n > 0)
         qsort(s.found.list, s.found.n, sizeof *s.found.list, by_severity);
     carry_over(&s.found, ps, f->now);
@@ -763,6 +764,8 @@ void problem_write(const struct problem *p, struct buf *json)
     json_put_text(json, "job", p->job);
     json_put_text(json, "group", p->group);
     json_put_bool(json, "outage", p->outage != NULL);
+    if (p->is_advisory)
+        json_put_bool(json, "advisory", true);
     json_put_text(json, "process", p->process);
     json_put_count(json, "node", p->node != 0 ? p->node : -1);
     json_put_close(json, '}');

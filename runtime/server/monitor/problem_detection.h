@@ -71,9 +71,12 @@ struct problem {
     // The line for /healthz/jobs if the problem keeps jobs from working, or NULL. Unless `job` is
     // set, any caller may see it.
     const char *outage;
-    bool is_early;       // the outage counts already, although `number` is still 0
-    const char *process; // in the service's list: the peer address of the process that has it
-    int32_t node;        // that process's number in a cluster, or 0
+    // Without RULE_SERVICE_HEALTH, a problem fails only the checks that it failed in leat 0.2.0.
+    bool is_advisory;     // it does not fail `leat status --check`
+    bool fails_only_here; // other processes list it as advisory, and not as an outage
+    bool is_early;        // the outage counts already, although `number` is still 0
+    const char *process;  // in the service's list: the peer address of the process that has it
+    int32_t node;         // that process's number in a cluster, or 0
     int64_t since;
     int64_t number; // a sequence number; 0 while the problem is too recent to report
 };
@@ -88,6 +91,8 @@ struct problems {
 
 // Replaces the problems of the last check by those found in `f`.
 void problems_find(struct problems *ps, const struct server_snapshot *f);
+// Limits what the problems fail, as far as they concern jobs without RULE_SERVICE_HEALTH.
+void problems_apply_editions(struct problems *ps, const struct server_snapshot *f);
 void problems_deinit(struct problems *ps);
 void problem_write(const struct problem *p, struct buf *json);
 

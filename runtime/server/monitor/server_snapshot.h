@@ -55,8 +55,9 @@ struct job_snapshot {
     bool keeps_copy; // whether this process follows the state log while another is the owner
     struct replication_status replication;
     struct remote_copy *others;
-    int version;    // the job's version; 0: its file could not be loaded
-    bool duplicate; // an earlier job has the same name and shard
+    int version;         // the job's version; 0: its file could not be loaded
+    bool has_old_health; // it lacks RULE_SERVICE_HEALTH
+    bool duplicate;      // an earlier job has the same name and shard
     struct job_status status;
     struct bytes members; // the job's JSON for /status, without the closing brace
     const char *note;     // why the last reload failed

@@ -40,7 +40,8 @@ void service_problems_report(const struct problems *own, struct buf *json)
         json_put_text(json, "subject", p->subject);
         json_put_int(json, "since_ms", p->since);
         json_put_text(json, "sentence", p->sentence);
-        json_put_text(json, "outage", p->outage);
+        json_put_text(json, "outage", p->fails_only_here ? NULL : p->outage);
+        json_put_bool(json, "advisory", p->fails_only_here);
         json_put_bool(json, "early", p->is_early);
         json_put_text(json, "next", p->next);
         json_put_text(json, "page", p->page);
@@ -84,6 +85,7 @@ static void add_reported(struct problems *all, const struct peer_snapshot *peer,
                         .since = json_get_int(v, "since_ms", 0, a),
                         .sentence = json_get_text(v, "sentence", "", a),
                         .outage = json_get_text(v, "outage", NULL, a),
+                        .is_advisory = json_get_flag(v, "advisory", a),
                         .is_early = json_get_flag(v, "early", a),
                         .next = json_get_text(v, "next", NULL, a),
                         .page = json_get_text(v, "page", NULL, a),
@@ -131,15 +133,17 @@ static int by_identity(const void *left, const void *right)
                : strcmp(a->process != NULL ? a->process : "", b->process != NULL ? b->process : "");
 }
 
-// Returns whether one of the first `n` problems is another process's identical finding about the
-// same job or group. Two machines with the same fault remain two problems.
-static bool is_repeated(const struct problem *list, size_t n, const struct problem *p)
+// Merges `p` into another process's identical finding about the same job or group, if one of the
+// first `n` problems is that. Two machines with the same fault remain two problems.
+static bool merge_repeated(struct problem *list, size_t n, const struct problem *p)
 {
     if (p->job == NULL && p->group == NULL) {
         return false;
     }
     while (n-- > 0 && compare_subjects(&list[n], p) == 0) {
         if (by_identity(&list[n], p) != 0 && strcmp(list[n].sentence, p->sentence) == 0) {
+            list[n].outage = list[n].outage != NULL ? list[n].outage : p->outage;
+            list[n].is_advisory = list[n].is_advisory && p->is_advisory;
             return true;
         }
     }
@@ -168,7 +172,7 @@ void service_problems_merge(struct problems *all, const struct problems *own,
         const struct problem *was =
             all->n > 0 ? bsearch(&p, all->list, all->n, sizeof p, by_identity) : NULL;
 
-        if (!is_repeated(now.list, n_kept, &p)) {
+        if (!merge_repeated(now.list, n_kept, &p)) {
             bool was_reported = was != NULL && was->number != 0;
 
             p.number = p.is_early ? 0 : was_reported ? was->number : ++now.last_number;

@@ -194,6 +194,7 @@ struct analysis {
     struct built *built;
     struct built foreign; // takes the assignments to tables that the function has not built
     struct table_call *table_calls;
+    struct values statements; // the first arguments of ctx.db:sql, as names
     bool uses_db, uses_sql, deletes_rows;
     bool reads_headers, decodes_bytes, uses_metatable, reads_event;
     bool uses_stored_whole;   // an ATOM_STORED escapes, is stored, or is read by a computed name

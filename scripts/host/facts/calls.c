@@ -118,12 +118,22 @@ static struct results call_ctx(struct analysis *x, const struct call *c, struct 
     return (struct results){nil, nil};
 }
 
+static void add_statements(struct analysis *x, struct values sql)
+{
+    for (size_t i = 0; i < sql.n; i++)
+        if (sql.atoms[i]->kind != ATOM_NIL) // for which the call fails
+            values_add_name(x, &x->statements,
+                            sql.atoms[i]->kind == ATOM_TEXT ? sql.atoms[i]->name : BYTES_NULL);
+}
+
 static struct results call_db(struct analysis *x, const struct call *c, const struct atom *method)
 {
     struct table_call **at = &x->table_calls;
     unsigned kinds = method->kind == ATOM_DB_SQL ? ATOMS_UNKNOWN : ATOM_OTHER | ATOM_NIL;
 
     store_arguments(x, &c->arguments);
+    if (method->kind == ATOM_DB_SQL)
+        add_statements(x, list_at(&c->arguments, 1));
     for (int i = 2; x->follows_flows && method->kind == ATOM_DB_SQL && i <= c->arguments.n; i++)
         values_add(x, &x->sql_arguments, list_at(&c->arguments, i));
     if (method->kind == ATOM_DB_METHOD && c->site->table_call == NULL) {

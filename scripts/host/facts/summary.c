@@ -386,6 +386,7 @@ static void find_ctx_uses(struct analysis *x, struct fn_facts *facts, struct are
     facts->uses_db =
         fact_of(x->uses_db, is_db_lost || name_set_has(&facts->code_constants, BYTES_LIT("db")));
     facts->uses_sql = fact_of(x->uses_sql, is_db_lost);
+    facts->statements = set_of(x->statements, is_db_lost || (x->escaped.kinds & ATOM_DB_SQL), a);
     facts->tables_read = set_of(x->tables_read, is_db_lost || x->uses_sql, a);
     facts->tables_written = set_of(x->tables_written, is_db_lost || x->uses_sql, a);
     facts->deletes_rows = fact_of(x->deletes_rows, is_db_lost || x->uses_sql);

@@ -63,6 +63,34 @@ test("t", function(t)
   t:expect("out", { { n = 1 }, null })
 end)
 """
+TABLES = """local t = table "t" [[ id integer primary key, n integer, at time, day text ]]
+local u = table "u" [[ id integer primary key, n integer ]]
+"""
+PUT = ":map(function(v, ctx) ctx.db.u:put { id = v.id, n = 1 } end)"
+COPY = 'from "a" :into(t) from "b" :into(u) '
+# Jobs with one warning, and whether leat 0.2.0 gave it. The second of a pair extends the first.
+WARNED = [
+    ('from "a" :into(t) from "b" :into(u) from "c"', "nothing reads", True),
+    (COPY + 'query "q" { sql = "select id from t where n = 1 limit 9" }', "full scan", True),
+    (COPY + 'query "q" { sql = "select sum(at) from t" }', "will be rejected", True),
+    (COPY + 'query "q" { sql = "select date(at) - 1 from t limit 1" }', "may have wrong", False),
+    (COPY + 'from "c" :map(function(v) return lowr(v) end) :to "out"', "unknown name", False),
+    (COPY + 'from "c" :into(u)', "may both overwrite", True),
+    (COPY + 'from "c" ' + PUT, "may both overwrite", False),
+    (COPY + 't:changes() :where "n > 0" :to "out"', "no tombstone", True),
+    (COPY + 't:changes() :where "n > 0" :http "web"', "no tombstone", False),
+    ('from "a" :into(t) t:changes() :where "n > 0" :into(u)', "becomes stale", True),
+    ('from "a" :into(t) t:changes() :map(function(v) return v and v.n and v or nil end) :into(u)',
+     "becomes stale", False),
+]
+EXPIRING = """job "j" { edition = 4 }
+table "found" [[ id text primary key, at time not null ]] { ttl = "90d after at" }
+table "calls" [[ found text primary key ]]
+view "recent" "select id from found"
+local COUNT = "select count(*) from calls where found = ?"
+local function ask(ctx, sql) return ctx.db:sql(sql) end
+from "in" :map(function(v, ctx) %s end)
+"""
 
 
 class Strict(unittest.TestCase):
@@ -112,6 +140,28 @@ class Strict(unittest.TestCase):
         advice = FILTERED % ":map(function(v) return v and v.n > 0 and v or null end)"
         self.run_on(advice, "check", "--strict")
         self.run_on(advice, "test")
+
+    def test_only_the_warnings_of_release_0_2_fail_earlier_editions(self):
+        """The rule is strict-warnings."""
+        for body, warning, is_established in WARNED:
+            for edition in 2, 3, 4:
+                with self.subTest(body, edition=edition):
+                    out = self.run_on(f'job "j" {{ edition = {edition} }} {TABLES}{body}', "check",
+                                      "--strict", code=int(is_established or edition == 4))
+                    self.assertIn(warning, " ".join(out.split()))
+
+    def test_sql_is_warned_of_expired_rows_only_if_it_may_see_them(self):
+        for code, is_warned in (
+                ("ctx.db:sql(COUNT, { v.id })", False),
+                ("ask(ctx, \"update calls set found = 'found'\")", False),
+                ('ctx.db:sql "select * from calls, FOUND"', True),
+                ('ctx.db:sql "select * from recent"', True),
+                ('ctx.db:sql "update or ignore found set at = 1"', True),
+                ('ctx.db:sql "insert into found values (1, 1)"', True),
+                ('ask(ctx, v.x and COUNT or "delete from found")', True),
+                ('ctx.db:sql("select * from " .. v.name)', True)):
+            out = " ".join(self.run_on(EXPIRING % code, "check").split())
+            self.assertEqual("sees expired rows" in out, is_warned, code)
 
     def test_the_server_logs_a_warning_about_a_law_unless_it_is_allowed(self):
         for comment, count in ("", 1), ("-- leat: allow law 4", 0):

@@ -507,8 +507,11 @@ class Deploying(ClusterJobCase):
         self.assertIn("topic out already has records of a job",
                       "".join(node.trace() for node in self.cluster.nodes))
 
-    def test_a_job_that_has_lost_all_its_state_waits_for_a_decision(self):
-        leader = self.create().start().leader()
+    def lose_all_state(self, edition):
+        """Tests the rule confirmed-restarts. Returns the leader."""
+        for node in self.create().nodes:
+            node.file("sums.lua", job_code().replace("{ ", f"{{ edition = {edition}, ", 1))
+        leader = self.cluster.start().leader()
         position = Path(leader.data, "published", "sums")
         self.until("the job has a position", position.exists)
         first = position.read_bytes()
@@ -525,7 +528,16 @@ class Deploying(ClusterJobCase):
         for node, file in zip(self.cluster.nodes, files, strict=True):
             node.kill()
             node.args.append(file)
-        leader = self.cluster.start().leader()
+        return self.cluster.start().leader()
+
+    def test_a_job_of_edition_3_that_has_lost_all_its_state_starts_over(self):
+        leader = self.lose_all_state(3)
+        self.until("the output is published again", lambda: len(leader.consume("out")) == 2)
+        self.send(leader, 2)
+        self.assertEqual(self.query(leader), [{"total": 3}])
+
+    def test_a_job_that_has_lost_all_its_state_waits_for_a_decision(self):
+        leader = self.lose_all_state(4)
         leader.wait_job("sums", lambda job: job["reason"] == "database-older")
         self.assertEqual(len(leader.consume("out")), 1)
         done = leat("restore", "--finish", "--accept", "--reason", "test", "--data", leader.data)
@@ -598,8 +610,7 @@ class Seeds(ClusterJobCase):
 
 class Backups(ClusterJobCase):
     def test_a_leader_without_the_job_file_is_reported_and_takes_no_backup(self):
-        """From feature level 2, it would run the deployed code."""
-        leader = self.create("--hold-level").start().leader()
+        leader = self.create().start().leader()
         backups = os.path.join(leader.folder, "backups")
         self.send(leader, 1)
         self.expect(leader)

@@ -24,7 +24,7 @@ from tests.support.secured_server import basic, bearer
 from tests.support.server import Server, main
 
 PROBES = ("/healthz", "/readyz", "/healthz/serving", "/healthz/jobs", "/healthz/stoppable")
-STRICT = """job "strict" { errors = { park = "stop" } }
+STRICT = """job "strict" { edition = 4, errors = { park = "stop" } }
 from "in" :map(function(v) assert(v.n >= 0, "negative") return v end) :to "out"
 """
 SASL_AUTHENTICATION_FAILED = 58
@@ -42,9 +42,9 @@ class Case(ClusterJobCase):
 
 
 class OneList(Case):
-    def given_a_stopped_job(self, env=None):
+    def given_a_stopped_job(self, env=None, job=STRICT):
         topics = ("--topic", "in=1", "--topic", "out=1")
-        self.cluster = self.enterContext(Cluster(*topics, jobs={"strict.lua": STRICT}, env=env))
+        self.cluster = self.enterContext(Cluster(*topics, jobs={"strict.lua": job}, env=env))
         for node in self.cluster.nodes:
             self.await_probe(node, "/healthz/jobs", 200)
         self.send(self.cluster.leader(), -1)
@@ -75,6 +75,17 @@ class OneList(Case):
         # Prometheus scrapes every node, so only one of them may raise the alert.
         series = 'leat_problems{code="job-stopped"}'
         self.until("one alert", lambda: sum(n.metric(series) for n in self.cluster.nodes) == 1)
+
+    def test_before_edition_4_only_the_owner_fails_its_checks(self):
+        self.given_a_stopped_job(job=STRICT.replace("edition = 4", "edition = 3"))
+
+        def checks(node):
+            checked = self.command(node, "status", "--check", "--ignore", "under-replicated",
+                                   code=None)  # fmt: skip
+            return "has stopped" in checked.out, checked.code, node.get("/healthz/jobs").status
+
+        wanted = [(True, 0, 200), (True, 0, 200), (True, 4, 503)]
+        self.until("only one fails", lambda: sorted(map(checks, self.cluster.nodes)) == wanted)
 
     def test_control_without_the_reports_a_follower_hides_a_stopped_job(self):
         self.given_a_stopped_job({"LEAT_FAIL": "problems_stay_local"})

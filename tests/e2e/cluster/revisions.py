@@ -4,6 +4,7 @@
 
 import json
 import os
+import shutil
 import signal
 import sys
 from pathlib import Path
@@ -19,13 +20,19 @@ def with_fee(fee):
     return job_code(more=f'query "fee" {{ sql = "select {fee} as fee" }}')
 
 
+def of_edition_4(code):
+    return code.replace("{ version", "{ edition = 4, version", 1)
+
+
 def record(node):
     return Path(node.data, "jobs", "sums", "versions").read_text()
 
 
 class Case(ClusterJobCase):
-    def begin(self, env=None, settings=None):
-        leader = self.create(env=env, settings=settings).start().leader()
+    def begin(self, env=None, settings=None, code=None):
+        for node in self.create(env=env, settings=settings).nodes:
+            node.file("sums.lua", code or job_code())
+        leader = self.cluster.start().leader()
         self.send(leader, 1, 2)
         self.expect(leader)
         self.cluster.in_sync()
@@ -142,9 +149,54 @@ class Revisions(Case):
         self.assertNotIn("accepted", record(self.cluster.leader()))
 
 
+class RemovedFiles(Case):
+    """The rule is fileless-jobs."""
+
+    def remove_all_files(self, needs_file):
+        for node in self.cluster.nodes:
+            marker = Path(node.data, "jobs/sums/needs-file")
+            self.until("the node knows whether it needs the file",
+                       lambda m=marker: (m.exists() and m.read_text() == "1\n") == needs_file)
+        for node in self.cluster.nodes:
+            node.terminate()
+            node.args.pop()
+        return self.cluster.start().leader()
+
+    def test_a_job_of_edition_3_is_removed_from_one_node_after_the_other(self):
+        self.begin()
+        for node in self.cluster.nodes:
+            node.terminate()
+            node.args.pop()
+            shutil.rmtree(Path(node.data, "jobs/sums"))
+            node.start()
+            self.cluster.in_sync()
+        self.expect_blocked("has no file for this job")
+        leader = self.cluster.leader()
+        self.command(leader, "topics", "delete", "__job_state.sums", "--yes")
+        for node in self.cluster.nodes:
+            self.until("it is healthy", lambda n=node: n.get("/healthz/jobs").status == 200)
+            self.assertEqual(node.get("/status").json["jobs"], [])
+
+    def test_a_job_of_edition_3_stops_without_its_files(self):
+        self.begin()
+        self.remove_all_files(needs_file=True)
+        self.expect_blocked("has no file for this job")
+
+    def test_a_job_of_edition_3_from_leat_deploy_continues(self):
+        leader = self.begin()
+        self.command(leader, "deploy", leader.file("sent.lua", with_fee(5)))
+        self.assertEqual(self.fee(self.remove_all_files(needs_file=False)), 5)
+
+    def test_a_job_of_edition_4_continues(self):
+        self.begin(code=of_edition_4(job_code()))
+        leader = self.remove_all_files(needs_file=False)
+        self.send(leader, 3)
+        self.expect(leader)
+
+
 class AnyNode(Case):
     def test_a_leader_without_the_file_runs_the_deployed_code(self):
-        self.begin()
+        self.begin(code=of_edition_4(job_code()))
         bare = self.cluster.followers()[0]
         bare.terminate()
         bare.args.pop()
@@ -156,7 +208,7 @@ class AnyNode(Case):
         self.send(bare, 3)
         self.expect(bare)
         self.assertIn("leat deploy", self.command(bare, "reload", "sums", code=1).err)
-        bare.file("later.lua", with_fee(7))
+        bare.file("later.lua", of_edition_4(with_fee(7)))
         bare.process.send_signal(signal.SIGHUP)
         self.await_problem(bare, "later.lua")
         self.command(bare, "reload", "sums")

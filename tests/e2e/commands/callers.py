@@ -123,6 +123,26 @@ class Failures(Case):
         done = json.loads(self.leat("dlq", "retry", "site", "--all", "--json"))
         self.assertEqual((done["retried"], done["left_out"]), ([], 4))
 
+    def test_before_edition_4_a_request_is_parked_like_any_command(self) -> None:
+        """The rule is failed-requests."""
+        s = self.start(job=SITE.replace("edition = 4", "edition = 3"))
+        self.fail_requests(2)
+        self.fail_requests(2)  # the same keys replace their rows
+        self.await_job(parked=2, parked_requests=0)
+        everything = {"job": "site", "do": "retry", "where": {}, "dry_run": True}
+        self.assertEqual(s.request("POST", "/v1/parked/decisions", everything).json["records"], 2)
+        local = self.leat("dlq", "retry", "site", "--all", "--dry-run", "--json")
+        remote = leat("dlq", "retry", "site", "--all", "--dry-run", "--json", "--http", s.http,
+                      env={"LEAT_TOKEN": s.token}).out
+        self.assertEqual([json.loads(out)["records"] for out in (local, remote)], [2, 2])
+        self.fail_requests(3)
+        self.await_job(reason="parked-limit")
+        s.file("site.lua", FIXED.replace("edition = 4", "edition = 3"))
+        self.leat("reload", "site")
+        self.leat("dlq", "retry", "site", "--all")
+        self.await_job(parked=0)
+        self.assertEqual(self.sql("select id from users order by id"), ["u0", "u1", "u2"])
+
     def test_control_owed_requests_stop_the_job(self) -> None:
         self.start(fail="failed_requests_are_owed")
         self.fail_requests(3)

@@ -69,6 +69,7 @@ class HangingDisks(Case):
         self.expect_return(sick, standby)
 
     def test_the_only_process_keeps_the_job_until_another_starts(self):
+        self.group.jobs["sums.lua"] = self.code(settings="edition = 4")
         syncs = HangingSyncs(self)
         sick = self.start_owner(env=syncs.env)
         with syncs.hang(sick):

@@ -11,7 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.support.failover_cluster import FailoverCluster
 from tests.support.server import Server, main, until
 
-JOB = """job "strict" { errors = { park = "stop" } }
+JOB = """job "strict" { edition = 4, errors = { park = "stop" } }
 from "in" :map(function(v) assert(v.n >= 0, "negative") return v end) :to "out"
 """
 

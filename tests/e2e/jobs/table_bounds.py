@@ -42,6 +42,8 @@ RACES = """from "a" :merge(from "b") :by "k" :process {
 class Case(unittest.TestCase):
     settings = SETTINGS
 
+    edition = 4
+
     def start(self, job: str, fail: str = "", **env: str) -> None:
         self.server = Server(settings=self.settings, env={"LEAT_FAIL": fail, **env})
         self.addCleanup(self.server.close)
@@ -51,7 +53,8 @@ class Case(unittest.TestCase):
         self.server.start()
 
     def save(self, job: str) -> str:
-        options = f'version = {self.version}, edition = 4, rebuild = {{ keep = "20d" }}'
+        options = f'version = {self.version}, edition = {self.edition}, '
+        options += 'rebuild = { keep = "20d" }'
         return str(self.server.file("j.lua", f'job "j" {{ {options} }}\n{job}'))
 
     def pass_days(self, days: int) -> None:
@@ -183,6 +186,17 @@ class Journal(Case):
         self.assertIn("In doubt", self.leat("replay", "j", code=4))
         self.switch(PLAIN.replace("not v.bad", "v.bad == nil"), "--accept")
         self.assertEqual(self.sql("select state from _leat_parked"), [("skipped",)])
+
+    def test_skipped_records_stay_before_edition_4(self) -> None:
+        """The rule is skipped-expiry."""
+        self.edition = 3
+        end = self.skip_and_wait()
+        positions = self.journalled("position")
+        remove_before(self.server, "a", end)
+        self.pass_days(2)
+        self.send("a", k=9)
+        self.assertLess(self.journalled("position"), positions)
+        self.assertEqual((self.count("_leat_parked"), self.journalled("skip")), (2, 2))
 
     def test_actions_go_with_their_own_input(self) -> None:
         self.start(PLAIN)

@@ -194,7 +194,7 @@ class Space(Case):
         def is_reported() -> bool:
             return 'code="wal-held",subject="job a"' in self.server.get("/metrics").body
 
-        self.given(NOTES)
+        self.given("{ edition = 4 }" + NOTES)
         with closing(self.connect()) as db:
             db.executescript("begin; select count(*) from notes")
             self.send(range(200), 100_000)

@@ -59,7 +59,7 @@ class ComputedNulls(unittest.TestCase):
             Path(folder, "schemas/out-value.avsc").write_text(json.dumps(schema))
             tests = JOB[JOB.index("test("):]
             Path(folder, "j.lua").write_text(
-                f'job "j" {{}}\nfrom "in" {source} {operators} {sink}\n{tests}')
+                f'job "j" {{ edition = 4 }}\nfrom "in" {source} {operators} {sink}\n{tests}')
             return leat(command, "j.lua", "--strict", cwd=folder, code=code).out
 
     def test_a_nil_that_would_become_the_default_gets_a_warning(self):
@@ -252,7 +252,7 @@ class Times(unittest.TestCase):
                 at = {"type": "long", "logicalType": f"timestamp-{unit}"}
                 Path(folder, f"schemas/{subject}-value.avsc").write_text(
                     json.dumps(record(at=field(["null", at], default=None))))
-            Path(folder, "j.lua").write_text(f"""job "j" {{}}
+            Path(folder, "j.lua").write_text(f"""job "j" {{ edition = 4 }}
                 from "in" {{ schema = "in-value" }} {operators}
                   :to("out", {{ schema = "out-value" }})""")
             return leat("check", "j.lua", "--strict", cwd=folder, code=code).out

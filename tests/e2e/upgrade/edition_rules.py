@@ -9,7 +9,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.e2e.upgrade.job_files import noted_rules, run
-from tests.support.server import ROOT, leat, main
+from tests.support.server import ROOT, Server, leat, main
 
 # The rule, a job, its input, and the assertions that hold only without the rule, and only with it.
 CASES = [
@@ -100,10 +100,29 @@ CASES = [
     ("text-as-bytes", 'from "in" :to("out", { proto = "seal.proto" })',
      't:send("in", { mark = "YW5u" })',
      't:expect("out", { { mark = "ann" } })', 't:expect("out", { { mark = "YW5u" } })'),
-    ("nulls", 'from "in" :map(function(v) return { id = v.id, x = v.x } end) :into(rows)',
-     't:send("in", { id = 1, x = 5 }) t:send("in", { id = 1, x = null })',
-     't:rows("select count(x) as n from rows", { { n = 1 } })',
-     't:rows("select count(x) as n from rows", { { n = 0 } })'),
+    *(("copied-nulls", 'from "in" ' + operators,
+       't:send("in", { id = 1, x = 5 }) t:send("in", { id = 1, x = null })',
+       't:rows("select count(x) as n from rows", { { n = 1 } })',
+       't:rows("select count(x) as n from rows", { { n = 0 } })')
+      for operators in (
+          ":map(function(v) return { id = v.id, x = v.x } end) :into(rows)",
+          ":map(function(v) return { id = v.id, x = tonumber(v.x) } end) :where 'id' :into(rows)",
+          ":map(function(v) return { id = v.id, y = v.x } end) :into(rows, { id = 'id', x = 'y' })",
+          ":flatmap(function(v) return { { id = v.id, x = v.x } } end) :into(rows)",
+          """:by "id" :process { on = function(v, ctx) ctx:emit { id = v.id, x = v.x } end }
+               :into(rows)""",
+          ":map(function(v, ctx) ctx.db.rows:put { id = v.id, x = v.x } end)",
+          ":match 'id' { _ = function(v, ctx) ctx.db.rows:put { id = v.id, x = v.x } end }")),
+    ("date-equality",
+     """from "in" :into(table "u" [[ id integer primary key, at time, day text ]])
+        view "v" "select count(*) as n from u where date(at) = day" { materialized = true }""",
+     't:send("in", { id = 1, at = "2026-03-05T10:00:00Z", day = "2026-03-05T00:00:00Z" })',
+     't:rows("select * from v", { { n = 0 } })', 't:rows("select * from v", { { n = 1 } })'),
+    ("clockless-views",
+     """from "in" :into(table "u" [[ id integer primary key, day text ]])
+        view "v" "select id, date(day) as day from u" { materialized = true }""",
+     't:send("in", { id = 1, day = "now" })',
+     't:rows("select id from v", { { id = 1 } })', 't:view_errors { { view = "v" } }'),
     ("nested-json",
      """from "in" :into(table "u" [[ id integer primary key, j json ]])
         query "q" { sql = "select json_array(j) as a from u", json = { "a" } }""",
@@ -132,6 +151,15 @@ CASES = [
 ELSEWHERE = {"captured-decimals": "tests/e2e/connect/cdc_types.py",
              "complete-results": "tests/e2e/api/complete_results.py",
              "exact-targets": "tests/e2e/sinks/postgres_tables.py",
+             "confirmed-restarts": "tests/e2e/cluster/jobs.py",
+             "failed-requests": "tests/e2e/commands/callers.py",
+             "fileless-jobs": "tests/e2e/cluster/revisions.py",
+             "quoted-lone-nulls": "tests/e2e/upgrade/edition_rules.py",
+             "required-defaults": "tests/e2e/upgrade/edition_rules.py",
+             "served-test-queries": "tests/e2e/upgrade/edition_rules.py",
+             "service-health": "tests/unit/server/test_probes.c",
+             "skipped-expiry": "tests/e2e/jobs/table_bounds.py",
+             "strict-warnings": "tests/e2e/cli/strict_warnings.py",
              "money-amounts": "tests/e2e/upgrade/stored_editions.py",
              "steady-expiry": "tests/e2e/jobs/commit_pacing.py",
              "string-arithmetic": "tests/e2e/upgrade/edition_rules.py",
@@ -171,6 +199,42 @@ class Rules(unittest.TestCase):
         for edition, outcome in ((3, 'expect("out", { { x = 3 } })'),
                                  (4, 'parked { { class = "type" } }')):
             run("test", job(body, 't:send("in", { x = "2" }) t:' + outcome), "--edition", edition)
+
+    def test_a_copy_keeps_a_computed_nil_only_with_copied_nulls(self):
+        body = 'from "in" :set { x = "y + 1" } :map(function(v) return copy(v) end) :into(rows)'
+        test = """t:send("in", { id = 1, y = 4 }) t:send("in", { id = 1 })
+            t:rows("select x from rows", { { x = %s } })"""
+        for edition, x in (2, 5), (3, 5), (4, "null"):
+            run("test", job(body, test % x), "--edition", edition)
+
+    def test_a_test_may_query_in_stored_units_before_edition_4(self):
+        """The rule is served-test-queries."""
+        body = """from "in" :into(table "u" [[ id integer primary key, p decimal(9,2) ]])
+            query "q" { params = { p = "decimal(9,2) = 0" },
+                        sql = "select id, '' || p as shown from u where p >= :p" }"""
+        test = 't:send("in", { id = 1, p = "12.50" }) t:query("q", %s)'
+        for arguments, is_served, is_stored in (
+                ('{ p = "12.50" }, { { id = 1, shown = "12.50" } }', True, False),
+                ("{ p = 1250 }, { { id = 1 } }", False, True),
+                ('{}, { { shown = "1250" } }', False, True),
+                ("{ p = 1251 }, { { id = 1 } }", False, False)):
+            for edition in 2, 3, 4:
+                warns = is_stored and edition < 4
+                out = run("test", job(body, test % arguments), "--edition", edition, "--strict",
+                          code=0 if is_served or warns else 1).out
+                self.assertEqual("stored units" in " ".join(out.split()), warns)
+
+    def test_a_lone_null_is_a_blank_line_of_csv_before_edition_4(self):
+        """The rule is quoted-lone-nulls."""
+        body = """from "in" :into(rows)
+            query "q" { sql = "select null as x union all select ''" }
+            query "all" { sql = "select null as x union all select ''", rows = "all" }"""
+        for edition, null in (3, ""), (4, '""'):
+            s = Server()
+            s.args.append(s.file("j.lua", job(body, settings=f"edition = {edition}")))
+            with s:
+                for name in "q", "all":
+                    self.assertEqual(s.get(f"/q/j/{name}.csv").body, f'x\n{null}\n""\n')
 
     def test_complete_results_names_the_queries_that_could_be_cut(self):
         for query, is_named in (
@@ -345,15 +409,17 @@ class Rules(unittest.TestCase):
             :to("out", { proto = "seal.proto" })"""
         self.assertIn("text-as-bytes", noted_rules(job(body), 3))
 
-    def test_a_required_column_gets_its_default_in_every_edition(self):
+    def test_a_required_column_gets_its_default_except_in_edition_3(self):
         body = """from "in" :join(rows, { on = "id", as = "r", kind = "left" })
             :select { "id", tier = "r.x", fee = "r.x" }
             :into(table "u" [[ id integer primary key, tier integer not null default 3,
                                fee decimal(9,2) not null default 150 ]])"""
         test = """t:send("in", { id = 1 })
                   t:rows("select tier, fee from u", { { tier = 3, fee = "1.50" } })"""
+        parked = 't:send("in", { id = 1 }) t:parked { { class = "constraint" } }'
         for edition in 2, 3, 4:
-            run("test", job(body, test), "--edition", edition)
+            run("test", job(body, parked if edition == 3 else test), "--edition", edition)
+            self.assertEqual("required-defaults" in noted_rules(job(body), edition), edition == 3)
 
     def test_entities_and_sagas_keep_their_order_in_every_edition(self):
         for edition in 2, 4:

@@ -17,8 +17,9 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.support.server import ROOT, leat, main
 
 EDITIONS = {"cc679879": 2, "e0253fd2": 3, "fb1a00ff": 3}
-EXCEPTIONS = re.findall(r"(?m)^(\w+) (\S+): (.+)\n    (?:reworded|wrong|refused|ambiguous): \S",
-                        Path(__file__).with_suffix(".txt").read_text())
+EXCEPTIONS = re.findall(
+    r"(?m)^(\w+) (\S+): (.+)\n    (?:reworded|wrong|refused|ambiguous|edition): \S",
+    Path(__file__).with_suffix(".txt").read_text())
 
 
 class OldPrograms(unittest.TestCase):

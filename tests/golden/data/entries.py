@@ -852,7 +852,7 @@ e:command "use" { decide = function() end }
 class UnknownSenders(Senders):
     """Release 0.2.0 has written this archive. Neither of its two commands is retried or expires."""
     archive = "senders-0.2.0"
-    head = 'job "j" { version = %d, errors = { limit = 3 } }\n'
+    head = 'job "j" { version = %d, edition = 4, errors = { limit = 3 } }\n'
     job = Senders.job.replace("36500d", "1d")
     removal = "update _leat_parked set reason = 'produced'"
     selected = 0, 2

@@ -173,9 +173,11 @@ def write_into(job, s, table, columns):
 
 def copied_singly(job, s, table):
     """Sometimes passes the columns through a function, one by one. A null is nil there, but must
-    still clear its column."""
+    still clear its column, with the rule copied-nulls."""
     r = random.Random(f"{job.recipe.seed} single fields of {table.var}")
-    if job.codec or s.changelog or s.coalesced or s.word == "changes" or r.random() >= 0.5:
+    if job.options.get("edition") != 4 or job.codec or r.random() >= 0.5:
+        return s
+    if s.changelog or s.coalesced or s.word == "changes":
         return s
     fields = ", ".join(f"{name} = v.{name}" for name in table.fields if name != SPARE)
     return s.but(var=f"{s.var}:map({function(f'return {{ {fields} }}')})")

@@ -34,7 +34,7 @@ static inline void warnings_of(const char *text, struct buf *out)
     if (script_load(&p, &o, &e) != 0)
         fail_msg("%s\n%s", e.text, text);
     for (int i = 0; i < p->n_warnings; i++)
-        buf_printf(out, "%s\n", p->warnings[i]);
+        buf_printf(out, "%s\n", p->warnings[i].text);
     if (jobfile_check(p, out, &e) != 0)
         fail_msg("%s\n%s", e.text, text);
     plan_free(p);

@@ -179,14 +179,14 @@ static void exchange_reports(struct fixture *x, int64_t later_ms)
     }
 }
 
-// Checks a list, which is written as CODE@NODE, with "!" for an outage.
+// Checks a list, which is written as CODE@NODE, with "!" for an outage and "?" if it is advisory.
 static void expect_list(const struct problems *all, const char *expected)
 {
     struct buf found = BUF_EMPTY;
 
     for (const struct problem *p = all->list; p != NULL && p < all->list + all->n; p++) {
-        buf_printf(&found, "%s%s@%d%s", found.n > 0 ? " " : "", problem_codes[p->kind], p->node,
-                   p->outage != NULL ? "!" : "");
+        buf_printf(&found, "%s%s@%d%s%s", found.n > 0 ? " " : "", problem_codes[p->kind], p->node,
+                   p->outage != NULL ? "!" : "", p->is_advisory ? "?" : "");
     }
     assert_string_equal(buf_cstr(&found), expected);
     buf_deinit(&found);
@@ -253,6 +253,52 @@ static void equal_findings_about_a_job_are_one_problem(void **state)
     struct blocked_job blocked = {NULL, "shop", "no file"};
 
     for (int i = 0; i < N_NODES; i++) {
+        x->at[i].node.jobs.blocked = &blocked;
+    }
+    expect_everywhere(x, 0, "job-stopped@1!");
+}
+
+// The rule is service-health.
+static void an_earlier_edition_fails_only_the_earlier_checks_of_its_own_process(void **state)
+{
+    struct fixture *x = *state;
+    struct process *owner = &x->at[0];
+
+    owner->job.has_old_health = true;
+    owner->job.status.state = JOB_WAITING;
+    exchange_reports(x, 0);
+    exchange_reports(x, MINUTE_MS + 1);
+    expect_list(&owner->all, "job-waiting@1");
+    expect_list(&x->at[1].all, "job-waiting@1?");
+
+    owner->job.status.state = JOB_STOPPED;
+    owner->facts.storage.full = true;
+    owner->facts.disk_fault = "a write to the disk hangs";
+    exchange_reports(x, 1);
+    expect_list(&owner->all, "disk-failing@1? job-stopped@1! disk-full@1");
+    expect_list(&x->at[1].all, "disk-failing@1? job-stopped@1? disk-full@1?");
+}
+
+static void one_job_of_edition_4_makes_a_problem_of_the_server_an_outage(void **state)
+{
+    struct fixture *x = *state;
+    struct job_snapshot jobs[] = {x->at[0].job, x->at[0].job};
+
+    jobs[0].name = "old";
+    jobs[0].has_old_health = true;
+    x->at[0].facts.jobs = jobs;
+    x->at[0].facts.n_jobs = ARRAY_LEN(jobs);
+    x->at[0].facts.storage.full = true;
+    expect_everywhere(x, 0, "disk-full@1!");
+}
+
+static void a_finding_of_every_node_stays_an_outage_in_an_earlier_edition(void **state)
+{
+    struct fixture *x = *state;
+    struct blocked_job blocked = {NULL, "shop", "no file"};
+
+    for (int i = 0; i < N_NODES; i++) {
+        x->at[i].job.has_old_health = true;
         x->at[i].node.jobs.blocked = &blocked;
     }
     expect_everywhere(x, 0, "job-stopped@1!");
@@ -340,6 +386,9 @@ int suite_server_probes(void)
         TEST(a_full_disk_is_an_outage_only_on_the_leader),
         TEST(a_node_is_not_told_to_verify_and_restore_a_damaged_partition),
         TEST(equal_findings_about_a_job_are_one_problem),
+        TEST(an_earlier_edition_fails_only_the_earlier_checks_of_its_own_process),
+        TEST(one_job_of_edition_4_makes_a_problem_of_the_server_an_outage),
+        TEST(a_finding_of_every_node_stays_an_outage_in_an_earlier_edition),
         TEST(a_node_without_a_leader_does_not_alarm_the_others),
         TEST(a_lapsed_lease_is_an_outage_only_while_no_other_node_leads),
         TEST(a_failing_disk_is_named_after_its_node),
