@@ -7,7 +7,8 @@
 // (projections/sinks/feed_cells.c), so an edited row is checked like any other.
 //
 // With `operation_column`, a deletion is appended too, with the columns of the old row. Without it,
-// a deletion is left out: it must neither look like a row, nor be parked and block a table.
+// a deletion is left out: it must neither look like a row, nor be parked and block a table. Before
+// RULE_SINK_CHANGES it is parked, like any other record that is not an object.
 #include "operators/operators.h"
 
 #include <strings.h>
@@ -247,7 +248,8 @@ static int append_open(struct operator *o, struct err *e)
     static const struct sink_renderer renderer = {.address = append_address, .send = append_send};
     int rc = open_columns(o, e);
 
-    ((struct append *)o)->follows_rows = plan_sink_follows_rows(run_plan(o->run), o->node);
+    ((struct append *)o)->follows_rows = plan_sink_syncs_rows(run_plan(o->run), o->node) &&
+                                         plan_sink_follows_rows(run_plan(o->run), o->node);
     return rc == 0 ? sink_changes_open(o, &renderer, e) : rc;
 }
 
@@ -370,10 +372,10 @@ static void postgres_lint(struct plan *p, const struct plan_node *n)
         plan_warn(
             p, n->line,
             "in postgres: each version of a changelog's row is appended to %s, and a deletion "
-            "is left out. Set operation_column to record it. To keep the current rows there, store "
+            "is %s. Set operation_column to record it. To keep the current rows there, store "
             "them with :into(t) and write "
             "t:postgres(\"%s\") (law 4)",
-            t->table, t->sink.name)
+            t->table, plan_sink_syncs_rows(p, n) ? "left out" : "parked", t->sink.name)
             ->is_established = true;
     if (plan_appends_ids(n))
         lint_equal_ids(p, n);

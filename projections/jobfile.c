@@ -41,6 +41,7 @@
 #include "projections/upgrade/sqlite_repair.h"
 #include "projections/upgrade/view_upgrade.h"
 #include "projections/tables/sum_range.h"
+#include "projections/upgrade/file_provenance.h"
 #include "projections/views/view_maintenance.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/base/heap.h"
@@ -48,6 +49,7 @@
 #include "runtime/base/random.h"
 #include "runtime/db/db_disk_simulated.h"
 #include "runtime/db/db_query.h"
+#include "runtime/plan/editions/editions.h"
 
 extern const unsigned char own_image[]; // made by make_empty_job_file.c
 extern const size_t own_image_size;
@@ -360,6 +362,16 @@ static int name_file(const char *path, int rc, struct err *e)
     return err_set(e, rc, "%s (in %s)", reason.text, path);
 }
 
+static int read_edit_rule(struct jobfile *jf, struct err *e)
+{
+    struct provenance stored = {0};
+    int rc = jf->plan == NULL ? provenance_read(jf->db, &stored, e) : 0;
+
+    jf->deliveries.renders_edits =
+        edition_has(jf->plan != NULL ? jf->plan->edition : stored.edition, RULE_SINK_ERRORS);
+    return rc;
+}
+
 static int open_file(struct jobfile *jf, const struct jobfile_options *o, struct origin *from,
                      struct err *e)
 {
@@ -392,6 +404,8 @@ static int open_file(struct jobfile *jf, const struct jobfile_options *o, struct
         rc = sum_range_install(jf->db, e);
     if (rc == 0)
         rc = set_up(jf, o, from, e);
+    if (rc == 0)
+        rc = read_edit_rule(jf, e);
     if (rc == 0)
         rc = deferred_indexes_create(&jf->store, e);
     if (rc == 0)

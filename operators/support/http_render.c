@@ -137,8 +137,9 @@ static int add_header(struct http_renderer *h, const struct plan_field *f, struc
     struct bytes text;
     int rc = eval_text(h, &f->expr, ev, &text, e);
 
-    if (row != ev && (rc == LEAT_ETYPE || rc == LEAT_ELUA ||
-                      (rc == 0 && bytes_is_null(text) && reads_only_fields(&f->expr)))) {
+    if (row != ev && h->gets_changes &&
+        (rc == LEAT_ETYPE || rc == LEAT_ELUA ||
+         (rc == 0 && bytes_is_null(text) && reads_only_fields(&f->expr)))) {
         err_clear(e);
         rc = eval_text(h, &f->expr, row, &text, e);
     }
@@ -352,8 +353,9 @@ static bool has_business_id(struct http_renderer *h, struct event *ev)
 {
     struct bytes id;
 
-    return h->settings->has_id && (!h->op->node->on_changelog || !value_is_nil(&ev->view.root) ||
-                                   find_business_id(h, ev, &id, &(struct err){0}) == 0);
+    return h->settings->has_id &&
+           (!h->op->node->on_changelog || !h->gets_changes || !value_is_nil(&ev->view.root) ||
+            find_business_id(h, ev, &id, &(struct err){0}) == 0);
 }
 
 int http_deliver(struct http_renderer *h, struct event *ev, bool is_derived, struct err *e)
@@ -380,6 +382,7 @@ void http_renderer_init(struct http_renderer *h, struct operator *o)
 {
     const struct plan_http *s = o->node->settings;
     bool has_rule = plan_follows(run_plan(o->run), RULE_HTTP_BODIES);
+    bool gets_changes = plan_sink_syncs_rows(run_plan(o->run), o->node);
     // A retraction is of one row, and others may remain at its path.
     bool path_names_row =
         !o->node->retracts && s->n_parameters > 0 && plan_sink_has_row_key(o->node);
@@ -388,7 +391,8 @@ void http_renderer_init(struct http_renderer *h, struct operator *o)
     *h = (struct http_renderer){
         .op = o,
         .settings = s,
-        .describes_deletions = s->sink.batch <= 1 && (has_rule || !path_names_row),
+        .gets_changes = gets_changes,
+        .describes_deletions = s->sink.batch <= 1 && gets_changes && (has_rule || !path_names_row),
         .keeps_plain = s->sink.batch <= 1 && !plan_http_has_encoding(s) && has_rule};
     h->gets_windows = join_count_window_names(run_plan(o->run), o->node) > 0;
     for (const struct plan_field *f = s->headers; f != NULL && f < s->headers + s->n_headers; f++)

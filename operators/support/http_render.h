@@ -20,6 +20,7 @@ extern const char *const http_methods[];
 struct http_renderer {
     struct operator *op;
     const struct plan_http *settings;
+    bool gets_changes;        // as from plan_sink_syncs_rows
     bool describes_deletions; // whether deletions get the headers for the key and the operation
     bool describes_upserts;   // whether the other requests do
     bool gets_windows;        // whether key_raw may name the row of a window

@@ -161,7 +161,7 @@ static void make_harmless(struct differences *d)
     for (int i = 0; i < d->n; i++) {
         d->items[i].class = UPGRADE_IN_PLACE;
         d->items[i].why = WHY_UNUSED;
-        d->items[i].lacks_expired = false;
+        d->items[i].lacks_expired = d->items[i].is_warning = false;
     }
     d->class = d->n > 0 ? UPGRADE_IN_PLACE : UPGRADE_SAME;
 }

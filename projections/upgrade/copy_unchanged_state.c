@@ -9,6 +9,7 @@
 #include "projections/upgrade/view_upgrade.h"
 #include "projections/state/state_rows.h"
 #include "projections/views/view_changes.h"
+#include "projections/views/view_handover.h"
 #include "runtime/engine/modes/primary_version_position.h"
 #include "runtime/engine/state_blocks.h"
 

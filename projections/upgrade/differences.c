@@ -262,11 +262,11 @@ static void compare_history(struct finding *f, const struct sketch_table *was,
         return;
     if (old == NULL)
         d = (struct difference){UPGRADE_REBUILD,      true,   '+', d.what, d.name, "is new",
-                                "it would begin now", d.line, NULL, false};
+                                "it would begin now", d.line, NULL, false, false};
     else if (new == NULL)
         d = (struct difference){
             UPGRADE_REMOVED, false, '-', d.what, d.name, "is gone", "its versions are deleted",
-            d.line,          NULL,  false};
+            d.line,          NULL,  false, false};
     else
         d.class = UPGRADE_IN_PLACE, d.sign = '~', compare_retention(&d, old, new),
         d.text = arena_printf(f->arena, "%s → %s", old, new);
@@ -455,6 +455,19 @@ void differences_find(const struct sketch *was, const struct sketch *is, struct 
     find_list(&f, &(struct list){"mirrors", "mirror"});
     find_settings(&f);
     find_edition(&f);
+}
+
+void differences_add(struct differences *all, const struct difference *d, struct arena *a)
+{
+    finding_add(&(struct finding){.arena = a, .out = all, .cap = all->n}, d);
+}
+
+struct difference difference_checked(struct difference d, int edition)
+{
+    d.is_warning = !edition_has(edition, RULE_CHANGE_CHECKS);
+    if (d.is_warning)
+        d.class = UPGRADE_FROM_NOW;
+    return d;
 }
 
 const char *upgrade_class_name(enum upgrade_class c)

@@ -43,6 +43,7 @@ struct difference {
     int line;         // the line in the job's source; 0 for something that was removed
     const struct sketch_column *new_column; // set for a column that can be added in place
     bool lacks_expired; // the retention is longer, and what has already expired stays missing
+    bool is_warning;    // under RULE_CHANGE_CHECKS it would have a higher class
 };
 
 struct differences {
@@ -55,6 +56,11 @@ struct differences {
 // Everything in `out` lives in the arena or borrows from the sketchs.
 void differences_find(const struct sketch *was, const struct sketch *is, struct arena *a,
                       struct differences *out);
+
+// Appends a difference, and raises the class of all to its own.
+void differences_add(struct differences *all, const struct difference *d, struct arena *a);
+// Makes a warning of a difference that only RULE_CHANGE_CHECKS refuses, unless the edition has it.
+struct difference difference_checked(struct difference d, int edition);
 
 // The name of a class, such as "in place" or "rebuild".
 const char *upgrade_class_name(enum upgrade_class c);

@@ -313,11 +313,12 @@ static void changed_place(struct finding *f, int old, int i)
          sketch_shared_outputs(f->was, old, f->is, f->arena) ==
              sketch_shared_outputs(f->is, i, f->was, f->arena)))
         return;
-    node_differs(f, is,
-                 (struct difference){.class = UPGRADE_REBUILD,
-                                     .sign = '~',
-                                     .text = "is now at another place",
-                                     .why = "its buffered records would be emitted there"});
+    struct difference d = {.class = UPGRADE_REBUILD,
+                           .sign = '~',
+                           .text = "is now at another place",
+                           .why = "its buffered records would be emitted there"};
+
+    node_differs(f, is, difference_checked(d, f->is->edition));
 }
 
 // --- gone ---
@@ -345,12 +346,15 @@ static void gone_node(struct finding *f, int i)
     struct difference d = {.class = UPGRADE_FROM_NOW, .sign = '-', .text = "is gone", .why = ""};
 
     // --from-now alone must not drop what waits. The queue of a temporal join has no shape.
-    if ((keeper != NULL || n->shape == 0) && may_wait(f, i))
-        node_differs(f, n,
-                     (struct difference){.class = UPGRADE_REMOVED,
-                                         .sign = '-',
-                                         .text = "is gone",
-                                         .why = "what it has yet to emit is deleted"});
+    if ((keeper != NULL || n->shape == 0) && may_wait(f, i)) {
+        struct difference waiting = d;
+
+        waiting.class = UPGRADE_REMOVED;
+        waiting = difference_checked(waiting, f->is->edition);
+        waiting.why = waiting.is_warning ? "what it has yet to emit is lost"
+                                         : "what it has yet to emit is deleted";
+        node_differs(f, n, waiting);
+    }
     if (keeper != NULL)
         feeds_keeper(&d, f, keeper);
     else if (n->shape != 0) {

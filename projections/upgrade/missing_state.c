@@ -56,8 +56,8 @@
 // SQL that tests whether the old version has resumed o.topic after it was recreated or truncated.
 #define WAS_REPLACED                                                                               \
     "EXISTS (SELECT 1 FROM old._leat_numbers WHERE name = '" INPUT_REPLACED_NUMBER "' || o.topic)"
-#define IS_THINNED                                                                                 \
-    HAS_FOUND_FEWER " OR " IS_LATER("compacted expected") " OR " IS_LATER("compacted missed")
+#define IS_COMPACTED IS_LATER("compacted expected") " OR " IS_LATER("compacted missed")
+#define IS_THINNED HAS_FOUND_FEWER " OR " IS_COMPACTED
 // A lost database does not tell which of its topics was replaced.
 #define IS_GONE(file)                                                                              \
     "EXISTS (SELECT 1 FROM " file "._leat_numbers WHERE name = 'gone ' || o.topic"                 \
@@ -333,10 +333,10 @@ static enum input_loss loss_of(struct pair *p, const struct lineage *l, const st
     if (s->postgres.address != NULL) // CDC can snapshot all current rows again
         return any_partition(p, s->topic, "o.last_time NOT NULL") ? LOSS_VERSIONS : LOSS_NONE;
     if (any_partition(p, s->topic, IS_LATER("began") " OR " IS_OTHER_TOPIC) ||
-        any_partition(p, s->topic, IS_GONE("old") " AND " IS_MIGRATED("old")) ||
+        (!l->is_lenient && any_partition(p, s->topic, IS_GONE("old") " AND " IS_MIGRATED("old"))) ||
         any_partition(p, s->topic, WAS_RESUMED("old") " OR " WAS_RESUMED("main")))
         return LOSS_RECORDS;
-    if (any_partition(p, s->topic, IS_THINNED))
+    if (any_partition(p, s->topic, l->is_lenient ? IS_COMPACTED : IS_THINNED))
         return s->changelog ? LOSS_VERSIONS : LOSS_RECORDS;
     return LOSS_NONE;
 }

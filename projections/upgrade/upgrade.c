@@ -336,12 +336,13 @@ static int apply_rows(struct jobfile *jf, const struct sketch *was, const struct
         int old = sketch_find_node(was, is->nodes[i].id);
         const struct plan_node *n = &jf->plan->nodes[i];
         bool is_sink = plan_node_sink(n) != NULL;
+        bool retracts = sketch_retracts(&is->nodes[i]);
 
-        if (!sketch_retracts(&is->nodes[i]) || (old >= 0 && sketch_retracts(&was->nodes[old])))
+        if (retracts == (old >= 0 && sketch_retracts(&was->nodes[old])))
             continue;
         if (is_sink)
             rc = forget_rows(jf, n->id, e);
-        if (rc == 0 && (old >= 0 || (is_sink && may_have_rows(jf, was, n))))
+        if (rc == 0 && retracts && (old >= 0 || (is_sink && may_have_rows(jf, was, n))))
             rc = begins_to_remember(jf, n->id, e);
     }
     return rc;

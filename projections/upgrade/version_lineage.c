@@ -286,7 +286,8 @@ static bool sees_versions(const struct lineage *l, int part)
     const struct plan_node *n = &l->plan->nodes[part];
     if (n->kind == NODE_SOURCE)
         return n->source.needs_old;
-    if (plan_node_has(n, TRAIT_TIMERS) && remembers_records(&l->plan->nodes[part]))
+    if (!l->is_lenient && plan_node_has(n, TRAIT_TIMERS) &&
+        remembers_records(&l->plan->nodes[part]))
         return true;
     return n->kind == NODE_MATCH || uses_db(&l->is.nodes[part], l->arena) ||
            (!n->on_changelog && n->kind != NODE_INTO);

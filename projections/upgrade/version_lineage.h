@@ -32,7 +32,8 @@ struct lineage {
     int n;
     bool *feeds; // an n by n matrix: feeds[i * n + k] means that k depends on i
     bool *changed;
-    bool *needed; // for each operator or table: recomputing the changed ones requires it
+    bool *needed;    // for each operator or table: recomputing the changed ones requires it
+    bool is_lenient; // the losses that hold a switch only under RULE_CHANGE_CHECKS do not count
 };
 
 // Computes the graph and what has changed. The caller sets `plan`, `ddl`, `was`, `is` and `arena`.

@@ -19,6 +19,7 @@
 #include "projections/tables/changes.h"
 #include "projections/tables/hook.h"
 #include "projections/views/version_sorter.h"
+#include "projections/views/view_handover.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
@@ -27,9 +28,6 @@
 
 // The memory of the log. The switch view_small_runs makes it spill to disk in small tests.
 enum { LOG_BYTES = 16 * 1024 * 1024, SMALL_LOG_BYTES = 200 };
-
-#define VIEW_HANDOVER_ID                                                                           \
-    "coalesce((SELECT value FROM _leat_numbers WHERE name = '" VIEW_HANDOVER_NUMBER "'), 0)"
 
 struct view_changes {
     struct version_sorter *log;
@@ -358,7 +356,7 @@ bool view_changes_is_correction(const struct store *s)
     return container_of((uintptr_t)s, struct jobfile, store)->view_changes->is_correction;
 }
 
-static int count_backlog(struct jobfile *jf, struct err *e)
+int view_changes_count_backlog(struct jobfile *jf, struct err *e)
 {
     return db_query_int(jf->db, "SELECT count(*) FROM _leat_view_changes",
                         &jf->view_changes->backlog, e);
@@ -477,7 +475,7 @@ int view_changes_open(struct jobfile *jf, struct err *e)
     struct view_changes *ch = jf->view_changes = heap_zalloc(sizeof *ch);
     ch->log = view_changes_new_sorter(jf, &jf->arena);
     arena_init(&ch->scratch);
-    rc = count_backlog(jf, e);
+    rc = view_changes_count_backlog(jf, e);
     ch->committed_backlog = ch->backlog;
     return rc;
 }

@@ -7,14 +7,11 @@
 
 #include "projections/jobfile_internal.h"
 
-// Earlier releases queued the corrections of a switchover in the backlog. This entry of
-// _leat_numbers has the id of the last one. They must reach only outputs.
-#define VIEW_HANDOVER_NUMBER "view-handover"
-
 struct version_sorter;
 
 // Counts the backlog, after deleting the changes that the plan no longer reads.
 int view_changes_open(struct jobfile *jf, struct err *e) LEAT_CHECKED;
+int view_changes_count_backlog(struct jobfile *jf, struct err *e) LEAT_CHECKED;
 void view_changes_unload(struct jobfile *jf);
 
 // Tests whether the plan has a changes() of the view.

@@ -89,7 +89,8 @@ struct delivery_store_ops {
 
 struct delivery_store {
     const struct delivery_store_ops *ops;
-    int64_t actions; // a count of operator actions, by which the job notices that it must reload
+    int64_t actions;    // a count of operator actions, by which the job notices that it must reload
+    bool renders_edits; // RULE_SINK_ERRORS; an edit may be made while no plan is loaded
 };
 
 #endif

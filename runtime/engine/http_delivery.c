@@ -267,7 +267,7 @@ struct outcome http_outcome(const struct sink_request *r, const struct http_resp
         o.message = arena_printf(a, "%.*s", BYTES_FMT(response->body));
         return o;
     }
-    if (o.kind == OUTCOME_DONE && status / 100 != 2 && r->n > 1)
+    if (o.kind == OUTCOME_DONE && status / 100 != 2 && r->n > 1 && !r->accepts_whole)
         o.kind = OUTCOME_REJECTED; // the status may be about any one of the records
     o.retry_after_ms = response->retry_after_ms;
     o.body = response->body.n > 0 ? response->body : BYTES_LIT("");

@@ -21,7 +21,8 @@ struct store;
 // deliveries stay valid and unchanged, for any thread, until `poll` has returned its outcome.
 struct sink_request {
     const struct delivery *const *items;
-    size_t n; // 1, unless items[0]->batch > 1
+    size_t n;           // 1, unless items[0]->batch > 1
+    bool accepts_whole; // a status in `accept` completes a batch, as before RULE_SINK_ERRORS
 };
 
 enum outcome_kind {

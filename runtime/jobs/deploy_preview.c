@@ -5,9 +5,12 @@
 #include "projections/views/view_row_types.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/trace.h"
 #include "runtime/jobs/rebuild/output_handover.h"
+#include "runtime/jobs/stored_plan.h"
 #include "runtime/jobs/warnings/unfilled_columns.h"
 #include "runtime/plan/editions/edition_notes.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/record/json_put.h"
 #include "runtime/schema/schema_lookup_blocking.h"
 #include "runtime/plan/plan_shard.h"
@@ -31,6 +34,50 @@ struct plan *preview_load(const char *file, const struct script_options *like, s
     struct plan *p;
 
     return script_load(&p, &o, e) == 0 ? p : NULL;
+}
+
+static void mark_sink_keys(const struct plan *p, const char *path, struct jobfile_comparison *c,
+                           struct arena *a)
+{
+    struct err why = {0};
+
+    if (!plan_follows(p, RULE_CHANGE_CHECKS) &&
+        job_versions_check_sink_keys(path, NULL, p, &why) == LEAT_EINVAL)
+        differences_add(&c->differences,
+                        &(struct difference){.class = UPGRADE_FROM_NOW,
+                                             .sign = '~',
+                                             .what = "job",
+                                             .name = "sinks",
+                                             .text = "a key has changed",
+                                             .why = arena_strdup(a, why.text),
+                                             .is_warning = true},
+                        a);
+}
+
+void preview_log_warnings(const struct plan *p, const char *path)
+{
+    struct jobfile_comparison c;
+    struct plan *old = NULL;
+    struct arena a = {0};
+    struct buf text = BUF_EMPTY;
+
+    if (plan_follows(p, RULE_CHANGE_CHECKS) ||
+        stored_plan_load_like(&old, p, path, true, &(struct err){0}) != 0 || old == NULL)
+        return;
+    plan_free(old);
+    if (jobfile_compare(p, path, &a, &c, &(struct err){0}) == 0) {
+        (void)unfilled_columns_mark(p, path, &c, &a);
+        mark_sink_keys(p, path, &c, &a);
+    }
+    for (int i = 0; i < c.differences.n; i++) {
+        if (!c.differences.items[i].is_warning)
+            continue;
+        buf_clear(&text);
+        difference_print(&c.differences.items[i], &text);
+        trace_job(TRACE_WARN, plan_instance(p), "%s", buf_cstr(&text));
+    }
+    buf_deinit(&text);
+    arena_deinit(&a);
 }
 
 int preview_compare(struct preview *o, const char *data_dir, struct err *e)
@@ -61,6 +108,10 @@ int preview_compare(struct preview *o, const char *data_dir, struct err *e)
         (void)unfilled_columns_mark(o->plan, path, &o->c, &o->arena);
     if (rc == 0 && o->versions.there)
         output_handover_mark(o->plan, path, &o->c, &o->arena);
+    if (rc == 0 && o->versions.there)
+        mark_sink_keys(o->plan, path, &o->c, &o->arena);
+    for (int i = 0; rc == 0 && !o->versions.there && i < o->c.differences.n; i++)
+        o->c.differences.items[i].is_warning = false; // a new version recomputes everything
     if (rc == 0) {
         struct buf advice = BUF_EMPTY;
 
@@ -161,6 +212,8 @@ static void difference_json(const struct difference *d, struct buf *out)
     json_put_bool(out, "from_now", d->class < UPGRADE_REBUILD || d->from_now);
     if (d->lacks_expired)
         json_put_bool(out, "lacks_expired", true);
+    if (d->is_warning)
+        json_put_bool(out, "warning", true);
     json_put_int(out, "line", d->line);
     json_put_close(out, '}');
 }

@@ -40,6 +40,10 @@ int preview_compare(struct preview *o, const char *data_dir, struct err *e) LEAT
 // Finds the deleted input records that the job would miss. With an external cluster, the caller
 // must set o->found first.
 int preview_check_inputs(struct preview *o, const char *data_dir, struct err *e) LEAT_CHECKED;
+// Logs the differences that are warnings, before `p` is applied to the database at `path`. That of
+// an output that is not corrected is left to output_handover_open.
+void preview_log_warnings(const struct plan *p, const char *path);
+
 bool preview_same_version(const struct preview *o);
 // Returns whether the job file needs a rebuild, which reads the inputs again from their start.
 bool preview_is_rebuild(const struct preview *o);

@@ -47,6 +47,7 @@
 #include "runtime/jobs/job_shards.h"
 #include "runtime/base/limits.h"
 #include "runtime/db/db.h"
+#include "runtime/jobs/deploy_preview.h"
 
 // --- the read side, from HTTP's threads ---
 
@@ -465,6 +466,9 @@ static int open_to_serve(const struct hosted_job *j, const struct job_host *host
                          .data_dir = host->data_dir,
                          .catalog = host->catalog,
                          .now_ms = clock_wall_ms(clock_system())};
+
+    if (v->there)
+        preview_log_warnings(j->plan, options->path);
     int rc = output_handover_open(store, j->plan, options, host->catalog, e);
 
     h.store = *store;
@@ -549,7 +553,7 @@ void hosted_job_answers(struct hosted_job *j, const char *data_dir)
 {
     struct err lack = {0};
 
-    if (input_gaps_of_build(data_dir, j->plan, j->standin->version, &lack) != 0)
+    if (input_gaps_of_build(data_dir, j->plan, j->standin->version, false, &lack) != 0)
         trace_job(TRACE_WARN, plan_instance(j->plan), "version %d: %s", j->plan->version,
                   lack.text);
     trace_job(TRACE_INFO, plan_instance(j->plan),

@@ -17,6 +17,8 @@
 #include "runtime/plan/sinks/plan_sink_keys.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/engine/store.h"
+#include "runtime/jobs/rebuild/handover.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_postgres_validation.h"
 
 static int look_at(const char *data_dir, const struct plan *p, int version, struct job_versions *v,
@@ -134,8 +136,10 @@ int job_versions_check_sinks(const char *data_dir, const struct plan *p,
 {
     char *path = job_version_path(data_dir, plan_instance(p), v->runs != 0 ? v->runs : p->version);
     int rc = sink_queues_check_plan(path, p, e);
+    bool is_checked = v->runs == 0 || v->runs == p->version ? plan_follows(p, RULE_CHANGE_CHECKS)
+                                                            : handover_is_checked(p, path);
 
-    if (rc == 0 && !fail_switch("sink_no_key_check"))
+    if (rc == 0 && is_checked && !fail_switch("sink_no_key_check"))
         rc = job_versions_check_sink_keys(path, NULL, p, e);
     heap_free(path);
     return rc;

@@ -66,14 +66,6 @@ static bool reads_changes(const struct plan *p)
     return false;
 }
 
-static bool retracts_requests(const struct plan *p)
-{
-    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
-        if (plan_node_http(n) != NULL && n->retracts)
-            return true;
-    return false;
-}
-
 // The wrong results of the releases without editions, which every edition corrects.
 static const struct correction {
     bool before_laws; // only the releases up to JOB_FORMAT_BEFORE_LAWS had the fault
@@ -98,9 +90,6 @@ static const struct correction {
      "have wrong keys (see `leat docs upgrading`)"},
     {false, has_mirrors, "a mirror that may have kept deleted rows is resynced"},
     {false, has_mirrors, "a deletion that would cascade into the application's rows is parked"},
-    {false, retracts_requests,
-     ":http sends the body null for a changelog's row that leaves a filter or a path; to send "
-     "only events, see `leat docs upgrading`"},
     {false, has_commands, "only an admin token can choose ctx.user"},
 };
 

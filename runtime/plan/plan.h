@@ -104,7 +104,8 @@ struct plan_postgres {
     bool polls;           // the table is read by queries, not by replication
     struct value columns; // maps standard outbox column names to the actual names; may be MISSING
     enum plan_children children;
-    bool money_as_dollars; // the job lacks RULE_MONEY_AMOUNTS; set by plan_finish
+    bool money_as_dollars;  // the job lacks RULE_MONEY_AMOUNTS; set by plan_finish
+    bool rekeys_as_changes; // the job lacks RULE_CAPTURED_KEYS; set by plan_finish
     // The following settings are those of from.table.
     struct value selected;    // the sorted names of the only columns that are read, or MISSING
     bool changes_only;        // the rows that the table has when it is first read yield no records
@@ -435,6 +436,7 @@ struct plan_errors {
     bool hold_constant_keys;
     bool chooses_constant_keys; // the job has set hold_constant_keys, to either value
     bool chooses_limit;         // the job has set `limit`
+    bool limits_deliveries;     // parked deliveries count towards it; set by plan_finish
     int64_t limit;
     int line;
 };

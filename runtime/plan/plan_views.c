@@ -7,6 +7,7 @@
 
 #include <strings.h>
 
+#include "runtime/base/heap.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_shard.h"
@@ -205,4 +206,26 @@ bool plan_node_only_forwards(const struct plan *p, int node)
         return false;
     return is_output(n) || is_view_changes(p, n) || n->kind == NODE_BY ||
            plan_node_has(n, TRAIT_STATELESS) || (plan_node_has(n, TRAIT_LOOKS_UP) && n->shape == 0);
+}
+
+const struct plan_node *plan_uncorrected_output(const struct plan *p)
+{
+    enum { CORRECTED = 1, UNCORRECTED = 2 };
+    uint8_t *gets = heap_zalloc((size_t)p->n_nodes + 1); // the changes that leave each node
+    const struct plan_node *found = NULL;
+
+    for (int i = 0; i < p->n_nodes && found == NULL; i++) {
+        const struct plan_node *n = &p->nodes[i];
+
+        for (int k = 0; k < n->n_inputs; k++)
+            gets[i] |= gets[n->inputs[k].node];
+        if (is_view_changes(p, n))
+            gets[i] = CORRECTED;
+        else if (gets[i] != 0 && !plan_node_only_forwards(p, i))
+            gets[i] = UNCORRECTED;
+        if (is_output(n) && (gets[i] & UNCORRECTED) != 0)
+            found = n;
+    }
+    heap_free(gets);
+    return found;
 }

@@ -31,6 +31,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/storage/retention_holds.h"
+#include "runtime/plan/editions/editions.h"
 
 enum { HURRY_MS = 2, HURRIES_PER_TICK = 250, PRUNE_MS = 60 * 1000 };
 
@@ -79,7 +80,7 @@ static bool replaces_at_once(const struct plan *p, const struct job_versions *v)
 static bool escapes_hold(const struct server *s, const struct plan *p, const struct job_versions *v,
                          const struct job_roles *roles)
 {
-    if (!replaces_at_once(p, v))
+    if (!replaces_at_once(p, v) || !plan_follows(p, RULE_CHANGE_CHECKS))
         return false;
     return s->switch_order == SWITCH_AS_STORED ? roles->held == p->version
                                                : s->switch_order == SWITCH_HOLD;

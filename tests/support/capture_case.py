@@ -31,8 +31,11 @@ class CaptureCase(unittest.TestCase):
         self.server.args.append(self.server.file("copy.lua", ""))
         self.addCleanup(self.server.close)
 
-    def start(self, body: str, version: int = 1) -> None:
-        self.server.file("copy.lua", JOB % (version, self.slot) + body)
+    def start(self, body: str, version: int = 1, edition: int = 0) -> None:
+        head = JOB % (version, self.slot)
+        if edition:
+            head = head.replace("version =", f"edition = {edition}, version =", 1)
+        self.server.file("copy.lua", head + body)
         self.server.start()
 
     def rows(self, query: str) -> Any:

@@ -250,6 +250,9 @@ static void print_reloaded(struct api_client *r)
                         api_client_text(r, d, "text"));
         if (json_get_flag(d, "lacks_expired", &r->arena))
             terminal_printf(stdout, "    %s\n", api_client_text(r, d, "why"));
+        if (json_get_flag(d, "warning", &r->arena))
+            terminal_printf(stderr, "warning: %s %s: %s\n", api_client_text(r, d, "what"),
+                            api_client_text(r, d, "name"), api_client_text(r, d, "why"));
     }
     if (api_client_text(r, &r->root, "rebuild")[0] != 0)
         terminal_printf(

@@ -153,6 +153,8 @@ static void print_versions(struct api_client *r, struct value rebuild)
                         number(r, r->root, "runs"));
     else
         terminal_printf(stdout, "%s: %s\n", name, api_client_text(r, &rebuild, "sentence"));
+    if (api_client_text(r, &rebuild, "warning")[0] != 0)
+        terminal_printf(stderr, "warning: %s\n", api_client_text(r, &rebuild, "warning"));
     print_comparison(r, rebuild);
     for (size_t i = 0; i < kept.n; i++)
         terminal_printf(stdout, "  version %lld is kept until %s\n",

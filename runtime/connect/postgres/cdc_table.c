@@ -432,7 +432,8 @@ static int visit_baseline(struct pg_table *t, int64_t from, int64_t to, int64_t 
 
 int cdc_snapshot_change_key(struct pg_table *t, int64_t time_ms, struct err *e)
 {
-    if (t->baseline == NULL || !t->plan->postgres.changes_only || t->snapshot.is_first)
+    if (t->baseline == NULL || !t->plan->postgres.changes_only || t->snapshot.is_first ||
+        t->plan->postgres.rekeys_as_changes)
         return 0;
     int rc = visit_baseline(t, 1, t->snapshot.baseline_first, time_ms, move_row, e);
 

@@ -32,8 +32,8 @@ static int check_edit(const struct parked_row *letter, const struct delivery *x,
 }
 
 // Returns what the job must render for the retry of an HTTP delivery with this value.
-static enum render_scope scope_of(const struct delivery *x, struct bytes value,
-                                  enum render_scope asked, struct arena *a)
+static enum render_scope scope_of(const struct delivery_store *q, const struct delivery *x,
+                                  struct bytes value, enum render_scope asked, struct arena *a)
 {
     struct delivery_record record;
     bool has_record = delivery_record_read(x, a, &record);
@@ -42,10 +42,37 @@ static enum render_scope scope_of(const struct delivery *x, struct bytes value,
         return (enum render_scope)(-x->next_at);
     if (asked != RENDER_NONE || bytes_eq(value, record.parts[RECORD_VALUE]))
         return asked;
+    struct bytes headers = http_options_of(x).headers;
+    // An encoded body and leat's own headers need the renderer in every edition.
     bool is_only_body =
-        !has_record && x->batch <= 1 && !http_has_own_path(x) && http_options_of(x).headers.n == 0;
+        q->renders_edits
+            ? !has_record && x->batch <= 1 && !http_has_own_path(x) && headers.n == 0
+            : bytes_eq(x->body, record.parts[RECORD_VALUE]) && headers.n == http_job_headers(x).n;
 
     return is_only_body ? RENDER_NONE : RENDER_PARKED;
+}
+
+// Gives the delivery another body, and stores that as the value of its record, which may be NULL.
+static int replace_body(struct delivery_store *q, struct delivery *x, struct bytes body,
+                        struct delivery_record *record, struct arena *a, struct err *e)
+{
+    int64_t size = delivery_size(x);
+    int rc = delivery_id_load(e);
+
+    if (rc != 0)
+        return rc;
+    delivery_id_derive(x->id, body); // receivers remember a rejection by its id
+    x->body = body;
+    if (record != NULL) {
+        struct buf options = BUF_EMPTY, scratch = BUF_EMPTY;
+
+        record->parts[RECORD_VALUE] = body;
+        buf_append_bytes(&options, delivery_request_options(x));
+        delivery_record_write(record, body, &scratch, &options);
+        x->options = arena_move(a, &options);
+        buf_deinit(&scratch);
+    }
+    return q->ops->count(q, x->sink, 0, delivery_size(x) - size, e);
 }
 
 static int retry(struct delivery_store *q, const struct parked_row *letter, struct delivery *x,
@@ -68,18 +95,16 @@ static int retry(struct delivery_store *q, const struct parked_row *letter, stru
                        "record %lld is being retried, and its request may have arrived: wait for "
                        "the outcome",
                        (long long)letter->id);
-    enum render_scope scope = rc == 1 ? scope_of(x, body, asked, a) : RENDER_NONE;
+    enum render_scope scope = rc == 1 ? scope_of(q, x, body, asked, a) : RENDER_NONE;
     bool is_only_body = rc == 0 ? !x->mirror : delivery_request_options(x).n == x->options.n;
+    struct delivery_record record;
+    bool edits_record = rc == 1 && scope == RENDER_NONE && delivery_record_read(x, a, &record) &&
+                        !bytes_eq(body, record.parts[RECORD_VALUE]);
 
-    // Receivers remember a rejection by its id.
-    if (scope == RENDER_NONE && is_only_body && !bytes_eq(body, x->body)) {
-        rc = delivery_id_load(e);
-        if (rc == 0)
-            rc = q->ops->count(q, x->sink, 0, (int64_t)body.n - (int64_t)x->body.n, e);
+    if (scope == RENDER_NONE && (is_only_body || edits_record) && !bytes_eq(body, x->body)) {
+        rc = replace_body(q, x, body, edits_record ? &record : NULL, a, e);
         if (rc != 0)
             return rc;
-        delivery_id_derive(x->id, body);
-        x->body = body;
     }
     x->parked = scope != RENDER_NONE;
     x->next_at = -(int64_t)scope;

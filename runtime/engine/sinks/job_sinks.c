@@ -18,6 +18,7 @@
 #include "runtime/engine/sinks/delivery_render.h"
 #include "runtime/engine/sinks/delivery_reply.h"
 #include "runtime/engine/sinks/sink_queue.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
@@ -345,7 +346,7 @@ static bool may_send(const struct job *j, const struct sink_queue *q)
 
     return j->sinks->rest_at == INT64_MAX && !j->sinks->unread && !q->stale &&
            q->row.paused[0] == 0 && q->scheduler.result_bytes < RESULT_BYTES_MAX &&
-           (q->scheduler.n_parks == 0 || !j->plan->errors.chooses_limit ||
+           (q->scheduler.n_parks == 0 || !j->plan->errors.limits_deliveries ||
             parked < j->plan->errors.limit);
 }
 
@@ -406,13 +407,14 @@ static void collect(struct job *j, struct sink_queue *q)
 // Submits all that may be sent now, and returns whether there was anything.
 static bool submit(struct job *j, struct sink_queue *q)
 {
-    const struct sink_request *r;
+    struct sink_request *r;
     struct err why;
     bool any = false;
 
     q->refused = false;
     while (!q->refused && (r = scheduler_next(&q->scheduler, j->ran)) != NULL) {
         err_clear(&why);
+        r->accepts_whole = !plan_follows(j->plan, RULE_SINK_ERRORS);
 
         int rc = q->sink->ops->submit(q->sink, r, &why);
         q->refused = rc == LEAT_EAGAIN;

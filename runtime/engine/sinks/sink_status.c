@@ -48,12 +48,12 @@ bool job_sinks_are_full(const struct job *j, struct err *why)
 }
 
 // The parked keys of a sink take no memory, and the queue's limits bound them. They therefore
-// stop the other keys only if the job asks for that.
+// stop the other keys only if the job asks for that, or lacks RULE_SINK_ERRORS.
 int64_t job_sinks_parked(const struct job *j)
 {
     int64_t n = 0;
 
-    for (size_t i = 0; limits_apply(j) && j->plan->errors.chooses_limit && i < j->sinks->n; i++)
+    for (size_t i = 0; limits_apply(j) && j->plan->errors.limits_deliveries && i < j->sinks->n; i++)
         n += j->sinks->queues[i].row.parked;
     return n;
 }

@@ -170,7 +170,7 @@ static void put_sinks(struct buf *out, const struct preview *o)
     if (o->start == VERSION_BESIDE && plan_has_sinks(o->plan))
         buf_printf(out, " Its sinks take over the queues, and get no history.\n");
     for (const struct plan_node *n = NULL; (n = plan_next_sink(o->plan, n)) != NULL;)
-        if (o->start == VERSION_BESIDE &&
+        if (o->start == VERSION_BESIDE && plan_corrects_outputs(o->plan, o->plan->edition) &&
             plan_keys_destination(o->plan, false, plan_node_sink(n)->name))
             buf_printf(out,
                        " The switch sends sink %s the stored rows that differ, or all of them if "
@@ -210,6 +210,12 @@ void preview_notes(const struct preview *o, struct buf *out)
         return;
     if (o->upgrade.n == 0 && o->plan->edition_origin == EDITION_STORED)
         buf_printf(out, "note: job %s keeps edition %d\n", o->plan->job, o->plan->edition);
+    for (int i = 0; i < o->c.differences.n; i++)
+        if (o->c.differences.items[i].is_warning) {
+            buf_append_str(out, "warning: ");
+            difference_print(&o->c.differences.items[i], out);
+            buf_append_byte(out, '\n');
+        }
     for (const struct edition_note *n = edition_notes(o->plan, &a); n != NULL; n = n->next)
         buf_printf(out, "%s: %s\n", n->is_warning ? "warning" : "note", n->text);
     arena_deinit(&a);

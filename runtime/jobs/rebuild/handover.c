@@ -2,6 +2,8 @@
 #include "runtime/jobs/rebuild/handover.h"
 
 #include "projections/sinks/sink_handover.h"
+#include "projections/upgrade/file_provenance.h"
+#include "projections/views/view_handover.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
@@ -9,7 +11,10 @@
 #include "runtime/datadir/job_path.h"
 #include "runtime/jobs/hosted_job.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
+#include "runtime/plan/changelogs/keyed_outputs.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/plan/plan_views.h"
 
 static struct buf *add_objection(struct buf *all)
 {
@@ -21,6 +26,27 @@ static struct output_handover outputs_of(const struct handover *h)
 {
     return (struct output_handover){h->plan,   h->old_path,    h->catalog,
                                     h->now_ms, h->corrections, h->old_plan};
+}
+
+static int edition_at(const char *path)
+{
+    struct provenance stored;
+
+    return provenance_of_file(path, &stored, &(struct err){0}) == 0 ? stored.edition : 0;
+}
+
+bool handover_is_checked(const struct plan *p, const char *old_path)
+{
+    return plan_change_follows(p, edition_at(old_path), RULE_CHANGE_CHECKS);
+}
+
+static int queue_difference(const struct output_handover *outputs, struct store *s, struct err *e)
+{
+    int rc = output_handover_queue(outputs, s, e);
+
+    if (rc != 0 || plan_corrects_outputs(outputs->plan, edition_at(outputs->old_path)))
+        return rc;
+    return view_handover(s, outputs->old_path, outputs->now, e);
 }
 
 static void add_stale_outputs(const struct handover *h, struct buf *out)
@@ -67,19 +93,9 @@ static void add_differing_outputs(const struct handover *h, const struct handove
                    h->from, f->own_input);
 }
 
-void handover_objections(const struct handover *h, const struct handover_findings *f,
-                         struct buf *out)
+// Appends the findings that hold a switch only under RULE_CHANGE_CHECKS.
+static void add_risks(const struct handover *h, const struct handover_findings *f, struct buf *out)
 {
-    long long parked = f->report->newly_parked;
-    struct err lack = {0};
-
-    buf_clear(out);
-    if (f->hold)
-        buf_printf(add_objection(out), "it is held on request, and its tables are in %s",
-                   h->new_path);
-    if (!h->back && input_gaps_of_build(h->data_dir, h->plan, h->from, &lack) != 0)
-        buf_printf(add_objection(out), "%s%s", lack.text,
-                   has_ticks(h->plan) ? ". A new version gets no past ticks of `every`" : "");
     if (h->back && f->report->missed_ticks_line != 0)
         buf_printf(add_objection(out),
                    "it has missed ticks of `every` on line %lld while version %d ran, and they are "
@@ -113,17 +129,72 @@ void handover_objections(const struct handover *h, const struct handover_finding
                    "may be repeated or lost (first retry or skip it with `leat dlq`)",
                    h->from, f->report->partly_run);
     add_stale_outputs(h, out);
+}
+
+static void add_unskipped(const struct handover *h, const struct handover_findings *f,
+                          struct buf *out)
+{
+    if (f->report->unskipped > 0)
+        buf_printf(add_objection(out),
+                   "it has processed %lld record%s that version %d had blocked and a user had "
+                   "skipped (unless retention or compaction came first)",
+                   COUNTED(f->report->unskipped), h->from);
+}
+
+static bool add_input_gaps(const struct handover *h, bool is_lenient, struct buf *out)
+{
+    struct err lack = {0};
+
+    if (h->back || input_gaps_of_build(h->data_dir, h->plan, h->from, is_lenient, &lack) == 0)
+        return false;
+    buf_printf(add_objection(out), "%s%s", lack.text,
+               has_ticks(h->plan) ? ". A new version gets no past ticks of `every`" : "");
+    return true;
+}
+
+// Without RULE_CHANGE_CHECKS, the job's form alone decides about uncompared outputs.
+static void add_uncompared_outputs(const struct handover *h, struct buf *out)
+{
+    const struct plan_node *output =
+        plan_corrects_outputs(h->plan, h->plan->edition) ? NULL : plan_uncorrected_output(h->plan);
+
+    if (plan_is_sharded(h->plan) && plan_has_outputs(h->plan))
+        buf_append_str(add_objection(out), "the outputs of a job with shards are not compared");
+    if (output != NULL)
+        buf_printf(add_objection(out),
+                   "the output on line %d gets the changes of a materialized view through state, a "
+                   "table or ctx.db, so it is neither compared nor corrected",
+                   output->line);
+}
+
+void handover_objections(const struct handover *h, const struct handover_findings *f,
+                         struct buf *out)
+{
+    long long parked = f->report->newly_parked;
+    bool is_checked = handover_is_checked(h->plan, h->old_path);
+    struct buf *risks = is_checked ? out : h->warnings;
+    struct err why = {0};
+
+    buf_clear(out);
+    buf_clear(h->warnings);
+    if (f->hold)
+        buf_printf(add_objection(out), "it is held on request, and its tables are in %s",
+                   h->new_path);
+    if (!add_input_gaps(h, !is_checked, out) && !is_checked)
+        (void)add_input_gaps(h, false, risks);
+    if (!is_checked)
+        add_uncompared_outputs(h, out);
+    if (!is_checked &&
+        job_versions_check_sink_keys(h->old_path, h->old_plan, h->plan, &why) == LEAT_EINVAL)
+        buf_append_str(add_objection(risks), why.text);
+    add_risks(h, f, risks);
     add_differing_outputs(h, f, out);
     if (f->tables != NULL)
         buf_append_str(add_objection(out), f->tables);
     if (parked > 0)
         buf_printf(add_objection(out), "it has parked %lld record%s that version %d has not (%s)",
                    parked, parked == 1 ? "" : "s", h->from, f->report->first_parked);
-    if (f->report->unskipped > 0)
-        buf_printf(add_objection(out),
-                   "it has processed %lld record%s that version %d had blocked and a user had "
-                   "skipped (unless retention or compaction came first)",
-                   COUNTED(f->report->unskipped), h->from);
+    add_unskipped(h, f, risks);
     if (f->status->compacted_why[0] != 0)
         buf_append_str(add_objection(out), f->status->compacted_why);
     if (h->back && f->status->lost_columns[0] != 0)
@@ -144,13 +215,16 @@ int handover_perform(const struct handover *h, struct job *job, struct err *e)
     int rc = sink_handover(h->store, h->old_path, h->now_ms, e);
 
     if (rc == 0)
-        rc = output_handover_queue(&outputs, h->store, e);
+        rc = queue_difference(&outputs, h->store, e);
     if (rc == 0)
         rc = shadow_host_take_commands(h->shadow, job, e);
     if (rc == 0 && (rc = failpoint("switch_copied")) != 0)
         (void)err_set(e, rc, "failpoint switch_copied");
     if (rc == 0 && !h->back)
         missing_state_warn(h->plan, h->new_path, h->old_path);
+    if (rc == 0 && h->warnings->n > 0)
+        trace_job(TRACE_WARN, plan_instance(h->plan), "version %d takes over, although %.*s",
+                  h->plan->version, BYTES_FMT(buf_bytes(h->warnings)));
     return rc;
 }
 
@@ -185,7 +259,7 @@ int handover_at_once(const struct handover *h, const struct job_versions *v, str
         return 0;
     char *path = job_version_path(h->data_dir, plan_instance(h->plan), v->runs);
     outputs.old_path = path;
-    int rc = output_handover_queue(&outputs, h->store, e);
+    int rc = queue_difference(&outputs, h->store, e);
 
     heap_free(path);
     if (rc == 0 || hosted_job_passing(rc))

@@ -24,6 +24,7 @@ struct handover {
     int64_t now_ms;                          // the wall clock
     struct catalog *catalog;                 // the schema registry, or NULL
     struct corrections_summary *corrections; // gets what keyed outputs are sent; may be NULL
+    struct buf *warnings; // the objections that the edition waives, joined by "; "
 };
 
 // What was found while the new version caught up.
@@ -35,7 +36,10 @@ struct handover_findings {
     const char *tables;              // as from table_comparison_objection, or NULL
 };
 
-// Replaces `out` with the reasons why the handover needs a user's approval, joined by "; ".
+// Tests whether RULE_CHANGE_CHECKS applies to a handover from the database at `old_path` to `p`.
+bool handover_is_checked(const struct plan *p, const char *old_path);
+// Replaces `out` with the reasons why the handover needs a user's approval, joined by "; ". Also
+// replaces h->warnings, which handover_perform logs.
 void handover_objections(const struct handover *h, const struct handover_findings *f,
                          struct buf *out);
 // Fills h->corrections without changing anything, if that is cheap.

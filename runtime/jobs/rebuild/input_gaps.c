@@ -33,6 +33,7 @@ static int classify_parts(struct input_gaps *s, const struct files *f, const str
     struct lineage l;
     int rc = missing_state_lineage(&l, p, f->old, a, e);
 
+    l.is_lenient = s->is_lenient;
     if (rc == 0 && f->built != NULL)
         rc = missing_state_find(&l, f->built, f->old, &s->lacks, e);
     if (rc != 0)
@@ -187,11 +188,12 @@ static int refuse(const struct input_gaps *s, struct err *why)
     return rc;
 }
 
-int input_gaps_of_build(const char *data_dir, const struct plan *p, int from, struct err *why)
+int input_gaps_of_build(const char *data_dir, const struct plan *p, int from, bool is_lenient,
+                        struct err *why)
 {
     struct files f = {job_version_path(data_dir, plan_instance(p), from),
                       job_version_path(data_dir, plan_instance(p), p->version)};
-    struct input_gaps s = {.from = from};
+    struct input_gaps s = {.from = from, .is_lenient = is_lenient};
     struct arena a = {0};
 
     int rc = classify_parts(&s, &f, p, &a, why);

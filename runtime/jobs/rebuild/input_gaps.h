@@ -25,6 +25,7 @@ struct input_gaps_part {
 };
 
 struct input_gaps {
+    bool is_lenient;               // as in struct lineage
     int from;                      // the number of the job's old version
     struct input_gaps_part *parts; // the tables and state that cannot be recomputed
     int n;
@@ -40,7 +41,7 @@ void input_gaps_json(const struct input_gaps *s, struct buf *out);
 
 // Returns LEAT_ESTOPPED if the rebuilt version lacks data that version `from` has; a user must then
 // approve the switchover. The cost is independent of the table sizes.
-int input_gaps_of_build(const char *data_dir, const struct plan *p, int from,
+int input_gaps_of_build(const char *data_dir, const struct plan *p, int from, bool is_lenient,
                         struct err *why) LEAT_CHECKED;
 
 // The tables and state of a job version that are computed from incomplete input.

@@ -30,6 +30,7 @@
 #include "runtime/jobs/rebuild/sink_gaps.h"
 #include "runtime/jobs/stored_plan.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/backfill_plan.h"
 #include "runtime/plan/sinks/plan_sink_changes.h"
@@ -644,7 +645,7 @@ void output_handover_preview(const struct output_handover *h, const char *new_pa
 
 static int refusal(const struct plan *p, struct keyed_change *c, struct err *e)
 {
-    if (c->stale.n == 0)
+    if (c->stale.n == 0 || !plan_follows(p, RULE_CHANGE_CHECKS))
         return 0;
     return err_set(e, LEAT_EINVAL,
                    "%s:%d: %s. Write to a new destination, or accept it with --from-now", p->file,
@@ -682,25 +683,22 @@ int output_handover_refuse(const struct plan *p, const char *path, struct err *e
 void output_handover_mark(const struct plan *p, const char *path, struct jobfile_comparison *c,
                           struct arena *a)
 {
-    struct differences *all = &c->differences;
     struct keyed_change change = change_of_file(p, path);
 
     if (change.stale.n > 0) {
         const struct plan_node *n = &p->nodes[change.stale_node];
-        struct difference *items = arena_alloc(a, ((size_t)all->n + 1) * sizeof *items);
+        struct difference d = difference_checked(
+            (struct difference){.class = UPGRADE_REBUILD,
+                                .from_now = true,
+                                .sign = '~',
+                                .what = "operator",
+                                .name = n->id,
+                                .text = "its output cannot be corrected in place",
+                                .why = arena_strdup(a, buf_cstr(&change.stale)),
+                                .line = n->line},
+            p->edition);
 
-        for (int i = 0; i < all->n; i++)
-            items[i] = all->items[i];
-        items[all->n++] = (struct difference){.class = UPGRADE_REBUILD,
-                                              .from_now = true,
-                                              .sign = '~',
-                                              .what = "operator",
-                                              .name = n->id,
-                                              .text = "its output cannot be corrected in place",
-                                              .why = arena_strdup(a, buf_cstr(&change.stale)),
-                                              .line = n->line};
-        all->items = items;
-        all->class = all->class > UPGRADE_REBUILD ? all->class : UPGRADE_REBUILD;
+        differences_add(&c->differences, &d, a);
     }
     keyed_change_deinit(&change);
 }
@@ -711,7 +709,7 @@ static int refuse_failures(const struct differ *d, struct err *e)
     int rc = 0;
 
     add_failures(d, &why);
-    if (d->refuses && why.n > 0)
+    if (d->refuses && why.n > 0 && plan_follows(d->config.plan, RULE_CHANGE_CHECKS))
         rc = err_set(e, LEAT_EINVAL, "%s: this change needs --from-now: %s", d->config.plan->file,
                      buf_cstr(&why));
     buf_deinit(&why);

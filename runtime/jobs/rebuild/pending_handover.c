@@ -597,7 +597,7 @@ static enum pending_fate fate_of(const struct pending_handover *h, const struct 
         return FATE_CONTINUES;
     if (r->in_old == ITEM_MUTED)
         return FATE_MUTED;
-    if (horizons_is_ahead(&s->horizons, &r->item))
+    if (horizons_is_ahead(&s->horizons, &r->item) || !(s->is_certain || h->config.is_checked))
         return FATE_CONTINUES;
     return !s->has_changed || (r->item.kind != PENDING_RECORD &&
                                old_timers_lack(&h->old_timers, s->old_id,

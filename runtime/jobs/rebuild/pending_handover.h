@@ -13,6 +13,7 @@
 //
 // Muting is an objection too, unless the old version is known to have had the item. An item with a
 // debt (projections/shadow_pending_items.h) is never muted or lost, and is PUBLISHED if fired.
+// Without RULE_CHANGE_CHECKS an objection is only a warning, so such an item CONTINUES instead.
 //
 // Windows and the unmatched records of joins are decided by time (pending_horizons.h). An
 // unmatched record that the old version has paired is muted by name. The records in a buffer that
@@ -72,6 +73,7 @@ struct pending_handover_config {
     struct db *old_db;
     const int64_t *old_now; // the wall-clock time of the old version's last step
     struct parked_work *parked;
+    bool is_checked; // whether RULE_CHANGE_CHECKS applies
     // Tests whether the old version has yet to run the record that caused this row at that node of
     // the new version, or for -1 at any node.
     bool (*is_unprocessed)(void *arg, int node, const struct outbox_row *r);

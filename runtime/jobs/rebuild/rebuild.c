@@ -41,6 +41,7 @@ struct rebuild {
     struct err obstacle;            // why the last switchover attempt was abandoned
     struct err old_no_space;        // the full disk that the old version waits for; code 0: none
     struct buf objections;          // why the switchover needs a user's approval
+    struct buf warnings;            // the objections that the job's edition waives
     struct table_comparison *check; // compares the two versions' tables, or NULL
     struct buf own_input;           // a topic that the job writes with changed code, and also reads
     struct corrections_summary corrections; // what the switchover sends to keyed outputs
@@ -54,6 +55,7 @@ struct rebuild {
     struct switch_report report;
     struct buf tables;    // the last comparison of the tables, as a JSON array
     struct buf corrected; // a copy of corrections.json
+    struct buf warning;   // a copy of `warnings`
 };
 
 bool rebuild_needs_pause(const struct plan *p)
@@ -157,6 +159,9 @@ static void update_status(struct rebuild *r)
         buf_printf(&r->sentence, " (%s)", buf_cstr(&r->corrections.text));
         buf_printf(&r->corrected, "[%s]", buf_cstr(&r->corrections.json));
     }
+    buf_clear(&r->warning);
+    if (r->switched || strcmp(r->state, "held") == 0)
+        buf_append_bytes(&r->warning, buf_bytes(&r->warnings));
     r->resumable = r->status.awaits_resume && !r->old_paused ? r->next : NULL;
     if (r->old_paused && !r->switched && strcmp(r->state, "building") != 0)
         buf_printf(&r->sentence, ". Version %d reads nothing meanwhile; `leat %s %s` resumes it",
@@ -235,6 +240,8 @@ void rebuild_write(struct rebuild *r, bool whole, struct buf *json)
         json_put_int(json, "lag", r->lag);
         if (r->corrected.n > 0)
             json_put_raw(json, "corrections", buf_bytes(&r->corrected));
+        if (r->warning.n > 0)
+            json_put_bytes(json, "warning", buf_bytes(&r->warning));
         if (r->has_report)
             write_report(r, whole, json);
         buf_append_byte(json, '}');
@@ -258,6 +265,7 @@ static struct handover handover_of(struct rebuild *r)
         .shadow = r->next->understudy,
         .catalog = r->host.catalog,
         .corrections = &r->corrections,
+        .warnings = &r->warnings,
         .now_ms = clock_wall_ms(clock_system())};
 }
 
@@ -420,9 +428,15 @@ static bool check_tables(struct rebuild *r)
         drop_check(r);
         return false;
     }
-    if (r->check == NULL)
-        r->check =
-            table_comparison_start(r->host.data_dir, plan_of(r), r->from, r->next->vanished.notes);
+    if (r->check == NULL) {
+        char *old = job_version_path(r->host.data_dir, plan_instance(plan_of(r)), r->from);
+
+        // Otherwise a changed schema explains the difference, and the job has logged the fields.
+        r->check = table_comparison_start(
+            r->host.data_dir, plan_of(r), r->from,
+            handover_is_checked(plan_of(r), old) ? r->next->vanished.notes : NULL);
+        heap_free(old);
+    }
     if (table_comparison_is_running(r->check))
         return true;
     pthread_mutex_lock(&r->lock);
@@ -622,6 +636,8 @@ void rebuild_free(struct rebuild *r)
     rebuild_suspend(r);
     hosted_job_release(r->wanted);
     buf_deinit(&r->objections);
+    buf_deinit(&r->warnings);
+    buf_deinit(&r->warning);
     buf_deinit(&r->own_input);
     buf_deinit(&r->tables);
     buf_deinit(&r->corrected);

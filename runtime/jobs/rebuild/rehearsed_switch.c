@@ -135,7 +135,8 @@ static int deploy(struct driver_handover *d, struct handover *h, struct err *e)
         rc = job_versions_look(h->data_dir, h->plan, &v, e);
     if (rc == 0)
         rc = job_versions_check_sinks(h->data_dir, h->plan, &v, e);
-    if (rc == 0) // the database of a test may have no stored code
+    // The database of a test may have no stored code.
+    if (rc == 0 && handover_is_checked(h->plan, h->old_path))
         rc = job_versions_check_sink_keys(h->old_path, h->old_plan, h->plan, e);
     if (rc != 0)
         return rc;
@@ -154,7 +155,9 @@ static int deploy(struct driver_handover *d, struct handover *h, struct err *e)
 int rehearsed_switch(struct driver_handover *d, struct err *e)
 {
     const struct plan *p = d->job.plan;
+    struct buf warnings = BUF_EMPTY;
     struct handover h = {.plan = p,
+                         .warnings = &warnings,
                          .from = d->running.plan->version,
                          .old_plan = d->running.plan,
                          .back = d->back,
@@ -182,6 +185,7 @@ int rehearsed_switch(struct driver_handover *d, struct err *e)
         heap_free(h.old_path);
         heap_free(new_path);
     }
+    buf_deinit(&warnings);
     arena_deinit(&a);
     return rc < 0 ? rc : 0;
 }

@@ -26,6 +26,7 @@
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/output/routed_topics.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
@@ -48,6 +49,7 @@ struct shadow_host {
     struct version_changes changes; // in `arena`
     struct arena arena;
     bool is_from_start;   // the version is neither migrated nor rolled back to
+    bool corrects;        // as from plan_corrects_outputs
     bool is_unchanged;    // no operator has been edited, added or removed
     bool is_incomparable; // the code is unchanged, but other code has written some outputs
     struct pending_handover *pending;
@@ -197,8 +199,11 @@ static int keep_if_owed(struct shadow_host *u, int dest, const struct outbox_row
         pending_log_owner(u->shadow.log, topic_is_sink(r->topic), i);
     int kinds = kinds_of(u, dest, r);
     // A row that an item has changed may change again before the switchover, which corrects it.
-    bool is_of_item = owner != NULL && !(kinds & OUTPUT_LETTERS) &&
-                      !((kinds & OUTPUT_ROWS) && test_destination(u, r, plan_corrects_destination));
+    // Without corrections, that change is left out, so that it cannot overwrite a later one.
+    bool is_of_item =
+        owner != NULL && !(kinds & OUTPUT_LETTERS) &&
+        !((kinds & OUTPUT_ROWS) &&
+          test_destination(u, r, u->corrects ? plan_corrects_destination : plan_keys_destination));
 
     if (is_owed(u, dest, r, is_of_item)) {
         u->owes_parked = true;
@@ -627,6 +632,7 @@ static int find_changes(struct shadow_host *u, struct err *e)
         rc = old.state.number_get(&old.state, OTHER_OUTPUTS_NUMBER, &has_others, e);
     if (rc < 0)
         return rc;
+    u->corrects = plan_corrects_outputs(u->plan, c->lineage.was.edition);
     u->is_unchanged = c->lineage.was.n_nodes == u->plan->n_nodes;
     for (int i = 0; i < u->plan->n_nodes; i++)
         u->is_unchanged = u->is_unchanged && !c->is_edited[i];
@@ -649,6 +655,8 @@ static int open_pending(struct shadow_host *u, struct err *e)
                                         .parked = &u->parked,
                                         .is_unprocessed = is_unprocessed,
                                         .arg = u};
+
+    c.is_checked = plan_change_follows(u->plan, u->changes.lineage.was.edition, RULE_CHANGE_CHECKS);
     int rc = pending_handover_open(u->pending, &c, e);
 
     u->shadow.watched = pending_handover_watched(u->pending);

@@ -122,9 +122,11 @@ const struct difference *unfilled_columns_mark(const struct plan *p, const char 
         if (d->new_column == NULL || d->class != UPGRADE_IN_PLACE ||
             !would_stay_unfilled(p, d, spool_path, a))
             continue;
-        d->class = all->class = UPGRADE_REBUILD;
+        d->class = UPGRADE_REBUILD;
         d->from_now = true;
         d->why = "captured rows already have values for it, which existing rows would not get";
+        *d = difference_checked(*d, p->edition);
+        all->class = all->class > d->class ? all->class : d->class;
         first = first != NULL ? first : d;
     }
     return first;
@@ -140,7 +142,7 @@ int unfilled_columns_refuse(const struct plan *p, const char *path, struct err *
     arena_init(&a);
     int rc = jobfile_compare(p, path, &a, &c, e);
     const struct difference *d = rc == 0 ? unfilled_columns_mark(p, path, &c, &a) : NULL;
-    if (d != NULL)
+    if (d != NULL && !d->is_warning)
         rc = err_set(e, LEAT_EINVAL,
                      "table %s: the new column %s would not be filled in existing rows, although "
                      "the captured table has values for it. Set version = %d to rebuild the job, "

@@ -5,11 +5,13 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/plan_fingerprint.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_views.h"
 #include "runtime/plan/sinks/plan_http_settings.h"
+#include "runtime/plan/sinks/plan_sink_changes.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/plan/sinks/topic_pattern.h"
 
@@ -123,6 +125,15 @@ bool plan_has_keyed_outputs(const struct plan *p)
         any = any || is_keyed_output(&s, i);
     heap_free(s.flows);
     return any;
+}
+
+bool plan_corrects_outputs(const struct plan *p, int from_edition)
+{
+    bool corrects = plan_change_follows(p, from_edition, RULE_OUTPUT_CORRECTIONS);
+
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes && !corrects; n++)
+        corrects = plan_is_table_changelog(n) || plan_sink_asks_for_changes(p, n);
+    return corrects;
 }
 
 bool *plan_event_outputs(const struct plan *p)
@@ -313,9 +324,17 @@ static void decide(struct keyed_change *c, const struct side sides[2], int node,
         return;
     if (in_place && why == NULL && (changed ? is.retract : is.store_records))
         why = "only a new version of the job can recompute what it remembers of each row";
-    if (changed && was.flow.keyed && (why != NULL || was.flow.unlisted != NULL))
-        note_stale(c, &sides[1], node, why != NULL ? why : was.flow.unlisted);
-    if (why != NULL)
+    const char *stale = why != NULL ? why : was.flow.unlisted;
+    // Only the later edition makes the sink remember its rows.
+    bool was_untracked = !changed && why == NULL && stale != NULL;
+
+    if (was_untracked ? plan_sink_rows_can_leave(output)
+                      : changed && was.flow.keyed && stale != NULL)
+        note_stale(c, &sides[1], node,
+                   c->corrects ? stale : "outputs are corrected only from edition 4 on");
+    if (changed && was.flow.keyed && !c->corrects)
+        c->gaps[node] = GAP_STALE_ROWS;
+    if (why != NULL || was_untracked || !c->corrects)
         return;
     c->any = true;
     c->continues[node] = was.flow.keyed;
@@ -345,6 +364,7 @@ void keyed_change_find(struct keyed_change *c, const struct plan *before, const 
     *c = (struct keyed_change){.before = heap_zalloc((size_t)before->n_nodes + 1),
                                .after = heap_zalloc((size_t)after->n_nodes + 1),
                                .continues = heap_zalloc((size_t)after->n_nodes + 1)};
+    c->corrects = plan_corrects_outputs(after, in_place ? after->edition : before->edition);
     c->gaps = heap_zalloc(((size_t)after->n_nodes + 1) * sizeof *c->gaps);
     sides[0].listed = c->before;
     sides[1].listed = c->after;

@@ -18,12 +18,17 @@ struct keyed_change {
     enum output_gap *gaps; // by node of the later plan
     bool *before, *after;  // by node of each plan: whether the listing of the outputs runs it
     bool *continues;       // by node of the later plan: whether the earlier one has its destination
+    bool corrects;         // as from plan_corrects_outputs; otherwise no output is listed
     bool any;              // whether any output is listed
     struct buf stale;      // a sentence about the outputs that cannot be corrected, or empty
     int stale_node;        // the first of those, in the later plan
 };
 
 bool plan_has_keyed_outputs(const struct plan *p);
+// Tests whether a change to `p` from a plan of that edition corrects the keyed outputs. A job that
+// uses changelog(), or a sink that asks for changes, needs that in every edition. Otherwise only
+// the rows of views are compared (projections/views/view_handover.h).
+bool plan_corrects_outputs(const struct plan *p, int from_edition);
 // Tests whether the node is an `http` with the option `id`.
 bool plan_node_has_business_id(const struct plan_node *n);
 // Tests whether the node is an output that writes the topic or the sink of this name.

@@ -97,7 +97,7 @@ static bool needs_retraction(const struct plan *p, const struct plan_node *n)
         return n->kind == NODE_AGGREGATE || n->row_effects != 0;
     if (n->kind == NODE_TO)
         return n->row_effects != 0 || n->to.has_key || n->to.has_route;
-    return plan_sink_retracts(p, n);
+    return plan_sink_syncs_rows(p, n) && plan_sink_needs_retractions(p, n);
 }
 
 static int reads_old(void *arg, struct plan_expr *x)

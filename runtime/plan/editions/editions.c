@@ -88,8 +88,8 @@ static uint64_t rules_of_node(const struct plan_node *n)
             rules |= RULE_BIT(RULE_NULLS);
     if (n->kind != NODE_SOURCE && writes_text_as_protobuf_bytes(n))
         rules |= RULE_BIT(RULE_TEXT_AS_BYTES);
-    if (n->retracts && plan_sink_has_row_key(n))
-        rules |= RULE_BIT(RULE_SINK_CHANGES);
+    if (n->kind == NODE_SOURCE && n->source.changelog && n->source.postgres.changes_only)
+        rules |= RULE_BIT(RULE_CAPTURED_KEYS);
     if (n->shape != 0)
         rules |= RULE_BIT(RULE_ROW_HOLDS);
     return rules;
@@ -135,6 +135,21 @@ static int line_of_http_form(const struct plan *p, enum language_rule rule)
 
         if (s != NULL && s->sink.batch <= 1 &&
             (plan_follows(p, rule) || (!plan_http_has_encoding(s) && gets_plain_records(p, n))))
+            return n->line;
+    }
+    return 0;
+}
+
+// The headers of rows only add to a request, so they do not count.
+static int line_of_sink_changes(const struct plan *p, enum language_rule rule)
+{
+    (void)rule;
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        bool retracts = n->on_changelog && plan_sink_needs_retractions(p, n);
+
+        if (plan_sink_asks_for_changes(p, n)
+                ? retracts && plan_sink_has_row_key(n)
+                : retracts || (plan_postgres_append(n) != NULL && plan_sink_follows_rows(p, n)))
             return n->line;
     }
     return 0;
@@ -481,14 +496,30 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
                           "the record is the body, and every request has its key in Leat-Key", true,
                           line_of_http_form},
     [RULE_SINK_CHANGES] = {"sink-changes", 4,
-                           "the `key` of :http only orders a changelog's rows, so a key that a row "
-                           "leaves is not deleted",
-                           "it identifies them, as that of :to does", true, line_of_node},
+                           "a sink gets no deletion when a changelog's row leaves a filter, a path "
+                           "or a `key`, and an append parks a deletion",
+                           "it gets the changes that :to publishes", true, line_of_sink_changes},
+    // The next three apply to an event and not to the code, so no job gets a note.
+    [RULE_SINK_ERRORS] = {"sink-errors", 4,
+                          "an edit changes only a request's body, `accept` completes a whole "
+                          "batch, and parked deliveries count towards the default limit",
+                          "each concerns only its own delivery", false, line_unknown},
+    [RULE_OUTPUT_CORRECTIONS] = {"output-corrections", 4,
+                                 "a changed job sends only the difference of a view's rows",
+                                 "all outputs that get rows are corrected", false, line_unknown},
+    [RULE_CHANGE_CHECKS] = {"change-checks", 4,
+                            "a change that may lose or repeat outputs gets a warning",
+                            "it waits for approval", false, line_unknown},
+    [RULE_CAPTURED_KEYS] = {"captured-keys", 4,
+                            "a from.table with from = \"latest\" gives all rows once its table has "
+                            "another primary key",
+                            "unchanged rows still give no record", false, line_of_node},
     [RULE_UNPACKED_ANY] = {"unpacked-any", 4, "Protobuf's Any has only type_url and value",
                            "it also has its decoded message, as `unpacked`", false, line_of_node},
     [RULE_EXACT_TARGETS] = {"exact-targets", 4,
-                            "a PostgreSQL table that may lose or rewrite rows gets a warning",
-                            "it is refused, or those rows are parked", false,
+                            "a PostgreSQL table that may lose or rewrite rows gets a warning, and "
+                            "an exception in a trigger stalls the sink",
+                            "the table is refused, or those rows are parked", false,
                             line_of_postgres_target},
     // It only moves the ends of commits, which a replay must find again, so no job gets a note.
     [RULE_STEADY_EXPIRY] = {"steady-expiry", 4, "a commit ends after 500 expired rows",
@@ -543,6 +574,11 @@ bool edition_has(int edition, enum language_rule rule)
 bool plan_follows(const struct plan *p, enum language_rule rule)
 {
     return edition_has(p->edition, rule);
+}
+
+bool plan_change_follows(const struct plan *p, int from_edition, enum language_rule rule)
+{
+    return plan_follows(p, rule) || edition_has(from_edition, rule);
 }
 
 bool plan_holds_rows(const struct plan *p)
@@ -655,11 +691,13 @@ int plan_pass_edition(struct plan *p, struct err *e)
     if (p->errors.hold_constant_keys && p->errors.park != PARK_KEY)
         return plan_reject(p, p->line, e,
                            "errors: hold_constant_keys needs park = \"key\", or no `park`");
+    p->errors.limits_deliveries = p->errors.chooses_limit || !plan_follows(p, RULE_SINK_ERRORS);
     for (int i = 0; i < p->n_nodes; i++) {
         if (p->nodes[i].kind != NODE_SOURCE)
             continue;
         p->nodes[i].source.times_as_ms = !plan_follows(p, RULE_TIME_NOTATION);
         p->nodes[i].source.postgres.money_as_dollars = !plan_follows(p, RULE_MONEY_AMOUNTS);
+        p->nodes[i].source.postgres.rekeys_as_changes = !plan_follows(p, RULE_CAPTURED_KEYS);
     }
     return 0;
 }

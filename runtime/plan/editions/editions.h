@@ -37,6 +37,10 @@ enum language_rule {
     RULE_UNIQUE_CONFLICTS,
     RULE_HTTP_BODIES,
     RULE_SINK_CHANGES,
+    RULE_SINK_ERRORS,
+    RULE_OUTPUT_CORRECTIONS,
+    RULE_CHANGE_CHECKS,
+    RULE_CAPTURED_KEYS,
     RULE_UNPACKED_ANY,
     RULE_EXACT_TARGETS,
     RULE_STEADY_EXPIRY,
@@ -72,6 +76,8 @@ extern const struct edition_rule edition_rules[EDITION_RULES];
 
 bool edition_has(int edition, enum language_rule rule);
 bool plan_follows(const struct plan *p, enum language_rule rule);
+// Returns whether a switch or rollback to `p` has the rule. It does if either version has it.
+bool plan_change_follows(const struct plan *p, int from_edition, enum language_rule rule);
 // Returns whether RULE_ROW_HOLDS applies. Entities and deadlines are newer than that rule, and need
 // it in every edition.
 bool plan_holds_rows(const struct plan *p);

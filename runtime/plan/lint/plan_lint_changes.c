@@ -20,6 +20,7 @@
 #include "runtime/plan/plan_columns.h"
 #include "runtime/plan/plan_names.h"
 #include "runtime/plan/plan_passes.h"
+#include "runtime/plan/sinks/plan_sink_changes.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
 // What has happened to the changes that reach a node. All is NULL if none do.
@@ -502,9 +503,9 @@ static void lint_append(struct plan *p, const struct plan_node *n, const struct 
 {
     if (has_deletions(f) && changes_may_delete(p, f->changes))
         plan_warn(p, n->line,
-                  "in %s: each change is appended, and the deletion of a row is left out. Set "
+                  "in %s: each change is appended, and the deletion of a row is %s. Set "
                   "operation_column to record it, or mirror a table instead (law 4)",
-                  plan_node_word(n));
+                  plan_node_word(n), plan_sink_syncs_rows(p, n) ? "left out" : "parked");
 }
 
 // Returns a key column of the changed table that the copy's primary key lacks, or BYTES_NULL.

@@ -191,8 +191,10 @@ void backfill_plan_advise(const struct plan *before, const struct plan *after, b
             continue;
         for (const struct backfill_source *s = b.sources; s < b.sources + b.n; s++) {
             bool is_new = in_place && s->table >= 0 && plan_table_find(before, s->name) < 0;
+            bool is_handed_over = !in_place && !change.corrects && s->table >= 0 &&
+                                  after->tables[s->table].select != NULL;
 
-            if (!is_new && lacks_rows(before, after, s, &a))
+            if (!is_new && !is_handed_over && lacks_rows(before, after, s, &a))
                 buf_printf(out,
                            "%ssink %s does not get the existing rows of %s: `leat outbox backfill "
                            "%s %s --table %s` sends them",

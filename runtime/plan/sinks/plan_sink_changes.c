@@ -102,7 +102,23 @@ bool plan_sink_rekeys(const struct plan *p, const struct plan_node *n)
     return plan_sink_has_row_key(n) && plan_follows(p, RULE_SINK_CHANGES);
 }
 
-bool plan_sink_retracts(const struct plan *p, const struct plan_node *n)
+bool plan_sink_asks_for_changes(const struct plan *p, const struct plan_node *n)
+{
+    const struct postgres_target *append = plan_postgres_append(n);
+
+    if (plan_node_sink(n) == NULL)
+        return false;
+    return (append != NULL && append->operation_column != NULL) ||
+           (plan_node_http(n) != NULL && plan_node_http(n)->sends_delete) ||
+           plan_table_changelog_of(p, n) != NULL;
+}
+
+bool plan_sink_syncs_rows(const struct plan *p, const struct plan_node *n)
+{
+    return plan_follows(p, RULE_SINK_CHANGES) || plan_sink_asks_for_changes(p, n);
+}
+
+bool plan_sink_needs_retractions(const struct plan *p, const struct plan_node *n)
 {
     const struct plan_http *h = plan_node_http(n);
 
@@ -301,6 +317,8 @@ void plan_lint_sink_changes(struct plan *p, const struct plan_node *n)
     bool sends_rows =
         n->on_changelog && find_upstream(p, n, (struct wanted){.reads_old = true}) == NULL;
 
+    if (!plan_sink_syncs_rows(p, n)) // the note about the edition covers it
+        return;
     if (n->retracts && !orders_paths(p, n, h))
         plan_warn(p, n->line, "in http: " UNORDERED_PATHS " (law 4)", h->sink.name);
     else if (n->retracts && h->n_parameters > 1)

@@ -18,8 +18,13 @@
     "a receiver that keeps rows may now be stale: remove deleted rows there, and send the others " \
     "with `leat outbox backfill`, or produce them again"
 
-// Tests whether the node is a sink that gets a changelog and needs retraction state for it.
-bool plan_sink_retracts(const struct plan *p, const struct plan_node *n);
+// Tests whether the node is a sink with `deletions`, `operation_column` or a table's changelog().
+// Those are no older than RULE_SINK_CHANGES, and need retractions in every edition.
+bool plan_sink_asks_for_changes(const struct plan *p, const struct plan_node *n);
+// Tests whether a sink gets the changes of rows. Otherwise it gets only the records that reach it.
+bool plan_sink_syncs_rows(const struct plan *p, const struct plan_node *n);
+// Tests whether a node on a changelog is a sink that needs retraction state to get its changes.
+bool plan_sink_needs_retractions(const struct plan *p, const struct plan_node *n);
 // Tests whether the node is an `http` whose computed `key` is all that a receiver can identify a
 // row by: the path has no parameters, or has that key. RULE_SINK_CHANGES makes it the address.
 bool plan_sink_has_row_key(const struct plan_node *n);

@@ -111,7 +111,7 @@ class Revisions(Case):
         follower = self.cluster.followers()[0]
         code = job_code(2, "2 * n")
         follower.file("sums.lua", code.replace(
-            "version = 2", 'version = 2, rebuild = { outputs = "publish" }'))
+            "version = 2", 'version = 2, edition = 4, rebuild = { outputs = "publish" }'))
         refusal = self.command(follower, "switch", "sums", "--hold", code=1)
         self.assertIn("cannot be held", refusal.err)
         leader.kill()

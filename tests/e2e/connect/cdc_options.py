@@ -186,7 +186,7 @@ class Options(CaptureCase):
     def test_latest_does_not_take_another_key_for_a_change(self) -> None:
         self.app.sql("""create table t (id int primary key, code int not null, n int);
                         insert into t values (1, 2, 0), (2, 1, 0), (3, 13, 0), (4, 14, 0)""")
-        self.start('rows("t", { from = "latest" }) :to "out"')
+        self.start('rows("t", { from = "latest" }) :to "out"', edition=4)
         self.await_stream()
         rekey = "alter table t drop constraint t_pkey, add primary key (%s)"
         self.app.sql(f"""delete from t where id = 3; update t set n = 1 where id = 4;
@@ -206,11 +206,20 @@ class Options(CaptureCase):
     def test_latest_deletes_a_duplicate_of_another_key(self) -> None:
         self.app.sql("""create table t (id int primary key, code int not null);
                         insert into t values (1, 7), (2, 7)""")
-        self.start('rows("t", { from = "latest" }) :to "out"')
+        self.start('rows("t", { from = "latest" }) :to "out"', edition=4)
         self.await_stream()
         self.app.sql("""delete from t where id = 1;
                         alter table t drop constraint t_pkey, add primary key (code)""")
         self.expect_records(("7", {"id": 2, "code": 7}), ("2", None), ("1", None))
+
+    def test_latest_takes_another_key_for_a_change_without_the_rule(self) -> None:
+        """The rule is captured-keys."""
+        self.app.sql("""create table t (id int primary key, code int not null);
+                        insert into t values (1, 7)""")
+        self.start('rows("t", { from = "latest" }) :to "out"')
+        self.await_stream()
+        self.app.sql("alter table t drop constraint t_pkey, add primary key (code)")
+        self.expect_records(("7", {"id": 1, "code": 7}), ("1", None))
 
     def test_latest_does_not_take_a_wider_list_for_a_change(self) -> None:
         self.app.sql(LOGINS)

@@ -231,8 +231,9 @@ class Types(unittest.TestCase):
         self.expect("select a, b from t", (None, None))
 
     def test_a_new_column_is_added_in_place_unless_rows_have_values(self) -> None:
-        def write(columns: str, version: int = 1) -> str:
-            head = (HEAD % self.app.one("select current_database()")).replace("= 1", f"= {version}")
+        def write(columns: str, version: int = 1, edition: int = 4) -> str:
+            head = (HEAD % self.app.one("select current_database()")).replace(
+                "= 1", f"= {version}, edition = {edition}")
             return self.server.file(
                 "j.lua", f'{head}rows "t" :into(table "t" "id integer primary key{columns}")')
 
@@ -246,6 +247,9 @@ class Types(unittest.TestCase):
         self.server.start()
         self.expect("select a, b from t where id = 1", (None, "it's"))
         self.server.terminate()
+        file = write(harmless + ", c integer", edition=3)
+        self.assertRegex(" ".join(leat("plan", file, "--data", self.server.data).err.split()),
+                         "warning: table t: .* already have values")
         file = write(harmless + ", c integer")
         shown = leat("plan", file, "--data", self.server.data, code=None).out
         self.assertIn("already have values", " ".join(shown.split()))

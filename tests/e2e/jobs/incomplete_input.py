@@ -224,8 +224,11 @@ class RecreatedTopic(unittest.TestCase):
 class RemovedFromTheMiddle(unittest.TestCase):
     """Each version changes the table, so the comparison of tables would explain any difference."""
 
+    edition = 4
+
     def save(self, version, more=""):
-        return self.server.file("j.lua", f'job "j" {{ version = {version}, {more} }} {self.source}'
+        head = f'job "j" {{ version = {version}, edition = {self.edition}, {more} }}'
+        return self.server.file("j.lua", f'{head} {self.source}'
                                 f' :by "type" :aggregate {{ n = sum "{version}" }} :into "t"')
 
     def start(self, source, n_records):
@@ -260,6 +263,11 @@ class RemovedFromTheMiddle(unittest.TestCase):
             app.execute("delete from outbox where seq = ?", [deleted])
             self.switch(2, 0, more)
             self.assertEqual(self.server.trace().count("may lack records"), bool(deleted), more)
+
+    def test_before_edition_4_it_is_a_warning(self):
+        self.edition = 3
+        self.start_outbox([1, 2, 3]).execute("delete from outbox where seq = 2")
+        self.assertIn("warning: records that version 1 has read were deleted", self.switch(2, 0))
 
     def test_a_kept_outbox(self):
         app = self.start_outbox([1, 2, 4])

@@ -42,7 +42,7 @@ class Case(unittest.TestCase):
         self.server.start()
 
     def save(self, version: int, body: str, options: str = "commit = { bytes = 1 }") -> str:
-        head = f'job "j" {{ version = {version}, {options} }}\n'
+        head = f'job "j" {{ version = {version}, edition = 4, {options} }}\n'
         return str(self.server.file("j.lua", head + body))
 
     def leat(self, *args: str, code: int | None = 0) -> str:

@@ -75,7 +75,8 @@ class Case(unittest.TestCase):
         if "entity" not in stream:
             stream = stream if "local s =" in stream else f"local s = {stream}"
             stream += '\ns:to "out"\n' + ('s:http "crm"' if self.sink else "")
-        head = f'job "j" {{ version = {version}, {self.options} }}\n'
+        edition = "" if "edition" in self.options else "edition = 4, "
+        head = f'job "j" {{ version = {version}, {edition}{self.options} }}\n'
         return self.server.file("j.lua", head + stream + '\nfrom "other" :to "copy"\n')
 
     def leat(self, *args, code=0):

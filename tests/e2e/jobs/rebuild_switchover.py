@@ -466,7 +466,7 @@ class ActionsWithTwoSources(Case):
     WINDOW = ':window { size = "1ms" } :aggregate { n = count() } :final()'
 
     def begin(self, body: str, errors: str, *parked: int) -> None:
-        self.code = (body, f"errors = {{ {errors} }}")
+        self.code = (body, f"edition = 4, errors = {{ {errors} }}")
         self.server = Server("--topic", "in=1", "--topic", "other=1")
         self.server.args.append(self.save(1, *self.code))
         self.enterContext(self.server)

@@ -129,9 +129,11 @@ class Check(Files):
                  s:to "copy" s%s"""
         for edition, rest, is_warned in ((4, ':http("h", { key = "city" })', True),
                                          (3, ':http("h", { key = "city" })', False),
-                                         (3, ':http("h", { key = "city", path = "/:city" })', True),
+                                         (4, ':http("h", { key = "city", path = "/:city" })', True),
                                          (4, ':http("h", { key = "k" })', False),
-                                         (3, ':by "city" :http "h"', True)):
+                                         (3, ':by "city" :http("h", { deletions = "DELETE" })',
+                                          True),
+                                         (3, ':by "city" :http "h"', False)):
             out = " ".join(self.leat("check", job % (edition, rest)).out.split())
             self.assertEqual("one shard may delete" in out, is_warned, rest)
 

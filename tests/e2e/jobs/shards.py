@@ -134,6 +134,8 @@ class OnAnyBackend(Fixture):
         sent = self.send(records(0, 1))
         self.wait_for_outputs(sent)
         self.save(job(2))
+        self.assertEqual(self.command("switch", "sums", code=4).out.count("not compared\n"), 3)
+        self.save(job(2).replace("version = 2", "version = 2, edition = 4"))
         held = self.command("switch", "sums", "--hold", code=4).out
         self.assertEqual(held.count("held on request"), 3)
         self.assertEqual(self.command("switch", "sums").out.count("has taken over"), 3)
@@ -265,7 +267,7 @@ class Deploying(Fixture):
         self.command("switch", "sums", code=4)
         server.request("POST", "/v1/jobs/sums/switch?shard=1", {"accept": True})
         until(server.trace, lambda: [j["version"] for j in self.shards()] == [2, 3, 2])
-        self.command("rollback", "sums")
+        self.command("rollback", "sums", "--accept")
         self.assertEqual([j["version"] for j in self.shards()], [2, 2, 2])
 
     def test_compaction_waits_for_a_shard_that_has_stopped(self):

@@ -133,7 +133,7 @@ class LostColumns(unittest.TestCase):
     def rename(self, operators: str, command: str = "switch",
                *flags: str, proto: str = PROTO, fields: bytes = b"\x12\x01A") -> tuple[Server, str]:
         """Renames a field of a running job's source. Returns the output of the deployment."""
-        job = 'job "j" { version = %d }\nfrom "in" { proto = "o.proto" } ' + operators
+        job = 'job "j" { version = %d, edition = 4 }\nfrom "in" { proto = "o.proto" } ' + operators
         server = Server("--topic", "in=1")
         server.file("o.proto", proto)
         server.file("out.proto", proto)
@@ -187,7 +187,7 @@ class LostColumns(unittest.TestCase):
 
     def test_the_warning_lasts_while_the_job_uses_the_field(self) -> None:
         into = ':into(table "t" "id integer primary key, number text")'
-        job = 'job "j" { version = %d }\nfrom "in" { proto = "o.proto" } %s'
+        job = 'job "j" { version = %d, edition = 4 }\nfrom "in" { proto = "o.proto" } %s'
         for command in ("switch", "--accept"), ("reload", "--from-now"):
             with self.subTest(command):
                 server, said = self.rename(into, *command)

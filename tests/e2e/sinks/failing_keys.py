@@ -47,7 +47,8 @@ class Case(unittest.TestCase):
         self.server = Server("--topic", "in=1", settings=settings, command="run",
                              env={"LEAT_FAIL": fail})
         self.addCleanup(self.server.close)
-        self.server.args.append(self.server.file("j.lua", 'job "j" from "in" :http "crm"'))
+        job = 'job "j" { edition = 4 } from "in" :http "crm"'
+        self.server.args.append(self.server.file("j.lua", job))
         self.server.start()
 
     def send(self, numbers):

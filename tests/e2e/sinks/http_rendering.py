@@ -127,7 +127,7 @@ class Rendering(unittest.TestCase):
         self.assertIn("check both addresses", self.s.trace())
 
     def test_backfilled_rows_of_shards_are_rendered(self):
-        head = 'job "j" { version = %d, shards = "by key" }'
+        head = 'job "j" { version = %d, edition = 4, shards = "by key" }'
         code = """local t = table "t" [[ k text primary key ]] from "in" :into(t)
             t:changes() :http("web", { path = "/:k", headers = { V = "%d" } })"""
         self.start(code % 1, args=("--topic", "in=2", "--shards", "j=2"), head=head)
@@ -147,9 +147,11 @@ class Rendering(unittest.TestCase):
         # The change of the code sends each row too, behind the one of the backfill.
         self.assertCountEqual([r.json["k"] for r in self.web.wait_accepted(18)[6:]], "abcdef" * 2)
 
-    def test_edition_3_discloses_keys_only_for_rows_and_deletions(self):
+    def test_edition_3_discloses_keys_only_for_a_changelog_of_a_table(self):
         self.start("""from "events" :http("web", { path = "/events" })
-            local s = from "in" { changelog = true }
+            local t = table "t" [[ k text primary key, "to" text ]]
+            from "in" { changelog = true } :into(t)
+            local s = t:changelog()
             s:http("web", { path = "/rows" })
             s:http("web", { path = "/private", headers = { ["Leat-Key"] = "nil" } })
             s:http("web", { path = "/batch", batch = 2 })
@@ -160,7 +162,7 @@ class Rendering(unittest.TestCase):
             self.s.produce(topic, {"k": "a", "to": "x"}, key="k")
             self.web.wait(4)
             self.s.leat("produce", topic, "--delete", "a")
-        for path, keys in ("events", "-a"), ("rows", "aa"), ("private", "--"), ("named", "xx"):
+        for path, keys in ("events", "--"), ("rows", "aa"), ("private", "--"), ("named", "xx"):
             pair = self.web.wait(2, f"/canary/{path}")
             self.assertEqual("".join(r.headers.get("leat-key", "-") for r in pair), keys, path)
         self.assertEqual((pair[1].headers["to"], pair[1].headers["op"]), ("t-x", "delete"))

@@ -52,7 +52,8 @@ class ManyParked(unittest.TestCase):
     def check(self, sink, operator, fix, received):
         def save(version):
             return self.server.file("j.lua",
-                                    f'job "j" {{ version = {version} }} from "in" {operator}')
+                                    f'job "j" {{ version = {version}, edition = 4 }}'
+                                    f' from "in" {operator}')
 
         self.server = Server("--topic", "in=1", command="run",
                              settings=f"return {{ sinks = {{ s = {{ {sink} }} }} }}")

@@ -152,16 +152,6 @@ class Tables(TableCase):
         self.server.drained("j")
         self.expect("table t", (1, "ok"))
 
-    def test_a_trigger_that_is_added_to_a_partition_parks_the_rows_that_it_skips(self) -> None:
-        self.start(MIRROR, PARTITIONED)
-        self.send(put(1))
-        self.expect("select id from t", 1)
-        self.db.sql(trigger("before insert or update on low", MEDDLES))
-        for n, v in enumerate(("skip", "skip", "key", "raise", "busy"), 1):
-            self.send(put(n, v), *(put(100 * n + i) for i in range(100)))
-            self.expect("select v, count(*) from t group by v", ("ok", 100 * n + 1))
-            self.assertIn("has skipped", self.server.letters("j", n)[0][1])
-
     def test_a_rewritten_row_of_a_mirror_is_stored_and_is_drift(self) -> None:
         self.start(MIRROR, TABLE + trigger("before insert on t", MEDDLES) + """create rule soft
             as on delete to t do instead update t set v = 'gone' where id = old.id""")
@@ -182,29 +172,35 @@ class Tables(TableCase):
         self.expect("select v, (select count(*) from child) from only t", ("other", 200))
         self.assertIn("(meddle, route)", self.server.trace())
 
-    def test_a_resync_parks_forbidden_deletions_and_their_retry_spares_a_new_row(self) -> None:
-        for declared, stored, keys in (
-                ("integer", "numeric(6,2)", [1, 2, 3]), ("any", "text", [1, 2, 3]),
-                ("any", "jsonb", [1, 2, 3]),
-                ("time", "timestamptz", [f"2026-01-0{i}T00:00:00Z" for i in (1, 2, 3)])):
-            self.start(MIRROR.replace("id integer primary key, v text",
-                                      f"id {declared}, v text, primary key (v, id)")
-                       .replace(', delete = t:delete "id"', ""),
-                       f"create table t (id {stored}, v text, n serial unique, unique (id, v));"
-                       "create table refs (n int references t (n));"
-                       + "".join(f"insert into t values ('{key}', 'ok');" for key in keys)
-                       + "insert into refs values (1), (2)")
-            self.server.waits("j", "has rows")
-            self.server.accept("j")
-            self.expect("select n from t order by 1", 1, 2)
-            self.server.letters("j", 2)
-            self.assertNotIn("extra", self.server.run("outbox", "repair", "j", "bi", "--yes").out)
-            self.send(put(0) | {"id": keys[0]}, put(0, "new") | {"id": keys[0]})
-            self.expect("select count(*) from t", 3)
-            self.db.sql("delete from refs")
-            self.retry_all()
-            self.server.drained("j")
-            self.expect("select n from t where v = 'ok'", 1)
+    def test_an_exception_in_a_trigger_stalls_the_sink_and_parks_nothing(self) -> None:
+        for job in MIRROR, APPEND:
+            self.start(job, TABLE + trigger("before insert on t", MEDDLES))
+            self.send_at_once(put(1, "raise"), put(2))
+            self.reports("rejects a row")
+            self.db.sql("drop trigger meddle on t")
+            self.expect("select id from t order by id", 1, 2)
+            self.server.letters("j", 0)
+
+    def test_a_skipped_row_of_a_mirror_is_parked(self) -> None:
+        self.start(MIRROR, TABLE + trigger("before insert on t", MEDDLES))
+        self.send_at_once(put(1, "skip"), put(2))
+        self.expect("select id from t", 2)
+        self.server.letters("j", 1)
+
+    def test_a_forbidden_deletion_stalls_a_resync(self) -> None:
+        self.start(MIRROR, TABLE + """create table refs (id int references t);
+            insert into t values (1, 'old'); insert into refs values (1)""")
+        self.server.waits("j", "has rows")
+        self.server.accept("j")
+        self.reports("a deletion of a resync")
+        self.db.sql("delete from refs")
+        self.expect("select count(*) from t", 0)
+        self.server.letters("j", 0)
+
+    def test_a_row_without_a_partition_is_parked_at_once(self) -> None:
+        self.start(APPEND, PARTITIONED)
+        self.send_at_once(*map(put, range(1000, 1100)))
+        self.server.letters("j", 100)
 
     def test_one_retry_recovers_from_a_data_error_in_all_rows(self) -> None:
         for job, rows in (MIRROR, 150), (APPEND, 300):
@@ -223,37 +219,6 @@ class Tables(TableCase):
         self.send(put(1, "skip"), put(2))
         self.server.drained("j")
         self.expect("select id from t", 2)
-
-    def test_a_deletion_that_a_trigger_prevents_is_parked(self) -> None:
-        self.start(MIRROR, TABLE + trigger(
-            "before delete on t", "if 1 / old.id = 1 then return null; end if; return old;"))
-        self.send(*map(put, range(3)))
-        self.expect("select count(*) from t", 3)
-        self.send(*({"op": "delete", "id": i} for i in range(3)))
-        self.expect("select id from t order by 1", 0, 1)
-        self.server.letters("j", 2)
-
-    def test_a_trigger_that_fails_for_all_rows_is_an_outage(self) -> None:
-        for job in MIRROR, APPEND:
-            self.start(job, TABLE + trigger("before insert on t", "perform from gone; return new;"))
-            self.send_at_once(*map(put, range(200)))
-            self.reports("rejects every row")
-            self.db.sql("create table gone ()")
-            self.expect("select count(*) from t", 200)
-            self.server.letters("j", 0)
-
-    def test_control_without_evidence_an_outage_parks_all_rows(self) -> None:
-        self.start(APPEND, TABLE + trigger("before insert on t", "raise 'no';"),
-                   "postgres_blames_rows")
-        self.send(*map(put, range(200)))
-        self.server.letters("j", 200)
-
-    def test_a_good_row_gets_past_many_that_raise_and_so_does_their_retry(self) -> None:
-        self.start(APPEND, TABLE + trigger("before insert on t", MEDDLES))
-        self.send_at_once(*(put(i, "raise") for i in range(50)), put(50))
-        self.expect("select id from t", 50)
-        ids = [str(i) for i, _ in self.server.letters("j", 50)]
-        self.assertIn("failed again", self.server.run("dlq", "retry", "j", *ids, code=None).out)
 
     def test_a_mirror_with_a_rule_on_insert_is_refused_with_the_statement_to_run(self) -> None:
         self.start(MIRROR, TABLE + "create rule hide as on insert to t do instead nothing")
@@ -295,17 +260,6 @@ class Tables(TableCase):
             self.expect(f"select count(*) from t where v = '{v}'", rows)
         self.expect("select last_value from t_n_seq", 150)
 
-    def test_a_missing_partition_is_awaited_but_starves_no_other_row(self) -> None:
-        self.start(APPEND, PARTITIONED)
-        self.send_at_once(*map(put, range(1000, 1100)))
-        self.follow_advice("no partition")
-        self.expect("select count(*) from t", 100)
-        self.db.sql("drop table t_default")
-        self.send(put(2000), put(1))
-        # The release build waits a minute for the partition.
-        until("the other row arrives", lambda: self.select("select id from t") == [("1",)], 180)
-        self.server.letters("j", 1)
-
     def test_rows_swap_unique_values(self) -> None:
         further = ("alter table t add mine text;"
                    "create table refs (id int references t on delete cascade);")
@@ -342,6 +296,82 @@ class Tables(TableCase):
 class ExactTargets(TableCase):
     """The rule exact-targets. `Tables` has the same tables without it."""
     head = HEAD.replace("version = 1", "version = 1, edition = 4")
+
+    def test_a_trigger_that_is_added_to_a_partition_parks_the_rows_that_it_skips(self) -> None:
+        self.start(MIRROR, PARTITIONED)
+        self.send(put(1))
+        self.expect("select id from t", 1)
+        self.db.sql(trigger("before insert or update on low", MEDDLES))
+        for n, v in enumerate(("skip", "skip", "key", "raise", "busy"), 1):
+            self.send(put(n, v), *(put(100 * n + i) for i in range(100)))
+            self.expect("select v, count(*) from t group by v", ("ok", 100 * n + 1))
+            self.assertIn("has skipped", self.server.letters("j", n)[0][1])
+
+    def test_a_resync_parks_forbidden_deletions_and_their_retry_spares_a_new_row(self) -> None:
+        for declared, stored, keys in (
+                ("integer", "numeric(6,2)", [1, 2, 3]), ("any", "text", [1, 2, 3]),
+                ("any", "jsonb", [1, 2, 3]),
+                ("time", "timestamptz", [f"2026-01-0{i}T00:00:00Z" for i in (1, 2, 3)])):
+            self.start(MIRROR.replace("id integer primary key, v text",
+                                      f"id {declared}, v text, primary key (v, id)")
+                       .replace(', delete = t:delete "id"', ""),
+                       f"create table t (id {stored}, v text, n serial unique, unique (id, v));"
+                       "create table refs (n int references t (n));"
+                       + "".join(f"insert into t values ('{key}', 'ok');" for key in keys)
+                       + "insert into refs values (1), (2)")
+            self.server.waits("j", "has rows")
+            self.server.accept("j")
+            self.expect("select n from t order by 1", 1, 2)
+            self.server.letters("j", 2)
+            self.assertNotIn("extra", self.server.run("outbox", "repair", "j", "bi", "--yes").out)
+            self.send(put(0) | {"id": keys[0]}, put(0, "new") | {"id": keys[0]})
+            self.expect("select count(*) from t", 3)
+            self.db.sql("delete from refs")
+            self.retry_all()
+            self.server.drained("j")
+            self.expect("select n from t where v = 'ok'", 1)
+
+    def test_a_deletion_that_a_trigger_prevents_is_parked(self) -> None:
+        self.start(MIRROR, TABLE + trigger(
+            "before delete on t", "if 1 / old.id = 1 then return null; end if; return old;"))
+        self.send(*map(put, range(3)))
+        self.expect("select count(*) from t", 3)
+        self.send(*({"op": "delete", "id": i} for i in range(3)))
+        self.expect("select id from t order by 1", 0, 1)
+        self.server.letters("j", 2)
+
+    def test_a_trigger_that_fails_for_all_rows_is_an_outage(self) -> None:
+        for job in MIRROR, APPEND:
+            self.start(job, TABLE + trigger("before insert on t", "perform from gone; return new;"))
+            self.send_at_once(*map(put, range(200)))
+            self.reports("rejects every row")
+            self.db.sql("create table gone ()")
+            self.expect("select count(*) from t", 200)
+            self.server.letters("j", 0)
+
+    def test_control_without_evidence_an_outage_parks_all_rows(self) -> None:
+        self.start(APPEND, TABLE + trigger("before insert on t", "raise 'no';"),
+                   "postgres_blames_rows")
+        self.send(*map(put, range(200)))
+        self.server.letters("j", 200)
+
+    def test_a_good_row_gets_past_many_that_raise_and_so_does_their_retry(self) -> None:
+        self.start(APPEND, TABLE + trigger("before insert on t", MEDDLES))
+        self.send_at_once(*(put(i, "raise") for i in range(50)), put(50))
+        self.expect("select id from t", 50)
+        ids = [str(i) for i, _ in self.server.letters("j", 50)]
+        self.assertIn("failed again", self.server.run("dlq", "retry", "j", *ids, code=None).out)
+
+    def test_a_missing_partition_is_awaited_but_starves_no_other_row(self) -> None:
+        self.start(APPEND, PARTITIONED)
+        self.send_at_once(*map(put, range(1000, 1100)))
+        self.follow_advice("no partition")
+        self.expect("select count(*) from t", 100)
+        self.db.sql("drop table t_default")
+        self.send(put(2000), put(1))
+        # The release build waits a minute for the partition.
+        until("the other row arrives", lambda: self.select("select id from t") == [("1",)], 180)
+        self.server.letters("j", 1)
 
     def test_rewritten_and_kept_rows_are_parked(self) -> None:
         after = trigger("after insert or delete on t", """

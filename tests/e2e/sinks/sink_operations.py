@@ -23,7 +23,7 @@ TOPICS = ("--topic", "in=2", "--topic", "replies=1")
 
 
 def code(version, body=HOOK, options=""):
-    return f'job "j" {{ version = {version}, {options} }}\n{body}\n'
+    return f'job "j" {{ version = {version}, edition = 4, {options} }}\n{body}\n'
 
 
 class Case(unittest.TestCase):

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of editions, formats, and upgrades of leat and SQLite.
-leat_outside_tests(upgrade edition_rules.py constant_keys.py stored_editions.py sqlite_repair.py)
+leat_outside_tests(upgrade edition_rules.py constant_keys.py stored_editions.py sqlite_repair.py
+                   output_rules.py)
 leat_outside_test(upgrade_formats formats.py TIER fast)
 leat_outside_test(upgrade_rolling rolling.py OneRelease)
 leat_outside_test(upgrade_old_programs old_programs.py TIER platforms)

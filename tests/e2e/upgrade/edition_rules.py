@@ -66,6 +66,9 @@ CASES = [
      't:send("in", { mail = "a" }, { key = "1" }) t:send("in", { mail = "b" }, { key = "1" })',
      't:requests("web", { { key = "a" }, { key = "b" } })',
      't:requests("web", { { key = "a" }, { key = "a", body = null }, { key = "b" } })'),
+    ("sink-changes", 'from "in" { changelog = true } :where "open" :http "web"',
+     't:send("in", { open = true }, { key = "1" }) t:send("in", { open = false }, { key = "1" })',
+     't:requests("web", { {} })', 't:requests("web", { {}, { body = null } })'),
     *(("unique-conflicts",
        f"""local user = entity "user" {{ evolve = function() end }}
           user:command "add" {{ create = true, decide = function(c, s, ctx) ctx:event "Added" end }}
@@ -149,6 +152,10 @@ CASES = [
 ]
 # The other rules, and the scripts that test them.
 ELSEWHERE = {"captured-decimals": "tests/e2e/connect/cdc_types.py",
+             "captured-keys": "tests/e2e/connect/cdc_options.py",
+             "change-checks": "tests/e2e/upgrade/output_rules.py",
+             "output-corrections": "tests/e2e/upgrade/output_rules.py",
+             "sink-errors": "tests/e2e/upgrade/output_rules.py",
              "complete-results": "tests/e2e/api/complete_results.py",
              "exact-targets": "tests/e2e/sinks/postgres_tables.py",
              "confirmed-restarts": "tests/e2e/cluster/jobs.py",

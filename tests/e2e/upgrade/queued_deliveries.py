@@ -43,8 +43,9 @@ class Golden(unittest.TestCase):
                               one[:3])
         self.assertCountEqual([(x["id"], x["data"]) for x in web.wait(1, "/many")[0].json],
                               [(row[0], json.loads(row[2])) for row in many])
-        leat("dlq", "edit", "q", letter("one", "c"), "--retry", "--data", s.data,
+        leat("dlq", "edit", "q", letter("one", "c"), "--data", s.data,
              stdin='{"to": "edited", "n": 9}')
+        leat("dlq", "retry", "q", letter("one", "c"), "--render", "--data", s.data)
         edited = web.wait(1, "/one/edited")[0]
         self.assertEqual((edited.headers["n"], edited.id == one[3][0]), ("9", False))
         shown = leat("dlq", "show", "q", letter("bi", "c"), "--data", s.data).out

@@ -23,6 +23,7 @@ from tests.support.webhook_receiver import Receiver
 JOB = """job "j" { version = 1 }
 from "in" { changelog = true } :where "open" :http("web", { path = "/:$key" })
 """
+RETRACTING = JOB.replace("version = 1", "version = 1, edition = 4")
 SHARED = """job "j" { version = 1, edition = 4 }
 local t = table "t" "id text primary key, open text"
 from "in" { changelog = true } :into(t)
@@ -72,28 +73,44 @@ class Case(unittest.TestCase):
 
 
 class Golden(Case):
+    def test_an_unchanged_job_of_either_release_sends_only_tombstones(self):
+        for golden in "sent-rows-0", "sent-rows-1":
+            self.start(binary(), golden)
+            self.assertEqual(self.deleted(a=None, b=False, c=None), ["/a", "/c"])
+            self.assertNotIn(WARNING, str(self.s.job("j")))
+
+    def test_stored_rows_are_forgotten_once_they_are_not_tracked(self):
+        self.start(binary(), "sent-rows-1")
+        self.send(b=False, d=True)
+        self.s.file("j.lua", RETRACTING)
+        self.start(binary())
+        self.assertEqual(self.deleted(b=False, d=None), ["/d"])
+        self.assertIn(WARNING, str(self.s.job("j")))
+
     def test_stored_rows_are_retracted(self):
+        self.s.file("j.lua", RETRACTING)
         self.start(binary(), "sent-rows-1")
         self.assertEqual(self.deleted(a=None, b=False, c=None), ["/a", "/b"])
         self.assertNotIn(WARNING, str(self.s.job("j")))
 
     def test_a_job_without_stored_rows_sends_tombstones_until_its_next_version(self):
+        self.s.file("j.lua", RETRACTING)
         self.start(binary(), "sent-rows-0")
         self.assertEqual(self.deleted(a=None, b=True, c=False), ["/a"])
         self.assertEqual(self.deleted(b=False), ["/b"])
         self.assertIn(WARNING, str(self.s.job("j")))
-        self.s.file("j.lua", JOB.replace("version = 1", "version = 2"))
+        self.s.file("j.lua", RETRACTING.replace("version = 1", "version = 2"))
         leat("switch", "j", "--accept", "--data", self.s.data)
         self.s.wait_job("j", lambda job: job["version"] == 2)
         self.assertEqual(self.deleted(c=None), [])
 
     def test_a_path_counts_as_the_key_until_a_row_gets_another(self):
         self.s.file("j.lua", 'job "j" from "in" { changelog = true } '
-                             ':http("web", { path = "/:open" })')
+                             ':http("web", { path = "/:open", deletions = "DELETE" })')
         self.start(binary())
         self.send(a=True)
         self.assertNotIn("different keys", str(self.s.job("j")))
-        self.assertEqual(self.deleted(a=False), ["/true"])
+        self.assertEqual([x.path for x in self.send(a=False) if x.method == "DELETE"], ["/true"])
         self.s.wait_job("j", lambda job: "different keys" in str(job))
 
 
@@ -155,14 +172,6 @@ class PreviousRelease(Case):
             seen.append([(x.id, x.path, x.body) for x in self.send(a=None, b=True, d=True)])
         self.assertEqual(*seen)
         self.assertEqual(len(seen[0]), 3)
-
-    def test_plan_announces_retractions_and_old_avoids_them(self):
-        self.start(os.environ["LEAT_BEFORE"], "sent-rows-0")
-        self.s.terminate()
-        self.assertIn("the body null", leat("plan", self.s.args[-1], "--data", self.s.data).out)
-        self.s.file("j.lua", JOB.replace('"open"', '"open and ($old.id == nil or true)"'))
-        self.start(binary())
-        self.assertEqual([len(self.send(a=x)) for x in (True, True, False, None)], [1, 1, 0, 1])
 
     def test_a_row_that_was_sent_during_a_downgrade_is_deleted(self):
         self.start(os.environ["LEAT_BEFORE"], "sent-rows-1")

@@ -278,6 +278,8 @@ def _times(job, count):
 
 def draw(job, kind=None, way=None):
     """Returns the Edit of a job. If the job has no place for the given kind, it returns None."""
+    job = copy.copy(job)
+    job.options = job.options | {"edition": 4}  # law 6 holds in full only there
     kinds = [kind] if kind else sorted(
         WEIGHTS, key=lambda k: _random(job, k).expovariate(WEIGHTS[k]))
     kind, found = next(((k, x) for k in kinds if (x := _edit_of_kind(job, k))), (None, None))

@@ -222,6 +222,11 @@ def draw(seed):
                                  and {x, sink} not in UNORDERED_EDITS])
     edition = SINKS[sink].edition or SINKS[new_sink].edition or r.choice((3, 4))
     options = r.choice(("", 'method = "PUT", deletions = "DELETE", '))
+    # Before edition 4, only these ask for retractions and corrections.
+    if not ("changelog()" in "".join(ORIGINS[origin][:2]) or all(
+            "DELETE" in SINKS[x].call.replace("~", options) or "operation_column" in SINKS[x].call
+            for x in (sink, new_sink))):
+        edition = 4
     old = _version(1, edition, origin, operators, sink, options)
     new = _version(2, edition, origin, new_operators, new_sink, options)
     if has_shards and "shared" not in sink:  # otherwise each shard reads the whole topic

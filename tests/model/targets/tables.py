@@ -186,6 +186,8 @@ class Target:
         layout = rng.choice(LAYOUTS).split()
         drawn = {t: draw_features(rng, t, layout).items() for t in layout}
         has = {t: {f: v for f, v in drawn[t] if f"{t}.{f}" not in without} for t in layout}
+        if not self.is_exact:  # the sink would wait until the trigger accepts the row
+            has = {t: {f: v for f, v in has[t].items() if f != "raise"} for t in layout}
         parent_key = has.get("parents", {}).get("key", "bigint")
         self.tables = {t: Table(t, has[t], parent_key, self.is_exact) for t in layout}
 

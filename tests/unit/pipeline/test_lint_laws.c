@@ -127,7 +127,9 @@ static void deletions_that_do_not_arrive(void **state)
         {ROWS "t:changes():http('h', { path = '/:s' })", "another path"},
         {ROWS "t:changes():http('h', { path = '/:id', key = 's' })", NULL},
         {ROWS "t:changes():where 'n > $old.n' :http 'h'", NULL},
-        {ROWS "t:changes()" APPEND, "the deletion of a row is left out"},
+        {ROWS "t:changes()" APPEND, "the deletion of a row is parked"},
+        {EDITION_4 T "from 'a' { changelog = true } :into(t) t:changes()" APPEND,
+         "the deletion of a row is left out"},
         {ROWS "t:changes()" HISTORY, NULL},
         {ROWS "t:changes():where 'n > 0'" HISTORY, "sink pg keeps its last value"},
         {ROWS "t:changes():select { id = 's' }" HISTORY, "it reads the old row"},
@@ -178,7 +180,7 @@ static void deletions_that_do_not_arrive(void **state)
          "may be dropped"},
         {ROWS "local u = table 'u' [[id text primary key]] t:changes():into(u) "
               "u:changes()" APPEND,
-         "is left out"},
+         "is parked"},
     };
 
     (void)state;

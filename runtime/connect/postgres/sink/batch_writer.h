@@ -85,6 +85,7 @@ struct row_trial {
     struct pass pass; // selects one row
     int statements;   // the size of its segment of the pipeline; 0: the row is invalid
     enum blame blame;
+    bool failed_check; // the error is from leat's check of what a trigger or rule has done
     char state[sizeof "23505"];
     struct err error;
 };

@@ -15,6 +15,7 @@
 //   PARTITION   it is over                                             as UNKNOWN
 //
 // Deletions and upserts are judged apart, since a trigger can be broken for only one of them.
+// Before RULE_EXACT_TARGETS no evidence counts: UNKNOWN is as SERVER, and PARTITION as ROW.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_ERROR_BLAME_H
 #define LEAT_CONNECT_POSTGRES_SINK_ERROR_BLAME_H
 

@@ -141,6 +141,24 @@ static int require_evidence(struct writer *w, const struct row_trial *t, int tar
                    t->error.text);
 }
 
+// Before RULE_EXACT_TARGETS, the error alone decides. This fails, so that the sink waits, unless
+// the error is about the row's data. So it does if a foreign key forbids a deletion of a resync.
+static int require_data_error(struct writer *w, const struct row_trial *t,
+                              const struct feed_row *row, struct err *e)
+{
+    // A guard's error looks the same, and must not stall the sink.
+    bool is_of_resync = t->pass.kind == PASS_REMOVE && w->batch->parts[row->target].whole &&
+                        strcmp(t->state, "23503") == 0 && !w->session->has_guards;
+
+    if (!is_of_resync && (t->blame != BLAME_UNKNOWN || t->failed_check || row->retried ||
+                          blame_is_unparsable(t->state)))
+        return 0;
+    w->gave_up = true;
+    return err_set(e, LEAT_ESQL, "table %s rejects %s, so the sink waits: %s",
+                   w->session->tables[row->target].target->table,
+                   is_of_resync ? "a deletion of a resync" : "a row", t->error.text);
+}
+
 // Rejects or postpones a row that has failed.
 static int settle(struct writer *w, struct row_trial *t, struct err *e)
 {
@@ -163,7 +181,9 @@ static int settle(struct writer *w, struct row_trial *t, struct err *e)
     rc = try_later(w, t->pass, t->state, e);
     if (rc != 1)
         return rc;
-    if (t->blame != BLAME_ROW && !row.retried && !fail_switch("postgres_blames_rows"))
+    if (!table->target->is_exact)
+        rc = require_data_error(w, t, &row, e);
+    else if (t->blame != BLAME_ROW && !row.retried && !fail_switch("postgres_blames_rows"))
         rc = require_evidence(w, t, row.target, e);
     p = t->pass; // other reads have overwritten the row's cells
     rc = rc < 0 ? rc : writer_next_row(w, &p, &row, e);

@@ -118,7 +118,8 @@ static int await_trial(struct writer *w, struct row_trial *t, struct err *e)
         return rc;
     snprintf(t->state, sizeof t->state, "%s", pg_conn_sqlstate(w->conn));
     t->error = *e;
-    if (!target_table_explain_check(&t->error))
+    t->failed_check = target_table_explain_check(&t->error);
+    if (!t->failed_check)
         (void)err_wrap(&t->error, rc, "SQLSTATE %s", t->state);
     return 0;
 }

@@ -1,7 +1,7 @@
 -- A saga in a job of its own. It sends an invoice for each order, and later charges a fee for a
 -- bank transfer, or sends a statement for a payment on credit. Nothing cancels these deadlines, and
 -- the commands have no idempotency keys, so each step that is lost or repeated shows.
-job "billing" { version = 1 }
+job "billing" { version = 1, edition = 4 }
 
 local function bill(ctx, item)
   return { command = "bill", id = ctx.state.account, params = { order = ctx.key, item = item } }

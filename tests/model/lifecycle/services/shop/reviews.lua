@@ -1,5 +1,5 @@
 -- Product reviews, which are checked against the catalogue and published.
-job "reviews" { version = 1 }
+job "reviews" { version = 1, edition = 4 }
 
 local products = table "products" [[ id text primary key, name text ]]
 from "products" { changelog = true } :into(products)
