@@ -319,6 +319,24 @@ class Rules(unittest.TestCase):
             code, out, ratchet = self.ratchet(lines, entry, "--update")
             self.assertEqual((code, ratchet), (code_want, text), out)
 
+    def with_budget(self, lines, budget, *options):
+        tree = {"runtime/app/main.c": "int x;\n" * (lines - 1),
+                "runtime/app/CMakeLists.txt": "add_executable(x main.c)\n",
+                "tests/tools/tidy.ratchet": f"{budget}\n"}
+        return run(tree, *options)
+
+    def test_a_directory_keeps_to_its_budget_of_lines(self):
+        for lines, want in ((501, "lines grew to 501 (tolerated: 500)"), (500, "0 findings"),
+                            (200, "0 findings"), (199, "has lines 199 now, not 500")):
+            self.assertIn(want, self.with_budget(lines, "500 lines runtime/app")[1])
+        self.assertEqual(self.with_budget(400, "500 lines runtime/app", "--update")[2],
+                         "400 lines runtime/app\n")
+
+    def test_a_new_directory_needs_a_budget_of_lines(self):
+        code, out, _ = self.with_budget(10, "5 lines runtime/log")
+        self.assertEqual(code, 1)
+        self.assertIn("runtime/app:0: lines 10: delete code, or set its budget", out)
+
     def test_ratchet_line_is_malformed(self):
         code, out, _ = self.ratchet(20, "some words")
         self.assertEqual(code, 1)
