@@ -26,4 +26,10 @@ static inline int slice_factor(void)
     return getenv("LEAT_SLICE") != NULL ? 20 : 1;
 }
 
+// Returns how many of n trials this run makes, which is at least one.
+static inline unsigned sliced(unsigned n)
+{
+    return (n - 1) / (unsigned)slice_factor() + 1;
+}
+
 #endif

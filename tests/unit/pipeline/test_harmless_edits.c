@@ -191,7 +191,7 @@ static void only_harmful_edits_differ(void **state)
     (void)state;
     assert_non_null(mkdtemp(dir));
     (void)snprintf(path, sizeof path, "%s/%s", dir, files[0]);
-    for (int round = 0; round < 2; round++) {
+    for (unsigned round = 0; round < sliced(2); round++) {
         store(generate(++seed, NULL), path);
         for (size_t i = 0; i < ARRAY_LEN(harmful); i++) {
             if (differs(generate(++seed, NULL), path))

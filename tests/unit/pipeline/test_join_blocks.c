@@ -17,6 +17,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/random.h"
 #include "runtime/engine/state_blocks.h"
+#include "tests/support/unit.h"
 #include "tests/unit/pipeline/driven.h"
 
 enum { RECORDS = 300, SEEDS = 12, TIGHT_BYTES = 4000 };
@@ -192,7 +193,7 @@ static void test_blocks_equal_rows(void **state)
     struct buf wanted = BUF_EMPTY, got = BUF_EMPTY;
 
     (void)state;
-    for (uint64_t seed = first_seed; seed < first_seed + SEEDS; seed++) {
+    for (uint64_t seed = first_seed; seed < first_seed + sliced(SEEDS); seed++) {
         buf_clear(&wanted);
         run_trial(seed, plain, &wanted);
         assert_true(wanted.n > 2000);

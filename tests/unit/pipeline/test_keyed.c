@@ -656,7 +656,7 @@ static void test_timers_in_memory(void **state)
     int ignored = 0, skipped = 0;
 
     (void)state;
-    for (int i = 0; i < 6; i++, seed++) {
+    for (unsigned i = 0; i < 6 && (i < sliced(6) || ignored == 0 || skipped == 0); i++, seed++) {
         size_t few = 2000 + (size_t)i * 2500;
 
         assert_true(equals_plain_path(NULL, SIZE_MAX, i % 2 == 0 ? -1 : 5000));

@@ -15,6 +15,7 @@
 
 #include "projections/jobfile.h"
 #include "runtime/base/random.h"
+#include "tests/support/unit.h"
 #include "tests/unit/pipeline/all_job.h"
 #include "tests/unit/pipeline/driven.h"
 
@@ -146,7 +147,7 @@ static void expect_same(struct buf *ample, struct buf *tight)
 static void test_memory_does_not_matter(void **state)
 {
     (void)state;
-    for (int i = 0; i < JOBS; i++, seed++) {
+    for (unsigned i = 0; i < sliced(JOBS); i++, seed++) {
         struct buf ample = BUF_EMPTY, tight = BUF_EMPTY;
 
         trial(false, &ample);

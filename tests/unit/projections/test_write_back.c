@@ -14,6 +14,7 @@
 #include "projections/jobfile_internal.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/random.h"
+#include "tests/support/unit.h"
 
 enum { TABLES = 3, VERBS = 5, COLUMNS_MAX = 8, SEEDS = 120, STEPS = 40, LARGE_STEP = 400 };
 
@@ -292,12 +293,12 @@ static void optimistic_steps_equal_plain_steps(void **state)
     struct trial t = {.reports = true};
 
     (void)state;
-    for (uint64_t seed = 0; seed < SEEDS; seed++)
+    for (uint64_t seed = 0; seed < sliced(SEEDS); seed++)
         if (!paths_agree(&t, seed))
             fail_msg("the paths differ with seed %d", (int)seed);
-    assert_true(t.kept > SEEDS * STEPS / 4);
-    assert_true(t.redone > SEEDS);
-    assert_true(t.buffered > SEEDS * STEPS / 4);
+    assert_true(t.kept > sliced(SEEDS) * STEPS / 4);
+    assert_true(t.redone > sliced(SEEDS));
+    assert_true(t.buffered > sliced(SEEDS) * STEPS / 4);
 }
 
 static void negative_controls_are_caught(void **state)

@@ -8,6 +8,7 @@
 #include "runtime/base/random.h"
 #include "runtime/base/trace.h"
 #include "runtime/db/db_query.h"
+#include "tests/support/unit.h"
 #include "tests/unit/projections/fixture.h"
 
 enum { CELLS = 4, VERBS = 5, SEEDS = 48 };
@@ -481,7 +482,7 @@ static uint64_t first_difference(const char *switches, uint64_t n_seeds)
 
 static void savings_change_no_result(void **state)
 {
-    uint64_t n_seeds = getenv("LEAT_LONG") != NULL ? 30 * SEEDS : SEEDS;
+    uint64_t n_seeds = getenv("LEAT_LONG") != NULL ? 30 * SEEDS : sliced(SEEDS);
 
     (void)state;
     assert_int_equal(first_difference(NULL, n_seeds), n_seeds);
@@ -516,7 +517,7 @@ static uint64_t recent_versions(uint64_t seed, const char *history, uint64_t del
 
 static void retention_matters_only_to_older_writes(void **state)
 {
-    uint64_t n_seeds = getenv("LEAT_LONG") != NULL ? 6 * SEEDS : SEEDS / 2, seed;
+    uint64_t n_seeds = getenv("LEAT_LONG") != NULL ? 6 * SEEDS : sliced(SEEDS / 2), seed;
 
     (void)state;
     for (seed = 0; seed < n_seeds; seed++)

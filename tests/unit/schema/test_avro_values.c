@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "runtime/schema/avro/avro.h"
+#include "tests/support/unit.h"
 #include "tests/unit/schema/avro_generator.h"
 #include "tests/unit/schema/avro_fixture.h"
 
@@ -364,7 +365,7 @@ static void values_round_trip_and_truncated_ones_fail(void **state)
 {
     struct rig *r = *state;
 
-    for (uint64_t seed = first_seed(), end = seed + SEEDS; seed < end; seed++) {
+    for (uint64_t seed = first_seed(), end = seed + sliced(SEEDS); seed < end; seed++) {
         const struct schema *s = generate_schema(seed, 0, &r->arena);
         struct random dice = {seed};
         struct value v = generate_value(s, &dice, false, &r->arena), again;
@@ -412,7 +413,7 @@ static void a_compatible_reader_reads_every_value_and_keeps_what_it_shares(void 
     struct rig *r = *state;
     int n_compatible = 0;
 
-    for (uint64_t seed = first_seed(), end = seed + SEEDS; seed < end; seed++) {
+    for (uint64_t seed = first_seed(), end = seed + sliced(SEEDS); seed < end; seed++) {
         const struct schema *writer = generate_schema(seed, seed % 2, &r->arena);
         const struct schema *reader = generate_schema(seed, 1 - seed % 2, &r->arena);
         struct findings f = {.arena = &r->arena};
@@ -433,7 +434,7 @@ static void a_compatible_reader_reads_every_value_and_keeps_what_it_shares(void 
         }
         arena_reset(&r->arena);
     }
-    assert_in_range(n_compatible, SEEDS / 4, SEEDS * 9 / 10);
+    assert_in_range(n_compatible, sliced(SEEDS) / 4, sliced(SEEDS) * 9 / 10);
 }
 
 // `agree` compares fields by name, so it does not see what becomes of a renamed one.
@@ -449,7 +450,7 @@ static void a_record_is_marked_exactly_if_its_reader_changes_a_value(void **stat
     struct rig *r = *state;
     int n_altered = 0;
 
-    for (uint64_t seed = first_seed(), end = seed + 10 * SEEDS; seed < end; seed++) {
+    for (uint64_t seed = first_seed(), end = seed + sliced(10 * SEEDS); seed < end; seed++) {
         arena_reset(&r->arena);
 
         const struct schema *writer = generate_schema(seed, seed % 2, &r->arena);

@@ -4,6 +4,7 @@
 // the interpreter of scripts/host/direct_call.c. Results, table writes and errors must be equal.
 #include "runtime/base/failpoint.h"
 #include "runtime/engine/table.h"
+#include "tests/support/unit.h"
 #include "tests/unit/scripts/support.h"
 
 enum { FUNCTIONS = 300, RECORDS = 30 };
@@ -352,7 +353,7 @@ static int compare(const char *switches, int functions)
 static void direct_calls_equal_calls_in_lua(void **state)
 {
     (void)state;
-    assert_int_equal(compare(NULL, FUNCTIONS), 0);
+    assert_int_equal(compare(NULL, slice_factor() > 1 ? FUNCTIONS / 5 : FUNCTIONS), 0);
 }
 
 static void lost_digits_are_detected(void **state)
@@ -365,7 +366,7 @@ static void states_and_timers_equal_those_in_lua(void **state)
 {
     (void)state;
     with_state = true;
-    assert_int_equal(compare(NULL, FUNCTIONS), 0);
+    assert_int_equal(compare(NULL, slice_factor() > 1 ? FUNCTIONS / 5 : FUNCTIONS), 0);
     assert_true(compare("direct_state_decoded", FUNCTIONS / 5) > 0); // the negative control
     with_state = false;
 }

@@ -2,6 +2,7 @@
 //
 // Tests in-place editing of a large ctx.state: it behaves as if it were copied for each record, and
 // a record's cost depends only on what it touches. LEAT_SEED sets the first random seed.
+#include "tests/support/unit.h"
 #include "tests/unit/scripts/memory.h"
 #include "tests/unit/scripts/support.h"
 
@@ -253,7 +254,7 @@ static void test_same_as_copying(void **state)
     uint64_t first = given != NULL ? strtoull(given, NULL, 10) : 1;
 
     (void)state;
-    for (uint64_t seed = first; seed < first + WALKS; seed++)
+    for (uint64_t seed = first; seed < first + sliced(WALKS); seed++)
         walk(seed);
 }
 
