@@ -9,29 +9,33 @@
 #   make demo-cluster  three nodes on this machine, whose leader is killed under load
 #   make test        the fast tests, on one build with sanitizers; AREA=broker (jobs, connect, schemas,
 #                    api, cli, operate, ...) adds the slow tests of that area
-#   make t T=REGEX   the matching tests, after building only their programs
-#   make test-all    the rest of CI: the linters, every functional test, a round of each campaign
+#   make t T=REGEX   the matching tests, after building only their programs; PRESET=crash for the
+#                    optimised test build
+#   make test-all    the rest of CI: the linters, the functional tests, a slice of ThreadSanitizer
+#   make campaigns   crashes, takeovers and generated lives, and more of the sanitizers
 #   make docs        docs/reference, from the tables in the code
 #   make site        the manual as a static site with search, in build/site
 #   make bench       benchmarks on this machine, beside baselines and (with Java) Kafka and Flink;
 #                    PART=broker (streams, flink, nexmark, jobs, services, cluster) runs one part, of
 #                    at most 30 minutes; with BEFORE=LEAT the jobs run beside that build too
-#   make check-long  the checks before a release; PART=clients (kafka, faults, controls, sanitizers,
-#                    release, platforms) runs one part
+#   make check-long  the checks before a release; PART=NAME runs one of its tiers in tests/tiers.txt
 #   make soak        generators, simulators, campaigns and fuzzers with new seeds, for MINUTES (30)
 .PHONY: all install uninstall package release dev crash tsan fuzz demo docs test test-all bench
-.PHONY: t site demo-cluster check-long soak clean
+.PHONY: t campaigns site demo-cluster check-long soak clean
 .PHONY: packages-build packages-test packages-test-all packages-fresh
 
 PRESET ?= dev
 PREFIX ?= /usr/local
 MINUTES ?= 30
-PARTS = clients kafka faults controls sanitizers release platforms
-# Most tests of a server wait for longer than they compute.
-JOBS ?= $(shell echo $$((3 * $$(nproc))))
-CTEST = ctest --output-on-failure --no-tests=error
-# $(call tier,TIER,PRESET) runs a tier of cmake/tests.cmake.
-tier = tests/tools/run-tests $(2) -j $(JOBS) -L '^tier:$(1)$$'
+# Most tests of a server wait for longer than they compute. cmake/tests.cmake gives out these slots.
+JOBS ?= $(shell echo $$((4 * $$(nproc))))
+# $(call tiers,TARGET) lists the tiers that a target runs, and $(call tier,TIER) runs one.
+tiers = $(shell awk '$$3 == "$(1)" && !/^\043/ { print $$1 }' tests/tiers.txt)
+tier = tests/tools/run-tests $(shell awk '$$1 == "$(1)" { print $$2 }' tests/tiers.txt) \
+    -L '^tier:$(1)$$'
+# $(call each,TIERS) runs the tiers in turn, and continues after a failure.
+each = $(MAKE) --no-print-directory -k -j 1 $(addprefix tier-,$(1))
+PARTS = $(call tiers,check-long)
 
 all: release
 
@@ -97,47 +101,48 @@ demo: release
 demo-cluster: release
 	@examples/demo-cluster
 
-test: $(if $(AREA),packages-test-all) dev
+test: packages-test $(if $(AREA),packages-test-all)
 ifdef AREA
+	@cmake/configure dev
 	@ctest --test-dir build/dev --print-labels | grep -qxF '  area:$(AREA)' || { \
 	    echo 'unknown AREA "$(AREA)"; the areas are:' \
 	        $$(ctest --test-dir build/dev --print-labels | sed -n 's/^  area://p') >&2; exit 2; }
 endif
-	@$(CTEST) --test-dir build/dev -j $$(($$(nproc) + 1)) \
+	@tests/tools/run-tests dev -j $$(($$(nproc) + 1)) \
 	    -L '^(tier:fast$(if $(AREA),|area:$(AREA)))$$' -L '^tier:(fast|slow|sanitizers)$$'
 
 t: packages-test
 	$(if $(T),,$(error name the tests, as in: make t T=engine_job))
 	@tests/tools/run-tests $(PRESET) -j $$(nproc) -R '$(value T)' $(if $(findstring @,$(value T)),,-E @)
 
-test-all: packages-test-all release
-	@$(call tier,slow,dev)
-	@$(call tier,optimised,crash)
-	@$(call tier,tsan,tsan)
+test-all: release
+	@$(call each,$(call tiers,test-all))
+
+# The file shows how long ago these tests have last passed.
+campaigns:
+	@commit=$$(git describe --always --dirty --exclude '*' 2>/dev/null); \
+	$(call each,$(call tiers,campaigns)) && { [ -z "$$commit" ] || echo $$commit >tests/campaigns.passed; }
+
+tier-%: packages-test-all
+	@$(call tier,$*) -j $(JOBS)
+
+tier-release: release
+tier-install: packages-fresh
 
 bench: release
 	@tests/bench/parts.py $(PART) $(if $(BEFORE),--before $(BEFORE))
 
-# A part continues after a failure, and so do the parts after it. A skipped test fails.
+# A skipped test fails.
 check-long:
 	$(if $(filter-out $(PARTS),$(PART)),$(error unknown PART "$(PART)"; the parts are: $(PARTS)))
-	@LEAT_STRICT=1 $(MAKE) --no-print-directory -k -j 1 $(addprefix part-,$(or $(PART),$(PARTS)))
-
-part-%: crash
-	@$(call tier,$*,crash)
-
-part-release: release
-part-release part-platforms: packages-fresh
-
-part-sanitizers: packages-test-all dev
-	@$(call tier,sanitizers,dev)
+	@LEAT_STRICT=1 $(call each,$(or $(PART),$(PARTS)))
 
 # Repeats both tiers in random order, side by side. A test that has started runs to its end.
 soak: crash fuzz
 	@export LEAT_SOAK_UNTIL=$$(($$(date +%s) + $(MINUTES) * 60)); \
 	repeat() { while [ $$(date +%s) -lt $$LEAT_SOAK_UNTIL ]; do "$$@" --schedule-random || return; done; }; \
-	repeat $(call tier,fuzz,fuzz) -j 1 & fuzzers=$$!; \
-	repeat $(call tier,soak,crash) -j $$(nproc); others=$$?; wait $$fuzzers && exit $$others
+	repeat $(call tier,fuzz) -j 1 & fuzzers=$$!; \
+	repeat $(call tier,soak) -j $(JOBS); others=$$?; wait $$fuzzers && exit $$others
 
 clean:
 	rm -rf build

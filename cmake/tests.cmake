@@ -8,8 +8,8 @@
 #   leat_outside_tests(prefix script... [VARIANT variant]    the same for each script, named
 #       [WITH argument... OPTION...])                        PREFIX_SCRIPT
 #   leat_campaign(name script argument...                    a script that takes --seed: a short
-#       SHORT argument... LONG argument... [PART part]       run in CI, and long ones with new seeds
-#       [NEEDS download...] [LONG_NEEDS download...])
+#       SHORT argument... LONG argument... [PART part]       run for `make campaigns`, and long ones
+#       [NEEDS download...] [LONG_NEEDS download...])        with new seeds
 #   leat_suites(directory USES layer... [EXCEPT file...])    the program test_DIRECTORY. Each function
 #       [ONLY test_PROGRAM.c]                                suite_NAME in it is the test NAME, with
 #                                                            the TIER or SLICE in ${options_NAME}
@@ -17,7 +17,9 @@
 #
 # The options:
 #
-#   TIER tier...         the tiers that run the test (see below)
+#   TIER tier...         the tiers of tests/tiers.txt that run the test
+#   SLOTS number         its servers, or 3 if it computes all the time; a core has four slots. The
+#                        default is the directory's variable `slots`, or 1
 #   AREA area            the label for `make test AREA=`; by default, the name of the directory
 #   ENV name=value...    environment variables
 #   NEEDS download...    what the test uses of tests/install/downloads.py; fetched before it runs
@@ -25,22 +27,27 @@
 #
 # NAME@VARIANT is the test NAME with another size, build or peer. tests/tools/run-test runs each test.
 
-# Each tier, and the preset in whose build directory the Makefile runs it.
-set(tiers
-    fast=dev                                    # make test
-    slow=dev optimised=crash tsan=tsan          # make test-all
-    clients=crash kafka=crash faults=crash      # make check-long
-    controls=crash sanitizers=dev release=crash platforms=crash
-    soak=crash fuzz=fuzz)                       # make soak
+# Reads the rows of a table in tests/ that match the pattern.
+function(read_table variable file pattern)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/${file})
+    file(STRINGS ${CMAKE_SOURCE_DIR}/tests/${file} rows REGEX "${pattern}")
+    set(${variable} "${rows}" PARENT_SCOPE)
+endfunction()
 
-set(controls_file ${CMAKE_SOURCE_DIR}/tests/controls.txt)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${controls_file})
-file(STRINGS ${controls_file} controls REGEX "^[a-z0-9_]+ +[a-z]")
+read_table(controls controls.txt "^[a-z0-9_]+ +[a-z]")
+read_table(tiers tiers.txt "^[a-z]")
+list(TRANSFORM tiers REPLACE " .*" "")
+# ctest starts the long tests first. The time on any build is good enough for that.
+read_table(times times.txt "^[a-z]+ [0-9.]+ [0-9][0-9]* ")
+foreach(row IN LISTS times)
+    string(REGEX MATCH "([0-9]+) ([^ ]+)$" row "${row}")
+    set_property(GLOBAL PROPERTY seconds_${CMAKE_MATCH_2} ${CMAKE_MATCH_1})
+endforeach()
 
 # Adds one ctest test with the options that the caller has parsed. The timeout only ends a hang.
 function(register_test name tiers_of_test runner_options)
     set(timeout 900)
-    if(NOT tiers_of_test MATCHES "fast|slow|optimised|tsan")
+    if(NOT tiers_of_test MATCHES "fast|lint|optimised|tsan|campaigns|slow|races")
         set(timeout 3600)
     endif()
     if(A_RANDOM_FAULTS)
@@ -55,13 +62,14 @@ function(register_test name tiers_of_test runner_options)
     set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout} SKIP_RETURN_CODE 77
                          LABELS "${tiers_of_test};area:${A_AREA};${A_NEEDS}"
                          ENVIRONMENT "LEAT_NEEDS=${needs};${A_ENV}")
-    string(REGEX REPLACE "@.*" "" base ${name})
-    if(base IN_LIST longest_tests)
-        set_tests_properties(${name} PROPERTIES COST 1000)
+    # A test with more slots comes first, since the others would take each slot as it becomes free.
+    # One that has not been timed may be long.
+    get_property(seconds GLOBAL PROPERTY seconds_${name})
+    if("${seconds}" STREQUAL "")
+        set(seconds 60)
     endif()
-    if(name IN_LIST heaviest_tests)
-        set_tests_properties(${name} PROPERTIES COST 1000 PROCESSORS 4)
-    endif()
+    math(EXPR cost "${A_SLOTS} * 10000 + ${seconds}")
+    set_tests_properties(${name} PROPERTIES COST ${cost} PROCESSORS ${A_SLOTS})
 endfunction()
 
 # Adds a test for the rows of tests/controls.txt that have this test and the same arguments.
@@ -92,15 +100,20 @@ function(require_registered_controls)
 endfunction()
 
 function(leat_add_test name)
-    cmake_parse_arguments(PARSE_ARGV 1 A "RANDOM_FAULTS" "AREA" "COMMAND;ENV;NEEDS;TIER")
+    cmake_parse_arguments(PARSE_ARGV 1 A "RANDOM_FAULTS" "AREA;SLOTS" "COMMAND;ENV;NEEDS;TIER")
     if(NOT A_TIER)
         set(A_TIER fast)
     endif()
     foreach(tier IN LISTS A_TIER)
-        if(NOT ";${tiers}" MATCHES ";${tier}=")
-            message(FATAL_ERROR "test ${name}: no target runs the tier ${tier}")
+        if(NOT tier IN_LIST tiers)
+            message(FATAL_ERROR "test ${name}: tests/tiers.txt has no tier ${tier}")
         endif()
     endforeach()
+    if(fast IN_LIST A_TIER OR NOT (A_SLOTS OR slots))
+        set(A_SLOTS 1)
+    elseif(NOT A_SLOTS)
+        set(A_SLOTS ${slots})
+    endif()
     if(NOT A_AREA)
         get_filename_component(A_AREA ${CMAKE_CURRENT_SOURCE_DIR} NAME)
     endif()
@@ -118,7 +131,7 @@ set(on_release LEAT=${CMAKE_SOURCE_DIR}/build/leat LEAT_BUILD_KIND=release)
 # the script. By default, CI runs it on the optimised test build, and `make check-long`
 # under the sanitizers and on the release build.
 function(leat_outside_test name script)
-    cmake_parse_arguments(O "RANDOM_FAULTS" "AREA;LAUNCHER;PIP" "ENV;NEEDS;TIER" ${ARGN})
+    cmake_parse_arguments(O "RANDOM_FAULTS" "AREA;LAUNCHER;PIP;SLOTS" "ENV;NEEDS;TIER" ${ARGN})
     if(NOT O_TIER)
         set(O_TIER optimised sanitizers release)
     endif()
@@ -127,7 +140,7 @@ function(leat_outside_test name script)
         list(PREPEND script ${CMAKE_SOURCE_DIR}/tests/install/use ${O_PIP} python)
     endif()
     set(test COMMAND ${O_LAUNCHER} /usr/bin/python3 ${script} ${O_UNPARSED_ARGUMENTS} AREA ${O_AREA}
-             NEEDS ${O_PIP} ${O_NEEDS})
+             NEEDS ${O_PIP} ${O_NEEDS} SLOTS ${O_SLOTS})
     if(O_RANDOM_FAULTS)
         list(APPEND test RANDOM_FAULTS)
     endif()
@@ -158,7 +171,7 @@ function(leat_campaign name)
         set(C_PART faults)
     endif()
     leat_outside_test(${name} ${C_UNPARSED_ARGUMENTS} ${C_SHORT} --seed 7
-                      TIER optimised RANDOM_FAULTS NEEDS ${C_NEEDS})
+                      TIER campaigns RANDOM_FAULTS NEEDS ${C_NEEDS})
     leat_outside_test(${name}@long ${C_UNPARSED_ARGUMENTS} ${C_LONG} --seed {seed}
                       TIER ${C_PART} soak RANDOM_FAULTS NEEDS ${C_NEEDS} ${C_LONG_NEEDS})
 endfunction()
@@ -221,7 +234,7 @@ function(leat_suites directory)
     endforeach()
 endfunction()
 
-# Without LEAT_FUZZ a fuzzer is only compiled, so that it keeps up with the code and is linted.
+# Without LEAT_FUZZ a fuzzer is only compiled, by the linters, so that it keeps up with the code.
 function(leat_fuzzer name)
     cmake_parse_arguments(A "" "" "SOURCES;USES;LIBS" ${ARGN})
     if(LEAT_FUZZ)

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # The crash campaigns, and their negative controls.
+set(slots 3) # they keep their servers under load
 
-# crash_test(name script argument...) adds a test that CI runs on the optimised build.
+# crash_test(name script argument...) adds a test to `make campaigns`.
 function(crash_test name)
-    leat_outside_test(crash_${name} ${ARGN} TIER optimised RANDOM_FAULTS)
+    leat_outside_test(crash_${name} ${ARGN} TIER campaigns RANDOM_FAULTS)
 endfunction()
 
 # crash_test_long(name script argument...) adds a test to `make check-long PART=faults`.
@@ -16,7 +17,7 @@ crash_test(exactly_once@decode_ahead exactly_once.py 3000 --seed 8 ENV LEAT_SCOU
 crash_test_long(exactly_once@no_decode_ahead exactly_once.py 3000 --seed 9 ENV LEAT_SCOUT=never)
 crash_test(exactly_once_control exactly_once.py 3000 --seed 7 --control)
 
-# CI takes the examples with the most operator state, and one with a clock.
+# The short run takes the examples with the most operator state, and one with a clock.
 crash_test(determinism determinism.py --brief charts greenhouse lostproperty parcels shop)
 crash_test_long(determinism@long determinism.py)
 crash_test_long(determinism@decode_ahead determinism.py --brief ENV LEAT_SCOUT=always)

@@ -33,8 +33,8 @@ set_tests_properties(e2e_outbox_cleanup PROPERTIES RUN_SERIAL ON) # it depends o
 leat_outside_test(e2e_search_speed ../bench/topic_record_search.py AREA api)
 
 # Parts of those scripts, under the sanitizers.
-leat_outside_test(e2e_old_release_datadirs@fast operate/old_release_datadirs.py Golden
-                  AREA operate TIER fast)
+leat_outside_test(e2e_old_release_datadirs@fast operate/old_release_datadirs.py
+                  -k a_registry -k deliveries_an_entity AREA operate TIER fast)
 leat_outside_test(e2e_explain@fast cli/explain.py Trees AREA cli TIER fast)
 leat_outside_test(e2e_state_migration@sanitized jobs/state_migration.py -k records_count_once
                   AREA jobs TIER sanitizers)

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+set(slots 3) # they compute all the time
 set(options_fault_log TIER slow)
 set(options_fault_history SLICE 211)
 set(options_broker_history TIER optimised)

@@ -1,4 +1,5 @@
 # Semantics against independent models.
+set(slots 3) # they compute all the time
 add_executable(test_model main.c)
 leat_unity(test_model trial.c engine.c model.c timeline.c windows.c sessions.c look_back.c joins.c)
 target_link_libraries(test_model PRIVATE leat_scripts leat_operators leat_projections leat_testkit

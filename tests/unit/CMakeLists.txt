@@ -2,7 +2,8 @@
 # The cmocka suites. Each directory is one program, which tests a layer.
 
 foreach(suite txn_sim idle_predictor outbox ingest_lines log_replica log_transactions log_redaction
-              operators_windows record_value)
+              operators_windows record_value write_back write_cost scripts_direct scripts_state
+              schema_avro_values)
     set(options_${suite} SLICE LEAT_SLICE=1)
 endforeach()
 set(options_log_cleaner SLICE LEAT_SEEDS=1)

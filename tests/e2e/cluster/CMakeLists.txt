@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Tests of several nodes.
+set(slots 3)
 leat_outside_tests(cluster membership.py elections.py metadata.py jobs.py records.py coordinators.py
                    golden.py degraded.py console.py permissions.py suspended_readers.py)
 leat_outside_tests(cluster probes.py deployment.py lost_records.py peer_secrets.py sessions.py)
@@ -12,7 +13,7 @@ leat_outside_tests(cluster elections.py jobs.py VARIANT long WITH ENV LEAT_LONG=
 leat_outside_tests(cluster lease.py commit_pacing.py)
 leat_outside_test(cluster_complete_results complete_results.py TIER optimised)
 leat_outside_tests(cluster read_repair.py revisions.py)
-leat_outside_test(cluster_purge purge.py TIER optimised RANDOM_FAULTS)
+leat_outside_test(cluster_purge purge.py TIER campaigns RANDOM_FAULTS)
 leat_outside_test(cluster_purge@long purge.py ENV LEAT_LONG=1 TIER faults RANDOM_FAULTS)
 leat_outside_test(cluster_clients clients.py --failovers 4 TIER clients
                   NEEDS python-clients aiokafka java-clients-4 go-clients)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Browser tests of the web console and of the manual's site. Each script starts its own browser.
+set(slots 2) # a server and a browser
 leat_outside_tests(console sql_data_page.py assets.py layout_and_overview.py empty_error_states.py
                    job_pages.py topic_group_pages.py dlq_outbox_pages.py schemas_page.py
                    login_and_origins.py replicated_shards.py topology_and_entities.py

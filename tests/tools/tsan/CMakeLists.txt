@@ -13,6 +13,7 @@ foreach(symbols thrd_* mtx_* cnd_* call_once)
     target_link_options(leat PRIVATE LINKER:--export-dynamic-symbol=${symbols})
 endforeach()
 
+set(slots 2) # ThreadSanitizer makes a server several times slower
 set(run ${CMAKE_CURRENT_SOURCE_DIR}/run)
 add_executable(leat_with_race ${CMAKE_SOURCE_DIR}/runtime/app/main.c)
 target_link_libraries(leat_with_race PRIVATE tsan_race leat_cli)
@@ -20,17 +21,24 @@ target_link_libraries(leat_with_race PRIVATE tsan_race leat_cli)
 # tsan_unit(area name...) runs suites of the program test_AREA.
 function(tsan_unit area)
     foreach(name IN LISTS ARGN)
-        leat_add_test(${name}@tsan COMMAND ${run} $<TARGET_FILE:test_${area}> ${name} TIER tsan
+        leat_add_test(${name}@tsan COMMAND ${run} $<TARGET_FILE:test_${area}> ${name} TIER races
                       AREA ${area} ENV LEAT_SEEDS=2)
     endforeach()
 endfunction()
 
-# tsan_outside(script argument... [OPTION...]) runs a script under tests/.
+# tsan_outside(script argument... [OPTION...]) runs a script under tests/. CI runs those that are
+# in `slice`, and `make campaigns` the others.
+set(slice smoke decode_ahead_thread rebuild_switchover pipelined_commit produce_paths live_queries
+    memory_budget backup command_routes kafka_login coordinators)
 function(tsan_outside script)
     string(REGEX REPLACE "^e2e/(cluster|external)/.*" "\\1" directory ${script})
     string(REGEX REPLACE "/.*" "" directory ${directory})
     cmake_path(GET script STEM stem)
-    leat_outside_test(${directory}_${stem}@tsan ../../${script} ${ARGN} LAUNCHER ${run} TIER tsan)
+    set(tier races)
+    if(stem IN_LIST slice)
+        set(tier tsan)
+    endif()
+    leat_outside_test(${directory}_${stem}@tsan ../../${script} ${ARGN} LAUNCHER ${run} TIER ${tier})
 endfunction()
 
 leat_outside_test(tsan_control ../../e2e/smoke.py ENV LEAT=$<TARGET_FILE:leat_with_race>

@@ -1,5 +1,6 @@
-set(options_restarts SLICE LEAT_SLICE=1)
-set(options_pipeline_keyed SLICE LEAT_SLICE=1)
+foreach(suite restarts pipeline_keyed join_blocks harmless_edits pipeline_memory)
+    set(options_${suite} SLICE LEAT_SLICE=1)
+endforeach()
 leat_suites(. USES scripts operators projections testkit engine plan_build)
 
 # Whole jobs with their own tests, as users write them. hostile.lua has its own tests below.
@@ -16,7 +17,12 @@ foreach(job IN LISTS jobs)
     file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${job})
     string(REGEX REPLACE "^tests/(.*).lua$" "\\1" name ${path})
     string(REPLACE / _ name ${name})
-    leat_add_test(${name} COMMAND leat test ${path})
+    if(name MATCHES "^jobs_(waiting|owed)_switch$")
+        leat_add_test(${name}@fast COMMAND leat test ${path} -k sort)
+        leat_add_test(${name} COMMAND leat test ${path} TIER optimised sanitizers)
+    else()
+        leat_add_test(${name} COMMAND leat test ${path})
+    endif()
     # view_changes, view_pacing and `latest` observe where commits fall. view_images and
     # library_versions store an infinite float, which --chaos cannot compare. In debezium_order, the
     # order of partitions decides which of two records is parked. The random jobs vary their input
@@ -26,8 +32,7 @@ foreach(job IN LISTS jobs)
     elseif(NOT name MATCHES
            "debezium_order|view_(changes|pacing|images)|library_versions|semantics_.*latest|_random_"
            AND NOT name MATCHES "^jobs_(waiting|indirect|spent|owed)_switch$") # switches take minutes
-        # The part `faults` has no time left for these.
-        leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER kafka)
+        leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER chaos)
     endif()
 endforeach()
 leat_add_test(chaos_changelogs
