@@ -850,7 +850,8 @@ e:command "use" { decide = function() end }
 
 
 class UnknownSenders(Senders):
-    """Release 0.2.0 has written this archive. Neither of its two commands is retried or expires."""
+    """Release 0.2.0 has written this archive. A bulk retry selects its two commands until the job
+    has edition 4. Then neither is retried, and neither expires."""
     archive = "senders-0.2.0"
     head = 'job "j" { version = %d, edition = 4, errors = { limit = 3 } }\n'
     job = Senders.job.replace("36500d", "1d")
@@ -860,7 +861,8 @@ class UnknownSenders(Senders):
     def check(self) -> None:
         self.sql("update _leat_parked set parked_at = 1")
         self.head = self.head.replace("limit = 3", "limit = 1")
-        super().check()
+        out = leat("dlq", "retry", "j", "--all", "--dry-run", "--json", "--data", self.data).out
+        assert '"records":2,' in out, out
         with self.server() as s:
             reply = s.request("POST", "/v1/jobs/j/commands/use?wait=50000", {"id": "x"})
             assert reply.status == 404
