@@ -44,15 +44,17 @@ def _observe(job, s, r, output):
     job.outputs.append(output)
 
 
-def _gets_changes(job):
-    """The rule sink-changes."""
-    return job.options.get("edition") == 4
+def _require_sink_changes(job):
+    """Gives the job the edition in which a sink gets retractions, and an append no dead letters."""
+    need(job.options.get("edition") == 4 or not job.relies_on)
+    job.options["edition"] = 4
 
 
 @rule("http")
 def http(job, s, r):
     name, by_key = job.name("sink"), s.changelog or s.coalesced
-    need(_gets_changes(job) or not s.changelog)
+    if s.changelog:
+        _require_sink_changes(job)
     need(s.keys or not by_key)
     form = r.choice(("reply", "reply", "queue"))
     batch = r.choice((None, 3)) if form == "queue" else None
@@ -90,7 +92,8 @@ def http(job, s, r):
 def postgres(job, s, r):
     twin, by_key = job.name("out"), s.changelog or s.coalesced
     columns = s.named(*SQL_TYPES)
-    need(_gets_changes(job) or not (by_key or s.tombstones or s.word == "changes"))
+    if by_key or s.tombstones or s.word == "changes":
+        _require_sink_changes(job)
     # An append gets every version of a row, which the twin does not if rows share a key.
     # receiver_runs.py compares those appends.
     need(columns and (s.keys or not by_key) and (not s.changelog or s.versions))
