@@ -81,13 +81,15 @@ class PreviousRelease(unittest.TestCase):
         web = self.enterContext(Receiver(lambda r: 422 if r.json["n"] == 1 else 200))
         s = Server("--topic", "in=1",
                    settings="return { sinks = { web = { http = '%s' } } }" % web.url)
-        s.args.append(s.file("j.lua", """job "j" { version = 1 }
-            from "in" :http("web", { path = "/:to", headers = { T = "$header.t" } })"""))
+        job = """job "j" { version = 1 }
+            from "in" :http("web", { path = "/:to", headers = { T = "$header.t" } })"""
+        s.args.append(s.file("j.lua", job))
         with mock.patch.dict(os.environ, LEAT=os.environ["LEAT_BEFORE"]):
             self.enterContext(s)
             s.leat("produce", "in", "--with-header", "t=t1", stdin='{"to":"a","n":1}\n')
             s.wait_job("j", lambda j: j["sinks"][0]["parked"] == 1)
             s.terminate()
+        s.file("j.lua", job.replace("version = 1", "version = 1, edition = 4"))  # for sink-errors
         s.start()
         s.settled("j")
         edit = "dlq", "edit", "j", "1", "--retry", "--data", s.data

@@ -176,6 +176,7 @@ class PreviousRelease(Case):
     def test_a_row_that_was_sent_during_a_downgrade_is_deleted(self):
         self.start(os.environ["LEAT_BEFORE"], "sent-rows-1")
         self.send(d=True)
+        self.s.file("j.lua", RETRACTING)
         self.start(binary())
         self.assertEqual(self.deleted(a=None, d=None), ["/a", "/d"])
 
