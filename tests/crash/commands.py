@@ -101,7 +101,7 @@ class Campaign:
         cluster = self.stack.enter_context(Cluster("--node-timeout", "1s", jobs={"bank.lua": BANK}))
         clients = self.start_clients(list(cluster.nodes))
         for i in range(n):
-            leader = cluster.in_sync()
+            leader = cluster.settle()
             clients.wait_for(self.rng.randint(20, 200), cluster.traces)
             if i % 3 == 2:
                 leader.pause()
@@ -113,7 +113,7 @@ class Campaign:
                 leader.resume()
             else:
                 leader.start()
-        return self.conclude(clients, cluster.in_sync())
+        return self.conclude(clients, cluster.settle())
 
     def takeovers(self, n: int, brokers: str) -> str:
         group = self.stack.enter_context(

@@ -2,26 +2,40 @@
 """Runs a cluster of `leat serve` processes on loopback.
 
     with Cluster("--topic", "orders=3") as cluster:
-        first = cluster.in_sync()
-        first.kill()
-        cluster.leader().produce("orders", {"id": 1})
-        first.start()
+        cluster.kill(cluster.leader()).produce("orders", {"id": 1})
+        cluster.start()
+        cluster.hand_over(cluster.followers()[0])
 
 Each node is a `Server` with its own data directory, ports and copy of the job files. The cluster's
 leader is read from Kafka's Metadata response, as a client sees it.
+
+The nodes have timeouts of a minute, so a busy machine changes neither the leader nor the in-sync
+set. Forming a cluster, handing over, and replacing a leader that was killed wait for no timeout. A
+test in which a node must be found silent passes DETECTING or LAGGING. `start`, `kill` and
+`hand_over` end with `settle`, after which a command needs no second attempt.
 """
 
 import json
 import shutil
 import signal
-import uuid
 from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
 from typing import NamedTuple, Self, TypeVar
 
+from tests.support.failover_cluster import is_blocked, is_owned
 from tests.support.raw_kafka import METADATA, Closed, i32, string
 from tests.support.server import Server, await_stop, free_port, leat, until
 
 T = TypeVar("T")
+
+STEADY = ("--node-timeout", "60s", "--lag-timeout", "60s")
+# For a leader that is paused, or that must step down or stop without a majority; for a lease that
+# must lapse; and for a stopped node that is removed, or is replaced by an empty one.
+DETECTING = ("--node-timeout", "2s", "--lag-timeout", "2s")
+# For a follower that must leave the in-sync set because it makes no progress.
+LAGGING = ("--lag-timeout", "1s")
+# The defaults of `leat serve`, for the tests that measure them.
+DEFAULT_TIMEOUTS = ("--node-timeout", "500ms", "--lag-timeout", "200ms")
 
 
 class View(NamedTuple):
@@ -41,11 +55,15 @@ class Node(Server):
         self.args += [self.file(name, text) for name, text in (jobs or {}).items()]
         self.peer = f"127.0.0.1:{free_port()}"
         self.peers: list[str] = []  # without any, it runs as a single node
+        self.timeouts = STEADY  # `args` override them
         self.is_paused = False
 
     def command(self) -> list[str]:
-        flags = [word for peer in self.peers for word in ("--peer", peer)]
-        return [*super().command(), *flags, *(["--peer-listen", self.peer] if flags else [])]
+        program, verb, *words = super().command()
+        if not self.peers:
+            return [program, verb, *words]
+        peers = [word for peer in self.peers for word in ("--peer", peer)]
+        return [program, verb, *self.timeouts, *words, *peers, "--peer-listen", self.peer]
 
     def launch(self) -> None:
         self.is_paused = False
@@ -130,13 +148,25 @@ class Cluster:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def start(self) -> Self:
-        """Starts the nodes that do not run, and waits until all are in sync."""
-        for node in self.nodes:
-            if not node.is_running():
-                node.launch()
-        self.in_sync()
+    def start(self, owners: bool = True) -> Self:
+        """Starts the nodes that do not run, and settles.
+
+        Only a timeout begins an election among nodes that have all restarted, so nodes that
+        return without a running majority get DETECTING until their next start.
+        """
+        stopped = [node for node in self.nodes if not node.is_running()]
+        needs_election = (len(self.awake()) <= len(self.nodes) // 2
+                          and any(Path(node.data, "raft.db").exists() for node in stopped))
+        for node in stopped:
+            node.timeouts = DETECTING if needs_election else STEADY
+            node.launch()
+        self.settle(owners=owners)
         return self
+
+    def kill(self, node: Node) -> Node:
+        """Kills a node of a minority, settles, and returns the leader."""
+        node.kill()
+        return self.settle()
 
     def close(self) -> None:
         """Kills all nodes, and deletes their data."""
@@ -183,44 +213,42 @@ class Cluster:
         leader = self.leader()
         return [node for node in self.awake() if node is not leader]
 
-    def in_sync(self, seconds: int = 60) -> Node:
-        """Waits until all nodes that are awake are in the in-sync set, and returns the leader.
+    def settle(self, seconds: int = 60, owners: bool = True) -> Node:
+        """Waits until a leader serves, the in-sync set is the nodes that are awake, and every job
+        has an owner or a reason to have none. Returns the leader.
 
         A node that has just restarted still finds itself in the set as it last knew it, so all
-        nodes must also have applied the same changes of the set.
+        nodes must also have applied the same changes of the set. A test that holds up a takeover
+        clears `owners`.
         """
         def find() -> Node | None:
-            leader = self.find_leader()
-            try:
-                changes = {n.metric("leat_node_set_changes_total") for n in self.awake()}
-                is_agreed = len(changes) == 1 and all(n.is_in_sync() for n in self.awake())
-                return leader if is_agreed else None
-            except OSError:  # an HTTP port is not open yet
+            leader, awake = self.find_leader(), self.awake()
+            if leader is None:
                 return None
+            try:
+                changes = {node.metric("leat_node_set_changes_total") for node in awake}
+                if len(changes) != 1 or not all(node.is_in_sync() for node in awake):
+                    return None
+                status = leader.request("GET", "/status").json
+            except (OSError, ValueError):  # an HTTP port is not open yet
+                return None
+            if status.get("nodes", {}).get("in_sync") != len(awake):
+                return None
+            jobs = status["jobs"] if owners else []
+            return leader if all(is_owned(job) or is_blocked(job) for job in jobs) else None
 
-        return self.until("all nodes are in sync", find, seconds)
+        return self.until("the cluster has settled", find, seconds)
 
     def hand_over(self, successor: Node) -> None:
-        """Makes a node the leader. It asks again, since the node may be out of sync at first."""
-        def leads() -> bool:
-            leader = self.find_leader()
-            if leader not in (None, successor):
-                leader.request("POST", f"/v1/nodes/{successor.number}/lead", {})
-            return leader is successor
+        """Makes a node the leader by a command, and settles."""
+        self.settle()
+        leat("nodes", "lead", successor.number, "--data", successor.data)
+        assert self.settle() is successor, f"{successor.peer} does not lead:\n{self.traces()}"
 
-        self.until(f"{successor.peer} leads", leads)
-
-    def add_token(self, *options: str) -> tuple[str, dict[str, str]]:
-        """Returns the name of a new token, and the header that logs in with it."""
-        def add() -> tuple[str, dict[str, str]] | None:
-            name = f"app{uuid.uuid4().hex}"  # an attempt that fails may have taken its name
-            done = leat("token", "add", name, *options, "--json", "--data", self.leader().data,
-                        code=None)
-            if done.code != 0:
-                return None
-            return name, {"Authorization": f"Bearer {json.loads(done.out)['token']}"}
-
-        return self.until("a token is added", add)
+    def add_token(self, name: str, *options: str) -> dict[str, str]:
+        """Adds a token, and returns the header that logs in with it."""
+        done = leat("token", "add", name, *options, "--json", "--data", self.leader().data)
+        return {"Authorization": f"Bearer {json.loads(done.out)['token']}"}
 
     def traces(self) -> str:
         """Returns the end of each started node's log, for the message of a failure."""

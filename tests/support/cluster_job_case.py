@@ -28,6 +28,12 @@ def job_code(version: int = 1, term: str = "n", more: str = "") -> str:
 
 class ClusterJobCase(unittest.TestCase):
     cluster: Cluster
+    code = staticmethod(job_code)
+    live_query = "/q/sums/live"
+
+    @property
+    def group(self) -> Cluster:
+        return self.cluster
 
     def setUp(self) -> None:
         self.sent: list[int] = []
@@ -41,12 +47,20 @@ class ClusterJobCase(unittest.TestCase):
         self.addCleanup(self.cluster.close)
         return self.cluster
 
+    def pair(self, *args: str) -> tuple[Node, Node]:
+        """Starts a cluster whose nodes all have the job's state. Returns its leader and another."""
+        leader = self.create(*args).start().leader()
+        self.send(leader, 1, 2)
+        self.expect(leader)
+        self.await_standbys()
+        return leader, self.cluster.followers()[0]
+
     def until(self, what: str, condition: Any) -> Any:
         return self.cluster.until(what, condition)
 
     def succeed(self, node: Server, verb: str, path: str, body: Any = None,
                 headers: dict[str, str] | None = None) -> Answer:
-        """Repeats a request that is harmless to repeat, until it succeeds."""
+        """Waits until a request succeeds, such as one for a topic that is being created."""
         last: list[Answer] = []
 
         def ask() -> bool:
@@ -63,6 +77,9 @@ class ClusterJobCase(unittest.TestCase):
         done = leat("produce", "in", "--key", "k", "--json", "--brokers", node.address, stdin=lines)
         self.position = json.loads(done.out)["position"]
         self.sent += [n for n in numbers if n >= 0]
+
+    def feed(self, *numbers: int, key: str = "a") -> None:
+        self.send(self.cluster.leader(), *numbers, key=key)
 
     def query(self, node: Server, path: str = "/q/sums/total") -> Any:
         """Returns the rows once they reflect the last numbers that were sent."""
@@ -102,18 +119,7 @@ class ClusterJobCase(unittest.TestCase):
             self.until(f"{node.peer} has a copy", lambda n=node: node_has_copy(n))
 
     def lead(self, node: Node) -> None:
-        self.cluster.in_sync()
-        self.command_despite("is not in sync", node, "nodes", "lead", str(node.number))
-        self.until(f"{node.peer} leads", lambda: self.cluster.find_leader() is node)
-
-    def command_despite(self, refusal: str, node: Server, *args: str) -> None:
-        """Repeats the command while it gets a refusal that a stalled node can cause."""
-        def succeeds() -> bool:
-            done = self.command(node, *args, code=None)
-            self.assertTrue(done.code == 0 or refusal in done.err, done)
-            return done.code == 0
-
-        self.until(f"{args} succeeds", succeeds)
+        self.cluster.hand_over(node)
 
     @staticmethod
     def command(node: Server, *args: str, code: int | None = 0) -> Result:

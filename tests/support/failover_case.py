@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.support import kafka_test_cluster, runner
-from tests.support.failover_cluster import BROKER_SETTINGS, FailoverCluster, Process
+from tests.support.failover_cluster import BROKER_SETTINGS, LONG_SESSION, FailoverCluster, Process
 from tests.support.raw_kafka import batch
 from tests.support.server import Answer, Result, leat, until
 
@@ -30,12 +30,16 @@ class FailoverCase(unittest.TestCase):
     """Each test has its own topics and processes. The job sums numbers, and publishes each."""
 
     kafka: kafka_test_cluster.Cluster
+    session_timeout = LONG_SESSION
+    live_query = "/q/sums/total"
 
     def setUp(self) -> None:
         self.tag = f"t{uuid.uuid4().hex[:8]}"
         self.kafka.create({f"{self.tag}.in": 2, f"{self.tag}.out": 1})
-        self.group = self.enterContext(
-            FailoverCluster(self.kafka.address, {"sums.lua": self.code()}))
+        test = getattr(self, self._testMethodName)
+        self.session_timeout = getattr(test, "session_timeout", self.session_timeout)
+        self.group = self.enterContext(FailoverCluster(
+            self.kafka.address, {"sums.lua": self.code()}, session_timeout=self.session_timeout))
         self.sent: list[int] = []
         self.position = ""
 
@@ -55,6 +59,9 @@ class FailoverCase(unittest.TestCase):
         self.assertEqual(error, 0)
         self.sent += [n for n in numbers if n >= 0]
         self.position = f"{self.tag}.in:0@{offset + len(numbers) - 1}"
+
+    def feed(self, *numbers: int, key: str = "a") -> None:
+        self.send(*numbers, key=key.encode())
 
     def query(self, process: Process, path: str = "/q/sums/total") -> Any:
         """Returns the rows once they reflect all that was sent. Repeats a request that fails."""
@@ -93,6 +100,21 @@ class FailoverCase(unittest.TestCase):
 
         found: tuple[Process, Process] = self.until("a standby has a copy", settled)
         return found
+
+    def lead(self, process: Process) -> None:
+        """Moves the job by restarting the other processes. With a short session they are killed."""
+        if self.group.settle() is process:
+            return
+        others = [p for p in self.group.awake() if p is not process]
+        for other in others:
+            if self.session_timeout == LONG_SESSION:
+                other.terminate()
+            else:
+                other.kill()
+        self.assertIs(self.group.settle(), process)
+        for other in others:
+            other.start()
+        self.group.settle()
 
     @staticmethod
     def directory(process: Process) -> Path:

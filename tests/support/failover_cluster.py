@@ -2,24 +2,58 @@
 """Runs several `leat serve --replicate` processes that share jobs on one Kafka cluster.
 
     with kafka_test_cluster.cluster(OPTIONS, settings=BROKER_SETTINGS) as kafka:
-        with FailoverCluster(kafka.address, {"sums.lua": JOB}, "--topic", "in=2") as group:
+        with FailoverCluster(kafka.address, {"sums.lua": JOB}, "--topic", "in=2",
+                             session_timeout=SHORT_SESSION) as group:
             first, second = group.start(), group.start("--standby")
-            group.owner("sums").kill()
-            survivor = group.owner("sums")
+            survivor = group.kill(group.owner("sums"))
 
 Each process has its own data directory, ports and copy of the job files. Each group has its own
 prefix, so groups can share a Kafka cluster if their topics differ.
+
+Sessions are long, so a busy machine moves no job. A process that is terminated hands over at once,
+unless it is just joining its group: the others then wait for its session, which must therefore be
+shorter than the minute of `until`. A test that kills or pauses a process, or raises the feature
+level, passes SHORT_SESSION. `start` and `kill` end with `settle`; `add().start()` does not.
 """
 
 import signal
 import uuid
 from collections.abc import Mapping, Sequence
-from typing import Self
+from contextlib import suppress
+from typing import Any, Self, TypeVar
 
+from tests.support.raw_kafka import Closed, Connection, i32, string
 from tests.support.server import Server, await_stop, free_port, until
 
 # Lets consumer groups form at once, and accepts a short session timeout.
 BROKER_SETTINGS = {"group.min.session.timeout.ms": 100, "group.initial.rebalance.delay.ms": 0}
+LONG_SESSION, SHORT_SESSION = "30s", "4s"
+LEAVING = {"clock-skew", "disk-failing"}  # the problems with which a process leaves its groups
+DESCRIBE_GROUPS = 15
+
+T = TypeVar("T")
+
+
+def session_expires(test: T) -> T:
+    """Gives a test or a class of FailoverCase the SHORT_SESSION."""
+    setattr(test, "session_timeout", SHORT_SESSION)  # noqa: B010
+    return test
+
+
+def own_copy(job: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Returns the part of a job's status that describes the responding process's replica."""
+    processes = (job.get("replication") or {}).get("processes")
+    return processes[0] if processes else {}
+
+
+def is_owned(job: Mapping[str, Any]) -> bool:
+    """Returns whether the responding process has taken the job over, or runs it unreplicated."""
+    return bool(own_copy(job).get("role", "owner") == "owner")
+
+
+def is_blocked(job: Mapping[str, Any]) -> bool:
+    """Returns whether the responding process reports a reason that it cannot take the job over."""
+    return own_copy(job).get("role") == "stopped" or bool(own_copy(job).get("why"))
 
 
 class Process(Server):
@@ -68,9 +102,9 @@ class FailoverCluster:
     """The processes of one deployment. `args` go to each, and `jobs` maps file names to code."""
 
     def __init__(self, brokers: str, jobs: Mapping[str, str], *args: str,
-                 session_timeout: str = "4s"):
+                 session_timeout: str = LONG_SESSION):
         self.prefix = f"f{uuid.uuid4().hex[:8]}"
-        self.jobs = dict(jobs)
+        self.brokers, self.jobs = brokers, dict(jobs)
         self.args = ["--kafka", brokers, "--prefix", self.prefix, "--replicate",
                      "--session-timeout", session_timeout, *args]
         self.processes: list[Process] = []
@@ -97,10 +131,54 @@ class FailoverCluster:
 
     def start(self, *args: str, jobs: Mapping[str, str] | None = None, settings: str | None = None,
               env: Mapping[str, str] | None = None) -> Process:
-        """Creates a process like `add`, and waits until it listens."""
+        """Creates a process like `add`, starts it, and settles."""
         process = self.add(*args, jobs=jobs, settings=settings, env=env)
         process.start()
+        self.settle()
         return process
+
+    def kill(self, process: Process) -> Process | None:
+        process.kill()
+        return self.settle()
+
+    def settle(self, seconds: int = 60) -> Process | None:
+        """Waits until the processes that are awake have joined the groups of their jobs, and every
+        shard has one owner or a reason to have none. Returns the owner of the first shard."""
+        def find() -> list[Process | None] | None:
+            shards: dict[tuple[str, int], dict[Process, Any]] = {}
+            problems = set()
+            for process in self.awake():
+                status = process.request("GET", "/status").json
+                problems |= {problem["code"] for problem in status["problems"]}
+                for job in filter(own_copy, status["jobs"]):
+                    shards.setdefault((job["job"], job.get("shard", 0)), {})[process] = job
+            found: list[Process | None] = []
+            for (name, _), copies in sorted(shards.items()):
+                owners = [process for process, job in copies.items() if is_owned(job)]
+                found.append(owners[0] if owners else None)
+                if any(map(is_blocked, copies.values())):
+                    continue
+                n_members = 1 if problems & LEAVING else len(copies)
+                if len(owners) != 1 or not self.have_joined(name, n_members):
+                    return None
+            return found or [None]
+
+        first: Process | None = until(lambda: f"every job has an owner:\n{self.traces()}", find,
+                                      seconds)[0]
+        return first
+
+    def have_joined(self, job: str, n_members: int) -> bool:
+        """Returns whether the job's group is stable, and has that many members."""
+        if any(word.startswith("--client") for word in self.args):  # the brokers need a login
+            return True
+        for address in self.brokers.split(","):
+            host, port = address.rsplit(":", 1)
+            with suppress(OSError, Closed), Connection(host, int(port)) as c:
+                r = c.call(DESCRIBE_GROUPS, 0, i32(1) + string(f"{self.prefix}.{job}.owners"))
+                _, _, _, state, _, _ = r.i32(), r.i16(), *(r.string() for _ in range(4))
+                if state == "Stable" and r.i32() >= n_members:
+                    return True
+        return False
 
     def awake(self) -> Sequence[Process]:
         return [p for p in self.processes if p.is_running() and not p.is_paused]

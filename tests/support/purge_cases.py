@@ -49,9 +49,7 @@ def add_crashes(case: type, role: str, stride: int) -> None:
         def test(self, point=point, fault=fault):
             if fault == "power" and no_disk_here():
                 self.skipTest(no_disk_here())
-            # On a busy machine, an election may give the node another role.
-            self.assertTrue(any(crash_at(role, point, 1, fault) for _ in range(3)),
-                            f"the {role} does not pass {point}")
+            self.assertTrue(crash_at(role, point, 1, fault), f"the {role} does not pass {point}")
             for passage in range(2, runner.size(1, PASSAGES_MAX) + 1):
                 if not crash_at(role, point, passage, fault):
                     break
@@ -64,7 +62,6 @@ def crash_at(role: str, point: str, passage: int, fault: str) -> bool:
     with Scenario(1 if role == "single" else 3, fail=f"{point}=kill@{passage}",
                   has_disk=fault == "power") as s:
         s.start(leader=role == "follower").spread()
-        s.elect(role == "follower")  # again, in case a busy machine has caused an election
         victim = s.victim.process
         with s.load():
             command = [binary(), "purge", "people", "--yes", "--json", "--data", s.leader().data]

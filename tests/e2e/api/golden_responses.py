@@ -217,7 +217,7 @@ class Routes(unittest.TestCase):
                 server.args.append(server.file("bank.lua", BANK))
                 self.enterContext(server)
             if request == "GET /v1/nodes":
-                server = self.enterContext(Cluster("--node-timeout", "30s")).leader()
+                server = self.enterContext(Cluster()).leader()
             with self.subTest(request):
                 name = next(name for name in routes if re.fullmatch(
                     re.sub(r"\{\w+\}", "[^/]+", name), request.split("?")[0]))

@@ -9,7 +9,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.kafka_fault_proxy import Proxy
-from tests.support.server import Result, Server, leat, main, until
+from tests.support.server import Result, Server, leat, main
 
 SETTINGS = "return { broker = { ['num.partitions'] = 3 }, topics = { t = { partitions = 2 } } }"
 
@@ -44,13 +44,8 @@ class Command(unittest.TestCase):
             self.assertIn("the change may still be applied", done.err)
 
     def test_a_missing_topic_is_not_a_silent_broker(self) -> None:
-        # This call is retried, because the 1 s timeout may expire on a busy machine.
-        def reaches_the_server() -> Result | None:
-            done = self.server.leat("produce", "nope", "--timeout", 1, stdin="{}", code=None)
-            return done if done.code != 3 else None
-
-        done = until("produce reaches the server", reaches_the_server)
-        self.assertEqual(done.code, 1)
+        # The command waits this long for the topic, so a minute would be too much.
+        done = self.server.leat("produce", "nope", "--timeout", 5, stdin="{}", code=1)
         self.assertIn("there is no topic nope", done.err)
 
     def test_partitions_and_subcommands(self) -> None:

@@ -26,7 +26,7 @@ from tests.interop.clients import client_commands as libraries
 from tests.interop.clients.client_driver_control import PATIENCE_S, Driver, Member
 from tests.interop.clients.kafka_cli_tools import CLASSES
 from tests.interop.clients.scenario_fixture import kill, same
-from tests.support.cluster import Cluster
+from tests.support.cluster import DETECTING, Cluster
 from tests.support.server import free_port, leat
 
 BOTH = ("classic", "consumer")
@@ -48,7 +48,7 @@ SECURED = """return {
              http = { at = "%(http)s", tls = false, auth = false } },
   tls = { cert = "%(tls)s/server.pem", key = "%(tls)s/server.key" },
   auth = { by = { "scram" } }, super = { "User:ANONYMOUS" },
-  nodes = { secret = "%(tls)s/secret", rack = "%(login)s", timeout = "3s", lag_timeout = "2s" },
+  nodes = { secret = "%(tls)s/secret", rack = "%(login)s" },
 }"""
 FAULTS = ("kill", "kill", "terminate", "kill", "pause")
 RECORDS_PER_SEND = 5
@@ -106,7 +106,7 @@ def await_progress(cluster, writers, members):
 
 
 def fail_over(cluster, fault, writers, members):
-    leader = cluster.in_sync()
+    leader = cluster.settle()
     getattr(leader, fault)()
     cluster.leader()
     if fault == "pause":  # clients notice a paused node only by their request timeout
@@ -119,7 +119,7 @@ def run_client(name, failovers, log):
     make_command, protocols, outcomes = CLIENTS[name]
     command = make_command()
     with ExitStack() as stack:
-        cluster = stack.enter_context(Cluster())
+        cluster = stack.enter_context(Cluster(*DETECTING))
         cluster.leader().leat("topics", "create", "t", "--partitions", "2")
 
         def driver():
@@ -164,7 +164,7 @@ def tool(node, line, *patterns):
 
 
 def run_tools():
-    with Cluster(settings='return { nodes = { timeout = "3s", lag_timeout = "2s" } }') as cluster:
+    with Cluster() as cluster:
         leader, (asked, other) = cluster.leader(), cluster.followers()
         tool(asked, "topics --create --topic t --partitions 2 --replication-factor 3")
         tool(asked, "configs --alter --topic t --add-config segment.ms=900000")

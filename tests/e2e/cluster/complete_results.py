@@ -43,7 +43,7 @@ class Forwarded(unittest.TestCase):
             self.assertLess(ledger.memory_mib(node, "VmHWM") - mib, 32, "of 95 MiB")
         self.assertNotIn("Content-Length", self.get("/q/bank/ledger.csv", "HEAD").headers)
 
-        leader, seen = self.cluster.in_sync(), []
+        leader, seen = self.cluster.settle(), []
         self.node = self.cluster.followers()[0]
         unread = self.enterContext(closing(http.client.HTTPConnection(self.node.http, timeout=120)))
         unread.request("GET", "/q/bank/wide.csv")

@@ -13,7 +13,7 @@ from tests.support.server import main
 
 class Overview(ConsoleTest):
     def test_the_overview_follows_the_loss_of_two_nodes(self):
-        cluster = self.enterContext(Cluster("--node-timeout", "3s", "--lag-timeout", "3s"))
+        cluster = self.enterContext(Cluster())
         leader, (watched, other) = cluster.leader(), cluster.followers()
         b = self.browser
         b.open(watched, "")

@@ -91,7 +91,7 @@ class AfterFailover(unittest.TestCase):
         cls.producer = cls.call(lambda c: c.init_producer_id(), on=cls.follower)[1]
         cls.sent = batch([(b"k", b"once")], producer_id=cls.producer, epoch=0, sequence=0)
         cls.call(lambda c: c.produce("t", 0, cls.sent))
-        cls.cluster.in_sync().kill()
+        cls.cluster.settle().kill()
 
     @classmethod
     def follower(cls):

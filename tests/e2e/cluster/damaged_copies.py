@@ -21,15 +21,15 @@ from tests.support.copy_damage import (
     is_repaired,
     verify,
 )
+from tests.support.hosting_cases import FlippedBits
 from tests.support.runner import needs_test_build
 from tests.support.server import leat, main
 
-STEADY = ("--node-timeout", "20s")  # for the tests in which a stall must not change the owner
 READS = (["query", "sums", "select total from sums"], ["replay", "sums"])
 OTHER_READS = (["dlq", "list", "sums"], ["inputs", "sums"], ["outbox", "sums"])
 
 
-class DamagedCopies(ClusterJobCase):
+class DamagedCopies(FlippedBits, ClusterJobCase):
     def start(self, switches=None, args=()):
         self.create(*args, env={"LEAT_FAIL": switches} if switches else None).start()
         self.victim, self.other = self.cluster.followers()
@@ -49,11 +49,6 @@ class DamagedCopies(ClusterJobCase):
             self.assertEqual("Check the disk" in Path(node.trace_path).read_text(),
                              node is self.victim, node.trace())
 
-    def test_a_running_standby(self):
-        self.start()
-        flip(self.victim)
-        self.expect_repair()
-
     @needs_test_build
     def test_control_without_the_checks_the_wrong_total_is_served(self):
         self.start("no_page_guard,no_standby_scrub")
@@ -63,17 +58,8 @@ class DamagedCopies(ClusterJobCase):
 
     def test_a_stopped_standby(self):
         self.start()
-
-        def has_stored_checksums():
-            if not self.victim.is_running():
-                self.victim.start()
-            self.query(self.victim)
-            self.cluster.in_sync()
-            self.victim.terminate()
-            return verify(self.victim)["copies_not_compared"] == 0 and file_with(
-                self.victim, KEY.encode())
-
-        self.until("the node has stopped with checksums", has_stored_checksums)
+        self.until("the copy has the row", lambda: file_with(self.victim, KEY.encode()))
+        self.stop_with_checksums()
         self.assertEqual(verify(self.victim)["state"], "sound")
         flip(self.victim)
         self.assertEqual([f["kind"] for f in verify(self.victim)["findings"] if f["damage"]],
@@ -126,17 +112,19 @@ class DamagedCopies(ClusterJobCase):
         self.assertIn("only as far as it could be compared",
                       self.command(self.victim, "verify").out)
 
-    def stop_as_owner(self, factor=1):
-        def has_stopped_as_owner():
-            if not self.victim.is_running():
-                self.victim.start()
-            self.lead(self.victim)
-            self.expect(self.victim, factor)
-            self.victim.terminate()
-            return (verify(self.victim)["copies_not_compared"] == 0 and
-                    self.command(self.victim, "query", "sums", "select 1", code=None).code == 0)
+    def stop_with_checksums(self):
+        def is_compared():
+            return verify(self.victim)["copies_not_compared"] == 0
 
-        self.until("the owner has stopped with checksums", has_stopped_as_owner)
+        self.until("the copy has checksums", is_compared)
+        self.victim.terminate()
+        self.assertTrue(is_compared())
+
+    def stop_as_owner(self, factor=1):
+        self.lead(self.victim)
+        self.expect(self.victim, factor)
+        self.stop_with_checksums()
+        self.command(self.victim, "query", "sums", "select 1")
 
     def test_query_and_replay_warn_of_damage_in_a_stopped_owners_copy(self):
         self.start()
@@ -157,7 +145,7 @@ class DamagedCopies(ClusterJobCase):
 
     @needs_test_build
     def test_all_commands_check_the_pages_of_a_running_owner(self):
-        self.start("keeps_damaged_pages", STEADY)
+        self.start("keeps_damaged_pages")
         self.own_the_row()
         path = directory(self.victim) / "1.db"
         with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as db:
@@ -168,13 +156,9 @@ class DamagedCopies(ClusterJobCase):
 
     @needs_test_build
     def test_commands_check_the_file_versions(self):
-        self.start("keeps_damaged_pages", STEADY)
+        self.start("keeps_damaged_pages")
         for node in self.cluster.nodes:
             node.file("sums.lua", job_code(3, "2 * n"))
-
-        def has_switched():
-            self.command(self.other, "switch", "sums", "--accept", code=None)
-            return self.query(self.other) == [{"total": 2 * TOTAL}]
 
         def expect_checks():
             versions = directory(self.victim) / "versions"
@@ -188,7 +172,8 @@ class DamagedCopies(ClusterJobCase):
             self.expect_reads_warn("versions was changed or removed")
             versions.write_text(intact)
 
-        self.until("version 3 runs", has_switched)
+        self.command(self.other, "switch", "sums", "--accept")
+        self.assertEqual(self.query(self.other), [{"total": 2 * TOTAL}])
         self.lead(self.victim)
         self.query(self.victim)
         expect_checks()
@@ -216,7 +201,7 @@ class DamagedCopies(ClusterJobCase):
 
     @needs_test_build
     def test_query_and_replay_check_the_pages_of_a_running_owner(self):
-        self.start("keeps_damaged_pages", STEADY)  # or its scrub would race with the commands
+        self.start("keeps_damaged_pages")  # or its scrub would race with the commands
         self.own_the_row()
         self.expect_reads_are_silent()
         for query in ("instance=../jobs/sums&file=1.db", "instance=sums&file=../sums/1.db",
@@ -228,7 +213,7 @@ class DamagedCopies(ClusterJobCase):
 
     @needs_test_build
     def test_commands_check_the_wal_of_a_running_owner(self):
-        self.create(*STEADY, env={"LEAT_FAIL": "keeps_damaged_pages"}).start()
+        self.create(env={"LEAT_FAIL": "keeps_damaged_pages"}).start()
         self.victim = self.cluster.leader()
         self.send(self.victim, 1)
         self.expect(self.victim)
@@ -246,14 +231,14 @@ class DamagedCopies(ClusterJobCase):
                 self.victim, "backup", backups, code=None).err)
 
     def test_query_and_replay_warn_that_a_killed_owners_copy_is_not_compared(self):
-        self.start(args=STEADY)
+        self.start()
         self.own_the_row()
         self.victim.kill()
         self.expect_reads_warn("could not be compared with its checksums", self.all_reads())
         self.assertIn(str(TOTAL), self.command(self.victim, *READS[0]).out)
 
     def test_the_copies_of_shards_are_scrubbed_and_repaired(self):
-        self.create("--shards", "sums=2", *STEADY).start()
+        self.create("--shards", "sums=2").start()
         victim = self.cluster.followers()[0]
         self.send(victim, TOTAL, key=KEY)
 
@@ -299,8 +284,7 @@ class DamagedCopies(ClusterJobCase):
         submitted = self.stop_with_unchecked_record()
         intact = submitted.read_bytes()
         self.other.file("sums.lua", job_code(more='query "later" { sql = "select 1 as n" }'))
-        self.until("the change is deployed",
-                   lambda: self.command(self.other, "reload", "sums", code=None).code == 0)
+        self.command(self.other, "reload", "sums")
         for damaged in (intact.replace(b"total", b"tntal", 1), intact[:-20]):
             submitted.write_bytes(damaged)
             self.victim.start()
@@ -319,14 +303,14 @@ class DamagedCopies(ClusterJobCase):
     def test_a_damaged_record_of_the_submitted_code_reverts_nothing(self):
         self.start()
         submitted = directory(self.victim) / "submitted"
-        self.until("the file is recorded with a checksum",  # the level may have risen late
-                   lambda: self.command(self.victim, "reload", "sums", code=None).code == 0 and
-                   submitted.read_bytes().startswith(b"leat submitted code 2"))
+        self.until("the level has risen", lambda: self.victim.get("/status").json["level"] > 1)
+        self.command(self.victim, "reload", "sums")
+        self.until("the file is recorded with a checksum",
+                   lambda: submitted.read_bytes().startswith(b"leat submitted code 2"))
         self.victim.terminate()
         submitted.write_bytes(submitted.read_bytes().replace(b"total", b"tntal"))
         self.other.file("sums.lua", job_code(more='query "later" { sql = "select 1 as n" }'))
-        self.until("the change is deployed",
-                   lambda: self.command(self.other, "reload", "sums", code=None).code == 0)
+        self.command(self.other, "reload", "sums")
         self.victim.start()
         self.until("the file is recorded again", lambda: b"tntal" not in submitted.read_bytes())
         self.lead(self.victim)

@@ -11,12 +11,12 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.e2e.cluster.jobs import registry
+from tests.support.cluster import DETECTING
 from tests.support.cluster_job_case import ClusterJobCase, job_code
 from tests.support.raw_kafka import i32, string
 from tests.support.server import ROOT, leat, main
 
 INIT_PRODUCER_ID = 22
-STEADY = ("--node-timeout", "5s")
 
 # These ask a server or read only the files that they are given. verify concerns the
 # directory itself, whatever its role.
@@ -79,7 +79,7 @@ class Follower(ClusterJobCase):
                          tested | set(WITHOUT_JOB_STATE))
 
     def test_commands_give_the_leaders_answer_or_name_the_leader(self):
-        leader = self.create(*STEADY, settings="return { sql = true }").start().leader()
+        leader = self.create(settings="return { sql = true }").start().leader()
         follower = self.cluster.followers()[0]
         self.send(leader, 1, 2)
         self.send(leader, -1, key="b")
@@ -105,7 +105,7 @@ class Follower(ClusterJobCase):
         self.assertIn(f"node {leader.number}", run(follower, ("plan", "new.lua"), 1).err)
 
     def test_remote_commands_give_the_leaders_answer(self):
-        leader = self.create(*STEADY).start().leader()
+        leader = self.create().start().leader()
         follower = self.cluster.followers()[0]
         self.send(leader, 1, 2)
         self.send(leader, -1, key="b")
@@ -144,7 +144,7 @@ class Minority(ClusterJobCase):
         return output.read_text
 
     def test_the_paging_check_fails_without_a_majority(self):
-        self.create().start()
+        self.create(*DETECTING).start()
         survivor, *others = self.cluster.nodes
         self.succeed(survivor, "GET", "/healthz/jobs")
         for node in others:
@@ -178,8 +178,7 @@ class Recovery(ClusterJobCase):
         self.until("a schema", lambda: register(leader, "kept"))
         survivor = self.cluster.followers()[0]
         cluster_id = survivor.view().cluster_id
-        survivor.kill()
-        leader = self.cluster.leader()
+        self.cluster.kill(survivor)
         lost = self.until("a schema", lambda: register(leader, "lost"))
         [producer] = self.until("a producer id", lambda: producer_id(leader))
         for node in self.cluster.awake():

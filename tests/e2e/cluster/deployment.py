@@ -24,6 +24,7 @@ import yaml
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.e2e.cluster.namespaced_cluster import Machine, enter_namespaces, ip
+from tests.support.cluster import DETECTING
 from tests.support.cluster_job_case import job_code
 from tests.support.runner import require_failpoints
 from tests.support.server import ROOT, binary, leat, main, until
@@ -86,7 +87,8 @@ class Pod:
 
     def start(self, env=None):
         script = "\n".join([*self.mounts, 'exec setpriv --pdeathsig KILL "$@"'])
-        command = ["unshare", "--mount", "--uts", "sh", "-ec", script, "sh", *CONTAINER["command"]]
+        command = ["unshare", "--mount", "--uts", "sh", "-ec", script, "sh", *CONTAINER["command"],
+                   *DETECTING]
         with self.log.open("a") as log:
             self.process = subprocess.Popen(
                 [*self.network, *command], env={**os.environ, "PATH": self.path, **(env or {})},
@@ -163,17 +165,11 @@ class Pods(unittest.TestCase):
                 self.until(f"{probe} of {pod.name}", lambda p=pod, name=probe: p.passes(name))
 
     def administer(self, *words):
-        """Repeats a command in the first pod until it succeeds, and returns its output."""
-        attempts = (str(n) for n in range(10_000))
-
-        def run():
-            attempt = next(attempts)
-            process = self.pods[0].execute("leat", *(w.replace("#", attempt) for w in words),
-                                           "--data", "/var/lib/leat")  # fmt: skip
-            out = process.communicate(timeout=120)[0]
-            return process.returncode == 0 and [out.strip()]
-
-        return self.until(f"{words} succeeds", run)[0]
+        """Runs a command in the first pod, and returns its output."""
+        process = self.pods[0].execute("leat", *words, "--data", "/var/lib/leat")
+        out = process.communicate(timeout=120)[0]
+        self.assertEqual(process.returncode, 0, out)
+        return out.strip()
 
     def start_proxy(self):
         secrets = self.volumes / "secrets"
@@ -206,7 +202,9 @@ class Pods(unittest.TestCase):
     def test_the_service_continues_while_a_pod_is_cut_off(self):
         self.start_pods()
         self.start_proxy()
-        token = self.administer("token", "add", "app#", "--query", "*", "--produce", "*")
+        self.until("all are in sync", lambda: self.pods[0].execute(
+            "leat", "nodes", "status", "--data", "/var/lib/leat").wait(120) == 0)
+        token = self.administer("token", "add", "app", "--query", "*", "--produce", "*")
         for topic in ("in", "out"):
             self.until(f"{topic} exists", lambda t=topic: self.has_topic(t))
         self.administer("nodes", "lead", "1")

@@ -17,14 +17,12 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.cluster import Cluster
+from tests.support.cluster import DEFAULT_TIMEOUTS, DETECTING, Cluster
 from tests.support.raw_kafka import Closed, batch
 from tests.support.runner import size
 from tests.support.server import free_port, leat, main
 
-# No timeout passes within a test, so every change of leader has another cause.
-NO_TIMEOUT = ("--node-timeout", "60s", "--lag-timeout", "10s")
-WITHIN_S = 30
+WITHIN_S = 30  # less than the election timeout
 
 
 def has_topic(node, name):
@@ -34,12 +32,8 @@ def has_topic(node, name):
 
 def create(cluster, name):
     """Creates a topic on the leader, and waits until every node that is awake lists it."""
-
-    def attempt():
-        with cluster.leader().connect() as c:
-            return c.create_topics({name: 1})[name] in (0, 36)  # or it exists after a retry
-
-    cluster.until(f"{name} is created", attempt)
+    with cluster.settle().connect() as c:
+        assert c.create_topics({name: 1}) == {name: 0}
     cluster.until(f"all list {name}", lambda: all(has_topic(n, name) for n in cluster.awake()))
 
 
@@ -51,7 +45,7 @@ class Elections(unittest.TestCase):
         second = cluster.leader(WITHIN_S)
         create(cluster, "after")
         first.start()
-        cluster.in_sync()
+        cluster.settle()
         self.assertTrue(has_topic(first, "after"))
 
         second.terminate()
@@ -61,23 +55,23 @@ class Elections(unittest.TestCase):
     def test_a_leader_that_ends_is_replaced_without_a_timeout(self):
         secret = Path(self.enterContext(tempfile.TemporaryDirectory()), "secret")
         leat("nodes", "secret", str(secret))
-        with Cluster(*NO_TIMEOUT, "--secret", str(secret)) as cluster:
+        with Cluster("--secret", str(secret)) as cluster:
             self.replace_leaders(cluster)
 
     def test_nodes_prove_themselves_with_certificates(self):
         files = self.enterContext(tempfile.TemporaryDirectory())
         leat("tls", "init", "--dir", files)
         tls = f'cert = "{files}/server.pem", key = "{files}/server.key", ca = "{files}/ca.pem"'
-        with Cluster(*NO_TIMEOUT, settings=f"return {{ nodes = {{ tls = {{ {tls} }} }} }}") as c:
+        with Cluster(settings=f"return {{ nodes = {{ tls = {{ {tls} }} }} }}") as c:
             self.replace_leaders(c)
 
     def test_a_paused_leader_follows_its_successor(self):
-        with Cluster() as cluster:
+        with Cluster(*DETECTING) as cluster:
             old = cluster.leader()
             old.pause()
             create(cluster, "meanwhile")
             old.resume()
-            cluster.in_sync()
+            cluster.settle()
             self.assertTrue(has_topic(old, "meanwhile"))
             self.assertIn("may have lacked the newest records", old.trace())
 
@@ -100,11 +94,11 @@ class Elections(unittest.TestCase):
             node.terminate()
             node.env = {}
             node.start()
-            cluster.in_sync()
+            cluster.settle()
             self.assertTrue(has_topic(node, "two"))
 
     def test_a_copy_from_the_latest_run_is_refused_by_its_shorter_log(self):
-        with Cluster("--node-timeout", "5s") as cluster:
+        with Cluster(*DETECTING) as cluster:
             node = cluster.followers()[0]
             cluster.until("the start is recorded",
                           lambda: json.loads(Path(node.data, "node").read_text())["recorded"])
@@ -128,6 +122,7 @@ class Elections(unittest.TestCase):
                 node.kill()
                 node.peer, node.peers = peer, peers
                 node.env = {"LEAT_FAIL": "dial_recorded_addresses"}  # the negative control
+                node.timeouts = DEFAULT_TIMEOUTS
             for node in cluster.nodes:
                 node.launch()
             cluster.until("all dial in vain",
@@ -152,7 +147,7 @@ class Failover(unittest.TestCase):
     def measure(self, cluster, fault, repair, rounds):
         pauses, values = [], []
         for i in range(rounds):
-            old = cluster.in_sync()
+            old = cluster.settle()
             values.append(f"{fault} {i}".encode())
             began = time.monotonic()
             getattr(old, fault)()
@@ -161,13 +156,13 @@ class Failover(unittest.TestCase):
                 time.sleep(0.005)
             pauses.append(time.monotonic() - began)
             getattr(old, repair)()
-        with cluster.in_sync().connect() as c:
+        with cluster.settle().connect() as c:
             self.assertLessEqual(set(values), {r.value for r in c.records("orders", 0)})
         print(f"{fault}: median {statistics.median(pauses):.3f} s, longest {max(pauses):.3f} s")
 
     def test_acknowledgements_resume(self):
         rounds = int(os.environ.get("LEAT_ROUNDS", size(2, 10)))
-        with Cluster("--topic", "orders=1") as cluster:
+        with Cluster(*DEFAULT_TIMEOUTS, "--topic", "orders=1") as cluster:
             self.measure(cluster, "kill", "start", rounds)
             self.measure(cluster, "pause", "resume", rounds)
 

@@ -48,7 +48,7 @@ class FlippedMetadata(unittest.TestCase):
     def setUpClass(cls):
         settings = 'return { topics = { orders = { partitions = 2, retention = "30d" } } }'
         cls.cluster = cls.enterClassContext(Cluster(settings=settings))
-        cls.cluster.add_token("--read", "orders")
+        cls.cluster.add_token("app", "--read", "orders")
         cls.node = node = cls.cluster.nodes[1]
         data = Path(node.data)
 

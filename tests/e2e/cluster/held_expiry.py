@@ -14,8 +14,8 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.e2e.cluster.records import Case
-from tests.e2e.cluster.wrong_clock import reports
 from tests.support.cluster import Cluster
+from tests.support.hosting_cases import clock_reports
 from tests.support.raw_kafka import EARLIEST, batch
 from tests.support.server import Server, leat, main, until
 
@@ -48,8 +48,8 @@ class SingleServer(unittest.TestCase):
         self.server.start()
 
     def expect_held(self, *kinds):
-        until(lambda: f"{kinds} are reported: {reports(self.server)}\n{self.server.trace()}",
-              lambda: all(f" {kind}" in "".join(reports(self.server)) for kind in kinds), 30)
+        until(lambda: f"{kinds} are reported: {clock_reports(self.server)}\n{self.server.trace()}",
+              lambda: all(f" {kind}" in "".join(clock_reports(self.server)) for kind in kinds), 30)
         for kind in kinds:
             until("it is logged", lambda k=kind: f": {k}. If the clock" in self.server.trace())
 
@@ -106,9 +106,10 @@ class SingleServer(unittest.TestCase):
             self.restart_ahead()
             self.expect_held("committed offsets")
             self.expect_filled()
-        self.assertIn("was stopped for a long time, or its clock is ahead", reports(server)[0])
+        self.assertIn("was stopped for a long time, or its clock is ahead",
+                      clock_reports(server)[0])
         self.fast.unlink()
-        until("the problem clears", lambda: not reports(server))
+        until("the problem clears", lambda: not clock_reports(server))
         with server.connect() as c:
             self.assertEqual(c.offset_fetch("g", "t", 0)[:2], (0, 1))
 
@@ -122,7 +123,7 @@ class SingleServer(unittest.TestCase):
         clock.write_text(f"{time_ms} {ahead_ms} 1\n")
         server.start()
         until("the data expires", lambda: (self.start_of("t"), self.values()) == (1, [b"2"]))
-        until("the problem clears", lambda: not reports(server))
+        until("the problem clears", lambda: not clock_reports(server))
 
     def test_size_limits_apply(self):
         server = self.begin()
@@ -141,7 +142,7 @@ class SingleServer(unittest.TestCase):
         self.fill()
         self.restart_ahead(3)
         until("the tombstone expires", lambda: self.values() == [b"2"])
-        self.assertEqual(reports(server), [])
+        self.assertEqual(clock_reports(server), [])
         self.assertNotIn("clock", server.trace().replace(server.folder, ""))
         self.assertIn("stopped for about 3d", server.trace())
 
@@ -178,7 +179,7 @@ class WholeCluster(Case):
         fast.touch()
         self.cluster.start()
         self.cluster.until("the leader reports it", lambda: any(
-            "or its clock is ahead" in s for s in reports(self.cluster.leader())))
+            "or its clock is ahead" in s for s in clock_reports(self.cluster.leader())))
         self.assertEqual(self.values(topic)[first], b"first")
 
 

@@ -18,14 +18,15 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.e2e.cluster.metadata import secured_cluster
+from tests.support.cluster import DETECTING
 from tests.support.cluster_job_case import ClusterJobCase, job_code
+from tests.support.hosting_cases import COUNT, Deployments
 from tests.support.postgres_outbox_fixture import JOB as OUTBOX_JOB
 from tests.support.postgres_outbox_fixture import TABLE as OUTBOX_TABLE
 from tests.support.postgres_test_server import Postgres
 from tests.support.runner import needs_test_build, size
 from tests.support.server import Answer, Server, await_stop, binary, leat, main
 
-COUNT = 'query "count" { path = "/count", sql = "select count(*) as n from sums" }'
 BETWEEN_CONNECTIONS = "db_reader_opened=stop@1"
 SLOW_BELOW_THREE = """with recursive spin(n, total) as (
   select 1, sum(total) from sums union all select n + 1, total from spin where total < 3 and n < 2e7
@@ -56,7 +57,8 @@ class Quick(ClusterJobCase):
         follower = self.cluster.followers()[0]
         self.send(follower, 1, 2)
         self.expect(follower)
-        schema_id = self.until("the schema is registered", lambda: register(follower))
+        schema_id = register(follower)
+        self.assertIsNotNone(schema_id)
         self.await_standbys()
         self.send(leader, 3)
         leader.kill()
@@ -69,14 +71,14 @@ class Quick(ClusterJobCase):
 
 class Takeovers(ClusterJobCase):
     def test_an_orderly_stop_a_pause_and_a_restart_of_all_nodes(self):
-        leader = self.create().start().leader()
+        leader = self.create(*DETECTING).start().leader()
         self.send(leader, 1)
         self.expect(leader)
         leader.terminate()
         paused = self.cluster.leader()
         self.send(paused, 2)
         leader.start()
-        self.cluster.in_sync()
+        self.cluster.settle()
         paused.pause()
         self.send(self.cluster.leader(), 3)
         self.expect(leader)
@@ -94,7 +96,7 @@ class Takeovers(ClusterJobCase):
             node.terminate()
 
     def test_a_node_with_a_new_disk_takes_over(self):
-        leader = self.create().start().leader()
+        leader = self.create(*DETECTING).start().leader()
         self.send(leader, 1, 2)
         self.expect(leader)
         follower = self.cluster.followers()[0]
@@ -106,7 +108,7 @@ class Takeovers(ClusterJobCase):
         self.expect(follower)
 
     def test_kills_and_pauses_under_load(self):
-        self.create().start()
+        self.create(*DETECTING).start()
         self.succeed(self.cluster.leader(), "GET", "/v1/topics/in")
         done, failures = threading.Event(), []
 
@@ -126,7 +128,7 @@ class Takeovers(ClusterJobCase):
         producer.start()
         try:
             for _ in range(int(os.environ.get("LEAT_TAKEOVERS", size(3, 10)))):
-                leader = self.cluster.in_sync()
+                leader = self.cluster.settle()
                 self.until("the job has worked",
                            lambda n=leader: failures or n.job("sums")["records_out"])
                 self.assertEqual(failures, [])
@@ -147,8 +149,7 @@ class Takeovers(ClusterJobCase):
 
     def skip_without_followers(self, env):
         """Returns the status of an operator's action whose commit no other node can store."""
-        leader = self.create(settings="return { nodes = { timeout = '3s' } }",
-                             env=env).start().leader()
+        leader = self.create(env=env).start().leader()
         self.send(leader, -1)
         self.until("the record is parked", lambda: leader.job("sums")["parked"] == 1)
         (parked,) = self.succeed(leader, "GET", "/v1/parked?job=sums").json["items"]
@@ -164,7 +165,7 @@ class Takeovers(ClusterJobCase):
         self.assertLess(self.skip_without_followers({"LEAT_FAIL": "confirm_unreplicated"}), 300)
 
     def test_a_record_that_crashes_each_leader_is_parked(self):
-        self.create(env={"LEAT_FAIL": "lua_call=kill#poison"}).start()
+        self.create(*DETECTING, env={"LEAT_FAIL": "lua_call=kill#poison"}).start()
         self.send(self.cluster.leader(), 1, 2)
         self.expect(self.cluster.leader())
         producer = threading.Thread(target=lambda: leat(
@@ -185,7 +186,7 @@ class Takeovers(ClusterJobCase):
         self.cluster.until("the record is parked", is_parked, 180)
         producer.join()
         self.assertIn(len(crashes), range(1, 8))
-        self.send(self.cluster.in_sync(), 3)
+        self.send(self.cluster.settle(), 3)
         self.expect(self.cluster.leader())
 
     def test_shards_move_together_and_are_merged_on_any_node(self):
@@ -211,7 +212,7 @@ class Takeovers(ClusterJobCase):
             node.file("sums.lua", OUTBOX_JOB % ("", ':select { n = "payload.n" }'))
         self.cluster.start()
         for first in range(0, 300, 100):
-            leader = self.cluster.in_sync()
+            leader = self.cluster.settle()
             for n in range(first, first + 100):
                 app.sql(f"""insert into outbox (payload) values ('{{"n": {n}}}')""")
                 if n == first + 50:
@@ -225,7 +226,7 @@ class Takeovers(ClusterJobCase):
     def test_a_captured_transaction_that_spills_is_published_once(self):
         app = self.enterContext(Postgres()).database()
         app.sql("create table t (id int primary key)")
-        self.create(env={"SHOP": app.url})
+        self.create(*DETECTING, env={"SHOP": app.url})
         for node in self.cluster.nodes:
             node.file("sums.lua", """job "sums" { version = 1, commit = { bytes = 200 } }
                 local t = from.table { postgres = "env:SHOP", table = "t" }
@@ -237,7 +238,7 @@ class Takeovers(ClusterJobCase):
         self.until("the table is read", lambda: self.query(self.cluster.leader()) == [{"n": 0}])
         deaths = 0
         for end in (400, 800, 1200):
-            self.cluster.in_sync()
+            self.cluster.settle()
             app.sql(f"insert into t select generate_series({end - 400}, {end - 1})")
 
             def is_applied(end=end):
@@ -256,13 +257,13 @@ class Takeovers(ClusterJobCase):
                 return answer.status == 200 and answer.json == [{"n": end}]
 
             self.until("the transaction is applied", is_applied)
-        leader = self.cluster.in_sync()
+        leader = self.cluster.settle()
         self.until("all is published", lambda: len(leader.consume("out")) >= 1200)
         self.assertEqual([r["id"] for r in leader.consume("out")], list(range(1200)))
         self.assertGreater(deaths, 0)
 
     def test_the_state_log_is_truncated_on_all_nodes(self):
-        self.create()
+        self.create(*DETECTING)
         for node in self.cluster.nodes:
             node.file("sums.lua", job_code(more='from "big" :by "$key":aggregate '
                                                 '{ text = last "text" }:into "texts"'))
@@ -419,56 +420,23 @@ class QueryCommand(ClusterJobCase):
         return command.returncode, out
 
 
-class Deploying(ClusterJobCase):
-    def test_a_follower_deploys_and_a_stale_file_reverts_nothing(self):
-        leader = self.create().start().leader()
-        first, second = self.cluster.followers()
-        self.send(leader, 1)
-        self.expect(leader)
-        first.file("sums.lua", job_code(more=COUNT))
-        self.command(first, "reload", "sums")
-        self.assertEqual(self.query(second, "/count"), [{"n": 1}])
-        self.lead(second)
-        self.assertEqual(self.query(leader, "/count"), [{"n": 1}])
-        leader.file("sums.lua", job_code(more=COUNT.replace("/count", "/rows")))
-        leader.process.send_signal(signal.SIGHUP)
-        self.assertEqual(self.query(first, "/rows"), [{"n": 1}])
-
-    def test_a_held_rebuild_survives_a_takeover_and_is_rolled_back(self):
-        leader = self.create().start().leader()
-        self.send(leader, 1, 2)
-        self.expect(leader)
-        leader.file("sums.lua", job_code(2, "2 * n"))
-        self.command(leader, "switch", "sums", "--hold", code=None)
-        leader.kill()
-        leader, follower = self.cluster.leader(), self.cluster.followers()[0]
-        self.send(follower, 3)
-        self.expect(follower)
-        self.until("version 2 is held",
-                   lambda: leader.job("sums").get("rebuild", {}).get("state") == "held")
-        self.command(follower, "switch", "sums", "--accept")
-        self.send(follower, 4)
-        self.expect(follower, factor=2)
-        self.command(follower, "rollback", "sums", "--accept")
-        self.send(follower, 5)
-        self.expect(follower)
-
+class Deploying(Deployments, ClusterJobCase):
     def test_a_job_with_a_schema_takes_over_and_is_deployed_from_a_follower(self):
         code = job_code().replace('from "in"', 'from "in" { schema = "in-value" }')
         self.create()
         for node in self.cluster.nodes:
             node.file("sums.lua", code)
         leader = self.cluster.start().leader()
-        self.until("the schema is registered", lambda: register(leader, "in-value"))
+        self.assertIsNotNone(register(leader, "in-value"))
         self.position = self.succeed(leader, "POST", "/v1/topics/in/records?schema=in-value",
                                      {"key": "a", "value": {"n": 7}}).json["positions"]
         self.sent.append(7)
         self.expect(leader)
-        leader.kill()
+        self.cluster.kill(leader)
         follower = self.cluster.followers()[0]
         self.expect(follower)
         follower.file("sums.lua", code + COUNT)
-        self.command_despite("is not the leader", follower, "reload", "sums")
+        self.command(follower, "reload", "sums")
         self.assertEqual(self.query(follower, "/count"), [{"n": 1}])
 
     def test_an_sqlite_outbox_is_refused(self):
@@ -659,7 +627,7 @@ class Backups(ClusterJobCase):
         self.expect(self.cluster.leader())
 
     def test_a_pause_fails_if_the_leader_changes(self):
-        leader = self.create().start().leader()
+        leader = self.create(*DETECTING).start().leader()
         self.send(leader, 1)
         self.expect(leader)
         pause = self.succeed(leader, "POST", "/v1/storage/pause", {"ms": 8000}).json["pause"]

@@ -15,8 +15,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.e2e.cluster import sessions
 from tests.e2e.cluster.metadata import secured_cluster
 from tests.support import runner
+from tests.support.cluster import DETECTING
 from tests.support.cluster_job_case import ClusterJobCase
 from tests.support.disk import Disk, no_disk_here
+from tests.support.hosting_cases import HangingJobs
 from tests.support.raw_kafka import Closed
 from tests.support.sick_disk import HangingSyncs, fill, frozen, full, has_problem
 
@@ -31,7 +33,7 @@ class Case(ClusterJobCase):
     def start(self, switch=None, disk=None, logs_there=False):
         """Starts a cluster whose job has state, and returns its leader, which has `disk`."""
         self.syncs = HangingSyncs(self)
-        self.create(env=self.syncs.env | ({"LEAT_FAIL": switch} if switch else {}))
+        self.create(*DETECTING, env=self.syncs.env | ({"LEAT_FAIL": switch} if switch else {}))
         sick, *self.others = self.cluster.nodes
         if disk:
             sick.data = f"{disk.mount}/data"
@@ -64,14 +66,17 @@ class Case(ClusterJobCase):
 
     def expect_return(self, node):
         """Checks that the node becomes a follower, and can lead again."""
-        self.cluster.in_sync()
+        self.cluster.settle()
         self.until("the problem has ended", lambda: not has_problem(node, "disk-failing"))
         self.lead(node)
         self.send(node, 100)
         self.expect(node)
 
 
-class HangingDisks(Case):
+class HangingDisks(HangingJobs, Case):
+    hanging_files = "jobs/"
+    start_sick = Case.start
+
     def replace_leader(self, sick):
         self.change_metadata(sick)
         leader = self.successor()
@@ -104,36 +109,26 @@ class HangingDisks(Case):
         sick = self.start("lease_never_lapses")
         with self.syncs.hang(sick):
             self.replace_leader(sick)
-            time.sleep(2)  # longer than a lease
+            time.sleep(4.5)  # longer than a lease
             self.assertEqual(sick.get(TOTAL).json, [{"total": 1}])
-
-    def test_a_leader_whose_job_alone_hangs_hands_over_and_forwards(self):
-        sick = self.start()
-        with self.syncs.hang(sick, "jobs/"):
-            self.send(sick, 2)
-            self.expect(self.successor())
-            self.expect(sick)
-            self.until("the node reports its disk", lambda: has_problem(sick, "disk-failing"))
-        self.expect_return(sick)
 
     def test_a_short_lapse_costs_no_takeover(self):
         def history():
             return sick.metric("leat_node_elections_total"), sick.trace().count("now the owner")
 
         sick = self.start()
-        elections, takeovers = history()
+        before = history()
         with self.syncs.hang(sick, "meta.db"):
             self.change_metadata(sick)
             self.until("the lease has lapsed", lambda: not leads(sick))
         self.send(sick, 2)
         self.expect(sick)
-        self.cluster.in_sync()
-        if history()[0] == elections and "has expired" not in sick.trace():  # unless overloaded
-            self.assertEqual(history()[1], takeovers)
+        self.cluster.settle()
+        self.assertEqual(history(), before)
 
     def test_a_follower_that_cannot_apply_metadata_accepts_no_removed_token(self):
         syncs = HangingSyncs(self)
-        self.cluster = secured_cluster()
+        self.cluster = secured_cluster(*DETECTING)
         for node in self.cluster.nodes:
             node.env = syncs.env
         self.enterContext(self.cluster)
@@ -157,7 +152,7 @@ class HangingDisks(Case):
 
     def test_a_follower_that_cannot_apply_metadata_accepts_no_ended_admin_session(self):
         syncs = HangingSyncs(self)
-        self.cluster = secured_cluster()
+        self.cluster = secured_cluster(*DETECTING)
         for node in self.cluster.nodes:
             node.env = syncs.env
         self.enterContext(self.cluster)
@@ -185,23 +180,14 @@ class HangingDisks(Case):
         self.until("the end is applied", lambda: sick.get("/v1/status", shared).status == 401)
 
     def test_followers_do_not_claim_to_serve_while_the_lease_of_their_leader_has_lapsed(self):
-        def is_noticed():  # an election may come first, and then proves nothing
-            def outcome():
-                self.change_metadata(sick)
-                state = follower.get("/healthz/serving").body
-                if follower.request("GET", "/v1/nodes?local=1").json["leader"] != number:
-                    return "election"
-                return state.startswith("cut-off") and "noticed"
-
-            sick, follower = self.cluster.in_sync(), self.cluster.followers()[0]
-            number = sick.number
-            with syncs.hang(sick, "meta.db"):
-                return self.until("the follower reacts", outcome) == "noticed"
-
         syncs = HangingSyncs(self)
-        self.create(env=syncs.env)
-        self.cluster.start()
-        self.until("a follower is cut off", is_noticed)
+        sick = self.create(*DETECTING, env=syncs.env).start().leader()
+        follower, number = self.cluster.followers()[0], sick.number
+        with syncs.hang(sick, "meta.db"):
+            self.change_metadata(sick)
+            self.until("the follower is cut off",
+                       lambda: follower.get("/healthz/serving").body.startswith("cut-off"))
+            self.assertEqual(follower.request("GET", "/v1/nodes?local=1").json["leader"], number)
         for node in self.cluster.nodes:
             self.until("it serves again", lambda n=node: n.get("/healthz/serving").status == 200)
 

@@ -8,10 +8,8 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.e2e.cluster.records import Case, directory, stored
-from tests.support.cluster import Cluster
+from tests.support.cluster import DEFAULT_TIMEOUTS, DETECTING, Cluster
 from tests.support.server import leat, main
-
-STEADY = ("--node-timeout", "3s")  # so that a slow machine keeps its leader and its in-sync set
 
 
 class LostRecords(Case):
@@ -27,7 +25,7 @@ class LostRecords(Case):
 
     def kill_all(self):
         """Pauses the nodes first, so that none sees another leave the in-sync set."""
-        self.cluster.in_sync()
+        self.cluster.settle()
         for node in self.cluster.awake():
             node.pause()
         for node in self.cluster.nodes:
@@ -45,7 +43,7 @@ class LostRecords(Case):
         self.await_equal_copies(self.topic)
 
     def lose_the_directory(self, **env):
-        self.begin(*STEADY, **env)
+        self.begin(**env)
         self.kill_all()
         victim = self.cluster.nodes[2]
         shutil.rmtree(directory(victim, self.topic))
@@ -98,15 +96,14 @@ class LostRecords(Case):
         self.expect_repair(self.raise_the_first_epoch(1 << 24))
 
     def test_leader_epochs_that_decrease(self):
-        self.begin(*STEADY)
+        self.begin()
         self.send(b"second")
-        self.cluster.leader().kill()  # so that the raised epoch is one of the past
-        self.cluster.leader()
+        self.cluster.kill(self.cluster.leader())  # so that the raised epoch is one of the past
         self.cluster.start()
         self.expect_repair(self.raise_the_first_epoch(1))
 
     def test_a_damaged_metadata_database_gets_the_advice_for_a_node(self):
-        self.begin()
+        self.begin(*DETECTING)
         victim = self.stop_a_follower()
         meta = Path(victim.data, "meta.db")
         for suffix in ("-wal", "-shm"):
@@ -129,8 +126,9 @@ class LostRecords(Case):
         member, missing = self.cluster.awake()
         number = missing.number
         self.kill_all()
-        member.start()
-        outsider.start()
+        for node in (member, outsider):
+            node.timeouts = DEFAULT_TIMEOUTS  # the problem is reported after four timeouts
+            node.start()
         self.cluster.until("the member says why it waits", lambda: any(
             p["code"] == "no-leader" and f"those of node {number}" in p["sentence"]
             for p in member.get("/v1/status").json["problems"]))
@@ -148,7 +146,7 @@ class LostRecords(Case):
         self.expect_all()
 
     def recover_a_follower(self, **env):
-        self.begin(*STEADY, **env)
+        self.begin(*DETECTING, **env)
         cluster_id = self.cluster.leader().view().cluster_id
         follower = self.stop_a_follower()
         self.send(b"second")

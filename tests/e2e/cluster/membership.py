@@ -15,7 +15,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.cluster import Cluster
+from tests.support.cluster import DETECTING, Cluster
 from tests.support.numbered_load import Load
 from tests.support.runner import needs_test_build
 from tests.support.server import ROOT, Server, leat, main, until
@@ -26,8 +26,8 @@ query "total" { sql = "select coalesce(sum(n), 0) as n from totals" }
 """
 
 
-def create(**more):
-    return Cluster("--topic", "events=1", jobs={"count.lua": COUNT}, **more)
+def create(*args, **more):
+    return Cluster(*args, "--topic", "events=1", jobs={"count.lua": COUNT}, **more)
 
 
 def nodes(node, *args, **more):
@@ -42,14 +42,11 @@ def roles(node):
     return {n["node"]: n["role"] for n in node.get("/v1/nodes").json["nodes"]}
 
 
-def change(cluster, node, *args):
-    """Repeats an action that an unplanned election has interrupted."""
-    def attempt():
-        result = nodes(node, *args, code=None)
-        interrupted = any(word in result.err for word in ("try again", "not in sync", "leader"))
-        assert result.code == 0 or interrupted, result
-        return result.code == 0 and result
-    return cluster.until(" ".join(map(str, args)), attempt)
+def lead(cluster, node, number):
+    """Asks `node` to make another one the leader."""
+    cluster.settle()
+    nodes(node, "lead", number)
+    cluster.settle()
 
 
 def send(node, numbers):
@@ -163,6 +160,8 @@ class Lifecycle(ClusterTest):
         name = second.view().cluster_id
         second.terminate()
         second.peers = peers
+        for node in (first, second):
+            node.args += DETECTING
         cluster.start()
         self.assertEqual([n.number for n in cluster.nodes], [1, 2, 3])
         self.assertEqual({n.view().cluster_id for n in cluster.nodes}, {name})
@@ -172,7 +171,7 @@ class Lifecycle(ClusterTest):
         third.start()
         cluster.until("the start is recorded",
                       lambda: json.loads(Path(third.data, "node").read_text())["recorded"])
-        change(cluster, third, "lead", 1)
+        lead(cluster, third, 1)
         third.erase()
         os.rename(f"{third.data}.old", third.data)
         self.assertIn("is an older copy of node 3", refused(third))
@@ -187,7 +186,7 @@ class Lifecycle(ClusterTest):
         third.erase()
         cluster.start()
         self.assertEqual(third.number, 4)
-        change(cluster, first, "lead", 4)
+        lead(cluster, first, 4)
         send(first, range(5, 8))
         self.assert_holds(cluster, third, 8)
         cluster.until("any one may fail", lambda: nodes(second, "status", code=None).code == 0)
@@ -299,27 +298,27 @@ class Forming(ClusterTest):
 
 class Resizing(ClusterTest):
     def test_nodes_are_added_and_removed(self):
-        with create() as cluster:
+        with create(*DETECTING) as cluster:
             first = cluster.nodes[0]
             send(first, range(4))
             fourth, fifth = cluster.add(), cluster.add()
             fourth.launch()
             cluster.until("it says what it needs", lambda: "leat nodes add" in fourth.trace())
-            self.assertIn("Node 4 is added", change(cluster, first, "add", fourth.peer).out)
+            self.assertIn("Node 4 is added", nodes(first, "add", fourth.peer).out)
             self.assertIn("is node 1 already", nodes(first, "add", first.peer, code=1).err)
-            cluster.in_sync()
+            cluster.settle()
             self.assertIn("add or remove one", nodes(first, "status", code=None).out)
-            change(cluster, fourth, "add", fifth.peer)
+            nodes(fourth, "add", fifth.peer)
             self.assertEqual(roles(fourth)[5], "expected")
             cluster.start()
             cluster.until("two may fail", lambda: status(first)["tolerated_failures"] == 2)
 
             for node in cluster.nodes[:2]:  # the leader, and then a follower
-                change(cluster, fifth, "lead", 1 if node is first else 5)
+                lead(cluster, fifth, 1 if node is first else 5)
                 number = node.number
                 nodes(fifth, "remove", number)
                 self.assertIn(f"node {number} was removed", stopped_with(node))
-                cluster.in_sync()
+                cluster.settle()
             send(fifth, range(4, 6))
             self.assert_holds(cluster, fourth, 6)
             self.assertEqual(sorted(roles(fifth)), [3, 4, 5])
@@ -327,7 +326,7 @@ class Resizing(ClusterTest):
             cluster.nodes[2].kill()
             cluster.until("one is missing", lambda: status(fifth)["in_sync"] == 2)
             self.assertIn("writes would stop", nodes(fifth, "remove", 4, code=1).err)
-            change(cluster, fifth, "remove", 3)
+            nodes(fifth, "remove", 3)
             self.assertIn("fewer than two", nodes(fifth, "remove", 4, code=1).err)
             send(fifth, [6])
 
@@ -342,13 +341,13 @@ class Resizing(ClusterTest):
             moved.peer = spare.peer
             send(cluster.leader(), range(3))
             cluster.start()
-            change(cluster, moved, "lead", number)
+            lead(cluster, moved, number)
             self.assert_holds(cluster, moved, 3)
 
 
 class Recovery(ClusterTest):
     def test_one_follower_becomes_the_cluster(self):
-        with create() as cluster:
+        with create(*DETECTING) as cluster:
             leader = cluster.leader()
             send(leader, range(6))
             self.assert_holds(cluster, leader, 6)
@@ -382,7 +381,7 @@ class Recovery(ClusterTest):
                 self.assertIn("was recovered without", refused(node))
                 node.erase()
             cluster.start()
-            change(cluster, survivor, "lead", lost[0].number)
+            lead(cluster, survivor, lost[0].number)
             self.assert_holds(cluster, lost[0], 9)
             self.assertIn("recovered by force", nodes(lost[1], "status", code=None).out)
             self.assertIn("recovered by force", lost[1].trace())
@@ -415,7 +414,7 @@ class Upgrade(ClusterTest):
 
 class Commands(ClusterTest):
     def test_commands_work_beside_a_follower_or_say_where_they_do(self):
-        with Cluster("--topic", "events=1", "--node-timeout", "5s", jobs={"count.lua": COUNT},
+        with Cluster("--topic", "events=1", jobs={"count.lua": COUNT},
                      settings="return { sql = true }") as cluster:
             node = cluster.followers()[0]
             data = ("--data", node.data)
@@ -438,14 +437,14 @@ class Commands(ClusterTest):
         with Server() as helper:
             secret = os.path.join(helper.folder, "secret")
             leat("nodes", "secret", secret)
-            cluster = Cluster("--topic", "events=1", "--node-timeout", "5s", "--secret", secret,
+            cluster = Cluster("--topic", "events=1", "--secret", secret,
                               settings="return { auth = true }")
             self.addCleanup(cluster.close)
             for node in cluster.nodes:
                 node.launch()
             leader, follower, third = cluster.nodes
             cluster.until("all are in sync", lambda: nodes(leader, "status", code=None).code == 0)
-            change(cluster, follower, "lead", 1)
+            nodes(follower, "lead", 1)
             self.assertEqual(follower.get("/v1/nodes").status, 401)
             leat("produce", "events", "--data", leader.data, stdin="1\n")
             self.assertEqual(leat("consume", "events", "--data", leader.data).out, "1\n")
@@ -458,7 +457,7 @@ class Commands(ClusterTest):
             self.assertIn("more", leat("topics", *data).out)
             self.assertEqual(leat("transactions", *data).err, "")
             self.assertEqual(leat("groups", *data).err, "")
-            change(cluster, follower, "lead", 3)
+            nodes(follower, "lead", 3)
             leat("produce", "more", "--data", leader.data, stdin="2\n")
             self.assertEqual(leat("consume", "more", *data).out, "2\n")
             for node in (leader, follower, third):

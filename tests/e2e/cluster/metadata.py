@@ -12,7 +12,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.cluster import Cluster, Node
+from tests.support.cluster import DETECTING, Cluster, Node
 from tests.support.kafka_acl_client import DESCRIBE, TOPIC, Client, acl
 from tests.support.raw_kafka import batch
 from tests.support.runner import needs_test_build
@@ -20,7 +20,6 @@ from tests.support.sasl_client import LoginError
 from tests.support.schema_registry_client import numbered, send
 from tests.support.server import ROOT, leat, main
 
-PATIENT = ("--node-timeout", "3s", "--lag-timeout", "3s")
 BROKER = 4
 INVALID_RECORD = 87
 
@@ -83,8 +82,8 @@ class SecuredNode(Node):
         self.launch()
 
 
-def secured_cluster(**options):
-    return Cluster(*PATIENT, settings=settings(), kind=SecuredNode, **options)
+def secured_cluster(*args, **options):
+    return Cluster(*args, settings=settings(), kind=SecuredNode, **options)
 
 
 def on_all(cluster, what, condition):
@@ -92,15 +91,16 @@ def on_all(cluster, what, condition):
 
 
 def register(cluster, node, subject, n):
-    return cluster.until("a schema is registered", lambda: node.register(subject, n))
+    schema_id = node.register(subject, n)
+    assert schema_id is not None, cluster.traces()
+    return schema_id
 
 
 def ids_across_a_failover(cluster):
     """Registers two schemas through a follower, with a killed leader between them."""
     leader, follower = cluster.leader(), cluster.followers()[0]
     first = register(cluster, follower, "first-value", 1)
-    leader.kill()
-    cluster.leader()
+    cluster.kill(leader)
     return first, register(cluster, follower, "second-value", 2)
 
 
@@ -153,10 +153,9 @@ class Long(unittest.TestCase):
             self.assertEqual(first, second)
 
     def test_a_schema_gets_no_id_until_it_is_replicated(self):
-        waiting = ("--node-timeout", "20s", "--lag-timeout", "20s")
         for fail, expected in (("", None), ("append_unreplicated", 2)):
             options = {"settings": settings(), "kind": SecuredNode, "env": {"LEAT_FAIL": fail}}
-            with Cluster(*waiting, **options) as cluster:
+            with Cluster(**options) as cluster:
                 leader, followers = cluster.leader(), cluster.followers()
                 self.assertEqual(register(cluster, leader, "a", 1), 1)
                 for node in followers:
@@ -164,6 +163,9 @@ class Long(unittest.TestCase):
                 self.assertEqual(leader.register("b", 2), expected)
                 for node in followers:
                     node.resume()
+                cluster.until("the registry has replayed its topic", lambda n=leader: send(
+                    n.registry, "GET", "/subjects/b/versions", None,
+                    {"Authorization": f"Bearer {n.token}"}).status == 200)
                 self.assertEqual(register(cluster, leader, "c", 3), 3)
                 self.assertEqual(register(cluster, leader, "b", 2), 2)
 
@@ -194,10 +196,8 @@ class Long(unittest.TestCase):
         schema_id, cluster_id = single.register("checked-value", 1), single.view().cluster_id
         single.terminate()
         single.peers = peers
-        single.args += PATIENT
         cluster.start()
-        single.kill()
-        leader = cluster.leader()
+        leader = cluster.kill(single)
         self.assertEqual(leader.view().cluster_id, cluster_id)
         self.assertEqual(leader.topics("ann"), {"orders"})
         self.assertEqual(register(cluster, leader, "other", 2), schema_id + 1)
@@ -234,8 +234,7 @@ class Long(unittest.TestCase):
             for _ in range(int(os.environ.get("LEAT_FAILOVERS", 5))):
                 enough = len(given) + 20
                 cluster.until("schemas are registered", lambda n=enough: len(given) >= n)
-                cluster.leader().kill()
-                cluster.leader()
+                cluster.kill(cluster.leader())
                 cluster.start()
         finally:
             done.set()
@@ -252,23 +251,24 @@ class Long(unittest.TestCase):
         marker = '["log.retention.hours"] = 24, ["group.max.session.timeout.ms"] = 777777'
         cluster.until("all have submitted", lambda: all(map(has_submitted, cluster.nodes)))
         changed.restart_with(settings(2000000, '["log.retention.hours"] = 48'))
-        cluster.in_sync()
+        cluster.settle()
         on_all(cluster, "the change applies", lambda n: n.declared() == ("2000000", "48"))
         emptied.erase()
         cluster.start()
         cluster.until("the new node has submitted", lambda: has_submitted(emptied))
         stale.restart_with(settings(broker=marker))
         cluster.until("the stale node has submitted", lambda: has_submitted(stale, "777777"))
-        cluster.in_sync()
+        cluster.settle()
         return stale.declared()
 
     def test_a_node_submits_only_what_has_changed_in_its_own_file(self):
-        with secured_cluster() as cluster:
+        with secured_cluster(*DETECTING) as cluster:
             self.assertEqual(self.declared_after_a_stale_restart(cluster), ("2000000", "48"))
             cluster.nodes[0].restart_with(settings(2000000, ""))
-            cluster.in_sync()
+            cluster.settle()
             cluster.until("it is removed", lambda: cluster.nodes[0].declared()[1] == "168")
-        with secured_cluster(env={"LEAT_FAIL": "submit_unchanged_settings"}) as cluster:
+        env = {"LEAT_FAIL": "submit_unchanged_settings"}
+        with secured_cluster(*DETECTING, env=env) as cluster:
             self.assertEqual(self.declared_after_a_stale_restart(cluster), ("1000000", "24"))
 
     def test_the_last_submission_is_read_in_format_1(self):
@@ -281,7 +281,7 @@ class Long(unittest.TestCase):
             self.assertEqual(node.declared(), ("1000000", "12"))  # the sample has retention.ms=5000
 
     def test_a_node_that_missed_a_snapshots_worth_of_changes_catches_up(self):
-        with secured_cluster(env={"LEAT_FAIL": "raft_snapshot_often"}) as cluster:
+        with secured_cluster(*DETECTING, env={"LEAT_FAIL": "raft_snapshot_often"}) as cluster:
             leader, absent = cluster.leader(), cluster.followers()[0]
             with leader.connect() as c:
                 c.add_topics(["deleted"])

@@ -8,9 +8,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.e2e.cluster.metadata import PATIENT
 from tests.e2e.cluster.records import Case, stored
-from tests.support.cluster import Cluster
+from tests.support.cluster import DETECTING, Cluster
 from tests.support.server import leat, main
 
 
@@ -28,13 +27,14 @@ class OutdatedMajority(Case):
 
     def begin(self, **env):
         """Leaves all nodes stopped. Only `current` has what was committed after the copy."""
-        self.cluster = self.enterContext(Cluster(*PATIENT, env=env))
+        # A node is sent at most one snapshot in an election timeout.
+        self.cluster = self.enterContext(Cluster(*DETECTING, env=env))
         self.restored, self.stopped, self.current = self.cluster.nodes
         self.old_topic = self.create()
         self.produce(self.old_topic, b"first")
         self.cluster.until("the starts are recorded", lambda: all(
             identity(node)["recorded"] for node in self.cluster.nodes))
-        self.cluster_id = self.cluster.in_sync().view().cluster_id
+        self.cluster_id = self.cluster.settle().view().cluster_id
         for node in self.cluster.nodes:
             node.pause()
         shutil.copytree(self.restored.data, f"{self.restored.data}.old")
@@ -136,7 +136,7 @@ class OutdatedMajority(Case):
             self.create()
         self.kill_all()  # a running leader may remember that it has compared that very commit
         self.cluster.start()
-        self.cluster.in_sync()
+        self.cluster.settle()
         self.cluster.until("the leader warns", lambda: any(
             "too old to be compared" in node.trace() for node in self.cluster.nodes), 10)
 

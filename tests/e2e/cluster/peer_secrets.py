@@ -232,7 +232,7 @@ class Rotation(Loaded):
 
     def test_in_a_cluster(self):
         self.rotate(self.create_cluster)
-        self.group.in_sync()
+        self.group.settle()
 
     def test_with_replicate(self):
         self.rotate(self.create_replicas)

@@ -14,7 +14,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.certificate_authority import AUTHORITY, SERVER, Authority
-from tests.support.cluster import Cluster, Node
+from tests.support.cluster import DETECTING, Cluster, Node
 from tests.support.kafka_acl_client import (
     DENY,
     LITERAL,
@@ -47,7 +47,7 @@ class CertifiedNode(Node):
           auth = {{ by = {{ "plain", "cert" }} }},
           listen = {{ http = {{ at = "{self.http}", tls = true }} }},
           tls = {{ cert = "{at}/server.pem", key = "{at}/server.key", clients = "{at}/ca.pem" }},
-          nodes = {{ timeout = "3s", lag_timeout = "3s", tls = {{
+          nodes = {{ tls = {{
             cert = "{at}/of-{name}.pem", key = "{at}/of-{name}.key",
             ca = "{at}/peers.pem", revoked = "{at}/revoked.pem" }} }},
         }}"""
@@ -74,11 +74,14 @@ class CertifiedNode(Node):
 
 
 class ClusterCase(unittest.TestCase):
+    timeouts = ()
+
     @classmethod
     def setUpClass(cls):
         cls.ca = Authority(cls.enterClassContext(tempfile.TemporaryDirectory()))
         leat("tls", "init", "localhost", "--dir", cls.ca.folder)
-        cls.cluster = Cluster("--topic", "patients=1", jobs={"ward.lua": JOB}, kind=CertifiedNode)
+        cls.cluster = Cluster(*cls.timeouts, "--topic", "patients=1", jobs={"ward.lua": JOB},
+                              kind=CertifiedNode)
         for node, name in zip(cls.cluster.nodes, "abc", strict=True):
             node.configure(cls.ca, name)
         cls.ca.join("peers", "ca", *"abc")
@@ -148,6 +151,8 @@ class Callers(ClusterCase):
 
 
 class Peers(ClusterCase):
+    timeouts = DETECTING
+
     def test_a_leader_whose_authority_is_revoked_is_replaced(self):
         old = self.cluster.leader()
         others = [node for node in self.cluster.nodes if node is not old]

@@ -12,8 +12,8 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support import runner
-from tests.support.cluster import Cluster
-from tests.support.failover_cluster import BROKER_SETTINGS, FailoverCluster
+from tests.support.cluster import DETECTING, Cluster
+from tests.support.failover_cluster import BROKER_SETTINGS, SHORT_SESSION, FailoverCluster
 from tests.support.postgres_outbox_fixture import TABLE as OUTBOX_TABLE
 from tests.support.postgres_test_server import Postgres
 from tests.support.server import Server, await_stop, leat, until
@@ -58,16 +58,17 @@ class Case(unittest.TestCase):
     def until(self, what, condition):
         return until(lambda: f"{what}\n{self.group.traces()}", condition, 120)
 
-    def three_nodes(self, fail=""):
+    def three_nodes(self, *args, fail=""):
         self.group = self.enterContext(
-            Cluster(jobs=self.jobs, settings=SETTINGS, env=self.env(fail)))
+            Cluster(*args, jobs=self.jobs, settings=SETTINGS, env=self.env(fail)))
         self.processes = self.group.nodes
         self.owner = self.group.leader
         self.settle()
 
     def replicated(self, fail=""):
         self.broker = self.enterContext(Server(settings=BROKER))
-        self.group = self.enterContext(FailoverCluster(self.broker.address, self.jobs))
+        self.group = self.enterContext(
+            FailoverCluster(self.broker.address, self.jobs, session_timeout=SHORT_SESSION))
         self.processes = [self.group.start("--standby", settings=SETTINGS, env=self.env(fail))
                           for _ in range(2)]
         self.owner = lambda: self.group.owner(self.job)
@@ -110,22 +111,19 @@ class Case(unittest.TestCase):
             return self.root.sql("select pid from pg_locks where not granted"
                                  " and relation = 'appended'::regclass")
 
-        def pause():
-            owner = self.owner()
-            owner.pause()
+        def has_all_sessions():
             terms = self.root.sql("""select count(*) from pg_locks join pg_stat_activity using (pid)
                 where locktype = 'advisory' and mode = 'ShareLock' and datname = current_database()
                 and application_name = 'shop' group by classid, objid""")
-            if waiting() and terms == [("3",)]:  # the source has two sessions, and the sink one
-                return owner
-            owner.resume()
-            return None
+            return terms == [("3",)]  # the source has two sessions, and the sink one
 
         gate = self.pg.session(self.job)
         gate.sql("begin; lock appended in share mode")
         self.write()
         self.until("the sink waits in its transaction", waiting)
-        owner = self.until("the owner is paused there", pause)
+        self.until("the owner has its sessions", has_all_sessions)
+        owner = self.owner()
+        owner.pause()
         pids = self.sessions()
         gate.sql("commit")
         return owner, pids
@@ -169,6 +167,7 @@ class Case(unittest.TestCase):
         self.settle()
         staging = self.enterContext(FailoverCluster(broker.address, self.jobs))
         staging.args[staging.args.index(staging.prefix)] = self.group.prefix
+        staging.prefix = self.group.prefix
         return staging.start(settings=SETTINGS, env=self.env(fail))
 
 
@@ -200,7 +199,7 @@ class Takeovers(Case):
         self.check_repair()
 
     def test_behind_a_frozen_leader(self):
-        self.three_nodes()
+        self.three_nodes(*DETECTING)
         self.check_takeover()
 
     def test_behind_a_frozen_process(self):
@@ -211,7 +210,8 @@ class Takeovers(Case):
         self.jobs["job.lua"] = JOB.split("from.outbox")[0] % self.job + """
             from "in" :postgres("bi", { table = "appended", columns = "n integer" })"""
         self.broker = self.enterContext(Server("--topic", "in=1", settings=BROKER))
-        self.group = self.enterContext(FailoverCluster(self.broker.address, self.jobs))
+        self.group = self.enterContext(
+            FailoverCluster(self.broker.address, self.jobs, session_timeout=SHORT_SESSION))
         old = self.group.start(settings=SETTINGS, env=self.env())
         self.broker.produce("in", {"n": 1})
         self.until("the sink has written", lambda: self.rows("appended", "n"))
@@ -231,7 +231,7 @@ class Takeovers(Case):
 
     def test_the_status_names_the_sessions_that_the_role_may_not_end(self):
         self.root.sql("revoke execute on function pg_terminate_backend from public")
-        self.three_nodes()
+        self.three_nodes(*DETECTING)
         _, pids = self.freeze()
 
         def follow_advice():
@@ -275,7 +275,7 @@ class Takeovers(Case):
         self.until("the copy ends sessions", lambda: ended_by(copy))
 
     def test_control_without_ending_them_the_successor_waits(self):
-        self.three_nodes("pg_spare_deposed")
+        self.three_nodes(*DETECTING, fail="pg_spare_deposed")
         _, pids = self.freeze()
         self.assertLessEqual(self.blockers(self.owner(), "is in use"), pids)
 

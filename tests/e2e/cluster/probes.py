@@ -14,9 +14,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.e2e.cluster.metadata import SecuredNode
 from tests.e2e.cluster.read_repair import has_problem
 from tests.e2e.cluster.records import directory, stored
-from tests.support.cluster import Cluster
+from tests.support.cluster import DETECTING, Cluster
 from tests.support.cluster_job_case import ClusterJobCase
 from tests.support.disk import Disk, no_disk_here
+from tests.support.hosting_cases import STRICT, Probing, StoppedJobs
 from tests.support.raw_kafka import Closed, batch
 from tests.support.sasl_client import LoginError, login
 from tests.support.schema_registry_client import send
@@ -24,57 +25,23 @@ from tests.support.secured_server import basic, bearer
 from tests.support.server import Server, main
 
 PROBES = ("/healthz", "/readyz", "/healthz/serving", "/healthz/jobs", "/healthz/stoppable")
-STRICT = """job "strict" { edition = 4, errors = { park = "stop" } }
-from "in" :map(function(v) assert(v.n >= 0, "negative") return v end) :to "out"
-"""
 SASL_AUTHENTICATION_FAILED = 58
 
 
-class Case(ClusterJobCase):
-    def await_probe(self, node, path, status, text=""):
-        def passes():
-            with contextlib.suppress(OSError):
-                answer = node.get(path)
-                return answer.status == status and text in answer.body
-            return False
-
-        self.until(f"{path} of {node.peer} is {status} {text}", passes)
+class Case(Probing, ClusterJobCase):
+    pass
 
 
-class OneList(Case):
+class OneList(StoppedJobs, Case):
+    problem_routes = ("/status", "/v1/nodes")
+    status_commands = (("status", "--check"), ("nodes", "status"))
+
     def given_a_stopped_job(self, env=None, job=STRICT):
         topics = ("--topic", "in=1", "--topic", "out=1")
         self.cluster = self.enterContext(Cluster(*topics, jobs={"strict.lua": job}, env=env))
         for node in self.cluster.nodes:
             self.await_probe(node, "/healthz/jobs", 200)
         self.send(self.cluster.leader(), -1)
-
-    def test_every_node_reports_a_stopped_job_in_the_same_way(self):
-        self.given_a_stopped_job()
-
-        def answers(node):
-            lists = [node.get(path).json["problems"] for path in ("/status", "/v1/nodes")]
-            probe = node.get("/healthz/jobs")
-            return [probe.status, probe.body, *lists]
-
-        def agreed():
-            first, *others = map(answers, self.cluster.nodes)
-            status, _, problems, listed_with_nodes = first
-            return ([p["code"] for p in problems] == ["job-stopped"] and others == [first, first]
-                    and (status, listed_with_nodes) == (503, problems) and first)  # fmt: skip
-
-        _, body, problems, _ = self.until("all nodes agree", agreed)
-        self.assertIn("job strict has stopped", body)
-        self.assertTrue(problems[0]["outage"])
-        for node in self.cluster.nodes:
-            for words in (("status", "--check"), ("nodes", "status")):
-                self.until(f"{words} shows it", lambda n=node, w=words: "Job strict has stopped"
-                           in self.command(n, *w, code=None).out)  # fmt: skip
-            for path in ("/healthz", "/readyz", "/healthz/serving"):
-                self.await_probe(node, path, 200)
-        # Prometheus scrapes every node, so only one of them may raise the alert.
-        series = 'leat_problems{code="job-stopped"}'
-        self.until("one alert", lambda: sum(n.metric(series) for n in self.cluster.nodes) == 1)
 
     def test_before_edition_4_only_the_owner_fails_its_checks(self):
         self.given_a_stopped_job(job=STRICT.replace("edition = 4", "edition = 3"))
@@ -124,7 +91,7 @@ class OneList(Case):
 
 class Serving(Case):
     def test_the_probes_follow_the_loss_of_one_node_and_then_another(self):
-        survivor, second, third = self.create().nodes
+        survivor, second, third = self.create(*DETECTING).nodes
         survivor.launch()
         for path in (*PROBES, "/q/sums/total"):
             self.await_probe(survivor, path, 503, "has not joined its cluster")
@@ -174,7 +141,7 @@ class Serving(Case):
         for topic in "ab":
             self.until("a record is stored", lambda t=topic: write(t) and all(
                 stored(node, t) for node in self.cluster.nodes))  # fmt: skip
-        self.cluster.in_sync()
+        self.cluster.settle()
         lose(self.cluster.followers()[0], "a")
         self.until("it is called damaged", lambda: "damaged" in reasons())
         lose(self.cluster.leader(), "b")
@@ -186,7 +153,8 @@ class Serving(Case):
             "/healthz/jobs") == {503} and len(statuses("/healthz/serving")) == 1)  # fmt: skip
 
     def test_control_a_node_that_ignores_its_leader_passes_while_requests_fail(self):
-        survivor, *others = self.create(env={"LEAT_FAIL": "serving_without_leader"}).start().nodes
+        env = {"LEAT_FAIL": "serving_without_leader"}
+        survivor, *others = self.create(*DETECTING, env=env).start().nodes
         for node in others:
             node.kill()
         self.until("no leader", lambda: survivor.get("/status").json["nodes"]["leader"] is None)
@@ -221,20 +189,10 @@ class StaleMetadata(Case):
         settings = 'return { auth = { by = { "plain" } } }'
         self.cluster = self.enterContext(Cluster(kind=SecuredNode, settings=settings, env=env))
         late, *others = self.cluster.nodes
-        late.kill()
-        names = (f"app{n}" for n in range(10_000))
-
-        def add_token():  # a request whose response is lost may have taken the name
-            body = {"name": next(names), "read": ["*"]}
-            return others[0].request("POST", "/v1/tokens", body).json.get("token")
-
-        def add_user():
-            body = {"user": "ann", "password": "a password", "read": ["*"]}
-            return others[0].request("POST", "/v1/users", body).status in (200, 201, 409)
-
-        self.cluster.leader()
-        token = self.until("a token", add_token)
-        self.until("a user", add_user)
+        leader = self.cluster.kill(late)
+        token = leader.request("POST", "/v1/tokens", {"name": "app", "read": ["*"]}).json["token"]
+        user = {"user": "ann", "password": "a password", "read": ["*"]}
+        self.assertIn(leader.request("POST", "/v1/users", user).status, (200, 201))
         for node in others:
             node.pause()
             self.addCleanup(node.kill)

@@ -20,11 +20,11 @@ def epoch_of(data):
 
 class RaisedEpochs(Case):
     def setUp(self):
-        self.cluster = self.enterContext(Cluster("--node-timeout", "3s", "--lag-timeout", "3s"))
+        self.cluster = self.enterContext(Cluster())
 
     def write_to_the_leader_alone(self, topic):
-        """Kills all nodes. Returns the leader, if it has stored a record that the others lack."""
-        leader = self.cluster.in_sync()
+        """Kills all nodes. Returns the leader, which has stored a record that the others lack."""
+        leader = self.cluster.settle()
         followers = [node for node in self.cluster.nodes if node is not leader]
         with leader.connect() as c:
             c.list_offsets(topic, 0)
@@ -34,14 +34,12 @@ class RaisedEpochs(Case):
                 follower.kill()
             error, _ = c.produce(topic, 0, batch([(None, b"lost")]), acks=1)
         leader.kill()
-        return leader if error == 0 else None
+        self.assertEqual(error, 0)
+        return leader
 
     def test_a_batch_does_not_pass_for_the_one_that_has_replaced_it(self):
-        old = None
-        while old is None:  # the leader may step down before it has the record
-            self.cluster.start()
-            topic = self.create()
-            old = self.write_to_the_leader_alone(topic)
+        topic = self.create()
+        old = self.write_to_the_leader_alone(topic)
         for node in self.cluster.nodes:
             if node is not old:
                 node.args = ["--node-timeout", "1s"]
@@ -75,7 +73,7 @@ class RaisedEpochs(Case):
         self.cluster.until("the level is raised", lambda: any(
             "which is now in use" in node.trace() for node in self.cluster.nodes))
         topic = self.create()
-        first = self.cluster.in_sync()
+        first = self.cluster.settle()
         self.produce(topic, b"kept")
         self.await_equal_copies(topic)
         first.kill()  # so that the raised epoch is one of the past
@@ -96,13 +94,12 @@ class RaisedEpochs(Case):
         topic = self.create()
         self.produce(topic, b"kept")
         self.await_equal_copies(topic)
-        self.cluster.leader().kill()  # so that the raised epoch is one of the past
-        self.cluster.leader()
+        self.cluster.kill(self.cluster.leader())  # so that the raised epoch is one of the past
         self.cluster.start()
         victim = self.cluster.nodes[2]
         victim.kill()
         victim.start()  # its recovery stores a checkpoint, and with it the file
-        self.cluster.in_sync()
+        self.cluster.settle()
         self.kill_all(victim, topic)
         raised = epoch_of(stored(victim, topic)) + 1
         (directory(victim, topic) / "leader-epoch-checkpoint").write_text(f"0\n1\n{raised} 0\n")

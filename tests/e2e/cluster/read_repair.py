@@ -43,45 +43,26 @@ class Readers(Case):
         for value in (b"first", b"second", b"third"):
             self.produce(self.topic, data=batch([(b"k", value)]))
         self.await_equal_copies(self.topic)
-        leader = self.cluster.in_sync()
+        leader = self.cluster.settle()
         self.good = stored(leader, self.topic)
         return leader
 
-    def expect_repair(self, node, read=lambda: None):
-        """Repeats `read` until the node's copy is right. A read goes to the leader, and a slow
-        machine may have had an election."""
-
-        def is_repaired():
-            read()
-            return stored(node, self.topic) == self.good
-
-        self.cluster.until("the copy is repaired", is_repaired)
-        self.cluster.in_sync()
+    def expect_repair(self, node):
+        self.cluster.until("the copy is repaired", lambda: stored(node, self.topic) == self.good)
+        self.cluster.settle()
         for each in self.cluster.nodes:
             self.cluster.until("the problem is gone", lambda n=each: not has_problem(n))
 
-    def on(self, node, request):
-        """Returns a call that lets the node lead if its copy is damaged, and sends it a request."""
-
-        def read():
-            leader = self.cluster.find_leader()
-            if leader not in (None, node) and stored(node, self.topic) != self.good:
-                leader.request("POST", f"/v1/nodes/{node.number}/lead", {})
-            with suppress(OSError, Closed), node.connect() as c:
-                request(c)
-
-        return read
+    def expect_repair_after(self, leader, request):
+        with suppress(OSError, Closed), leader.connect() as c:  # the leader hands over meanwhile
+            request(c)
+        self.expect_repair(leader)
 
     def test_a_backup_has_the_damage_that_it_finds_repaired(self):
         leader = self.fill()
         flip_a_bit(first_segment(leader, self.topic), IN_FIRST_VALUE)
-        let_lead = self.on(leader, lambda c: None)
-
-        def back_up():
-            let_lead()
-            leat("backup", f"{leader.folder}/backups", "--data", leader.data, code=None)
-
-        self.expect_repair(leader, back_up)
+        leat("backup", f"{leader.folder}/backups", "--data", leader.data, code=None)
+        self.expect_repair(leader)
 
     def fetch(self, c):
         """Checks that a consumer gets neither a damaged batch nor an error that it would report."""
@@ -93,23 +74,23 @@ class Readers(Case):
     def test_a_fetch_of_a_changed_record(self):
         leader = self.fill()
         flip_a_bit(first_segment(leader, self.topic), IN_FIRST_VALUE)
-        self.expect_repair(leader, self.on(leader, self.fetch))
+        self.expect_repair_after(leader, self.fetch)
 
     def test_a_fetch_of_a_segment_that_ends_inside_a_batch(self):
         leader = self.fill()
         os.truncate(first_segment(leader, self.topic), len(self.good) - 3)
-        self.expect_repair(leader, self.on(leader, self.fetch))
+        self.expect_repair_after(leader, self.fetch)
 
     def test_a_search_by_time(self):
         leader = self.fill()
         flip_a_bit(first_segment(leader, self.topic), IN_FIRST_VALUE)
-        self.expect_repair(leader, self.on(leader, lambda c: c.list_offsets(self.topic, 0, 1)))
+        self.expect_repair_after(leader, lambda c: c.list_offsets(self.topic, 0, 1))
 
     def test_a_record_that_is_read_over_http(self):
         leader = self.fill()
         flip_a_bit(first_segment(leader, self.topic), IN_FIRST_VALUE)
         path = f"/v1/topics/{self.topic}/records/0/0"
-        self.expect_repair(leader, self.on(leader, lambda _: leader.request("GET", path)))
+        self.expect_repair_after(leader, lambda _: leader.request("GET", path))
 
     def test_leat_verify_on_a_follower(self):
         self.fill(segment_bytes=1 << 20)
@@ -128,7 +109,8 @@ class Readers(Case):
         self.fill()
         follower = self.cluster.followers()[0]
         flip_a_bit(first_segment(follower, self.topic), IN_FIRST_VALUE)
-        self.expect_repair(follower, lambda: leat("verify", follower.data, code=None))
+        leat("verify", follower.data, code=None)
+        self.expect_repair(follower)
 
     def test_the_cleaner(self):
         leader = self.fill(cleanup_policy="compact", segment_bytes=1 << 20)
@@ -139,7 +121,7 @@ class Readers(Case):
             "the copy is set aside",
             lambda: f"{self.topic}/0 was damaged or had diverged" in leader.trace(),
         )
-        self.cluster.in_sync()
+        self.cluster.settle()
 
     def remove_and_write(self, node, path):
         remove(node, path)
@@ -148,7 +130,7 @@ class Readers(Case):
             "the partition is copied again", lambda: b"fourth" in (stored(node, self.topic) or b"")
         )
         self.await_equal_copies(self.topic)
-        self.cluster.in_sync()
+        self.cluster.settle()
 
     def test_a_removed_partition_directory_of_a_follower(self):
         self.fill()
@@ -163,14 +145,13 @@ class Readers(Case):
         self.fill()
         follower = self.cluster.followers()[0]
         remove(follower, directory(follower, self.topic))
-        self.expect_repair(
-            follower, lambda: follower.request("POST", "/v1/scrub", {"topic": self.topic})
-        )
+        follower.request("POST", "/v1/scrub", {"topic": self.topic})
+        self.expect_repair(follower)
 
 
 class Jobs(ClusterJobCase):
     def test_a_standby_does_not_take_its_lost_segments_for_a_damaged_state_log(self):
-        leader = self.create("--node-timeout", "20s").start().leader()
+        leader = self.create().start().leader()
         self.send(leader, 1, 2)
         self.expect(leader)
         self.await_standbys()
@@ -191,25 +172,16 @@ class Jobs(ClusterJobCase):
         self.send(leader, 1, 2)
         self.expect(leader)
         self.await_standbys()
-        leader = self.cluster.in_sync()
+        leader = self.cluster.settle()
         partition = next(p for p in range(2) if stored(leader, "in", p))
         good = stored(leader, "in", partition)
         flip_a_bit(first_segment(leader, "in", partition), IN_FIRST_VALUE)
         for node in self.cluster.nodes:
             Path(node.folder, "sums.lua").write_text(job_code(2, "2 * n"))
-
-        def has_switched():
-            self.command(leader, "switch", "sums", code=None)
-            return self.query(leader) == [{"total": 6}]
-
-        self.until("version 2 has all records", has_switched)
+        self.command(leader, "switch", "sums", code=None)  # the leader hands over meanwhile
+        self.until("version 2 has all records", lambda: self.query(leader) == [{"total": 6}])
         self.assertNotIn("inputs resume", leader.trace())
-
-        def is_repaired():
-            leat("verify", leader.data, code=None)  # in case another node has built the version
-            return stored(leader, "in", partition) == good
-
-        self.until("the copy is repaired", is_repaired)
+        self.until("the copy is repaired", lambda: stored(leader, "in", partition) == good)
         self.cluster.hand_over(leader)
         self.send(leader, 3)
         self.assertEqual(self.query(leader), [{"total": 12}])

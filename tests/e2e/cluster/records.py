@@ -13,7 +13,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.cluster import Cluster
+from tests.support.cluster import DETECTING, LAGGING, Cluster
 from tests.support.disk import Disk, no_disk_here
 from tests.support.raw_kafka import (
     PRODUCE,
@@ -57,7 +57,7 @@ def flip_a_bit(path, position):
 
 class Case(unittest.TestCase):
     def on_leader(self, what, request):
-        """Repeats `request(connection)` on the leader until it returns a true value."""
+        """Retries `request(connection)` as a Kafka client does, until it returns a true value."""
         def attempt():
             try:
                 with self.cluster.leader().connect() as c:
@@ -97,7 +97,7 @@ class Case(unittest.TestCase):
             {stored(node, topic, partition) for node in self.cluster.awake()} - {None}) == 1)
 
     def stop_a_follower(self):
-        self.cluster.in_sync()
+        self.cluster.settle()
         follower = self.cluster.followers()[0]
         follower.terminate()
         return follower
@@ -126,7 +126,7 @@ class Copies(Case):
 
     def write_to_the_leader_alone(self, topic):
         """Kills all nodes, of which only the leader has one more record in both partitions."""
-        leader = self.cluster.in_sync()
+        leader = self.cluster.settle()
         followers = [node for node in self.cluster.nodes if node is not leader]
         with leader.connect() as c:
             c.list_offsets(topic, 1)  # opens the partition, on this node only
@@ -138,18 +138,18 @@ class Copies(Case):
             body = produce_body(topic, 0, batch([(None, b"lost")]), timeout_ms=50)
             self.assertNotEqual(c.produced(c.call(PRODUCE, 7, body))[0], 0)
         leader.kill()
-        return leader if written == [0, 0] else None
+        self.assertEqual(written, [0, 0])
+        return leader
 
     def test_a_deposed_leader_loses_only_what_was_not_acknowledged(self):
-        old = None
-        while old is None:  # the leader may step down before it has the records
-            self.cluster.start()
-            topic = self.create(2)
-            kept = self.produce(topic, b"kept")
-            old = self.write_to_the_leader_alone(topic)
+        self.cluster = self.enterContext(Cluster())
+        topic = self.create(2)
+        kept = self.produce(topic, b"kept")
+        old = self.write_to_the_leader_alone(topic)
         self.assertIn(b"lost", stored(old, topic))
         for node in self.cluster.nodes:
             if node is not old:
+                node.timeouts = DETECTING
                 node.launch()
         new = self.produce(topic, b"new")
         self.cluster.start()
@@ -189,6 +189,7 @@ class Copies(Case):
         self.assertEqual(sum(b"second" in copy for copy in aside), 2)
 
     def test_a_paused_follower_leaves_the_set_and_returns(self):
+        self.cluster = self.enterContext(Cluster(*LAGGING))
         topic = self.create()
         follower = self.cluster.followers()[0]
         follower.pause()
@@ -197,7 +198,7 @@ class Copies(Case):
             self.produce(topic, data=large)
         follower.resume()
         self.await_equal_copies(topic)
-        self.cluster.in_sync()
+        self.cluster.settle()
 
     def test_a_leader_that_finds_damage_while_it_copies_hands_over(self):
         topic = self.create(segment_bytes=1 << 20)
@@ -241,7 +242,7 @@ class Copies(Case):
             return not any(row[1] for row in rows) and [row[2] for row in rows]
 
         before = self.on_leader("all partitions acknowledge", produce_to_all)
-        self.cluster.in_sync().kill()
+        self.cluster.settle().kill()
         after = self.on_leader("all partitions acknowledge", produce_to_all)
         self.assertTrue(all(a > b for a, b in zip(after, before, strict=True)))
         for node in self.cluster.nodes:  # unused partitions get no files
@@ -251,7 +252,7 @@ class Copies(Case):
 
 class FailingDisks(Case):
     def test_a_follower_whose_sync_hangs_leaves_the_set(self):
-        with Cluster() as self.cluster:
+        with Cluster(*LAGGING) as self.cluster:
             topic = self.create()
             follower = self.stop_a_follower()
             follower.env = {"LEAT_FAIL": "before_log_fsync=sleep"}
@@ -261,7 +262,7 @@ class FailingDisks(Case):
 
     def produce_without_a_synced_copy(self, switches, timeout_ms):
         """Returns the error of a Produce for which the only follower writes, but does not sync."""
-        with Cluster(settings='return { nodes = { timeout = "5s" } }') as self.cluster:
+        with Cluster() as self.cluster:
             topic = self.create()
             slow = self.stop_a_follower()
             slow.env = {"LEAT_FAIL": ",".join(["before_log_fsync=sleep,report", *switches])}
@@ -281,7 +282,7 @@ class FailingDisks(Case):
         self.assertEqual(self.produce_without_a_synced_copy(["report_unsynced"], 50000), 0)
 
     def test_a_leader_whose_sync_hangs_hands_over(self):
-        with Cluster() as self.cluster:
+        with Cluster(*LAGGING) as self.cluster:
             topic = self.create()
             slow = self.stop_a_follower()
             slow.env = {"LEAT_FAIL": "before_log_fsync=sleep"}
@@ -308,7 +309,7 @@ class FailingDisks(Case):
             self.assertLess(shutil.disk_usage(disk.mount).free, 1 << 20)
             self.on_leader("records are deleted",
                            lambda c: c.delete_records(topic, 0, offsets[40]) == 0)
-            self.cluster.in_sync()
+            self.cluster.settle()
             self.await_equal_copies(other)
 
 

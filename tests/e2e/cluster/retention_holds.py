@@ -186,7 +186,7 @@ class ThreeNodes(unittest.TestCase):
         fast = Path(self.enterContext(tempfile.TemporaryDirectory()), "fast")
         cluster = self.enterContext(Cluster(jobs={"sales.lua": STOPS}, settings=settings(),
                                             env=clock_env(fast, 15)))
-        leader = cluster.in_sync()
+        leader = cluster.settle()
         cluster.until("the job runs", lambda: leader.get("/healthz/jobs").status == 200)
         leader.produce("witness", {})
         leader.produce("in", BAD, {"id": 3, "n": 1})
@@ -214,7 +214,7 @@ class ThreeNodes(unittest.TestCase):
             cluster.until("retention runs", lambda n=leader: start_of(n, "witness") == 1)
             self.assertEqual(len(leader.consume("in")), 2)
             if len(cluster.awake()) == 3:
-                cluster.in_sync().kill()
+                cluster.settle().kill()
         for node in cluster.awake():
             node.file("sales.lua", PARKS)
         leat("reload", "sales", "--data", leader.data)

@@ -11,6 +11,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
+from tests.support.cluster import DETECTING
 from tests.support.cluster_job_case import ClusterJobCase, job_code
 from tests.support.runner import needs_test_build
 from tests.support.server import leat, main
@@ -29,13 +30,13 @@ def record(node):
 
 
 class Case(ClusterJobCase):
-    def begin(self, env=None, settings=None, code=None):
-        for node in self.create(env=env, settings=settings).nodes:
+    def begin(self, *args, env=None, settings=None, code=None):
+        for node in self.create(*args, env=env, settings=settings).nodes:
             node.file("sums.lua", code or job_code())
         leader = self.cluster.start().leader()
         self.send(leader, 1, 2)
         self.expect(leader)
-        self.cluster.in_sync()
+        self.cluster.settle()
         for node in self.cluster.nodes:
             self.until("the node has seen the job", Path(node.data, "jobs/sums/seen").exists)
         return self.cluster.leader()
@@ -56,7 +57,7 @@ class Case(ClusterJobCase):
 class Revisions(Case):
     def return_with_an_older_file(self, env=None):
         """The fix restores the code that the node has last seen."""
-        leader = self.begin(env)
+        leader = self.begin(env=env)
         node = self.cluster.followers()[0]
         node.terminate()
         node.file("sums.lua", with_fee(999))
@@ -114,8 +115,7 @@ class Revisions(Case):
             "version = 2", 'version = 2, edition = 4, rebuild = { outputs = "publish" }'))
         refusal = self.command(follower, "switch", "sums", "--hold", code=1)
         self.assertIn("cannot be held", refusal.err)
-        leader.kill()
-        self.send(self.cluster.leader(), 3)
+        self.send(self.cluster.kill(leader), 3)
         self.expect(follower)
         self.command(follower, "switch", "sums")
         self.until("version 2 runs", lambda: self.query(follower) == [{"total": 12}])
@@ -143,8 +143,7 @@ class Revisions(Case):
         self.command(doomed, "switch", "sums", code=4)
         self.succeed(doomed, "POST", "/v1/jobs/sums/switch", {"accept": True})
         doomed.await_failpoint("switch_level")
-        doomed.kill()
-        leader = self.cluster.leader()
+        leader = self.cluster.kill(doomed)
         self.until("version 2 runs", lambda: self.query(leader) == [{"total": 6}])
         self.assertNotIn("accepted", record(self.cluster.leader()))
 
@@ -169,7 +168,7 @@ class RemovedFiles(Case):
             node.args.pop()
             shutil.rmtree(Path(node.data, "jobs/sums"))
             node.start()
-            self.cluster.in_sync()
+            self.cluster.settle()
         self.expect_blocked("has no file for this job")
         leader = self.cluster.leader()
         self.command(leader, "topics", "delete", "__job_state.sums", "--yes")
@@ -178,17 +177,17 @@ class RemovedFiles(Case):
             self.assertEqual(node.get("/status").json["jobs"], [])
 
     def test_a_job_of_edition_3_stops_without_its_files(self):
-        self.begin()
+        self.begin(*DETECTING)
         self.remove_all_files(needs_file=True)
         self.expect_blocked("has no file for this job")
 
     def test_a_job_of_edition_3_from_leat_deploy_continues(self):
-        leader = self.begin()
+        leader = self.begin(*DETECTING)
         self.command(leader, "deploy", leader.file("sent.lua", with_fee(5)))
         self.assertEqual(self.fee(self.remove_all_files(needs_file=False)), 5)
 
     def test_a_job_of_edition_4_continues(self):
-        self.begin(code=of_edition_4(job_code()))
+        self.begin(*DETECTING, code=of_edition_4(job_code()))
         leader = self.remove_all_files(needs_file=False)
         self.send(leader, 3)
         self.expect(leader)
@@ -196,7 +195,7 @@ class RemovedFiles(Case):
 
 class AnyNode(Case):
     def test_a_leader_without_the_file_runs_the_deployed_code(self):
-        self.begin(code=of_edition_4(job_code()))
+        self.begin(*DETECTING, code=of_edition_4(job_code()))
         bare = self.cluster.followers()[0]
         bare.terminate()
         bare.args.pop()
@@ -244,7 +243,7 @@ class AnyNode(Case):
                       self.command(leader, "deploy", file, "--from-now", code=1).err)
 
     def test_a_new_job_is_deployed_and_retired_through_a_follower(self):
-        leader = self.begin()
+        leader = self.begin(*DETECTING)
         follower = self.cluster.followers()[0]
         code = with_fee(5).replace('"sums" {', '"other" {').replace('"out"', '"copies"')
         file = follower.file("other.lua", code)
@@ -264,7 +263,7 @@ class AnyNode(Case):
                        lambda n=node: [j["job"] for j in n.get("/status").json["jobs"]] == ["sums"]
                        and n.get("/q/other/fee").status == 404
                        and n.get("/healthz/jobs").status == 200)
-        self.command_despite("try again", leader, "backup", os.path.join(leader.folder, "vault"))
+        self.command(leader, "backup", os.path.join(leader.folder, "vault"))
 
 
 if __name__ == "__main__":

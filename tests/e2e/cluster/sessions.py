@@ -14,8 +14,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.e2e.cluster.metadata import PATIENT, SecuredNode, settings
-from tests.support.cluster import Cluster
+from tests.e2e.cluster.metadata import SecuredNode, settings
+from tests.support.cluster import DETECTING, Cluster
 from tests.support.runner import needs_test_build
 from tests.support.secured_server import basic, bearer, password_of
 from tests.support.server import main
@@ -36,7 +36,7 @@ def session_of(answer):
 class Case(unittest.TestCase):
     @classmethod
     def create(cls, *args, fail=None):
-        return Cluster(*PATIENT, *args, settings=settings(), kind=SecuredNode,
+        return Cluster(*args, settings=settings(), kind=SecuredNode,
                        env={"LEAT_FAIL": fail} if fail else None)
 
     def start(self, *args, **options):
@@ -60,33 +60,28 @@ class Case(unittest.TestCase):
         return self.send(node, verb, path, bearer(node.token), body)
 
     def add_token(self, name):
-        def attempt():  # a lost response has the only copy of the secret
-            self.administer("DELETE", f"/v1/tokens/{name}")
-            return self.administer("POST", "/v1/tokens", {"name": name, "admin": True}).json
-
-        return bearer(self.until("a token is added", lambda: attempt().get("token")))
+        added = self.administer("POST", "/v1/tokens", {"name": name, "admin": True})
+        return bearer(added.json["token"])
 
     def add_user(self, name):
         self.administer("POST", "/v1/users", {"user": name, "password": password_of(name)})
         return basic(name)
 
     def code(self, node, credential):
-        """Returns a code for all nodes. During an election, a node issues one for itself."""
-        def attempt():
-            code = self.send(node, "POST", "/v1/session/codes", credential, {}).json.get("code", "")
-            return len(code) > LOCAL_CODE_LENGTH and code
-
-        return self.until("a code is shared", attempt)
+        """Returns a code for all nodes."""
+        self.until("the level has risen", lambda: node.status()["level"] > 1)
+        self.until("the node knows the login", lambda: node.get("/v1/session", credential).json.get(
+            "principal"))
+        code = self.send(node, "POST", "/v1/session/codes", credential, {}).json["code"]
+        self.assertGreater(len(code), LOCAL_CODE_LENGTH)
+        return code
 
     def login(self, credential, node=None):
         """Opens a session on `node`, or else on one node with a code of another."""
-        def attempt():
-            nodes = self.cluster.awake()
-            answer = redeem(node or nodes[-1], self.code(node or nodes[0], credential))
-            self.assertIn(answer.status, (200, 503), answer.body)
-            return answer.status == 200 and session_of(answer)
-
-        return self.until("a session is opened", attempt)
+        nodes = self.cluster.awake()
+        answer = redeem(node or nodes[-1], self.code(node or nodes[0], credential))
+        self.assertEqual(answer.status, 200, answer.body)
+        return session_of(answer)
 
     def principals(self, headers):
         return [self.send(node, "GET", "/v1/session", headers).json.get("principal")
@@ -130,16 +125,11 @@ class OneCluster(Case):
 
     def test_a_code_works_once_also_on_all_nodes_at_the_same_time(self):
         nodes = self.cluster.nodes
-
-        def race():
+        for _ in range(5):
             code = self.code(nodes[0], bearer(nodes[0].token))
             with ThreadPoolExecutor(6) as pool:
                 statuses = sorted(pool.map(lambda node: redeem(node, code).status, nodes * 2))
-            self.assertLessEqual(statuses.count(200), 1)
-            return statuses == [200, *[401] * 5]
-
-        for _ in range(5):
-            self.until("a race has one winner", race)
+            self.assertEqual(statuses, [200, *[401] * 5])
 
     def test_neither_a_code_nor_a_guess_is_a_cookie(self):
         node = self.cluster.nodes[0]
@@ -156,17 +146,12 @@ class OneCluster(Case):
     def test_logging_out_ends_the_session_and_its_streams_everywhere(self):
         first, second, _ = self.cluster.nodes
         token = self.add_token("leaves")
-
-        def stream_ends_with_the_login():  # an election may end it for another reason
-            session = self.login(token)
-            self.assert_valid(session, "Token:leaves")
-            with Events(first.http, "/v1/events", session) as stream:
-                self.send(second, "DELETE", "/v1/session", session)
-                self.await_end(session)
-                return stream.status == 200 and stream.until("end").json["code"] == "login"
-
-        other = self.login(token)
-        self.until("a stream ends", stream_ends_with_the_login)
+        other, session = self.login(token), self.login(token)
+        self.assert_valid(session, "Token:leaves")
+        with Events(first.http, "/v1/events", session) as stream:
+            self.send(second, "DELETE", "/v1/session", session)
+            self.await_end(session)
+            self.assertEqual((stream.status, stream.until("end").json["code"]), (200, "login"))
         self.assert_valid(other, "Token:leaves")
 
     def test_a_session_ends_with_its_password_user_or_token(self):
@@ -178,6 +163,7 @@ class OneCluster(Case):
         self.administer("POST", "/v1/users", {"user": "bob", "password": "another password"})
         self.await_end(session)
         session = self.login(self.add_token("gone"))
+        self.administer("DELETE", "/v1/tokens/gone")
         self.add_token("gone")
         self.await_end(session)
 
@@ -196,14 +182,7 @@ class OneCluster(Case):
         old = self.add_token("turns")
         session = self.login(old)
         follower = self.cluster.followers()[0]
-
-        def rotate():
-            again = any(t["name"] == "turns" and t["previous_id"]
-                        for t in self.administer("GET", "/v1/tokens").json["tokens"])
-            answer = follower.request("POST", "/v1/tokens/turns/rotations", {"again": again})
-            return answer.json.get("token")
-
-        new = bearer(self.until("it is rotated", rotate))
+        new = bearer(follower.request("POST", "/v1/tokens/turns/rotations", {}).json["token"])
         self.await_valid(new, "Token:turns")
         self.assert_valid(old, "Token:turns")
         self.assert_valid(session, "Token:turns")
@@ -226,16 +205,16 @@ class OneCluster(Case):
             if time.monotonic() - issued < 25:  # after 30 s, an unknown session counts as gone
                 self.assertEqual([answer.result().status for answer in answers], [503, 503])
         self.await_valid(session, "User:leat")
-        self.cluster.in_sync()
+        self.cluster.settle()
 
 
 class Failures(Case):
     def test_a_session_survives_its_node_and_a_logout_reaches_a_node_that_was_down(self):
-        nodes = self.start()
+        nodes = self.start(*DETECTING)
         token, leader = self.add_token("app"), self.cluster.leader()
         kept, ended = (self.login(token, leader) for _ in range(2))
         self.assert_valid(ended, "Token:app")
-        leader.kill()
+        self.cluster.kill(leader)
         self.assert_valid(kept, "Token:app")
         self.send(self.cluster.leader(), "DELETE", "/v1/session", ended)
         self.cluster.start()

@@ -20,15 +20,13 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.crash.campaign import Violation
 from tests.crash.sink_workload import JOB, TOPICS, Workload, summary
-from tests.support.cluster import Cluster, Node
+from tests.support.cluster import DETECTING, Cluster, Node
 from tests.support.postgres_test_server import Postgres
-from tests.support.server import leat
 
 
 def kill(cluster: Cluster, leader: Node) -> None:
-    leader.kill()
-    cluster.leader()
-    leader.start()
+    cluster.kill(leader)
+    cluster.start()
 
 
 def pause(cluster: Cluster, leader: Node) -> None:
@@ -38,10 +36,7 @@ def pause(cluster: Cluster, leader: Node) -> None:
 
 
 def hand_over(cluster: Cluster, leader: Node) -> None:
-    successor = next(node for node in cluster.nodes if node is not leader)
-    # On a busy machine the successor may be out of sync for a moment, and is then refused.
-    cluster.until("the successor leads", lambda: leat(
-        "nodes", "lead", successor.number, "--data", leader.data, code=None).code == 0, 120)
+    cluster.hand_over(cluster.followers()[0])
 
 
 def has_standbys(cluster: Cluster) -> bool:
@@ -55,12 +50,12 @@ def campaign(failovers: int, cluster: Cluster, workload: Workload) -> str:
 
     workload.connect(cluster.brokers)
     for i in range(failovers):
-        leader = cluster.in_sync()
+        leader = cluster.settle()
         wait("the followers have copies", lambda: has_standbys(cluster))
         workload.run_until_busy(wait)
         (kill, pause, hand_over)[i % 3](cluster, leader)
         workload.check_atomic()
-    leader = cluster.in_sync()
+    leader = cluster.settle()
     seen = workload.check(leader.address, lambda: cluster.leader().job("ship"), wait)
     return f"{failovers} failovers: {summary(seen)}"
 
@@ -74,7 +69,7 @@ def main() -> int:
     print(f"seed {args.seed}", flush=True)
     with (Postgres(wal_level="replica") as pg,
           closing(Workload(pg.database(), args.seed)) as workload,
-          Cluster(*TOPICS, jobs={"ship.lua": JOB}, settings=workload.settings,
+          Cluster(*DETECTING, *TOPICS, jobs={"ship.lua": JOB}, settings=workload.settings,
                   env={"LEAT_FAIL": args.control or ""}) as cluster):
         try:
             result = campaign(args.failovers, cluster, workload)

@@ -21,7 +21,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.support import runner
 from tests.support.cluster import Cluster
 from tests.support.erasure import forget, job_code, register
-from tests.support.failover_cluster import BROKER_SETTINGS, FailoverCluster
+from tests.support.failover_cluster import BROKER_SETTINGS, SHORT_SESSION, FailoverCluster
 from tests.support.server import ROOT, Server, leat, until
 
 DAY_MS = 24 * 3600 * 1000
@@ -95,20 +95,9 @@ class Case(unittest.TestCase):
     def leat(self, *args, code=0):
         return leat(*args, "--data", self.server.data, code=code)
 
-    def repeat(self, *args):
-        """Repeats a command until it succeeds, since a takeover may interrupt it."""
-        last = [None]
-
-        def succeeds():
-            last[0] = self.leat(*args, code=None)
-            return last[0].code == 0
-
-        until(lambda: f"{last[0]}\n{self.server.trace()}", succeeds, 120)
-        return last[0].out
-
     def open(self, cart, wait):
-        self.repeat("send", "carts", "open", json.dumps({"wait": wait}), "--id", cart,
-                    "--key", cart)
+        self.leat("send", "carts", "open", json.dumps({"wait": wait}), "--id", cart,
+                  "--key", cart)
 
     def fired(self):
         answer = self.server.get("/q/carts/fired")
@@ -132,11 +121,12 @@ class Case(unittest.TestCase):
         return [p for p in found if p["code"] == "time-ahead"]
 
     def preview(self, *args):
-        return [json.loads(x) for x in self.repeat("time", self.job, "--json", *args).splitlines()]
+        lines = self.leat("time", self.job, "--json", *args).out.splitlines()
+        return [json.loads(line) for line in lines]
 
     def set_back(self, *args):
-        self.repeat("time", "set-back", self.job, "--reason", "the clock was\nwrong", "--accept",
-                    *args)
+        self.leat("time", "set-back", self.job, "--reason", "the clock was\nwrong", "--accept",
+                  *args)
 
     def run_ahead(self):
         """Leaves two short deadlines and a long one after the job's time."""
@@ -179,14 +169,14 @@ class OneServer(Case):
         self.server.start()
         [problem] = self.until("the problem is reported", self.problems)
         self.assertIn("next: leat time carts", self.leat("status").out)
-        self.assertIn("--move all|none|DURATION", self.repeat(*problem["next"].split()[1:]))
+        self.assertIn("--move all|none|DURATION", self.leat(*problem["next"].split()[1:]).out)
         self.assertIn("--reason", self.leat("time", "set-back", "carts", code=2).err)
         self.assertIn("--move", self.leat("time", "set-back", "carts", "-r", "x", code=2).err)
         for more in ({"move": "all"}, {"reason": "x"}, {"reason": "x", "move": "soon"}):
             body = more | {"accept": True}
             self.assertEqual(self.server.request("POST", "/v1/jobs/carts/time", body).status, 400)
         self.recover()
-        self.assertIn("not ahead", self.repeat("time", "set-back", "carts", "--reason", "again"))
+        self.assertIn("not ahead", self.leat("time", "set-back", "carts", "--reason", "again").out)
 
         self.server.kill()
         self.server.start()
@@ -378,21 +368,24 @@ class Hostings(Case):
         self.until("the leader reports it", lambda: self.problems(cluster.leader()))
         self.until("level 1 refuses it", lambda: "feature level" in self.leat(
             "time", "set-back", "carts", "--move", "1h", "--accept", "-r", "x", code=1).err)
-        self.repeat("nodes", "raise")
+        self.leat("nodes", "raise")
+        self.until("the level has risen",
+                   lambda: all(n.get("/status").json["level"] > 1 for n in cluster.nodes))
         self.set_back("--move", "1h")
-        cluster.in_sync().kill()
-        self.server = cluster.leader()
+        self.server = cluster.kill(cluster.settle())
+        self.server.settled("carts")
         self.recover()
 
     def test_replicated(self):
         broker = self.enterContext(Server(*TOPICS, settings=BROKER))
-        group = self.enterContext(FailoverCluster(broker.address, {"job.lua": CARTS % 1}))
+        group = self.enterContext(FailoverCluster(broker.address, {"job.lua": CARTS % 1},
+                                                  session_timeout=SHORT_SESSION))
         both = [group.start("--standby", env=self.env()) for _ in range(2)]
         owner = group.owner("carts")
         self.server = next(process for process in both if process is not owner)
         self.run_ahead()
         self.set_back("--move", "1h")
-        owner.kill()
+        group.kill(owner).settled("carts")
         self.recover()
 
 

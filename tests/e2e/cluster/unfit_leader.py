@@ -37,7 +37,7 @@ def damage_job_file(node):
 class UnfitLeader(ClusterJobCase):
     def restart_followers(self, count, damage, env=None):
         """Damages the files of some followers while they are stopped, and returns those nodes."""
-        leader = self.create("--node-timeout", "20s", env=env).start().leader()
+        leader = self.create(env=env).start().leader()
         self.send(leader, 1, 2)
         self.expect(leader)
         self.await_standbys()
@@ -53,11 +53,9 @@ class UnfitLeader(ClusterJobCase):
         return damaged
 
     def expect_handover(self, node):
-        def has_handed_over():
-            self.command(node, "nodes", "lead", str(node.number), code=None)
-            return HANDS_OVER in node.trace()
-
-        self.until("the node leads, and hands over", has_handed_over)
+        # The command fails if the node has handed over again before the command looks.
+        self.command(node, "nodes", "lead", str(node.number), code=None)
+        self.until("the node leads, and hands over", lambda: HANDS_OVER in node.trace())
         self.send(node, 3)
         self.expect(node)
 

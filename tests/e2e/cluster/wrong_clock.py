@@ -12,40 +12,50 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.e2e.cluster.records import Case
+from tests.e2e.cluster.records import Case, stored
 from tests.support.cluster import Cluster
+from tests.support.cluster_job_case import ClusterJobCase
+from tests.support.hosting_cases import WrongClocks, clock_reports, clock_switch
 from tests.support.raw_kafka import EARLIEST, batch
-from tests.support.server import Server, leat, main, until
+from tests.support.server import Server, main, until
 
 
-def switch(node):
-    """Returns the file that puts the node's clock 8 days ahead while it exists."""
-    return Path(node.folder, "fast")
+def give_clocks(cluster, fail=""):
+    for node in cluster.nodes:
+        node.env = {**node.env, "LD_PRELOAD": os.environ["FAST_CLOCK_LIBRARY"],
+                    "FAST_CLOCK": str(clock_switch(node)), "LEAT_FAIL": fail}
+    return cluster
 
 
-def reports(node):
-    return [p["sentence"] for p in node.get("/v1/status").json["problems"]
-            if p["code"] == "clock-skew"]
+def await_reports(cluster, wrong):
+    sentence = f"The clock of node {wrong.number} is"
+    for node in cluster.nodes:
+        cluster.until("each node reports the clock", lambda node=node: any(
+            sentence in s and "ahead of the other nodes'" in s for s in clock_reports(node)))
+
+
+class Leader(WrongClocks, ClusterJobCase):
+    def start_three(self):
+        leader = give_clocks(self.create()).start().leader()
+        self.feed(1)
+        self.expect(leader)
+        return leader
+
+    def expect_unfit(self, wrong):
+        await_reports(self.cluster, wrong)
+        self.assertIn("is wrong",
+                      self.command(wrong, "nodes", "lead", str(wrong.number), code=1).err)
+        self.feed(4)
+        self.expect(wrong)
+        self.until("all copies are equal",
+                   lambda: len({stored(node, "out") for node in self.cluster.nodes}) == 1)
 
 
 class WrongClock(Case):
-    def begin(self, *args, fail=""):
-        self.cluster = Cluster(*args)
-        for node in self.cluster.nodes:
-            node.env = {**node.env, "LD_PRELOAD": os.environ["FAST_CLOCK_LIBRARY"],
-                        "FAST_CLOCK": str(switch(node)), "LEAT_FAIL": fail}
-        self.enterContext(self.cluster)
+    def begin(self, fail=""):
+        self.cluster = self.enterContext(give_clocks(Cluster(), fail))
         self.topic = self.create()
         self.first = self.produce(self.topic, b"first")
-
-    def lead(self, node):
-        return leat("nodes", "lead", str(node.number), "--data", node.data, code=None)
-
-    def await_reports(self, wrong):
-        sentence = f"The clock of node {wrong.number} is"
-        for node in self.cluster.nodes:
-            self.cluster.until("each node reports the clock", lambda node=node: any(
-                sentence in s and "ahead of the other nodes'" in s for s in reports(node)))
 
     def expect_another_leader(self, wrong):
         self.cluster.until("another node serves",
@@ -55,49 +65,38 @@ class WrongClock(Case):
         found = self.values(self.topic)
         self.assertEqual((found[self.first], found[second]), (b"first", b"second"))
 
-    def test_a_leader_hands_over_and_may_lead_again_once_it_is_corrected(self):
-        self.begin()
-        wrong = self.cluster.in_sync()
-        switch(wrong).touch()
-        self.await_reports(wrong)
-        self.expect_another_leader(wrong)
-        self.cluster.until("it is refused", lambda: "is wrong" in self.lead(wrong).err)
-        switch(wrong).unlink()
-        self.cluster.until("the problem clears", lambda: not any(map(reports, self.cluster.nodes)))
-        self.cluster.until("it may lead", lambda: self.lead(wrong).code == 0)
-
     def test_a_node_that_is_elected_after_a_restart_hands_over(self):
         self.begin()
         wrong = self.cluster.nodes[2]
-        self.cluster.in_sync()
+        self.cluster.settle()
         for node in self.cluster.nodes:
             node.kill()
             node.args = ["--node-timeout", "1s" if node is wrong else "3s"]
-        switch(wrong).touch()
+        clock_switch(wrong).touch()
         self.cluster.start()
-        self.await_reports(wrong)
+        await_reports(self.cluster, wrong)
         self.expect_another_leader(wrong)
 
     def test_a_follower_leaves_the_load_balancer_and_calls_no_token_expired(self):
         self.begin()
-        _, login = self.cluster.add_token("--admin", "--expires", "2d")
+        login = self.cluster.add_token("app", "--admin", "--expires", "2d")
         wrong = self.cluster.followers()[0]
-        switch(wrong).touch()
+        clock_switch(wrong).touch()
         self.cluster.until("the probe fails",
                            lambda: wrong.get("/healthz/serving").body.startswith("clock-skew"))
         self.assertEqual(wrong.get("/readyz").status, 200)
         self.cluster.until("it defers", lambda: wrong.get("/v1/tokens", login).status == 503)
-        switch(wrong).unlink()
+        clock_switch(wrong).unlink()
         self.cluster.until("the probe passes", lambda: wrong.get("/healthz/serving").status == 200)
         self.cluster.until("the token works", lambda: wrong.get("/v1/tokens", login).status == 200)
 
     def test_control_without_the_comparison_it_leads(self):
         self.begin(fail="trust_any_clock")
         wrong = self.cluster.followers()[0]
-        switch(wrong).touch()
+        clock_switch(wrong).touch()
         self.cluster.until("the others have read its clock", lambda: all(
-            reports(node) for node in self.cluster.nodes))
-        self.cluster.until("it serves", lambda: self.lead(wrong).code == 0 and wrong.is_serving())
+            clock_reports(node) for node in self.cluster.nodes))
+        self.cluster.hand_over(wrong)
 
 
 class SingleServer(unittest.TestCase):
@@ -106,7 +105,7 @@ class SingleServer(unittest.TestCase):
         setting = f'["log.retention.check.interval.ms"] = {check_ms}'
         self.server = server = Server(settings=f"return {{ broker = {{ {setting} }} }}")
         server.env = {"LD_PRELOAD": os.environ["FAST_CLOCK_LIBRARY"],
-                      "FAST_CLOCK": str(switch(server))}
+                      "FAST_CLOCK": str(clock_switch(server))}
         self.enterContext(server)
         with server.connect() as c:
             c.create_topics({"old": 1, "new": 1})
@@ -123,17 +122,17 @@ class SingleServer(unittest.TestCase):
 
     def test_records_are_kept_and_reported_until_the_clock_returns(self):
         server = self.begin(20)
-        switch(server).touch()
-        until("the jump is noticed", lambda: reports(server) or self.start_of("old") > 0)
+        clock_switch(server).touch()
+        until("the jump is noticed", lambda: clock_reports(server) or self.start_of("old") > 0)
         self.assertEqual((self.start_of("old"), self.start_of("new")), (0, 0))
-        self.assertIn("has jumped ahead", reports(server)[0])
-        switch(server).unlink()
-        until("the problem clears", lambda: not reports(server))
+        self.assertIn("has jumped ahead", clock_reports(server)[0])
+        clock_switch(server).unlink()
+        until("the problem clears", lambda: not clock_reports(server))
         self.assertEqual((self.start_of("old"), self.start_of("new")), (0, 0))
 
     def test_delete_records_does_not_apply_a_jump_that_retention_has_not_seen(self):
         server = self.begin(3600000)
-        switch(server).touch()
+        clock_switch(server).touch()
         with server.connect() as c:
             c.delete_records("new", 0, 1)
         self.assertEqual(self.start_of("new"), 1)
@@ -142,7 +141,7 @@ class SingleServer(unittest.TestCase):
         server = self.begin(20)
         server.terminate()
         Path(server.data, "clock").unlink()  # which ends the hold
-        switch(server).touch()
+        clock_switch(server).touch()
         server.start()
         until("it is logged", lambda: "retention has deleted records" in server.trace())
         self.assertEqual((self.start_of("old"), self.start_of("new")), (2, 2))

@@ -528,7 +528,7 @@ class Restores(Case):
 
     def test_a_new_cluster_gets_only_purged_data(self) -> None:
         cluster = self.enterContext(Cluster(jobs={"people.lua": job_code()}))
-        self.server = cluster.in_sync()
+        self.server = cluster.settle()
         self.backups = f"{self.server.folder}/backups"
         cluster.until("it has its topics",
                       lambda: self.server.get("/v1/topics/people.commands").status == 200)
@@ -543,7 +543,7 @@ class Restores(Case):
         for node in cluster.nodes:
             node.erase()
         self.restore("--erasures", erasures)
-        cluster.start().in_sync()
+        cluster.start().settle()
         cluster.until("it is copied", lambda: leat("nodes", "status", "--data", self.server.data,
                                                    code=None).code == 0)
         self.server = successor = cluster.followers()[0]

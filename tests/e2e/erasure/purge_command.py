@@ -231,7 +231,7 @@ class Recovery(Case):
         cluster = Cluster("--topic", "in=1", jobs={"a.lua": PLAIN % ""})
         for node in cluster.nodes:
             node.env["LEAT_FAIL"] = "purge_stage_finished=stop@1,report"
-        leader = self.enterContext(cluster).in_sync()
+        leader = self.enterContext(cluster).settle()
         leader.settled("people")
         others = cluster.followers()
         self.server = others[0]

@@ -21,7 +21,7 @@ from tests.support import runner
 from tests.support.capture_case import CaptureCase
 from tests.support.cluster import Cluster
 from tests.support.erasure import command, forget, job_code, marker, places, purge, register, search
-from tests.support.failover_cluster import BROKER_SETTINGS, FailoverCluster
+from tests.support.failover_cluster import BROKER_SETTINGS, SHORT_SESSION, FailoverCluster
 from tests.support.live_query_client import Subscriber
 from tests.support.postgres_sink_fixture import SinkServer
 from tests.support.postgres_test_server import Postgres
@@ -277,7 +277,8 @@ class Replicated(unittest.TestCase):
         settings = ", ".join(f'["{name}"] = "{value}"' for name, value in BROKER_SETTINGS.items())
         kafka = self.enterContext(
             Server("--topic", "in=1", settings=f"return {{ broker = {{ {settings} }} }}"))
-        group = self.enterContext(FailoverCluster(kafka.address, {"people.lua": NOTES % (1, "")}))
+        group = self.enterContext(FailoverCluster(kafka.address, {"people.lua": NOTES % (1, "")},
+                                                  session_timeout=SHORT_SESSION))
         both = [group.start("--standby") for _ in range(2)]
         for record in CHANGES:
             headers = {"Leat-Min-Position": kafka.produce("in", record)}

@@ -10,7 +10,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.e2e.cluster.records import directory, flip_a_bit, stored
-from tests.support.cluster import Cluster, Node
+from tests.support.cluster import DETECTING, Cluster, Node
 from tests.support.erasure import copy_of, forget, job_code, marker, places, purge, register
 from tests.support.server import Server, free_port, leat, main, until
 
@@ -240,7 +240,7 @@ class Repair(unittest.TestCase):
 
     def purge_with_a_damaged_epoch(self, choose, damage=raise_epoch):
         """No checksum covers a batch's leader epoch, and the scrubber is not due for a day."""
-        cluster = self.enterContext(Cluster("--node-timeout", "3s", jobs=JOBS))
+        cluster = self.enterContext(Cluster(jobs=JOBS))
         self.fill(cluster)
         victim = choose(cluster)
         cluster.until("it has all events", lambda: b"Forgotten" in stored(victim, EVENTS))
@@ -263,7 +263,7 @@ class Repair(unittest.TestCase):
         self.purge_with_a_damaged_epoch(Cluster.leader, clear_epoch)
 
     def test_three_nodes(self):
-        cluster = self.enterContext(Cluster("--node-timeout", "3s", jobs=JOBS, settings=SCRUB))
+        cluster = self.enterContext(Cluster(*DETECTING, jobs=JOBS, settings=SCRUB))
         self.fill(cluster)
         victim = cluster.followers()[0]
         cluster.until("it has all events", lambda: b"Forgotten" in stored(victim, EVENTS))

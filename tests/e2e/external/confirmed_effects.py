@@ -13,7 +13,7 @@ from urllib.parse import quote
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support import kafka_test_cluster
-from tests.support.failover_cluster import BROKER_SETTINGS, FailoverCluster
+from tests.support.failover_cluster import BROKER_SETTINGS, SHORT_SESSION, FailoverCluster
 from tests.support.kafka_fault_proxy import Proxy
 from tests.support.server import leat, main, until
 
@@ -38,7 +38,8 @@ class ConfirmedEffects(unittest.TestCase):
         self.kafka = self.enterContext(kafka_test_cluster.cluster(OPTIONS, 1, BROKER_SETTINGS))
         self.kafka.create(dict.fromkeys(WIDE, 1))
         self.proxy = self.enterContext(Proxy(self.kafka.address))
-        self.group = self.enterContext(FailoverCluster(self.proxy.address, {"sums.lua": JOB}))
+        self.group = self.enterContext(
+            FailoverCluster(self.proxy.address, {"sums.lua": JOB}, session_timeout=SHORT_SESSION))
         self.pool = self.enterContext(ThreadPoolExecutor())
         self.owner = self.group.start()
         self.group.owner("sums")

@@ -7,30 +7,11 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.copy_damage import DAMAGED, KEY, TOTAL, file_with, flip, is_repaired
 from tests.support.failover_case import FailoverCase, main
+from tests.support.hosting_cases import FlippedBits
 
 
-class DamagedCopies(FailoverCase):
-    def test_neither_a_takeover_nor_the_owner_serves_a_flipped_bit(self):
-        owner, standby = self.pair()
-        self.send(TOTAL, key=KEY.encode())
-        self.expect(owner)
-        flip(standby)
-        owner.kill()
-        self.expect(standby)
-        self.until("the copy is repaired", lambda: is_repaired(standby))
-        owner.start()
-        self.expect(owner)
-
-        flip(standby)
-        self.send(3)
-        self.expect(standby)
-        self.until("the copy is repaired again",
-                   lambda: not file_with(standby, DAMAGED) and is_repaired(standby))
-        self.expect(owner)
-        self.assertNotIn("Check the disk", owner.trace())
-
+class DamagedCopies(FlippedBits, FailoverCase):
     def test_a_backup_warns_of_a_copy_that_it_cannot_compare(self):
         owner = self.group.start()
         self.send(1)

@@ -12,16 +12,17 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.failover_case import FailoverCase, main
-from tests.support.failover_cluster import FailoverCluster
+from tests.support.failover_cluster import FailoverCluster, session_expires
+from tests.support.hosting_cases import COUNT, Deployments
 from tests.support.runner import needs_test_build
 from tests.support.server import Server, binary, leat
 
-COUNT = 'query "count" { path = "/count", sql = "select count(*) as n from sums" }'
 MERGED = COUNT.replace(" sql", ' merge = "select sum(n) as n from rows", sql')
 REPUBLISH = 'rebuild = { outputs = "publish" }'
 
 
-class Quick(FailoverCase):
+class Quick(Deployments, FailoverCase):
+    @session_expires
     def test_the_job_continues_after_a_kill_and_after_an_orderly_stop(self):
         owner, standby = self.pair()
         self.assertEqual(list(self.directory(standby).glob("*.db")), [])
@@ -36,40 +37,9 @@ class Quick(FailoverCase):
         self.send(6)
         self.expect(without_copy)
 
-    def test_any_process_deploys_and_a_stale_file_reverts_nothing(self):
-        owner, standby = self.pair()
-        standby.file("sums.lua", self.code(more=COUNT))
-        self.assertEqual(json.loads(self.command(standby, "reload", "sums", "--json").out)["job"],
-                         "sums")
-        self.assertEqual(self.query(standby, "/count"), [{"n": 1}])
-        standby.file("sums.lua", self.code(term="2 * n", more=COUNT))
-        self.assertIn("version", self.command(standby, "reload", "sums", code=1).err)
-        for process in (standby, owner):
-            process.terminate()
-        owner.start()
-        self.assertEqual(self.query(owner, "/count"), [{"n": 1}])
-        self.until("status names the file",
-                   lambda: "differs" in self.command(owner, "status", code=None).out)
-        self.expect(owner)
-
-    def test_a_held_rebuild_survives_a_takeover_and_is_rolled_back(self):
-        owner, standby = self.pair()
-        owner.file("sums.lua", self.code(2, "2 * n"))
-        self.command(owner, "switch", "sums", "--hold", code=None)
-        owner.kill()
-        self.send(3)
-        self.expect(standby)
-        self.until("version 2 is held",
-                   lambda: standby.job("sums").get("rebuild", {}).get("state") == "held")
-        self.command(standby, "switch", "sums", "--accept")
-        self.send(4)
-        self.expect(standby, factor=2)
-        self.command(standby, "rollback", "sums", "--accept")
-        self.send(5)
-        self.expect(standby)
-
 
 class Formats(FailoverCase):
+    @session_expires
     def test_proto_files_survive_a_takeover_and_a_rebuild(self):
         def files(version, number):
             return {"sums.lua": self.code(version).replace('.in"', '.in" { proto = "move.proto" }'),
@@ -100,6 +70,7 @@ class Formats(FailoverCase):
         self.send(4, encode=encode)
         self.expect(second)
 
+    @session_expires
     def test_debezium_rows_survive_a_takeover_and_a_rebuild(self):
         def code(version):
             return f"""job "sums" {{ version = {version} }}
@@ -173,6 +144,7 @@ class Deploying(FailoverCase):
         self.send(3, encode=lambda n: bytes([0, 0, 0, 0, 1, 2 * n]))
         self.expect(second.start())
 
+    @session_expires
     def test_a_new_process_takes_over_while_the_schema_registry_is_down(self):
         registry = self.enterContext(Server())
         schema = {"type": "record", "name": "Move", "fields": [{"name": "n", "type": "long"}]}
@@ -371,6 +343,7 @@ class Versions(FailoverCase):
         process.await_failpoint(failpoint)
         process.kill()
 
+    @session_expires
     def test_a_state_migration_starts_again_after_a_takeover(self):
         doomed = self.group.start(env={"LEAT_FAIL": "carry_stage=sleep,report"})
         self.send(1, 2)
@@ -387,6 +360,7 @@ class Versions(FailoverCase):
         self.expect(third)
         self.until("version 2 runs", lambda: third.job("sums")["version"] == 2)
 
+    @session_expires
     def test_the_switch_command_waits_for_the_next_owner(self):
         # The session outlasts the time that a request waits for an owner.
         doomed = self.group.start("--session-timeout", "9s",
@@ -411,6 +385,7 @@ class Versions(FailoverCase):
         self.assertIn("still waiting", errors)
         self.assertEqual(other.job("sums")["version"], 2)
 
+    @session_expires
     def test_a_rollback_continues_and_its_version_stays_declined(self):
         first = self.group.start()
         self.send(1, 2)
@@ -474,6 +449,7 @@ class Versions(FailoverCase):
 
 
 class Actions(FailoverCase):
+    @session_expires
     def test_an_action_just_after_a_takeover_waits_for_the_job(self):
         owner, standby = self.pair()
         self.send(-1)
@@ -484,6 +460,7 @@ class Actions(FailoverCase):
         self.send(3)
         self.expect(standby)
 
+    @session_expires
     def test_spread_shards_are_listed_anywhere_and_a_lost_owner_leaves_the_outcome_unknown(self):
         both = [self.group.start("--shards", "sums=2") for _ in range(2)]
         self.until("each process has a shard",
@@ -505,6 +482,7 @@ class Directories(FailoverCase):
         server.args.append(server.file("sums.lua", self.code()))
         return server
 
+    @session_expires
     def test_an_existing_directory_is_replicated_with_its_changed_file(self):
         plain = self.unreplicated().start()
         self.send(1, 2)
@@ -538,6 +516,7 @@ class Directories(FailoverCase):
         self.send(3)
         self.expect(restored.start())
 
+    @session_expires
     def test_a_paused_owner_closes_its_streams_and_becomes_a_standby(self):
         owner, standby = self.pair()
         with owner.events("/q/sums/total", {"Accept": "text/event-stream"}) as stream:
@@ -550,6 +529,7 @@ class Directories(FailoverCase):
         self.send(4)
         self.expect(owner)
 
+    @session_expires
     def test_a_former_owner_without_a_copy_refuses_to_read_its_old_files(self):
         first = self.group.start()
         self.send(1)
@@ -566,6 +546,7 @@ class Directories(FailoverCase):
         self.until("the old files are refused", is_refused)
 
     @needs_test_build
+    @session_expires
     def test_a_backup_fails_if_the_job_changes_owners_meanwhile(self):
         owner, standby = self.pair()
         with subprocess.Popen([binary(), "backup", f"{owner.folder}/vault", "--data", owner.data],

@@ -16,7 +16,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support import kafka_test_cluster
-from tests.support.failover_cluster import BROKER_SETTINGS, FailoverCluster
+from tests.support.failover_cluster import BROKER_SETTINGS, SHORT_SESSION, FailoverCluster
 from tests.support.server import leat, main, until
 
 JOB = """
@@ -113,7 +113,7 @@ class Forwarding(unittest.TestCase):
         self.assertEqual(rows.body.split(), ["k,total", "a/b,3"])
 
     def test_a_standby_answers_everything_and_survives_the_owner(self):
-        group = group_for(self, "all")
+        group = group_for(self, "all", "--session-timeout", SHORT_SESSION)
         owner = group.start(settings="return { sql = true }")
         until(group.traces, lambda: owner.get("/totals/a").status == 200)
         other = group.start(settings="return { sql = true }")

@@ -10,7 +10,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.failover_case import FailoverCase, main
-from tests.support.failover_cluster import FailoverCluster
+from tests.support.failover_cluster import FailoverCluster, session_expires
 from tests.support.kafka_fault_proxy import Proxy
 from tests.support.raw_kafka import EARLIEST, batch
 from tests.support.secured_server import SecuredServer
@@ -84,8 +84,7 @@ class Quick(Case):
             with self.unreplicated(process) as plain:
                 self.stops(plain, "start the server with --replicate", "back up the owner")
         self.query(owner.start())
-        self.until("the server takes the decision", lambda: self.command(
-            owner, "dlq", "skip", "sums", "1", "--reason", "a test", code=None).code == 0)
+        self.command(owner, "dlq", "skip", "sums", "1", "--reason", "a test")
 
     def test_lists_and_decisions_on_a_standby_are_forwarded(self):
         owner, standby = self.pair()
@@ -287,6 +286,7 @@ class LostState(Case):
                 self.assertEqual(c.delete_records(f"{self.tag}.in", partition, 1), 0)
         return vaults
 
+    @session_expires
     def test_each_backup_is_restored_on_its_machine(self):
         vaults = self.backups_of_two_processes()
         both = [self.group.add("--standby") for _ in vaults]
@@ -297,6 +297,7 @@ class LostState(Case):
         for process in both:
             self.assertEqual(self.query(process, "/q/sums/all"), [{"t": 11}])
 
+    @session_expires
     def test_the_backups_are_combined(self):
         first, second = self.backups_of_two_processes()
         process = self.group.add()
@@ -327,7 +328,7 @@ class Permissions(Case):
         client = [word for pair in broker.client_config("app").items()
                   if pair[0] != "bootstrap.servers" for word in ("--client", "=".join(pair))]
         self.group = self.enterContext(FailoverCluster(
-            broker.address, {"sums.lua": self.code()}, *client, session_timeout="6s"))
+            broker.address, {"sums.lua": self.code()}, *client))
         process = self.group.start(env={"LEAT_FAIL": "small_snapshots"})
         self.stops(process, "needs Read on group", state="waiting")
         self.command(broker, "acl", "remove", *deny, "--yes")

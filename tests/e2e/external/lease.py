@@ -12,11 +12,14 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.disk import Disk, no_disk_here
 from tests.support.failover_case import FailoverCase, as_json, main
+from tests.support.failover_cluster import session_expires
+from tests.support.hosting_cases import HangingJobs
 from tests.support.raw_kafka import batch
 from tests.support.server import Server, until
 from tests.support.sick_disk import HangingSyncs, frozen, full, has_problem
 
 
+@session_expires  # a write is overdue only after a session timeout
 class Case(FailoverCase):
     def start_owner(self, disk=None, env=None):
         owner = self.group.add("--standby", env=env)
@@ -37,50 +40,51 @@ class Case(FailoverCase):
     def await_report(self, sick):
         self.until("the process reports its disk", lambda: has_problem(sick, "disk-failing"))
 
-    def expect_replaced(self, sick, standby):
-        """Checks that the standby runs the job, and that the sick process forwards to it."""
+    def successor(self):
+        standby = self.group.processes[1]
         self.until("the standby owns the job", lambda: standby.owns("sums"))
+        return standby
+
+    def expect_replaced(self, sick):
+        """Checks that the standby runs the job, and that the sick process forwards to it."""
+        standby = self.successor()
         self.send(10)
         self.expect(standby)
         self.expect(sick)
         self.until("the old owner says so", lambda: not sick.owns("sums"))
 
-    def expect_return(self, sick, standby):
+    def expect_return(self, sick):
         """Checks that the process has become a standby, which can take over."""
         self.until("the problem has ended", lambda: not has_problem(sick, "disk-failing"))
         self.send(20)
         self.expect(sick)
-        standby.terminate()
+        self.group.processes[1].terminate()
         self.send(30)
         self.expect(sick)
 
 
-class HangingDisks(Case):
-    def test_the_job_moves_and_its_live_queries_end(self):
-        syncs = HangingSyncs(self)
-        sick, standby = self.start_owner(env=syncs.env), self.start_standby()
-        live = self.enterContext(sick.events("/q/sums/total"))
-        live.until("rows")
-        with syncs.hang(sick):
-            self.send(2)
-            self.expect_replaced(sick, standby)
-            self.assertIn(live.until("end").json["code"], ("owner", "moved"))
-            self.await_report(sick)
-        self.expect_return(sick, standby)
+class HangingDisks(HangingJobs, Case):
+    hanging_files = ""
+
+    def start_sick(self):
+        self.syncs = HangingSyncs(self)
+        sick = self.start_owner(env=self.syncs.env)
+        self.start_standby()
+        return sick
 
     def test_the_only_process_keeps_the_job_until_another_starts(self):
         self.group.jobs["sums.lua"] = self.code(settings="edition = 4")
+        self.group.args += ["--session-timeout", "10s"]  # a longer one delays the report
         syncs = HangingSyncs(self)
         sick = self.start_owner(env=syncs.env)
         with syncs.hang(sick):
             self.send(2)
             self.await_report(sick)
             self.assertNotEqual(self.command(sick, "status", "--check", code=None).code, 0)
-            if "no longer" not in sick.trace():  # an overloaded process can lose its session
-                self.assertTrue(sick.owns("sums"))
-            standby = self.group.start("--standby")
-            self.expect_replaced(sick, standby)
-        self.expect_return(sick, standby)
+            self.assertTrue(sick.owns("sums"))
+            self.group.add("--standby").start()
+            self.expect_replaced(sick)
+        self.expect_return(sick)
 
     def test_control_an_owner_that_does_not_forfeit_stops_the_job(self):
         syncs = HangingSyncs(self)
@@ -132,11 +136,12 @@ class RealDisks(Case):
         disk = Disk("ext4", 64)
         self.addCleanup(disk.__exit__)
         self.addCleanup(self.group.close)
-        sick, standby = self.start_owner(disk), self.start_standby()
+        sick = self.start_owner(disk)
+        self.start_standby()
         with fault(disk):
             self.send(*range(2000))
-            self.expect_replaced(sick, standby)
-        self.expect_return(sick, standby)
+            self.expect_replaced(sick)
+        self.expect_return(sick)
 
     def test_the_job_leaves_a_frozen_file_system(self):
         self.survive(frozen)

@@ -33,7 +33,7 @@ class TwoShardsOnTwoProcesses(unittest.TestCase):
             kafka_test_cluster.cluster(OPTIONS, settings=BROKER_SETTINGS))
         cls.group = cls.enterClassContext(FailoverCluster(
             cls.kafka.address, {"sums.lua": JOB}, "--topic", "in=2", "--shards", "sums=2",
-            "--standby", session_timeout="6s"))
+            "--standby"))
         cls.processes = [cls.group.start(), cls.group.start()]
         until(cls.group.traces,
               lambda: all(sum(p.owns("sums", i) for i in SHARDS) == 1 for p in cls.processes))

@@ -11,6 +11,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.failover_case import FailoverCase, main
+from tests.support.failover_cluster import session_expires
 from tests.support.runner import needs_test_build
 from tests.support.server import Server, binary, leat, until
 
@@ -89,12 +90,15 @@ class Retries(FailoverCase):
                 first.resume()
         return first
 
+    @session_expires
     def test_a_late_retry_reverts_nothing(self):
         self.assertEqual(self.marks_after_retry(self.overtake_a_retry()), [3, 3])
 
+    @session_expires
     def test_nor_does_it_at_feature_level_2(self):
         self.assertEqual(self.marks_after_retry(self.overtake_a_retry("edition = 4")), [3, 3])
 
+    @session_expires
     def test_control_an_unconditional_retry_reverts_a_shard(self):
         first = self.overtake_a_retry(control=",retry_any_base")
         self.assertEqual(self.marks_after_retry(first), [3, 2])

@@ -24,8 +24,7 @@ class ShardsOnTwoProcesses(unittest.TestCase):
     def setUpClass(cls):
         kafka = cls.enterClassContext(kafka_test_cluster.cluster(OPTIONS, settings=BROKER_SETTINGS))
         cls.group = cls.enterClassContext(FailoverCluster(
-            kafka.address, {"shop.lua": JOB}, *TOPICS, "--shards", f"shop={SHARDS}", "--standby",
-            session_timeout="6s"))
+            kafka.address, {"shop.lua": JOB}, *TOPICS, "--shards", f"shop={SHARDS}", "--standby"))
         cls.processes = [cls.group.start(), cls.group.start()]
         until(cls.group.traces, lambda: sorted(
             sum(p.owns("shop", i) for i in range(SHARDS)) for p in cls.processes) == [1, 2])
@@ -96,7 +95,7 @@ class Disconnect(unittest.TestCase):
         kafka = self.enterContext(kafka_test_cluster.cluster(OPTIONS, settings=BROKER_SETTINGS))
         group = self.enterContext(FailoverCluster(
             kafka.address, {"shop.lua": JOB + self.QUERIES}, *TOPICS, "--shards", f"shop={SHARDS}",
-            "--standby", session_timeout="6s"))
+            "--standby"))
         processes = [group.start(), group.start()]
 
         def owned(process):

@@ -7,52 +7,39 @@ FAST_CLOCK_LIBRARY is the path of tests/e2e/cluster/fast_clock.c as a library.
 
 import os
 import sys
-import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.failover_case import FailoverCase, main
+from tests.support.hosting_cases import WrongClocks, clock_reports, clock_switch
 
 
-def reports(process):
-    problems = process.get("/v1/status").json["problems"]
-    return " ".join(p["sentence"] for p in problems if p["code"] == "clock-skew")
-
-
-class WrongClock(FailoverCase):
+class WrongClock(WrongClocks, FailoverCase):
     def begin(self, n_standbys):
-        """Starts the processes. The owner's clock is 8 days ahead while `self.fast` exists."""
-        self.fast = Path(self.enterContext(tempfile.TemporaryDirectory()), "fast")
-        env = {"LD_PRELOAD": os.environ["FAST_CLOCK_LIBRARY"], "FAST_CLOCK": str(self.fast)}
-        owner = self.group.add("--standby", env=env)
+        """Starts the processes, and returns them. The first owns the job, and has a fast clock."""
+        owner = self.group.add("--standby")
+        owner.env = {"LD_PRELOAD": os.environ["FAST_CLOCK_LIBRARY"],
+                     "FAST_CLOCK": str(clock_switch(owner))}
         owner.start()
         self.send(1)
         self.expect(owner)
         return [owner, *(self.group.start("--standby") for _ in range(n_standbys))]
 
-    def test_the_job_moves_and_may_return_once_the_clock_is_corrected(self):
-        wrong, *others = self.begin(2)
-        self.fast.touch()
-        self.send(2)  # Kafka refuses this commit's timestamp, which must not delay the handover
-        for process in wrong, *others:
-            self.until("it is reported", lambda p=process: "ahead of the other" in reports(p))
-        self.until("the job has moved", lambda: any(p.owns("sums") for p in others))
-        self.expect(wrong)
-        self.fast.unlink()
-        self.until("the problem clears", lambda: not any(map(reports, [wrong, *others])))
-        for process in others:
-            process.terminate()
-        self.send(3)
-        self.expect(wrong)
+    def start_three(self):
+        return self.begin(2)[0]
+
+    def expect_unfit(self, wrong):
+        self.assertFalse(wrong.owns("sums"))
 
     def test_two_processes_report_that_they_differ(self):
         wrong, other = self.begin(1)
-        self.fast.touch()
+        clock_switch(wrong).touch()
         for process in wrong, other:
-            self.until("it is reported", lambda p=process: "no majority" in reports(p))
-        self.fast.unlink()
-        self.until("the problem clears", lambda: not any(map(reports, [wrong, other])))
+            self.until("it is reported",
+                       lambda p=process: "no majority" in " ".join(clock_reports(p)))
+        clock_switch(wrong).unlink()
+        self.until("the problem clears", lambda: not any(map(clock_reports, [wrong, other])))
         self.send(2)
         self.expect(other)
 

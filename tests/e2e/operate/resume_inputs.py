@@ -294,12 +294,8 @@ class Versions(Case):
         self.assertIn("`leat inputs resume j t --reason ...`", done.out + done.err)
 
     def held_switch(self) -> Result:
-        """Repeats the switch, since the status may still say that the version has stopped."""
-        def attempt() -> Result | None:
-            done = leat("switch", "j", "--data", self.server.data, code=None)
-            return done if done.code == 4 else None
-
-        return until("the switch is held", attempt)
+        self.server.wait_job("j", lambda job: job["rebuild"]["state"] == "held")
+        return self.run_leat("switch", "j", code=4)
 
     def test_a_stopped_new_version_is_resumed(self) -> None:
         self.stop_version_2()

@@ -142,9 +142,9 @@ class Messages(unittest.TestCase):
             s.file("j.lua", job.replace("1", "2") % source)
             done = leat("reload", "j", "--data", s.data, code=1)
             self.assertIn("operators need feature level 2", " ".join(done.err.split()))
-        until("the level is raised",
-              lambda: leat("nodes", "raise", "--data", s.data, code=None).code == 0)
-        until("it is registered", lambda: leat(*register, code=None).code == 0)
+        leat("nodes", "raise", "--data", s.data)
+        until("the level has risen", lambda: s.get("/status").json["level"] > 1)
+        leat(*register)
 
 
 if __name__ == "__main__":

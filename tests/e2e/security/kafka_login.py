@@ -78,14 +78,15 @@ class LoginTest(unittest.TestCase):
 class Logins(LoginTest):
     @classmethod
     def setUpClass(cls):
-        cls.ports = {name: free_port() for name in ("open", "scram", "cert", "brief", "hour")}
         fields = {
             "open": "auth = false",
             "scram": 'auth = { by = { "scram" } }',
             "cert": 'auth = { by = { "cert" } }',
             "brief": 'auth = { by = { "plain" }, session = "1ms" }',
+            "short": 'auth = { by = { "plain" }, session = "2s" }',
             "hour": 'auth = { by = { "plain", "scram" }, session = "1h" }',
         }
+        cls.ports = {name: free_port() for name in fields}
         kafka = (
             f'{{ at = "127.0.0.1:{port}", tls = true, {fields[name]} }}'
             for name, port in cls.ports.items()
@@ -280,21 +281,13 @@ class Logins(LoginTest):
 
     def test_a_request_after_the_expiry_is_closed_and_one_before_it_is_answered(self):
         partitions = [{"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1000}]
-        fetch = {"replica_id": -1, "max_wait_ms": 50, "min_bytes": 1, "max_bytes": 1000}
+        fetch = {"replica_id": -1, "max_wait_ms": 2100, "min_bytes": 1, "max_bytes": 1000}
         fetch["topics"] = [{"topic": "bob", "partitions": partitions}]
-        requests = sasl.authenticate_request(plain("bob")) + CODEC.request("Fetch", 4, 1, fetch)
-
-        def fetch_in_time():
-            sock = self.open(self.ports["brief"])
-            sasl.handshake(sock, "PLAIN")
-            sock.sendall(requests)
-            self.assertEqual(sasl.receive(sock)[-8:], raw_kafka.i64(1))
-            try:
-                return sock, CODEC.response("Fetch", 4, sasl.receive(sock)[4:])
-            except sasl.LoginError:  # the session of 1 ms ended before the fetch began
-                return None
-
-        sock, response = until("a fetch outlasts its session", fetch_in_time)
+        sock = self.open(self.ports["short"])
+        sasl.handshake(sock, "PLAIN")
+        sock.sendall(sasl.authenticate_request(plain("bob")) + CODEC.request("Fetch", 4, 1, fetch))
+        self.assertEqual(sasl.receive(sock)[-8:], raw_kafka.i64(2000))
+        response = CODEC.response("Fetch", 4, sasl.receive(sock)[4:])  # after the session's end
         self.assertEqual(response["responses"][0]["partitions"][0]["error_code"], 0)
         sock.sendall(METADATA)
         self.assert_closed(sock)

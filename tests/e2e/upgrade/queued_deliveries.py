@@ -17,7 +17,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.e2e.upgrade.rolling import KAFKA, install, level
 from tests.golden.data import folders, queues
-from tests.support.failover_cluster import FailoverCluster
+from tests.support.failover_cluster import SHORT_SESSION, FailoverCluster
 from tests.support.postgres_test_server import Postgres
 from tests.support.server import Server, leat, main, until
 from tests.support.webhook_receiver import Receiver
@@ -65,7 +65,8 @@ class PreviousRelease(unittest.TestCase):
         web = self.enterContext(Receiver(lambda _: 429))
         kafka = self.enterContext(Server("--topic", "in=1", settings=KAFKA))
         jobs = {"j.lua": 'job "j" { version = 1 } from "in" :http("web", { path = "/:k" })'}
-        group = self.enterContext(FailoverCluster(kafka.address, jobs, "--hold-level"))
+        group = self.enterContext(
+            FailoverCluster(kafka.address, jobs, "--hold-level", session_timeout=SHORT_SESSION))
         process = group.start(settings="return { sinks = { web = { http = '%s' } } }" % web.url)
         kafka.produce("in", {"k": "a"}, key="k")
         first = web.wait(1)[0]

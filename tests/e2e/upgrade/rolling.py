@@ -11,8 +11,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.cluster import Cluster
-from tests.support.failover_cluster import FailoverCluster
+from tests.support.cluster import DETECTING, Cluster
+from tests.support.failover_cluster import SHORT_SESSION, FailoverCluster
 from tests.support.numbered_load import Load
 from tests.support.runner import needs_test_build
 from tests.support.server import ROOT, Server, binary, leat, main, until
@@ -60,14 +60,15 @@ def install(process, program, *args):
 
 class Hosting(unittest.TestCase):
     def create_cluster(self, jobs, *args):
-        self.group = Cluster(*TOPICS, *args, jobs=jobs)
+        self.group = Cluster(*DETECTING, *TOPICS, *args, jobs=jobs)
         self.addCleanup(self.group.close)
         self.processes = self.brokers = self.group.nodes
         self.owner = self.broker = self.group.leader
 
     def create_replicas(self, jobs, *args):
         kafka = self.enterContext(Server(*TOPICS, settings=KAFKA))
-        self.group = self.enterContext(FailoverCluster(kafka.address, jobs, "--standby", *args))
+        self.group = self.enterContext(FailoverCluster(kafka.address, jobs, "--standby", *args,
+                                                       session_timeout=SHORT_SESSION))
         self.processes, self.brokers = [self.group.add(), self.group.add()], [kafka]
         self.owner, self.broker = lambda: self.group.owner("j"), lambda: kafka
 

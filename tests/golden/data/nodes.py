@@ -22,7 +22,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.e2e.cluster.metadata import SecuredNode, register
 from tests.golden.data import folders
-from tests.support.cluster import Cluster
+from tests.support.cluster import DETECTING, Cluster
 from tests.support.cluster_job_case import job_code, node_has_copy
 from tests.support.kafka_acl_client import DESCRIBE, TOPIC, Client, acl
 from tests.support.raw_kafka import Closed, Connection, batch
@@ -52,8 +52,8 @@ class GoldenNode(SecuredNode):
         return c
 
 
-def create(**options):
-    return Cluster(settings=SETTINGS, kind=GoldenNode, **options)
+def create(*args, **options):
+    return Cluster(*args, settings=SETTINGS, kind=GoldenNode, **options)
 
 
 def unpack(path, cluster):
@@ -184,7 +184,7 @@ def make(number):
         os.chdir(folder)  # relative paths keep this machine's out of the archives
         Path("sums.lua").write_text(job_code())
         make_partial_backup(f"partial-{number}")
-        cluster = create()
+        cluster = create(*DETECTING)
         for i, node in enumerate(cluster.nodes, 1):
             node.host, node.data = f"127.77.0.{i}", f"all/node{i}"
             node.kafka_port, node.http_port, node.registry_port = 10801, 10802, 10803
@@ -195,7 +195,7 @@ def make(number):
         os.mkdir("all")
         with cluster:
             fill(cluster)
-            survivor = cluster.in_sync()
+            survivor = cluster.settle()
             for node in [*cluster.followers(), survivor]:
                 node.terminate()
             folders.pack("all", f"nodes-{number}")

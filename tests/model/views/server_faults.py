@@ -250,7 +250,7 @@ class Failover(ClusterJobCase):
             Cluster(*load.topics, jobs={"views.lua": load.job()}, settings="return { sql = true }")
         )
         for _ in range(ROUNDS):
-            leader = self.cluster.in_sync()
+            leader = self.cluster.settle()
             self.succeed(leader, "GET", "/v1/topics/writes")
             load.send(leader, 60)
             self.await_job()
@@ -262,7 +262,7 @@ class Failover(ClusterJobCase):
             load.check_file(leader)
             self.await_job()
             leader.start()
-            load.check(self.cluster.in_sync())
+            load.check(self.cluster.settle())
         load.check(self.cluster.followers()[0])
 
 

@@ -177,15 +177,16 @@ class StoredViews(unittest.TestCase):
                 out = leader.leat("query", "market", sql, "--csv", *wait).out
                 return [tuple(line.split(",")) for line in out.splitlines()[1:]]
 
-            leader = c.in_sync()
+            leader = c.settle()
             leader.wait_job("market", lambda job: job["state"] == "running")
             position = leader.produce("sales", {"id": n, "stall": "a", "price": n})
             self.assertEqual(query("select * from kinds"), [("a", str(n), str(n * (n + 1) // 2))])
             self.assertEqual(query(hashes), rows(self.golden(level), hashes))
 
         expect(1, 1)
-        raising = "nodes", "raise", "--data", c.leader().data
-        c.until("the level is raised", lambda: leat(*raising, code=None).code == 0 or None)
+        leat("nodes", "raise", "--data", c.leader().data)
+        c.until("the level has risen",
+                lambda: all(n.get("/status").json["level"] > 1 for n in c.nodes))
         expect(1, 2)
         c.hand_over(c.followers()[0])
         expect(2, 3)
