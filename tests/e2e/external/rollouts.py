@@ -225,7 +225,7 @@ class Remote(FailoverCase):
         self.refuse(server, "set version = 3", term="n * 7")
         self.expect_refused_while_retired(server, "set version = 3", term="n * 7")
         self.deploy(server, 2, version=2, term="n * 2")
-        self.command(server, "rollback", "sums")
+        self.command(server, "rollback", "sums", "--accept")
         self.expect_refused_while_retired(server, "first version 1", version=2, term="n * 2")
         self.deploy(server, 1)
         self.deploy(server, 2, version=2, term="n * 2")
