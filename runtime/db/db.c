@@ -157,7 +157,7 @@ static int create_header(struct db *db, const struct db_options *o, struct err *
 
 static int set_journal(struct db *db, const char *path, const struct db_options *o, struct err *e)
 {
-    int64_t pages;
+    int64_t pages = 0;
     bool wal = false;
     int rc = pragma_int(db, "page_count", &pages, e);
 
@@ -177,7 +177,7 @@ static int set_journal(struct db *db, const char *path, const struct db_options 
 
 static int set_synchronous(struct db *db, const char *path, bool throwaway, struct err *e)
 {
-    int64_t want = throwaway ? SYNCHRONOUS_OFF : SYNCHRONOUS_FULL, got;
+    int64_t want = throwaway ? SYNCHRONOUS_OFF : SYNCHRONOUS_FULL, got = 0;
     int rc = db_exec(db, throwaway ? "PRAGMA synchronous=OFF" : "PRAGMA synchronous=FULL", e);
 
     if (rc == 0 && fail_switch("db_normal"))

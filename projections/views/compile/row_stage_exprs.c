@@ -10,6 +10,7 @@ void *row_grow(struct arena *a, void *array, int n, size_t size)
 {
     void *larger;
 
+    ASSERT(n >= 0);
     if ((n & (n - 1)) != 0)
         return array;
     larger = arena_zalloc(a, (n == 0 ? 1 : 2 * (size_t)n) * size);

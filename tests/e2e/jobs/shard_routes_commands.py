@@ -46,7 +46,7 @@ ROUTES_FOR_ALL = {
     **dict.fromkeys(["deploy_job_code", "retire_job"], "../../external/rollouts.py"),
     "set_back_job_time": "../../cluster/time_ahead.py",
     **dict.fromkeys(["get_scrub", "start_scrub", "get_page_checksums"],
-                    "../../cluster/damaged_copies.py"),
+                    "../cluster/damaged_copies.py"),
     **dict.fromkeys(["get_status", "get_status_unversioned", "follow_status", "get_metrics",
                      "get_history", "get_health", "get_health_of_jobs", "get_readiness",
                      "get_serving", "get_stoppable"],
