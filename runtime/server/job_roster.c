@@ -5,7 +5,9 @@
 //   a job without a file here is added if   it is learned from
 //   `leat deploy` has deployed it           the data directory, or another process's report
 //   it has a revision in this cluster,      the same
-//   and follows RULE_FILELESS_JOBS
+//   and follows RULE_FILELESS_JOBS, or
+//   already runs without a file, as any
+//   job could in 0.3.0
 //
 // Such a job begins as a placeholder that has only a name. A retired job is a placeholder too. It
 // keeps its slots and replicas, so its state is still replicated and backed up, but it has no
@@ -97,10 +99,10 @@ static enum file_need find_file_need(const struct deployed_job *job)
 {
     const struct plan *p = first_shard(job)->plan;
 
-    if (job->shards[0].revision != 0 && job->shards[0].is_remote) {
+    if (job->shards[0].revision != 0 && (job->shards[0].is_remote || job->file == NULL)) {
         return FILE_NOT_NEEDED;
     }
-    if (p == NULL || p->n_nodes == 0) { // an outline has no edition of its own
+    if (p == NULL || p->n_nodes == 0) { // the deployed code may have another edition
         return FILE_NEED_UNKNOWN;
     }
     if (plan_follows(p, RULE_FILELESS_JOBS)) {
@@ -169,7 +171,8 @@ static int check_room(const struct server *s, struct err *e)
                          FILELESS_JOBS_MAX);
 }
 
-// Adds the job's slots, each with an outline.
+// Adds the job's slots, each with an outline. The job's edition is unknown, so the outline has the
+// one that introduced jobs without a file.
 static int add_slots(struct server *s, const char *name, struct deployed_job **out, struct err *e)
 {
     char *label = heap_printf("deployed:%s", name);
@@ -180,7 +183,7 @@ static int add_slots(struct server *s, const char *name, struct deployed_job **o
         struct hosted_job *j = hosted_job_new(label);
 
         j->shard = shard;
-        rc = job_outline_load(s, j, name, 1, e);
+        rc = job_outline_load(s, j, name, 1, edition_rules[RULE_FILELESS_JOBS].since, e);
         if (rc != 0) {
             server_discard(j);
             break;

@@ -100,11 +100,11 @@ void failover_set_note(struct replicated_shard *shard, const char *text);
 
 // --- job_outline.c ---
 
-// Returns the unfinished plan of a job file, for its name and version, or NULL.
+// Returns the unfinished plan of a job file, for its name, version and edition, or NULL.
 struct plan *job_outline_of_file(const struct server *s, const char *file);
-// Gives `j` a plan with only a name and a version.
+// Gives `j` a plan with only a name, a version and an edition.
 int job_outline_load(const struct server *s, struct hosted_job *j, const char *name, int version,
-                     struct err *e) LEAT_CHECKED;
+                     int edition, struct err *e) LEAT_CHECKED;
 
 // --- code_vetting.c ---
 

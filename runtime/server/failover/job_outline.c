@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Graceful degradation for a new process that cannot reach the schema registry: it joins a job's
-// election with a placeholder that has only the job's name and version. So does a process that
-// has no file for the job.
+// election with a placeholder that has only the job's name, version and edition. So does a process
+// that has no file for the job.
 #include "runtime/server/failover/failover_internal.h"
 
 #include <stdio.h>
@@ -37,7 +37,7 @@ struct plan *job_outline_of_file(const struct server *s, const char *file)
 }
 
 int job_outline_load(const struct server *s, struct hosted_job *j, const char *name, int version,
-                     struct err *e)
+                     int edition, struct err *e)
 {
     struct script_options options = s->config.script;
 
@@ -51,6 +51,7 @@ int job_outline_load(const struct server *s, struct hosted_job *j, const char *n
     int rc = hosted_job_load(j, &options, e);
     if (rc == 0) {
         j->plan->n_nodes = 0; // they only satisfy the language, and own no resources
+        j->plan->edition = edition;
     }
     heap_free(text);
     return rc;
@@ -63,7 +64,8 @@ bool failover_load_outline(const struct server *s, struct hosted_job *j, const s
     }
     struct plan *outline = job_outline_of_file(s, j->file);
     if (outline != NULL && replication_options_include(&s->config.replication, outline->job) &&
-        job_outline_load(s, j, outline->job, outline->version, &(struct err){0}) == 0) {
+        job_outline_load(s, j, outline->job, outline->version, outline->edition,
+                         &(struct err){0}) == 0) {
         j->plan->code = arena_copy(&j->plan->arena, outline->code); // for the file's digest
         snprintf(j->note, sizeof j->note, "%s", why->text);
         trace_job(s->leader_catalog != NULL ? TRACE_DEBUG : TRACE_WARN, hosted_job_instance(j),

@@ -14,7 +14,9 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.support.cluster import DETECTING
 from tests.support.cluster_job_case import ClusterJobCase, job_code
 from tests.support.runner import needs_test_build
-from tests.support.server import leat, main
+from tests.support.server import ROOT, leat, main
+
+NEEDS_FILE = (ROOT / "tests/golden/cluster/needs-file-1").read_text()
 
 
 def with_fee(fee):
@@ -155,7 +157,7 @@ class RemovedFiles(Case):
         for node in self.cluster.nodes:
             marker = Path(node.data, "jobs/sums/needs-file")
             self.until("the node knows whether it needs the file",
-                       lambda m=marker: (m.exists() and m.read_text() == "1\n") == needs_file)
+                       lambda m=marker: (m.exists() and m.read_text() == NEEDS_FILE) == needs_file)
         for node in self.cluster.nodes:
             node.terminate()
             node.args.pop()
@@ -181,6 +183,22 @@ class RemovedFiles(Case):
         self.remove_all_files(needs_file=True)
         self.expect_blocked("has no file for this job")
 
+    def test_a_job_of_edition_3_that_had_no_files_before_the_upgrade_continues(self):
+        self.begin(*DETECTING)
+        for node in self.cluster.nodes:
+            node.terminate()
+            node.args.pop()
+            Path(node.data, "jobs/sums/needs-file").unlink(missing_ok=True)  # 0.3.0 wrote none
+        for number in 3, 4:
+            leader = self.cluster.start().leader()
+            self.send(leader, number)
+            self.expect(leader)
+            for node in self.cluster.nodes:
+                self.assertEqual([j["job"] for j in node.get("/status").json["jobs"]], ["sums"])
+            for node in self.cluster.nodes:
+                node.terminate()
+                self.assertFalse(Path(node.data, "jobs/sums/needs-file").exists())
+
     def test_a_job_of_edition_3_from_leat_deploy_continues(self):
         leader = self.begin(*DETECTING)
         self.command(leader, "deploy", leader.file("sent.lua", with_fee(5)))
@@ -191,6 +209,25 @@ class RemovedFiles(Case):
         leader = self.remove_all_files(needs_file=False)
         self.send(leader, 3)
         self.expect(leader)
+
+
+class Outlines(Case):
+    """The rule is service-health, on a node that has not loaded the job's code."""
+
+    def is_advisory(self, node, text):
+        """Returns whether the node lists another node's problem as advisory."""
+        found = self.until(f"another node's problem says {text}", lambda: [
+            p for p in node.get("/v1/status").json["problems"]
+            if text in p["sentence"] and p["node"] != self.cluster.nodes.index(node) + 1])
+        return any(p.get("advisory") for p in found)
+
+    def test_a_job_that_awaits_its_subject_has_the_edition_of_its_file(self):
+        for node in self.create().nodes:
+            node.file("sums.lua", 'job "sums" { edition = 4 } from "in" { schema = "s" } :to "out"')
+            node.args.append(node.file("old.lua", 'job "old" from "in" { schema = "s" } :to "old"'))
+        leader = self.cluster.start().leader()
+        self.assertFalse(self.is_advisory(leader, "Job sums was not reloaded"))
+        self.assertTrue(self.is_advisory(leader, "Job old was not reloaded"))
 
 
 class AnyNode(Case):

@@ -33,7 +33,9 @@ def faults(table, listed, code):
     for name, version, level in re.findall(r"(?m)^VERSIONED\((\w+), (\d+), (\d+)\)", table):
         if [name, version, level] not in [r[:3] for r in rows]:
             yield f"{name} {version} is not in formats.txt"
-        if not re.search(rf"{'VERSION' if level == '1' else 'LEVEL'}_OF[(_]{name}\b", code):
+        if level == "0" and version != "1":
+            yield f"{name} {version} is not a new file, and needs a level"
+        if not re.search(rf"{'VERSION' if int(level) <= 1 else 'LEVEL'}_OF[(_]{name}\b", code):
             yield f"no writer consults the row of {name}"
     for name in re.findall(r"(?:#define +|enum \{ |\n    )((?:[A-Z_]+_)?FORMAT)(?: =)? +\d", code):
         yield f"{name} is a version without a row"
@@ -48,6 +50,7 @@ class Formats(unittest.TestCase):
             return TABLE.replace("SPOOL, 3, 1", f"SPOOL, 4, {level}"), LISTED + line, CODE
 
         for changed, fault in ((with_spool(3, ""), "not in formats.txt"),
+                               (with_spool(0, "SPOOL 4 0 data"), "needs a level"),
                                (with_spool(1, "SPOOL 4 1 data"), "released level"),
                                (with_spool(2, "SPOOL 4 2 data"), "released level"),
                                (with_spool(3, "SPOOL 4 3 rolling"), "no golden data"),
