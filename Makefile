@@ -28,7 +28,7 @@ PRESET ?= dev
 PREFIX ?= /usr/local
 MINUTES ?= 30
 # Most tests of a server wait for longer than they compute. cmake/tests.cmake gives out these slots.
-JOBS ?= $(shell echo $$((4 * $$(nproc))))
+JOBS ?= $(shell echo $$((5 * $$(nproc) + 1)))
 # $(call tiers,TARGET) lists the tiers that a target runs, and $(call tier,TIER) runs one.
 tiers = $(shell awk '$$3 == "$(1)" && !/^\043/ { print $$1 }' tests/tiers.txt)
 tier = tests/tools/run-tests $(shell awk '$$1 == "$(1)" { print $$2 }' tests/tiers.txt) \

@@ -18,7 +18,7 @@
 # The options:
 #
 #   TIER tier...         the tiers of tests/tiers.txt that run the test
-#   SLOTS number         its servers, or 3 if it computes all the time; a core has four slots. The
+#   SLOTS number         its servers, or 3 if it computes all the time; a core has five slots. The
 #                        default is the directory's variable `slots`, or 1
 #   AREA area            the label for `make test AREA=`; by default, the name of the directory
 #   ENV name=value...    environment variables

@@ -166,7 +166,8 @@ static void a_reply_has_each_header_once(void **state)
         .status = 200,
         .head = BYTES_LIT("Vary: a\nno colon\n folded: x\nEmpty:\nSET-COOKIE: s\nvary:  \"b\" \n")};
     struct fixture *f = *state;
-    struct outcome o = http_outcome(&(struct sink_request){items, 1}, &response, &f->arena);
+    struct outcome o =
+        http_outcome(&(struct sink_request){.items = items, .n = 1}, &response, &f->arena);
 
     assert_string_equal((const char *)o.headers.p, "{\"vary\":\"a, \\\"b\\\"\",\"empty\":\"\"}");
 }
@@ -178,7 +179,7 @@ static void a_batch_is_an_array_of_ids_keys_and_records(void **state)
     const struct delivery *items[] = {&a, &b};
     struct fixture *f = *state;
 
-    http_request_body(&(struct sink_request){items, 2}, &f->out);
+    http_request_body(&(struct sink_request){.items = items, .n = 2}, &f->out);
     assert_string_equal(buf_cstr(&f->out), "[{\"id\":\"a\",\"key\":null,\"data\":{\"n\":1.50} },"
                                            "{\"id\":\"b\",\"key\":\"/w==\",\"data\":null}]");
 }
