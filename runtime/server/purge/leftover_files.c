@@ -17,9 +17,9 @@
 #define DATABASE "@(" NUMBER ".db|deployed.db|" SPOOL_FILE ")?(.tmp)?(-wal|-shm|.standby)"
 #define MIGRATION "@(old|seed).tmp*"
 #define WITHOUT_ROWS                                                                               \
-    "@(versions|base|checksums|owner|submitted|seen|erasing|" JOB_ERASURES "|" JOB_UNRESTORED      \
-    "|" BACKED_UP_FILE "*|" LEFTOVERS_SWEPT_FILE "|" NUMBER ".flight|" SPOOL_FILE SPOOL_RESTORED   \
-    "|*.lock)?(.tmp)"
+    "@(versions|base|checksums|owner|submitted|needs-file|seen|erasing|" JOB_ERASURES              \
+    "|" JOB_UNRESTORED "|" BACKED_UP_FILE "*|" LEFTOVERS_SWEPT_FILE "|" NUMBER                     \
+    ".flight|" SPOOL_FILE SPOOL_RESTORED "|*.lock)?(.tmp)"
 
 enum place { OWN_DIRECTORY, AMONG_SHARDS, AMONG_REPLACED_JOBS };
 enum verdict { STAYS, LEFTOVER, UNKNOWN };
