@@ -471,8 +471,10 @@ class Demo(unittest.TestCase):
     def test_the_demo_loses_nothing(self):
         with tempfile.TemporaryDirectory() as directory:
             done = subprocess.run([ROOT / "examples/demo-cluster", directory], capture_output=True,
-                                  text=True, timeout=250, check=False)
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+                                  text=True, timeout=250, check=False,
+                                  env={**os.environ, "PORT": "11190"})  # below free_port()'s range
+            logs = "".join(path.read_text() for path in sorted(Path(directory).glob("*.log")))
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr + logs)
         self.assertIn("Nothing was lost", done.stdout)
 
 

@@ -12,8 +12,9 @@ set(scripts job_publishing.py backup_restore.py examples_match_embedded.py doc_c
     replicated_outputs.py confirmed_effects.py)
 set(need_test_build job_consuming.py state_log.py)
 leat_outside_tests(external ${scripts} failover_guide.py probes.py damaged_copies.py)
-leat_outside_tests(external ${need_test_build} WITH TIER optimised sanitizers)
-leat_outside_tests(external ${scripts} ${need_test_build} VARIANT kafka WITH ${on_kafka})
+set(shell ENV STATE_LOG_SHELL=$<TARGET_FILE:state_log_shell>)
+leat_outside_tests(external ${need_test_build} WITH ${shell} TIER optimised sanitizers)
+leat_outside_tests(external ${scripts} ${need_test_build} VARIANT kafka WITH ${on_kafka} ${shell})
 leat_outside_tests(external lease.py rollouts.py)
 leat_outside_tests(external tls_sasl_acls.py replication_acls.py WITH --cluster kafka TIER kafka
                    NEEDS kafka)

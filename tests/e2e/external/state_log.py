@@ -3,7 +3,7 @@
 
     tests/e2e/external/state_log.py [Records | Election | Slow] [--cluster kafka] [--library newest]
 
-Each process is a state_log_shell, from the build directory of $LEAT.
+Each process is a state_log_shell, from $STATE_LOG_SHELL or the build directory of $LEAT.
 """
 
 import json
@@ -23,7 +23,8 @@ from tests.support.kafka_fault_proxy import Proxy
 from tests.support.server import binary, main, until
 
 OPTIONS = kafka_test_cluster.options()
-SHELL = Path(binary()).resolve().parents[2] / "tests/e2e/external/state_log_shell"
+SHELL = os.environ.get("STATE_LOG_SHELL") or (
+    Path(binary()).resolve().parents[2] / "tests/e2e/external/state_log_shell")
 PREPARING, WILLING, UNABLE = range(3)
 KAFKA = kafka_test_cluster.cluster(OPTIONS, settings=BROKER_SETTINGS)
 
