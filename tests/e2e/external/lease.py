@@ -107,7 +107,7 @@ class SingleServers(Case):
             write()
             return probes() == [200, 503, 503]
 
-        server.args.append(server.file("sums.lua", self.code()))
+        server.args.append(server.file("sums.lua", self.code(settings="edition = 4")))
         self.enterContext(server).settled("sums")
         until("the server is healthy", lambda: probes() == [200, 200, 200])
         with syncs.hang(server):
