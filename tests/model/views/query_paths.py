@@ -148,7 +148,11 @@ class Run:
         job = self.head + self.declaration("q", q, settings)
         checked = leat("check", self.server.file("one.lua", job), code=None)
         tested = self.test(job, [f't:query("q", {lua(values(q))}, {{}})'])
-        for done, code in (checked, int(q.is_invalid)), (tested, 1):
+        outcomes = [(checked, int(q.is_invalid)), (tested, 1)]
+        if self.edition < 4 and tested.code == 0:  # the rule served-test-queries
+            self.expect("a server responds differently" in tested.out + tested.err, "test", tested)
+            outcomes.pop()
+        for done, code in outcomes:
             same = done.code == code and says(done.out + done.err, want.refusal)
             self.expect(same and want.refusal != "", "refusal", q.sql, want, done)
 
@@ -204,6 +208,8 @@ def compare_with_model(run: Run) -> None:
         server.leat("query", "j", "select 1", "--min-position", position, "--wait", "60s")
         for _ in range(3 * len(run.queries)):
             case = model.case()
+            if case.equates_in_row and run.edition < 4:  # the rule date-equality
+                continue
             answer = server.request("POST", "/v1/jobs/j/sql", {"sql": case.sql})
             if answer.status == 400:
                 run.counts["model: refused"] += 1

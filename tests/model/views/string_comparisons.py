@@ -23,6 +23,7 @@ FIRST = datetime(2026, 3, 1)
 FORMATS = ["%Y-%m-%d", "%Y/%m/%d", "%Y-%m-%dT%H:%MZ", "%Y-%m-%d %H:%M:%S", "%Y%m%d"]
 SIGNS = {"=": operator.eq, "is": operator.eq, "<>": operator.ne, "<": operator.lt,
          ">=": operator.ge}
+EQUALITIES = ("=", "is", "<>")
 SETS = {"union": operator.or_, "intersect": operator.and_, "except": operator.sub}
 
 
@@ -39,6 +40,7 @@ class Case(NamedTuple):
     want: list[Any]  # the values of the only column, in any order
     warning: str  # a part of the warning that excuses other values
     read: Callable[[Any], Any] = lambda cell: cell
+    equates_in_row: bool = False  # the model then describes the rule date-equality
 
 
 # In an operand, # stands for the alias of its row.
@@ -99,20 +101,21 @@ class Comparisons:
         if r.random() < 0.1:  # with a time, the difference is in milliseconds
             want = [(f(a) - g(a)) // timedelta(milliseconds=1) for a in rows]
             return Case(f"select {x} - {near} from {t} a", want, "only its year")
+        in_row = f"{ids} {x} {sign} {near}"
+        equations = [f"{ids} {x} in (null, {near})", f"{ids} {x} between {near} and {near}",
+                     f"{ids} case {x} when {near} then 1 end", f"{ids} nullif({x}, {near}) is null"]
         sql, want = r.choice([
-            *[(f"{ids} {x} {sign} {near}", [a.id for a in rows if holds(f(a), g(a))]),
+            *[(in_row, [a.id for a in rows if holds(f(a), g(a))]),
               (f"{pairs} {t} a join {t} b on {x} {sign} {far}",
                [a.id * 10 + b.id for a in rows for b in rows if holds(f(a), g(b))])] * 4,
             (f"{pairs} (select id, {x} k from {t} a) a join (select id, {far} k from {t} b) b"
              " using (k)", [a.id * 10 + b.id for a in rows for b in rows if f(a) == g(b)]),
             (f"{ids} {x} in (select {far} from {t} b where b.id = a.id)", equal),
-            (f"{ids} {x} in (null, {near})", equal),
-            (f"{ids} {x} between {near} and {near}", equal),
-            (f"{ids} case {x} when {near} then 1 end", equal),
-            (f"{ids} nullif({x}, {near}) is null", equal),
+            *[(equation, equal) for equation in equations],
             (f"{ids} exists (select {x} intersect select {near})", equal),
         ])
-        return Case(sql, want, "with a date as a string")
+        equates = sql in equations or (sql == in_row and sign in EQUALITIES)
+        return Case(sql, want, "with a date as a string", equates_in_row=equates)
 
     def reshaped(self) -> Case:
         """A string function has changed a date's string, or a date is ordered as a string."""
@@ -125,7 +128,8 @@ class Comparisons:
         (x, f), (y, g) = self.operand(RESHAPED), self.operand(r.choice([DATES, OTHERS, RESHAPED]))
         sign, holds = r.choice(list(SIGNS.items()))
         return Case(f"select id from plain a where {x} {sign} {y}".replace("#", "a"),
-                    [a.id for a in rows if holds(f(a), g(a))], "as a string")
+                    [a.id for a in rows if holds(f(a), g(a))], "as a string",
+                    equates_in_row=sign in EQUALITIES)
 
     def compound(self) -> Case:
         """Decimals are equal by value, and texts by spelling. No text is spelled like a total."""
