@@ -43,8 +43,8 @@ ROUTES_FOR_ALL = {
     "list_parked_causes": "test_parked_lists", "get_parked": "test_parked_lists",
     "decide_parked": "test_decisions", "list_tasks": "test_decisions", "get_task": "test_decisions",
     "stop_task": "test_decisions", "get_topology": "test_listings",
-    **dict.fromkeys(["deploy_job_code", "retire_job"], "../../external/rollouts.py"),
-    "set_back_job_time": "../../cluster/time_ahead.py",
+    **dict.fromkeys(["deploy_job_code", "retire_job"], "../external/rollouts.py"),
+    "set_back_job_time": "../cluster/time_ahead.py",
     **dict.fromkeys(["get_scrub", "start_scrub", "get_page_checksums"],
                     "../cluster/damaged_copies.py"),
     **dict.fromkeys(["get_status", "get_status_unversioned", "follow_status", "get_metrics",
@@ -59,14 +59,14 @@ COMMANDS_WITHOUT_SHARDS = """init expr torture tls nodes user acl token consume 
 COMMANDS_FOR_ONE = {"job": ([], "orders"), "replay": ([], "reproduces its stored rows"),
                     "why": (["orders", "1"], "leads to the stored row")}
 COMMANDS_FOR_ALL = {
-    **dict.fromkeys(["deploy", "retire"], "../../external/rollouts.py"),
+    **dict.fromkeys(["deploy", "retire"], "../external/rollouts.py"),
     "check": "shard_plans.py", "explain": "shard_plans.py", "test": "shard_plans.py",
     "run": "shards.py", "serve": "shards.py", "reload": "shards.py", "switch": "shards.py",
     "rollback": "shards.py", "query": "shard_queries.py", "status": "test_listings",
     "top": "test_listings", "inputs": "test_listings", "plan": "test_listings",
     "produce": "test_listings", "try": "test_try", "outbox": "test_outbox",
     "dlq": "test_dlq_command", "backup": "test_backup", "restore": "test_backup",
-    "verify": "test_backup", "time": "../../cluster/time_ahead.py",
+    "verify": "test_backup", "time": "../cluster/time_ahead.py",
     "storage": "../operate/disk_space.py", "purge": "../erasure/purge_command.py",
 }
 
