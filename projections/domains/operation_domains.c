@@ -323,7 +323,7 @@ static const struct {
     unsigned may;
 } functions[] = {
     {"coalesce,ifnull,", .rule = call_coalesce},
-    {"likely,unlikely,likelihood,_leat_checked,_leat_fixed,", .rule = call_identity},
+    {"likely,unlikely,likelihood,_leat_checked,_leat_fixed,_leat_no_zone,", .rule = call_identity},
     {"nullif,nth_value,", .rule = call_first_or_null},
     {"min,max,first_value,last_value,", .rule = call_choice},
     {"lag,lead,", .rule = call_lag},

@@ -123,6 +123,8 @@ void sql_require_fixed(struct typer *t, struct sql_item *x, bool is_modifier)
         t->rules |= RULE_BIT(RULE_CLOCKLESS_VIEWS);
         if (typer_follows(t, RULE_CLOCKLESS_VIEWS))
             typer_wrap(t, x, "_leat_fixed(", is_modifier ? ", 1)" : ", 0)");
+        else if (is_modifier)
+            typer_wrap(t, x, "_leat_no_zone(", ")");
     } else if (is_modifier && !t->file && !sql_is_made_of_parameters(t, x)) { // those are probed
         typer_wrap(t, x, "_leat_no_zone(", ")");
     }

@@ -279,7 +279,8 @@ static bool as_written(struct sql_printer *p, const struct sql_expr *x)
     else if (x->select != NULL && x->kind != EXPR_IN_SELECT)
         put(p, x->kind == EXPR_EXISTS ? "exists (select ...)" : "(select ...)");
     else if (x->kind == EXPR_CALL &&
-             (strcmp(x->op, "_leat_show") == 0 || strcmp(x->op, "_leat_fixed") == 0))
+             (strcmp(x->op, "_leat_show") == 0 || strcmp(x->op, "_leat_fixed") == 0 ||
+              strcmp(x->op, "_leat_no_zone") == 0))
         sql_print_expr(p, x->args[0]);
     else
         return false;

@@ -240,9 +240,10 @@ bool row_propagates_null(const struct sql_expr *x, const struct sql_from *f)
 {
     static const char *const lenient[] = {"and", "or", "is", "is not", NULL};
     static const char *const strict[] = {
-        "_leat_fixed", "_leat_lower",  "_leat_upper", "abs",   "date",  "datetime",
-        "json",        "json_extract", "length",      "lower", "ltrim", "replace",
-        "round",       "rtrim",        "substr",      "trim",  "upper", NULL};
+        "_leat_fixed", "_leat_no_zone", "_leat_lower",  "_leat_upper", "abs",   "date",
+        "datetime",    "json",          "json_extract", "length",      "lower", "ltrim",
+        "replace",     "round",         "rtrim",        "substr",      "trim",  "upper",
+        NULL};
 
     switch (x->kind) {
     case EXPR_LITERAL:

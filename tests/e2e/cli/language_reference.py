@@ -146,8 +146,11 @@ class Build(InDirectory):
         head, mark, tail = (ROOT / path).read_text().partition(after)
         source, obj, program = (self.folder / name for name in ("less.c", "less.o", "describe"))
         tail = re.sub(rf'\.{field} =(\s*"(\\.|[^"\\])*")+,?', "", tail, count=1)
-        source.write_text(head + mark + tail)
-        compiler = self.command(f"-c {ROOT / path}")
+        include = f'#include "{path}"'
+        (unit,) = (unit for unit in BUILD.glob("units/*.c") if include in unit.read_text()
+                   and any(line.endswith(f"/units/{unit.name}") for line in self.commands))
+        source.write_text(unit.read_text().replace(include, head + mark + tail))
+        compiler = self.command(f"/units/{unit.name}.o -c ")
         subprocess.check_call([*compiler[:compiler.index("-MD")], "-w", "-o", obj, "-c", source],
                               cwd=BUILD)
         linker = self.command("-o runtime/reference/leat_describe")
