@@ -17,6 +17,7 @@ class Steady(Service):
     compacted: tuple[str, ...] = ()  # all other topics have a retention
     replays_events: tuple[str, ...] = ()  # the jobs whose rebuild reads an entity's events
     only_compacted: tuple[str, ...] = ()  # the jobs that have no input with a retention
+    keeps_skipped: tuple[str, ...] = ()  # the jobs before edition 4 that skip a record each week
     # The edits that come and go, and keep the tables' names. A switch renews a job's file, so the
     # other jobs never get one.
     reloaded: str
@@ -114,6 +115,7 @@ class SteadyGrid(Steady, Grid):
 
 
 class SteadyDepot(Steady, Depot):
+    keeps_skipped = ("stock",)
     reloaded, switched = "longer-timeout", "view"
 
     def prepare(self):

@@ -226,6 +226,8 @@ class Year(Life):
             return "rebuilds"
         if part.kind == "position" and part.job in self.service.only_compacted:
             return "replays"
+        if part.table == "_leat_parked" and part.job in self.service.keeps_skipped:
+            return "skipped records"
         return None
 
     def base(self, part: Part) -> Size:
@@ -240,6 +242,8 @@ class Year(Life):
             return size.bytes <= INDEX_BYTES_PER_EVENT * self.events[part.job]
         if self.exemption(part) == "replays":
             return size.rows <= base.rows + POSITIONS_PER_WEEK * (self.week - BASE_WEEK)
+        if self.exemption(part) == "skipped records":
+            return size.rows <= base.rows + self.week - BASE_WEEK
         if self.exemption(part):
             return True
         if part.bound == "backlog":
