@@ -315,6 +315,14 @@ class Drift(SinkCase):
         self.fill(3)
         self.assertIn("changed since its last copy", self.findings(self.server.data)[0][1])
 
+    def test_a_copy_commits_with_its_digest(self):
+        self.start(more="""view "w" "select 0 as id union all select id from t"
+            :postgres("bi", { key = "id", every = "1h" })""", fail="postgres_committed=sleep")
+        self.expect("table w", 0)
+        self.assertTrue(self.db.sql("""select 1 from leat_progress
+            where mirrors -> 'comparison of public.w' ->> 'digest' <> '0'"""))
+        self.server.kill()
+
     def test_truncated_and_detached_partitions(self):
         self.start("""create table t (id int primary key, v text) partition by range (id);
             create table low partition of t for values from (0) to (3);

@@ -64,16 +64,30 @@ static const char *note_name(const struct mirror_checks *c, int i, struct arena 
     return arena_printf(a, "comparison of %s", c->session->tables[i].full_name);
 }
 
+static struct value stored_note(const struct mirror_checks *c, int i)
+{
+    struct arena *a = &c->session->arena;
+
+    return json_get(&c->session->mirrors, note_name(c, i, a), a);
+}
+
+// Only the claim can tell whether a copy has committed before its connection broke.
+static void load_digest(struct mirror_checks *c, int i)
+{
+    struct value note = stored_note(c, i);
+
+    if (c->feed->targets[i]->kind == FEED_VIEW)
+        c->mirrors[i].digest = (uint64_t)json_get_int(&note, "digest", 0, &c->session->arena);
+}
+
 static void load(struct mirror_checks *c, int i)
 {
     struct mirror_check *m = &c->mirrors[i];
     struct arena *a = &c->session->arena;
-    struct value note = json_get(&c->session->mirrors, note_name(c, i, a), a);
+    struct value note = stored_note(c, i);
 
     m->compared_at = json_get_int(&note, "at", 0, a);
     m->since = json_get_int(&note, "since", 0, a);
-    if (c->feed->targets[i]->kind == FEED_VIEW)
-        m->digest = (uint64_t)json_get_int(&note, "digest", 0, a);
     for (int k = 0; k < DRIFT_KINDS; k++) {
         struct value kind = json_get(&note, kind_names[k], a);
 
@@ -85,25 +99,30 @@ static void load(struct mirror_checks *c, int i)
     m->due = due_in(c, drift_exists(&m->drift) ? SOON_MS : max_i64(left, SOON_MS));
 }
 
-static int store(const struct mirror_checks *c, int i, struct err *e)
+static void put_note(const struct mirror_check *m, const char *name, uint64_t digest,
+                     struct buf *json)
 {
-    const struct mirror_check *m = &c->mirrors[i];
-    struct buf json = BUF_EMPTY;
-    struct arena a = {0};
-
-    json_put_open(&json, NULL, '{');
-    json_put_int(&json, "at", m->compared_at);
-    json_put_int(&json, "since", m->since);
-    json_put_int(&json, "digest", (int64_t)m->digest);
+    json_put_open(json, name, '{');
+    json_put_int(json, "at", m->compared_at);
+    json_put_int(json, "since", m->since);
+    json_put_int(json, "digest", (int64_t)digest);
     for (int k = 0; k < DRIFT_KINDS; k++) {
         if (m->drift.rows[k] == 0)
             continue;
-        json_put_open(&json, kind_names[k], '{');
-        json_put_int(&json, "rows", m->drift.rows[k]);
-        json_put_text(&json, "keys", m->drift.keys[k]);
-        json_put_close(&json, '}');
+        json_put_open(json, kind_names[k], '{');
+        json_put_int(json, "rows", m->drift.rows[k]);
+        json_put_text(json, "keys", m->drift.keys[k]);
+        json_put_close(json, '}');
     }
-    json_put_close(&json, '}');
+    json_put_close(json, '}');
+}
+
+static int store(const struct mirror_checks *c, int i, struct err *e)
+{
+    struct buf json = BUF_EMPTY;
+    struct arena a = {0};
+
+    put_note(&c->mirrors[i], NULL, c->mirrors[i].digest, &json);
     int rc = sink_session_put_note(c->session, note_name(c, i, &a), buf_cstr(&json), e);
     buf_deinit(&json);
     arena_deinit(&a);
@@ -181,6 +200,8 @@ int mirror_checks_opened(struct mirror_checks *c, struct err *e)
         for (int k = 0; k < c->feed->n_mirrors; k++)
             load(c, k);
     }
+    for (int k = 0; k < c->feed->n_mirrors; k++)
+        load_digest(c, k);
     if (c->comparison != NULL &&
         (c->session->versions[i] == 0 || c->session->new_files[i] != NULL ||
          c->session->tables[i].identity != c->mirrors[i].identity))
@@ -288,7 +309,6 @@ static int note_copy(struct mirror_checks *c, int i, struct err *e)
 {
     struct mirror_check *m = &c->mirrors[i];
     bool is_unknown = drift_exists(&m->drift) || c->batch->parts[i].refills;
-    bool is_same = m->digest == m->batch_digest;
 
     if (c->batch->parts[i].whole) {
         m->needs_repair = false;
@@ -301,14 +321,36 @@ static int note_copy(struct mirror_checks *c, int i, struct err *e)
         m->since = clock_wall_ms(clock_system());
         m->due = min_i64(m->due, due_in(c, SOON_MS));
     }
-    int rc = is_unknown || !is_same ? store(c, i, e) : 0;
+    int rc = is_unknown ? store(c, i, e) : 0;
     if (rc == 0)
         rc = sink_session_store_files(c->session, i, e);
     return rc == 0 ? 1 : rc;
 }
 
+// Has the digest of each copy commit with that copy, so that no stop comes between them.
+static void note_digests(struct mirror_checks *c)
+{
+    struct buf *notes = &c->session->batch_notes;
+    struct arena a = {0};
+
+    notes->n = 0;
+    for (int i = 0; i < c->feed->n_mirrors; i++) {
+        const struct mirror_check *m = &c->mirrors[i];
+
+        if (!c->batch->parts[i].whole || m->digest == m->batch_digest)
+            continue;
+        if (notes->n == 0)
+            json_put_open(notes, NULL, '{');
+        put_note(m, note_name(c, i, &a), m->batch_digest, notes);
+    }
+    if (notes->n > 0)
+        json_put_close(notes, '}');
+    arena_deinit(&a);
+}
+
 int mirror_checks_will_write(struct mirror_checks *c, struct err *e)
 {
+    note_digests(c);
     if (c->comparison == NULL || c->spoiled.code != 0)
         return 0;
     int rc = mirror_comparison_mark_batch(c->comparison, e);

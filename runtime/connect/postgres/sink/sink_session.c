@@ -136,9 +136,10 @@ static int require_row(struct sink_session *s, const char *sql, struct arena *a,
     return require_row_and(s, sql, s->check_tables, a, e);
 }
 
-// Returns an assignment to `mirrors` of the versions that differ from `old`, which may be NULL.
-static const char *set_versions(const struct sink_session *s, const uint64_t *old,
-                                const uint64_t *versions, struct arena *a)
+// Returns an assignment to `mirrors` of the batch's notes, and of the versions that differ from
+// `old`, which may be NULL.
+static const char *set_mirrors(struct sink_session *s, const uint64_t *old,
+                               const uint64_t *versions, struct arena *a)
 {
     struct buf json = BUF_EMPTY;
     int n = 0;
@@ -150,8 +151,11 @@ static const char *set_versions(const struct sink_session *s, const uint64_t *ol
             n++;
         }
     json_put_close(&json, '}');
-    const char *text = arena_move_str(a, &json);
-    return n == 0 ? "" : arena_printf(a, ", mirrors = mirrors || %s", pg_conn_literal(a, text));
+    const char *text = pg_conn_literal(a, arena_move_str(a, &json));
+    if (s->batch_notes.n > 0)
+        return arena_printf(a, ", mirrors = mirrors || %s || %s", text,
+                            pg_conn_literal(a, buf_cstr(&s->batch_notes)));
+    return n == 0 ? "" : arena_printf(a, ", mirrors = mirrors || %s", text);
 }
 
 static int move_row(struct sink_session *s, const char *before, struct feed_position to,
@@ -176,7 +180,7 @@ int sink_session_advance(struct sink_session *s, bool begins, bool checks, struc
     struct arena a = {0};
 
     ASSERT(to.seq >= s->at.seq && to.changes >= s->at.changes);
-    int rc = move_row(s, begins ? "begin; " : "", to, set_versions(s, s->versions, versions, &a),
+    int rc = move_row(s, begins ? "begin; " : "", to, set_mirrors(s, s->versions, versions, &a),
                       checks, e);
     arena_deinit(&a);
     return rc;
@@ -497,7 +501,7 @@ static int settle_row(struct sink_session *s, struct claim *c, struct err *e)
         to.timeline = h->ends[h->n_ends - 1].timeline;
         memset(s->versions, 0, (size_t)s->feed->n_mirrors * sizeof *s->versions);
     }
-    rc = move_row(s, "", to, set_versions(s, NULL, s->versions, &s->arena), true, e);
+    rc = move_row(s, "", to, set_mirrors(s, NULL, s->versions, &s->arena), true, e);
     s->at = to;
     return rc;
 }
@@ -586,6 +590,7 @@ void sink_session_close(struct sink_session *s)
 {
     pg_conn_close(s->conn);
     heap_free(s->tables);
+    buf_deinit(&s->batch_notes);
     arena_deinit(&s->arena);
     *s = (struct sink_session){0};
 }

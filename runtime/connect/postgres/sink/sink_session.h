@@ -31,6 +31,7 @@ struct sink_session {
     const char *this_row; // an SQL condition that selects the progress row
     int64_t epoch;
     struct value mirrors;        // the column of that name, as the claim found it
+    struct buf batch_notes;      // a JSON object, or empty: the notes that commit with the batch
     struct feed_position at;     // the position in the progress row
     int64_t scanned_seq;         // the end of a part of the queue that has nothing for the sink
     struct target_table *tables; // one for each target of the feed that has been opened
@@ -55,9 +56,9 @@ void sink_session_close(struct sink_session *s);
 // Returns the version that a whole copy of the mirror has if it is made from the open snapshot.
 uint64_t sink_session_version(const struct sink_session *s, int mirror);
 
-// Advances the progress row in the open transaction, or with `begins` in a new one. `versions` is
-// like the session's. Fails with LEAT_EFENCED if another writer has changed the row, or with
-// `checks` if a table has been altered.
+// Advances the progress row in the open transaction, or with `begins` in a new one, and stores
+// `batch_notes`. `versions` is like the session's. Fails with LEAT_EFENCED if another writer has
+// changed the row, or with `checks` if a table has been altered.
 int sink_session_advance(struct sink_session *s, bool begins, bool checks, struct feed_position to,
                          const uint64_t *versions, struct err *e) LEAT_CHECKED;
 // Checks that the progress row and the tables' columns are as this session left them.
