@@ -51,7 +51,8 @@ static bool has_position(const char *data_dir, const struct plan *p, int version
 
     commit_gate_release(gate);
     heap_free(path);
-    return !is_replicated && position_file_version(data_dir, p) == version;
+    return !is_replicated && plan_follows(p, RULE_LOST_STATE) &&
+           position_file_version(data_dir, p) == version;
 }
 
 int job_versions_look(const char *data_dir, const struct plan *p, struct job_versions *out,

@@ -457,7 +457,7 @@ static int notice_loss(struct job *j)
         return 0;
 
     const char *topic = x->now.sent_until == 0 ? repeated_topic(j->plan) : NULL;
-    if (topic != NULL && x->is_unnoticed)
+    if (topic != NULL && x->is_unnoticed && plan_follows(j->plan, RULE_LOST_STATE))
         return stop_at_loss(j, topic);
     x->now.sent_until = max_i64(x->now.sent_until, p->event.time);
     return 0;
@@ -630,14 +630,22 @@ static int put_changed(struct store *s, const char *name, int64_t now, int64_t *
     return same ? 0 : s->ops->number_put(s, name, now, e);
 }
 
+static bool is_command_topic(const struct plan *p, struct bytes topic)
+{
+    const struct bytes suffix = BYTES_LIT(".commands");
+
+    if (plan_follows(p, RULE_LOST_STATE))
+        return bytes_eq_str(topic, plan_commands(p)->commands_topic) ||
+               command_topics_contain(topic);
+    return topic.n > suffix.n && bytes_eq(bytes_of(topic.p + topic.n - suffix.n, suffix.n), suffix);
+}
+
 static int is_sent_command(void *arg, const struct outbox_row *r, struct err *e)
 {
     const struct job *j = arg;
 
     (void)e;
-    return r->time <= j->entities->now.sent_until &&
-           (bytes_eq_str(r->topic, plan_commands(j->plan)->commands_topic) ||
-            command_topics_contain(r->topic));
+    return r->time <= j->entities->now.sent_until && is_command_topic(j->plan, r->topic);
 }
 
 // Returns how long a failed request is kept: as long as any result, and long enough to be noticed.

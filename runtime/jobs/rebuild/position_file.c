@@ -193,11 +193,10 @@ int position_file_adopt(struct position_store *s, const struct plan *p, struct s
     int shards = is_replicated ? 0 : former_shards(of(s), p, rc == 0 ? stored.now : INT64_MIN);
 
     of(s)->is_new = !is_replicated || store->owner_epoch == 1;
-    if (is_replicated)
-        rc = is_of_lost && published_position_has_input(&stored) &&
-                     plan_follows(p, RULE_CONFIRMED_RESTARTS)
-                 ? adopt(store, NULL, 0, e)
-                 : 0;
+    if (!plan_follows(p, RULE_LOST_STATE))
+        rc = 0;
+    else if (is_replicated)
+        rc = is_of_lost && published_position_has_input(&stored) ? adopt(store, NULL, 0, e) : 0;
     else if (rc != 0 && rc != LEAT_ENOTFOUND)
         rc = err_set(e, rc,
                      "the job has no database, and %s cannot be read (%.200s). Restore the job "

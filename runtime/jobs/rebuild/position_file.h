@@ -15,7 +15,7 @@ int position_file_version(const char *data_dir, const struct plan *p);
 // Call it if `store` is unused, and no other database has taken over from the position's. If the
 // file shows that the job has run before, `store` becomes the replacement of a lost database
 // (engine/modes/lost_database.h). The position of a replicated job shows no more than that, since
-// other nodes may have published since, and counts only with RULE_CONFIRMED_RESTARTS.
+// other nodes may have published since. No position counts without RULE_LOST_STATE.
 int position_file_adopt(struct position_store *s, const struct plan *p, struct store *store,
                         bool is_replicated, struct err *e) LEAT_CHECKED;
 

@@ -560,10 +560,10 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
     [RULE_FILELESS_JOBS] = {"fileless-jobs", 4,
                             "a node of a cluster needs the job's file to run it",
                             "a node without the file runs the deployed code", false, line_unknown},
-    [RULE_CONFIRMED_RESTARTS] = {"confirmed-restarts", 4,
-                                 "a cluster's job starts over once its state log is deleted",
-                                 "it waits for a decision if its published position remains", false,
-                                 line_unknown},
+    [RULE_LOST_STATE] = {"lost-state", 4,
+                         "a job that has lost its state publishes everything again",
+                         "it recomputes the state without repeats, or waits for a decision", false,
+                         line_unknown},
 };
 
 bool edition_has(int edition, enum language_rule rule)

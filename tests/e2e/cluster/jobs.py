@@ -476,7 +476,7 @@ class Deploying(Deployments, ClusterJobCase):
                       "".join(node.trace() for node in self.cluster.nodes))
 
     def lose_all_state(self, edition):
-        """Tests the rule confirmed-restarts. Returns the leader."""
+        """Tests the rule lost-state. Returns the leader."""
         for node in self.create().nodes:
             node.file("sums.lua", job_code().replace("{ ", f"{{ edition = {edition}, ", 1))
         leader = self.cluster.start().leader()

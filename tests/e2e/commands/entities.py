@@ -23,7 +23,7 @@ TWO_EVENTS = {"type": "Moved", "n": 2, "data": {"amount": 5}}
 ENTITY = 'local e = entity "e" { evolve = function() end }\n'
 DECIDE = "decide = function() end"
 # Each account is charged twice: for its first event, and at a deadline that nothing cancels.
-SAGA = """job "bank" {}
+SAGA = """job "bank" { edition = %d }
 local account = entity "account" { evolve = function() end }
 account:command "open" { create = true, decide = function(c, s, ctx) ctx:event "Opened" end }
 account:command "charge" { decide = function(c, s, ctx) ctx:event "Charged" end }
@@ -293,9 +293,9 @@ class Recovery(Case):
 
 
 class Sagas(Case):
-    def charges_after_a_loss(self, fail="", lose=Case.lose):
+    def charges_after_a_loss(self, fail="", lose=Case.lose, edition=4):
         """Returns the commands that the saga has sent to itself, and those to another job."""
-        self.save = lambda _: self.server.file("bank.lua", SAGA)
+        self.save = lambda _: self.server.file("bank.lua", SAGA % edition)
         self.start(fail)
         self.command("open", "k1")
         until("the saga has run", lambda: len(self.events()) == 3)
@@ -309,6 +309,9 @@ class Sagas(Case):
     def test_a_lost_database_sends_no_command_again(self):
         self.assertEqual(self.charges_after_a_loss(), [list("aabb")] * 2)
         self.assertEqual(len(self.events()), 6)
+
+    def test_before_edition_4_the_name_of_a_topic_keeps_commands_from_being_sent_again(self):
+        self.assertEqual(self.charges_after_a_loss(edition=3), [list("aabb")] * 2)
 
     def lose_position(self, *jobs):
         self.server.terminate()
@@ -350,7 +353,7 @@ class Sagas(Case):
 
     def test_publishing_everything_again_sends_no_command_again(self):
         def lose_and_accept(_):
-            self.server.file("bank.lua", SAGA.replace("+ 20", "+ 19"))
+            self.server.file("bank.lua", SAGA.replace("+ 20", "+ 19") % 4)
             self.lose()
             self.server.wait_job("bank", lambda job: job["state"] == "stopped")
             self.leat("outbox", "accept", "bank", "--reason", "test")

@@ -23,13 +23,15 @@ SINKS = "return { sinks = { web = { http = '%s' }, bi = { postgres = 'env:SHOP' 
 
 
 class RestoreCase(RelayTest):
+    edition = ""
+
     def setUp(self) -> None:
         super().setUp()
         self.receiver = self.enterContext(Receiver())
         self.server.args.insert(0, self.server.file("leat.lua", SINKS % self.receiver.url))
 
     def write(self, body: str, version: int = 1) -> None:
-        self.server.file("job.lua", f'job "relay" {{ version = {version} }}\n{body}')
+        self.server.file("job.lua", f'job "relay" {{ {self.edition}version = {version} }}\n{body}')
 
     def start(self, body: str) -> None:
         self.write(body)
@@ -353,6 +355,7 @@ class ReusedIds(RestoreCase):
 
 
 class LostFiles(RestoreCase):
+    edition = "edition = 4, "
     JOB = ('local s = ' + OUTBOX % 'table = "outbox", %s' + SELECT + '\ns:to "out"\n'
            's:into(table "t" [[ n integer primary key ]])')
 

@@ -89,7 +89,8 @@ class LostInSqlite(unittest.TestCase):
         self.app = self.enterContext(closing(sqlite3.connect(
             self.server.folder + "/app.db", timeout=30, isolation_level=None)))
         self.app.executescript("pragma journal_mode = wal;" + KeptInSqlite.TABLE)
-        self.server.args.append(self.server.file("job.lua", f"""job "relay" local s = from.outbox {{
+        self.server.args.append(self.server.file("job.lua", f"""job "relay" {{ edition = 4 }}
+            local s = from.outbox {{
             name = "shop", sqlite = "{self.server.folder}/app.db", table = "outbox",
             after = "{after}" }} {body}"""))
         self.server.start().settled("relay")

@@ -150,7 +150,7 @@ class RecreatedTopic(unittest.TestCase):
 
     def save(self, version, rebuild="", tables="t"):
         return self.server.file(
-            "j.lua", f'job "j" {{ version = {version}, rebuild = {{ {rebuild} }} }}\n'
+            "j.lua", f'job "j" {{ version = {version}, edition = 4, rebuild = {{ {rebuild} }} }}\n'
             'local s = from "in" s:to "out"\n'
             + "".join(f's:into(table "{t}" "n integer primary key")\n' for t in tables))
 

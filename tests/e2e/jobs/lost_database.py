@@ -281,6 +281,17 @@ class Positions(Case):
         with Server(data=self.server.data, settings="return {}") as idle:
             self.assertEqual(idle.consume("out"), [{"total": 1}, {"total": 3}])
 
+    def test_before_edition_4_everything_is_published_again(self):
+        """Tests the rule lost-state."""
+        self.start(TOTALS.replace("edition = 4", "edition = 3"))
+        self.send(1, 2)
+        self.expect(1, 3)
+        self.lose()
+        self.server.start()
+        self.send(4)
+        self.expect(1, 3, 1, 3, 7)
+        self.assertIn("topic out already has records of a job", self.server.trace())
+
     def test_a_recreated_output_is_filled_again(self):
         self.start()
         self.send(1, 2)

@@ -200,6 +200,10 @@ class LostDatabase(Recovery):
     def draw_for(cls, rng, service, hosting):
         return cls(rng.choice(service.jobs_on(hosting)).name, rng.random() < 0.5)
 
+    def needs_edition_4(self, hosting) -> list[str]:
+        """An earlier edition publishes everything again, unless a state log has the database."""
+        return [self.job] if hosting.size == 1 else []
+
     def begin(self, life):
         if self.queued:
             life.partner.failure = lambda request: 503

@@ -32,6 +32,10 @@ class Event:
         """Returns None if the event cannot happen to this kind of hosting."""
         return cls()
 
+    def needs_edition_4(self, hosting) -> list[str]:
+        """Returns the jobs that must declare edition 4 from the start of the life."""
+        return []
+
     def prepare(self, life):
         """Runs while the service is healthy and the load rests."""
 

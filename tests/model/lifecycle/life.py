@@ -85,6 +85,8 @@ class Life:
         self.clients = Clients(self.hosting)
         self.service = plan.service(self, random.Random(f"{plan.seed} load"))
         self.load, self.operator = Load(self.service), Operator(self)
+        events = [event for episode in plan.episodes for event in episode.values()]
+        self.in_edition_4 = {job for e in events for job in e.needs_edition_4(self.hosting)}
         self.sick: set[Machine] = set()  # the machines that need not serve
         self.outages: set[str] = set()  # "service", or the places whose outputs may stall
         self.active: list = []  # the events of the current episode
@@ -119,6 +121,8 @@ class Life:
         for m in self.hosting.nodes:
             m.env["APP"] = app
             m.write("partner.whsec", self.partner.secret + "\n")
+        for job in self.in_edition_4:
+            self.operator.save(job, self.service.versions[job])
         self.hosting.boot(self)
         names = (f"app{n}" for n in count())  # an attempt that fails may have taken its name
 

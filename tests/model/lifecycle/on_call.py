@@ -207,6 +207,8 @@ class Operator:
     def text_of(self, job: str, version: Version) -> str:
         service = self.life.service
         text = version.text((service.folder / f"{job}.lua").read_text(), service.edits)
+        if job in self.life.in_edition_4 and "edition = 4" not in text:
+            text = text.replace("{ version = ", "{ edition = 4, version = ", 1)
         for writer, errors in self.clock_errors.items():
             if errors:
                 source = f'from "{writer}.events"'
