@@ -3,6 +3,7 @@
 // Lua's tokens, as far as expressions have them, and two of our own: $name and ?. Numerals and text
 // literals follow Lua 5.4 with one difference: a decimal integer that does not fit into 64 bits is
 // an error, not a float. A name may have letters of every script, as the fields of records do.
+// SQL's != and <> are read as ~=.
 #include "runtime/expr/ast.h"
 
 #include <math.h>
@@ -271,6 +272,8 @@ static enum op find_op(const struct lexer *x)
     enum op found = OP_NONE;
     struct bytes rest = bytes_of(x->text.p + x->at, x->text.n - x->at);
 
+    if (bytes_starts(rest, BYTES_LIT("!=")) || bytes_starts(rest, BYTES_LIT("<>")))
+        return OP_NE; // which has the same length
     for (size_t i = OP_LT; i < ARRAY_LEN(op_texts); i++)
         if (i != OP_NOT && i != OP_NEG && bytes_starts(rest, bytes_str(op_texts[i])) &&
             strlen(op_texts[i]) > strlen(op_texts[found]))
@@ -288,13 +291,13 @@ static enum op word_op(struct bytes word)
 }
 
 // What other languages write where Lua has a word or another sign.
-static const char *meant(const struct lexer *x, int c)
+static const char *meant(int c)
 {
     switch (c) {
     case '=':
         return " (equal is written ==)";
     case '!':
-        return peek(x, 1) == '=' ? " (not equal is written ~=)" : " (write not)";
+        return " (write not)";
     case '&':
         return " (write and)";
     case '|':
@@ -324,7 +327,7 @@ static int unexpected(const struct lexer *x, int c)
                               (int)(end - x->at), (const char *)x->text.p + x->at,
                               (unsigned)character, x->at + 1);
     return err_set_column(x->e, x->at + 1, "unexpected '%c' near column %u%s", c >= 0x20 ? c : '?',
-                          x->at + 1, meant(x, c));
+                          x->at + 1, meant(c));
 }
 
 static bool at_letter(const struct lexer *x, size_t *end)

@@ -3,6 +3,13 @@
 // Text to tree: a Pratt parser with Lua's own table of binding powers. A node is folded as soon as
 // it is made, so that dur'5m' / 1000 is one constant, and checked against what is known of its
 // parts: 'x' + 1 does not load.
+//
+// SQL's predicates bind like comparisons, and give the same trees as the forms on the right:
+//
+//   a in (x, y)       oneof(a, x, y)          a is null        a == nil
+//   a not in (x, y)   not oneof(a, x, y)      a is not null    a ~= nil
+//
+// Their words are recognized only after an operand, so `in`, `is` and `null` remain field names.
 #include "runtime/expr/ast.h"
 
 #include "runtime/base/limits.h"
@@ -51,8 +58,6 @@ static const char *meant_instead(struct parser *p)
     struct bytes before = word_before(p);
     const char *here = NULL;
 
-    if (p->token.start > 0 && at[0] == '>' && at[-1] == '<')
-        return " (not equal is written ~=)";
     if (p->token.start > 0 && at[0] == '\'' && at[-1] == '\'')
         return " (a quote within a string is written \\')";
     if (p->token.kind == TOKEN_NAME)
@@ -293,9 +298,28 @@ static int parse_meta(struct parser *p, struct node **out)
     return next(p);
 }
 
+// Appends a list of expressions to the *n in `args`, up to and including its ')'.
+static int parse_list(struct parser *p, struct node **args, int *n, uint32_t *end)
+{
+    for (;;) {
+        if (*n == ARGS_MAX)
+            return err_set(p->e, LEAT_EINVAL, "more than %d arguments", ARGS_MAX);
+        int rc = parse_expr(p, 0, &args[(*n)++]);
+        if (rc != 0)
+            return rc;
+        *end = p->token.end;
+        if (!at_op(p, OP_COMMA))
+            return expect(p, OP_CLOSE);
+        rc = next(p);
+        if (rc != 0)
+            return rc;
+    }
+}
+
 // The arguments, from '(' or a text literal on: f(a, b), f'x'.
 static int parse_args(struct parser *p, struct node **args, int *n)
 {
+    uint32_t end;
     int rc;
 
     *n = 0;
@@ -309,18 +333,7 @@ static int parse_args(struct parser *p, struct node **args, int *n)
     rc = next(p);
     if (rc != 0 || at_op(p, OP_CLOSE))
         return rc != 0 ? rc : next(p);
-    for (;;) {
-        if (*n == ARGS_MAX)
-            return err_set(p->e, LEAT_EINVAL, "more than %d arguments", ARGS_MAX);
-        rc = parse_expr(p, 0, &args[(*n)++]);
-        if (rc != 0)
-            return rc;
-        if (!at_op(p, OP_COMMA))
-            return expect(p, OP_CLOSE);
-        rc = next(p);
-        if (rc != 0)
-            return rc;
-    }
+    return parse_list(p, args, n, &end);
 }
 
 // A zone is read once, when the expression is compiled.
@@ -586,16 +599,126 @@ static int parse_binary(struct parser *p, struct node **left)
     return finish(p, n);
 }
 
+// --- SQL's predicates ---
+
+// Tests for one of SQL's words, in upper or lower case.
+static bool is_word(const struct token *t, const char *word)
+{
+    return t->kind != TOKEN_META && bytes_eq_nocase(t->name, word);
+}
+
+static bool is_predicate(const struct parser *p)
+{
+    struct lexer ahead = p->lexer;
+    struct err ignored = {0};
+    struct token second;
+
+    if (!is_word(&p->token, "not"))
+        return is_word(&p->token, "in") || is_word(&p->token, "is");
+    ahead.e = &ignored;
+    return lexer_next(&ahead, &second) == 0 && is_word(&second, "in");
+}
+
+static int incomplete(struct parser *p, const struct token *word)
+{
+    return err_set_column(p->e, word->start + 1, "incomplete '%.*s' near column %u (%s)",
+                          BYTES_FMT(word->name), word->start + 1, meant_by_word(word->name));
+}
+
+static int parse_is_null(struct parser *p, struct node **left)
+{
+    struct token is = p->token;
+    int rc = next(p);
+    bool is_negated = rc == 0 && is_word(&p->token, "not");
+
+    if (is_negated)
+        rc = next(p);
+    if (rc != 0 || !is_word(&p->token, "null"))
+        return rc != 0 ? rc : incomplete(p, &is);
+
+    struct node *nil = node_new(p, EXPR_CONST, p->token.start, p->token.end);
+    struct node *n = node_new(p, EXPR_BINARY, (*left)->start, nil->end);
+
+    nil->value = VALUE_OF_NULL;
+    nil->type = type_of_value(&nil->value);
+    n->op = is_negated ? OP_NE : OP_EQ;
+    node_args(p, n, (struct node *[]){*left, nil}, 2);
+    *left = n;
+    rc = next(p);
+    return rc != 0 ? rc : finish(p, n);
+}
+
+static int parse_in(struct parser *p, struct node **left)
+{
+    struct node **args = arena_alloc(p->arena, ARGS_MAX * sizeof(struct node *));
+    struct node *n = node_new(p, EXPR_CALL, (*left)->start, p->token.end);
+    struct token in = p->token;
+    const char *like;
+    int count = 1, rc = next(p);
+
+    if (rc != 0 || !at_op(p, OP_OPEN))
+        return rc != 0 ? rc : incomplete(p, &in);
+    args[0] = *left;
+    rc = next(p);
+    if (rc == 0)
+        rc = parse_list(p, args, &count, &n->end);
+    if (rc != 0)
+        return rc;
+    n->fn = builtin_find(BYTES_LIT("oneof"), p->arena, &like);
+    node_args(p, n, args, count);
+    *left = n;
+    return finish(p, n);
+}
+
+static int parse_not_in(struct parser *p, struct node **left)
+{
+    int rc = next(p);
+
+    if (rc == 0)
+        rc = parse_in(p, left);
+    if (rc != 0)
+        return rc;
+
+    struct node *n = node_new(p, EXPR_UNARY, (*left)->start, (*left)->end);
+
+    n->op = OP_NOT;
+    node_args(p, n, left, 1);
+    *left = n;
+    return finish(p, n);
+}
+
+// Refuses a predicate after a bare `not`, which SQL and Lua would apply to different things.
+static int parse_predicate(struct parser *p, bool follows_not, struct node **left)
+{
+    if (follows_not)
+        return err_set_column(p->e, p->token.start + 1,
+                              "'not' before '%.*s' is ambiguous near column %u (write a not in "
+                              "(...) or a is not null, or add parentheses)",
+                              BYTES_FMT(p->token.name), p->token.start + 1);
+    if (is_word(&p->token, "is"))
+        return parse_is_null(p, left);
+    return is_word(&p->token, "in") ? parse_in(p, left) : parse_not_in(p, left);
+}
+
+// --- expressions ---
+
 // Everything that binds tighter than `power`.
 static int parse_expr(struct parser *p, int power, struct node **out)
 {
+    bool starts_with_not = at_op(p, OP_NOT);
     int rc;
 
     if (++p->depth > EXPR_DEPTH_MAX)
         return err_set(p->e, LEAT_EINVAL, "nested deeper than %d", EXPR_DEPTH_MAX);
     rc = parse_unary(p, out);
-    while (rc == 0 && is_binary(p) && powers[p->token.op].left > power)
-        rc = parse_binary(p, out);
+    while (rc == 0) {
+        if (is_binary(p) && powers[p->token.op].left > power)
+            rc = parse_binary(p, out);
+        else if (powers[OP_EQ].left > power && is_predicate(p))
+            rc = parse_predicate(p, starts_with_not, out);
+        else
+            break;
+    }
     p->depth--;
     return rc;
 }

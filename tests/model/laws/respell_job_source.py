@@ -74,7 +74,19 @@ def _comments(text, r):
     return "\n".join(lines) + "\n"
 
 
-_CHANGES = (_sql_case, _table_aliases, _emit_helper, _context_alias, _local_names, _comments)
+def _sql_operators(text, r):
+    """Writes the comparisons of expressions as in SQL."""
+    unequal = r.choice(("!=", "<>"))
+
+    def respell(found):
+        tested = found[0].replace("~= nil", "is not null").replace("== nil", "is null")
+        return tested.replace("~=", unequal)
+
+    return _STRING.sub(respell, text)
+
+
+_CHANGES = (_sql_case, _table_aliases, _emit_helper, _context_alias, _local_names, _comments,
+            _sql_operators)
 
 
 def respell(text, r):

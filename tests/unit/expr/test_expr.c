@@ -187,6 +187,13 @@ static void test_normalised(void **state)
                       "$header['content-type'] .. $old.x");
     expect_normalised("a[i].b", NULL, "a[i].b");
     expect_normalised("oneof( s,'a\\n' , 'b\\'' )", NULL, "oneof(s, 'a\\x0a', 'b\\'')");
+    expect_normalised("a!=1 or a<>2", NULL, "(a ~= 1) or (a ~= 2)");
+    expect_normalised("a + 1 in (2, b) and c", NULL, "oneof(a + 1, 2, b) and c");
+    expect_normalised("c or a NOT IN ('x')", NULL, "c or (not oneof(a, 'x'))");
+    expect_normalised("not c and is is null", NULL, "(not c) and (is == nil)");
+    expect_normalised("not (null IS NOT NULL)", NULL, "not (null ~= nil)");
+    expect_normalised("in in (in)", NULL, "oneof(in, in)");
+    expect_normalised("2 not in (1, 3)", NULL, "true");
 }
 
 // Columns are named after a path's last name; anything else has no name of its own.

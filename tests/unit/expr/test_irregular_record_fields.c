@@ -91,10 +91,23 @@ static void test_foreign_syntax(void **state)
         {"a == NULL", "{\"a\":null}", "true"},
         {"a AND b", NULL, "?expression \"a AND b\": unexpected 'AND' near column 3 (write and)"},
         {"NOT a", NULL, "?expression \"NOT a\": unexpected 'a' near column 5 (write not)"},
-        {"a in ('x')", NULL,
-         "?expression \"a in ('x')\": unexpected 'in' near column 3 (write oneof(a, 'x', 'y'))"},
-        {"a <> 1", NULL,
-         "?expression \"a <> 1\": unexpected '>' near column 4 (not equal is written ~=)"},
+        {"a != 1", "{}", "true"},
+        {"a in (1, 2)", "{\"a\":2}", "true"},
+        {"a not in (1, 2)", "{\"a\":3}", "true"},
+        {"a not in (1, 2)", "{}", "nil"},
+        {"a is null", "{\"null\":1}", "true"},
+        {"in + is + null", "{\"in\":1,\"is\":2,\"null\":4}", "7"},
+        {"not in", "{\"in\":false}", "true"},
+        {"user-id in (5)", "{\"user-id\":5}", "true"},
+        {"a in b", NULL,
+         "?expression \"a in b\": incomplete 'in' near column 3 (write a in ('x', 'y'), or "
+         "contains(list, a))"},
+        {"a is 1", NULL,
+         "?expression \"a is 1\": incomplete 'is' near column 3 (write a is null, a is not null, "
+         "or compare with ==)"},
+        {"not a is null", NULL,
+         "?expression \"not a is null\": 'not' before 'is' is ambiguous near column 7 (write a not "
+         "in (...) or a is not null, or add parentheses)"},
         {"'it''s'", NULL,
          "?expression \"'it''s'\": unexpected ''s'' near column 5 (a quote within a string is "
          "written \\')"},

@@ -110,8 +110,6 @@ static void test_syntax_errors(void **state)
         {"a.1", NULL, "?expression \"a.1\": unexpected '.1' near column 2"},
         {"a = 1", NULL,
          "?expression \"a = 1\": unexpected '=' near column 3 (equal is written ==)"},
-        {"a != 1", NULL,
-         "?expression \"a != 1\": unexpected '!' near column 3 (not equal is written ~=)"},
         {"!a", NULL, "?expression \"!a\": unexpected '!' near column 1 (write not)"},
         {"a & 1", NULL, "?expression \"a & 1\": unexpected '&' near column 3 (write and)"},
         {"a && b", NULL, "?expression \"a && b\": unexpected '&' near column 3 (write and)"},
