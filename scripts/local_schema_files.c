@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <stdlib.h>
 
+#include "runtime/base/edited_text.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/http_escape.h"
 #include "runtime/base/limits.h"
@@ -43,17 +44,16 @@ static bool is_registry_response(struct bytes text, struct arena *a)
 static int copy_text(const char *path, struct bytes contents, struct arena *a, struct bytes *out,
                      struct err *e)
 {
-    static const struct bytes mark = BYTES_LIT("\xef\xbb\xbf"); // the UTF-8 byte order mark
-    size_t skip = bytes_starts(contents, mark) ? mark.n : 0;
+    struct bytes text = edited_text_skip_bom(contents);
 
-    if (contents.n == skip)
+    if (text.n == 0)
         return err_set(e, LEAT_EINVAL, "%s is empty", path);
     if (contents.n > SCHEMA_BYTES_MAX)
         return err_set(e, LEAT_EINVAL, "%s is larger than the %zu bytes that a schema may have",
                        path, (size_t)SCHEMA_BYTES_MAX);
     if (source_is_utf16(contents))
         return err_set(e, LEAT_EINVAL, "%s is saved as UTF-16: save it as UTF-8", path);
-    *out = arena_copy(a, bytes_of(contents.p + skip, contents.n - skip));
+    *out = arena_copy(a, text);
     return 0;
 }
 

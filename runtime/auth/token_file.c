@@ -2,7 +2,10 @@
 //
 // Parser for a file of token hashes: the lines of token_format for each token. Empty lines and
 // other lines that start with "#" are ignored.
+#include <ctype.h>
+
 #include "runtime/auth/authorizer_entries.h"
+#include "runtime/base/edited_text.h"
 #include "runtime/base/random.h"
 
 static void remove_entry(void *changes, struct access_entry entry)
@@ -17,7 +20,7 @@ static struct bytes take_line(struct bytes *rest)
     struct bytes line = bytes_of(rest->p, end != NULL ? (size_t)(end - rest->p) : rest->n);
 
     *rest = end != NULL ? bytes_of(end + 1, rest->n - line.n - 1) : BYTES_LIT("");
-    while (line.n > 0 && (line.p[line.n - 1] == '\r' || line.p[line.n - 1] == ' '))
+    while (line.n > 0 && isspace(line.p[line.n - 1]))
         line.n--;
     return line;
 }
@@ -62,6 +65,7 @@ int authorizer_load_tokens(struct authorizer *a, struct bytes text, struct err *
     struct hashmap seen;
     int rc = 0;
 
+    text = edited_text_skip_bom(text);
     access_changes_init(&changes);
     hashmap_init(&seen, random_entropy_u64());
     authorizer_each(a, ACCESS_TOKEN, remove_entry, &changes);

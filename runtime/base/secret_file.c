@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "runtime/base/edited_text.h"
+
 enum { SECRET_BYTES_MAX = 64 * 1024 };
 
 int secret_read(const char *path, struct arena *arena, const char **out, struct err *e)
@@ -22,6 +24,6 @@ int secret_read(const char *path, struct arena *arena, const char **out, struct 
         (void)fclose(f);
     while (n > 0 && (text[n - 1] == '\n' || text[n - 1] == '\r'))
         text[--n] = 0;
-    *out = text;
+    *out = (const char *)edited_text_skip_bom(bytes_of(text, n)).p;
     return rc;
 }

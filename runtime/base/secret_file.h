@@ -8,7 +8,8 @@
 #include "runtime/base/arena.h"
 #include "runtime/base/err.h"
 
-// Reads the secret without trailing line ends. Fails with LEAT_ELOAD; the error never quotes it.
+// Reads the secret without a byte order mark and trailing line ends. Blanks are kept, since they
+// may be part of a password. Fails with LEAT_ELOAD; the error never quotes the secret.
 int secret_read(const char *path, struct arena *arena, const char **out,
                 struct err *e) LEAT_CHECKED;
 

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "runtime/base/edited_text.h"
 #include "runtime/cli/term/escape_untrusted_text.h"
 #include "runtime/io/file.h"
 
@@ -84,6 +85,7 @@ void diagnostic_print(const char *file, const char *severity, struct bytes messa
     buf_append_byte(&copy, 0);
     char *text = split((char *)copy.p, &file, &line);
     (void)!io_file_load(file, SOURCE_BYTES_MAX, &source, NULL);
+    source.n = edited_text_normalize(source.p, source.n);
     const char *at = buf_cstr(&source);
     for (long i = 1; i < line && *at != 0; at++)
         i += *at == '\n';

@@ -5,8 +5,10 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <unistd.h>
 
+#include "runtime/base/edited_text.h"
 #include "runtime/datadir/admin.h"
 #include "runtime/client/tcp.h"
 #include "runtime/base/clock.h"
@@ -18,6 +20,7 @@
 #include "scripts/settings.h"
 
 #define SYSTEM_DATA "/var/lib/leat"
+#define HTTP "http://"
 #define HTTPS "https://"
 
 enum { CONNECT_TIMEOUT_MS = 1000, ADMIN_WAIT_MS = 5000, RETRY_MS = 50 };
@@ -26,7 +29,7 @@ struct port {
     const char *option, *variable, *fallback, *scheme;
 };
 
-static const struct port http = {"--http", "LEAT_HTTP", "127.0.0.1:8080", "http://"};
+static const struct port http = {"--http", "LEAT_HTTP", "127.0.0.1:8080", HTTP};
 static const struct port kafka = {"--brokers", "LEAT_BROKERS", "127.0.0.1:9092", ""};
 
 const char *endpoint_option(const struct args *a, const char *option, const char *variable)
@@ -145,22 +148,37 @@ static int from_data_dir(const struct port *p, const char *dir, const char *want
     return 0;
 }
 
-// Returns the address that an option or the environment names, without https://; or else NULL.
+static bool has_scheme(const char *address, const char *scheme)
+{
+    return strncasecmp(address, scheme, strlen(scheme)) == 0;
+}
+
+// Parses HOST:PORT, http://HOST[:PORT] or https://HOST[:PORT], each with an optional slash.
+static bool parse_http_address(const char *text, char host[ADDRESS_HOST_SIZE], int *port)
+{
+    bool is_tls = has_scheme(text, HTTPS), is_plain = has_scheme(text, HTTP);
+    struct address authority;
+
+    text += is_tls ? strlen(HTTPS) : is_plain ? strlen(HTTP) : 0;
+    size_t n = strlen(text);
+    if (n > 0 && text[n - 1] == '/')
+        n--;
+    if (n >= sizeof authority.text)
+        return false;
+    snprintf(authority.text, sizeof authority.text, "%.*s", (int)n, text);
+    return address_parse(authority.text, host, port, is_tls ? 443 : is_plain ? 80 : -1) == 0;
+}
+
+// Returns the address that an option or the environment names, without a scheme; or else NULL.
 static const char *given_address(const struct args *a, const struct port *p, struct arena *arena)
 {
     const char *given = endpoint_option(a, p->option, p->variable);
     char host[ADDRESS_HOST_SIZE];
     int port;
 
-    if (given == NULL || p != &http || strncmp(given, HTTPS, strlen(HTTPS)) != 0)
+    if (given == NULL || p != &http || !parse_http_address(given, host, &port))
         return given;
-    char *authority = arena_strdup(arena, given + strlen(HTTPS));
-    size_t n = strlen(authority);
-    if (n > 0 && authority[n - 1] == '/')
-        authority[n - 1] = 0;
-    return address_parse(authority, host, &port, 443) == 0
-               ? arena_strdup(arena, address_text(host, port).text)
-               : given;
+    return arena_strdup(arena, address_text(host, port).text);
 }
 
 // Returns whether the command's address is --http, --brokers or their variable, which --data beats.
@@ -287,6 +305,8 @@ int endpoint_login_read(const struct args *a, struct arena *arena, struct endpoi
         return 0;
     if (secret_read(file, arena, &out->token, &why) != 0)
         return err_set(e, LEAT_EUSAGE, "--token-file: %s", why.text);
+    if (strchr(out->token, ':') == NULL) // blanks can be part of a password, but not of a token
+        out->token = (const char *)arena_copy(arena, edited_text_trim(bytes_str(out->token))).p;
     if (strpbrk(out->token, "\r\n") != NULL)
         return err_set(e, LEAT_EUSAGE,
                        "--token-file: %s must have one line, with a token or USER:PASSWORD", file);
@@ -300,8 +320,7 @@ static int apply_login(const struct args *a, struct arena *arena, struct endpoin
                        struct err *e)
 {
     bool named = has_address(a, &http);
-    bool https =
-        named && strncmp(endpoint_option(a, http.option, http.variable), HTTPS, strlen(HTTPS)) == 0;
+    bool https = named && has_scheme(endpoint_option(a, http.option, http.variable), HTTPS);
     struct endpoint_login login;
     char host[ADDRESS_HOST_SIZE];
     int port;
@@ -344,8 +363,8 @@ static bool names_remote_server(const struct args *a)
         return false;
     const char *address = endpoint_option(a, http.option, http.variable);
 
-    return strncmp(address, HTTPS, strlen(HTTPS)) == 0 ||
-           (args_has(a, http.option) && address_parse(address, host, &port, -1) == 0 &&
+    return has_scheme(address, HTTPS) ||
+           (args_has(a, http.option) && parse_http_address(address, host, &port) &&
             !address_is_loopback(host) && !address_is_wildcard(host));
 }
 

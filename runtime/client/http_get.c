@@ -9,7 +9,7 @@
 #include "runtime/base/base64.h"
 #include "runtime/record/value.h"
 
-enum { READ_BYTES = 65536 };
+enum { READ_BYTES = 65536, STATUS_NOT_MODIFIED = 304 };
 
 // One request. It is sent as HTTP/1.0, so the body has no chunks and ends with the connection.
 struct exchange {
@@ -18,7 +18,7 @@ struct exchange {
     struct tcp_stream stream;
     int status;
     int64_t missing; // the bytes of Content-Length that have not arrived; at most 0 without one
-    struct buf in; // what has been received and not used yet
+    struct buf in;   // what has been received and not used yet
 };
 
 // As a server knows itself: [::1]:8080, also where the brackets were left out.
@@ -94,6 +94,23 @@ static int send_request(struct exchange *x, const char *accept, struct bytes jso
     return rc;
 }
 
+// Fails for a redirect, which is never followed: the token is meant for the given address only.
+// `end` is where the headers end.
+static int redirected(const struct exchange *x, const char *end, struct err *e)
+{
+    const char *header = strcasestr((const char *)x->in.p, "\r\nLocation:");
+    const char *target = header != NULL && header < end ? strchr(header, ':') + 1 : "";
+
+    target += strspn(target, " \t");
+    int n = (int)strcspn(target, "?\r\n"); // a login page's query is long, and may have secrets
+
+    return err_set(
+        e, LEAT_EPROTO,
+        "%s%s responded with a redirect (status %d)%s%.*s. leat does not follow "
+        "redirects: give --http the server's final address, with https:// if it uses TLS",
+        x->scheme, x->how->authority, x->status, n > 0 ? " to " : "", n, target);
+}
+
 // Sends the request and reads the answer up to its body. Call exchange_end after a failure too.
 static int exchange_begin(struct exchange *x, const struct http_ask *how, const char *accept,
                           struct bytes json, struct err *e)
@@ -122,6 +139,8 @@ static int exchange_begin(struct exchange *x, const struct http_ask *how, const 
         *how->status = x->status;
     if (how->head != NULL)
         buf_append(how->head, x->in.p, (size_t)(end + 2 - (const char *)x->in.p));
+    if (x->status / 100 == 3 && x->status != STATUS_NOT_MODIFIED)
+        return redirected(x, end, e);
     const char *length = strcasestr((const char *)x->in.p, "\r\nContent-Length:");
     x->missing = length != NULL && length < end ? strtoll(strchr(length, ':') + 1, NULL, 10) : 0;
     buf_consume(&x->in, (size_t)(end + 4 - (const char *)x->in.p));
@@ -135,14 +154,22 @@ static void exchange_end(struct exchange *x)
     buf_deinit(&x->in);
 }
 
+// Returns what to add to the server's message for status 401.
+static const char *login_advice(const char *token)
+{
+    if (token == NULL)
+        return "; pass --token-file FILE, or --data DIR as the server's user";
+    if (token[0] != 0 && isblank((unsigned char)token[strlen(token) - 1]))
+        return "; the line in --token-file ends with a space, which counts as part of the password";
+    return "";
+}
+
 // What the server says about an error, without the JSON around it.
 static int refused(const struct exchange *x, struct err *e)
 {
     int status = x->status;
     struct bytes body = buf_bytes(&x->in);
-    const char *advice = status == 401 && x->how->token == NULL
-                             ? "; pass --token-file FILE, or --data DIR as the server's user"
-                             : "";
+    const char *advice = status == 401 ? login_advice(x->how->token) : "";
     int rc = status == 404 ? LEAT_ENOTFOUND : status == 409 ? LEAT_EEXISTS : LEAT_EINVAL;
     struct value root, text;
     struct arena a;

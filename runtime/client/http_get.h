@@ -12,13 +12,13 @@
 
 struct http_ask {
     const char *authority, *path; // "127.0.0.1:8080", "/status"
-    const char *verb;  // NULL: GET
-    const char *token; // a bearer token, or USER:PASSWORD; may be NULL
-    int64_t ms;        // how long the server may be silent; a stream speaks every 15 s
+    const char *verb;             // NULL: GET
+    const char *token;            // a bearer token, or USER:PASSWORD; may be NULL
+    int64_t ms;                   // how long the server may be silent; a stream speaks every 15 s
     const struct tls_client_config *tls; // NULL: plain HTTP
-    struct buf *head; // receives the status line and the headers; may be NULL
+    struct buf *head;                    // receives the status line and the headers; may be NULL
     int *status;                         // receives the response's status; may be NULL
-    const char *headers; // further header lines, each with its CRLF; may be NULL
+    const char *headers;                 // further header lines, each with its CRLF; may be NULL
 };
 
 // Appends the Authorization header for an http_ask.token, without a line end.
@@ -26,7 +26,7 @@ void http_authorization(const char *token, struct buf *out);
 
 // Sends `json`, which may be empty, and appends the body of the answer. A status of 400 or more is
 // an error with the server's sentence: LEAT_ENOTFOUND for 404, LEAT_EEXISTS for 409, else
-// LEAT_EINVAL. LEAT_ECONNECT: nobody responded within `ms`.
+// LEAT_EINVAL. LEAT_ECONNECT: nobody responded within `ms`. LEAT_EPROTO: a redirect.
 int http_ask(const struct http_ask *how, struct bytes json, struct buf *body,
              struct err *e) LEAT_CHECKED;
 

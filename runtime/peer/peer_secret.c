@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "runtime/base/edited_text.h"
 #include "runtime/base/hex.h"
 #include "runtime/base/random.h"
 #include "runtime/io/crypto.h"
@@ -87,8 +88,12 @@ static bool parse_list(struct bytes text, struct secrets *out)
     return true;
 }
 
-static int parse(struct bytes text, struct secrets *out, struct err *e)
+// Changes the bytes of `file`.
+static int parse(struct buf *file, struct secrets *out, struct err *e)
 {
+    struct bytes text = buf_bytes(file);
+    struct tls_peer_key key;
+
     if (text.n > SECRET_BYTES_MAX)
         return err_set(e, LEAT_EUSAGE, "it is larger than %d bytes", SECRET_BYTES_MAX);
     text = trimmed(text);
@@ -96,9 +101,13 @@ static int parse(struct bytes text, struct secrets *out, struct err *e)
         return err_set(e, LEAT_EUSAGE, "it has %zu bytes, and needs at least %d", text.n,
                        SECRET_BYTES_MIN);
     derive_key(text, &out->of_file);
+    if (bytes_is_utf8(text)) // in a binary secret, every byte counts
+        text.n = edited_text_normalize(file->p, text.n);
     if (!parse_list(text, out)) {
-        snprintf(out->lines[0], LINE_SIZE, KEY_PREFIX "%s", out->of_file.digits);
+        derive_key(text, &key);
+        snprintf(out->lines[0], LINE_SIZE, KEY_PREFIX "%s", key.digits);
         out->n = 1;
+        crypto_wipe(&key, sizeof key);
     }
     return 0;
 }
@@ -112,7 +121,7 @@ static int read_file(const char *path, struct secrets *out, struct err *e)
     if (rc == 0)
         rc = io_file_load(path, SECRET_BYTES_MAX + 1, &text, e);
     if (rc == 0)
-        rc = parse(buf_bytes(&text), out, e);
+        rc = parse(&text, out, e);
     if (text.p != NULL)
         crypto_wipe(text.p, text.cap);
     buf_deinit(&text);

@@ -257,6 +257,7 @@ static int exchange(struct remote *r, const struct remote_request *q, struct are
 {
     struct buf body = BUF_EMPTY;
     CURL *h = r->handle;
+    const char *target = NULL;
     long status = 0;
 
     libcurl.set(h, CURLOPT_URL, arena_printf(a, "%s%s", r->access.url, q->path));
@@ -270,6 +271,8 @@ static int exchange(struct remote *r, const struct remote_request *q, struct are
     if (code == CURLE_OK && libcurl.getinfo(h, CURLINFO_RESPONSE_CODE, &status) == CURLE_OK) {
         out->status = (int)status;
         out->body = arena_copy(a, buf_bytes(&body));
+        if (libcurl.getinfo(h, CURLINFO_REDIRECT_URL, &target) == CURLE_OK && target != NULL)
+            out->target = arena_printf(a, "%.*s", (int)strcspn(target, "?"), target);
     }
     buf_deinit(&body);
     return code == CURLE_OK ? 0 : transport_error(r, code, e);
@@ -374,6 +377,8 @@ int remote_perform(struct remote *r, const struct remote_request *q, struct aren
         return rc;
     const char *advice = advice_for(r, out);
     buf_append_cut(&message, bytes_str(advice != NULL ? advice : out->message), ERR_TEXT_MAX);
+    if (out->target != NULL)
+        buf_printf(&message, ", %s", out->target);
     rc = code_of(out);
     if (rc != LEAT_ECONNECT && advice == NULL)
         (void)err_set(e, rc, "%s", buf_cstr(&message));

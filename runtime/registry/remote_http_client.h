@@ -37,6 +37,7 @@ struct remote_response {
     struct value json;   // the parsed body; VALUE_MISSING if it is not JSON
     int error_code;      // the registry's own code, such as 40401; 0 if there is none
     const char *message; // the registry's full error message; "" if there is none
+    const char *target;  // the URL to which the response redirects, without its query; or NULL
 };
 
 // Delivers a request by other means than libcurl, and appends the response's body. It fails with

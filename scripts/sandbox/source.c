@@ -18,6 +18,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "runtime/base/edited_text.h"
 #include "runtime/base/unicode_confusables.h"
 
 int source_read(const char *path, uint8_t *p, size_t max, size_t *n, struct err *e)
@@ -55,8 +56,7 @@ int source_too_large(const char *path, size_t max, struct err *e)
 {
     if (!is_lua(path))
         return err_set(e, LEAT_ELOAD, "%s: not a Lua file", path);
-    return err_set(e, LEAT_ELOAD,
-                   "%s: the file is larger than the limit of %zu bytes", path, max);
+    return err_set(e, LEAT_ELOAD, "%s: the file is larger than the limit of %zu bytes", path, max);
 }
 
 // --- encodings ---
@@ -145,8 +145,7 @@ static struct bytes plain_text(lua_State *L, struct bytes s, const char *file)
                    "%s: the file is saved as UTF-16, which some editors call Unicode: save it as "
                    "UTF-8",
                    file);
-    if (bytes_starts(s, BYTES_LIT("\xef\xbb\xbf")))
-        s = rest(s, 3);
+    s = edited_text_skip_bom(s);
     line = foreign_line(s);
     if (line > 0 && is_lua(file))
         luaL_error(L, "%s:%d: invalid UTF-8: save the file as UTF-8", file, line);
@@ -213,9 +212,9 @@ static void name_control(lua_State *L, struct bytes source)
 
     for (size_t i = 0; i < line.n; i++)
         if (line.p[i] < '\t' || (line.p[i] > '\r' && line.p[i] < ' ')) {
-            lua_pushfstring(
-                L, "%s: the line has an invisible control character (byte %d): remove it", said,
-                line.p[i]);
+            lua_pushfstring(L,
+                            "%s: the line has an invisible control character (byte %d): remove it",
+                            said, line.p[i]);
             return;
         }
 }

@@ -6,6 +6,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "runtime/base/edited_text.h"
 #include "runtime/base/hex.h"
 #include "runtime/base/random.h"
 #include "runtime/cli/term/terminal.h"
@@ -68,6 +69,7 @@ static int prompt(const char *user, struct buf *out, struct err *e)
 
 static int check(struct buf *password, struct err *e)
 {
+    password->n = edited_text_normalize(password->p, password->n);
     while (password->n > 0 &&
            (password->p[password->n - 1] == '\n' || password->p[password->n - 1] == '\r'))
         password->n--;

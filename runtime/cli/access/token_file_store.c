@@ -10,6 +10,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "runtime/base/edited_text.h"
 #include "runtime/cli/access/access_client.h"
 #include "runtime/io/file.h"
 #include "runtime/io/file_replace.h"
@@ -94,6 +95,7 @@ static int load(struct token_file *f, bool may_create, struct err *e)
                        "%s is too large for a file of tokens: check --file, or delete lines until "
                        "it is below %d MiB",
                        f->path, TOKEN_FILE_BYTES_MAX >> 20);
+    f->text.n = edited_text_normalize(f->text.p, f->text.n);
     rc = authorizer_load_tokens(f->tokens, buf_bytes(&f->text), e);
     return rc == 0 ? 0 : err_wrap(e, rc, "%s", f->path);
 }

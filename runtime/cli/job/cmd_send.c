@@ -6,6 +6,7 @@
 
 #include "runtime/base/clock.h"
 #include "runtime/base/datetime.h"
+#include "runtime/base/edited_text.h"
 #include "runtime/base/number.h"
 #include "runtime/base/uuid.h"
 #include "runtime/cli/api_client.h"
@@ -34,6 +35,7 @@ static int read_stdin(struct buf *out, struct err *e)
     if (out->n > COMMAND_BYTES_MAX) {
         return err_set(e, LEAT_ETOOBIG, "a command is limited to %d bytes", COMMAND_BYTES_MAX);
     }
+    out->n = edited_text_normalize(out->p, out->n);
     return ferror(stdin) ? err_set(e, LEAT_EIO, "cannot read standard input") : 0;
 }
 

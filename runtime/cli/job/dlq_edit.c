@@ -5,6 +5,7 @@
 // it until the record is reprocessed.
 #include <stdio.h>
 
+#include "runtime/base/edited_text.h"
 #include "runtime/cli/job/dlq.h"
 #include "runtime/jobs/dlq/edit_parked_records.h"
 #include "runtime/cli/whole_file.h"
@@ -21,6 +22,7 @@ static int check_value(struct dlq *d, struct bytes *value, struct err *e)
 
     if (args_has(d->args, "--bytes"))
         return 0;
+    *value = edited_text_skip_bom(*value);
     while (value->n > 0 && strchr(" \t\r\n", value->p[value->n - 1]) != NULL)
         value->n--;
     int rc = value_decode(FORMAT_JSON, *value, &d->arena, &v, e);
@@ -161,7 +163,7 @@ int dlq_edit(struct dlq *d, struct err *e)
                 err_set(e, rc, "\"%s\" is neither a file nor an id: leat dlq list %s shows the ids",
                         d->args->positional[2], d->args->positional[1]);
         if (rc == 0)
-            rc = edit_from_export(d, buf_bytes(&text), e);
+            rc = edit_from_export(d, edited_text_skip_bom(buf_bytes(&text)), e);
     }
     if (rc == LEAT_EEXISTS)
         rc = err_set(e, LEAT_EINVAL, "%s --force replaces it anyway",

@@ -12,6 +12,7 @@
 // a CI pipeline must not pass because its registry is down.
 #include <sys/stat.h>
 
+#include "runtime/base/edited_text.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/schema/cmd_schema.h"
 #include "runtime/cli/json_rows_as_table.h"
@@ -99,7 +100,8 @@ static int read_draft(struct schema_run *s, const char *file, struct rest_client
     if (rc == 0)
         rc = whole_file_read(file, SCHEMA_BYTES_MAX, &text, e);
     if (rc == 0 && out->kind == SCHEMA_PROTOBUF) {
-        out->text = arena_copy(&s->api.arena, bytes_of(buf_cstr(&text), text.n));
+        out->text =
+            arena_copy(&s->api.arena, edited_text_skip_bom(bytes_of(buf_cstr(&text), text.n)));
         schema_run_find_imports(s, file, out);
     } else if (rc == 0) {
         rc = schema_files_text(file, buf_bytes(&text), &s->api.arena, &out->text, e);

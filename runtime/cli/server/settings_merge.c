@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/cli/server/settings_merge.h"
 
+#include "runtime/base/edited_text.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/cpu_count.h"
 #include <unistd.h>
@@ -36,9 +37,9 @@ static bool returns_at_once(const char *file)
     struct buf text = BUF_EMPTY;
 
     (void)!io_file_load(file, 4095, &text, NULL);
+    text.n = edited_text_normalize(text.p, text.n);
     const char *p = buf_cstr(&text);
-    for (p += strspn(p, "\xef\xbb\xbf \t\r\n"); p[0] == '-' && p[1] == '-';
-         p += strspn(p, " \t\r\n"))
+    for (p += strspn(p, " \t\r\n"); p[0] == '-' && p[1] == '-'; p += strspn(p, " \t\r\n"))
         p += strcspn(p, "\n");
     bool returns = strncmp(p, "return", 6) == 0;
     buf_deinit(&text);

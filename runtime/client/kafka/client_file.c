@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "runtime/base/edited_text.h"
 #include "runtime/client/kafka/property_names.h"
 
 enum { FILE_BYTES_MAX = 64 * 1024, PROPERTIES_MAX = 256 };
@@ -134,8 +135,7 @@ int client_file_read(const char *path, struct arena *a, struct kafka_access *acc
     char *rest = arena_alloc(a, FILE_BYTES_MAX + 1);
     int n_lines = 0, rc = read_private(path, rest, e);
 
-    if (strncmp(rest, "\xef\xbb\xbf", 3) == 0) // a byte order mark
-        rest += 3;
+    (void)edited_text_normalize(rest, strlen(rest));
     while (rc == 0 && *rest != 0) {
         int number = n_lines + 1;
         rc = take_line(path, next_line(&rest, &n_lines), a, access, e);

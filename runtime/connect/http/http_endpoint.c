@@ -8,6 +8,7 @@
 #include "runtime/base/base64.h"
 #include "runtime/base/bytes_split.h"
 #include "runtime/base/clock.h"
+#include "runtime/base/edited_text.h"
 #include "runtime/base/secret_file.h"
 #include "runtime/io/crypto.h"
 
@@ -101,6 +102,7 @@ static int read_text(struct http_endpoint *p, struct sink_text text, const char 
         return 0;
     int rc = secret_read(text.file, &p->contents, out, e);
 
+    *out = (const char *)arena_copy(&p->contents, edited_text_trim(bytes_str(*out))).p;
     if (rc == 0 && (**out == 0 || !http_header_value_is_valid(bytes_str(*out))))
         return err_set(e, LEAT_ELOAD, "%s must have one line, without control characters",
                        text.file);

@@ -10,6 +10,7 @@
 
 #include "runtime/base/blocking_assert.h"
 #include "runtime/base/dynlib.h"
+#include "runtime/base/edited_text.h"
 #include "runtime/base/heap.h"
 
 // clang-format off
@@ -172,6 +173,7 @@ static int find_address(const char *given, char out[ADDRESS_SIZE], struct err *e
             return err_errno(e, errno, "the address cannot be read from %s", path);
         out[fread(out, 1, ADDRESS_SIZE - 1, f)] = 0;
         (void)fclose(f);
+        (void)edited_text_normalize(out, strlen(out));
     } else {
         bool named = bytes_starts(bytes_str(given), BYTES_LIT("env:"));
         const char *text = named ? getenv(given + strlen("env:")) : given;

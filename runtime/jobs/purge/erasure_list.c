@@ -3,6 +3,7 @@
 
 #include "runtime/base/array.h"
 #include "runtime/base/crc32c.h"
+#include "runtime/base/edited_text.h"
 #include "runtime/base/formats.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/io/file.h"
@@ -179,6 +180,7 @@ int erasure_list_load(struct erasure_list *l, const char *path, struct err *e)
     struct buf text = BUF_EMPTY;
     int rc = io_file_load(path, LIST_BYTES_MAX, &text, e);
 
+    text.n = edited_text_normalize(text.p, text.n); // the checksum covers the line ends
     if (rc == 0)
         rc = err_wrap(e, erasure_list_read(l, buf_bytes(&text), e), "%s", path);
     buf_deinit(&text);

@@ -187,6 +187,16 @@ class Command(unittest.TestCase):
             step("--add")
         self.assertIn("limit", refusal("--add"))
 
+    def test_a_byte_order_mark_and_crlf_do_not_change_a_secret(self):
+        path = Path(self.enterContext(tempfile.TemporaryDirectory()), "secret")
+        binary = b"\xef\xbb\xbf\xff\r\n" * 8 + b"."
+        for text, names in ((f"\ufeff{A}\r\n{B} \r\n".encode(), names_of(A, B)),
+                            (f"\ufeff{PASSPHRASE}\r\nb\r\n".encode(), names_of(PASSPHRASE + "\nb")),
+                            (binary, key_of(hashlib.sha256(binary).hexdigest())[:8])):
+            path.write_bytes(text)
+            listed = json.loads(leat("nodes", "secret", path, "--add", "--json").out)["secrets"]
+            self.assertEqual(listed[:-1], names.split())
+
 
 class Loaded(Hosting):
     def begin(self, create, text, programs=()):

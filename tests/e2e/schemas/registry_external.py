@@ -240,7 +240,7 @@ class Client(unittest.TestCase):
 
     def test_responses_that_are_rejected(self) -> None:
         with MockRegistry() as mock:
-            for answer, said in (((302, b""), "does not follow redirects"),
+            for answer, said in (((302, b""), f"{mock.url}/elsewhere"),
                                  ((200, b" " * (11 << 20)), "larger than 10 MiB"),
                                  ((200, b"<html>"), "is that the URL of a schema registry?")):
                 mock.answers["/subjects"] = answer
