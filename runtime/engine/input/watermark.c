@@ -276,14 +276,21 @@ int64_t watermark_by_clock(const struct watermark *m, int64_t now)
     return m->idle_ms >= 0 ? by_clock(m, now) : m->w;
 }
 
-// by_clock, solved for the clock: so it can be told after a restart as well.
-int64_t watermark_clock_at(const struct watermark *m)
+// by_clock, solved for the clock: so it can be told after a restart as well. A result in the future
+// means that the newest record was itself behind the watermark. The clock had then moved it by the
+// time that record was read.
+int64_t watermark_clock_at(const struct watermark *m, int64_t now)
 {
     const struct watermark_part *p = newest(m);
 
     if (p == NULL || m->idle_ms < 0 || m->w <= minus(p->newest, m->disorder_ms))
         return WATERMARK_NONE;
-    return plus(minus(m->w, p->newest), plus(p->read_at, plus(m->disorder_ms, m->idle_ms)));
+
+    int64_t at = plus(minus(m->w, p->newest), plus(p->read_at, plus(m->disorder_ms, m->idle_ms)));
+
+    if (at <= now)
+        return at;
+    return p->read_at < now ? p->read_at : now;
 }
 
 static void wake(struct watermark *m, int64_t now)

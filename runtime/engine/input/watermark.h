@@ -16,10 +16,10 @@ struct watermark_part {
     int64_t read_at;       // the wall clock when the newest record was read
     int64_t drained_since; // wall clock since which nothing was left to read, or DRAINED_NOT
     int64_t ceiling; // records move `w` no further; only a follower has one (shadow_job_version.h)
-    bool idle;             // drained for so long that it holds nobody back
-    bool held;             // an undecided transaction keeps records from being read
-    bool waits;            // there was something to read when it was looked at last
-    bool spoke;            // a record was read since the last look
+    bool idle;       // drained for so long that it holds nobody back
+    bool held;       // an undecided transaction keeps records from being read
+    bool waits;      // there was something to read when it was looked at last
+    bool spoke;      // a record was read since the last look
 };
 
 struct watermark {
@@ -68,7 +68,8 @@ bool watermark_released(const struct watermark *m, int64_t now);
 // Returns the watermark that the source would have if it were idle.
 int64_t watermark_by_clock(const struct watermark *m, int64_t now);
 // When the clock moved the source's watermark to where it stands; WATERMARK_NONE: records did.
-int64_t watermark_clock_at(const struct watermark *m);
+// The result is never after `now`.
+int64_t watermark_clock_at(const struct watermark *m, int64_t now);
 // Whether the source never had a record and is idle: then it has no time.
 bool watermark_silent(const struct watermark *m, int64_t now);
 // How far the source lets others go that it meets in one operator.

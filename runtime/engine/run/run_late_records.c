@@ -103,7 +103,7 @@ void run_late(struct run *r, struct operator *o, struct event *ev, int64_t water
     struct run_number *of = r->late_of[o->node - r->plan->nodes];
     struct run_sample *x;
     struct buf key = BUF_EMPTY;
-    int64_t clock_at = r->source != NULL ? watermark_clock_at(r->source) : WATERMARK_NONE;
+    int64_t clock_at = r->source != NULL ? watermark_clock_at(r->source, r->now) : WATERMARK_NONE;
 
     ASSERT(plan_node_has(o->node, TRAIT_COUNTS_LATE));
     run_count(r, r->late);

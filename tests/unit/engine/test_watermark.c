@@ -262,6 +262,24 @@ static void test_held(void **state)
     assert_int_equal(r.m.w, 900);
 }
 
+// A late record that is the newest one does not move the time at which the clock passed it.
+static void test_clock_at_is_not_in_the_future(void **state)
+{
+    struct rig r;
+
+    (void)state;
+    given(&r, 1, 0, 100);
+    record(&r.m, 0, 50);
+    r.drained[0] = true;
+    clock_at(&r.m, r.drained, 1000);
+    assert_int_equal(watermark_clock_at(&r.m, 1000), WATERMARK_NONE);
+    assert_true(clock_at(&r.m, r.drained, 1500));
+    assert_int_equal(watermark_clock_at(&r.m, 1500), 1500);
+    assert_false(watermark_record(&r.m, 0, 60, 1500));
+    assert_int_equal(watermark_clock_at(&r.m, 1500), 1500);
+    assert_int_equal(watermark_clock_at(&r.m, 1550), 1500);
+}
+
 int suite_engine_watermark(void)
 {
     const struct CMUnitTest tests[] = {
@@ -270,7 +288,7 @@ int suite_engine_watermark(void)
         cmocka_unit_test(test_newest),  cmocka_unit_test(test_clock_back),
         cmocka_unit_test(test_look),    cmocka_unit_test(test_wake),
         cmocka_unit_test(test_restart), cmocka_unit_test(test_extremes),
-        cmocka_unit_test(test_held),
+        cmocka_unit_test(test_held),    cmocka_unit_test(test_clock_at_is_not_in_the_future),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
