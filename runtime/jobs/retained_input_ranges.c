@@ -113,6 +113,10 @@ static enum input_loss inspect_input(struct retained_input *l, const char *data_
     }
     if (jobfile_inputs(before, add_read, &i, NULL) != 0)
         i.read = i.read_elsewhere = 0;
+    if (s->from_latest) { // a rebuild reads none of the records, whether they are kept or not
+        buf_printf(&l->notes, " A rebuild begins at the end of %s (from = \"latest\").\n", i.name);
+        return i.read + i.read_elsewhere == 0 ? LOSS_NONE : LOSS_RECORDS;
+    }
     if (s->outbox.table == NULL) {
         gone = i.first + i.read_elsewhere;
         l->there += (i.read > i.end ? i.read : i.end) - i.first;
@@ -126,14 +130,11 @@ static enum input_loss inspect_input(struct retained_input *l, const char *data_
         buf_printf(&l->where, "%s%s%lld of %s", l->gone > 0 ? ", " : "",
                    may_be_kept ? "up to " : "", (long long)gone, i.name);
     l->gone += gone;
-    if (i.read + i.read_elsewhere == 0 || (gone == 0 && !s->from_latest && !i.compacted))
+    if (i.read + i.read_elsewhere == 0 || (gone == 0 && !i.compacted))
         return LOSS_NONE;
     if (gone == 0)
-        buf_printf(&l->notes,
-                   s->from_latest ? " A rebuild begins at the end of %s (from = \"latest\").\n"
-                                  : " Compaction may have removed records of %s.\n",
-                   i.name);
-    return gone == 0 && !s->from_latest && s->changelog ? LOSS_VERSIONS : LOSS_RECORDS;
+        buf_printf(&l->notes, " Compaction may have removed records of %s.\n", i.name);
+    return gone == 0 && s->changelog ? LOSS_VERSIONS : LOSS_RECORDS;
 }
 
 void retained_input_inspect(struct retained_input *l, const char *data_dir, const struct plan *p,

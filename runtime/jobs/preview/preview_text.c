@@ -63,12 +63,30 @@ static void put_count(struct buf *out, int64_t n)
         buf_printf(out, "%s%c", i > 0 && (len - i) % 3 == 0 ? "," : "", digits[i]);
 }
 
+static bool is_read_again(const struct plan_node *n)
+{
+    return n->kind == NODE_SOURCE && !plan_is_command_source(n) && !n->source.from_latest;
+}
+
+// Returns whether some sources have from = "latest", and no source is read from the start.
+static bool starts_at_end(const struct plan *p)
+{
+    bool has_latest = false;
+
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        if (is_read_again(n))
+            return false;
+        has_latest = has_latest || (n->kind == NODE_SOURCE && n->source.from_latest);
+    }
+    return has_latest;
+}
+
 static void put_sources(struct buf *out, const struct plan *p)
 {
     const char *before = "";
 
     for (int i = 0; i < p->n_nodes; i++) {
-        if (p->nodes[i].kind != NODE_SOURCE || plan_is_command_source(&p->nodes[i]))
+        if (!is_read_again(&p->nodes[i]))
             continue;
         buf_printf(out, "%s%s", before, p->nodes[i].source.topic);
         before = ", ";
@@ -80,7 +98,7 @@ static void put_cost(struct buf *out, const struct preview *o)
     char text[32];
     int64_t ms = preview_rebuild_ms(o);
 
-    if (o->c.records < 0)
+    if (o->c.records < 0 || starts_at_end(o->plan))
         return;
     buf_printf(out, " A rebuild reads ");
     put_sources(out, o->plan);
@@ -118,9 +136,8 @@ static void put_what_to_do(struct buf *out, const struct preview *o)
             o->plan->job);
     } else if (o->start == VERSION_ANEW) {
         buf_printf(
-            out,
-            " Version %d reads its inputs from the start; the database of version %d is kept.\n",
-            version, o->versions.other);
+            out, " Version %d reads its inputs from the %s; the database of version %d is kept.\n",
+            version, starts_at_end(o->plan) ? "end" : "start", o->versions.other);
     } else if (preview_is_rebuild(o)) {
         buf_printf(out, " Set version = %d to rebuild it alongside version %d", version + 1,
                    version);

@@ -27,6 +27,28 @@ static enum fate fate_of(bool lacks, bool changed, bool carries)
     return changed ? FATE_PARTIAL : FATE_CAN_CARRY;
 }
 
+// Flags the parts that lack records of the sources with from = "latest", and names those sources.
+// Removes their losses from `losses`.
+static const bool *take_latest(struct input_gaps *s, const struct lineage *l,
+                               enum input_loss *losses)
+{
+    bool *lacking = arena_zalloc(l->arena, (size_t)l->n * sizeof *lacking);
+    struct buf names = BUF_EMPTY;
+
+    for (int i = 0; i < l->plan->n_nodes; i++) {
+        const struct plan_node *n = &l->plan->nodes[i];
+
+        if (losses[i] == LOSS_NONE || !n->source.from_latest)
+            continue;
+        buf_printf(&names, "%s%s", names.n > 0 ? ", " : "", n->source.topic);
+        lacking[i] = true;
+        losses[i] = LOSS_NONE;
+    }
+    lineage_spread(l, lacking);
+    s->latest = names.n > 0 ? arena_move_str(l->arena, &names) : NULL;
+    return lacking;
+}
+
 static int classify_parts(struct input_gaps *s, const struct files *f, const struct plan *p,
                           struct arena *a, struct err *e)
 {
@@ -40,14 +62,22 @@ static int classify_parts(struct input_gaps *s, const struct files *f, const str
         return rc;
     bool carries = f->built != NULL ? missing_state_is_migrated(f->built) : p->rebuild.carry;
     const bool *lacking = lineage_incomplete(&l, s->lacks.losses);
+    enum input_loss *deletions = arena_alloc(a, (size_t)p->n_nodes * sizeof *deletions);
+    memcpy(deletions, s->lacks.losses, (size_t)p->n_nodes * sizeof *deletions);
+    const bool *earlier = take_latest(s, &l, deletions);
+    const bool *deleted = lineage_incomplete(&l, deletions);
     s->parts = arena_alloc(a, (size_t)l.n * sizeof *s->parts);
     for (int k = 0; k < l.n; k++) {
         int i = (k + p->n_nodes) % l.n; // visits the tables before the operators
         enum fate fate = fate_of(lacking[i], l.changed[i], carries);
 
         if (fate != FATE_WHOLE && lineage_has_state(&l, i))
-            s->parts[s->n++] = (struct input_gaps_part){
-                lineage_name(&l, i), i >= p->n_nodes, fate, {.old_rows = -1, .missing = -1}};
+            s->parts[s->n++] = (struct input_gaps_part){lineage_name(&l, i),
+                                                        i >= p->n_nodes,
+                                                        fate,
+                                                        {.old_rows = -1, .missing = -1},
+                                                        .lacks_deleted = deleted[i],
+                                                        .lacks_earlier = earlier[i]};
     }
     return 0;
 }
@@ -158,22 +188,45 @@ void input_gaps_json(const struct input_gaps *s, struct buf *out)
     json_put_close(out, ']');
 }
 
+static void list_name(const struct input_gaps_part *x, struct buf *names)
+{
+    buf_append_str(names, names->n > 0 ? ", " : "");
+    append_name(x, names);
+}
+
+// Appends which parts lack records, for each cause.
+static void append_causes(const struct input_gaps *s, struct buf *out)
+{
+    struct buf deleted = BUF_EMPTY, earlier = BUF_EMPTY;
+
+    for (const struct input_gaps_part *x = s->parts; x < s->parts + s->n; x++) {
+        if (x->fate != FATE_CARRIED && x->lacks_deleted)
+            list_name(x, &deleted);
+        if (x->fate != FATE_CARRIED && x->lacks_earlier)
+            list_name(x, &earlier);
+    }
+    if (deleted.n > 0) {
+        buf_printf(out, "records that version %d has read were deleted, and are missing from ",
+                   s->from);
+        buf_append_cut(out, buf_bytes(&deleted), NAMES_BYTES_MAX);
+    }
+    if (earlier.n > 0) {
+        buf_printf(out,
+                   "%sfrom = \"latest\" starts a new version at the end of %s, so records that "
+                   "version %d has read are missing from ",
+                   deleted.n > 0 ? "; " : "", s->latest, s->from);
+        buf_append_cut(out, buf_bytes(&earlier), NAMES_BYTES_MAX);
+    }
+    buf_deinit(&deleted);
+    buf_deinit(&earlier);
+}
+
 static int refuse(const struct input_gaps *s, struct err *why)
 {
-    struct buf names = BUF_EMPTY, text = BUF_EMPTY;
+    struct buf text = BUF_EMPTY;
     int rc = 0;
 
-    for (int i = 0; i < s->n; i++) {
-        if (s->parts[i].fate == FATE_CARRIED)
-            continue;
-        buf_append_str(&names, names.n > 0 ? ", " : "");
-        append_name(&s->parts[i], &names);
-    }
-    if (names.n > 0) {
-        buf_printf(&text, "records that version %d has read were deleted, and are missing from ",
-                   s->from);
-        buf_append_cut(&text, buf_bytes(&names), NAMES_BYTES_MAX);
-    }
+    append_causes(s, &text);
     if (s->lacks.parked + s->lacks.failed > 0) {
         buf_append_str(&text, text.n > 0 ? "; " : "");
         append_records(s, &text);
@@ -183,7 +236,6 @@ static int refuse(const struct input_gaps *s, struct err *why)
                      has_fate(s, FATE_CAN_CARRY) || s->lacks.parked > 0
                          ? ". " CARRY_SETTING " migrates what is unchanged"
                          : "");
-    buf_deinit(&names);
     buf_deinit(&text);
     return rc;
 }
@@ -238,8 +290,7 @@ static void name_results(struct partial_results *r, const struct lineage *l, con
 
         if (!lacking[i] || !(x.table || lineage_has_state(l, i)))
             continue;
-        buf_append_str(names, names->n > 0 ? ", " : "");
-        append_name(&x, names);
+        list_name(&x, names);
         if (x.table)
             r->tables[r->n_tables++] = arena_strdup(l->arena, x.name);
     }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Finds the tables and state that a new job version cannot recompute, because input records have
-// been deleted, and tells which could be copied from the old version instead. Before the rebuild,
-// the answer is predicted from the inputs. Afterwards it is read from both databases.
+// been deleted or lie before from = "latest", and tells which could be copied from the old version
+// instead. Before the rebuild, the answer is predicted from the inputs. Afterwards it is read from
+// both databases.
 // It also names the results of any version that lack records of its topics or outboxes.
 #ifndef LEAT_JOBS_REBUILD_INPUT_GAPS_H
 #define LEAT_JOBS_REBUILD_INPUT_GAPS_H
@@ -22,6 +23,9 @@ struct input_gaps_part {
     bool table; // true: a table; false: the state of a stream operator
     enum fate fate;
     struct missing_rows rows;
+    // What a part that is not carried lacks: records that were deleted, and those that a source
+    // with from = "latest" does not read again.
+    bool lacks_deleted, lacks_earlier;
 };
 
 struct input_gaps {
@@ -29,6 +33,7 @@ struct input_gaps {
     int from;                      // the number of the job's old version
     struct input_gaps_part *parts; // the tables and state that cannot be recomputed
     int n;
+    const char *latest; // the sources with from = "latest" whose records are lacking, or NULL
     struct missing_state lacks;
 };
 

@@ -39,12 +39,34 @@ class IncompleteInput(unittest.TestCase):
         with self.server.connect() as c:
             c.delete_records("sales", 0, 4)
 
-    def plan(self, code, *args):
+    def plan(self, code, *args, status=0):
         return leat("plan", self.server.file("planned.lua", code), "--data", self.server.data,
-                    *args).out
+                    *args, code=status).out
 
     def note(self, job):
         return self.server.wait_job(job, lambda status: "incomplete" in status)["incomplete"]
+
+    def test_a_rebuild_from_latest_claims_no_deletion(self):
+        code = TOTALS % ("j", 'from = "latest"')
+        self.sell_and_delete()
+        self.run_jobs(j=code)
+        self.server.settled("j")
+        self.server.produce("sales", {"shop": "a", "n": 1})
+        self.server.wait_job("j", lambda job: job["records_in"] == 1)
+        code = code.replace("{}", "{ version = 2 }", 1)
+        plan = " ".join(self.plan(code, status=2).split())
+        self.assertIn('begins at the end of sales (from = "latest")', plan)
+        self.assertIn("reads shops from the start", plan)
+        self.server.file("j.lua", code)
+        held = leat("switch", "j", "--data", self.server.data, code=4)
+        for text in held.out + held.err, self.server.leat("status", code=None).out:
+            self.assertIn('from = "latest" starts a new version at the end of sales',
+                          " ".join(text.split()))
+            self.assertNotIn("deleted", plan + text)
+        self.server.file("j.lua", code.replace("= 2", "= 2, rebuild = { carry = true }"))
+        leat("switch", "j", "--data", self.server.data)
+        totals = self.server.leat("query", "j", "select total from totals", "--csv")
+        self.assertEqual(totals.out.split(), ["total", "1"])
 
     def test_a_version_with_carry(self):
         def switch(version, *tables):
