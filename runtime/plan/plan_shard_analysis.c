@@ -431,13 +431,53 @@ static bool touches(const struct analysis *a, int node, int table)
            plan_node_uses(n, table, TABLE_LOOKUP | TABLE_AS_OF);
 }
 
+// Returns a source that is no changelog and fills the table, if only `into` writes it; or NULL.
+static const struct plan_node *filling_source(const struct analysis *a, int table)
+{
+    const struct plan *p = a->plan;
+    const struct plan_node *found = NULL;
+
+    for (int i = 0; i < p->n_nodes && p->tables[table].aggregate < 0; i++) {
+        const struct plan_node *source = partitioned_source(a, i);
+
+        if (!plan_node_uses(&p->nodes[i], table, TABLE_WRITES))
+            continue;
+        if (p->nodes[i].kind != NODE_INTO)
+            return NULL;
+        if (found == NULL && source != NULL && !source->source.changelog)
+            found = source;
+    }
+    return found;
+}
+
+// Returns a node that looks up rows of the table for the records of another source, or NULL.
+static const struct plan_node *other_reader(const struct analysis *a, int table,
+                                            const struct plan_node *source)
+{
+    const struct plan *p = a->plan;
+
+    for (int i = 0; i < p->n_nodes; i++)
+        if (plan_node_uses(&p->nodes[i], table, TABLE_READS) && !a->reaches[source - p->nodes][i])
+            return &p->nodes[i];
+    return NULL;
+}
+
 static int reject_table(const struct analysis *a, int node, int table, struct err *e)
 {
     struct plan *p = a->plan;
     const struct plan_node *n = &p->nodes[node];
     const struct plan_source *s = &partitioned_source(a, node)->source;
+    const struct plan_node *filler = filling_source(a, table);
+    const struct plan_node *reader = filler != NULL ? other_reader(a, table, filler) : NULL;
     const char *split = "";
 
+    if (reader != NULL)
+        return plan_reject(p, filler->line, e,
+                           "in from: with shards, each shard would have only some rows of table "
+                           "%s, which %s on line %d looks up. To give every shard all rows, write "
+                           "from \"%s\" { changelog = true }, and use it only to fill tables",
+                           p->tables[table].name, plan_node_word(reader), reader->line,
+                           filler->source.topic);
     if (s->changelog)
         split = arena_printf(&p->arena,
                              " (changelog %s is split too, since it does more than fill tables "

@@ -66,6 +66,12 @@ REFUSED = [
     (ROWS + 'from "t" :into(rows)', 'declare that: job "j" { shards = "by key" }'),
     (ROWS + 'from "t" :map(function(v, ctx) return ctx.db.rows:get(v.k) end) :to "out"',
      "only the rows of table rows"),
+    (ROWS + 'from "r" :into(rows) from "t" :join(rows, { on = "other", as = "row" }) :to "out"',
+     'write from "r" { changelog = true }'),
+    (ROWS + 'from "t" :map(function(v, ctx) return ctx.db.rows:get(v.k) end) :to "out" '
+     'from "r" :where "n > 0" :into(rows)', 'write from "r" { changelog = true }'),
+    (ROWS + 'local t = from "t" t:into(rows) t:join(rows, { on = "k", as = "row" }) :to "out"',
+     'shards = "by key"'),
     (ROWS + 'from "t" { changelog = true } :into(rows) rows:changes() :to "out"',
      "changelog t is split too"),
     ('from "t" { key = "lower(k)" } :to "out"', "key must name the field"),
