@@ -147,13 +147,22 @@ static void refuse(struct forward *f, const char *code, const char *what, const 
 
 static void refuse_without_owner(struct forward *f)
 {
+    const struct http_server *s = f->call->server;
+    struct err why = {0};
+
     if (f->job == NULL) {
         refuse(f, "no-leader", "has no leader that responds",
                "try again, and see `leat nodes status`");
         return;
     }
+    if (s->peers.check_backend != NULL && s->peers.check_backend(s->config.app, &why) != 0) {
+        f->failure = why;
+        refuse(f, "no-owner", "has no owner while the Kafka cluster is unreachable",
+               "try again when it is back");
+        return;
+    }
     refuse(f, "no-owner", "has no owner that responds",
-           peer_port_is_local(f->call->server->peers.port) && !f->call->server->peers.has_leader
+           peer_port_is_local(s->peers.port) && !s->peers.has_leader
                ? "try again. If its owner is on another machine, start every process with the "
                  "same --secret FILE, since this one listens for peers only on loopback"
                : "try again, and see `leat status`");

@@ -27,6 +27,8 @@ struct http_peers {
     bool has_leader; // whether the processes are the nodes of a cluster
     // Fails if the cluster has this job, or any job for NULL, but cannot run it. It may be NULL.
     int (*check_job)(void *app, const char *job, struct err *e);
+    // Fails if the Kafka cluster that elects the owners cannot be reached. It may be NULL.
+    int (*check_backend)(void *app, struct err *e);
     // Returns whether this process may have missed changes of the credentials, or else of the
     // shard, because it has lost its lease. `job` and the function may be NULL. It must not block.
     bool (*is_outdated)(void *app, const char *job, int shard);

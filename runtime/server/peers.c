@@ -309,6 +309,16 @@ static int check_job(void *app, const char *job, struct err *e)
     return server_home(app)->cluster != NULL ? job_coverage_check_job(app, job, e) : 0;
 }
 
+static int check_backend(void *app, struct err *e)
+{
+    struct backend *backend = server_home(app);
+    struct backend_health health = {0};
+
+    if (backend->ops->health != NULL)
+        backend->ops->health(backend, &health);
+    return health.error[0] != 0 ? err_set(e, LEAT_ECONNECT, "%s", health.error) : 0;
+}
+
 static int load_certificate(struct server_config *c, struct tls_identity **out, struct err *e)
 {
     if (c->peer.tls == NULL)
@@ -385,6 +395,7 @@ int server_peers_open(struct server *s, struct err *e)
                                                  .locate = locate,
                                                  .has_leader = nodes->n_peers > 0,
                                                  .check_job = check_job,
+                                                 .check_backend = check_backend,
                                                  .is_outdated = is_outdated,
                                                  .access_version =
                                                      nodes->n_peers > 0 ? access_version : NULL});

@@ -10,7 +10,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.support.failover_case import FailoverCase
 from tests.support.failover_cluster import SHORT_SESSION, FailoverCluster
 from tests.support.hosting_cases import STRICT, StoppedJobs
-from tests.support.server import Server, main
+from tests.support.server import Server, main, until
 
 
 class Probes(StoppedJobs, FailoverCase):
@@ -47,6 +47,12 @@ class Probes(StoppedJobs, FailoverCase):
             self.await_probe(process, "/healthz/serving", 503, "cut-off")
             self.assertEqual(process.get("/readyz").status, 200)
             process.kill()
+
+    def test_a_request_without_an_owner_names_the_unreachable_cluster(self):
+        process = self.start_two(session_timeout=SHORT_SESSION)[0]
+        self.broker.kill()
+        until("the error names the cluster", lambda: "while the Kafka cluster is unreachable"
+              in process.get("/q/strict/any").body)
 
 
 if __name__ == "__main__":
