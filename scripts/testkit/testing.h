@@ -48,10 +48,14 @@ bool test_finds(lua_State *L, const char *word, const char *wanted, const char *
 // Keeps the plan until the test ends (trial.c).
 void test_keep_plan(struct testing *t, struct plan *p);
 int test_upgrade(lua_State *L); // trial_upgrade.c
-int test_switch(lua_State *L); // trial_switch.c
+int test_switch(lua_State *L);  // trial_switch.c
 int test_rollback(lua_State *L);
-// Describes parked records and view errors, with a line break before each (trial_hint.c).
+// Describes parked records, view errors and the first timer or window that waits for the watermark,
+// with a line break before each (trial_hint.c).
 const char *test_hint(struct testing *t);
+// Like test_fails, for an expectation that differs: adds that timer or window.
+_Noreturn void test_differs(lua_State *L, struct testing *t, const char *what,
+                            const char *difference);
 // Notes that the test has looked at the records that are parked now.
 void test_parked_checked(struct testing *t);
 // Describes the parked records that the test has not looked at.

@@ -248,8 +248,8 @@ static void check_result(lua_State *L, struct testing *t, struct value *got)
     buf_append_str(&text, ", got ");
     if (value_write_json(got, &text, NULL) != 0)
         buf_append_str(&text, "another result");
-    test_fails(L, t, arena_printf(&t->arena, "command %s", lua_tostring(L, 2)),
-               (const char *)arena_move(&t->arena, &text).p);
+    test_differs(L, t, arena_printf(&t->arena, "command %s", lua_tostring(L, 2)),
+                 (const char *)arena_move(&t->arena, &text).p);
 }
 
 int test_command(lua_State *L)

@@ -171,8 +171,8 @@ static int test_expect(lua_State *L)
     for (size_t i = 0; i < n; i++)
         list_add(t, &got, record_value(t, &records[i], topic));
     have = list_value(&got);
-    have = test_interleave(t, &want, &have, driver_topics(t->driver)->publishers,
-                           test_record_matches);
+    have =
+        test_interleave(t, &want, &have, driver_topics(t->driver)->publishers, test_record_matches);
     diff = test_diff(t, &want, &have, test_record_matches);
     if (diff != NULL)
         differs(L, t, arena_printf(&t->arena, "records of \"%s\"", topic), diff);
@@ -321,7 +321,7 @@ static int test_parked(lua_State *L)
     got = test_interleave(t, &want, &got, NULL, test_matches);
     diff = test_diff(t, &want, &got, test_matches);
     if (diff != NULL)
-        test_fails(L, t, "parked records", diff);
+        test_differs(L, t, "parked records", diff);
     return 0;
 }
 
@@ -336,7 +336,7 @@ static int test_skipped(lua_State *L)
     if (s->ops->number_get(s, "skipped", &got, &e) < 0)
         test_fails(L, t, "skipped records", e.text);
     if (got != want)
-        test_fails(
+        test_differs(
             L, t, "skipped records",
             arena_printf(&t->arena, "expected %lld, got %lld", (long long)want, (long long)got));
     return 0;
@@ -390,7 +390,7 @@ static int test_late(lua_State *L)
     got = test_interleave(t, &want, &got, NULL, test_matches);
     diff = test_diff(t, &want, &got, test_matches);
     if (diff != NULL)
-        test_fails(L, t, arena_printf(&t->arena, "late records of \"%s\"", name), diff);
+        test_differs(L, t, arena_printf(&t->arena, "late records of \"%s\"", name), diff);
     return 0;
 }
 
@@ -416,7 +416,7 @@ static int test_stopped(lua_State *L)
 
     test_note(L, t, &(struct act){.kind = ACT_OBSERVE});
     if (!t->stopped)
-        test_fails(L, t, "the job", "has not stopped");
+        test_differs(L, t, "the job", "has not stopped");
     if (!lua_isnoneornil(L, 2) && !test_finds(L, "t:stopped", luaL_checkstring(L, 2), t->why))
         test_fails(L, t, "the job has stopped for another reason", t->why);
     t->stopped = false;
@@ -424,10 +424,15 @@ static int test_stopped(lua_State *L)
 }
 
 const luaL_Reg test_expectations[] = {
-    {"expect", test_expect},   {"rows", test_rows},
-    {"query", test_query},     {"parked", test_parked},
-    {"skipped", test_skipped}, {"late", test_late},
-    {"stopped", test_stopped}, {"requests", test_requests},
-    {"written", test_written}, {"view_errors", test_view_errors},
+    {"expect", test_expect},
+    {"rows", test_rows},
+    {"query", test_query},
+    {"parked", test_parked},
+    {"skipped", test_skipped},
+    {"late", test_late},
+    {"stopped", test_stopped},
+    {"requests", test_requests},
+    {"written", test_written},
+    {"view_errors", test_view_errors},
     {NULL, NULL},
 };

@@ -67,6 +67,6 @@ int test_view_errors(lua_State *L)
 
     const char *diff = test_diff(t, &want, &got, test_matches);
     if (diff != NULL)
-        test_fails(L, t, "view errors", diff);
+        test_differs(L, t, "view errors", diff);
     return 0;
 }

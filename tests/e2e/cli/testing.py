@@ -64,6 +64,28 @@ class Project(unittest.TestCase):
         return leat("test", *args, cwd=self.root, code=code)
 
 
+class PendingTimers(Project):
+    def failure(self, operators, check, idle=""):
+        self.write("a.lua", f"""job "a" {{ edition = 4 }}
+            from "in" {{ {idle} }} :by "id" {operators} :to "out"
+            test("x", function(t) t:send("in", {{ id = "a" }}) t:advance "20s" {check} end)""")
+        done = self.run_tests("a.lua", code=1)
+        return " ".join((done.out + done.err).split())
+
+    def test_a_failed_expectation_names_what_waits_for_the_watermark(self):
+        timer = """:process { on = function(v, ctx) ctx:timer("x", ctx.time + 15000) end,
+                              timer = function() return { id = 1 } end }"""
+        window = ':window { size = "10s" } :aggregate { n = count() } :final()'
+        expect = 't:expect("out", { {}, {} })'
+        for check in expect, "t:parked { {} }", "t:skipped(1)":
+            self.assertRegex(self.failure(timer, check),
+                             r'a timer on line 2 is due at \S+:15.000Z.* `idle` of "in", 30s')
+        self.assertRegex(self.failure(window, expect, "idle = false"), "a window .*`idle = false`")
+        self.assertNotIn("pending", self.failure(timer, expect, 'idle = "1s"'))
+        totals = ':aggregate({ n = count() }, { ttl = "1h" })'
+        self.assertNotIn("pending", self.failure(totals, expect))
+
+
 class Files(Project):
     def test_a_file_of_tests_finds_its_job(self):
         out = self.run_tests("tests/prices_test.lua").out
