@@ -74,7 +74,7 @@ struct err {
     int code;
     int tag;                 // an enum err_tag (err_tag.h), for callers that need more than `code`
     int position;            // a line or a column, if the tag has one
-    char text[ERR_TEXT_MAX]; // "context: context: cause", cut at the end if longer
+    char text[ERR_TEXT_MAX]; // "context: context: cause"; err_format shortens a longer one
 };
 
 // The short text of a code; "ok" for 0.

@@ -2,7 +2,7 @@
 #include "runtime/base/err_tag.h"
 
 #include <stdarg.h>
-#include <stdio.h>
+#include <stddef.h>
 
 LEAT_PRINTF(5, 0)
 static int set(struct err *e, int code, enum err_tag tag, int position, const char *fmt, va_list ap)
@@ -12,7 +12,7 @@ static int set(struct err *e, int code, enum err_tag tag, int position, const ch
     e->code = code;
     e->tag = (int)tag;
     e->position = position;
-    vsnprintf(e->text, sizeof e->text, fmt, ap);
+    err_format(e, fmt, ap);
     return code;
 }
 

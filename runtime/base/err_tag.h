@@ -5,6 +5,8 @@
 #ifndef LEAT_BASE_ERR_TAG_H
 #define LEAT_BASE_ERR_TAG_H
 
+#include <stdarg.h>
+
 #include "runtime/base/err.h"
 
 enum err_tag {
@@ -26,8 +28,12 @@ enum err_tag {
     ERR_TAG_NOT_UNIQUE,      // a row violates `unique`; the message ends with SQLite's
     ERR_TAG_TOPIC_NOT_READ,  // a position names a topic that the job does not read
     ERR_TAG_UNREPLICATED,    // a writer must pause: too many of its commits are unconfirmed
+    ERR_TAG_CHANGE_REFUSED,  // a change to a job cannot be applied; the message names the job file
 };
 
+// Writes the text of `e`, whose code is set. A text that is too long loses its middle, so that its
+// advice remains. That of a record's error, or one of 4 KiB or more, is cut at the end.
+void err_format(struct err *e, const char *fmt, va_list ap) LEAT_PRINTF(2, 0);
 // Sets `e` like err_set, with a tag. Returns `code`.
 int err_set_tagged(struct err *e, int code, enum err_tag tag, const char *fmt, ...)
     LEAT_PRINTF(4, 5);

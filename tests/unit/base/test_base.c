@@ -43,6 +43,24 @@ static void errors_wrap(void **state)
     assert_int_equal(err_wrap(NULL, LEAT_EIO, "x"), LEAT_EIO);
 }
 
+static void a_long_error_keeps_its_place_and_its_advice(void **state)
+{
+    struct err e = {0};
+    char quoted[901] = "";
+
+    (void)state;
+    for (size_t i = 0; i + 3 < sizeof quoted; i += 3)
+        memcpy(quoted + i, "€", 3);
+    err_set_tagged(&e, LEAT_ELOAD, ERR_TAG_LINE, "unknown %s. Remove it", quoted);
+    err_wrap(&e, LEAT_ELOAD, "jobs/a.lua:3");
+    assert_int_equal(e.tag, ERR_TAG_LINE);
+    assert_ptr_equal(strstr(e.text, "jobs/a.lua:3: unknown €"), e.text);
+    assert_non_null(strstr(e.text, "€ … €"));
+    assert_string_equal(strrchr(e.text, '.'), ". Remove it");
+    err_set(&e, LEAT_ELUA, "%s. Remove it", quoted);
+    assert_memory_equal(e.text, quoted, ERR_TEXT_MAX - 1);
+}
+
 static void a_tag_lasts_as_long_as_its_cause(void **state)
 {
     struct err e, other;
@@ -341,6 +359,7 @@ int suite_base(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_bytes_of_every_short_length),
         cmocka_unit_test(errors_wrap),
+        cmocka_unit_test(a_long_error_keeps_its_place_and_its_advice),
         cmocka_unit_test(a_tag_lasts_as_long_as_its_cause),
         cmocka_unit_test(errno_is_translated),
         cmocka_unit_test(texts_are_cut),
