@@ -5,6 +5,7 @@
 A case is a good tree plus a few files; it names what the output must say. SPDX lines are added.
 """
 
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -66,7 +67,49 @@ LOG, WIRE, TEST = "runtime/log/a.c", "runtime/wire/a.c", "tests/a.c"
 HEADER = "runtime/log/log.h"
 MORE = function(9) * 20  # so that one long function does not make the p90
 
+# `leat drop` has --yes from a macro, and only its verb `all` takes --force.
+COMMANDS = {"runtime/cli/a.c": """\
+#define YES {"--yes", 0, NULL, "do not ask"}
+const struct option common_options[1] = {
+    {"--json", 0, NULL, "print JSON"},
+};
+static const struct verb verbs[] = {
+    {"one", NULL},
+    {"all", NULL, .options = "--force"},
+};
+const struct command command_drop = {
+    .name = "drop",
+    .options = {YES, {"--force", 0, NULL, "even so"}},
+    .verbs = verbs,
+};
+const struct command command_run = {
+    .name = "run",
+    .options = {{"--from-now", 0, NULL, "keep rows"}},
+};
+"""}
+
+
+def message(literals, path=LOG):
+    return COMMANDS | {path: f"int n = f({literals});\n"}
+
+
 CASES = {
+    "a message names options that exist":
+        (message('"`leat drop all %s --yes --force --json` or --from-now"'), None),
+    "a message names an option that no command has":
+        (message('"use --from-then"'), "a.c:2: names --from-then, which no command has"),
+    "an option that exists, in two literals": (message('"use --from" // now\n "-now"'), None),
+    "an option that does not exist, in two literals":
+        (message('"use --from-now"\n "adays"'), "a.c:2: names --from-nowadays"),
+    "a message names a command that does not exist":
+        (message('"run `leat "\n "repair %s`"'), "names `leat repair`, which is no command"),
+    "a message gives a command the option of another":
+        (message('"`leat drop %s "\n "--from-now`"'), "names `leat drop` with --from-now"),
+    "a message gives a verb the option of another":
+        (message('"`leat drop one --force`"'), "names `leat drop one` with --force"),
+    "an option after a quoted command": (message('"`leat drop`, or --from-now"'), None),
+    "comments and tests may name any option":
+        (message('/* "--no" */ 1') | message('"--no"', TEST), None),
     "an operator searches text":
         ({"operators/a.c": 'char *p = strstr(code, "emit");\n'}, "searches text with strstr"),
     "the log may search text": ({LOG: 'char *p = strstr(name, ".log");\n'}, None),
@@ -275,7 +318,7 @@ class Rules(unittest.TestCase):
 
     def test_a_cycle_in_the_layer_table(self):
         with tempfile.TemporaryDirectory() as folder:
-            tidy = Path(folder, "tidy")
+            tidy = Path(shutil.copy(TIDY.with_name("tidy_options.py"), folder)).with_name("tidy")
             tidy.write_text(TIDY.read_text().replace(
                 '"runtime/wire": [],', '"runtime/wire": ["runtime/client/tcp.h"],'))
             code, out, _ = run(good_tree(), tidy=tidy)
