@@ -44,6 +44,7 @@
 #include "projections/upgrade/file_provenance.h"
 #include "projections/views/view_maintenance.h"
 #include "runtime/base/sql_text.h"
+#include "runtime/base/err_tag.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/random.h"
@@ -351,12 +352,12 @@ static int find_tables(struct jobfile *jf, const struct origin *from, struct err
     return 0;
 }
 
-// The path comes last, so that the reason is what remains of a line that has to be cut.
+// The path comes last, so that the reason is what remains of a line that a display has to cut.
 static int name_file(const char *path, int rc, struct err *e)
 {
     struct err reason;
 
-    if (e == NULL)
+    if (e == NULL || e->tag == ERR_TAG_CHANGE_REFUSED) // that names the job file instead
         return rc;
     reason = *e;
     return err_set(e, rc, "%s (in %s)", reason.text, path);
@@ -536,6 +537,7 @@ int jobfile_reopen(struct store **s, const struct plan *p, const struct jobfile_
     struct jobfile *was = jobfile_of(*s);
     struct jobfile_options in_memory = {.from_now = o->from_now,
                                         .drop = o->drop,
+                                        .is_test = o->is_test,
                                         .upgraded = o->upgraded,
                                         .upgraded_arg = o->upgraded_arg};
     struct origin from = {.like = p == was->plan ? was->like : NULL};

@@ -19,6 +19,8 @@ struct jobfile_options {
     bool throwaway;   // a rebuild: not synced, thrown away after a crash
     bool from_now;    // accept a changed plan: what is there keeps the old meaning
     bool drop;        // accept that operators and tables are gone, and what they keep with them
+    bool is_test;     // a refusal advises the options of t:upgrade
+    int free_version; // the version number that a refusal advises; 0: the one after the plan's
     size_t cache_bytes; // the size of the page cache; 0: the default
     const char *previous; // an earlier version's file, whose rows guide the page size; may be NULL
     const char *vanished_fields; // the new value of JOBFILE_VANISHED; NULL: it stays as it is
@@ -53,7 +55,7 @@ int jobfile_compare(const struct plan *p, const char *path, struct arena *a,
                     struct jobfile_comparison *out, struct err *e) LEAT_CHECKED;
 // Opens the committed contents of the in-memory store *s again, for a plan that may have changed.
 // The new store replaces *s, which is closed; after a failure *s is as it was. Of the options only
-// `from_now`, `drop` and `upgraded` count.
+// `from_now`, `drop`, `is_test` and `upgraded` count.
 int jobfile_reopen(struct store **s, const struct plan *p, const struct jobfile_options *o,
                    struct err *e) LEAT_CHECKED;
 // Another store in memory that holds what is committed in `of`, for the same plan: much cheaper

@@ -125,24 +125,17 @@ static int try_table(struct db *file, struct db *scratch, const struct jobtable 
     return rc;
 }
 
-static void require_rebuild(struct differences *d, const char *table,
-                            const struct sketch_table *was, const struct sketch_table *is,
-                            struct arena *a)
+static void require_rebuild(struct differences *d, const char *table)
 {
     for (int i = 0; i < d->n; i++) {
         struct difference *x = &d->items[i];
-        bool adds = false;
-        for (int k = 0; k < is->n_columns; k++)
-            adds = adds ||
-                   (sketch_find_column(was, is->columns[k].name) == NULL &&
-                    has_check(is->columns[k].line) &&
-                    bytes_starts(bytes_str(x->text),
-                                 bytes_str(arena_printf(a, "column %s ", is->columns[k].name))));
-        if (strcmp(x->what, "table") != 0 || strcmp(x->name, table) != 0 || x->sign != '+' || !adds)
+
+        if (x->new_column == NULL || strcmp(x->name, table) != 0 || !has_check(x->new_column->line))
             continue;
         x->class = d->class = UPGRADE_REBUILD;
         x->from_now = d->from_now = false;
         x->why = "existing rows fail its check";
+        x->remedy = "Give it a default that passes";
     }
 }
 
@@ -165,7 +158,7 @@ int trial_new_columns(const struct column_trial *t, struct differences *d, struc
             if (strcmp(ddl.tables[k].name, now->name) == 0)
                 rc = try_table(t->file, scratch, &ddl.tables[k], then, e);
         if (rc == LEAT_ECONSTRAINT) {
-            require_rebuild(d, now->name, then, now, a);
+            require_rebuild(d, now->name);
             rc = 0;
         }
     }

@@ -249,7 +249,7 @@ int jobfile_may_open(const struct plan *p, const struct jobfile_options *o, stru
     arena_init(&a);
     rc = jobfile_compare(p, o->path, &a, &c, e);
     if (rc == 0)
-        rc = err_wrap(e, upgrade_allowed(p, &c.differences, o, e), "%s", o->path);
+        rc = upgrade_allowed(p, &c.differences, o, e);
     else if (rc == LEAT_ENOTFOUND)
         rc = 0;
     arena_deinit(&a);

@@ -39,8 +39,9 @@ static int line_of(const struct value *config)
 
 // --- columns and constraints ---
 
-static void table_differs(struct finding *f, const struct sketch_table *t, char sign,
-                          const char *text, const char *why)
+// Adds a difference in a part of a table, and returns it. A reason makes it a rebuild.
+static struct difference *table_differs(struct finding *f, const struct sketch_table *t, char sign,
+                                        const char *text, const char *why)
 {
     enum upgrade_class class = why == NULL ? UPGRADE_IN_PLACE : UPGRADE_REBUILD;
 
@@ -50,8 +51,13 @@ static void table_differs(struct finding *f, const struct sketch_table *t, char 
                                         .name = t->name,
                                         .text = text,
                                         .why = why != NULL ? why : "",
-                                        .line = line_of(&t->config)});
+                                        .line = line_of(&t->config),
+                                        .scope = SCOPE_PART});
+    return &f->out->items[f->out->n - 1];
 }
+
+static const char no_default[] = "no default";
+static const char not_last[] = "it comes before existing columns: add it after them";
 
 // What keeps SQLite from adding the column to a table that has rows, or its rows from meaning
 // something there; NULL: nothing.
@@ -81,7 +87,7 @@ static const char *not_addable(struct bytes line, struct arena *a)
         return "its default is not a constant";
     if (references && fallback && !null)
         return "a reference with a default cannot be added to existing rows";
-    return not_null && (!fallback || null) ? "no default" : NULL;
+    return not_null && (!fallback || null) ? no_default : NULL;
 }
 
 static const char *column_text(struct finding *f, const struct sketch_column *c)
@@ -121,6 +127,21 @@ static void compare_column(struct finding *f, const struct sketch_table *t,
         table_differs(f, t, '~', column_text(f, is), "its constraints have changed");
 }
 
+static void column_is_new(struct finding *f, const struct sketch_table *t,
+                          const struct sketch_column *c, const char *why)
+{
+    struct difference *d = table_differs(f, t, '+', column_text(f, c), why);
+
+    d->new_column = why == NULL ? c : NULL;
+    if (why == no_default) {
+        d->short_why = "existing rows would have no value for it";
+        d->remedy = "Give it a default";
+    } else if (why == not_last) {
+        d->short_why = "it comes before existing columns";
+        d->remedy = "Move it after them";
+    }
+}
+
 static void compare_columns(struct finding *f, const struct sketch_table *was,
                             const struct sketch_table *is)
 {
@@ -137,9 +158,8 @@ static void compare_columns(struct finding *f, const struct sketch_table *was,
         why = not_addable(c->line, f->arena);
         if (why == NULL && seen < was->n_columns &&
             !new_results_may_insert(f->was, f->is, is, c->name, f->arena))
-            why = "it comes before existing columns: add it after them";
-        table_differs(f, is, '+', column_text(f, c), why);
-        f->out->items[f->out->n - 1].new_column = why == NULL ? c : NULL;
+            why = not_last;
+        column_is_new(f, is, c, why);
     }
     for (int i = 0; i < was->n_columns; i++)
         if (sketch_find_column(is, was->columns[i].name) == NULL)
@@ -222,9 +242,13 @@ static void indexes_only_in(struct finding *f, const struct sketch_table *t, cha
     struct bytes none;
 
     value_iter_init(&it, list, f->arena);
-    while (value_iter_next(&it, &none, &v, NULL) == 1)
-        if (v.type == VALUE_TEXT && !list_has(other, &v, f->arena))
-            table_differs(f, t, sign, arena_printf(f->arena, "index %.*s", BYTES_FMT(v.s)), NULL);
+    while (value_iter_next(&it, &none, &v, NULL) == 1) {
+        if (v.type != VALUE_TEXT || list_has(other, &v, f->arena))
+            continue;
+        const char *text = arena_printf(f->arena, TEXT_INDEX "%.*s", BYTES_FMT(v.s));
+
+        table_differs(f, t, sign, text, NULL)->scope = SCOPE_INDEX;
+    }
 }
 
 // Returns whether a table's new retention may keep what the old one has deleted, as it also does
@@ -260,16 +284,23 @@ static void compare_history(struct finding *f, const struct sketch_table *was,
 
     if (old == new || (old != NULL && new != NULL && strcmp(old, new) == 0))
         return;
-    if (old == NULL)
-        d = (struct difference){UPGRADE_REBUILD,      true,   '+', d.what, d.name, "is new",
-                                "it would begin now", d.line, NULL, false, false};
-    else if (new == NULL)
-        d = (struct difference){
-            UPGRADE_REMOVED, false, '-', d.what, d.name, "is gone", "its versions are deleted",
-            d.line,          NULL,  false, false};
-    else
-        d.class = UPGRADE_IN_PLACE, d.sign = '~', compare_retention(&d, old, new),
+    if (old == NULL) {
+        d.class = UPGRADE_REBUILD;
+        d.from_now = true;
+        d.sign = '+';
+        d.text = "is new";
+        d.why = "it would begin now";
+    } else if (new == NULL) {
+        d.class = UPGRADE_REMOVED;
+        d.sign = '-';
+        d.text = "is gone";
+        d.why = "its versions are deleted";
+    } else {
+        d.class = UPGRADE_IN_PLACE;
+        d.sign = '~';
         d.text = arena_printf(f->arena, "%s → %s", old, new);
+        compare_retention(&d, old, new);
+    }
     finding_add(f, &d);
 }
 
@@ -292,8 +323,8 @@ static void compare_options(struct finding *f, const struct sketch_table *was,
     text = settings_text(a, declaration_table.settings, &was->config, &is->config, SETTINGS_TIMING);
     if (text[0] == 0)
         return;
-    table_differs(f, is, '~', text, NULL);
-    compare_retention(&f->out->items[f->out->n - 1], json_get_text(&was->config, "ttl", NULL, a),
+    compare_retention(table_differs(f, is, '~', text, NULL),
+                      json_get_text(&was->config, "ttl", NULL, a),
                       json_get_text(&is->config, "ttl", NULL, a));
 }
 

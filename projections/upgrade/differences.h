@@ -31,6 +31,15 @@ enum upgrade_class { // ordered from the most harmless to the most costly
 // The reasons of changes in place that leave all results as they are. _leat_upgrades has them.
 #define WHY_UNUSED "nothing has been read yet"
 #define WHY_COMMANDS "earlier events are kept as they are"
+// The start of the text of SCOPE_INDEX. _leat_upgrades stores no scope, so it must not change.
+#define TEXT_INDEX "index "
+
+// What a difference adds, removes or changes.
+enum difference_scope {
+    SCOPE_WHOLE, // the operator, table or other thing that it names
+    SCOPE_PART,  // a column, a constraint or a setting of a table
+    SCOPE_INDEX, // an index of a table or a materialized view
+};
 
 struct difference {
     enum upgrade_class class;
@@ -44,6 +53,12 @@ struct difference {
     const struct sketch_column *new_column; // set for a column that can be added in place
     bool lacks_expired; // the retention is longer, and what has already expired stays missing
     bool is_warning;    // under RULE_CHANGE_CHECKS it would have a higher class
+    enum difference_scope scope;
+    // The words of a refusal (change_refusal.h). Each may be NULL.
+    const char *subject;    // the author's name for an operator, in place of `what` and `name`
+    const char *short_text; // `text` with only the first setting that differs
+    const char *short_why;  // `why` without advice
+    const char *remedy;     // an edit that avoids the rebuild: "Give it a default"
 };
 
 struct differences {

@@ -72,17 +72,23 @@ static void node_differs(struct finding *f, const struct sketch_node *n, struct 
 {
     d.what = "operator";
     d.name = n->id;
+    d.subject = arena_printf(f->arena, "`%s`", n->kind);
     if (d.sign != '-')
         d.line = n->line;
+    else if (n->line > 0)
+        d.subject = arena_printf(f->arena, "%s (formerly on line %d)", d.subject, n->line);
     finding_add(f, &d);
 }
 
-static void feeds_keeper(struct difference *d, struct finding *f, const struct sketch_node *keeper)
+void finding_feeds_keeper(struct finding *f, struct difference *d, const struct sketch_node *keeper)
 {
+    const struct sketch_node *now = &f->is->nodes[sketch_find_node(f->is, keeper->id)];
+
     d->class = UPGRADE_REBUILD;
     d->from_now = true;
     d->why =
-        arena_printf(f->arena, "it feeds %s, whose state comes from the old logic", keeper->id);
+        arena_printf(f->arena, "it feeds `%s` on line %d, whose state comes from the old logic",
+                     now->kind, now->line);
 }
 
 // --- new ---
@@ -131,7 +137,7 @@ static void new_node(struct finding *f, int i)
     } else if (of_view != NULL)
         d.text = of_view;
     else if (keeper != NULL)
-        feeds_keeper(&d, f, keeper);
+        finding_feeds_keeper(f, &d, keeper);
     else if (n->stateful) {
         d.class = UPGRADE_REBUILD;
         d.from_now = !is_kind(n, "entity"); // the topic may have events of it
@@ -164,8 +170,7 @@ static void changed_keeper(struct finding *f, struct difference *d, const struct
 
     d->class = UPGRADE_REBUILD;
     d->from_now = was->shape == is->shape;
-    d->why = d->from_now ? "its state comes from the old logic"
-                         : "its state has the old layout";
+    d->why = d->from_now ? "its state comes from the old logic" : "its state has the old layout";
     if (is_kind(is, "entity"))
         d->from_now = false; // states from two definitions would decide differently
     if (!process)
@@ -175,6 +180,7 @@ static void changed_keeper(struct finding *f, struct difference *d, const struct
         d->why = was->shape == is->shape ? "the state is kept" : "upgrade converts the old states";
     } else {
         d->from_now = false;
+        d->remedy = "Give it an `upgrade` function";
         d->why = "the initial state has a different shape, and there is no upgrade for old states";
     }
 }
@@ -186,15 +192,18 @@ static void gains_results(struct finding *f, struct difference *d, int i)
     if (found.is_new == NULL)
         return;
     d->from_now = found.refusal == NULL;
-    d->why = !d->from_now ? found.refusal
-                          : arena_printf(f->arena,
-                                         "%s--from-now keeps its results, and counts only records "
-                                         "from now on for %s; a new version recomputes all "
-                                         "results, even with carry",
-                                         found.has_other_changes
-                                             ? "its state comes from the old logic; "
-                                             : "",
-                                         found.names);
+    if (d->from_now)
+        d->short_why = found.has_other_changes ? "its state comes from the old logic"
+                                               : "a new result would lack the earlier records";
+    d->why =
+        !d->from_now
+            ? found.refusal
+            : arena_printf(f->arena,
+                           "%s--from-now keeps its results, and counts only records "
+                           "from now on for %s; a new version recomputes all "
+                           "results, even with carry",
+                           found.has_other_changes ? "its state comes from the old logic; " : "",
+                           found.names);
 }
 
 // Tests whether a duration for which the operator keeps something has grown. -1 means forever.
@@ -218,11 +227,14 @@ static void changed_node(struct finding *f, const struct sketch_node *was, int i
     d.text = settings_text(f->arena, is->settings, &was->config, &is->config, SETTINGS_MEANING);
     if (d.text[0] == 0)
         d.text = "its logic has changed";
+    else
+        d.short_text =
+            settings_text(f->arena, is->settings, &was->config, &is->config, SETTINGS_FIRST);
     if (is->stateful || was->stateful)
         changed_keeper(f, &d, was, is);
     gains_results(f, &d, i);
     if (keeper != NULL && d.class != UPGRADE_REBUILD)
-        feeds_keeper(&d, f, keeper);
+        finding_feeds_keeper(f, &d, keeper);
     if (is_kind(is, "command")) {
         d.class = UPGRADE_IN_PLACE;
         d.text = "its commands have changed";
@@ -266,8 +278,9 @@ static void begins_to_remember(struct finding *f, const struct sketch_node *was,
                      .text = counts ? "each changelog row counts once, with its current value"
                                     : "changelog rows that no longer arrive here are retracted",
                      .why = counts ? "earlier counts are kept: a new version recounts them"
-                            : is_kind(is, "http") ? "remove earlier stale rows at the receiver"
-                                   : "earlier rows are kept: a new version corrects them"});
+                            : is_kind(is, "http")
+                                ? "remove earlier stale rows at the receiver"
+                                : "earlier rows are kept: a new version corrects them"});
 }
 
 // A lost name is a rebuild even without state, because a comparison with it would never match.
@@ -316,6 +329,7 @@ static void changed_place(struct finding *f, int old, int i)
     struct difference d = {.class = UPGRADE_REBUILD,
                            .sign = '~',
                            .text = "is now at another place",
+                           .short_text = "it is now at another place",
                            .why = "its buffered records would be emitted there"};
 
     node_differs(f, is, difference_checked(d, f->is->edition));
@@ -356,7 +370,7 @@ static void gone_node(struct finding *f, int i)
         node_differs(f, n, waiting);
     }
     if (keeper != NULL)
-        feeds_keeper(&d, f, keeper);
+        finding_feeds_keeper(f, &d, keeper);
     else if (n->shape != 0) {
         d.class = UPGRADE_REMOVED;
         d.why = "its state is deleted";

@@ -24,10 +24,14 @@ void find_materialized_views(struct finding *f);
 
 // differences_nodes.c
 void find_nodes(struct finding *f);
+// Makes `d` a rebuild, because it alters the input of `keeper`, which both plans have.
+void finding_feeds_keeper(struct finding *f, struct difference *d,
+                          const struct sketch_node *keeper);
 
 // differences_text.c: what differs between two settings objects, in a line; "" when nothing does.
 enum settings {
     SETTINGS_MEANING,
+    SETTINGS_FIRST, // like SETTINGS_MEANING, but shows only the first difference
     SETTINGS_TEXTS, // like SETTINGS_MEANING, but all functions count as equal
     SETTINGS_TIMING
 };

@@ -22,6 +22,8 @@ struct wording {
     struct buf out;
     int n;      // differences so far
     bool texts; // functions count as equal
+    int shown_max;
+    bool in_aggregates; // the list at hand has aggregate functions: [name, function, arguments...]
 };
 
 static bool in_list(const char *const *list, struct bytes name)
@@ -69,6 +71,42 @@ static bool is_fn(const struct value *v, struct arena *a)
 
 // --- values ---
 
+// Tests whether a value is a table of the stored plan's own layout, which the author has not seen.
+static bool is_structure(const struct value *v, struct arena *a)
+{
+    struct value_iter it;
+    struct value item;
+    struct bytes none;
+
+    if (!value_is_array(v))
+        return value_is_object(v) && !is_fn(v, a);
+    value_iter_init(&it, v, a);
+    while (value_iter_next(&it, &none, &item, NULL) == 1)
+        if (value_is_array(&item) || value_is_object(&item))
+            return true;
+    return false;
+}
+
+static void show_value(struct wording *w, const char *label, const struct value *v);
+
+// Shows the first elements of a list, as in Lua.
+static void show_list(struct wording *w, const char *label, const struct value *list)
+{
+    struct value_iter it;
+    struct value item;
+    struct bytes none;
+
+    buf_append_byte(&w->out, '{');
+    value_iter_init(&it, list, w->arena);
+    for (int i = 0; i < SHOWN_MAX && value_iter_next(&it, &none, &item, NULL) == 1; i++) {
+        buf_append_str(&w->out, i > 0 ? ", " : " ");
+        show_value(w, label, &item);
+    }
+    if (value_count(list) > SHOWN_MAX)
+        buf_printf(&w->out, " and %zu more", value_count(list) - SHOWN_MAX);
+    buf_append_str(&w->out, value_count(list) > 0 ? " }" : "}");
+}
+
 static void show_value(struct wording *w, const char *label, const struct value *v)
 {
     size_t n = strlen(label);
@@ -79,6 +117,10 @@ static void show_value(struct wording *w, const char *label, const struct value 
         buf_append_str(&w->out, "none");
     } else if (is_fn(v, w->arena)) {
         buf_printf(&w->out, "the function at line %" PRId64, json_get_int(v, "function", 0, NULL));
+    } else if (is_structure(v, w->arena)) {
+        buf_append_str(&w->out, "a table");
+    } else if (value_is_array(v)) {
+        show_list(w, label, v);
     } else if (v->type == VALUE_INT && n > 3 && strcmp(label + n - 3, "_ms") == 0 && v->i >= 0) {
         duration_format(v->i, text);
         buf_append_str(&w->out, text);
@@ -90,6 +132,34 @@ static void show_value(struct wording *w, const char *label, const struct value 
         buf_append_cut(&w->out, buf_bytes(&json), VALUE_BYTES_MAX);
     }
     buf_deinit(&json);
+}
+
+// Returns the name of the function of an aggregate's result; empty if there is no result.
+static struct bytes result_function(const struct value *result, struct arena *a)
+{
+    struct value name;
+
+    return value_is_array(result) && value_element(result, 2, a, &name, NULL) == 0 &&
+                   name.type == VALUE_TEXT
+               ? name.s
+               : BYTES_LIT("");
+}
+
+// Shows an aggregate's result by its function and expression: sum "amount".
+static void show_result(struct wording *w, const struct value *result)
+{
+    struct bytes function = result_function(result, w->arena);
+    struct value expression;
+
+    if (function.n == 0) {
+        buf_append_str(&w->out, "none");
+    } else if (value_element(result, 3, w->arena, &expression, NULL) == 0 &&
+               expression.type == VALUE_TEXT) {
+        buf_printf(&w->out, "%.*s ", BYTES_FMT(function));
+        show_value(w, "", &expression);
+    } else {
+        buf_printf(&w->out, "%.*s()", BYTES_FMT(function));
+    }
 }
 
 // Replaces the common start of two strings with an ellipsis, if it would hide their difference.
@@ -109,19 +179,32 @@ static void skip_common_start(struct bytes *was, struct bytes *is, struct arena 
     *is = bytes_str(arena_printf(a, "…%.*s", (int)(is->n - n), (const char *)is->p + n));
 }
 
-static void show(struct wording *w, const char *label, const struct value *was,
-                 const struct value *is)
+// Counts a difference. Appends its label and returns true, unless enough have been shown.
+static bool begin_difference(struct wording *w, const char *label)
 {
     size_t n = strlen(label);
 
-    if (w->n++ >= SHOWN_MAX)
-        return;
+    if (w->n++ >= w->shown_max)
+        return false;
     if (n > 3 && strcmp(label + n - 3, "_ms") == 0)
         n -= 3;
     buf_printf(&w->out, "%s%.*s%s", w->n > 1 ? "; " : "", (int)n, label, n > 0 ? " " : "");
+    return true;
+}
+
+static void show(struct wording *w, const char *label, const struct value *was,
+                 const struct value *is)
+{
+    if (!begin_difference(w, label))
+        return;
+    if ((value_is_nil(was) && is_structure(is, w->arena)) ||
+        (value_is_nil(is) && is_structure(was, w->arena))) {
+        buf_append_str(&w->out, value_is_nil(was) ? "added" : "removed");
+        return;
+    }
     if (is_fn(was, w->arena) && is_fn(is, w->arena)) {
-        buf_append_str(&w->out, "the code of ");
-        show_value(w, label, is);
+        buf_printf(&w->out, "function at line %" PRId64 " has changed",
+                   json_get_int(is, "function", 0, NULL));
         return;
     }
     struct value old = *was, new = *is;
@@ -203,7 +286,18 @@ static void compare_element(struct wording *w, const char *label, struct bytes n
         old = rest_of(was, w->arena);
         new = rest_of(is, w->arena);
     }
-    compare(w, label, &old, &new);
+    if (!w->in_aggregates ||
+        bytes_eq(result_function(was, w->arena), result_function(is, w->arena))) {
+        bool in_aggregates = w->in_aggregates;
+
+        w->in_aggregates = false;
+        compare(w, label, &old, &new);
+        w->in_aggregates = in_aggregates;
+    } else if (begin_difference(w, label)) {
+        show_result(w, was);
+        buf_append_str(&w->out, " → ");
+        show_result(w, is);
+    }
 }
 
 static void compare_lists(struct wording *w, const char *label, const struct value *was,
@@ -231,9 +325,11 @@ static void compare_lists(struct wording *w, const char *label, const struct val
 static void compare_member(struct wording *w, const char *label, struct bytes name,
                            const struct value *was, const struct value *is)
 {
+    w->in_aggregates = w->depth == 0 && bytes_eq_str(name, "aggregates");
     w->depth++;
     compare(w, is_silent(name) ? label : deeper(w, label, name, false), was, is);
     w->depth--;
+    w->in_aggregates = false;
 }
 
 static void compare_objects(struct wording *w, const char *label, const struct value *was,
@@ -311,15 +407,18 @@ static void compare_timing(struct wording *w, const struct value *was, const str
 const char *settings_text(struct arena *a, const struct setting *table, const struct value *was,
                           const struct value *is, enum settings which)
 {
-    struct wording w = {.arena = a, .table = table, .texts = which == SETTINGS_TEXTS};
+    struct wording w = {.arena = a,
+                        .table = table,
+                        .texts = which == SETTINGS_TEXTS,
+                        .shown_max = which == SETTINGS_FIRST ? 1 : SHOWN_MAX};
     const char *text;
 
     if (which == SETTINGS_TIMING)
         compare_timing(&w, was, is);
     else if (value_is_object(was) && value_is_object(is))
         compare_objects(&w, "", was, is);
-    if (w.n > SHOWN_MAX)
-        buf_printf(&w.out, "; and %d more", w.n - SHOWN_MAX);
+    if (w.n > w.shown_max)
+        buf_printf(&w.out, "; and %d more", w.n - w.shown_max);
     text = arena_strdup(a, buf_cstr(&w.out));
     buf_deinit(&w.out);
     return text;

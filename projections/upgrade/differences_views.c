@@ -55,12 +55,8 @@ static void changed_view(struct finding *f, const struct sketch_table *was,
     d.text = sketch_views_alike(was, is, f->arena) ? "a view that it reads has changed"
                                                    : "its definition has changed";
     d.why = "it is recomputed from its tables";
-    if (keeper != NULL) {
-        d.class = UPGRADE_REBUILD;
-        d.from_now = true;
-        d.why =
-            arena_printf(f->arena, "it feeds %s, whose state comes from the old logic", keeper->id);
-    }
+    if (keeper != NULL)
+        finding_feeds_keeper(f, &d, keeper);
     finding_add(f, &d);
 }
 

@@ -78,7 +78,7 @@ static bool has_other_settings(const struct lineage *l, const struct differences
 {
     for (const struct difference *d = all->items; d < all->items + all->n; d++)
         if (strcmp(d->what, kind_of(l, part)) == 0 && strcmp(d->name, lineage_name(l, part)) == 0 &&
-            !bytes_starts(bytes_str(d->text), BYTES_LIT("index ")))
+            d->scope != SCOPE_INDEX)
             return true;
     return false;
 }
@@ -87,7 +87,8 @@ static bool has_other_settings(const struct lineage *l, const struct differences
 static bool was_upgraded(struct pair *p, const struct lineage *l, int part)
 {
     return pair_int(p,
-                    "SELECT 1 FROM old._leat_upgrades WHERE text NOT LIKE 'index %%' AND"
+                    "SELECT 1 FROM old._leat_upgrades WHERE (what = 'operator' OR sign = '~' OR"
+                    " text NOT LIKE '" TEXT_INDEX "%%') AND"
                     " (what LIKE '%%%q' AND name = %Q OR what = 'operator' AND sign = '-')",
                     kind_of(l, part), lineage_name(l, part)) != 0;
 }

@@ -22,9 +22,11 @@
 #include "projections/state/state_rows.h"
 #include "projections/tables/history.h"
 #include "projections/jobfile_internal.h"
+#include "projections/upgrade/change_refusal.h"
 #include "projections/upgrade/new_results.h"
 #include "projections/upgrade/view_upgrade.h"
 #include "projections/upgrade/watermark_floors.h"
+#include "runtime/base/err_tag.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
@@ -131,10 +133,10 @@ static int add_column(struct jobfile *jf, const char *table, struct bytes line, 
     rc = db_exec(jf->db, buf_cstr(&sql), e);
     buf_deinit(&sql);
     if (rc < 0 && e != NULL && strstr(e->text, "CHECK constraint failed") != NULL)
-        return err_set(e, rc,
-                       "existing rows fail the check of the new column %.*s: give it a default "
-                       "that passes, or give the job a new version",
-                       BYTES_FMT(line));
+        return err_set_tagged(e, rc, ERR_TAG_CHANGE_REFUSED,
+                              "%s: in table %s, existing rows fail the check of the new column "
+                              "%.*s: give it a default that passes, or give the job a new version",
+                              jf->plan->file, table, BYTES_FMT(line));
     return rc;
 }
 
@@ -312,8 +314,10 @@ static int forget_rows(struct jobfile *jf, const char *id, struct err *e)
     struct state_spec rows = {.id = arena_printf(a, "%s/rows", id)};
     struct state_spec keys = {.id = arena_printf(a, "%s/keys", id)};
 
-    return db_exec(jf->db, arena_printf(a, "DROP TABLE IF EXISTS %s; DROP TABLE IF EXISTS %s",
-                                        state_table_name(a, &rows), state_table_name(a, &keys)), e);
+    return db_exec(jf->db,
+                   arena_printf(a, "DROP TABLE IF EXISTS %s; DROP TABLE IF EXISTS %s",
+                                state_table_name(a, &rows), state_table_name(a, &keys)),
+                   e);
 }
 
 // Tests whether the receiver of a new sink operator may get the existing rows in another way: from
@@ -364,70 +368,47 @@ static int apply_shapes(struct jobfile *jf, const struct sketch *was, const stru
 
 // --- all ---
 
-static const struct difference *first_of(const struct differences *d, enum upgrade_class class,
-                                         bool only_hard)
+static const struct difference *first_of(const struct differences *d, enum upgrade_class class)
 {
     for (int i = 0; i < d->n; i++)
-        if (d->items[i].class == class && !(only_hard && d->items[i].from_now))
+        if (d->items[i].class == class)
             return &d->items[i];
     return NULL;
 }
 
-// Cuts a long text after a word, to leave room in the message for the advice.
-static void shorten(struct buf *text)
+// Tests whether a difference is in a column or the key of a table that an aggregate has declared.
+static bool is_in_derived_table(const struct plan *p, const struct difference *d)
 {
-    enum { BYTES_MAX = 200 };
-    size_t n = BYTES_MAX;
-
-    if (text->n <= BYTES_MAX)
-        return;
-    while (n > 0 && text->p[n] != ' ')
-        n--;
-    text->n = n;
-    buf_append_str(text, " …");
+    for (int i = 0; d->scope == SCOPE_PART && i < p->n_tables; i++)
+        if (strcmp(p->tables[i].name, d->name) == 0)
+            return p->tables[i].aggregate >= 0;
+    return false;
 }
 
-static int refuse(const struct differences *d, const struct plan *p, bool from_now, struct err *e)
+// Returns the rebuild that a refusal names: one that --from-now cannot avoid, if there is any, and
+// preferably one that the author has written.
+static const struct difference *rebuild_to_name(const struct plan *p, const struct differences *all)
 {
-    const struct difference *first = first_of(d, UPGRADE_REBUILD, from_now);
-    struct buf text = BUF_EMPTY;
-    int rc;
+    const struct difference *derived = NULL;
 
-    difference_print(first, &text);
-    shorten(&text);
-    if (from_now)
-        rc = err_set(e, LEAT_EINVAL,
-                     "%s: this change cannot be applied with --from-now, only by a rebuild: "
-                     "set version = %d",
-                     buf_cstr(&text), p->version + 1);
-    else
-        rc = err_set(e, LEAT_EINVAL,
-                     "the job has changed since its database was created: %s. Set version = %d "
-                     "to rebuild it beside version %d%s (`leat plan` lists all changes)",
-                     buf_cstr(&text), p->version + 1, p->version,
-                     d->from_now ? ", or start or reload it with --from-now" : "");
-    buf_deinit(&text);
-    return rc;
-}
-
-static int refuse_removal(const struct differences *d, struct err *e)
-{
-    const struct difference *first = first_of(d, UPGRADE_REMOVED, false);
-
-    return err_set(e, LEAT_EINVAL,
-                   "%s %s was removed from the job: start it with --drop-removed to drop its data, "
-                   "or put it back",
-                   first->what, first->name);
+    for (const struct difference *d = all->items; d < all->items + all->n; d++) {
+        if (d->class != UPGRADE_REBUILD || d->from_now != all->from_now)
+            continue;
+        if (!is_in_derived_table(p, d))
+            return d;
+        derived = derived != NULL ? derived : d;
+    }
+    return derived;
 }
 
 int upgrade_allowed(const struct plan *p, const struct differences *d,
                     const struct jobfile_options *o, struct err *e)
 {
+    const struct difference *removed = first_of(d, UPGRADE_REMOVED);
+
     if (d->class == UPGRADE_REBUILD && !(o->from_now && d->from_now))
-        return refuse(d, p, o->from_now, e);
-    if (first_of(d, UPGRADE_REMOVED, false) != NULL && !o->drop)
-        return refuse_removal(d, e);
-    return 0;
+        return change_refuse_rebuild(p, o, rebuild_to_name(p, d), d->from_now, e);
+    return removed != NULL && !o->drop ? change_refuse_removal(p, o, removed, e) : 0;
 }
 
 // The state that the stages of an upgrade share.
@@ -494,7 +475,7 @@ static int stage_operators(struct upgrading *u, struct err *e)
         rc = apply_rows(u->jf, &u->was, &u->is, e);
     if (rc == 0 && moves_watermarks(&u->differences))
         rc = watermark_floors_write(u->jf->db, &u->was, &u->is, &u->jf->arena, e);
-    if (rc == 0 && first_of(&u->differences, UPGRADE_REMOVED, false) != NULL)
+    if (rc == 0 && first_of(&u->differences, UPGRADE_REMOVED) != NULL)
         rc = jf_meta_put_int(u->jf, "unused_state", 1, e);
     return rc;
 }

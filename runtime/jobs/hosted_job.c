@@ -319,11 +319,12 @@ int hosted_job_check(struct hosted_job *j, const struct job_host *host, struct e
     j->readers.db = j->db;
     take_gate(j);
     options = options_of(j, host);
+    options.free_version = v.next;
     rc = v.there ? jobfile_may_open(j->plan, &options, e) : 0; // a draft is made again
     if (rc == 0 && v.there && !options.from_now)
-        rc = unfilled_columns_refuse(j->plan, j->db, e);
+        rc = unfilled_columns_refuse(j->plan, &options, e);
     if (rc == 0 && v.there && !options.from_now && j->understudy == NULL)
-        rc = output_handover_refuse(j->plan, j->db, e);
+        rc = output_handover_refuse(j->plan, &options, e);
     return rc == 0 ? host->home->ops->check_file(host->home, j->db, e) : rc;
 }
 

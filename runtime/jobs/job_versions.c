@@ -11,6 +11,7 @@
 #include "runtime/db/commit_gate.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/trace.h"
 #include "runtime/plan/plan_shard.h"
@@ -65,9 +66,13 @@ int job_versions_look(const char *data_dir, const struct plan *p, struct job_ver
     job_roles_read(data_dir, plan_instance(p), &roles);
     *out = (struct job_versions){.runs = roles.of[JOB_RUNS], .lost = roles.of[JOB_RUNS] != 0};
     arena_init(&a);
-    for (const int *v = job_databases(data_dir, plan_instance(p), &a); rc == 0 && *v != 0; v++)
+    int64_t highest = max_i64(p->version, max_i64(out->runs, roles.declined));
+    for (const int *v = job_databases(data_dir, plan_instance(p), &a); rc == 0 && *v != 0; v++) {
+        highest = max_i64(highest, *v);
         if (*v != roles.draft)
             rc = look_at(data_dir, p, *v, out, e);
+    }
+    out->next = (int)min_i64(highest + 1, INT32_MAX);
     arena_deinit(&a);
     if (out->runs == 0)
         out->runs = out->used && p->version > out->other ? p->version : out->other;

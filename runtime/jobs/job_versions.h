@@ -20,6 +20,7 @@ struct job_versions {
     int other;        // the highest other version that has been used; 0: none
     bool published;   // another version has published something
     int runs;         // the version that runs, or ran last; 0: none
+    int next;         // the lowest number above all that the job has or has had
     bool lost;        // the file of that version is gone
     bool positioned;  // that file is gone or unused, and its published position is stored
     bool lacks;       // it would run at once unasked, although its inputs have lost records

@@ -31,7 +31,7 @@ static void memory_close(void *arg, struct store *s)
 
 static int memory_reopen(void *arg, const struct driver_version *v, struct store **s, struct err *e)
 {
-    struct jobfile_options o = {.from_now = v->from_now, .drop = v->drop};
+    struct jobfile_options o = {.from_now = v->from_now, .drop = v->drop, .is_test = true};
 
     (void)arg;
     return output_handover_reopen(s, v->plan, &o, e);

@@ -80,7 +80,7 @@ test("a view that feeds state does not change in place", function(t)
   fill(t)
   t:upgrade("upgrade/view_state.lua", { from_now = true })
   t:upgrade("upgrade/view_state_changed.lua",
-    { refused = "view stocked: its definition has changed: it feeds" })
+    { refused = "view stocked in place %(its definition has changed%): it feeds" })
   t:upgrade("upgrade/view_state_changed.lua", { from_now = true })
   t:rows("select n from updates", { { n = 1 } })
 end)
@@ -89,7 +89,7 @@ test("a view that a function reads through an alias does not change in place", f
   fill(t)
   t:upgrade("upgrade/view_alias.lua", { from_now = true })
   t:upgrade("upgrade/view_alias_changed.lua",
-    { refused = "view stocked: its definition has changed: it feeds" })
+    { refused = "view stocked in place %(its definition has changed%): it feeds" })
 end)
 
 test("a table and a view can take each other's name", function(t)

@@ -139,7 +139,7 @@ static void put_what_to_do(struct buf *out, const struct preview *o)
             out, " Version %d reads its inputs from the %s; the database of version %d is kept.\n",
             version, starts_at_end(o->plan) ? "end" : "start", o->versions.other);
     } else if (preview_is_rebuild(o)) {
-        buf_printf(out, " Set version = %d to rebuild it alongside version %d", version + 1,
+        buf_printf(out, " Set version = %d to rebuild it alongside version %d", o->versions.next,
                    version);
         buf_append_str(
             out, o->c.differences.from_now

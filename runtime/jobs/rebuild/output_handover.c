@@ -12,6 +12,7 @@
 
 #include "projections/jobfile_internal.h"
 #include "projections/shadow_version_outputs.h"
+#include "projections/upgrade/change_refusal.h"
 #include "projections/upgrade/current_rows.h"
 #include "projections/views/version_sorter.h"
 #include "runtime/base/clock.h"
@@ -45,10 +46,10 @@ enum { SUFFIX_BYTES = 1 + sizeof(((struct listed_output *)0)->content) };
 
 struct differ {
     struct output_handover config;
+    const struct jobfile_options *options; // those of a change in place
     struct keyed_change change;
     bool in_place, is_preview, is_done;
     bool only_checks;    // the outputs are computed, and kept only if they can be a risk
-    bool refuses;        // whether an output that cannot be corrected fails the change
     int64_t time;        // the event time of the corrections
     uint64_t occurrence; // tells their deliveries from those of any other change
     struct version_sorter *sorter;
@@ -643,13 +644,14 @@ void output_handover_preview(const struct output_handover *h, const char *new_pa
 
 // --- in place ---
 
-static int refusal(const struct plan *p, struct keyed_change *c, struct err *e)
+static int refusal(const struct plan *p, const struct jobfile_options *o,
+                   const struct keyed_change *c, struct err *e)
 {
     if (c->stale.n == 0 || !plan_follows(p, RULE_CHANGE_CHECKS))
         return 0;
-    return err_set(e, LEAT_EINVAL,
-                   "%s:%d: %s. Write to a new destination, or accept it with --from-now", p->file,
-                   p->nodes[c->stale_node].line, buf_cstr(&c->stale));
+    return change_refuse_output(p, o, p->nodes[c->stale_node].line,
+                                bytes_of(c->stale.p, c->stale_first_bytes),
+                                "Write to a new destination", e);
 }
 
 static bool is_used(const char *path)
@@ -671,10 +673,10 @@ static struct keyed_change change_of_file(const struct plan *p, const char *path
     return c;
 }
 
-int output_handover_refuse(const struct plan *p, const char *path, struct err *e)
+int output_handover_refuse(const struct plan *p, const struct jobfile_options *o, struct err *e)
 {
-    struct keyed_change c = change_of_file(p, path);
-    int rc = refusal(p, &c, e);
+    struct keyed_change c = change_of_file(p, o->path);
+    int rc = refusal(p, o, &c, e);
 
     keyed_change_deinit(&c);
     return rc;
@@ -709,9 +711,9 @@ static int refuse_failures(const struct differ *d, struct err *e)
     int rc = 0;
 
     add_failures(d, &why);
-    if (d->refuses && why.n > 0 && plan_follows(d->config.plan, RULE_CHANGE_CHECKS))
-        rc = err_set(e, LEAT_EINVAL, "%s: this change needs --from-now: %s", d->config.plan->file,
-                     buf_cstr(&why));
+    if (!d->options->from_now && why.n > 0 && plan_follows(d->config.plan, RULE_CHANGE_CHECKS))
+        rc = change_refuse_output(d->config.plan, d->options, 0, buf_bytes(&why), "Fix that error",
+                                  e);
     buf_deinit(&why);
     return rc;
 }
@@ -731,7 +733,7 @@ static int drop_stale_queue(struct differ *d, struct store *s, struct err *e)
 static int on_upgraded(void *arg, struct store *s, struct err *e)
 {
     struct differ *d = arg;
-    int rc = d->refuses ? refusal(d->config.plan, &d->change, e) : 0;
+    int rc = d->options->from_now ? 0 : refusal(d->config.plan, d->options, &d->change, e);
 
     if (rc != 0 || d->is_done) // a repair opens the file several times
         return rc;
@@ -749,6 +751,7 @@ static struct jobfile_options with_hook(const struct jobfile_options *o, struct 
 {
     struct jobfile_options options = *o;
 
+    d->options = o;
     options.upgraded = on_upgraded;
     options.upgraded_arg = d;
     return options;
@@ -758,8 +761,7 @@ int output_handover_open(struct store **out, const struct plan *p, const struct 
                          struct catalog *catalog, struct err *e)
 {
     struct differ d = {.config = {p, o->path, catalog, clock_wall_ms(clock_system()), NULL, NULL},
-                       .in_place = true,
-                       .refuses = !o->from_now};
+                       .in_place = true};
     struct jobfile_options options = with_hook(o, &d);
     int rc = corrects(p) && is_used(o->path) ? list_stored(&d, e) : 0;
 
@@ -786,7 +788,6 @@ int output_handover_reopen(struct store **s, const struct plan *p, const struct 
     }
     if (rc == 0 && !unused)
         keyed_change_find(&d.change, was->plan, p, true);
-    d.refuses = !o->from_now;
     if (rc == 0 && d.change.any && (rc = (*s)->ops->begin(*s, was->now, e)) == 0) {
         rc = list_old(&d, was->plan, *s, e);
         (*s)->ops->abort(*s);

@@ -46,8 +46,9 @@ void output_handover_preview(const struct output_handover *h, const char *new_pa
 
 // --- in place ---
 
-// Fails with LEAT_EINVAL if `p` changes an output of the database at `path` that it cannot correct.
-int output_handover_refuse(const struct plan *p, const char *path, struct err *e) LEAT_CHECKED;
+// Fails with LEAT_EINVAL if `p` changes an output of the database o->path that it cannot correct.
+int output_handover_refuse(const struct plan *p, const struct jobfile_options *o,
+                           struct err *e) LEAT_CHECKED;
 // Adds such outputs to the differences, as a change that needs --from-now.
 void output_handover_mark(const struct plan *p, const char *path, struct jobfile_comparison *c,
                           struct arena *a);

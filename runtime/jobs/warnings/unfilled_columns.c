@@ -6,6 +6,7 @@
 
 #include <unistd.h>
 
+#include "projections/upgrade/change_refusal.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/connect/postgres/change_spool.h"
 #include "runtime/plan/effects/lineage.h"
@@ -132,7 +133,7 @@ const struct difference *unfilled_columns_mark(const struct plan *p, const char 
     return first;
 }
 
-int unfilled_columns_refuse(const struct plan *p, const char *path, struct err *e)
+int unfilled_columns_refuse(const struct plan *p, const struct jobfile_options *o, struct err *e)
 {
     struct jobfile_comparison c;
     struct arena a;
@@ -140,14 +141,10 @@ int unfilled_columns_refuse(const struct plan *p, const char *path, struct err *
     if (plan_postgres_of(p) == NULL)
         return 0;
     arena_init(&a);
-    int rc = jobfile_compare(p, path, &a, &c, e);
-    const struct difference *d = rc == 0 ? unfilled_columns_mark(p, path, &c, &a) : NULL;
+    int rc = jobfile_compare(p, o->path, &a, &c, e);
+    const struct difference *d = rc == 0 ? unfilled_columns_mark(p, o->path, &c, &a) : NULL;
     if (d != NULL && !d->is_warning)
-        rc = err_set(e, LEAT_EINVAL,
-                     "table %s: the new column %s would not be filled in existing rows, although "
-                     "the captured table has values for it. Set version = %d to rebuild the job, "
-                     "or start or reload it with --from-now",
-                     d->name, d->new_column->name, p->version + 1);
+        rc = change_refuse_rebuild(p, o, d, true, e);
     arena_deinit(&a);
     return rc == LEAT_ENOTFOUND ? 0 : rc;
 }

@@ -11,7 +11,8 @@
 // `path` is the job database that `p` was compared with.
 const struct difference *unfilled_columns_mark(const struct plan *p, const char *path,
                                                struct jobfile_comparison *c, struct arena *a);
-// Fails with LEAT_EINVAL if `p` adds such a column to the job database at `path`.
-int unfilled_columns_refuse(const struct plan *p, const char *path, struct err *e) LEAT_CHECKED;
+// Fails with LEAT_EINVAL if `p` adds such a column to the job database at o->path.
+int unfilled_columns_refuse(const struct plan *p, const struct jobfile_options *o,
+                            struct err *e) LEAT_CHECKED;
 
 #endif

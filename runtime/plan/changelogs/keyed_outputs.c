@@ -309,6 +309,8 @@ static void note_stale(struct keyed_change *c, const struct side *after, int nod
                n->line, why);
     if (n->retracts && plan_node_sink(n) != NULL)
         buf_append_str(&c->stale, " (a row that the new code does not send may never be deleted)");
+    if (c->stale_node == node)
+        c->stale_first_bytes = c->stale.n;
 }
 
 static void decide(struct keyed_change *c, const struct side sides[2], int node, bool in_place)

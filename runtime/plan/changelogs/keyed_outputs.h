@@ -22,6 +22,7 @@ struct keyed_change {
     bool any;              // whether any output is listed
     struct buf stale;      // a sentence about the outputs that cannot be corrected, or empty
     int stale_node;        // the first of those, in the later plan
+    size_t stale_first_bytes; // the length of that output's part of the sentence
 };
 
 bool plan_has_keyed_outputs(const struct plan *p);

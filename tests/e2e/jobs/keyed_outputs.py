@@ -289,7 +289,7 @@ class TopicLimit(Case):
         self.server.settled("j")
         self.save(1, job % (value, "n + 10", limit))
         said = self.leat("reload", "j", code=0 if limit > 3 else None)  # 4 topics always suffice
-        if "needs --from-now" in said:
+        if "--from-now to accept this" in said:
             return []
         self.send({"user": "last", "n": 200})
         self.server.settled("j")

@@ -53,6 +53,24 @@ class Tables(Case):
         self.switch("--accept")
         self.run_leat("rollback", "j")
 
+    def test_a_new_index_explains_no_difference(self):
+        self.start(PLAIN)
+        self.send(1, 2)
+        self.edit_old_version("insert into rows (i) values (9)")
+        self.save(2, ROWS % '{ index = { "k" } }')
+        self.assertIsNone(self.tables(code=4)["rows"]["explanation"])
+
+    def test_an_earlier_change_of_a_field_named_index_explains_a_difference(self):
+        body = """local rows = table "rows" "i integer primary key, n integer"
+            from "in" :select { "i", index = "i * %d" } :into(rows, { i = "i", n = "index" })"""
+        self.start(body % 1)
+        self.send(1, 2)
+        self.save(1, body % 2)
+        self.run_leat("reload", "j", "--from-now")
+        self.save(2, body % 2)
+        self.assertEqual(self.tables()["rows"]["explanation"],
+                         "the old version was changed in place")
+
     def test_an_output_that_has_had_no_record_does_not_skip_the_comparison(self):
         body = PLAIN + 'input :where "i > 100" :to "out"'
         self.start(body)

@@ -207,7 +207,7 @@ class Reload(Changing):
     def test_rebuild_is_refused(self):
         self.fill()
         self.edit('"price * qty"', '"price + qty"')
-        self.refused("the job has changed since its database was created", 'total "price * qty"',
+        self.refused(f"{self.path}:10: cannot change `into` in place", 'total "price * qty"',
                      "Set version = 2")
 
     def test_what_only_its_operators_know_is_refused(self):

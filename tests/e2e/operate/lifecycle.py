@@ -141,9 +141,8 @@ class Starts(Lifecycle):
         self.fill()
         self.server.terminate()
         changed = self.changed("n  integer not null", "n  integer")
-        self.start_stopped("the job has changed since its database was created: table orders: "
-                           "column n integer: its constraints have changed. Set version = 2 to "
-                           "rebuild it beside version 1", changed)
+        self.start_stopped("cannot change table orders in place (column n integer): its "
+                           "constraints have changed. Set version = 2 to rebuild the job", changed)
         self.server.start()
         self.assertEqual(self.rows(), ["10"])
 
@@ -170,8 +169,8 @@ class Starts(Lifecycle):
         self.fill()
         self.server.terminate()
         gone = self.server.file("gone.lua", 'job "shop" { version = 1 }\nfrom "in" :to "copy"\n')
-        self.start_stopped("table orders was removed from the job: start it with --drop-removed",
-                           gone)
+        self.start_stopped("table orders was removed from the job. Put it back, or restart the "
+                           "server with --drop-removed", gone)
         self.server.args[:] = [gone, "--topic", "in=1", option]
         self.server.start()
         self.server.terminate()

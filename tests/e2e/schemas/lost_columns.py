@@ -232,11 +232,11 @@ class LostColumns(unittest.TestCase):
                                    fields=b"")
         self.assertIn("no longer has the field number in address", server.job("j")["schema_note"])
 
-    def test_a_long_refusal_is_cut_after_a_word(self) -> None:
+    def test_a_long_refusal_keeps_its_advice(self) -> None:
         name = "t" * 80
         _, said = self.rename(f':into(table "{name}" "id integer primary key, number text")',
                               "reload")
-        self.assertIn(" …. Set version = 2", said)
+        self.assertRegex(said, r"\w\. Set version = 2")
         self.assertIn("lists all changes)", said)
 
     def test_the_values_of_maps_and_timestamps_have_types(self) -> None:

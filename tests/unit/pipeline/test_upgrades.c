@@ -421,11 +421,8 @@ static void upstream_of_state(void **state)
     send(r, "events", "{\"k\":\"a\",\"x\":1}");
     differs(r, now,
             "rebuild: operator from[events]/where: condition \"x > 0\" → \"x > 5\": it feeds "
-            "from[events]/by/aggregate, whose state comes from the old logic");
-    refused(r, now,
-            "the job has changed since its database was created: operator from[events]/where");
-    assert_non_null(strstr(r->e.text, "Set version = 2 to rebuild it beside version 1, or start or "
-                                      "reload it with --from-now"));
+            "`aggregate` on line 2, whose state comes from the old logic");
+    refused(r, now, "shop.lua:2: cannot change `where` in place (condition");
     r->options.from_now = true;
     started(r, now);
     r->options.from_now = false;
@@ -456,7 +453,8 @@ static void in_a_stateful_operator(void **state)
             "from the old logic");
     r->options.from_now = true;
     refused(r, other,
-            "this change cannot be applied with --from-now, only by a rebuild: set version = 2");
+            "(n sum \"x\" → avg \"x\"), even with --from-now: its state has the old layout. Set "
+            "version = 2 to rebuild the job (`leat plan`");
     started(r, now);
     send(r, "events", "{\"k\":\"a\",\"x\":2}");
     rows(r, "select n from sums", "21");
@@ -472,8 +470,8 @@ static void functions_that_write(void **state)
                "  ctx.db.orders:put { id = v.id, total = " n " }\n"                                \
                "end\n"                                                                             \
                "from 'events' :map(function(v, ctx) save(ctx, v) return v end) :to 'out'"
-    static const char kept[] = "rebuild: operator from[events]/map: run the code of the function "
-                               "at line 3: its state comes from the old logic";
+    static const char kept[] = "rebuild: operator from[events]/map: run function at line 3 has "
+                               "changed: its state comes from the old logic";
     struct rig *r = *state;
 
     started(r, MAP("ctx.db.orders:put { id = v.id, total = 1 }"));
@@ -489,8 +487,8 @@ static void functions_that_write(void **state)
     r->options.from_now = true;
     started(r, MAP("local x = 1"));
     differs(r, MAP("local x = 2"),
-            "in place, from now on: operator from[events]/map: run the code of the function at "
-            "line 3: earlier results are not recomputed");
+            "in place, from now on: operator from[events]/map: run function at line 3 has "
+            "changed: earlier results are not recomputed");
 }
 
 // Streams that are joined up another way: no operator has changed, but what a table reads has.
@@ -513,18 +511,20 @@ static void rewired(void **state)
 static void columns_and_constraints(void **state)
 {
     static const char *const changed[][2] = {
-        {"id text primary key, total text", "column total integer → text: its type has changed"},
+        {"id text primary key, total text", "(column total integer → text): its type has changed"},
         {"id text primary key, total integer check (total > 0)",
-         "column total integer: its constraints have changed"},
+         "(column total integer): its constraints have changed"},
         {"id text primary key, total integer not null",
-         "column total integer not null: its constraints have changed"},
+         "(column total integer not null): its constraints have changed"},
         {"id text primary key, total integer, check (total > 0)",
-         "+ check(total> 0): existing rows may violate it"},
-        {"id text primary key", "- column total integer: its values would be lost"},
+         "add check(total> 0) to table orders in place: existing rows may violate it"},
+        {"id text primary key", 
+         "remove column total integer from table orders in place: its values would be lost"},
         {"id text primary key, note text, total integer",
-         "+ column note text: it comes before existing columns: add it after them"},
+         "cannot add column note text to table orders in place: it comes before "
+         "existing columns. Move it after them, or set version = 2"},
         {"id text primary key, total integer, tax integer not null",
-         "+ column tax integer not null: no default"},
+         "would have no value for it. Give it a default, or set version = 2"},
         {"id text primary key, total integer, tax integer not null default (1 + 1)",
          "its default is not a constant"},
         {"id text primary key, total integer, at text default current_timestamp",
@@ -548,7 +548,7 @@ static void columns_and_constraints(void **state)
                  changed[i][0]);
         refused(r, text, changed[i][1]);
         r->options.from_now = true;
-        refused(r, text, "this change cannot be applied with --from-now");
+        refused(r, text, ", even with --from-now: ");
         r->options.from_now = false;
     }
     started(r, JOB ORDERS INTO);
@@ -569,7 +569,7 @@ static void new_table(void **state)
     differs(r, now,
             "rebuild: table log: + is new: it would begin empty\n"
             "rebuild: operator from[events]/into[log]: + is new: it would begin empty");
-    refused(r, now, "table log: + is new");
+    refused(r, now, "cannot add table log in place: it would begin empty");
     r->options.from_now = true;
     started(r, now);
     send(r, "events", "{\"id\":\"b\",\"total\":2}");
@@ -626,7 +626,8 @@ static void removed(void **state)
             "in place, from now on: operator from[events]/dedupe/to[out]: - is gone: the records "
             "it has published are kept");
     refused(r, now,
-            "table a was removed from the job: start it with --drop-removed to drop its data");
+            "shop.lua: table a was removed from the job. Put it back, or restart the server with "
+            "--drop-removed");
     started(r, was);
     rows(r, "select count(*) from sqlite_schema where name glob '_leat_windows_*dedupe*'", "1");
     r->options.drop = true;
@@ -637,7 +638,7 @@ static void removed(void **state)
     rows(r, "select count(*) from sqlite_schema where name glob '_leat_windows_*dedupe*'", "0");
     expect(r, "copy", "{\"id\":\"x\"} {\"id\":\"y\"}");
     r->options.drop = false;
-    refused(r, was, "table a: + is new");
+    refused(r, was, "cannot add table a in place");
 }
 
 // --- process ---
@@ -656,7 +657,7 @@ static void process_code(void **state)
     started(r, was);
     send(r, "events", "{\"k\":\"a\"}");
     differs(r, now,
-            "in place: operator from[events]/by/process: on the code of the function at line 2: "
+            "in place: operator from[events]/by/process: on function at line 2 has changed: "
             "the state is kept");
     started(r, now);
     send(r, "events", "{\"k\":\"a\"}");
@@ -682,7 +683,7 @@ static void process_shape(void **state)
     refused(r, bare,
             "the initial state has a different shape, and there is no upgrade for old states");
     differs(r, now,
-            "in place: operator from[events]/by/process: on the code of the function at line 2; "
+            "in place: operator from[events]/by/process: on function at line 2 has changed; "
             "upgrade none → the function at line 2; state sum none → 0; and 1 more: upgrade "
             "converts the old states");
     started(r, now);
@@ -713,7 +714,7 @@ static void process_before_a_table(void **state)
     started(r, was);
     send(r, "events", "{\"id\":\"a\"}");
     refused(r, now,
-            "it feeds from[events]/by/process/into[orders], whose state comes from the old logic");
+            "it feeds `into` on line 4, whose state comes from the old logic");
 }
 
 // --- all or nothing ---

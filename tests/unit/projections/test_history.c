@@ -184,7 +184,7 @@ static void a_history_begins_and_ends_in_a_file(void **state)
     commit_at(fx, 1, 5000);
     fx->tables[CUSTOMERS].history = "1000s";
     assert_int_equal(take_up(fx, false, false), LEAT_EINVAL);
-    assert_non_null(strstr(fx->e.text, "history of table customers: + is new: it would begin now"));
+    assert_non_null(strstr(fx->e.text, "add history of table customers in place: it would begin"));
     ok(fx, take_up(fx, true, false));
     fx->s->tables->watermark = 5000;
     assert_int_equal(number_at(fx, CUSTOMERS, "c", 5000, "spent"), 7);
