@@ -346,10 +346,11 @@ static void changelog_lint(struct plan *p, const struct plan_node *n)
 
         if (m->kind == NODE_AGGREGATE && depends_on_time(m) &&
             plan_rows_reach(p, i, (int)(n - p->nodes)))
-            plan_warn_timing(p, m,
-                      "in aggregate: it uses the times or the order of the rows of view %s, which "
-                      "depend on the load. Compute it in a materialized view instead",
-                      n->changes.name);
+            plan_warn_timing(p, CODE("depends-on-load"), m,
+                             "in aggregate: it uses the times or the order of the rows of view %s, "
+                             "which depend on the load. Compute it in a materialized view instead",
+                             n->changes.name)
+                ->is_extension = true;
     }
 }
 

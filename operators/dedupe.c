@@ -446,9 +446,9 @@ static void dedupe_aborted(struct operator *o)
     d->known = false;
 }
 
-static const char *dedupe_warning(const struct operator *o)
+static void dedupe_conditions(const struct operator *o, struct diagnostics *out)
 {
-    return ((const struct dedupe *)o)->spellings.warning.text;
+    condition_list(&((const struct dedupe *)o)->spellings.warning, out);
 }
 
 static void dedupe_close(struct operator *o)
@@ -471,7 +471,7 @@ static const struct operator_type operator_dedupe = {
     .aborted = dedupe_aborted,
     .held = dedupe_held,
     .shrink = dedupe_shrink,
-    .warning = dedupe_warning,
+    .conditions = dedupe_conditions,
     .close = dedupe_close,
 };
 
@@ -566,11 +566,12 @@ static void dedupe_lint(struct plan *p, const struct plan_node *n)
     for (int i = 0; i < settings_of(n)->n && running == NULL; i++)
         running = running_result_of(p, n, &settings_of(n)->by[i].expr);
     if (running != NULL && p->errors.park == PARK_KEY)
-        plan_warn(p, n->line,
-                  "in dedupe: the id is a running result of line %d, which is unknown for a record "
-                  "that a parked one blocks. To drop unchanged results, compare them with $old in "
-                  "a :where (law 3)",
-                  running->line);
+        plan_warn(
+            p, CODE("dedupe-after-parking"), n->line,
+            "in dedupe: the id is a running result of line %d, which is unknown for a record that "
+            "a parked one blocks. To drop unchanged results, compare them with $old in a :where",
+            running->line)
+            ->is_extension = true;
 }
 
 static const struct setting settings[] = {

@@ -46,8 +46,8 @@ static int send_change(struct operator *o, struct event *ev, struct err *e)
     struct http *h = (struct http *)o;
 
     if (h->trusts_paths && value_is_nil(&ev->view.root) && h->changes.changes.state.n_now > 0 &&
-        h->changes.warning.code == 0)
-        (void)err_set(&h->changes.warning, LEAT_EKEY,
+        h->changes.warning.kind == NULL)
+        condition_set(&h->changes.warning, CODE("row-address-changes"), o->node->line,
                       "a row has got another path: " UNORDERED_PATHS,
                       settings_of(o->node)->sink.name);
     return http_deliver(&h->renderer, ev, h->changes.is_derived, e);
@@ -92,7 +92,7 @@ static const struct operator_type operator_http = {
     .process = sink_changes_process,
     .row = sink_changes_row,
     .list = sink_changes_list,
-    .warning = sink_changes_warning,
+    .conditions = sink_changes_conditions,
     .render = render,
     .close = http_close,
 };
@@ -287,15 +287,15 @@ static void lint_batched_windows(struct plan *p, const struct plan_node *n)
     if (s->sink.batch <= 1 || s->has_key)
         return;
     if (gets_session_changes(p, n))
-        plan_warn(p, n->line,
-                  "in http: when sessions merge, sink %s gets a deletion whose key lacks "
-                  "window_start. Give it a key with both, as in key = \"text(id) .. '/' .. "
-                  "iso(window_start)\" (law 4)",
-                  s->sink.name);
+        plan_warn(
+            p, CODE("window-key-incomplete"), n->line,
+            "in http: when sessions merge, sink %s gets a deletion whose key lacks window_start. "
+            "Give it a key with both, as in key = \"text(id) .. '/' .. iso(window_start)\"",
+            s->sink.name);
     else if (plan_follows(p, RULE_SINK_CHANGES) && join_count_window_names(p, n) > 0)
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("window-key-incomplete"), n->line,
                   "in http: in the batches of sink %s, all windows of a group have one key. Give "
-                  "each its own, as in key = \"text(id) .. '/' .. iso(window_start)\" (law 4)",
+                  "each its own, as in key = \"text(id) .. '/' .. iso(window_start)\"",
                   s->sink.name);
 }
 

@@ -355,11 +355,12 @@ static int into_process(struct operator *o, struct event *ev, int input, struct 
     return rc < 0 ? rc : t->ops->run(in->put, NULL, in->cells, NULL, e);
 }
 
-static const char *into_warning(const struct operator *o)
+static void into_conditions(const struct operator *o, struct diagnostics *out)
 {
     const struct into *in = (const struct into *)o;
 
-    return in->base64.warning.code != 0 ? in->base64.warning.text : in->unfilled.warning.text;
+    condition_list(&in->base64.warning, out);
+    condition_list(&in->unfilled.warning, out);
 }
 
 static void into_close(struct operator *o)
@@ -382,7 +383,7 @@ static const struct operator_type operator_into = {
     .open = into_open,
     .process = into_process,
     .row = into_row,
-    .warning = into_warning,
+    .conditions = into_conditions,
     .close = into_close,
 };
 

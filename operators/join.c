@@ -458,7 +458,7 @@ static const struct operator_type operator_join = {
     .aborted = join_aborted,
     .held = join_held,
     .shrink = join_shrink,
-    .warning = join_streams_warning,
+    .conditions = join_streams_conditions,
     .close = join_close,
 };
 

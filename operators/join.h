@@ -75,7 +75,7 @@ struct join {
     // With a stream: the records that have arrived since the watermark last moved.
     struct {
         int64_t watermark, first_expiry;
-        char warning[320]; // set once a record is a day newer than `first_expiry`
+        struct condition warning; // set once a record is a day newer than `first_expiry`
     } stall;
 };
 
@@ -87,8 +87,8 @@ int join_values(const struct join *j, const struct value *left, const struct val
 int join_streams_open(struct join *j, struct err *e) LEAT_CHECKED;
 int join_streams_process(struct join *j, struct event *ev, int side, struct err *e) LEAT_CHECKED;
 int join_streams_watermark(struct join *j, int64_t w, struct err *e) LEAT_CHECKED;
-// Returns a warning if one input keeps the buffer from expiring, or "".
-const char *join_streams_warning(const struct operator *o);
+// Lists a warning if one input keeps the buffer from expiring.
+void join_streams_conditions(const struct operator *o, struct diagnostics *out);
 void join_streams_close(struct join *j);
 
 int join_wait_open(struct join *j, struct err *e) LEAT_CHECKED;

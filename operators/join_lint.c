@@ -43,12 +43,11 @@ static void lint_lookup(struct plan *p, const struct plan_node *n)
         advice = "To hold the record until the table has reached its time, add wait = \"1m\"";
     else if (table->history != NULL)
         advice = "For the row at the record's time, give the join at = \"$time\", wait = \"1m\"";
-    plan_warn_timing(
-        p, n,
-        "in join: the result depends on whether a record arrives before or after a change of "
-        "its row in \"%s\". %s",
-        from->source.topic, advice)
-        ->is_established = has_racing_filler(p, n);
+    plan_warn_timing(p, CODE("join-race"), n,
+                     "in join: the result depends on whether a record arrives before or after a "
+                     "change of its row in \"%s\". %s",
+                     from->source.topic, advice)
+        ->is_extension = !has_racing_filler(p, n);
 }
 
 const struct plan_node *join_that_times(const struct plan *p, const struct plan_input *in)
@@ -82,12 +81,11 @@ static void lint_chain(struct plan *p, const struct plan_node *n, int side)
     if (x == NULL || (later == 0 && (x->kind == JOIN_INNER || x->grace_ms == 0)))
         return;
     duration_format(later + x->grace_ms, grace);
-    plan_warn(p, n->line,
+    plan_warn(p, CODE("chained-join-time"), n->line,
               "in join: within counts from the later record of each pair of line %d%s. To count "
               "from the first stream's record, put :set { t = \"$time\" } before that join and "
-              ":time \"t\" after it, and give this join grace = \"%s\" (law 4)",
-              first->line, x->kind == JOIN_INNER ? "" : ", or from the end of its wait", grace)
-        ->is_established = true;
+              ":time \"t\" after it, and give this join grace = \"%s\"",
+              first->line, x->kind == JOIN_INNER ? "" : ", or from the end of its wait", grace);
 }
 
 static int count_flagged_inputs(const struct plan_node *n, const bool *flagged)
@@ -150,7 +148,8 @@ void join_lint(struct plan *p, const struct plan_node *n)
     for (int side = 0; join_settings(n)->with == JOIN_STREAM && side < SIDES; side++)
         lint_chain(p, n, side);
     if (join_settings(n)->with == JOIN_STREAM && publishes_window_name(p, n))
-        plan_warn_timing(p, n,
+        plan_warn_timing(p, CODE("depends-on-arrival"), n,
                          "in join: a pair is published under the window of the change that arrives "
-                         "second. Give both streams their key with :by");
+                         "second. Give both streams their key with :by")
+            ->is_extension = true;
 }

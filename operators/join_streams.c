@@ -175,21 +175,22 @@ static void note_stall(struct join *j, int side, int64_t time)
         j->stall.first_expiry =
             min_i64(lanes_window(&j->buffer.rows, side, time),
                     is_first ? record_blocks_first_window(&j->buffer.blocks) : INT64_MAX);
-        j->stall.warning[0] = 0;
+        j->stall.warning.kind = NULL;
     }
-    if (j->stall.warning[0] == 0 && time > plus(j->stall.first_expiry, STALL_MS)) {
-        snprintf(j->stall.warning, sizeof j->stall.warning,
-                 "the buffer of %.100s grows, because a source without records has held its "
-                 "watermark back for over a day: check that source's producer, and its `idle`",
-                 j->op.node->id);
+    if (j->stall.warning.kind == NULL && time > plus(j->stall.first_expiry, STALL_MS)) {
+        condition_set(
+            &j->stall.warning, CODE("join-buffer-grows"), j->op.node->line,
+            "the buffer of the join grows, because a source without records has held its watermark "
+            "back for over a day: check that source's producer, and its `idle`");
     }
 }
 
-const char *join_streams_warning(const struct operator *o)
+void join_streams_conditions(const struct operator *o, struct diagnostics *out)
 {
     const struct join *j = (const struct join *)o;
 
-    return j->stall.watermark == o->watermark ? j->stall.warning : "";
+    if (j->stall.watermark == o->watermark)
+        condition_list(&j->stall.warning, out);
 }
 
 int join_streams_process(struct join *j, struct event *ev, int side, struct err *e)

@@ -154,9 +154,9 @@ static void lag_close(struct operator *o)
     buf_deinit(&((struct lag *)o)->packed);
 }
 
-static const char *lag_warning(const struct operator *o)
+static void lag_conditions(const struct operator *o, struct diagnostics *out)
 {
-    return ((const struct lag *)o)->keyed.spellings.warning.text;
+    condition_list(&((const struct lag *)o)->keyed.spellings.warning, out);
 }
 
 static const struct operator_type operator_lag = {
@@ -172,7 +172,7 @@ static const struct operator_type operator_lag = {
     .aborted = lag_aborted,
     .held = lag_held,
     .shrink = lag_shrink,
-    .warning = lag_warning,
+    .conditions = lag_conditions,
     .close = lag_close,
 };
 

@@ -51,7 +51,7 @@ struct append {
     struct unfilled_columns unfilled;
     struct base64_columns base64;
     bool follows_rows; // whether a tombstone is the deletion of a row
-    struct err warning;
+    struct condition warning;
 };
 
 static enum encoding encoding_of(const char *type)
@@ -184,13 +184,13 @@ static void note_deletion(struct append *x, const struct event *row)
     const struct postgres_target *t = x->op.node->settings;
 
     if (t->operation_column == NULL && !x->op.node->on_changelog)
-        (void)err_set(
-            &x->warning, LEAT_ETYPE,
+        condition_set(
+            &x->warning, CODE("changelog-appended"), x->op.node->line,
             "the deletion of a row was not appended to %s: set operation_column to record "
             "deletions, or filter them out with :where",
             t->table);
     if (t->operation_column != NULL && t->key_column == NULL && value_is_nil(&row->view.root))
-        (void)err_set(&x->warning, LEAT_EKEY,
+        condition_set(&x->warning, CODE("changelog-appended"), x->op.node->line,
                       "a deletion was appended to %s without its old row, which is not known: set "
                       "key_column to record its key",
                       t->table);
@@ -253,15 +253,14 @@ static int append_open(struct operator *o, struct err *e)
     return rc == 0 ? sink_changes_open(o, &renderer, e) : rc;
 }
 
-static const char *append_warning(const struct operator *o)
+static void append_conditions(const struct operator *o, struct diagnostics *out)
 {
     const struct append *x = (const struct append *)o;
-    const struct err *all[] = {&x->base64.warning, &x->unfilled.warning, &x->warning};
 
-    for (size_t i = 0; i < ARRAY_LEN(all); i++)
-        if (all[i]->text[0] != 0)
-            return all[i]->text;
-    return sink_changes_warning(o);
+    condition_list(&x->base64.warning, out);
+    condition_list(&x->unfilled.warning, out);
+    condition_list(&x->warning, out);
+    sink_changes_conditions(o, out);
 }
 
 static void append_close(struct operator *o)
@@ -281,7 +280,7 @@ static const struct operator_type operator_append = {
     .process = sink_changes_process,
     .row = sink_changes_row,
     .list = sink_changes_list,
-    .warning = append_warning,
+    .conditions = append_conditions,
     .close = append_close,
 };
 
@@ -369,14 +368,11 @@ static void postgres_lint(struct plan *p, const struct plan_node *n)
     const struct postgres_target *t = n->settings;
 
     if (n->on_changelog && t->operation_column == NULL)
-        plan_warn(
-            p, n->line,
-            "in postgres: each version of a changelog's row is appended to %s, and a deletion "
-            "is %s. Set operation_column to record it. To keep the current rows there, store "
-            "them with :into(t) and write "
-            "t:postgres(\"%s\") (law 4)",
-            t->table, plan_sink_syncs_rows(p, n) ? "left out" : "parked", t->sink.name)
-            ->is_established = true;
+        plan_warn(p, CODE("changelog-appended"), n->line,
+                  "in postgres: each version of a changelog's row is appended to %s, and a "
+                  "deletion is %s. Set operation_column to record it. To keep the current rows "
+                  "there, store them with :into(t) and write t:postgres(\"%s\")",
+                  t->table, plan_sink_syncs_rows(p, n) ? "left out" : "parked", t->sink.name);
     if (plan_appends_ids(n))
         lint_equal_ids(p, n);
 }

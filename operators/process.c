@@ -588,9 +588,9 @@ static unsigned process_touches(const struct operator *o)
     return keyed_touches(o) | TOUCH_READ;
 }
 
-static const char *process_warning(const struct operator *o)
+static void process_conditions(const struct operator *o, struct diagnostics *out)
 {
-    return ((const struct process *)o)->keyed.spellings.warning.text;
+    condition_list(&((const struct process *)o)->keyed.spellings.warning, out);
 }
 
 static const struct operator_type operator_process = {
@@ -609,7 +609,7 @@ static const struct operator_type operator_process = {
     .aborted = process_aborted,
     .held = process_held,
     .shrink = process_shrink,
-    .warning = process_warning,
+    .conditions = process_conditions,
     .close = process_close,
 };
 

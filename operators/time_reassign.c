@@ -147,14 +147,13 @@ static void lint_closed(struct plan *p, const struct plan_node *n, const struct 
         return;
     if (w->kind != WINDOW_SESSION)
         duration_format(w->months > 0 ? w->months * INT64_C(31) * 86400000 : w->size_ms, grace);
-    plan_warn(p, n->line,
+    plan_warn(p, CODE("time-moved-back"), n->line,
               "in time: a window of line %d is emitted at its end, so with an earlier time it can "
               "be late on line %d: give the %s there a grace as long as the longest %s, such as "
-              "grace = \"%s\" (law 4)",
+              "grace = \"%s\"",
               from->line, to->kind == NODE_AGGREGATE ? to->aggregate.window.line : to->line,
               to->kind == NODE_AGGREGATE ? "window" : "join",
-              w->kind == WINDOW_SESSION ? "session" : "window", grace)
-        ->is_established = true;
+              w->kind == WINDOW_SESSION ? "session" : "window", grace);
 }
 
 // Warns if the new event times may be behind the watermark, which would make records late.
@@ -168,11 +167,10 @@ static void time_lint(struct plan *p, const struct plan_node *n)
         lint_closed(p, n, windows);
     else if (from->kind == NODE_SOURCE && from->source.disorder_ms == 0 &&
              (join_that_times(p, &n->inputs[0]) == NULL || without_grace(p, n) != NULL))
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("time-moved-back"), n->line,
                   "in time: a time earlier than the record's own is late for windows: give from "
                   "\"%s\" a disorder that covers the difference, such as disorder = \"2m\"",
-                  from->source.topic)
-            ->is_established = true;
+                  from->source.topic);
 }
 
 static void time_fields(struct declaring *d)

@@ -10,7 +10,7 @@
 #include "projections/pooled_format.h"
 #include "projections/system_tables.h"
 #include "projections/upgrade/file_provenance.h"
-#include "runtime/base/trace.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/expr/operand_fields.h"
 
 // steps[n] migrates format n to n + 1.
@@ -86,8 +86,8 @@ static void warn_case_mapping(const struct plan *p)
     for (int i = 0; i < p->n_nodes; i++) {
         if (plan_node_exprs(&p->nodes[i], changes_case, NULL) == 0)
             continue;
-        trace_job(
-            TRACE_WARN, p->job,
+        warn_job(
+            CODE("older-release-data"), p->job,
             "lower and upper now convert all letters, not only a to z: rows and groups stored "
             "under keys such as \xc3\x86r\xc3\x98 start over; set version = %d to rebuild them",
             p->version + 1);

@@ -141,14 +141,8 @@ void jobfile_close(struct store *s);
 // that step fails.
 int jobfile_set_producer(struct store *s, int64_t producer_id, struct err *e) LEAT_CHECKED;
 
-// Checks tables, indexes, views and queries of a plan without a file. Warnings ("jobs/a.lua:3:
-// ...", one a line) go to `warnings`, which may be NULL.
-int jobfile_check(const struct plan *p, struct buf *warnings, struct err *e) LEAT_CHECKED;
-// Like jobfile_check, and adds the number of established warnings (struct plan_warning) to `*n`.
-int jobfile_check_counting(const struct plan *p, struct buf *warnings, int *n,
-                           struct err *e) LEAT_CHECKED;
-// Appends only the warnings that a materialized view may have wrong rows. Errors are ignored.
-void jobfile_check_views(const struct plan *p, struct buf *warnings);
+// Checks tables, indexes, views and queries of a plan without a file. `warnings` may be NULL.
+int jobfile_check(const struct plan *p, struct diagnostics *warnings, struct err *e) LEAT_CHECKED;
 
 // Opens a reader of the file, for one thread at a time. If `p` is NULL, it uses the plan that is
 // stored in the file.

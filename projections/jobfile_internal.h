@@ -272,7 +272,7 @@ int jf_inside(struct jobfile *jf, struct err *e) LEAT_CHECKED;
 
 // check.c
 // jobfile_check, which also describes the tables in `d`.
-int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct buf *warnings,
+int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct diagnostics *warnings,
              struct err *e) LEAT_CHECKED;
 
 // ddl_validation_db.c

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "operators/cache/key_spellings.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/record/timestamp.h"
 
 #include <ctype.h>
@@ -118,12 +118,6 @@ static uint64_t notation_of(struct key_spelling *x, const struct value *v, bool 
     return NOTATION_PLAIN;
 }
 
-static void announce(struct key_spellings *s)
-{
-    s->has_news = true;
-    trace_job(TRACE_WARN, run_plan(s->op->run)->job, "%s", s->warning.text);
-}
-
 static void warn(struct key_spellings *s, int part)
 {
     const struct plan_node *n = s->op->node;
@@ -144,13 +138,12 @@ static void warn(struct key_spellings *s, int part)
         example = "a string and its bytes";
         fix = "Convert it in :by, with unhex(hex())";
     }
-    (void)err_set(
-        &s->warning, LEAT_EKEY,
-        "line %d: the key %s can arrive in several spellings, such as %s, so equal keys can "
-        "have separate states%s. %s (law 1)",
-        n->line, part < n->n_key_names ? n->key_names[part] : "$key", example,
-        n->kind == NODE_AGGREGATE ? " or overwrite one row" : "", fix);
-    announce(s);
+    condition_set(&s->warning, CODE("key-types-differ"), n->line,
+                  "the key %s can arrive in several spellings, such as %s, so equal keys can "
+                  "have separate states%s. %s",
+                  part < n->n_key_names ? n->key_names[part] : "$key", example,
+                  n->kind == NODE_AGGREGATE ? " or overwrite one row" : "", fix);
+    s->has_news = true;
 }
 
 // Adds what `more` knows to a part, and warns if they disagree.
@@ -171,7 +164,7 @@ static void merge(struct key_spellings *s, int part, const struct key_spelling *
 
 void key_spellings_note_part(struct key_spellings *s, int part, const struct value *v)
 {
-    if (s->parts == NULL || !s->parts[part].is_watched || s->warning.code != 0)
+    if (s->parts == NULL || !s->parts[part].is_watched || s->warning.kind != NULL)
         return;
 
     const struct key_spelling *x = &s->parts[part];
@@ -196,13 +189,13 @@ void key_spellings_note(struct key_spellings *s, const struct value *parts)
 static void merge_bits(struct key_spellings *s, uint64_t more)
 {
     s->bits |= more;
-    if ((s->bits & (s->bits >> 2) & BITS_OF_NUMBERS) == 0 || s->warning.code != 0)
+    if ((s->bits & (s->bits >> 2) & BITS_OF_NUMBERS) == 0 || s->warning.kind != NULL)
         return;
-    (void)err_set(&s->warning, LEAT_EKEY,
-                  "line %d: a key arrives both as a boolean and as a number, and %s does not tell "
-                  "true from 1, or false from 0. Convert the key with text() (law 1)",
-                  s->op->node->line, plan_node_word(s->op->node));
-    announce(s);
+    condition_set(&s->warning, CODE("key-types-differ"), s->op->node->line,
+                  "a key arrives both as a boolean and as a number, and %s does not tell "
+                  "true from 1, or false from 0. Convert the key with text()",
+                  plan_node_word(s->op->node));
+    s->has_news = true;
 }
 
 // Returns 0 or 1 for that number, 2 for false, 3 for true, and -1 for any other value.
@@ -291,13 +284,6 @@ int key_spellings_start(struct key_spellings *s, key_sample_cb sample, void *arg
     if (rc < 0)
         return rc;
     s->has_started = true;
-    if (s->n_sampled > 0)
-        trace_job(TRACE_INFO, run_plan(s->op->run)->job,
-                  "line %d: the state of %s does not record how its keys were spelled, as after an "
-                  "upgrade, so a new spelling of a stored key, such as 1.50 for 1.5 or true for 1, "
-                  "may cause no warning. If the key's type or scale can vary, declare it in a "
-                  "schema or convert the key (law 1)",
-                  s->op->node->line, plan_node_word(s->op->node));
     return 0;
 }
 
@@ -319,12 +305,12 @@ static int flush_number(struct key_spellings *s, int part, struct err *e)
 
     if (rc > 0 && is_bits)
         merge_bits(s, (uint64_t)stored);
-    else if (rc > 0 && s->warning.code == 0)
+    else if (rc > 0 && s->warning.kind == NULL)
         merge(s, part, &earlier);
 
     int64_t now = (int64_t)(is_bits ? s->bits : part_pack(&s->parts[part]));
 
-    if (s->warning.code != 0)
+    if (s->warning.kind != NULL)
         now = 0;
     if (rc >= 0 && (now != stored || (is_bits && rc == 0)))
         rc = run_number_put(s->op->run, name, now, e);

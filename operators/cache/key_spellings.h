@@ -20,7 +20,7 @@
 //
 // The step of an operator's first record stores the second number, even if it is 0. State without
 // any number is therefore older than the notes, as after an upgrade. The operator then notes a
-// sample of its stored keys, once, and logs that the warnings may miss the other keys.
+// sample of its stored keys, once.
 #ifndef LEAT_OPERATORS_CACHE_KEY_SPELLINGS_H
 #define LEAT_OPERATORS_CACHE_KEY_SPELLINGS_H
 
@@ -46,7 +46,7 @@ struct key_spellings {
     bool has_news;      // something was noted that the job file may lack
     bool has_started;   // key_spellings_start has succeeded; nothing is stored before that
     int n_sampled;      // number of stored keys in the sample
-    struct err warning;
+    struct condition warning;
 };
 
 // Returns the milliseconds that a time column stores for an integer, which may be a day such as

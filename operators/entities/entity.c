@@ -9,7 +9,7 @@
 
 #include "operators/cache/keyed.h"
 #include "operators/support/object_builder.h"
-#include "runtime/base/trace.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/engine/entities/decider.h"
 #include "runtime/plan/entities/erasure.h"
 #include "runtime/plan/entities/fn_entity.h"
@@ -216,12 +216,12 @@ static void check_imported_nulls(struct entity *x, struct event *ev)
         (f = find_null(f, &data, run_arena(x->op.run))) == NULL)
         return;
     x->has_warned_of_null = true;
-    trace_job(TRACE_WARN, run_plan(x->op.run)->job,
-              "the imported event at offset %lld has a null in %.*s, which is dropped when it is "
-              "copied from the state of entity %s, so the column %s.%.*s may keep an old value. "
-              "Append `or null` where a function copies it from the state (law 1)",
-              (long long)ev->offset, BYTES_FMT(f->name), settings_of(&x->op)->name, f->table,
-              BYTES_FMT(f->column));
+    warn_job(CODE("null-dropped"), run_plan(x->op.run)->job,
+             "the imported event at offset %lld has a null in %.*s, which is dropped when it is "
+             "copied from the state of entity %s, so the column %s.%.*s may keep an old value. "
+             "Append `or null` where a function copies it from the state",
+             (long long)ev->offset, BYTES_FMT(f->name), settings_of(&x->op)->name, f->table,
+             BYTES_FMT(f->column));
 }
 
 static int entity_process(struct operator *o, struct event *ev, int input, struct err *e)
@@ -419,7 +419,7 @@ static void entity_lint(struct plan *p, const struct plan_node *n)
             if (all->items[i].params.type != NULL && strcmp(all->items[i].entity, x->name) == 0)
                 is_known = is_known || declares(all->items[i].params.type, path.s);
         if (!is_known)
-            plan_warn(p, n->line,
+            plan_warn(p, CODE("personal-field-unknown"), n->line,
                       "in entity: no declared event or parameter of %s has the personal field "
                       "\"%.*s\", so it may erase nothing: correct its path within the events' "
                       "data, or declare it in `events`",

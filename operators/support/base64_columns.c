@@ -3,7 +3,7 @@
 
 #include "operators/cache/groupkey.h"
 #include "runtime/base/base64.h"
-#include "runtime/base/trace.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/record/binary_fields.h"
 
@@ -82,12 +82,11 @@ void base64_columns_note(struct base64_columns *b, const struct operator *o, str
     for (; w != NULL; w = w->next) {
         if (!is_plain_base64(ev, w, a) || !binary_fields_has(ev->binary_fields, w->field, a))
             continue;
-        (void)err_set(&b->warning, LEAT_ETYPE,
-                      "line %d: the blob column %.*s gets the letters of a string that the job has "
+        condition_set(&b->warning, CODE("base64-in-blob"), o->node->line,
+                      "the blob column %.*s gets the letters of a string that the job has "
                       "made from the base64 of the binary field %.*s. To store the bytes, decode "
                       "it with unbase64",
-                      o->node->line, BYTES_FMT(w->column), BYTES_FMT(w->field));
-        trace_job(TRACE_WARN, run_plan(o->run)->job, "%s", b->warning.text);
+                      BYTES_FMT(w->column), BYTES_FMT(w->field));
         b->watched = NULL;
         return;
     }

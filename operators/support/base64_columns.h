@@ -11,7 +11,7 @@ struct base64_columns {
     struct watched_blob *watched; // NULL after a warning, or after the first records
     int n_records;
     struct arena arena;
-    struct err warning; // the code is 0 if there is none
+    struct condition warning;
 };
 
 // Starts watching the columns that the operator fills by name. `b` must be zeroed.

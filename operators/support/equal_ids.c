@@ -94,11 +94,11 @@ void lint_equal_ids(struct plan *p, const struct plan_node *n)
         if (!feeds[i] || m->kind == NODE_AGGREGATE || m->kind == NODE_CHANGES)
             continue;
         if (merges && merges_sorted_copy(p, i)) {
-            plan_warn(p, n->line,
-                      "in %s: line %d merges a record with its sorted copy. Both can get one id, "
-                      "and the receiver then discards the second: set a field that tells them "
-                      "apart (law 2)",
-                      n->word->name, m->line);
+            plan_warn(
+                p, CODE("merged-ids-equal"), n->line,
+                "in %s: line %d merges a record with its sorted copy. Both can get one id, and the "
+                "receiver then discards the second: set a field that tells them apart",
+                n->word->name, m->line);
             return;
         }
         for (int k = 0; k < m->n_inputs && (merges || m->n_inputs == 1); k++)

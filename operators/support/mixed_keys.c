@@ -76,9 +76,9 @@ void lint_mixed_key_part(struct plan *p, const struct plan_node *n, int part)
     unsigned classes = classes_of_key(&s, &n->inputs[0], part);
     arena_deinit(&s.arena);
     if (classes == (HAS_STRINGS | HAS_NUMBERS))
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("key-types-differ"), n->line,
                   "in %s: the key %s is a string in one merged stream and a number in another, so "
-                  "7 and \"7\" have separate states. Convert it, as in :by \"text(%s)\" (law 1)",
+                  "7 and \"7\" have separate states. Convert it, as in :by \"text(%s)\"",
                   plan_node_word(n), n->key_names[part], n->key_names[part]);
 }
 

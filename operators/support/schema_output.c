@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "operators/support/schema_output.h"
 
-#include "runtime/base/trace.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_errors.h"
 #include "runtime/plan/schemas/plan_protobuf.h"
@@ -83,12 +82,10 @@ static void warn_of_zeroed_null(struct operator *o, const struct plan_schema *s,
     const struct plan *p = run_plan(o->run);
 
     o->has_zeroed_null = true;
-    trace_job(
-        TRACE_WARN, p->job,
-        "%s:%d: in %s: %.*s is nil, which %s cannot tell from 0, \"\" or false. To publish no "
-        "value, declare the field as optional. To choose a value, write `or VALUE`",
-        p->file, o->node->line, plan_node_word(o->node), BYTES_FMT(field),
-        plan_schema_label(s, run_arena(o->run)));
+    plan_log(p, CODE("null-becomes-default"), o->node->line,
+             "in %s: %.*s is nil, which %s cannot tell from 0, \"\" or false. To publish no value, "
+             "declare the field as optional. To choose a value, write `or VALUE`",
+             plan_node_word(o->node), BYTES_FMT(field), plan_schema_label(s, run_arena(o->run)));
 }
 
 struct output_schema {
@@ -96,26 +93,13 @@ struct output_schema {
     const struct plan_schema *schema;
 };
 
-// A job may leave a field out on purpose. But `leat check` cannot trace every nil to its cause, so
-// the log names each such field once.
-static void log_default(void *arg, struct bytes field, bool is_null)
+// A job may leave a field out on purpose, but it does not mean a nil to become a zero.
+static void note_default(void *arg, struct bytes field, bool is_null)
 {
     const struct output_schema *x = arg;
-    struct operator *o = x->op;
-    const struct plan *p = run_plan(o->run);
-    bool is_new = hashmap_get(&o->defaulted, field) == NULL;
 
-    if (is_new)
-        (void)hashmap_put(&o->defaulted, field, o);
-    if (is_null && !o->has_zeroed_null)
-        warn_of_zeroed_null(o, x->schema, field);
-    else if (is_new)
-        trace_job(TRACE_INFO, p->job,
-                  "%s:%d: in %s: a record has no %.*s, so readers of %s get that field's default. "
-                  "If it should have no value, give it the default null, or in Protobuf declare it "
-                  "as optional, without a default",
-                  p->file, o->node->line, plan_node_word(o->node), BYTES_FMT(field),
-                  plan_schema_label(x->schema, run_arena(o->run)));
+    if (is_null && !x->op->has_zeroed_null)
+        warn_of_zeroed_null(x->op, x->schema, field);
 }
 
 static int put(struct operator *o, bool is_key, const struct value *v, struct buf *out,
@@ -127,7 +111,7 @@ static int put(struct operator *o, bool is_key, const struct value *v, struct bu
     struct schema_writing how = {.arena = run_arena(o->run),
                                  .droppable = plan_source_fields(run_plan(o->run)),
                                  .from_json = decodes,
-                                 .on_default = log_default,
+                                 .on_default = note_default,
                                  .arg = &(struct output_schema){o, s}};
 
     if (s->proto == NULL && o->node->kind == NODE_TO) // the body of a request has no framing
@@ -244,13 +228,12 @@ static bool warn_of_cut_time(struct plan *p, const struct plan_node *n, struct b
     int digits = have->scale > 0 ? have->scale : have->encoded_digits;
     if (want->kind != TYPE_TIME || want->encoded_digits == 0 || digits <= want->encoded_digits)
         return false;
-    plan_warn(
-        p, n->line,
-        "in %s: the time '%.*s' has %s, but %s holds only %s, so digits are lost: use a finer "
-        "unit in that schema, or round the time on purpose, as in \"floor(%.*s)\" (law 1)",
-        plan_node_word(n), BYTES_FMT(name), unit_name(digits),
-        plan_schema_label(plan_node_schema(n, 0), &p->arena), unit_name(want->encoded_digits),
-        BYTES_FMT(name));
+    plan_warn(p, CODE("time-digits-lost"), n->line,
+              "in %s: the time '%.*s' has %s, but %s holds only %s, so digits are lost: use a "
+              "finer unit in that schema, or round the time on purpose, as in \"floor(%.*s)\"",
+              plan_node_word(n), BYTES_FMT(name), unit_name(digits),
+              plan_schema_label(plan_node_schema(n, 0), &p->arena), unit_name(want->encoded_digits),
+              BYTES_FMT(name));
     return true;
 }
 

@@ -204,9 +204,9 @@ static int send_untracked(struct output_changes *c, const struct event *row, str
     bool is_insert =
         run_row_changelog(s->op.run) != NULL && row->old != NULL && value_is_nil(&row->old->root);
 
-    if (!is_insert && s->warning.code == 0)
-        (void)err_set(
-            &s->warning, LEAT_EKEY,
+    if (!is_insert && s->warning.kind == NULL)
+        condition_set(
+            &s->warning, CODE("filtered-row-stays"), s->op.node->line,
             "the job does not know which of its earlier rows sink %s has, so the sink "
             "gets every tombstone, and no deletion when such a row stops passing a "
             "filter or gets another key: switch to version = %d, then remove those at the receiver",
@@ -293,7 +293,7 @@ int sink_changes_list(struct operator *o, int64_t time, struct err *e)
     return output_changes_list(&s->changes, time, e);
 }
 
-const char *sink_changes_warning(const struct operator *o)
+void sink_changes_conditions(const struct operator *o, struct diagnostics *out)
 {
-    return ((const struct sink_changes *)o)->warning.text;
+    condition_list(&((const struct sink_changes *)o)->warning, out);
 }

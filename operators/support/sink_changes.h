@@ -30,7 +30,7 @@ struct sink_changes {
     struct event *tombstone; // the current record, if it has arrived as a deletion
     bool lists_state;        // as from plan_node_lists_state
     bool is_derived;         // during `send`: the change is not a record that has arrived
-    struct err warning;
+    struct condition warning;
 };
 
 int sink_changes_open(struct operator *o, const struct sink_renderer *renderer,
@@ -42,6 +42,6 @@ int sink_changes_process(struct operator *o, struct event *ev, int input,
                          struct err *e) LEAT_CHECKED;
 int sink_changes_row(struct operator *o, const struct event *row, struct err *e) LEAT_CHECKED;
 int sink_changes_list(struct operator *o, int64_t time, struct err *e) LEAT_CHECKED;
-const char *sink_changes_warning(const struct operator *o);
+void sink_changes_conditions(const struct operator *o, struct diagnostics *out);
 
 #endif

@@ -3,8 +3,8 @@
 
 #include <ctype.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/record/cleared_fields.h"
 
@@ -72,7 +72,6 @@ static struct bytes lookalike(const struct operator *o, struct event *ev, struct
 // Warns of one column, preferably one with a lookalike, and stops watching the others.
 static void warn(struct unfilled_columns *u, const struct operator *o, struct event *ev)
 {
-    const struct plan *p = run_plan(o->run);
     struct bytes field = BYTES_NULL;
     const char *hint = "";
 
@@ -86,11 +85,10 @@ static void warn(struct unfilled_columns *u, const struct operator *o, struct ev
         return;
     if (!bytes_is_null(field))
         hint = arena_printf(run_arena(o->run), " (did you mean '%.*s'?)", BYTES_FMT(field));
-    (void)err_set(&u->warning, LEAT_ESCHEMA,
-                  "line %d: none of %d records has filled the column %.*s of %s, since they have "
+    condition_set(&u->warning, CODE("column-never-filled"), o->node->line,
+                  "none of %d records has filled the column %.*s of %s, since they have "
                   "no such field%s. Rename the column, or compute the field with :set",
-                  o->node->line, RECORDS_WATCHED, BYTES_FMT(u->names[0]), u->table, hint);
-    trace_job(TRACE_WARN, p->job, "%s", u->warning.text);
+                  RECORDS_WATCHED, BYTES_FMT(u->names[0]), u->table, hint);
 }
 
 void unfilled_columns_note(struct unfilled_columns *u, const struct operator *o, struct event *ev)
@@ -105,8 +103,8 @@ void unfilled_columns_note(struct unfilled_columns *u, const struct operator *o,
             u->names[i] = u->names[--u->n];
     }
     if (u->n == 0)
-        err_clear(&u->warning);
-    else if (u->warning.code == 0 && ++u->n_records == RECORDS_WATCHED)
+        u->warning.kind = NULL;
+    else if (u->warning.kind == NULL && ++u->n_records == RECORDS_WATCHED)
         warn(u, o, ev);
 }
 

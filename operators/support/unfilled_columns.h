@@ -14,7 +14,7 @@ struct unfilled_columns {
     // Columns may be rare on purpose, so warn only if the record has a field of a similar name.
     bool needs_lookalike;
     int n_records;
-    struct err warning; // about names[0]; the code is 0 if there is none
+    struct condition warning; // about names[0]
 };
 
 // Starts watching the operator's declared columns. `table` must outlive `u`.

@@ -672,9 +672,9 @@ static bool aggregate_stored_key(const struct operator *o, const struct value *k
     return results_stored_key(&((const struct aggregate *)o)->r, key, a, out);
 }
 
-static const char *aggregate_warning(const struct operator *o)
+static void aggregate_conditions(const struct operator *o, struct diagnostics *out)
 {
-    return results_warning(&((const struct aggregate *)o)->r);
+    results_conditions(&((const struct aggregate *)o)->r, out);
 }
 
 struct listing {
@@ -736,6 +736,6 @@ const struct operator_type operator_aggregate = {
     .held = aggregate_held,
     .shrink = aggregate_shrink,
     .list = aggregate_list,
-    .warning = aggregate_warning,
+    .conditions = aggregate_conditions,
     .close = aggregate_close,
 };

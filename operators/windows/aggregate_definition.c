@@ -160,10 +160,10 @@ static void lint_key_columns(struct plan *p, const struct plan_node *n)
             lint_mixed_key_part(p, n, i);
         if (column != NULL && column->kind == TYPE_ANY && key->kind == TYPE_DECIMAL &&
             key->precision == 0 && key->encoded_digits == 0 && !n->retracts)
-            plan_warn(p, n->line,
+            plan_warn(p, CODE("decimal-key-untyped"), n->line,
                       "in aggregate: %s.%s has the type any and gets decimals of any scale, so 1.5 "
                       "and 1.50 can get two rows after a restart. Declare the table, with a type "
-                      "such as decimal(38,2) for that column (law 2)",
+                      "such as decimal(38,2) for that column",
                       p->tables[n->aggregate.table].name, plan_key_fields(n, &p->arena)[i]);
     }
 }
@@ -172,10 +172,9 @@ static void aggregate_lint(struct plan *p, const struct plan_node *n)
 {
     // Over a changelog, the number of groups is bounded by the number of rows.
     if (!has_window(n) && n->aggregate.ttl_ms < 0 && !n->on_changelog)
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("state-without-ttl"), n->line,
                   "in aggregate: without a window its state grows with the number of keys; a ttl "
-                  "expires inactive keys: :aggregate({...}, {ttl = \"30d\"})")
-            ->is_established = true;
+                  "expires inactive keys: :aggregate({...}, {ttl = \"30d\"})");
     lint_key_columns(p, n);
     window_lint(p, n);
 }

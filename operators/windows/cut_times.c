@@ -5,9 +5,9 @@
 
 #include "runtime/base/datetime.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/expr/operand_fields.h"
 #include "runtime/plan/operator_definition.h"
+#include "runtime/plan/plan_errors.h"
 
 struct cut_times *cut_times_new(const struct plan_aggregate *specs, int n)
 {
@@ -61,12 +61,11 @@ void cut_times_warn(struct cut_times *c, struct operator *o, const struct plan_a
     const struct plan *p = run_plan(o->run);
 
     if (c->warns)
-        trace_job(
-            TRACE_WARN, p->job,
-            "%s:%d: in aggregate: %.*s: two records tie in %.*s, which drops microseconds, "
-            "so %s may choose the wrong one. Declare the field as \"time(6)\" in the source's "
-            "`schema`, and remove time()",
-            p->file, o->node->line, BYTES_FMT(spec->name), BYTES_FMT(expr_text(spec->arg.compiled)),
-            spec->function->name);
+        plan_log(p, CODE("time-digits-lost"), o->node->line,
+                 "in aggregate: %.*s: two records tie in %.*s, which drops microseconds, so %s may "
+                 "choose the wrong one. Declare the field as \"time(6)\" in the source's `schema`, "
+                 "and remove time()",
+                 BYTES_FMT(spec->name), BYTES_FMT(expr_text(spec->arg.compiled)),
+                 spec->function->name);
     c->warns = false;
 }

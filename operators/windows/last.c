@@ -375,9 +375,9 @@ static void last_aborted(struct operator *o)
     key_spellings_aborted(&((struct last *)o)->r.spellings);
 }
 
-static const char *last_warning(const struct operator *o)
+static void last_conditions(const struct operator *o, struct diagnostics *out)
 {
-    return results_warning(&((const struct last *)o)->r);
+    results_conditions(&((const struct last *)o)->r, out);
 }
 
 static size_t last_held(struct operator *o)
@@ -457,6 +457,6 @@ const struct operator_type operator_last = {
     .aborted = last_aborted,
     .held = last_held,
     .shrink = last_shrink,
-    .warning = last_warning,
+    .conditions = last_conditions,
     .close = last_close,
 };

@@ -176,9 +176,10 @@ void results_close(struct results *r)
     arena_deinit(&r->names_arena);
 }
 
-const char *results_warning(const struct results *r)
+void results_conditions(const struct results *r, struct diagnostics *out)
 {
-    return r->base64.warning.code != 0 ? r->base64.warning.text : r->spellings.warning.text;
+    condition_list(&r->base64.warning, out);
+    condition_list(&r->spellings.warning, out);
 }
 
 // --- keys ---

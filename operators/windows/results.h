@@ -46,8 +46,8 @@ struct results {
 
 int results_open(struct results *r, struct operator *o, struct err *e) LEAT_CHECKED;
 void results_close(struct results *r); // may be called after a failed open
-// Returns what operator_type.warning does.
-const char *results_warning(const struct results *r);
+// Does what operator_type.conditions does.
+void results_conditions(const struct results *r, struct diagnostics *out);
 
 // Encodes the n_key parts into r->key.
 int results_encode(struct results *r, const struct value *parts, struct err *e) LEAT_CHECKED;

@@ -565,9 +565,9 @@ static void sessions_close(struct operator *o)
     results_close(&x->r);
 }
 
-static const char *sessions_warning(const struct operator *o)
+static void sessions_conditions(const struct operator *o, struct diagnostics *out)
 {
-    return results_warning(&((const struct sessions *)o)->r);
+    results_conditions(&((const struct sessions *)o)->r, out);
 }
 
 const struct operator_type operator_session = {
@@ -584,6 +584,6 @@ const struct operator_type operator_session = {
     .aborted = sessions_aborted,
     .held = sessions_held,
     .shrink = sessions_shrink,
-    .warning = sessions_warning,
+    .conditions = sessions_conditions,
     .close = sessions_close,
 };

@@ -272,9 +272,9 @@ static void lint_weeks(struct plan *p, const struct plan_node *n)
     const int64_t week = INT64_C(7) * 24 * 3600 * 1000;
 
     if (w->kind == WINDOW_TUMBLING && w->months == 0 && w->size_ms == week && w->offset_ms == 0)
-        plan_warn(p, w->line,
+        plan_warn(p, CODE("week-begins-thursday"), w->line,
                   "in window: 7 days begin on Thursdays; size = \"week\" begins on Mondays, and "
-                  "offset = \"1d\" moves the day")->is_established = true;
+                  "offset = \"1d\" moves the day");
 }
 
 void window_lint(struct plan *p, const struct plan_node *n)

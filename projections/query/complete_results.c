@@ -62,7 +62,7 @@ static int analyze(const struct query_scratch *s, const struct plan_query *q,
 }
 
 int complete_results_check(const struct query_scratch *s, const struct plan_query *q,
-                           struct buf *warnings, struct err *e)
+                           struct diagnostics *warnings, struct err *e)
 {
     struct query_answer result;
 
@@ -74,11 +74,10 @@ int complete_results_check(const struct query_scratch *s, const struct plan_quer
     int rc = analyze(s, q, &result, e);
     // No declaration makes a key unique across shards, so a merge could never be without a warning.
     if (rc == 0 && warnings != NULL && q->merge == NULL && !result.analysis.has_unique_order)
-        buf_printf(warnings,
-                   "%s:%d: query %s: the keys of its tables do not prove that page = \"%s\" is "
-                   "unique, and a page that ends between two equal rows fails: add the columns of "
-                   "a key\n",
-                   s->plan->file, q->line, q->name, q->page);
+        warn_at(CODE("page-not-unique"), warnings, s->plan->file, q->line,
+                "query %s: the keys of its tables do not prove that page = \"%s\" is unique, and a "
+                "page that ends between two equal rows fails: add the columns of a key",
+                q->name, q->page);
     return rc;
 }
 

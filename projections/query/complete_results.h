@@ -10,7 +10,7 @@
 bool complete_results_required(const struct plan *p, const struct query_request *q);
 // Checks `page` and `rows`, and warns of an order that may not be unique. `warnings` may be NULL.
 int complete_results_check(const struct query_scratch *s, const struct plan_query *q,
-                           struct buf *warnings, struct err *e) LEAT_CHECKED;
+                           struct diagnostics *warnings, struct err *e) LEAT_CHECKED;
 // Sets plan_query.is_unbounded. No other thread may use the plan.
 void complete_results_mark(const struct query_scratch *s);
 

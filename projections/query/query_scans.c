@@ -70,8 +70,8 @@ static bool is_filtered(const struct sql_request *q, const struct jobtable *tabl
     return s.is_filtered;
 }
 
-int query_scans_warn(const struct sql_request *q, const struct plan *p, struct buf *warnings,
-                     struct err *e)
+int query_scans_warn(const struct sql_request *q, const struct plan *p,
+                     struct diagnostics *warnings, struct err *e)
 {
     struct arena a = {0};
     struct db_stmt *s = NULL;
@@ -86,10 +86,10 @@ int query_scans_warn(const struct sql_request *q, const struct plan *p, struct b
             if (p->tables[i].aggregate < 0 &&
                 bytes_eq_nocase(db_column_text(s, 3), arena_printf(&a, "scan %s", t->name)) &&
                 is_filtered(q, t, &a))
-                buf_printf(warnings,
-                           "%s:%d: query %s does a full scan of table %s: an index on the columns "
-                           "that it filters by would help\n",
-                           p->file, q->named->line, q->named->name, t->name);
+                warn_at(CODE("query-full-scan"), warnings, p->file, q->named->line,
+                        "query %s does a full scan of table %s: an index on the columns that it "
+                        "filters by would help",
+                        q->named->name, t->name);
         }
     db_stmt_free(s);
     arena_deinit(&a);

@@ -7,7 +7,7 @@
 #include "projections/sql/sql_types.h"
 
 // Appends a warning for each such table of the named query.
-int query_scans_warn(const struct sql_request *q, const struct plan *p, struct buf *warnings,
-                     struct err *e) LEAT_CHECKED;
+int query_scans_warn(const struct sql_request *q, const struct plan *p,
+                     struct diagnostics *warnings, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -56,7 +56,8 @@ static bool visit_select(struct sql_visitor *v, struct sql_select *select)
     return true;
 }
 
-void routed_columns_warn(const struct sql_request *q, const struct plan *p, struct buf *warnings)
+void routed_columns_warn(const struct sql_request *q, const struct plan *p,
+                         struct diagnostics *warnings)
 {
     struct search s = {.plan = p, .query = q->named};
     struct sql_select *select;
@@ -65,7 +66,7 @@ void routed_columns_warn(const struct sql_request *q, const struct plan *p, stru
         sql_tree_parse(q, NULL, 0, &s.arena, &select, NULL) == 0)
         sql_walk_select(&(struct sql_visitor){.select = visit_select, .ctx = &s}, select);
     if (s.warning != NULL)
-        buf_printf(warnings, "%s:%d: query %s may miss rows: %s\n", p->file, s.query->line,
-                   s.query->name, s.warning);
+        warn_at(CODE("query-wrong-shard"), warnings, p->file, s.query->line,
+                "query %s may miss rows: %s", s.query->name, s.warning);
     arena_deinit(&s.arena);
 }

@@ -10,6 +10,7 @@
 #include "runtime/plan/plan.h"
 
 // Appends at most one warning for the named query q->named.
-void routed_columns_warn(const struct sql_request *q, const struct plan *p, struct buf *warnings);
+void routed_columns_warn(const struct sql_request *q, const struct plan *p,
+                         struct diagnostics *warnings);
 
 #endif

@@ -24,18 +24,6 @@
 #include "runtime/plan/lint/plan_lint_view_reads.h"
 #include "runtime/plan/plan_query_routing.h"
 
-// The warnings so far. `text` is NULL if none are wanted.
-struct findings {
-    struct buf *text;
-    int n_established; // see struct plan_warning
-};
-
-// Counts the warnings from the byte `start` on as established.
-static void establish(struct findings *f, size_t start)
-{
-    for (size_t pos = start; pos < f->text->n; pos++)
-        f->n_established += f->text->p[pos] == '\n';
-}
 
 static int check_params(const struct plan_query *q, struct db_stmt *s, struct err *e)
 {
@@ -69,27 +57,37 @@ static int prepare(const struct sql_request *q, struct arena *a, struct sql_prep
     return rc;
 }
 
-// Warns of SQL that is refused with `why`, or whose types are lost. `subject` has its place.
-static void warn_types(const char *subject, const struct sql_prepared *prepared,
-                       const struct err *why, struct findings *f)
-{
-    struct buf *warnings = f->text;
+// A view or a query, to which a warning refers.
+struct sql_subject {
+    const char *file;
+    int line;
+    const char *kind, *name;
+};
 
-    f->n_established += why != NULL || prepared->typed.unparsed != NULL;
+// Warns of SQL that is refused with `why`, or whose types are lost.
+static void warn_types(struct sql_subject s, const struct sql_prepared *prepared,
+                       const struct err *why, struct diagnostics *warnings)
+{
     if (why != NULL)
-        buf_printf(warnings, "%s will be rejected: %s\n", subject, why->text);
+        warn_at(CODE("sql-rejected"), warnings, s.file, s.line, "%s %s will be rejected: %s",
+                s.kind, s.name, why->text);
     else if (prepared->typed.warning != NULL)
-        buf_printf(warnings, "%s may have wrong rows: %s\n", subject, prepared->typed.warning);
+        warn_at(CODE("sql-wrong-rows"), warnings, s.file, s.line, "%s %s may have wrong rows: %s",
+                s.kind, s.name, prepared->typed.warning)
+            ->is_extension = prepared->typed.unparsed == NULL;
     else if (prepared->typed.unparsed != NULL)
-        buf_printf(warnings,
-                   "%s shows times, decimals and bools in expressions as their stored "
-                   "integers, because it could not be analyzed: %s\n",
-                   subject, prepared->typed.unparsed);
+        warn_at(CODE("sql-not-analyzed"), warnings, s.file, s.line,
+                "%s %s shows times, decimals and bools in expressions as their stored integers, "
+                "because it could not be analyzed: %s",
+                s.kind, s.name, prepared->typed.unparsed);
     else if (prepared->shows_hidden)
-        buf_printf(warnings, "%s runs as it is written: %s\n", subject, prepared->remark);
+        warn_at(CODE("sql-not-analyzed"), warnings, s.file, s.line,
+                "%s %s runs as it is written: %s", s.kind, s.name, prepared->remark)
+            ->is_extension = true;
 }
 
-static void warn_views(struct db *db, const struct ddl *d, const struct plan *p, struct findings *f)
+static void warn_views(struct db *db, const struct ddl *d, const struct plan *p,
+                       struct diagnostics *warnings)
 {
     struct sql_prepared prepared;
     struct err why = {0};
@@ -99,8 +97,8 @@ static void warn_views(struct db *db, const struct ddl *d, const struct plan *p,
         struct sql_request q = {.db = db, .ddl = d, .sql = bytes_str(v->sql)};
         int rc = prepare(&q, &a, &prepared, &why);
 
-        warn_types(arena_printf(&a, "%s:%d: view %s", p->file, v->line, v->name), &prepared,
-                   rc < 0 ? &why : NULL, f);
+        warn_types((struct sql_subject){p->file, v->line, "view", v->name}, &prepared,
+                   rc < 0 ? &why : NULL, warnings);
         db_stmt_free(prepared.s);
         arena_reset(&a);
     }
@@ -108,7 +106,7 @@ static void warn_views(struct db *db, const struct ddl *d, const struct plan *p,
 }
 
 static void warn_materialized_views(struct db *db, const struct ddl *d, const struct plan *p,
-                                    struct buf *warnings)
+                                    struct diagnostics *warnings)
 {
     struct sql_prepared prepared = {0};
     struct err why = {0};
@@ -118,11 +116,12 @@ static void warn_materialized_views(struct db *db, const struct ddl *d, const st
         struct sql_request q = {.db = db, .ddl = d, .sql = bytes_str(t->select), .json = true};
 
         if (t->select != NULL && sql_types(&q, &a, &prepared.typed, &why) < 0)
-            buf_printf(warnings, "%s:%d: view %s may have wrong rows: %s\n", p->file, t->line,
-                       t->name, why.text);
+            warn_at(CODE("sql-wrong-rows"), warnings, p->file, t->line,
+                    "view %s may have wrong rows: %s", t->name, why.text)
+                ->is_extension = true;
         else if (t->select != NULL && prepared.typed.warning != NULL)
-            warn_types(arena_printf(&a, "%s:%d: view %s", p->file, t->line, t->name), &prepared,
-                       NULL, &(struct findings){warnings, 0});
+            warn_types((struct sql_subject){p->file, t->line, "view", t->name}, &prepared, NULL,
+                       warnings);
         arena_reset(&a);
     }
     arena_deinit(&a);
@@ -131,9 +130,9 @@ static void warn_materialized_views(struct db *db, const struct ddl *d, const st
 // Prepares `merge` against the columns of `sql`, and warns if a job with shards cannot route the
 // query.
 static int check_over_shards(struct db *db, const struct ddl *d, const struct plan *p,
-                             const struct plan_query *q, struct findings *f, struct err *e)
+                             const struct plan_query *q, struct diagnostics *warnings,
+                             struct err *e)
 {
-    struct buf *warnings = f->text;
     struct query_request r = {.named = q, .only_columns = true, .only_broadcast = q->merge == NULL};
     struct query_answer columns;
     struct err why = {0};
@@ -149,19 +148,19 @@ static int check_over_shards(struct db *db, const struct ddl *d, const struct pl
                        rc < 0;
     const char *doubt = rc == 0 && whole.warning == NULL ? columns.warning : whole.warning;
     if (doubt != NULL && whole.unparsed == NULL && warnings != NULL)
-        buf_printf(warnings, "%s:%d: the merge of query %s may have wrong rows: %s\n", p->file,
-                   q->line, q->name, doubt);
+        warn_at(CODE("sql-wrong-rows"), warnings, p->file, q->line,
+                "the merge of query %s may have wrong rows: %s", q->name, doubt)
+            ->is_extension = true;
     if (is_mistyped && warnings != NULL)
-        warn_types(arena_printf(&a, "%s:%d: query %s", p->file, q->line, q->name), NULL, &why, f);
+        warn_types((struct sql_subject){p->file, q->line, "query", q->name}, NULL, &why, warnings);
     arena_deinit(&a);
     if (is_mistyped)
         return 0;
-    f->n_established += rc < 0 && why.tag == ERR_TAG_NEEDS_SHARD;
     if (rc < 0 && why.tag == ERR_TAG_NEEDS_SHARD)
-        buf_printf(warnings,
-                   "%s:%d: query %s has neither `shard` nor `merge`, so each request must name one "
-                   "shard, and gets only that shard's rows\n",
-                   p->file, q->line, q->name);
+        warn_at(CODE("query-needs-shard"), warnings, p->file, q->line,
+                "query %s has neither `shard` nor `merge`, so each request must name one shard, "
+                "and gets only that shard's rows",
+                q->name);
     return rc < 0 && q->merge != NULL ? err_forward(e, rc, &why) : 0;
 }
 
@@ -181,9 +180,8 @@ static int check_result_options(struct db *db, const struct ddl *d, const struct
 }
 
 static int check_query(struct db *db, const struct ddl *d, const struct plan *p,
-                       const struct plan_query *q, struct findings *f, struct err *e)
+                       const struct plan_query *q, struct diagnostics *warnings, struct err *e)
 {
-    struct buf *warnings = f->text;
     struct sql_request asked = {.db = db, .ddl = d, .named = q, .sql = bytes_str(q->sql)};
     struct sql_prepared prepared;
     struct err why = {0};
@@ -197,17 +195,15 @@ static int check_query(struct db *db, const struct ddl *d, const struct plan *p,
     if (rc == 0)
         rc = plan_query_check_routing(p, q, e);
     if (rc == 0 && !prepared.is_mistyped)
-        rc = check_over_shards(db, d, p, q, f, e);
+        rc = check_over_shards(db, d, p, q, warnings, e);
     if (rc == 0 && !prepared.is_mistyped && q->merge == NULL)
         rc = check_result_options(db, d, p, q, e);
     if (rc == 0 && warnings != NULL) {
-        warn_types(arena_printf(&a, "%s:%d: query %s", p->file, q->line, q->name), &prepared,
-                   prepared.is_mistyped ? &why : NULL, f);
+        warn_types((struct sql_subject){p->file, q->line, "query", q->name}, &prepared,
+                   prepared.is_mistyped ? &why : NULL, warnings);
         routed_columns_warn(&asked, p, warnings);
         asked.sql = prepared.written;
-        size_t start = warnings->n;
         rc = query_scans_warn(&asked, p, warnings, e);
-        establish(f, start);
     }
     arena_deinit(&a);
     return rc;
@@ -282,7 +278,7 @@ static bool always_changes(const struct plan *p, int table, struct bytes column)
 
 // The columns of "customer, placed_at desc where ...", each the first word of its part.
 static void warn_index(const struct plan *p, int table, const struct plan_index *x, struct arena *a,
-                       struct buf *warnings)
+                       struct diagnostics *warnings)
 {
     struct sql_lexer l;
     struct sql_token t;
@@ -295,15 +291,15 @@ static void warn_index(const struct plan *p, int table, const struct plan_index 
         const char *name = sql_name(t, a);
         depth += sql_is_punct(t, '(') - sql_is_punct(t, ')');
         if (first && depth == 0 && always_changes(p, table, bytes_str(name)))
-            buf_printf(warnings,
-                       "%s:%d: index \"%s\" of table %s: every event changes %s and therefore the "
-                       "index, which slows down each write\n",
-                       p->file, x->line, x->sql, p->tables[table].name, name);
+            warn_at(CODE("index-always-changes"), warnings, p->file, x->line,
+                    "index \"%s\" of table %s: every event changes %s and therefore the index, "
+                    "which slows down each write",
+                    x->sql, p->tables[table].name, name);
         first = depth == 0 && sql_is_punct(t, ',');
     }
 }
 
-static void warn_indexes(const struct plan *p, struct arena *a, struct buf *warnings)
+static void warn_indexes(const struct plan *p, struct arena *a, struct diagnostics *warnings)
 {
     for (int i = 0; i < p->n_tables; i++)
         for (int k = 0; k < p->tables[i].n_indexes; k++)
@@ -314,21 +310,22 @@ static void warn_indexes(const struct plan *p, struct arena *a, struct buf *warn
 
 // Warns if two rows of the view can get one record key, which does not show the type of a value.
 static void warn_untyped_key(const struct plan *p, const struct plan_node *changes,
-                             const struct jobtable *t, struct buf *warnings)
+                             const struct jobtable *t, struct diagnostics *warnings)
 {
     for (int i = 0; t->view != NULL && i < t->n_pk; i++) {
         const struct column *c = &t->columns[t->pk[i]];
 
         if (c->type == LOGICAL_ANY)
-            buf_printf(warnings,
-                       "%s:%d: view %s: key column %s has the type any, so %s() can give "
-                       "two rows one record key, as for 1 and '1': select and group by "
-                       "cast(... as text) or cast(... as integer)\n",
-                       p->file, changes->line, t->name, c->name, plan_node_word(changes));
+            warn_at(CODE("key-column-untyped"), warnings, p->file, changes->line,
+                    "view %s: key column %s has the type any, so %s() can give two rows one record "
+                    "key, as for 1 and '1': select and group by cast(... as text) or cast(... as "
+                    "integer)",
+                    t->name, c->name, plan_node_word(changes));
     }
 }
 
-static void warn_view_changes(const struct plan *p, const struct ddl *d, struct buf *warnings)
+static void warn_view_changes(const struct plan *p, const struct ddl *d,
+                              struct diagnostics *warnings)
 {
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
         if (n->kind == NODE_CHANGES && n->changes.table >= 0)
@@ -339,7 +336,7 @@ static void warn_view_changes(const struct plan *p, const struct ddl *d, struct 
 
 // Gives at most one warning for each lookup. A plan that is exempt from law 2 is so from law 3 too.
 static void warn_view_reads(const struct plan *p, int table, const struct view_compiled *view,
-                            struct buf *warnings)
+                            struct diagnostics *warnings)
 {
     const struct view_origin *end = view->origins + view->n_origins;
     size_t before = warnings->n;
@@ -352,23 +349,23 @@ static void warn_view_reads(const struct plan *p, int table, const struct view_c
             plan_lint_view_holds(p, table, plan_table_find(p, o->table), warnings);
 }
 
-static void warn_view_orders(const struct plan *p, const struct ddl *d, struct buf *warnings)
+static void warn_view_orders(const struct plan *p, const struct ddl *d,
+                             struct diagnostics *warnings)
 {
     for (int i = 0; i < d->n_tables; i++)
         if (d->tables[i].view != NULL && d->tables[i].view->ignores_order &&
             d->tables[i].view->key_kind != VIEW_KEY_DECLARED)
-            buf_printf(warnings,
-                       "%s:%d: view %s: a materialized view does not keep the order of its rows: "
-                       "move order by to the queries\n",
-                       p->file, p->tables[i].line, d->tables[i].name);
+            warn_at(CODE("view-order-ignored"), warnings, p->file, p->tables[i].line,
+                    "view %s: a materialized view does not keep the order of its rows: move order "
+                    "by to the queries",
+                    d->tables[i].name);
 }
 
 // --- all checks ---
 
-static int check_all(const struct plan *p, struct arena *a, struct ddl *d, struct findings *f,
-                     struct err *e)
+int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct diagnostics *warnings,
+             struct err *e)
 {
-    struct buf *warnings = f->text;
     struct db *db = NULL;
     int rc = jf_scratch(p, a, d, &db, e);
 
@@ -376,7 +373,7 @@ static int check_all(const struct plan *p, struct arena *a, struct ddl *d, struc
         rc = sql_functions_install(db, e);
     for (int i = 0; i < p->n_queries && rc == 0; i++) {
         const struct plan_query *q = &p->queries[i];
-        rc = check_query(db, d, p, q, f, e);
+        rc = check_query(db, d, p, q, warnings, e);
         if (rc == 0)
             rc = complete_results_check(&(struct query_scratch){db, d, p}, q, warnings, e);
         if (rc < 0) {
@@ -388,13 +385,11 @@ static int check_all(const struct plan *p, struct arena *a, struct ddl *d, struc
     if (rc == 0)
         rc = feed_sources_check(p, db, d, e);
     if (rc == 0 && warnings != NULL) {
-        warn_views(db, d, p, f);
+        warn_views(db, d, p, warnings);
         warn_materialized_views(db, d, p, warnings);
-        size_t start = warnings->n;
         warn_indexes(p, a, warnings);
         complete_results_mark(&(struct query_scratch){db, d, p});
         warn_view_changes(p, d, warnings);
-        establish(f, start);
         warn_view_orders(p, d, warnings);
         view_warn_rereads(p, d, warnings);
         stored_units_warn(db, d, p, warnings);
@@ -406,42 +401,12 @@ static int check_all(const struct plan *p, struct arena *a, struct ddl *d, struc
     return rc;
 }
 
-int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct buf *warnings,
-             struct err *e)
-{
-    return check_all(p, a, d, &(struct findings){warnings, 0}, e);
-}
-
-int jobfile_check(const struct plan *p, struct buf *warnings, struct err *e)
-{
-    return jobfile_check_counting(p, warnings, &(int){0}, e);
-}
-
-int jobfile_check_counting(const struct plan *p, struct buf *warnings, int *n, struct err *e)
-{
-    struct findings f = {warnings, 0};
-    struct arena a;
-    struct ddl d;
-
-    arena_init(&a);
-    int rc = check_all(p, &a, &d, &f, e);
-    *n += f.n_established;
-    arena_deinit(&a);
-    return rc;
-}
-
-void jobfile_check_views(const struct plan *p, struct buf *warnings)
+int jobfile_check(const struct plan *p, struct diagnostics *warnings, struct err *e)
 {
     struct arena a = {0};
-    struct db *db = NULL;
-    struct err e = {0};
     struct ddl d;
-    bool has_views = false;
+    int rc = jf_check(p, &a, &d, warnings, e);
 
-    for (int i = 0; i < p->n_tables; i++)
-        has_views = has_views || p->tables[i].select != NULL;
-    if (has_views && jf_scratch(p, &a, &d, &db, &e) == 0 && sql_functions_install(db, &e) == 0)
-        warn_materialized_views(db, &d, p, warnings);
-    db_close(db);
     arena_deinit(&a);
+    return rc;
 }

@@ -27,10 +27,10 @@
 #include "projections/tables/history_internal.h"
 #include "projections/tables/hook.h"
 #include "projections/tables/write_back.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
-#include "runtime/base/trace.h"
 #include "runtime/db/db_query.h"
 
 enum { WARN_EVERY_MS = 24 * 3600 * 1000 }; // of event time
@@ -408,14 +408,14 @@ void history_warn(struct jobfile *jf, struct history_table *x, int64_t at)
     if (__builtin_add_overflow(jf->tables.watermark, (int64_t)WARN_EVERY_MS, &x->warns_from))
         x->warns_from = INT64_MAX;
     time_text(at, when);
-    trace_job(TRACE_WARN, jf->plan->job,
-              "table %s: a write at event time %s may undo a later write or deletion, because %s",
-              x->t->name, when,
-              at < history_reach(jf, x)
-                  ? "it is older than the table's history: make `history` longer than the "
-                    "greatest delay of a record"
-                  : "its key has a zero byte, at which leat 0.2.0 cut off logged keys: if that "
-                    "release has written the table, raise the job's version");
+    warn_job(CODE("history-too-short"), jf->plan->job,
+             "table %s: a write at event time %s may undo a later write or deletion, because %s",
+             x->t->name, when,
+             at < history_reach(jf, x)
+                 ? "it is older than the table's history: make `history` longer than the "
+                   "greatest delay of a record"
+                 : "its key has a zero byte, at which leat 0.2.0 cut off logged keys: if that "
+                   "release has written the table, raise the job's version");
 }
 
 static int check_reach(const struct jobfile *jf, const struct history_table *x, int64_t at,

@@ -19,10 +19,10 @@
 #include "projections/sql/sql_hidden_columns.h"
 #include "projections/sql/wide_decimal.h"
 #include "projections/views/view_maintenance.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/time_limit.h"
-#include "runtime/base/trace.h"
 #include "runtime/plan/plan_shard.h"
 
 enum { STATEMENTS_MAX = 256, WARNINGS_MAX = 16 };
@@ -182,8 +182,8 @@ static int prepare_guarded(struct jobfile *jf, struct bytes sql, struct db_stmt 
     db_set_policy(jf->db, NULL);
     if (rc == 0 && warning != NULL && rows_of(jf)->n_warnings < WARNINGS_MAX) {
         rows_of(jf)->n_warnings++;
-        trace_job(TRACE_WARN, jf->plan->job, "ctx.db:sql cannot analyze \"%.*s\": %s",
-                  sql.n < 80 ? (int)sql.n : 80, (const char *)sql.p, warning);
+        warn_job(CODE("sql-not-analyzed"), jf->plan->job, "ctx.db:sql cannot analyze \"%.*s\": %s",
+                 sql.n < 80 ? (int)sql.n : 80, (const char *)sql.p, warning);
     }
     return rc;
 }
@@ -338,11 +338,11 @@ static void check_ranges(struct jobfile *jf, struct preupdate_row *w, int table)
                      : v.type != SQLITE_FLOAT || isfinite(v.f)))
             continue;
         ++*n_warnings;
-        trace_job(TRACE_WARN, jf->plan->job,
-                  "ctx.db:sql %s %s to %s.%s, which queries and changes() cannot represent: "
-                  "limit the value, or write null",
-                  is_known ? "writes" : "may write",
-                  is_time ? "a time outside the years 1 to 9999" : "infinity", t->name, c->name);
+        warn_job(CODE("value-out-of-range"), jf->plan->job,
+                 "ctx.db:sql %s %s to %s.%s, which queries and changes() cannot represent: limit "
+                 "the value, or write null",
+                 is_known ? "writes" : "may write",
+                 is_time ? "a time outside the years 1 to 9999" : "infinity", t->name, c->name);
     }
 }
 

@@ -30,9 +30,11 @@ struct unit {
 struct lint {
     struct sql_request request;
     const struct jobtable *table;
+    const char *file;
+    int line;
     const char *place; // the start of a warning
     struct arena *arena;
-    struct buf *warnings;
+    struct diagnostics *warnings;
 };
 
 // --- warnings ---
@@ -45,8 +47,9 @@ static void warn(struct lint *l, const struct column *c, const char *advice)
                            ? "milliseconds"
                            : arena_printf(l->arena, "its value times 1%.*d", c->scale, 0);
 
-    buf_printf(l->warnings, "%s works on stored values, and %s is stored as %s: %s\n", l->place,
-               c->name, form, advice);
+    warn_at(CODE("sql-stored-units"), l->warnings, l->file, l->line,
+            "%s works on stored values, and %s is stored as %s: %s", l->place, c->name, form,
+            advice);
 }
 
 // Returns `x` times 10^digits as SQL. The product 1.15 * 100 would not be exact.
@@ -399,17 +402,19 @@ static void check_index(struct lint *l, const char *sql)
 }
 
 void stored_units_warn(struct db *db, const struct ddl *d, const struct plan *p,
-                       struct buf *warnings)
+                       struct diagnostics *warnings)
 {
     for (int i = 0; i < p->n_tables; i++) {
         const struct plan_table *t = &p->tables[i];
         struct arena a = {0};
         struct lint l = {{.db = db, .ddl = d}, &d->tables[i], .arena = &a, .warnings = warnings};
 
-        check_body(&l, t->body, arena_printf(&a, "%s:%d: table %s", p->file, t->line, t->name));
+        l.file = p->file;
+        l.line = t->line;
+        check_body(&l, t->body, arena_printf(&a, "table %s", t->name));
         for (int k = 0; k < t->n_indexes; k++) {
-            l.place =
-                arena_printf(&a, "%s:%d: an index of %s", p->file, t->indexes[k].line, t->name);
+            l.line = t->indexes[k].line;
+            l.place = arena_printf(&a, "an index of %s", t->name);
             check_index(&l, t->indexes[k].sql);
         }
         arena_deinit(&a);

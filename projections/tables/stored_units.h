@@ -11,6 +11,6 @@
 #include "projections/tables/ddl.h"
 
 void stored_units_warn(struct db *db, const struct ddl *d, const struct plan *p,
-                       struct buf *warnings);
+                       struct diagnostics *warnings);
 
 #endif

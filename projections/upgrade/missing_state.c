@@ -11,7 +11,7 @@
 
 #include "projections/upgrade/version_pair_databases.h"
 #include "projections/jobfile_internal.h"
-#include "runtime/base/trace.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/db/db_query.h"
 #include "runtime/engine/output/divergence.h"
 #include "runtime/plan/entities/plan_entities.h"
@@ -217,11 +217,11 @@ static void warn_of_uncompared_gaps(struct pair *p, const struct plan *plan)
             !any_partition(p, s->topic,
                            arena_printf(p->arena, HAS_UNCOMPARED_GAPS, s->outbox.table != NULL)))
             continue;
-        trace_job(TRACE_WARN, plan_instance(plan),
-                  "version %d may lack records of %s: it has found gaps in the offsets, and the "
-                  "previous version has no full count to compare with. If records were compacted "
-                  "or deleted there, check its tables, or undo the switch with `leat rollback`",
-                  plan->version, s->topic);
+        warn_job(CODE("input-rows-missed"), plan_instance(plan),
+                 "version %d may lack records of %s: it has found gaps in the offsets, and the "
+                 "previous version has no full count to compare with. If records were compacted or "
+                 "deleted there, check its tables, or undo the switch with `leat rollback`",
+                 plan->version, s->topic);
     }
 }
 

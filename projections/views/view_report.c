@@ -138,7 +138,7 @@ int view_explain(const struct plan *p, bool json, struct buf *out, struct err *e
     return rc;
 }
 
-void view_warn_rereads(const struct plan *p, const struct ddl *d, struct buf *warnings)
+void view_warn_rereads(const struct plan *p, const struct ddl *d, struct diagnostics *warnings)
 {
     for (int i = 0; i < d->n_tables; i++) {
         const struct view_compiled *v = d->tables[i].view;
@@ -147,10 +147,10 @@ void view_warn_rereads(const struct plan *p, const struct ddl *d, struct buf *wa
         for (int k = 0; v != NULL && k < v->n_stages && rereads == NULL; k++)
             rereads = v->stages[k]->rereads;
         if (rereads != NULL)
-            buf_printf(warnings,
-                       "%s:%d: view %s: %s. If those rows stay few, end this line with "
-                       "`-- leat: allow rereads` " VIEW_REREADS_TAG "\n",
-                       p->file, p->tables[i].line, v->name, rereads);
+            warn_at(CODE("view-rereads"), warnings, p->file, p->tables[i].line,
+                    "view %s: %s. If those rows stay few, end this line with `-- leat: allow "
+                    "view-rereads`",
+                    v->name, rereads);
     }
 }
 

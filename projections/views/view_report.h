@@ -15,8 +15,7 @@ struct view_stage_counts view_work(struct store *s, const char *view);
 
 struct ddl;
 
-#define VIEW_REREADS_TAG "(rereads)"
-// Appends a line that ends with the tag for each view whose work per change grows with its groups.
-void view_warn_rereads(const struct plan *p, const struct ddl *d, struct buf *warnings);
+// Warns of each view whose work per change grows with its groups.
+void view_warn_rereads(const struct plan *p, const struct ddl *d, struct diagnostics *warnings);
 
 #endif

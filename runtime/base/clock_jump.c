@@ -5,7 +5,7 @@
 
 #include "runtime/base/buf.h"
 #include "runtime/base/datetime.h"
-#include "runtime/base/trace.h"
+#include "runtime/base/diagnostic.h"
 
 enum { MINUTE_MS = 60 * 1000 };
 
@@ -93,7 +93,7 @@ void clock_jump_note_held(struct clock_jump *j, enum held_data what)
         return;
     doubt.held = bit;
     clock_doubt_describe(&doubt, text);
-    trace(TRACE_WARN, "server", "%s", text);
+    warn_server(CODE("clock-skew"), "server", "%s", text);
 }
 
 int64_t clock_jump_append_time(const struct clock_jump *j, int64_t appended_ms)

@@ -48,20 +48,27 @@ static const char *const known_names[] = {
 #include "runtime/base/failpoints.def"
 };
 
-static void log_locked(const char *event, const struct point *p)
+static void log_locked(const char *event, const char *name)
 {
     const char *path = getenv("LEAT_TEST_LOG");
 
     if (fail.log_fd < 0 && path != NULL)
         fail.log_fd = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
     if (fail.log_fd >= 0)
-        (void)dprintf(fail.log_fd, "%s %s\n", event, p->name);
+        (void)dprintf(fail.log_fd, "%s %s\n", event, name);
+}
+
+void failpoint_log(const char *event, const char *name)
+{
+    pthread_mutex_lock(&fail.lock);
+    log_locked(event, name);
+    pthread_mutex_unlock(&fail.lock);
 }
 
 static void log_action_locked(struct point *p)
 {
     if (!p->has_acted)
-        log_locked("acted", p);
+        log_locked("acted", p->name);
     p->has_acted = true;
 }
 
@@ -78,7 +85,7 @@ static void parse_one(const char *s, size_t n)
     if (sscanf(text, "%47[^=]=%31[^@]@%ld", p->name, p->action, &p->at) < 1)
         return;
     if (strcmp(p->action, "trap") != 0)
-        log_locked(p->action[0] ? "armed" : "switch", p);
+        log_locked(p->action[0] ? "armed" : "switch", p->name);
     if (ignored == NULL || strcmp(ignored, p->name) != 0)
         fail.n++;
 }

@@ -23,10 +23,13 @@ void failpoint_value(const char *name, struct bytes value);
 bool fail_switch(const char *name);
 // Replaces what LEAT_FAIL said; for unit tests. The text is copied. NULL disarms.
 void failpoint_arm(const char *spec);
+// Appends a line to the file from which tests/tools/run-test learns what a test has done.
+void failpoint_log(const char *event, const char *name);
 #else
 #define failpoint(name) 0
 #define failpoint_value(name, value) (void)0
 #define fail_switch(name) false
+#define failpoint_log(event, name) (void)0
 #endif
 
 // Tests whether an optimisation is enabled. The switch `plain_NAME` selects the plain path that it

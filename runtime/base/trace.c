@@ -24,11 +24,16 @@ static atomic_int trace_level_now = TRACE_WARN;
 static struct trace_sink *_Atomic trace_sink;
 static atomic_int trace_form;
 static atomic_bool trace_journal;
-static _Thread_local bool trace_is_muted;
+static _Thread_local bool is_thread_muted;
 
 void trace_mute(bool is_muted)
 {
-    trace_is_muted = is_muted;
+    is_thread_muted = is_muted;
+}
+
+bool trace_is_muted(void)
+{
+    return is_thread_muted;
 }
 
 void trace_level_set(enum trace_level level)
@@ -148,7 +153,10 @@ static void put_event(struct line *l, enum trace_level level, const struct trace
     if (trace_journal)
         put(l, "<%d>", priorities[level]);
     if (trace_form == TRACE_TEXT) {
-        put(l, "%s %-5s %.*s: %s\n", stamp, levels[level], MESSAGE_SIZE, where, text);
+        put(l, "%s %-5s %.*s: %s", stamp, levels[level], MESSAGE_SIZE, where, text);
+        if (about->code != NULL)
+            put(l, " [%s]", about->code);
+        put(l, "\n");
         return;
     }
     put(l, "{\"time\":\"%s\",\"level\":\"%s\"", stamp, levels[level]);
@@ -158,6 +166,7 @@ static void put_event(struct line *l, enum trace_level level, const struct trace
         put_member(l, "where", where, NAME_SIZE);
         put_member(l, "text", text, MESSAGE_SIZE);
     }
+    put_member(l, "code", about->code, NAME_SIZE);
     put(l, "}\n");
 }
 
@@ -169,7 +178,8 @@ static void emit(enum trace_level level, const struct trace_subject *about, cons
     char text[MESSAGE_SIZE];
     struct line line;
 
-    if (trace_is_muted || (int)level > atomic_load_explicit(&trace_level_now, memory_order_relaxed))
+    if (is_thread_muted ||
+        (int)level > atomic_load_explicit(&trace_level_now, memory_order_relaxed))
         return;
     vsnprintf(text, sizeof text, fmt, ap);
     escape_controls(text);

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Diagnostics (never called a log here: that word is taken). One line per event on stderr:
-//   2026-01-01T12:00:00.000Z warn  broker: topic telemetry/0: torn tail cut, 512 bytes
-// Text from outside (client ids, topic names) is escaped. Safe from any thread.
+// The server's log (never called so here: that word is taken). One line per event on stderr:
+//   2026-01-01T12:00:00.000Z info  broker: topic telemetry/0: torn tail cut, 512 bytes
+// Text from outside (client ids, topic names) is escaped. Safe from any thread. An info line is a
+// change of state, and only diagnostic.h writes warnings.
 #ifndef LEAT_BASE_TRACE_H
 #define LEAT_BASE_TRACE_H
 
@@ -17,6 +18,7 @@ enum trace_level { TRACE_ERROR, TRACE_WARN, TRACE_INFO, TRACE_DEBUG };
 void trace_level_set(enum trace_level level);
 // Drops all lines of the calling thread, or stops doing so.
 void trace_mute(bool is_muted);
+bool trace_is_muted(void);
 
 enum trace_form {
     TRACE_TEXT,
@@ -44,6 +46,7 @@ struct trace_subject {
     const char *topic; // NULL: there is no partition either
     int32_t partition;
     const int64_t *offset; // may be NULL
+    const char *code;      // that of a diagnostic, or NULL
 };
 
 void trace_about(enum trace_level level, struct trace_subject about, const char *fmt, ...)

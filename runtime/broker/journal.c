@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/broker/journal.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
@@ -24,7 +25,7 @@ static void on_made(void *arg, int rc, const struct err *e)
     if (j == NULL)
         return;
     if (rc < 0 && rc != LEAT_ENOSPC)
-        trace(TRACE_WARN, "journal", "cannot create %s: %s", j->topic, e->text);
+        warn_server(CODE("operation-failed"), "journal", "cannot create %s: %s", j->topic, e->text);
     j->making = NULL;
     j->unmade = rc;
     broker_wake(j->broker);
@@ -278,7 +279,8 @@ static bool append_first(struct journal *j)
     if (rc == LEAT_EBUSY)
         return false;
     if (rc < 0 && rc != LEAT_ENOSPC) // the log reports a full disk itself
-        trace(TRACE_WARN, "journal", "cannot write to %s: %s", j->topic, e.text);
+        warn_server(CODE("operation-failed"), "journal", "cannot write to %s: %s", j->topic,
+                    e.text);
     list_remove(&w->link);
     list_push(&j->appended, &w->link);
     return true;

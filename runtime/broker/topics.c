@@ -3,8 +3,8 @@
 // The in-process API for looking up, creating and configuring topics.
 #include <stdlib.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/broker/describe_topics_groups.h"
 #include "runtime/broker/reserved_topics.h"
 #include "runtime/broker/core.h"
@@ -113,10 +113,10 @@ static int create_as_before(struct broker *b, const char *name, char *was, struc
         }
     int rc = broker_topic_create(b, bytes_str(name), n_partitions, settings, n, e);
     if (rc == 0)
-        trace(TRACE_WARN, "topics",
-              "topic %s was deleted, and is recreated empty because a job writes to it. It has "
-              "its earlier settings: partitions=%d%s",
-              name, n_partitions, buf_cstr(&shown));
+        warn_server(CODE("topic-recreated"), "topics",
+                    "topic %s was deleted, and is recreated empty because a job writes to it. It "
+                    "has its earlier settings: partitions=%d%s",
+                    name, n_partitions, buf_cstr(&shown));
     buf_deinit(&shown);
     heap_free(settings);
     return rc;

@@ -40,8 +40,8 @@ void edition_notes_print(const struct plan *p)
 {
     struct arena a = {0};
 
-    (void)fflush(stdout);
     for (const struct edition_note *n = edition_notes(p, &a); n != NULL; n = n->next)
-        terminal_printf(stderr, "%s: %s\n", n->is_warning ? "warning" : "note", n->text);
+        if (n->is_warning)
+            terminal_warning(CODE("edition-harmful"), "%s", n->text);
     arena_deinit(&a);
 }

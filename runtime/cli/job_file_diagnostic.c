@@ -101,3 +101,15 @@ void diagnostic_print(const char *file, const char *severity, struct bytes messa
     buf_deinit(&source);
     buf_deinit(&out);
 }
+
+void diagnostics_print(const char *file, const struct diagnostics *list)
+{
+    struct buf text = BUF_EMPTY;
+
+    for (size_t i = 0; i < list->n; i++) {
+        buf_clear(&text);
+        diagnostic_write(&list->items[i], &text);
+        diagnostic_print(file, "warning", buf_bytes(&text));
+    }
+    buf_deinit(&text);
+}

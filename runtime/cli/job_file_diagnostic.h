@@ -5,10 +5,12 @@
 #ifndef LEAT_CLI_JOB_FILE_DIAGNOSTIC_H
 #define LEAT_CLI_JOB_FILE_DIAGNOSTIC_H
 
-#include "runtime/base/bytes.h"
+#include "runtime/base/diagnostic.h"
 
 // Prints one diagnostic. `message` usually starts with "FILE:LINE: "; otherwise the location is the
 // start of `file`. Columns count bytes, from 1.
 void diagnostic_print(const char *file, const char *severity, struct bytes message);
+// Prints each entry as a warning, with its code.
+void diagnostics_print(const char *file, const struct diagnostics *list);
 
 #endif

@@ -60,11 +60,12 @@ static struct {
 static void warn_uncompared(const char *instance, const char *why)
 {
     if (!atomic_exchange(&check.has_warned, true))
-        terminal_printf(stderr,
-                        "warning: " PATH_JOB " could not be compared with its checksums, because "
-                        "%s. Damage would go unnoticed: repeat this command while the server runs "
-                        "the job, or use the HTTP API\n",
-                        check.data_dir, instance, why);
+        terminal_warning(
+            CODE("result-incomplete"),
+            PATH_JOB
+            " could not be compared with its checksums, because %s. Damage would go unnoticed: "
+            "repeat this command while the server runs the job, or use the HTTP API",
+            check.data_dir, instance, why);
 }
 
 // Tests whether a standby may be rewriting the file. The command then discards what it has read.
@@ -80,8 +81,8 @@ static void report_damage(const struct checked_file *f, const char *what)
         return;
     err_set(&check.damage, LEAT_ECORRUPT, "%s", what);
     if (!check.only_wals)
-        terminal_printf(stderr, "warning: %s, so the result may be wrong: see `leat verify`\n",
-                        check.damage.text);
+        terminal_warning(CODE("result-incomplete"),
+                         "%s, so the result may be wrong: see `leat verify`", check.damage.text);
 }
 
 static void report_mismatch(const struct checked_file *f, const char *unit, uint32_t number)

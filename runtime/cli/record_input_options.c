@@ -4,6 +4,9 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "runtime/base/bytes_split.h"
+#include "runtime/cli/term/terminal.h"
+
 // Writes the value of `--set NAME=VALUE` as JSON. Its type is inferred, unless --text names NAME.
 static void write_set(struct input *in, const struct args *a, struct bytes name, struct bytes value,
                       struct buf *json)
@@ -212,4 +215,13 @@ int input_open_file(struct input *in, const char *path, const char *key, struct 
     in->n_files = 1;
     choose_format(in, &none, &in->files[0], path != NULL ? path : "");
     return open_text(&in->files[0].text, path, NULL, e);
+}
+
+void input_notes_print(struct bytes notes)
+{
+    while (notes.n > 0) {
+        struct bytes line = bytes_take_until(&notes, '\n');
+
+        terminal_warning(CODE("import-guessed"), "%.*s", BYTES_FMT(line));
+    }
 }

@@ -34,5 +34,7 @@ int input_open(struct input *in, const struct args *a);
 // Opens one input file (NULL: standard input), with record keys taken from the field `key`.
 int input_open_file(struct input *in, const char *path, const char *key,
                     struct err *e) LEAT_CHECKED;
+// Prints each line of an input's notes as a warning.
+void input_notes_print(struct bytes notes);
 
 #endif

@@ -55,10 +55,10 @@ static void warn_if_unattended(const struct shard_range *r)
                     replicated_directory_check_read(r->data_dir, instance, NULL) == 0;
     }
     if (was_owner && admin_is_stale(r->data_dir))
-        terminal_printf(stderr,
-                        "warning: job %s is replicated, and the server of %s is not running: "
-                        "another process may have newer state\n",
-                        r->job, r->data_dir);
+        terminal_warning(CODE("result-incomplete"),
+                         "job %s is replicated, and the server of %s is not running: another "
+                         "process may have newer state",
+                         r->job, r->data_dir);
     arena_deinit(&a);
 }
 

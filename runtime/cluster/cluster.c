@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "runtime/base/cond_timed_wait.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
@@ -197,7 +198,8 @@ void cluster_hand_over(struct cluster *c)
         if (is_succeeded(c, term))
             trace(TRACE_INFO, "nodes", "handed over to node %d", c->state.in_sync.leader);
         else
-            trace(TRACE_WARN, "nodes", "no node has taken over; the others will elect a leader");
+            warn_server(CODE("handover-disturbed"), "nodes",
+                        "no node has taken over; the others will elect a leader");
     }
     pthread_mutex_unlock(&c->lock);
 }

@@ -5,6 +5,7 @@
 
 #include "runtime/base/clock.h"
 #include "runtime/base/cond_timed_wait.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/trace.h"
 #include "runtime/cluster/membership_internal.h"
@@ -50,7 +51,7 @@ int membership_check_failure(struct membership *m, struct err *e)
 
     f.is_refused = true;
     if (must_store && membership_store(m, &f, e) != 0) {
-        trace(TRACE_WARN, "nodes", "%s", e->text);
+        warn_server(CODE("operation-failed"), "nodes", "%s", e->text);
     }
     return failure.code == 0 ? 0 : err_set(e, failure.code, "%s", failure.text);
 }

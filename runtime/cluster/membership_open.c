@@ -17,6 +17,7 @@
 #include "runtime/base/clock.h"
 #include "runtime/base/cond_timed_wait.h"
 #include "runtime/base/datetime.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/cluster/membership_internal.h"
@@ -352,8 +353,8 @@ int membership_open(struct membership **out, const struct membership_config *con
         char time[DATETIME_TEXT_SIZE];
 
         datetime_format(m->own.file.recovered_ms, time);
-        trace(TRACE_WARN, "nodes",
-              "the cluster was recovered by force at %s: older records may be missing", time);
+        warn_server(CODE("cluster-recovered"), "nodes",
+                    "the cluster was recovered by force at %s: older records may be missing", time);
     }
     err_clear(e);
     *out = m;

@@ -114,7 +114,6 @@ struct raft_progress_view {
     // This node has found, or the member has reported, that each of the two has committed entries
     // which the other lacks. They exchange no messages.
     bool has_diverged, reports_divergence;
-    bool is_uncompared; // it was sent a snapshot, although its last commit could not be looked up
 };
 
 // What another node's greeting shows about its log.

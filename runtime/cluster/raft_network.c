@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
@@ -187,7 +188,7 @@ static void redial(struct raft_network *n, struct remote *r, const struct err *w
                                                              : RETRY_TICKS);
     if (!r->is_reported && n->tick - r->lost_tick >= WARN_TICKS) {
         r->is_reported = true;
-        trace(TRACE_WARN, "raft", "node %d: %s", r->node, why->text);
+        warn_server(CODE("peer-unreachable"), "raft", "node %d: %s", r->node, why->text);
     }
     if (why->code == LEAT_ENOTFOUND || why->code == LEAT_EFENCED)
         n->hooks->gone(n->arg, r->node);
@@ -200,8 +201,8 @@ static void give_up(struct raft_network *n, struct end *end, const struct err *w
 
     if (dialed == NULL && why->code == LEAT_EFENCED && n->tick >= n->refusal_tick) {
         n->refusal_tick = n->tick + INBOUND_TICKS;
-        trace(TRACE_WARN, "raft", "refused a connection from %s: %s",
-              peer_channel_address(end->channel), why->text);
+        warn_server(CODE("access-refused"), "raft", "refused a connection from %s: %s",
+                    peer_channel_address(end->channel), why->text);
     }
     end_close(end);
     if (dialed != NULL)

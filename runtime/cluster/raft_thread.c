@@ -5,6 +5,7 @@
 #include <pthread.h>
 
 #include "runtime/base/clock.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
 #include "runtime/base/thread_start.h"
@@ -66,7 +67,6 @@ struct raft_thread {
     int32_t logged_leader;
     int64_t logged_term;
     int32_t logged_ahead, logged_diverged;
-    bool logged_uncompared[RAFT_MEMBERS_MAX];
     bool was_failing, was_leading;
 };
 
@@ -142,10 +142,7 @@ static void log_change(struct raft_thread *t, const struct raft_view *v)
         trace(TRACE_INFO, "raft", "this node stores metadata again");
     t->was_failing = v->is_failing;
     if (t->was_leading && v->leader != v->node)
-        trace(TRACE_INFO, "raft",
-              "this node no longer leads. If it was cut off, its last reads, for up to %" PRId64
-              " ms, may have lacked the newest records",
-              2 * t->config.timeout_ms);
+        trace(TRACE_INFO, "raft", "this node no longer leads");
     t->was_leading = v->leader != 0 && v->leader == v->node;
     if (v->leader != 0 && (v->leader != t->logged_leader || v->term != t->logged_term)) {
         trace(TRACE_INFO, "raft", "node %d%s was elected in term %" PRId64, v->leader,
@@ -169,15 +166,6 @@ static void log_comparison(struct raft_thread *t, const struct raft_view *v)
               "restore of an old data directory. Neither follows the other; `leat status` says "
               "what to do",
               diverged);
-    for (int i = 0; i < v->members.n; i++) {
-        if (v->progress[i].is_uncompared && !t->logged_uncompared[i])
-            trace(TRACE_WARN, "raft",
-                  "node %d gets a snapshot, and its metadata is too old to be compared with this "
-                  "node's. If another node's data directory was restored from a copy meanwhile, "
-                  "changes that only node %d had are lost",
-                  v->members.at[i].node, v->members.at[i].node);
-        t->logged_uncompared[i] = v->progress[i].is_uncompared;
-    }
     t->logged_ahead = v->ahead;
     t->logged_diverged = diverged;
 }
@@ -259,7 +247,8 @@ static void run_request(struct loop_message *m)
         break;
     case REQUEST_SNAPSHOT:
         if (raft_driver_snapshot(t->driver, r->index, buf_bytes(&r->data), now_ms(), &e) < 0)
-            trace(TRACE_WARN, "raft", "cannot store a snapshot, so the log grows: %s", e.text);
+            warn_server(CODE("operation-failed"), "raft",
+                        "cannot store a snapshot, so the log grows: %s", e.text);
         else
             t->snapshot_ms = 0;
         break;

@@ -4,6 +4,7 @@
 // are read from the page cache on the loop, without waiting for the leader's own sync. A read that
 // would wait for the disk goes to a worker, and holds up only its own follower.
 #include "runtime/base/array.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
 #include "runtime/cluster/replica_internal.h"
@@ -190,8 +191,11 @@ static void carry_out(struct replica_sender *s, const struct lead_effect *effect
                                effect->hold ? 0 : INT64_MAX);
         break;
     case LEAD_DO_LOG:
-        trace(effect->warn ? TRACE_WARN : TRACE_INFO, "nodes", "node %d %s", effect->node,
-              effect->reason);
+        if (effect->warn)
+            warn_server(CODE("under-replicated"), "nodes", "node %d %s", effect->node,
+                        effect->reason);
+        else
+            trace(TRACE_INFO, "nodes", "node %d %s", effect->node, effect->reason);
         break;
     }
 }

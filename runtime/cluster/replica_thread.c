@@ -7,9 +7,9 @@
 // where its partitions end, the broker must follow, and all appends and copies must have ended.
 #include "runtime/cluster/replica_thread.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/thread_start.h"
-#include "runtime/base/trace.h"
 #include "runtime/broker/core.h"
 #include "runtime/cluster/replica_internal.h"
 #include "runtime/io/timer.h"
@@ -72,7 +72,8 @@ static void on_role_reached(void *arg, struct broker_role role, int rc, const st
     struct replica_thread *t = arg;
 
     if (rc < 0) {
-        trace(TRACE_WARN, "nodes", "this node cannot serve, and tries to hand over: %s", e->text);
+        warn_server(CODE("handover-disturbed"), "nodes",
+                    "this node cannot serve, and tries to hand over: %s", e->text);
         replica_thread_hand_over(t, 0);
         return;
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/cluster/replica_write.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
@@ -71,8 +72,8 @@ static int set_aside(struct slots *slots, struct partition_key key, struct err *
     if (rc == 0)
         rc = slots->fs->sync_dir(slots->fs, slots->replica.damaged_dir, e);
     if (rc == 0)
-        trace(TRACE_WARN, "nodes", "%s cannot be opened; it is moved to %s, and copied again", from,
-              to);
+        warn_server(CODE("file-rebuilt"), "nodes",
+                    "%s cannot be opened; it is moved to %s, and copied again", from, to);
     heap_free(from);
     heap_free(to);
     return rc;

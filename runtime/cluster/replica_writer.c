@@ -12,6 +12,7 @@
 //
 // Most frames are appended to the page cache on the loop, and skip the two middle states. A lane
 // exists only while its partition needs a worker: to be opened, truncated, reset, rolled or synced.
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
 #include "runtime/base/trace.h"
@@ -92,16 +93,25 @@ static void forget_connection(struct replica_writer *w)
     w->is_described = false;
 }
 
-static void log_closing(struct replica_writer *w, enum trace_level level,
-                        const struct peer_channel *c, const char *reason)
+enum closing { CLOSING_NORMAL, CLOSING_FAILED };
+
+static void log_closing(struct replica_writer *w, enum closing how, const struct peer_channel *c,
+                        const char *reason)
 {
-    if (repeated_message_is_due(&w->message, reason))
-        trace(level, "nodes", "copying from %s has stopped: %s", peer_channel_address(c), reason);
+    const char *peer = peer_channel_address(c);
+
+    if (!repeated_message_is_due(&w->message, reason))
+        return;
+    if (how == CLOSING_FAILED)
+        warn_server(CODE("under-replicated"), "nodes", "copying from %s has stopped: %s", peer,
+                    reason);
+    else
+        trace(TRACE_INFO, "nodes", "copying from %s has stopped: %s", peer, reason);
 }
 
-static void close_connection(struct replica_writer *w, enum trace_level level, const char *reason)
+static void close_connection(struct replica_writer *w, enum closing how, const char *reason)
 {
-    log_closing(w, level, w->channel, reason);
+    log_closing(w, how, w->channel, reason);
     peer_channel_close(w->channel);
     forget_connection(w);
 }
@@ -135,9 +145,9 @@ static void carry_out(struct replica_writer *w, const struct follow_effect *effe
         break;
     case FOLLOW_DO_CLOSE:
         if (is_current) {
-            close_connection(w, TRACE_INFO, effect->reason);
+            close_connection(w, CLOSING_NORMAL, effect->reason);
         } else if (w->newcomer != NULL) {
-            log_closing(w, TRACE_INFO, w->newcomer, effect->reason);
+            log_closing(w, CLOSING_NORMAL, w->newcomer, effect->reason);
             peer_channel_close(w->newcomer);
             w->newcomer = NULL;
         }
@@ -162,10 +172,10 @@ static void step(struct replica_writer *w, const struct follow_event *event)
     w->effects.n = 0;
 }
 
-static void fail_connection(struct replica_writer *w, enum trace_level level, const char *reason)
+static void fail_connection(struct replica_writer *w, enum closing how, const char *reason)
 {
     step(w, &(struct follow_event){.kind = FOLLOW_SYNCED}); // earlier frames may free space
-    close_connection(w, level, reason);
+    close_connection(w, how, reason);
     step(w, &(struct follow_event){.kind = FOLLOW_CLOSED, .link = w->open.link});
 }
 
@@ -186,7 +196,8 @@ static void report_applied(struct replica_writer *w)
         const struct replica_partition *part = replica_partition_find(w->thread, f.key);
         bool is_open = part != NULL && part->slot != NULL;
         if (!is_open && w->channel != NULL && replica_partition_exists(w->thread, f.key)) {
-            fail_connection(w, TRACE_WARN, "a partition was created after its records had arrived");
+            fail_connection(w, CLOSING_FAILED,
+                            "a partition was created after its records had arrived");
             return;
         }
         step(w, &(struct follow_event){.kind = FOLLOW_WROTE,
@@ -212,7 +223,7 @@ static int try_write(struct replica_writer *w, struct write *write)
     if (rc == 0)
         mark_applied(write);
     else if (rc != LEAT_EBUSY)
-        fail_connection(w, TRACE_WARN, e.text);
+        fail_connection(w, CLOSING_FAILED, e.text);
     return rc;
 }
 
@@ -240,7 +251,7 @@ static void end_lane(struct work *work)
     if (lane->is_canceled)
         write_free(ended);
     else if (lane->rc != 0)
-        fail_connection(w, TRACE_WARN, lane->err.text);
+        fail_connection(w, CLOSING_FAILED, lane->err.text);
     else
         mark_applied(ended);
     if (!lane->is_canceled) // the worker may have opened the partition
@@ -287,7 +298,7 @@ static void admit_waiting(struct replica_writer *w)
         if (verdict == FOLLOW_WAIT)
             break;
         if (verdict == FOLLOW_DROP) {
-            fail_connection(w, TRACE_INFO, "a newer connection has replaced it");
+            fail_connection(w, CLOSING_NORMAL, "a newer connection has replaced it");
             return;
         }
         list_remove(&write->in_order);
@@ -317,7 +328,7 @@ static void on_first_frame(struct replica_writer *w, struct peer_channel *c, str
     const char *refusal = check_open(w, replica_frame_decode(bytes, &f), &f);
 
     if (refusal != NULL) {
-        log_closing(w, TRACE_WARN, c, refusal);
+        log_closing(w, CLOSING_FAILED, c, refusal);
         peer_channel_close(c);
         return;
     }
@@ -326,7 +337,7 @@ static void on_first_frame(struct replica_writer *w, struct peer_channel *c, str
     if (w->newcomer == NULL)
         return;
     if (w->channel != NULL) // only a negative control leaves it open
-        close_connection(w, TRACE_INFO, "a newer connection has replaced it");
+        close_connection(w, CLOSING_NORMAL, "a newer connection has replaced it");
     w->newcomer = NULL;
     w->channel = c;
     w->open = f.open;
@@ -360,12 +371,12 @@ void replica_writer_framed(struct replica_writer *w, struct peer_channel *c, str
     int rc = replica_frame_decode(bytes, &write->frame);
     enum replica_frame_type type = write->frame.type;
     if (rc != 0)
-        fail_connection(w, TRACE_WARN, "the leader has sent a malformed frame");
+        fail_connection(w, CLOSING_FAILED, "the leader has sent a malformed frame");
     else if (w->is_described && type == REPLICA_TRUST)
         accept_trust(w, write);
     else if (!w->is_described ||
              (type != REPLICA_RECORDS && type != REPLICA_CUT && type != REPLICA_RESET))
-        fail_connection(w, TRACE_WARN, "the leader has sent a frame out of order");
+        fail_connection(w, CLOSING_FAILED, "the leader has sent a frame out of order");
     else
         admit_waiting(w);
 }
@@ -430,7 +441,7 @@ void replica_writer_report(struct replica_writer *w)
 void replica_writer_check_disk(struct replica_writer *w)
 {
     if (w->is_described && w->health.disk_full != replica_disk_is_full(w->thread))
-        fail_connection(w, TRACE_INFO,
+        fail_connection(w, CLOSING_NORMAL,
                         w->health.disk_full ? "the disk has space again" : "the disk is full");
 }
 
@@ -439,7 +450,7 @@ void replica_writer_changed(struct replica_writer *w, const struct replica_parti
 {
     w->may_have_synced = true;
     if (w->is_described && damaged && !part->damaged)
-        fail_connection(w, TRACE_WARN, "a partition is damaged, and must be copied again");
+        fail_connection(w, CLOSING_FAILED, "a partition is damaged, and must be copied again");
 }
 
 void replica_writer_removed(struct replica_writer *w, const struct replica_partition *part)

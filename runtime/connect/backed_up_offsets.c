@@ -121,19 +121,18 @@ int64_t backed_up_offset(const char *job_file, struct uuid topic)
     return next;
 }
 
-void backed_up_warn(const char *job_file, const char *outbox, int64_t wall_ms, char *out,
-                    size_t size)
+void backed_up_warn(const char *job_file, const char *outbox, int64_t wall_ms,
+                    struct diagnostics *out)
 {
     char *path = path_beside(job_file);
     struct stat file;
     int64_t days = stat(path, &file) == 0 ? (wall_ms / 1000 - file.st_mtime) / DAY_SECONDS : 0;
-    size_t n = strlen(out);
 
     if (days >= OVERDUE_DAYS)
-        snprintf(out + n, size - n,
-                 "%soutbox %s has had no backup for %lld days, so its table keeps growing: run "
-                 "`leat backup` regularly, or set after = \"delete\"",
-                 n > 0 ? "; " : "", outbox, (long long)days);
+        warn_in(CODE("outbox-not-cleaned"), out,
+                "outbox %s has had no backup for %lld days, so its table keeps growing: run "
+                "`leat backup` regularly, or set after = \"delete\"",
+                outbox, (long long)days);
     heap_free(path);
 }
 

@@ -17,6 +17,7 @@
 #define LEAT_CONNECT_BACKED_UP_OFFSETS_H
 
 #include "runtime/base/buf.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/err.h"
 #include "runtime/base/uuid.h"
 
@@ -33,9 +34,9 @@ bool backed_up_begin_check(const char *job_file, const char *outbox, bool if_mis
 void backed_up_end_check(const char *job_file, const char *outbox, bool keeps_mtime);
 // Returns the offset below which a backup has the results of an input's records, or 0.
 int64_t backed_up_offset(const char *job_file, struct uuid topic);
-// For an outbox that has kept rows: writes a warning if the next backup is long overdue.
-void backed_up_warn(const char *job_file, const char *outbox, int64_t wall_ms, char *out,
-                    size_t size);
+// For an outbox that has kept rows: lists a warning if the next backup is long overdue.
+void backed_up_warn(const char *job_file, const char *outbox, int64_t wall_ms,
+                    struct diagnostics *out);
 void backed_up_add_line(struct buf *lines, const char *topic_id, int64_t next);
 // Replaces the file's contents. Does nothing if no outbox has created it.
 int backed_up_store(const char *job_file, struct bytes lines, struct err *e);

@@ -9,10 +9,8 @@
 #ifndef LEAT_DATADIR_COPIED_DIRECTORY_H
 #define LEAT_DATADIR_COPIED_DIRECTORY_H
 
-#include <stdbool.h>
-
-// At a start: warns if the directory is a copy or may have been rolled back, and marks it.
-void copied_directory_check(const char *data_dir, bool is_new);
+// At a start: warns if the directory is a copy, and marks it.
+void copied_directory_check(const char *data_dir);
 // Makes the directory the original.
 void copied_directory_mark(const char *data_dir);
 

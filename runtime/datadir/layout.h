@@ -23,6 +23,7 @@
 #define PATH_PARTITION_ENDS "%s/" DATADIR_PARTITION_ENDS
 #define PATH_RELEASE "%s/release"
 #define PATH_CLOCK "%s/clock"
+#define PATH_DIAGNOSTICS "%s/diagnostics"
 #define PATH_LEVEL "%s/level"
 #define PATH_EDITIONS "%s/editions"
 #define PATH_EDITION PATH_EDITIONS "/%s" // takes the job's name

@@ -20,13 +20,13 @@
 #include <stdlib.h>
 
 #include "runtime/base/cond_timed_wait.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/lock_rank.h"
-#include "runtime/base/trace.h"
 #include "runtime/db/commit_gate.h"
 #include "runtime/db/db_capture_internal.h"
 
@@ -437,9 +437,9 @@ static int open_keeper(struct captured_file *f, const char *path, struct err *e)
                        "with PRAGMA page_size and VACUUM, or build a new version of the job",
                        path, (long long)f->page_bytes, CHANGE_PAGE_BYTES, SMALL_PAGE_BYTES);
     if (f->page_bytes == SMALL_PAGE_BYTES && feature_level() < LEVEL_OF(SMALL_PAGES))
-        trace(TRACE_WARN, path,
-              "leat 0.2.0 cannot replicate this file's pages of 2 KiB: run `leat nodes raise`, or "
-              "build a new version of the job if a process must run that release");
+        warn_server(CODE("mixed-versions"), path,
+                    "leat 0.2.0 cannot replicate this file's pages of 2 KiB: run `leat nodes "
+                    "raise`, or build a new version of the job if a process must run that release");
     page_guard_set_page_bytes(f->guard, f->page_bytes);
     (void)stat(path, &f->identity);
     (void)sqlite3_file_control(f->keeper->h, "main", SQLITE_FCNTL_FILE_POINTER,

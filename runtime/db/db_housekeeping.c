@@ -15,6 +15,7 @@
 
 #include <sys/stat.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
@@ -215,7 +216,8 @@ void db_convert_to_shrinking(struct db *db)
         return;
     trace(TRACE_INFO, path, "rewriting the file to return its free pages");
     if (db_rewrite(db, NULL, NULL, &e) != 0)
-        trace(TRACE_WARN, path, "cannot rewrite the file, so it keeps its size: %s", e.text);
+        warn_server(CODE("operation-failed"), path,
+                    "cannot rewrite the file, so it keeps its size: %s", e.text);
     (void)!db_try_empty_wal(db, NULL);
 }
 

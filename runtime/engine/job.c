@@ -17,12 +17,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "runtime/base/active_diagnostics.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/minmax.h"
-#include "runtime/base/trace.h"
 #include "runtime/engine/output/delayed_acks.h"
 #include "runtime/engine/output/fencing.h"
 #include "runtime/engine/output/routed_topics.h"
@@ -162,6 +162,8 @@ void job_close(struct job *j)
     inputs_deinit(&j->in); // its scout uses the schemas
     schemas_free(schemas);
     lost_database_close(j);
+    active_diagnostics_remove(j);
+    diagnostics_deinit(&j->conditions);
     arena_deinit(&j->arena);
     buf_deinit(&j->born_key);
     buf_deinit(&j->silence);
@@ -190,9 +192,10 @@ static int open_inputs(struct job *j, struct err *e)
     int rc = inputs_open(&j->in, e);
 
     if (rc == LEAT_ESTOPPED && inputs_mark_truncated(&j->in, j, j->now, &why) != 0)
-        trace_about(TRACE_WARN, (struct trace_subject){"engine", .job = j->plan->job},
-                    "%s: cannot store where its inputs end, so resume them before they grow: %s",
-                    j->plan->job, why.text);
+        warn_about(CODE("operation-failed"),
+                   ((struct trace_subject){"engine", .job = j->plan->job}),
+                   "%s: cannot store where its inputs end, so resume them before they grow: %s",
+                   j->plan->job, why.text);
     return rc;
 }
 
@@ -439,8 +442,9 @@ static int stop(struct job *j, int rc, const struct err *e)
     struct err second;
 
     if (job_abort(j, &second) != 0)
-        trace_about(TRACE_WARN, (struct trace_subject){"engine", .job = j->plan->job},
-                    "%s: after it stopped: %s", j->plan->job, second.text);
+        warn_about(CODE("operation-failed"),
+                   ((struct trace_subject){"engine", .job = j->plan->job}),
+                   "%s: after it stopped: %s", j->plan->job, second.text);
     relay_pace(&j->relay, 0, j->ran);
     j->state = JOB_STOPPED;
     j->why = *e;

@@ -142,7 +142,7 @@ struct job_status {
     char watermark_by[128]; // topic:partition@offset of the input that holds `watermark`
     // A warning that compaction removed records before the job read them; "": none.
     char compacted_why[ERR_TEXT_MAX];
-    // A warning about a writer's schema that the job cannot read, or a missing column; "": none.
+    // The conditions of its schemas, inputs and operators, such as a missing column; "": none.
     char schema_why[ERR_TEXT_MAX];
     char lost_columns[ERR_TEXT_MAX]; // columns that the job uses and its inputs no longer have
     struct job_hold hold;

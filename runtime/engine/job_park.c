@@ -16,7 +16,7 @@
 #include "runtime/engine/job_parts.h"
 
 #include "runtime/base/datetime.h"
-#include "runtime/base/trace.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/deadlines/time_set_back.h"
@@ -322,11 +322,11 @@ static int source_again(struct job *j, int node, const struct parked_row *row, s
         return 0;
     if (rc == 0 && row->class == LEAT_EAHEAD && ev.time > j->now + TIME_AHEAD_MS &&
         plan_has_deadlines(j->plan))
-        trace_job(TRACE_WARN, plan_instance(j->plan),
-                  "%.*s/%d@%lld keeps a time that is %lld s ahead of the clock. Deadlines that are "
-                  "computed from it wait that much longer, and a set-back does not move them",
-                  BYTES_FMT(row->topic), row->partition, (long long)row->offset,
-                  (long long)((ev.time - j->now) / 1000));
+        warn_job(CODE("time-ahead"), plan_instance(j->plan),
+                 "%.*s/%d@%lld keeps a time that is %lld s ahead of the clock. Deadlines that are "
+                 "computed from it wait that much longer, and a set-back does not move them",
+                 BYTES_FMT(row->topic), row->partition, (long long)row->offset,
+                 (long long)((ev.time - j->now) / 1000));
     if (rc == 0) {
         bool is_altered = ev.view.is_altered;
 

@@ -77,6 +77,7 @@ struct job {
     struct run run;
     struct run_time *time;
     struct parking parking;
+    struct diagnostics conditions; // as of the last status
     struct relay relay;
     struct job_sinks *sinks; // NULL for a plan without sinks (sinks/job_sinks.h)
     struct fencing claim;

@@ -3,6 +3,7 @@
 // The snapshot of a job's status, which each turn publishes for other threads.
 #include <stdio.h>
 
+#include "runtime/base/active_diagnostics.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/heap.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
@@ -59,6 +60,37 @@ static void set_reason(struct job *j, struct job_status *s)
         snprintf(s->topic, sizeof s->topic, "%s", topic);
 }
 
+// Collects what is wrong with the job's inputs and operators now, for the log and the status.
+static void publish_conditions(struct job *j, struct job_status *s)
+{
+    struct diagnostics *all = &j->conditions;
+    const char *unreadable = schemas_warning(j->run.schemas);
+    bool had_any = all->n > 0;
+
+    diagnostics_clear(all);
+    if (unreadable[0] != 0)
+        warn_in(CODE("schema-unreadable"), all, "%s", unreadable);
+    inputs_conditions(&j->in, all, s->lost_columns);
+    if (j->ready)
+        source_stages_conditions(&j->run, &j->in, s->lag, j->now, !job_has_sealed_step(j), all);
+    if (all->n > 0) {
+        struct buf text = BUF_EMPTY;
+
+        diagnostics_join(all, &text);
+        snprintf(s->schema_why, sizeof s->schema_why, "%s", buf_cstr(&text));
+        buf_deinit(&text);
+    }
+    inputs_tell_seconds(&j->in, j->now, s->time_why, sizeof s->time_why);
+    if (s->time_why[0] != 0)
+        warn_in(CODE("timestamps-in-seconds"), all, "%s", s->time_why);
+    for (int i = 0; i < j->in.n_parts && s->compacted_why[0] == 0; i++)
+        if (compaction_gaps_format(&j->in.parts[i].compacted, j->plan->job, s->compacted_why,
+                                   sizeof s->compacted_why))
+            warn_in(CODE("input-incomplete"), all, "%s", s->compacted_why);
+    if (had_any || all->n > 0)
+        active_diagnostics_set(j, j->plan->job, all);
+}
+
 void job_publish_status(struct job *j)
 {
     bool recovers = lost_database_position(j) != NULL;
@@ -101,15 +133,7 @@ void job_publish_status(struct job *j)
     s.reordered = number(j, j->run.reordered, j->status.reordered);
     snprintf(s.order_why, sizeof s.order_why, "%s", j->run.reordering.why);
     run_tell_late(&j->run, s.late_why, sizeof s.late_why);
-    inputs_tell_seconds(&j->in, j->now, s.time_why, sizeof s.time_why);
-    for (int i = 0; i < j->in.n_parts; i++)
-        if (compaction_gaps_format(&j->in.parts[i].compacted, j->plan->job, s.compacted_why,
-                                   sizeof s.compacted_why))
-            break;
-    snprintf(s.schema_why, sizeof s.schema_why, "%s", schemas_warning(j->run.schemas));
-    inputs_tell_missing_columns(&j->in, s.schema_why, s.lost_columns);
-    if (j->ready)
-        source_stages_warn(&j->run, &j->in, s.lag, j->now, !job_has_sealed_step(j), s.schema_why);
+    publish_conditions(j, &s);
     job_hold_describe(&j->in, &s.hold);
     s.looked = (!j->uninformed && !(recovers && j->state == JOB_RUNNING)) || s.lag > 0;
     s.done = j->nothing_left && j->ready && !recovers && s.lag == 0 && s.hold.offsets == 0 &&

@@ -100,8 +100,8 @@ struct operator_type {
     // Gives the key, target, options and body of the event's delivery, and changes no state. They
     // are valid until the operator's next call (sinks/delivery_render.h). Only of HTTP sinks.
     int (*render)(struct operator *o, struct event *ev, struct delivery_new *out, struct err *e);
-    // Returns a warning for the job's status, or "". Optional.
-    const char *(*warning)(const struct operator *o);
+    // Lists the conditions that the operator has found and that still hold. Optional.
+    void (*conditions)(const struct operator *o, struct diagnostics *out);
     void (*close)(struct operator *o); // after a failed open too. Optional.
 };
 
@@ -120,7 +120,6 @@ struct operator {
     bool capped;
     int64_t cap;
     bool has_zeroed_null; // it has published a null as Protobuf's zero value, and has logged that
-    struct hashmap defaulted; // the omitted fields whose default it has published, and has logged
 };
 
 // --- what an operator may ask of its run ---

@@ -12,6 +12,7 @@
 #ifndef LEAT_ENGINE_SOURCE_H
 #define LEAT_ENGINE_SOURCE_H
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/uuid.h"
 #include "runtime/record/batch.h"
 
@@ -137,9 +138,10 @@ struct source_partition_ops {
     // Hands the stored mark back when the job starts again. LEAT_ESTOPPED: another record has that
     // offset now, so the stored offset means nothing.
     int (*resume)(struct source_partition *p, struct source_mark m, struct err *e);
-    // Writes a warning for the status of a running job, or leaves `out` unchanged. May be NULL.
-    void (*warning)(struct source_partition *p, char *out, size_t size);
-    // Likewise lists the columns that the job uses, and that the input has had and has no longer.
+    // Lists the input's conditions, for the status of a running job. May be NULL.
+    void (*conditions)(struct source_partition *p, struct diagnostics *out);
+    // Writes the columns that the job uses, and that the input has had and has no longer, or leaves
+    // `out` unchanged. May be NULL.
     void (*lost_columns)(struct source_partition *p, char *out, size_t size);
     void (*close)(struct source_partition *p);
     // Whoever reads the job's status can see the stable end too (job_status.stable_ends).

@@ -4,7 +4,7 @@
 #include <stdatomic.h>
 
 #include "runtime/base/datetime.h"
-#include "runtime/base/trace.h"
+#include "runtime/base/diagnostic.h"
 
 void unclear_time_warn(struct unclear_time_warning *w, const struct unclear_time *t)
 {
@@ -16,11 +16,12 @@ void unclear_time_warn(struct unclear_time_warning *w, const struct unclear_time
         !atomic_compare_exchange_strong(&w->quiet_until, &until, t->local + DAY_MS))
         return;
     datetime_format(t->local, text);
-    trace_job(TRACE_WARN, w->job,
-              "line %d: the local time %.19s %s, so records may get a wrong event time and order. "
-              "Send times with their UTC offset",
-              w->line, text,
-              t->is_skipped
-                  ? "does not exist in its time zone, and is read as the end of the skipped period"
-                  : "occurs twice in its time zone, and is read as the first occurrence");
+    (void)diagnostic_report(
+        CODE("local-time-unclear"), (struct diagnostic_place){.about.job = w->job, .line = w->line},
+        "the local time %.19s %s, so records may get a wrong event time and order. Send times with "
+        "their UTC offset",
+        text,
+        t->is_skipped
+            ? "does not exist in its time zone, and is read as the end of the skipped period"
+            : "occurs twice in its time zone, and is read as the first occurrence");
 }

@@ -3,9 +3,9 @@
 
 #include "runtime/auth/authorizer.h"
 #include "runtime/auth/state_log_access.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/http/command_paths.h"
 #include "runtime/http/http_internal.h"
 #include "runtime/http/path_overlaps.h"
@@ -143,7 +143,8 @@ int http_check_job(struct http_server *s, struct http_job *j, const struct http_
         rc = path_overlaps_refuse(s, j, old, e);
     if (rc != LEAT_EEXISTS || e == NULL || !hides_jobs(s))
         return rc;
-    trace(TRACE_WARN, "http", "%s", e->text); // the error becomes a part of the job's status
+    warn_server(CODE("paths-overlap"), "http", "%s",
+                e->text); // the error becomes a part of the job's status
     return err_set(e, rc,
                    "a path of job %s is taken by another query or command: change one of the two, "
                    "which the server's log names",

@@ -9,10 +9,10 @@
 #include <netdb.h>
 #include <stdio.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/host_port_address.h"
 #include "runtime/base/limits.h"
-#include "runtime/base/trace.h"
 #include "runtime/http/http_internal.h"
 #include "runtime/io/tls_session.h"
 
@@ -105,7 +105,7 @@ static struct tls_connection *start_tls(struct http_listener *l, struct MHD_Conn
         (void)getnameinfo((struct sockaddr *)&peer, size, host, sizeof host, NULL, 0,
                           NI_NUMERICHOST);
     if (tls_session_adopt(&t->session, &l->config, native, t->fd, host, &e) < 0)
-        trace(TRACE_WARN, "http", "%s: closed: %s", host, e.text);
+        warn_server(CODE("access-refused"), "http", "%s: closed: %s", host, e.text);
     list_push(&l->newcomers, &t->link);
     if (++l->n_newcomers > NEWCOMERS_MAX)
         evict_newcomer(l);

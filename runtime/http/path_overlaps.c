@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/http/path_overlaps.h"
 
-#include "runtime/base/trace.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/http/http_internal.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/path_patterns.h"
@@ -40,10 +40,10 @@ static int find_taken(const struct http_job *taker, const struct http_job *other
             rc = err_set(e, LEAT_EEXISTS, "%s %s of job %s takes requests from %s of job %s",
                          x.verb, x.path, x.job, y.path, y.job);
             if (warns)
-                trace(TRACE_WARN, "http",
-                      "%s, which gets them whenever %s is not loaded: if that is not intended, "
-                      "change one of the paths",
-                      e->text, x.job);
+                warn_server(CODE("paths-overlap"), "http",
+                            "%s, which gets them whenever %s is not loaded: if that is not "
+                            "intended, change one of the paths",
+                            e->text, x.job);
         }
     return rc;
 }

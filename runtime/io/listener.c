@@ -13,9 +13,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/host_port_address.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/io/loop_uv.h"
 #include "runtime/io/timer.h"
 
@@ -99,7 +99,7 @@ static void say_kept_out(struct listener *l, const char *what, const char *why)
 {
     if (l->said_ms != 0 && loop_now_ms(l->loop) - l->said_ms < SAY_AGAIN_MS)
         return;
-    trace(TRACE_WARN, "listener", "%s: %s", what, why);
+    warn_server(CODE("operation-failed"), "listener", "%s: %s", what, why);
     l->said_ms = loop_now_ms(l->loop);
 }
 

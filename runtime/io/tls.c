@@ -20,6 +20,7 @@
 
 #include "runtime/base/array.h"
 #include "runtime/base/datetime.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
@@ -161,7 +162,8 @@ static void identity_reload(struct tls_identity *id)
         trace(TRACE_INFO, "tls", "reloaded %s, which is valid until %.19sZ", id->files->cert,
               until);
     else if (is_new_error)
-        trace(TRACE_WARN, "tls", "the previous certificate stays in use: %s", e.text);
+        warn_server(CODE("certificate-rejected"), "tls",
+                    "the previous certificate stays in use: %s", e.text);
 }
 
 static void identity_free(struct tls_identity *id)

@@ -3,9 +3,9 @@
 
 #include "operators/operator_registry.h"
 #include "projections/views/view_row_types.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/jobs/rebuild/output_handover.h"
 #include "runtime/jobs/stored_plan.h"
 #include "runtime/jobs/warnings/unfilled_columns.h"
@@ -74,7 +74,7 @@ void preview_log_warnings(const struct plan *p, const char *path)
             continue;
         buf_clear(&text);
         difference_print(&c.differences.items[i], &text);
-        trace_job(TRACE_WARN, plan_instance(p), "%s", buf_cstr(&text));
+        warn_job(CODE("change-not-held"), plan_instance(p), "%s", buf_cstr(&text));
     }
     buf_deinit(&text);
     arena_deinit(&a);
@@ -83,10 +83,10 @@ void preview_log_warnings(const struct plan *p, const char *path)
 int preview_compare(struct preview *o, const char *data_dir, struct err *e)
 {
     char *path;
-    struct buf warnings = BUF_EMPTY; // their analysis also completes the edition notes
+    struct diagnostics warnings = {0}; // their analysis also completes the edition notes
     int rc = jobfile_check(o->plan, &warnings, e);
 
-    buf_deinit(&warnings);
+    diagnostics_deinit(&warnings);
     if (rc == 0)
         rc = job_versions_look(data_dir, o->plan, &o->versions, e);
     if (rc != 0)

@@ -87,8 +87,10 @@ void preflight_text(const struct cluster_check *x, const struct external_config 
     put_permissions(x, ACL_GRANTED, out);
     put_permissions(x, ACL_UNTRIED, out);
     put_permissions(x, ACL_MISSING, out);
-    for (size_t i = 0; i < x->n_warnings; i++)
-        buf_printf(out, "   %-10s %s\n", "warning", x->warnings[i]);
+    for (size_t i = 0; i < x->n_warnings; i++) {
+        buf_append_str(out, "   ");
+        warning_append(out, CODE("topic-setting-unsafe"), "%s", x->warnings[i]);
+    }
     buf_printf(out, x->ready ? " Nothing that the job needs was found missing.\n"
                              : " The cluster is not ready for the job.\n");
 }

@@ -9,6 +9,7 @@
 #include "projections/inspect/deadline_journal.h"
 #include "projections/jobfile.h"
 #include "projections/inspect/primary_version_reader.h"
+#include "runtime/base/active_diagnostics.h"
 #include "runtime/jobs/purge/purge_run.h"
 #include "runtime/jobs/rebuild/oldest_reader.h"
 #include "runtime/jobs/rebuild/handover.h"
@@ -38,7 +39,6 @@
 #include "runtime/engine/class.h"
 #include "runtime/engine/progress/job_progress.h"
 #include "runtime/jobs/warnings/startup_warnings.h"
-#include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/schema/schema_lookup_blocking.h"
 #include "runtime/record/json_put.h"
 #include "runtime/plan/entities/plan_entities.h"
@@ -48,6 +48,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/db/db.h"
 #include "runtime/jobs/deploy_preview.h"
+#include "runtime/record/diagnostic_json.h"
 
 // --- the read side, from HTTP's threads ---
 
@@ -115,6 +116,8 @@ struct job *hosted_job_engine(const struct hosted_job *j)
 
 void hosted_job_unload(struct hosted_job *j)
 {
+    active_diagnostics_remove(j);
+    active_diagnostics_remove(&j->db);
     if (j->plan != NULL && --*j->plan_users == 0) {
         plan_free(j->plan);
         heap_free(j->plan_users);
@@ -182,17 +185,6 @@ static void use_plan(struct hosted_job *j, atomic_int *users)
     j->http.n_queries = j->plan->n_queries;
 }
 
-// This warning of `leat check` is logged too, since nothing else shows that results are wrong.
-static void tell_misordered(struct plan *p)
-{
-    struct err warning = {0};
-
-    for (int i = 0; i < p->n_nodes; i++)
-        if (plan_postgres_misorders(p, &p->nodes[i], &warning))
-            trace_job(TRACE_WARN, plan_instance(p), "%s:%d: %s", p->file, p->nodes[i].line,
-                      warning.text);
-}
-
 int hosted_job_load(struct hosted_job *j, const struct script_options *o, struct err *e)
 {
     struct script_options options = *o;
@@ -222,7 +214,6 @@ int hosted_job_load(struct hosted_job *j, const struct script_options *o, struct
         j->plan = NULL;
         return rc;
     }
-    tell_misordered(j->plan);
     command_topics_add(j->plan);
     use_plan(j, heap_zalloc(sizeof *j->plan_users));
     DEBUG_ASSERT(hosted_job_is_sound(j));
@@ -354,8 +345,8 @@ static int write_roles(const struct hosted_job *j, const char *data_dir, struct 
     job_roles_cast(&roles, answers, own, clock_wall_ms(clock_system()));
     int rc = job_roles_write(data_dir, plan_instance(j->plan), &roles, e);
     if (rc != 0 && same)
-        trace_job(TRACE_WARN, plan_instance(j->plan),
-                  "commands may read another version's database: %s", e->text);
+        warn_job(CODE("operation-failed"), plan_instance(j->plan),
+                 "commands may read another version's database: %s", e->text);
     return same ? 0 : rc;
 }
 
@@ -367,8 +358,8 @@ static void find_standin(struct hosted_job *j, int version, const char *data_dir
     if (version != j->plan->version &&
         fallback_reader_new(&j->standin, version,
                             job_version_path(data_dir, plan_instance(j->plan), version), &e) != 0)
-        trace_job(TRACE_WARN, plan_instance(j->plan), "version %d no longer serves queries: %s",
-                  version, e.text);
+        warn_job(CODE("operation-failed"), plan_instance(j->plan),
+                 "version %d no longer serves queries: %s", version, e.text);
     if (j->standin != NULL && j->standin->topology == NULL)
         fallback_reader_set_topology(j->standin, j->plan);
 }
@@ -391,8 +382,8 @@ static struct flight *map_flight(const struct hosted_job *j, struct job_instance
     struct err e;
 
     if (flight_file_map(j->db, &in->flight, &e) != 0)
-        trace_job(TRACE_WARN, plan_instance(j->plan),
-                  "a record that crashes the process cannot be identified: %s", e.text);
+        warn_job(CODE("operation-failed"), plan_instance(j->plan),
+                 "a record that crashes the process cannot be identified: %s", e.text);
     return in->flight;
 }
 
@@ -487,6 +478,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
         rc = job_versions_look(host->data_dir, j->plan, &v, e);
     if (rc != 0)
         return rc;
+    startup_add_job(j, j->plan);
     if (job_versions_decide(j->plan, &v, NULL) == VERSION_ANEW ||
         (j->understudy != NULL && !v.there && !j->plan->rebuild.carry)) {
         job_versions_log_start(j->plan, &v, host->data_dir);
@@ -518,9 +510,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
         jobfile_close(store);
     if (rc == 0) {
         hosted_job_step(j, HOSTED_ON_STARTED, NULL);
-        startup_warn_of_laws(j->plan);
-        if (j->understudy == NULL)
-            job_shards_log(j->plan);
+        startup_warn_of_plan(j, j->plan, &j->vanished.warning);
     }
     DEBUG_ASSERT(hosted_job_is_sound(j));
     return rc;
@@ -555,8 +545,8 @@ void hosted_job_answers(struct hosted_job *j, const char *data_dir)
     struct err lack = {0};
 
     if (input_gaps_of_build(data_dir, j->plan, j->standin->version, false, &lack) != 0)
-        trace_job(TRACE_WARN, plan_instance(j->plan), "version %d: %s", j->plan->version,
-                  lack.text);
+        warn_job(CODE("input-incomplete"), plan_instance(j->plan), "version %d: %s",
+                 j->plan->version, lack.text);
     trace_job(TRACE_INFO, plan_instance(j->plan),
               "version %d has caught up and serves queries instead of version %d", j->plan->version,
               j->standin->version);
@@ -743,8 +733,8 @@ static void write_newer(struct hosted_job *j, struct buf *out)
     struct buf newer = BUF_EMPTY;
 
     job_subjects_warnings(j, &newer);
-    if (j->vanished.warning[0] != 0)
-        buf_printf(&newer, "%s%s", newer.n > 0 ? "; " : "", j->vanished.warning);
+    if (j->vanished.warning.kind != NULL)
+        buf_printf(&newer, "%s%s", newer.n > 0 ? "; " : "", j->vanished.warning.message);
     json_put_text(out, "schema_note", buf_cstr(&newer));
     buf_deinit(&newer);
 }
@@ -774,6 +764,7 @@ void hosted_job_members(struct hosted_job *j, const struct job_status *s, struct
     json_put_text(out, "note", j->note);
     write_figures(s, out);
     write_newer(j, out);
+    diagnostics_put_active(hosted_job_name(j), NULL, NULL, out);
     sink_backlog_put_status(j, out);
     if (j->plan != NULL && plan_commands(j->plan) != NULL)
         json_put_bool(out, "entities", true);

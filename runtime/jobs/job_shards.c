@@ -2,7 +2,6 @@
 #include "runtime/jobs/job_shards.h"
 
 #include "runtime/base/cpu_count.h"
-#include "runtime/base/trace.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/datadir/layout.h"
 
@@ -37,18 +36,4 @@ size_t job_shards_budget(const struct plan *p, size_t bytes)
 bool job_shards_leave_a_core(const struct plan *p)
 {
     return !plan_is_sharded(p) || p->shard.count < cores_usable();
-}
-
-void job_shards_log(const struct plan *p)
-{
-    struct buf note = BUF_EMPTY;
-
-    if (!plan_is_sharded(p) || p->shard.index != 0)
-        return;
-    for (int i = p->first_shard_warning; i < p->first_shard_warning + p->n_shard_warnings; i++)
-        trace_job(TRACE_WARN, p->job, "%s", p->warnings[i].text);
-    plan_shard_watermark_note(p, &note);
-    if (note.n > 0)
-        trace_job(TRACE_INFO, p->job, "%s", buf_cstr(&note));
-    buf_deinit(&note);
 }

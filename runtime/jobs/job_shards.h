@@ -15,7 +15,4 @@ size_t job_shards_budget(const struct plan *p, size_t bytes);
 // Returns whether the shards leave a core free for decoding ahead.
 bool job_shards_leave_a_core(const struct plan *p);
 
-// Logs, for shard 0, how the shards' results can differ from those of one job.
-void job_shards_log(const struct plan *p);
-
 #endif

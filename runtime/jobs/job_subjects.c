@@ -7,6 +7,7 @@
 #include "projections/views/view_row_types.h"
 #include "projections/jobfile.h"
 #include "projections/inspect/primary_version_reader.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/jobs/deployed_code.h"
 #include "runtime/base/heap.h"
@@ -80,9 +81,9 @@ static int load_file(struct hosted_job *j, const struct script_options *o,
     hosted_job_unload(j);
     rc = hosted_job_load(j, &as_before, e);
     if (rc == 0)
-        trace_job(TRACE_WARN, plan_instance(j->plan),
-                  "continuing with the schemas of the last run. With the newest schemas: %s",
-                  why.text);
+        warn_job(CODE("not-reloaded"), plan_instance(j->plan),
+                 "continuing with the schemas of the last run. With the newest schemas: %s",
+                 why.text);
     return rc;
 }
 

@@ -4,6 +4,7 @@
 #include "projections/upgrade/table_diff.h"
 #include "projections/jobfile.h"
 #include "projections/sinks/sink_queues.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/jobs/stored_plan.h"
 #include "runtime/jobs/retained_input_ranges.h"
 #include "runtime/jobs/rebuild/position_file.h"
@@ -233,9 +234,9 @@ void job_versions_log_start(const struct plan *p, const struct job_versions *v,
               p->version);
     retained_input_inspect(&left, data_dir, p, v->other, NULL);
     if (left.gone > 0)
-        trace_job(TRACE_WARN, plan_instance(p),
-                  "version %d will lack the results of records that have been deleted: %s",
-                  p->version, buf_cstr(&left.where));
+        warn_job(CODE("input-incomplete"), plan_instance(p),
+                 "version %d will lack the results of records that have been deleted: %s",
+                 p->version, buf_cstr(&left.where));
     retained_input_deinit(&left);
 }
 
@@ -244,8 +245,8 @@ void job_versions_warn_of_unpublished(const struct plan *p, int replaced, const 
     int64_t rows;
 
     if (job_versions_unpublished(data_dir, p, replaced, &rows, &(struct err){0}) == 0 && rows > 0)
-        trace_job(TRACE_WARN, plan_instance(p),
-                  "version %d leaves up to %lld unpublished record%s in its outbox; version %d "
-                  "publishes its own results from the start instead",
-                  replaced, COUNTED(rows), p->version);
+        warn_job(CODE("outputs-missing"), plan_instance(p),
+                 "version %d leaves up to %lld unpublished record%s in its outbox; version %d "
+                 "publishes its own results from the start instead",
+                 replaced, COUNTED(rows), p->version);
 }

@@ -4,7 +4,7 @@
 #include "runtime/jobs/stored_edition.h"
 
 #include "projections/upgrade/file_provenance.h"
-#include "runtime/base/trace.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/datadir/marker_file.h"
@@ -88,7 +88,7 @@ void stored_edition_note(const char *data_dir, const struct plan *p)
 
     if (marker_write(arena_printf(&a, PATH_EDITION, data_dir, p->job),
                      arena_printf(&a, "%d", p->edition), &e) != 0)
-        trace_job(TRACE_WARN, plan_instance(p), "its edition is stored only in its database: %s",
-                  e.text);
+        warn_job(CODE("operation-failed"), plan_instance(p),
+                 "its edition is stored only in its database: %s", e.text);
     arena_deinit(&a);
 }

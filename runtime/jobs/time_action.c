@@ -155,7 +155,7 @@ int time_action_run(struct hosted_job *j, const struct time_action *a,
         rc = hosted_job_ask(j, poll_on_worker, out, e);
     }
     if (out->is_done)
-        trace_job(TRACE_WARN, c.name, "%s has set the job's time back by %lld s: %s", a->who,
+        trace_job(TRACE_INFO, c.name, "%s has set the job's time back by %lld s: %s", a->who,
                   (long long)((out->survey.time - out->survey.deadlines.plan.clock) / 1000),
                   a->reason);
     return rc;

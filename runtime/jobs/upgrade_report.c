@@ -174,6 +174,7 @@ void upgrade_report_log_job(const char *data_dir, const struct plan *p)
         trace_job(TRACE_INFO, plan_instance(p), "upgrade: %s", r.notes[i].text);
     for (const struct edition_note *n = r.n > 0 ? edition_notes(p, &a) : NULL; n != NULL;
          n = n->next)
-        trace_job(TRACE_INFO, plan_instance(p), "%s", n->text);
+        if (n->is_warning)
+            warn_job(CODE("edition-harmful"), plan_instance(p), "%s", n->text);
     arena_deinit(&a);
 }

@@ -29,6 +29,7 @@
 #include "runtime/log/partition.h"
 
 #include "runtime/base/blocking_assert.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
@@ -161,8 +162,9 @@ void partition_close(struct partition *p)
         flusher_forget(p->config.flusher, p);
     DEBUG_ASSERT(partition_is_sound(p));
     if (p->state == PARTITION_READY && partition_finish(p, &e) != 0)
-        trace_about(TRACE_WARN, trace_partition("log", p->config.topic, p->config.partition),
-                    "partition %s/%d: closing: %s", p->config.topic, p->config.partition, e.text);
+        warn_about(CODE("operation-failed"),
+                   trace_partition("log", p->config.topic, p->config.partition),
+                   "partition %s/%d: closing: %s", p->config.topic, p->config.partition, e.text);
     partition_free(p);
 }
 
@@ -270,7 +272,8 @@ static void save_index(struct partition *p, struct segment *s, int64_t pos, int6
     segment_encode_index(s, pos, end, &out);
     pthread_mutex_unlock(&p->lock);
     if (segment_write_index(s, p->config.dir, buf_bytes(&out), &e) != 0)
-        trace(TRACE_WARN, "log", "the index of %s is not saved: %s", s->path, e.text);
+        warn_server(CODE("operation-failed"), "log", "the index of %s is not saved: %s", s->path,
+                    e.text);
     s->index_saved = pos;
     buf_deinit(&out);
 }
@@ -405,7 +408,8 @@ int partition_roll(struct partition *p, struct err *e)
     if (rc != 0)
         return fail(p, rc, e);
     if (segment_seal(old, p->config.dir, NULL) != 0)
-        trace(TRACE_WARN, "log", "cannot write the index of %s; it will be rebuilt", old->path);
+        warn_server(CODE("operation-failed"), "log",
+                    "cannot write the index of %s; it will be rebuilt", old->path);
     rc = partition_sync_folder(p, e);
     if (rc == 0) {
         pthread_mutex_lock(&p->sync_lock);

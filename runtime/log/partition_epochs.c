@@ -26,12 +26,12 @@
 //
 // Release 0.2.0 would append without updating the witness, so there is one only from the feature
 // level that excludes that release. Without it, the file is compared with the batches.
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
 #include "runtime/base/minmax.h"
-#include "runtime/base/trace.h"
 #include "runtime/log/partition_impl.h"
 #include "runtime/log/partition_replication.h"
 
@@ -310,10 +310,11 @@ static int check_stored_epochs(struct partition *p, struct err *e)
     int rc = has_witness ? 1 : exceeds_batches(p, e);
     if (rc != 1)
         return rc;
-    trace(TRACE_WARN, "log",
-          "%s/" EPOCHS_FILE " differs from the leader epochs that were synced; the file is rebuilt "
-          "from the batches",
-          p->config.dir);
+    warn_server(
+        CODE("file-rebuilt"), "log",
+        "%s/" EPOCHS_FILE
+        " differs from the leader epochs that were synced; the file is rebuilt from the batches",
+        p->config.dir);
     p->epochs.n = 0;
     p->epochs_unsaved = true;
     return 0;

@@ -280,7 +280,7 @@ static int cut_tail(struct partition *p, struct segment *s, int64_t size,
 {
     int rc = step_failpoint(p, e);
 
-    trace_about(TRACE_WARN, trace_partition("log", p->config.topic, p->config.partition),
+    trace_about(TRACE_INFO, trace_partition("log", p->config.topic, p->config.partition),
                 "partition %s/%d: torn tail of %lld bytes cut: %s", p->config.topic,
                 p->config.partition, (long long)(size - s->size), damage->text);
     r->torn = true;

@@ -29,6 +29,7 @@
 
 #include "runtime/base/blocking_assert.h"
 #include "runtime/base/crc32c.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
@@ -180,10 +181,11 @@ static int set_aside(struct partition *p, struct bytes name, struct err *e)
     if (rc == 0)
         rc = p->fs->sync_dir(p->fs, to, e);
     if (rc == 0)
-        trace_about(TRACE_WARN, trace_partition("log", p->config.topic, p->config.partition),
-                    "partition %s/%d was damaged or had diverged, and is copied again; its files "
-                    "are in %s, which you may delete",
-                    p->config.topic, p->config.partition, to);
+        warn_about(CODE("file-rebuilt"),
+                   trace_partition("log", p->config.topic, p->config.partition),
+                   "partition %s/%d was damaged or had diverged, and is copied again; its files "
+                   "are in %s, which you may delete",
+                   p->config.topic, p->config.partition, to);
     heap_free(parent);
     heap_free(to);
     return rc;

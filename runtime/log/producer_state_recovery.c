@@ -13,6 +13,7 @@
 // If retention deleted the start of a transaction, replay starts it at its first remaining batch.
 // Where damage hides batches, the transactions open at that point stay open forever, because a
 // later marker of the same producer may belong to another transaction.
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/lock_assertions.h"
 #include "runtime/base/trace.h"
@@ -47,9 +48,10 @@ static void load_snapshot(struct replay *r, const struct offsets *snapshots)
             r->snapshot_at = r->from = offset;
             return;
         }
-        trace_about(TRACE_WARN, trace_partition("log", p->config.topic, p->config.partition),
-                    "partition %s/%d: %s; using an older snapshot and the segments instead",
-                    p->config.topic, p->config.partition, e.text);
+        warn_about(CODE("file-rebuilt"),
+                   trace_partition("log", p->config.topic, p->config.partition),
+                   "partition %s/%d: %s; using an older snapshot and the segments instead",
+                   p->config.topic, p->config.partition, e.text);
     }
     r->state = producer_state_new();
 }

@@ -14,10 +14,10 @@
 
 #include "runtime/base/blocking_assert.h"
 #include "runtime/base/clock_jump.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
-#include "runtime/base/trace.h"
 #include "runtime/log/partition_impl.h"
 
 // --- updates ---
@@ -182,7 +182,8 @@ static bool rebuild_pages(struct partition *p, unsigned replays, const struct er
     pthread_mutex_lock(&p->sync_lock);
     if (replays == p->replays && p->state == PARTITION_READY && folder_list(&f, p, NULL) == 0 &&
         partition_replay(p, &f, NULL) == 0)
-        trace(TRACE_WARN, "log", "%s; it was rebuilt from the segments", damage->text);
+        warn_server(CODE("file-rebuilt"), "log", "%s; it was rebuilt from the segments",
+                    damage->text);
     pthread_mutex_unlock(&p->sync_lock);
     pthread_mutex_unlock(&p->append_lock);
     pthread_mutex_unlock(&p->swap_lock);

@@ -15,6 +15,7 @@
 // Recovery ignores stored epochs above the checkpoint, so they are only removed from memory. The
 // producer state is rebuilt as on open. Readers stay below the high watermark, which is frozen
 // meanwhile, so they need not be stopped. A failure in any step stops the partition.
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
@@ -98,11 +99,11 @@ static int keep_tail(struct partition *p, const struct folder *f, size_t first, 
         rc = copy_batches(p, first, pos, file, e);
         p->fs->close(p->fs, file);
     }
-    if (rc == 0 || rc == LEAT_ENOSPC)
-        trace_about(rc == 0 ? TRACE_INFO : TRACE_WARN,
-                    trace_partition("log", p->config.topic, p->config.partition),
-                    "the truncated records %s %s", rc == 0 ? "are kept in" : "do not fit into",
-                    path);
+    struct trace_subject about = trace_partition("log", p->config.topic, p->config.partition);
+    if (rc == 0)
+        trace_about(TRACE_INFO, about, "the truncated records are kept in %s", path);
+    else if (rc == LEAT_ENOSPC)
+        warn_about(CODE("disk-full"), about, "the truncated records do not fit into %s", path);
     heap_free(path);
     if (rc != 0) {
         (void)!partition_unlink(p, number, TRUNCATED_SUFFIX, NULL);

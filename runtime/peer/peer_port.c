@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/host_port_address.h"
@@ -54,7 +55,7 @@ static void port_note_refusal(void *arg, const char *address, const char *why)
     if (port->warned_ms != 0 && now - port->warned_ms < WARN_AGAIN_MS)
         return;
     port->warned_ms = now;
-    trace(TRACE_WARN, "peer", "refused a connection from %s: %s", address, why);
+    warn_server(CODE("access-refused"), "peer", "refused a connection from %s: %s", address, why);
 }
 
 static int on_opened(void *arg, struct conn *c)
@@ -141,10 +142,10 @@ static int load_secrets(struct peer_port *port, const char *path, struct err *e)
         return 0;
     port->secret_file = S_ISREG(st.st_mode) ? path : NULL; // a pipe can be read only once
     if ((st.st_mode & S_IROTH) != 0)
-        trace(TRACE_WARN, "peer",
-              "every user of this machine may read the secret %s, and so administer the server: "
-              "run chmod o-r on it",
-              path);
+        warn_server(CODE("key-readable"), "peer",
+                    "every user of this machine may read the secret %s, and so administer the "
+                    "server: run chmod o-r on it",
+                    path);
     return 0;
 }
 

@@ -133,6 +133,7 @@ void plan_free(struct plan *p)
 {
     if (p == NULL)
         return;
+    diagnostics_deinit(&p->warnings);
     for (int i = 0; i < p->n_nodes; i++) {
         struct plan_node *n = &p->nodes[i];
 

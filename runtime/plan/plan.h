@@ -14,6 +14,7 @@
 #ifndef LEAT_PLAN_PLAN_H
 #define LEAT_PLAN_PLAN_H
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/formats.h"
 #include "runtime/plan/editions/edition_numbers.h"
 #include "runtime/plan/fn.h"
@@ -458,13 +459,6 @@ struct plan_shard {
     int index, count;
 };
 
-struct plan_warning {
-    const char *text; // "jobs/a.lua:7: ..."
-    // Whether leat 0.2.0 gave it for this plan. Only those fail --strict without
-    // RULE_STRICT_WARNINGS, so a warning that is extended to more plans must leave it unset there.
-    bool is_established;
-};
-
 struct plan {
     struct arena arena; // owns everything below
     const char *file;   // the job file as the user named it, for messages
@@ -498,9 +492,7 @@ struct plan {
     int n_mirrors;
     struct constant_key *constant_keys; // a list, set by plan_finish
     int copied_null_line;               // the first function whose null would clear a column, or 0
-    struct plan_warning *warnings;
-    int n_warnings;
-    int first_shard_warning, n_shard_warnings; // the warnings that only a job with shards gets
+    struct diagnostics warnings;
     struct bytes code; // the job's Lua source and parameters, from which script_load rebuilds it
     uint64_t fingerprint;
     // The Lua state that the plan's functions belong to, which is freed last. May be NULL.

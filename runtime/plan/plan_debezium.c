@@ -80,11 +80,10 @@ static void warn_of_envelopes(struct plan *p, const struct plan_node *source)
     for (int i = 0; i < source->n_outs[OUT_MAIN]; i++) {
         if (!reads_after(&p->nodes[source->outs[OUT_MAIN][i].node]))
             continue;
-        plan_warn(p, source->line,
+        plan_warn(p, CODE("debezium-format-missing"), source->line,
                   "in from: the job seems to take its rows from the field `after` of Debezium's "
                   "change events, and would store the placeholder of an unchanged value as data: "
-                  "use format = \"debezium\", which also converts types and applies truncates")
-            ->is_established = true;
+                  "use format = \"debezium\", which also converts types and applies truncates");
         return;
     }
 }
@@ -99,11 +98,12 @@ static void warn_of_ordering_functions(struct plan *p, const struct plan_node *s
             continue;
         bool has_name = !bytes_eq(x->text, REF_ANY) && !bytes_eq(x->text, COPIED_KEY);
 
-        plan_warn(p, source->line,
+        plan_warn(p, CODE("ordered-as-text"), source->line,
                   "in from: a function orders %.*s, and \"%s\" has no schema, so a numeric column "
                   "is ordered as text (\"7.50\" above \"19.90\"): give it a schema, with numerics "
                   "as decimals",
-                  BYTES_FMT(has_name ? x->text : BYTES_LIT("a column")), source->source.topic);
+                  BYTES_FMT(has_name ? x->text : BYTES_LIT("a column")), source->source.topic)
+            ->is_extension = true;
         return;
     }
 }

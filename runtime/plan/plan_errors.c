@@ -6,7 +6,6 @@
 #include "runtime/plan/effects/effects.h"
 
 #include <ctype.h>
-#include <stdlib.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -29,65 +28,18 @@ int plan_error(const struct plan *p, const struct plan_node *n, int line, struct
                          line > 0 ? line : n->line);
 }
 
-struct plan_warning *plan_warn(struct plan *p, int line, const char *fmt, ...)
+struct diagnostic *plan_warn_timing(struct plan *p, const struct diagnostic_kind *kind,
+                                    const struct plan_node *n, const char *fmt, ...)
 {
-    struct buf text = BUF_EMPTY;
-    struct plan_warning *grown =
-        arena_alloc(&p->arena, ((size_t)p->n_warnings + 1) * sizeof *grown);
+    struct diagnostic_place at = {.list = &p->warnings, .file = p->file, .line = n->line};
     va_list ap;
 
-    va_start(ap, fmt);
-    buf_printf(&text, "%s:%d: ", p->file, line);
-    buf_vprintf(&text, fmt, ap);
-    va_end(ap);
-    if (p->n_warnings > 0)
-        memcpy(grown, p->warnings, (size_t)p->n_warnings * sizeof *grown);
-    grown[p->n_warnings] = (struct plan_warning){.text = arena_move_str(&p->arena, &text)};
-    p->warnings = grown;
-    return &grown[p->n_warnings++];
-}
-
-struct plan_warning *plan_warn_timing(struct plan *p, const struct plan_node *n, const char *fmt,
-                                      ...)
-{
-    struct buf text = BUF_EMPTY;
-    va_list ap;
-
-    va_start(ap, fmt);
-    buf_vprintf(&text, fmt, ap);
-    va_end(ap);
-    struct plan_warning *warning = plan_warn(p, n->line, "%s (law 2)", buf_cstr(&text));
-    buf_deinit(&text);
+    ASSERT(kind->law == 2);
     n->effects->depends_on_timing = true;
+    va_start(ap, fmt);
+    struct diagnostic *warning = diagnostic_vreport(kind, at, fmt, ap);
+    va_end(ap);
     return warning;
-}
-
-bool plan_warning_names_law(const char *warning)
-{
-    const char *tag = strrchr(warning, '(');
-
-    return tag != NULL && strncmp(tag, "(law ", 5) == 0;
-}
-
-static struct bytes source_line(struct bytes source, long number)
-{
-    const uint8_t *end = memchr(source.p, '\n', source.n);
-
-    for (; number > 1 && end != NULL; number--) {
-        source = bytes_of(end + 1, source.n - (size_t)(end + 1 - source.p));
-        end = memchr(source.p, '\n', source.n);
-    }
-    return bytes_of(source.p, end != NULL ? (size_t)(end - source.p) : source.n);
-}
-
-bool plan_warning_is_allowed(const struct plan *p, struct bytes source, const char *warning)
-{
-    static const char comment[] = "-- leat: allow ";
-    const char *tag = strrchr(warning, '(') + 1;
-    struct bytes line = source_line(source, strtol(warning + strlen(p->file) + 1, NULL, 10));
-    const uint8_t *at = memmem(line.p, line.n, comment, strlen(comment));
-
-    return at != NULL && memmem(at, line.n - (size_t)(at - line.p), tag, strcspn(tag, ")")) != NULL;
 }
 
 int plan_check_topic(const struct plan *p, const struct plan_node *n, const char *topic,

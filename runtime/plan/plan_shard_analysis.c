@@ -152,11 +152,11 @@ static void warn_of_broadcast_writes(struct plan *p)
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
         for (int t = 0; t < p->n_tables; t++)
             if (p->tables[t].broadcast && plan_node_uses(n, t, TABLE_FN_WRITE))
-                plan_warn(p, n->line,
-                          "in %s: with shards, a record is parked if its function writes table %s, "
-                          "because a changelog fills a copy of it in every shard. Write to another "
-                          "table",
-                          plan_node_word(n), p->tables[t].name);
+                plan_warn(
+                    p, CODE("shard-copy-written"), n->line,
+                    "in %s: with shards, a record is parked if its function writes table %s, "
+                    "because a changelog fills a copy of it in every shard. Write to another table",
+                    plan_node_word(n), p->tables[t].name);
 }
 
 static enum search_step step_to_source(const struct plan *p, struct plan_edge edge, void *arg)
@@ -260,12 +260,13 @@ static void warn_of_possible_keys(struct plan *p, int user)
 
         plan_node_fns(&p->nodes[i], note_possible_key, &found);
         if (found && plan_reaches(p, i, user))
-            plan_warn(p, p->nodes[i].line,
+            plan_warn(p, CODE("shard-key-differs"), p->nodes[i].line,
                       "in %s: with shards, %s on line %d needs the key of the input topic, but the "
                       "options of ctx:emit may set another, whose records would then be spread "
-                      "over the shards. Call ctx:emit without options (law 4)",
+                      "over the shards. Call ctx:emit without options",
                       plan_node_word(&p->nodes[i]), plan_node_word(&p->nodes[user]),
-                      p->nodes[user].line);
+                      p->nodes[user].line)
+                ->is_extension = true;
     }
 }
 
@@ -380,10 +381,11 @@ static void warn_of_moved_rows(const struct key_flow_step *s)
     bool moves = plan_sink_rekeys(s->plan, n) || (plan_sink_has_row_key(n) && h->n_parameters == 1);
     if (moves ? key_flow_is_key(s, &h->key) : s->in.part >= 0)
         return;
-    plan_warn(s->plan, n->line,
+    plan_warn(s->plan, CODE("shard-key-differs"), n->line,
               "in %s: with shards, one shard may delete a key of sink %s for which another still "
-              "has a row. Keep the topic's key, or send the rows from a job without shards (law 4)",
-              plan_node_word(n), plan_node_sink(n)->name);
+              "has a row. Keep the topic's key, or send the rows from a job without shards",
+              plan_node_word(n), plan_node_sink(n)->name)
+        ->is_extension = true;
 }
 
 static int check_operator(const struct analysis *a, int node, struct err *e)
@@ -406,11 +408,10 @@ static int check_operator(const struct analysis *a, int node, struct err *e)
         warn_of_possible_keys(a->plan, node);
     if (s->foreign_key != NULL) {
         require_keys(a, node);
-        plan_warn(a->plan, n->line,
+        plan_warn(a->plan, CODE("shard-key-differs"), n->line,
                   "in %s: with shards, %s is not known to contain the topic's key, so it finds "
-                  "only what records with the same key have left in their shard (law 4)",
-                  plan_node_word(n), s->foreign_key)
-            ->is_established = true;
+                  "only what records with the same key have left in their shard",
+                  plan_node_word(n), s->foreign_key);
     }
     // An operator that is stateless or only buffers records does not care where equal keys are.
     bool compares_keys = s->has_keyed_state || s->has_id_state || counts_rows;
@@ -520,7 +521,6 @@ int plan_pass_shards(struct plan *p, struct err *e)
 
     if (rc != 0)
         return rc;
-    p->first_shard_warning = p->n_warnings;
     for (int i = 0; i < p->n_nodes; i++)
         a.uses_db[i] = plan_node_names_db(p, i);
     for (int i = 0; i < p->n_nodes; i++)
@@ -540,10 +540,9 @@ int plan_pass_shards(struct plan *p, struct err *e)
     if (rc == 0)
         plan_lint_shard_rows(p);
     if (rc == 0 && !splits)
-        plan_warn(p, p->nodes[0].line,
+        plan_warn(p, CODE("shards-without-benefit"), p->nodes[0].line,
                   "in from: every shard reads all inputs, since they are changelogs that only fill "
                   "tables or sinks, so shards do not make this job faster or smaller")
-            ->is_established = !plan_has_sinks(p);
-    p->n_shard_warnings = p->n_warnings - p->first_shard_warning;
+            ->is_extension = plan_has_sinks(p);
     return rc;
 }

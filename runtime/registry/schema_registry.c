@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <time.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
@@ -63,13 +64,13 @@ static void commit(struct registry *r, const struct registry_request *q, struct 
     }
     pthread_rwlock_unlock(&r->lock);
     if (d->redefined != 0)
-        trace(TRACE_WARN, "registry",
-              "%s %s gave the id %d of a deleted schema to another one. Old records with that id "
-              "are now read with the wrong schema, and new ones by whoever has cached the id: "
-              "delete the old records, and restart leat and the clients",
-              q->method, q->path, d->redefined);
+        warn_server(CODE("schema-id-reused"), "registry",
+                    "%s %s gave the id %d of a deleted schema to another one. Old records with "
+                    "that id are now read with the wrong schema, and new ones by whoever has "
+                    "cached the id: delete the old records, and restart leat and the clients",
+                    q->method, q->path, d->redefined);
     if (d->forced)
-        trace(TRACE_WARN, "registry", "force=true skipped the checks of %s %s: %.*s", q->method,
+        trace(TRACE_INFO, "registry", "force=true skipped the checks of %s %s: %.*s", q->method,
               q->path, (int)(d->reply.body.n < 80 ? d->reply.body.n : 80), d->reply.body.p);
 }
 

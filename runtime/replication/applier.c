@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
@@ -225,10 +226,10 @@ static int apply_change(struct applier *a, const struct shipment_change *change,
 
     if (differs && a->warned_offset != a->last_offset) {
         a->warned_offset = a->last_offset;
-        trace(TRACE_WARN, a->place->directory,
-              "page %u of %s differs from the snapshot by %s, and is kept while the copy is "
-              "checked: look for disk errors on both machines",
-              change->page, change->file, a->last.peer);
+        warn_server(CODE("file-rebuilt"), a->place->directory,
+                    "page %u of %s differs from the snapshot by %s, and is kept while the copy is "
+                    "checked: look for disk errors on both machines",
+                    change->page, change->file, a->last.peer);
     }
     if (rc != 0)
         return rc < 0 ? rc : 0;
@@ -490,9 +491,6 @@ enum replica_outcome applier_promote(struct applier *a, const char *peer, struct
         write_base(a, base, &p->err) != 0)
         return replica_problem_of_disk(p);
     if (a->last_offset < 0 && !a->place->starts_empty)
-        trace(TRACE_INFO, "replica",
-              "%s: nothing shows that the job has run before, so it begins with empty state. If "
-              "another data directory has its state, see `leat docs failover-reference`",
-              a->place->log->name);
+        trace(TRACE_INFO, "replica", "%s: the job begins with empty state", a->place->log->name);
     return REPLICA_OUTCOME_DONE;
 }

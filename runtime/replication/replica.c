@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
@@ -126,7 +127,7 @@ static void distrust(struct replica *r, const char *damage)
              damage,
              r->next.has_snapshot ? "is moved to *.discarded and rebuilt from the last snapshot"
                                   : "may be wrong, and there is no other: restore a backup");
-    trace(TRACE_WARN, "replica", "%s: %s", r->place.log->name, r->next.warning);
+    warn_server(CODE("file-rebuilt"), "replica", "%s: %s", r->place.log->name, r->next.warning);
     r->warning_until_ms = r->now_ms + REBUILD_WARNING_MS;
     r->next.rebuilds += r->next.has_snapshot;
     r->distrusted = !fail_switch("trust_damaged_copy");
@@ -434,7 +435,7 @@ static void move_base(struct replica *r, const struct shipper_status *status, bo
     if (rc == 0)
         r->base = base;
     else
-        trace(TRACE_WARN, "replica", "%s: %s", r->place.log->name, e.text);
+        warn_server(CODE("operation-failed"), "replica", "%s: %s", r->place.log->name, e.text);
 }
 
 static enum replica_outcome own(struct replica *r)
@@ -477,8 +478,9 @@ static enum replica_outcome retire(struct replica *r)
         checksums_file_store(r->place.fs, r->directory, r->base.stamp, &checksums);
     directory_checksums_deinit(&checksums);
     if (!in_order) {
-        trace(TRACE_WARN, "replica", "%s: no longer the owner: %s", r->place.log->name,
-              status.failure.code != 0 ? status.failure.text : "the assignment was lost");
+        warn_server(CODE("handover-disturbed"), "replica", "%s: no longer the owner: %s",
+                    r->place.log->name,
+                    status.failure.code != 0 ? status.failure.text : "the assignment was lost");
         r->fence_after_ms = r->now_ms + DEPOSED_PAUSE_MS;
     }
     return REPLICA_OUTCOME_DONE;

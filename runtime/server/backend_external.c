@@ -107,7 +107,7 @@ static int io_join_cluster(struct external_io *p, const char *id, struct err *e)
     if (rc == 0)
         rc = jobfile_origin_put(p->store, id, prefix, e);
     if (rc == 0 && p->origin.used)
-        trace_job(TRACE_WARN, p->job.name,
+        trace_job(TRACE_INFO, p->job.name,
                   "has moved from cluster %s, prefix %s to cluster %s, prefix %s",
                   p->origin.cluster_id, p->origin.prefix, id, prefix);
     return rc == 0 ? jobfile_origin_get(p->store, &p->origin, e) : rc;

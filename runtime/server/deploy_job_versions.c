@@ -26,10 +26,10 @@
 #include "projections/jobfile.h"
 #include "projections/upgrade/missing_state.h"
 #include "runtime/base/array.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/failpoint.h"
-#include "runtime/base/trace.h"
 #include "runtime/broker/storage/retention_holds.h"
 #include "runtime/plan/editions/editions.h"
 
@@ -161,8 +161,8 @@ static struct hosted_job *predecessor(struct server *s, const struct hosted_job 
 
     if (hosted_job_recall(old, j, s->config.data_dir, version, &s->config.script, &e) == 0)
         return old;
-    trace_job(TRACE_WARN, plan_instance(j->plan),
-              "version %d cannot run, and only serves queries: %s", version, e.text);
+    warn_job(CODE("job-stopped"), plan_instance(j->plan),
+             "version %d cannot run, and only serves queries: %s", version, e.text);
     server_discard(old);
     old = hosted_job_new_like(j);
     hosted_job_adopt(old, j);
@@ -189,7 +189,7 @@ int deploy_open(struct server *s, size_t i, struct err *e)
     s->jobs[i] = old;
     pthread_rwlock_unlock(&s->lock);
     if (p.declined.code != 0) {
-        trace_job(TRACE_WARN, plan_instance(j->plan), "%s", p.declined.text);
+        warn_job(CODE("switch-waits"), plan_instance(j->plan), "%s", p.declined.text);
         server_discard(j);
     }
     return 0;
@@ -287,8 +287,8 @@ void deploy_tick(struct server *s, size_t i)
     if (what == REBUILD_DO_SWITCH) {
         (void)failpoint("switch_stored");
         if (j->purging)
-            trace_job(TRACE_WARN, hosted_job_instance(j),
-                      "the stalled purge ends unfinished with its version: run `leat purge` again");
+            warn_job(CODE("purge-stalled"), hosted_job_instance(j),
+                     "the stalled purge ends unfinished with its version: run `leat purge` again");
         install(s, i, rebuild_successor(j->rebuild));
         s->prune_ms = clock_mono_ms(clock_system()) + HURRY_MS;
     } else if (what == REBUILD_DO_PAUSE) {
@@ -336,8 +336,8 @@ void deploy_prune(struct server *s)
             !rebuild_is_active(j->rebuild) &&
             version_files_prune(s->config.data_dir, j->plan, clock_wall_ms(clock_system()), &e) !=
                 0)
-            trace_job(TRACE_WARN, plan_instance(j->plan), "cannot delete an old version: %s",
-                      e.text);
+            warn_job(CODE("operation-failed"), plan_instance(j->plan),
+                     "cannot delete an old version: %s", e.text);
     }
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/server/deployed_job.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
@@ -256,10 +257,10 @@ static void abandon_retries(struct deployed_job *job, int i)
 
     if (shard->replica != NULL && job->wanted.condition != DEPLOY_IF_NEWEST) {
         submission_dismiss(shard->replica, &job->wanted);
-        trace_job(TRACE_WARN, job->label,
-                  "shard %d is no longer retried, because another deployment has replaced this "
-                  "one. If that was not meant, deploy again",
-                  i);
+        warn_job(CODE("deployment-differs"), job->label,
+                 "shard %d is no longer retried, because another deployment has replaced this one. "
+                 "If that was not meant, deploy again",
+                 i);
     }
     shard->is_behind = false;
 }
@@ -285,16 +286,10 @@ static void retry_shard(struct deployed_job *job, int i)
     }
     shard->is_behind = ask(job, i, &job->wanted, &result, &e) != 0;
     if (shard->is_behind) {
-        trace_job(TRACE_WARN, job->label, "shard %d still lacks the deployed code: %s", i, e.text);
+        warn_job(CODE("deployment-differs"), job->label,
+                 "shard %d still lacks the deployed code: %s", i, e.text);
     } else if (shard->replica != NULL) { // its owner reports the effect
-        // Only a revision shows a rollback, which leaves the deployed code as it is.
-        bool is_blind = job->ahead_revision == 0 && job->wanted.condition != DEPLOY_IF_NEWEST;
-
-        trace_job(is_blind ? TRACE_WARN : TRACE_INFO, job->label,
-                  "shard %d has answered the retry%s", i,
-                  is_blind ? ". If the job was rolled back meanwhile, this shard has missed that: "
-                             "compare the versions in `leat status`"
-                           : "");
+        trace_job(TRACE_INFO, job->label, "shard %d has answered the retry", i);
     } else if (!shard->is_retired) {
         trace_job(TRACE_INFO, hosted_job_instance(job->server->jobs[shard->slot]), "%s",
                   submission_outcome_word(&job->wanted));
@@ -330,10 +325,10 @@ static void warn_if_mixed(struct deployed_job *job)
         job->mixed_warning_ms = now + MIXED_MS;
     } else if (now >= job->mixed_warning_ms) {
         job->mixed_warning_ms = now + MIXED_REPEAT_MS;
-        trace_job(TRACE_WARN, job->label,
-                  "shards 0 and %d have different deployments: unless one is still in progress, "
-                  "repeat the last `leat reload`, `leat deploy` or `leat retire`",
-                  i);
+        warn_job(CODE("deployment-differs"), job->label,
+                 "shards 0 and %d have different deployments: unless one is still in progress, "
+                 "repeat the last `leat reload`, `leat deploy` or `leat retire`",
+                 i);
     }
 }
 

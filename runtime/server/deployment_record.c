@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/server/deployment_record.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/trace.h"
 #include "runtime/jobs/deploy_preview.h"
@@ -196,7 +197,7 @@ void deployment_record_try(struct server *s, size_t i, const struct submission *
     struct err e = {0};
 
     if (deployment_record_write(s, i, how, &e) != 0) {
-        trace_job(TRACE_WARN, hosted_job_instance(s->jobs[i]), "cannot record the deployment: %s",
-                  e.text);
+        warn_job(CODE("operation-failed"), hosted_job_instance(s->jobs[i]),
+                 "cannot record the deployment: %s", e.text);
     }
 }

@@ -151,7 +151,7 @@ static void *task_run(void *arg)
 
     if (rc == LEAT_ECLOSED)
         (void)err_wrap(&e, rc, "job %s was reloaded or is not running", t->job);
-    trace_job(rc == 0 ? TRACE_INFO : TRACE_WARN, t->job,
+    trace_job(rc == 0 ? TRACE_INFO : TRACE_ERROR, t->job,
               "task %s: %s after %lld of %lld parked record%s", t->id, state_names[end],
               (long long)t->counters.done, COUNTED(t->count.records));
     bulk_job_free(t->work);

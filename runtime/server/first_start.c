@@ -3,6 +3,7 @@
 // The first start of a release on a data directory.
 #include "runtime/server/first_start.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/trace.h"
 #include "runtime/datadir/datadir.h"
 #include "runtime/datadir/layout.h"
@@ -55,8 +56,8 @@ static void warn_of_avro_bytes(struct registry *registry, struct arena *a)
     value_iter_init(&each, &all, a);
     while (value_iter_next(&each, &name, &entry, NULL) == 1)
         if (is_avro_bytes(&entry, a))
-            trace(
-                TRACE_WARN, "server",
+            warn_server(
+                CODE("older-release-data"), "server",
                 "subject %s has the Avro schema \"bytes\": records that an early leat 0.2.0 wrote "
                 "with it now begin with their length; see `leat docs upgrading`",
                 json_get_text(&entry, "subject", "", a));

@@ -14,6 +14,7 @@
 // routes, and server_jobs leaves it out.
 #include <unistd.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/datadir/layout.h"
@@ -269,18 +270,20 @@ static void warn_of_lost_jobs(struct server *s, struct arena *a)
             continue;
         }
         if (job_roster_find(s, *name) == NULL) {
-            trace_job(TRACE_WARN, *name,
-                      "the job has run here, but " PATH_JOB " is gone, so it does not run: restore "
-                      "it, or deploy its last code again. If it was removed on purpose, also "
-                      "delete its files in editions/ and published/. If the topics are an older "
-                      "copy, restore it before they get new records, which it would skip",
-                      data_dir, *name);
+            warn_job(CODE("job-files-missing"), *name,
+                     "the job has run here, but " PATH_JOB
+                     " is gone, so it does not run: restore it, or deploy its last code again. If "
+                     "it was removed on purpose, also delete its files in editions/ and "
+                     "published/. If the topics are an older copy, restore it before they get new "
+                     "records, which it would skip",
+                     data_dir, *name);
         } else if (!replication_options_include(&s->config.replication, *name)) {
-            trace_job(TRACE_WARN, *name,
-                      "the job has run here, but " PATH_JOB " is gone, so it starts with its file. "
-                      "If `leat deploy` had sent other code, deploy that again. If the job was "
-                      "retired, it now processes its input again: repeat `leat retire`",
-                      data_dir, *name);
+            warn_job(CODE("job-files-missing"), *name,
+                     "the job has run here, but " PATH_JOB
+                     " is gone, so it starts with its file. If `leat deploy` had sent other code, "
+                     "deploy that again. If the job was retired, it now processes its input again: "
+                     "repeat `leat retire`",
+                     data_dir, *name);
         }
     }
 }
@@ -314,8 +317,8 @@ bool job_roster_start_overridden(struct server *s, size_t i)
     struct err e = {0};
 
     job_roles_read(s->config.data_dir, plan_instance(j->plan), &roles);
-    bool has_changed =
-        job->file != NULL && roles.overrides != script_code_digest(j->plan->code, false);
+    uint64_t of_file = job->file != NULL ? script_code_digest(j->plan->code, false) : 0;
+    bool has_changed = job->file != NULL && roles.overrides != of_file;
     if (has_changed && (roles.retired == 0 || deploy_check_retired(s, j, &e) == 0)) {
         return false;
     }
@@ -323,11 +326,9 @@ bool job_roster_start_overridden(struct server *s, size_t i)
     job->shards[j->shard].is_retired = roles.retired != 0;
     if (has_changed) {
         trace_job(TRACE_ERROR, plan_instance(j->plan), "not reloaded: %s", e.text);
-    } else if (job->file != NULL && j->shard == 0) {
-        trace_job(TRACE_WARN, j->plan->job,
-                  "%s has not changed since `leat %s`, so it is not deployed; `leat reload %s` "
-                  "deploys it",
-                  job->file, roles.retired != 0 ? "retire" : "deploy", j->plan->job);
+    } else if (job->file != NULL && j->shard == 0 && roles.retired != 0) {
+        trace_job(TRACE_INFO, j->plan->job, "is retired; `leat reload %s` starts it again",
+                  j->plan->job);
     }
     if (roles.retired != 0) {
         hosted_job_step(j, HOSTED_ON_NOT_OWNED, JOB_IS_RETIRED);
@@ -336,6 +337,12 @@ bool job_roster_start_overridden(struct server *s, size_t i)
         trace_job(TRACE_ERROR, hosted_job_instance(s->jobs[i]), "the job is not running: %s",
                   e.text);
     } else {
+        const struct plan *runs = s->jobs[i]->plan;
+
+        if (job->file != NULL && runs->shard.index == 0 &&
+            script_code_digest(runs->code, false) != of_file)
+            trace_job(TRACE_INFO, runs->job, "runs the code from `leat deploy`, and not %s",
+                      job->file);
         server_audit_job(s, i, "StartJob");
     }
     return true;

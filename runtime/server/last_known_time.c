@@ -43,10 +43,7 @@ static void log_downtime(int64_t downtime_ms)
     if (downtime_ms < INT64_C(2) * SAVE_EVERY_MS) // the stored time was up to one interval old
         return;
     duration_format(downtime_ms / SAVE_EVERY_MS * SAVE_EVERY_MS, text);
-    trace(TRACE_INFO, "server",
-          "the server was stopped for about %s, give or take an hour. If it was not, the system's "
-          "time is ahead, and data expires early",
-          text);
+    trace(TRACE_INFO, "server", "the server was stopped for about %s, give or take an hour", text);
 }
 
 void last_known_time_load(struct last_known_time *t, const char *data_dir)

@@ -6,6 +6,7 @@
 #include <poll.h>
 
 #include "runtime/auth/token.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/metadata/metadata_command_queue.h"
@@ -82,7 +83,8 @@ void level_control_adopt(struct server *s, int level)
     if (level <= feature_level() || server_home(s)->cluster != NULL)
         return;
     if (store(s, level, &e) != 0)
-        trace(TRACE_WARN, "server", "the feature level is not stored: %s", e.text);
+        warn_server(CODE("operation-failed"), "server", "the feature level is not stored: %s",
+                    e.text);
     feature_level_set(level);
     trace(TRACE_INFO, "server", "feature level %d is now in use", level);
 }

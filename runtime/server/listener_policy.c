@@ -225,17 +225,21 @@ static bool takes_certificates(const struct listener_config *l, const void *unus
 
 static void find_warnings(const struct settings *s, bool external, struct listener_plan *plan)
 {
-    struct buf *out = &plan->warnings;
+    struct diagnostics *out = &plan->warnings;
 
     if (s->tls.choice == SETTINGS_TABLE && !any_listener(plan, uses_files, &s->tls.files))
-        buf_append_str(out, "no listener uses `tls`: one on loopback needs tls = true\n");
+        warn_in(CODE("setting-without-effect"), out,
+                "no listener uses `tls`: one on loopback needs tls = true");
     if (any_listener(plan, ignores_clients, NULL) && !any_listener(plan, takes_certificates, NULL))
-        buf_append_str(out, "tls.clients has no effect without \"cert\" in auth.by\n");
+        warn_in(CODE("setting-without-effect"), out,
+                "tls.clients has no effect without \"cert\" in auth.by");
     if (!plan->auth.enabled && (s->n_super_users > 0 || s->acls == SETTINGS_OFF))
-        buf_append_str(out, "`super` and `acls` have no effect while no listener authenticates\n");
+        warn_in(CODE("setting-without-effect"), out,
+                "`super` and `acls` have no effect while no listener authenticates");
     if (plan->auth.enabled && external && s->auth.tokens == NULL)
-        buf_append_str(out, "a server on an external cluster has no users: name a file of HTTP "
-                            "tokens in auth.tokens\n");
+        warn_in(CODE("setting-unworkable"), out,
+                "a server on an external cluster has no users: name a file of HTTP "
+                "tokens in auth.tokens");
 }
 
 // Adds the listener for local commands if they cannot use the first one. They speak no TLS, and the

@@ -13,6 +13,7 @@
 #define LEAT_SERVER_LISTENER_POLICY_H
 
 #include "runtime/base/buf.h"
+#include "runtime/base/diagnostic.h"
 #include "scripts/settings.h"
 
 struct listener_facts {
@@ -23,7 +24,7 @@ struct listener_facts {
 struct listener_plan {
     struct listener_list kafka, http, registry; // each with its token-only listener, if needed
     struct auth_config auth;
-    struct buf warnings; // settings that have no effect, one per line; the caller frees it
+    struct diagnostics warnings; // settings that have no effect; the caller frees it
 };
 
 // Plans the listeners for `s`, after settings_complete. `out` points into `s`.

@@ -12,6 +12,7 @@
 #include "runtime/cluster/replica_thread.h"
 #include "runtime/http/server.h"
 #include "runtime/backup/restored_ids.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/registry/id_gap.h"
 #include "runtime/server/audit_writer.h"
 #include "runtime/server/failover/failover.h"
@@ -58,7 +59,7 @@ static void submit_settings(struct server *s)
         role->submit_ms = now_ms() + RETRY_MS;
     } else if (rc != 0) {
         role->submit_ms = now_ms() + SUBMIT_RETRY_MS;
-        trace(TRACE_WARN, "nodes", "%s", e.text);
+        warn_server(CODE("operation-failed"), "nodes", "%s", e.text);
     }
 }
 
@@ -96,7 +97,8 @@ static void begin_serving(struct server *s, int32_t epoch)
         node_stopped_serving(s);
         role->retry_ms = now_ms() + RETRY_MS;
         if (strcmp(role->said, e.text) != 0) {
-            trace(TRACE_WARN, "nodes", "this node leads, but cannot run jobs yet: %s", e.text);
+            warn_server(CODE("handover-disturbed"), "nodes",
+                        "this node leads, but cannot run jobs yet: %s", e.text);
         }
     }
     memcpy(role->said, e.text, sizeof role->said);
@@ -185,8 +187,8 @@ static void hand_over_for_jobs(struct server *s)
     } else if (jobs.n_successors > 0 && (jobs.has_stopped_copy || has_failed_file(s)) &&
                !fail_switch("sick_owner_stays")) {
         if (role->n_handovers == 0) {
-            trace(TRACE_WARN, "nodes", "handing over, because this node cannot run job %s",
-                  jobs.blocked->job);
+            warn_server(CODE("handover-disturbed"), "nodes",
+                        "handing over, because this node cannot run job %s", jobs.blocked->job);
         }
         // They take turns, since one may be unfit to lead for a reason that its report lacks.
         replica_thread_hand_over(replicas,

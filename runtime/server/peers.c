@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "runtime/base/array.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/metadata/metadata_log.h"
@@ -106,10 +107,11 @@ static void on_report(void *arg, int rc, struct peer_response *response, const s
         p->heard_ms = now_ms();
         p->n_failures = 0;
     } else if (++p->n_failures == WARN_AFTER_FAILURES) {
-        trace(TRACE_WARN, "peer", "requests cannot be forwarded: %s%s", p->failure.text,
-              peer_port_is_local(all->port)
-                  ? "; if it is on another machine, start every process with the same --secret FILE"
-                  : "");
+        warn_server(
+            CODE("peer-unreachable"), "peer", "requests cannot be forwarded: %s%s", p->failure.text,
+            peer_port_is_local(all->port)
+                ? "; if it is on another machine, start every process with the same --secret FILE"
+                : "");
     }
     pthread_mutex_unlock(&all->lock);
 }
@@ -348,16 +350,17 @@ static void log_port(const struct server *s, const char *broker)
     trace(TRACE_INFO, "peer", "other processes reach this one at %s%s", peer_port_address(port),
           is_protected ? ", with TLS" : "");
     if (!is_protected && !peer_port_is_local(port))
-        trace(TRACE_WARN, "peer",
-              "--insecure: anyone who reaches the peer port can query the jobs, and other machines "
-              "cannot forward changes or deploy; use --secret FILE");
+        warn_server(CODE("insecure"), "peer",
+                    "--insecure: anyone who reaches the peer port can query the jobs, and other "
+                    "machines cannot forward changes or deploy; use --secret FILE");
     else if (peer_port_is_local(port) && is_on_another_machine(broker))
-        trace(TRACE_WARN, "peer",
-              "processes on other machines can take over, but cannot forward requests to this one "
-              "or deploy to it: %s",
-              is_protected ? "give --peer-listen an address that they reach"
-                           : "run `leat nodes secret FILE` once, copy the file to each machine, "
-                             "and add --secret FILE");
+        warn_server(CODE("setting-unworkable"), "peer",
+                    "processes on other machines can take over, but cannot forward requests to "
+                    "this one or deploy to it: %s",
+                    is_protected
+                        ? "give --peer-listen an address that they reach"
+                        : "run `leat nodes secret FILE` once, copy the file to each machine, "
+                          "and add --secret FILE");
 }
 
 int server_peers_open(struct server *s, struct err *e)

@@ -363,6 +363,7 @@ static int announce(struct server *s, struct err *e)
     s->has_started = true;
     id_reuse_warn_at_start(s);
     last_known_time_tick(&s->known_time);
+    stored_diagnostics_save(&s->diagnostics);
     first_start_finish(s, s->is_from_unnamed_release);
     server_log_listeners(s);
     node_role_announce(s);
@@ -411,8 +412,8 @@ int server_start(struct server **out, const struct server_config *c, struct err 
     s->config.script.editions.stored = stored_edition_of_owner;
     s->config.script.editions.data_dir = c->data_dir;
     s->is_from_unnamed_release = first_start_begin(c->data_dir);
-    s->has_new_directory = datadir_check(fs_posix(), c->data_dir, NULL) <= 0;
     last_known_time_load(&s->known_time, c->data_dir);
+    stored_diagnostics_load(&s->diagnostics, c->data_dir);
     secret_generate(s->token);
     s->config.auth.admin_token = s->token;
     s->config.audit = c->auth.enabled ? audit_new(clock_system()) : NULL;
@@ -492,6 +493,8 @@ void server_stop(struct server *s)
     embedded_registry_free(s->registry);
     id_reuse_note_stop(s);
     last_known_time_close(&s->known_time);
+    if (s->has_started)
+        stored_diagnostics_save(&s->diagnostics);
     if (s->backend != NULL)
         s->backend->ops->free(s->backend);
     audit_free(s->config.audit);
@@ -665,6 +668,7 @@ static void change_answers(struct server *s, struct hosted_job *j)
 void server_tick(struct server *s)
 {
     last_known_time_tick(&s->known_time);
+    stored_diagnostics_save(&s->diagnostics);
     level_control_tick(s);
     failover_tick(s);
     purge_copies_tick(s);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/server/server_hardening.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/record/json_put.h"
 #include "runtime/server/audit_writer.h"
 #include "runtime/server/server_internal.h"
@@ -39,7 +39,7 @@ int server_check_permission_names(struct server *s, struct err *e)
         if (found == LEAT_ELOAD && n == s->n_jobs)
             rc = err_set(e, found, "%s", why.text);
         else if (found == LEAT_ELOAD || (found != 0 && n == s->n_jobs))
-            trace(TRACE_WARN, "server", "%s", why.text);
+            warn_server(CODE("setting-without-effect"), "server", "%s", why.text);
     }
     heap_free(names);
     return rc;

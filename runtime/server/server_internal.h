@@ -15,6 +15,7 @@
 #include "runtime/server/switch_order.h"
 #include "runtime/base/list.h"
 #include "runtime/http/login_sessions.h"
+#include "runtime/server/stored_diagnostics.h"
 
 struct deployed_job;
 struct submission;
@@ -23,6 +24,7 @@ struct server {
     struct server_config config;
     struct backend *backend;
     struct last_known_time known_time;
+    struct stored_diagnostics diagnostics;
     struct embedded_registry *registry;
     struct remote_registry remote_registry;
     struct catalog *leader_catalog;    // NULL except on a node with the embedded registry
@@ -44,7 +46,6 @@ struct server {
     pthread_mutex_t gate; // held while a job reruns a record suspected of a crash (suspect.c)
     char token[SECRET_SIZE];
     bool is_from_unnamed_release; // the result of first_start_begin
-    bool has_new_directory;       // whether this start has created the data directory
     atomic_bool has_started;      // every port is open; any thread may read it
     bool admin;                   // this server has written admin.json
     bool ready;                   // this server has written the ready file

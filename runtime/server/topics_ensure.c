@@ -5,6 +5,7 @@
 
 #include "runtime/auth/audit.h"
 #include "runtime/base/datetime.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/trace.h"
 
 enum { TEXT_BYTES = 96 };
@@ -31,10 +32,10 @@ static int adapt(struct broker *b, const struct server_topic *t, struct broker_t
     int rc;
 
     if (t->n_partitions > 0 && is->n_partitions != t->n_partitions)
-        trace(TRACE_WARN, "topics",
-              "topic %s has %d partition%s and keeps them, not the %d in the settings: a record's "
-              "partition depends on its key and on the partition count",
-              t->name, is->n_partitions, is->n_partitions == 1 ? "" : "s", t->n_partitions);
+        warn_server(CODE("setting-without-effect"), "topics",
+                    "topic %s has %d partition%s and keeps them, not the %d in the settings: a "
+                    "record's partition depends on its key and on the partition count",
+                    t->name, is->n_partitions, is->n_partitions == 1 ? "" : "s", t->n_partitions);
     if (t->n_settings == 0)
         return 0;
     text_of_retention(&is->config, before);

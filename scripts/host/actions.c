@@ -8,9 +8,9 @@
 //
 // Columns come out of a Lua table sorted by name, so the same set of columns is the same action
 // however it was written.
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/plan/fn.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/table.h"
@@ -151,10 +151,10 @@ static void warn_of_base64(struct host *h, int table, const struct bytes *names,
             !origins_is_base64(&h->origins, &values[i]))
             continue;
         h->has_warned_of_base64 = true;
-        trace_job(TRACE_WARN, h->plan->job,
-                  "ctx.db.%s: the blob column %.*s gets the base64 of a binary field, not its "
-                  "bytes. Decode it with unbase64",
-                  t->name, BYTES_FMT(names[i]));
+        warn_job(CODE("base64-in-blob"), h->plan->job,
+                 "ctx.db.%s: the blob column %.*s gets the base64 of a binary field, not its "
+                 "bytes. Decode it with unbase64",
+                 t->name, BYTES_FMT(names[i]));
     }
 }
 

@@ -11,10 +11,10 @@
 // does it: an upvalue is an array access, the registry a hash lookup.
 #include <stdatomic.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
-#include "runtime/base/trace.h"
 #include "scripts/host/behavior.h"
 #include "scripts/host/context.h"
 #include "scripts/host/direct_builtins.h"
@@ -100,12 +100,13 @@ static void warn_of_rounding(struct lua_fn *f, const char *field)
 {
     if (field == NULL || f->job == NULL || atomic_exchange(&f->has_warned, true))
         return;
-    trace_job(TRACE_WARN, f->job,
-              "%s:%d: %s%.80s has lost digits: the function has read a number that a float cannot "
-              "hold, or a time finer than milliseconds, and gives it back rounded. To keep them, "
-              "assign the field directly, as in { x = v.x }, or with :set; to compute with such a "
-              "number, use dec() (law 1)",
-              f->base.file, f->base.line, field[0] != 0 ? "the field " : "a value", field);
+    (void)diagnostic_report(
+        CODE("number-digits-lost"),
+        (struct diagnostic_place){.about.job = f->job, .file = f->base.file, .line = f->base.line},
+        "%s%.80s has lost digits: the function has read a number that a float cannot hold, or a "
+        "time finer than milliseconds, and gives it back rounded. To keep them, assign the field "
+        "directly, as in { x = v.x }, or with :set; to compute with such a number, use dec()",
+        field[0] != 0 ? "the field " : "a value", field);
 }
 
 static bool call_directly(struct lua_fn *f, struct fn_call *c, struct table_writes *writes)

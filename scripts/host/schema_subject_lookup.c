@@ -13,7 +13,6 @@
 // job file's directory, and then in the two schemas/ directories.
 //
 // No file is read for stored code, since a client may have chosen its paths.
-#include "runtime/base/trace.h"
 #include "runtime/plan/schemas/plan_protobuf.h"
 #include "runtime/plan/plan_errors.h"
 #include "scripts/host/script_host.h"
@@ -146,9 +145,9 @@ static void warn_of_condition(const struct plan *p, const struct plan_node *n,
     const char *rule = n->kind == NODE_SOURCE ? entry->read_condition : entry->write_condition;
 
     if (rule != NULL)
-        trace_job(TRACE_WARN, p->job,
-                  "%s:%d: in %s: subject %s: " CATALOG_UNCHECKED_RULE ": check it in the job",
-                  p->file, n->line, plan_node_word(n), schema->written, rule);
+        plan_log(p, CODE("schema-rule-unchecked"), n->line,
+                 "in %s: subject %s: " CATALOG_UNCHECKED_RULE ": check it in the job",
+                 plan_node_word(n), schema->written, rule);
 }
 
 int subjects_find(struct script *s, const struct script_options *o, struct plan *p, struct err *e)

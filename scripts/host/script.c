@@ -86,7 +86,7 @@ int script_run_file(struct script *s, struct err *e)
 static void warn_of_unpatched_function(const struct host *h, struct plan *p)
 {
     if (h->unpatched.line != 0)
-        plan_warn(p, p->line,
+        plan_warn(p, CODE("function-too-large"), p->line,
                   "the function at %s:%d is so large that in it a decimal never equals a number, "
                   "and binary data never equals a string or a table's key: split it up",
                   h->unpatched.file, h->unpatched.line);

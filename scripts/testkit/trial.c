@@ -4,6 +4,7 @@
 // into another state, for the test functions, because a test runs while the job's own functions do.
 // Each test gets its own state, driver and store. Tests that stand in a file of their own are
 // loaded from there.
+#include "runtime/base/active_diagnostics.h"
 #include "runtime/plan/editions/edition_notes.h"
 #include "scripts/testkit/testing.h"
 
@@ -179,8 +180,10 @@ static void vary(const struct testing *t, const struct script_test_options *o,
                              .only_kind = o->only_kind,
                              .only = o->only_number};
     struct err e = {0};
-    int rc = chaos_run(&c, &result->chaos, &out->arena, &e);
 
+    trace_mute(true); // the warnings would be about the variation's faults, and not the test
+    int rc = chaos_run(&c, &result->chaos, &out->arena, &e);
+    trace_mute(false);
     result->varied = true;
     if (!o->strict)
         demote_failures(result);
@@ -276,6 +279,8 @@ int script_tests_run(const struct script_test_options *o, struct script_test_res
     if (rc != 0)
         return rc;
     out->edition_warning = edition_assumed_warning(plan, &out->arena);
+    active_diagnostics_add_job(
+        &(struct active_job){plan, plan->job, script_source(plan), .line = plan->line});
     rc = list_of(o, &list, e);
     for (size_t i = 0; i < list.n && rc == 0; i++) {
         if (o->only != NULL && strstr(list.items[i].name, o->only) == NULL)
@@ -283,6 +288,7 @@ int script_tests_run(const struct script_test_options *o, struct script_test_res
         run_one(o, plan, (int)i + 1, out, &list.items[i]);
         append(out, &list.items[i]);
     }
+    active_diagnostics_remove(plan);
     plan_free(plan);
     return rc;
 }

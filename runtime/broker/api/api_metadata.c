@@ -5,9 +5,9 @@
 // the first time, after which librdkafka waits a second before it retries.)
 #include "runtime/broker/api/api_handlers.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
-#include "runtime/base/trace.h"
 #include "runtime/broker/api/node_view.h"
 
 static void fill_brokers(struct request *r, const struct node_view *view,
@@ -62,8 +62,8 @@ static void created(struct request *r, void *name, int rc, const struct err *e)
     else
         api_audit_change(r, ACL_TOPIC, *(struct bytes *)name, "created automatically");
     if (rc < 0 && rc != LEAT_EEXISTS && rc != LEAT_EFENCED)
-        trace(TRACE_WARN, "broker", "cannot create topic %.*s: %s",
-              BYTES_FMT(*(struct bytes *)name), e->text);
+        warn_server(CODE("operation-failed"), "broker", "cannot create topic %.*s: %s",
+                    BYTES_FMT(*(struct bytes *)name), e->text);
 }
 
 static int16_t auto_create_topic(struct request *r, struct metadata_request_topic *wanted)
@@ -87,8 +87,9 @@ static int16_t auto_create_topic(struct request *r, struct metadata_request_topi
     if (b->n_auto_topics >= TOPICS_AUTO_MAX)
         return KAFKA_POLICY_VIOLATION;
     if (++b->n_auto_topics == TOPICS_AUTO_MAX)
-        trace(TRACE_WARN, "broker",
-              "no more topics will be auto-created: the limit of %d is reached", TOPICS_AUTO_MAX);
+        warn_server(CODE("limit-reached"), "broker",
+                    "no more topics will be auto-created: the limit of %d is reached",
+                    TOPICS_AUTO_MAX);
     request_submit(r, &c, created, &wanted->name);
     return KAFKA_OK;
 }

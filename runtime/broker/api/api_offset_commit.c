@@ -4,7 +4,7 @@
 // that is durable; only then do others see the new offsets.
 #include "runtime/broker/api/api_handlers.h"
 
-#include "runtime/base/trace.h"
+#include "runtime/base/diagnostic.h"
 
 #define TOPIC_IDS_SINCE 10
 
@@ -124,7 +124,8 @@ static int16_t write_down(struct request *r, struct commit_op *op)
     if (b.n < op->n) {
         error = KAFKA_INVALID_COMMIT_OFFSET_SIZE;
     } else if (journal_write(&gs->journal, q->group_id, &b, &op->write, &e) < 0) {
-        trace(TRACE_WARN, "broker", "cannot store committed offsets: %s", e.text);
+        warn_server(CODE("operation-failed"), "broker", "cannot store committed offsets: %s",
+                    e.text);
         error = KAFKA_COORDINATOR_NOT_AVAILABLE;
     } else {
         groups_ensure(gs, q->group_id)->n_committing++;

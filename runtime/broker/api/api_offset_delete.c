@@ -4,7 +4,7 @@
 // member subscribes to the topic, as it would commit again. The response waits for the disk write.
 #include "runtime/broker/api/api_handlers.h"
 
-#include "runtime/base/trace.h"
+#include "runtime/base/diagnostic.h"
 
 struct offset_delete_op {
     struct journal_write write;
@@ -130,7 +130,8 @@ void api_offset_delete(struct request *r)
         rc = journal_write(&gs->journal, q->group_id, &b, &op->write, &e);
     if (b.n == 0 || rc < 0) {
         if (rc < 0)
-            trace(TRACE_WARN, "broker", "cannot delete committed offsets: %s", e.text);
+            warn_server(CODE("operation-failed"), "broker", "cannot delete committed offsets: %s",
+                        e.text);
         op->response->error_code = rc < 0 ? KAFKA_COORDINATOR_NOT_AVAILABLE : KAFKA_OK;
         request_reply(r, op->response);
     }

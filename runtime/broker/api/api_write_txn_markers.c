@@ -81,7 +81,7 @@ static void abort_orphan(struct request *r, struct txn_producer who, struct txn_
         reply(r, is_open ? KAFKA_INVALID_PRODUCER_EPOCH : KAFKA_OK, who);
         return;
     }
-    trace(TRACE_WARN, "transactions",
+    trace(TRACE_INFO, "transactions",
           "aborting the transaction of producer %lld in %.*s/%d on an administrator's request",
           (long long)who.id, BYTES_FMT(where.topic), where.index);
     struct txn_partition *kept = memcpy(arena_alloc(&r->arena, sizeof where), &where, sizeof where);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/broker/api/fetch_gather.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
@@ -50,8 +51,8 @@ static void fail_unreadable(struct gather *g, struct fetch_part *part, int rc, c
         struct trace_subject about =
             trace_partition("broker", partition_topic(s->partition), partition_index(s->partition));
         about.offset = &part->in->fetch_offset;
-        trace_about(TRACE_WARN, about, "%s/%d: %s", partition_topic(s->partition),
-                    partition_index(s->partition), e->text);
+        warn_about(CODE("partition-damaged"), about, "%s/%d: %s", partition_topic(s->partition),
+                   partition_index(s->partition), e->text);
     }
     bool is_final = rc == LEAT_ECORRUPT && !partition_expects_repair(s->partition);
     gather_fail(g, part, is_final ? KAFKA_CORRUPT_MESSAGE : KAFKA_STORAGE_ERROR);

@@ -12,8 +12,8 @@
 //
 // An empty group is deleted with its last offset. Otherwise programs that generate a group id for
 // each run would accumulate groups without bound.
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/broker/groups/consumer_group.h"
 #include "runtime/broker/core.h"
 #include "runtime/broker/groups/groups.h"
@@ -134,7 +134,8 @@ static size_t expire_group(struct group_entry *entry, int64_t now)
     for (size_t i = 0; i < gone; i++)
         group_records_add_offset_gone(&b, entry->group.id, all[i]);
     if (gone > 0 && groups_write(gs, entry->group.id, &b, &e) < 0) {
-        trace(TRACE_WARN, "broker", "cannot delete expired offsets: %s", e.text);
+        warn_server(CODE("operation-failed"), "broker", "cannot delete expired offsets: %s",
+                    e.text);
         gone = 0;
     }
     journal_batch_deinit(&b);

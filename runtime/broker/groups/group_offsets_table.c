@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "runtime/base/array.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/random.h"
-#include "runtime/base/trace.h"
 #include "runtime/broker/core.h"
 #include "runtime/broker/groups/consumer_group.h"
 #include "runtime/broker/groups/groups.h"
@@ -176,10 +176,10 @@ bool groups_are_full(struct groups *gs)
     if (gs->by_id.n < (size_t)gs->broker->config.groups_max)
         return false;
     if (now >= gs->quiet_until) {
-        trace(TRACE_WARN, "broker",
-              "max.groups (%d) is reached: new groups are refused until it is raised, or groups "
-              "are deleted or expire",
-              gs->broker->config.groups_max);
+        warn_server(CODE("limit-reached"), "broker",
+                    "max.groups (%d) is reached: new groups are refused until it is raised, or "
+                    "groups are deleted or expire",
+                    gs->broker->config.groups_max);
         gs->quiet_until = now + WARN_EVERY_MS;
     }
     return true;

@@ -10,9 +10,9 @@
 #include "runtime/broker/groups/groups.h"
 
 #include "runtime/base/array.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/random.h"
-#include "runtime/base/trace.h"
 #include "runtime/broker/groups/group_reply.h"
 #include "runtime/broker/groups/groups_consumer.h"
 #include "runtime/broker/core.h"
@@ -85,7 +85,7 @@ static bool save(struct group_entry *entry, struct group_effects *out)
     journal_batch_deinit(&b);
     if (rc == 0)
         return true;
-    trace(TRACE_WARN, "broker", "cannot store a group's state: %s", e.text);
+    warn_server(CODE("operation-failed"), "broker", "cannot store a group's state: %s", e.text);
     group_step_saved(&entry->group, entry->group.generation, KAFKA_COORDINATOR_NOT_AVAILABLE,
                      broker_now(gs->broker), out);
     return false;
@@ -141,8 +141,8 @@ static void forget_offsets(struct group_entry *entry, struct committed **gone, s
         committed_forget(entry, gone[k]->topic, gone[k]->partition);
     }
     if (b.n > 0 && groups_write(gs, entry->group.id, &b, &e) < 0)
-        trace(TRACE_WARN, "broker", "cannot remove the committed offsets of a deleted topic: %s",
-              e.text);
+        warn_server(CODE("operation-failed"), "broker",
+                    "cannot remove the committed offsets of a deleted topic: %s", e.text);
     journal_batch_deinit(&b);
 }
 

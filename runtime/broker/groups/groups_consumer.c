@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/broker/groups/groups_consumer.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/broker/session.h"
 
 struct held_response {
@@ -102,7 +102,7 @@ static bool save(struct group_entry *entry)
     int rc = journal_write(&gs->journal, entry->group.id, &b, &entry->consumer_save, &e);
     journal_batch_deinit(&b);
     if (rc < 0 && rc != LEAT_ENOSPC && rc != LEAT_ESTOPPED) // these errors are logged elsewhere
-        trace(TRACE_WARN, "broker", "cannot store a group's state: %s", e.text);
+        warn_server(CODE("operation-failed"), "broker", "cannot store a group's state: %s", e.text);
     return rc == 0;
 }
 
@@ -111,9 +111,10 @@ void groups_consumer_perform(struct group_entry *entry)
     struct consumer_group *g = entry->consumer;
 
     if (g->too_large)
-        trace(TRACE_WARN, "broker",
-              "group %.*s subscribes to more than %d partitions: some topics are not assigned",
-              BYTES_FMT(entry->group.id), CONSUMER_PARTITIONS_MAX);
+        warn_server(
+            CODE("limit-reached"), "broker",
+            "group %.*s subscribes to more than %d partitions: some topics are not assigned",
+            BYTES_FMT(entry->group.id), CONSUMER_PARTITIONS_MAX);
     g->too_large = false;
     if (consumer_step_save(g) && !save(entry))
         save_failed(entry);

@@ -2,8 +2,8 @@
 //
 // Compares the groups' committed offsets with the partitions' ends. A consumer that does not check
 // leader epochs would skip the records that get the offsets in between.
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/broker/core.h"
 
 static void check_offset(struct groups *gs, const struct group_entry *entry,
@@ -17,11 +17,12 @@ static void check_offset(struct groups *gs, const struct group_entry *entry,
     long long end = partition_flushed(slot->partition);
     slot_unref(slot);
     if (c->offset > end)
-        trace(TRACE_WARN, "broker",
-              "group %.*s has committed offset %lld of %.*s/%d, which ends at %lld, so it may skip "
-              "new records: run `leat groups reset %.*s --topic %.*s:%d --to %lld`",
-              BYTES_FMT(entry->group.id), (long long)c->offset, BYTES_FMT(c->topic), c->partition,
-              end, BYTES_FMT(entry->group.id), BYTES_FMT(c->topic), c->partition, end);
+        warn_server(CODE("offset-past-end"), "broker",
+                    "group %.*s has committed offset %lld of %.*s/%d, which ends at %lld, so it "
+                    "may skip new records: run `leat groups reset %.*s --topic %.*s:%d --to %lld`",
+                    BYTES_FMT(entry->group.id), (long long)c->offset, BYTES_FMT(c->topic),
+                    c->partition, end, BYTES_FMT(entry->group.id), BYTES_FMT(c->topic),
+                    c->partition, end);
 }
 
 void groups_warn_past_end(struct groups *gs)

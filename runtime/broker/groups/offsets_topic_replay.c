@@ -7,9 +7,9 @@
 // partition. Such stray records are replayed first, since those in the right partition are newer.
 // If either problem is found, offsets_topic_repair.c rewrites the topic, unless it holds
 // transactional or KIP-848 records.
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
-#include "runtime/base/trace.h"
 #include "runtime/base/plural.h"
 #include "runtime/broker/core.h"
 #include "runtime/broker/journal.h"
@@ -183,14 +183,15 @@ int group_records_replay(struct groups *gs, struct err *e)
     if (rc < 0)
         return err_wrap(e, rc, "cannot load the groups from %s", JOURNAL_TOPIC);
     if (x.n_unreadable > 0)
-        trace(TRACE_WARN, "journal",
-              "skipped %lld record%s of %s that %s to no group (a client wrote %s)",
-              COUNTED(x.n_unreadable), JOURNAL_TOPIC,
-              plural_of(x.n_unreadable, "belongs", "belong"),
-              plural_of(x.n_unreadable, "it", "them"));
+        warn_server(CODE("foreign-records-skipped"), "journal",
+                    "skipped %lld record%s of %s that %s to no group (a client wrote %s)",
+                    COUNTED(x.n_unreadable), JOURNAL_TOPIC,
+                    plural_of(x.n_unreadable, "belongs", "belong"),
+                    plural_of(x.n_unreadable, "it", "them"));
     // In a cluster the old records could be deleted only once the new ones are replicated.
     if (x.n_unreadable + x.n_strays > 0 && !x.has_new_kinds && !gs->broker->config.replicated &&
         group_records_repair(gs, &why) < 0)
-        trace(TRACE_WARN, "journal", "cannot rewrite %s: %s", JOURNAL_TOPIC, why.text);
+        warn_server(CODE("operation-failed"), "journal", "cannot rewrite %s: %s", JOURNAL_TOPIC,
+                    why.text);
     return 0;
 }

@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
 #include "runtime/base/number.h"
@@ -292,14 +293,14 @@ void broker_config_default(struct broker_config *c)
 static void warn_of_conflicts(const struct broker_config *c)
 {
     if (c->session_ms_min > c->session_ms_max)
-        trace(TRACE_WARN, "broker",
-              "group.min.session.timeout.ms is above group.max.session.timeout.ms: no consumer can "
-              "join a classic group");
+        warn_server(CODE("setting-unworkable"), "broker",
+                    "group.min.session.timeout.ms is above group.max.session.timeout.ms: no "
+                    "consumer can join a classic group");
     if (c->consumer_heartbeat_ms > c->consumer_session_ms / 3)
-        trace(TRACE_WARN, "broker",
-              "group.consumer.heartbeat.interval.ms is above a third of "
-              "group.consumer.session.timeout.ms: members send a heartbeat every %d ms",
-              c->consumer_session_ms / 3);
+        warn_server(CODE("setting-unworkable"), "broker",
+                    "group.consumer.heartbeat.interval.ms is above a third of "
+                    "group.consumer.session.timeout.ms: members send a heartbeat every %d ms",
+                    c->consumer_session_ms / 3);
 }
 
 // Applies the settings that clients have stored. Only the fields of broker.config that change are
@@ -319,7 +320,8 @@ static void apply_stored(struct broker *b)
         if (bytes_is_null(value))
             value = declared(b, entry.name);
         if (!bytes_is_null(value) && config_set(&entry, &next, value, &e) < 0)
-            trace(TRACE_WARN, "broker", "ignoring a stored setting: %s", e.text);
+            warn_server(CODE("setting-without-effect"), "broker", "ignoring a stored setting: %s",
+                        e.text);
         if (entry.size > 0 && entry.at == offsetof(struct broker_config, topic.retention_ms) &&
             !(bytes_is_null(value) && bytes_is_null(given(&b->settings, entry.name))))
             has_chosen_age = true;

@@ -5,9 +5,9 @@
 #include "runtime/broker/metadata/metadata.h"
 
 #include "runtime/base/blocking_assert.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
-#include "runtime/base/trace.h"
 #include "runtime/base/lock_assertions.h"
 #include "runtime/broker/metadata/access_table.h"
 #include "runtime/broker/metadata/cluster_rows.h"
@@ -665,7 +665,8 @@ static int store(struct metadata *m, const struct metadata_commit *commit, struc
         return rc;
     m->applied++;
     if (db_checkpoint(m->db, METADATA_WAL_BYTES_MAX, NULL) < 0)
-        trace(TRACE_WARN, "metadata", "cannot checkpoint the write-ahead log of meta.db");
+        warn_server(CODE("operation-failed"), "metadata",
+                    "cannot checkpoint the write-ahead log of meta.db");
     return 0;
 }
 

@@ -92,7 +92,7 @@ void metadata_first_snapshot(struct metadata *m, struct buf *out)
         return;
     }
     if (has_overlap)
-        trace(TRACE_WARN, "metadata",
+        trace(TRACE_INFO, "metadata",
               "token %s has two secrets, so the cluster begins at feature level %d, and refuses "
               "nodes of an earlier release",
               rotated.name, level);

@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <sys/stat.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/broker/metadata/access_table.h"
 #include "runtime/broker/metadata/metadata.h"
 #include "runtime/broker/metadata/rows_checksum.h"
@@ -27,7 +27,7 @@ static void protect_credentials(struct metadata *m)
     struct err e = {0};
 
     if (n_logins > 0 && access_table_protect(m->path, &e) != 0)
-        trace(TRACE_WARN, "metadata", "%s", e.text);
+        warn_server(CODE("operation-failed"), "metadata", "%s", e.text);
 }
 
 // Warns of suspect rows, unless they are about to become a cluster's, which nothing could undo.
@@ -38,7 +38,7 @@ static int report_suspect(const struct datadir *dir, struct err *e)
                        PATH_META ": its rows do not match their checksum (`leat verify "
                                  "--accept-metadata` accepts them as they are)",
                        dir->path);
-    trace(TRACE_WARN, "metadata", "%s/" METADATA_SUSPECT, dir->path);
+    warn_server(CODE("partition-damaged"), "metadata", "%s/" METADATA_SUSPECT, dir->path);
     return 0;
 }
 

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "runtime/base/array.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
-#include "runtime/base/trace.h"
 #include "runtime/broker/core.h"
 
 enum { VALID_MS = 1000, NAME_BYTES_MAX = 200 };
@@ -18,7 +18,8 @@ void positions_add_job(struct positions *ps, const char *job, struct position at
     if (ps->for_retention && at.next > 0 && fail_switch("retention_reads_until_stop")) {
         const atomic_bool forever = true;
 
-        trace(TRACE_WARN, "broker", "retention keeps the database of %s open", at.reader);
+        warn_server(CODE("retention-waiting"), "broker", "retention keeps the database of %s open",
+                    at.reader);
         (void)maintenance_await(&ps->broker->keeper, &forever);
     }
 }

@@ -10,9 +10,9 @@
 
 #include <stdlib.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
-#include "runtime/base/trace.h"
 #include "runtime/broker/core.h"
 #include "runtime/broker/storage/partition_slots_scan.h"
 #include "runtime/log/partition_replication.h"
@@ -138,14 +138,15 @@ static void warn_of_loss(void *arg, size_t reader, struct clean_loss loss)
     }
     if (!at->holds && c->warned.n >= WARNINGS_MAX) {
         if (hashmap_get(&c->warned, bytes_str(key)) == NULL && should_warn(c, what))
-            trace(TRACE_WARN, "broker",
-                  "compaction is removing %s that more groups have not read; they are only counted",
-                  what);
+            warn_server(
+                CODE("records-removed"), "broker",
+                "compaction is removing %s that more groups have not read; they are only counted",
+                what);
     } else if (should_warn(c, key)) {
-        trace(TRACE_WARN, "broker",
-              "topic %s: compaction is removing %s that %s has not read (partition %d, from offset "
-              "%lld)",
-              topic, what, at->reader, at->partition, (long long)at->next);
+        warn_server(CODE("records-removed"), "broker",
+                    "topic %s: compaction is removing %s that %s has not read (partition %d, from "
+                    "offset %lld)",
+                    topic, what, at->reader, at->partition, (long long)at->next);
     }
     heap_free(key);
 }
@@ -188,7 +189,7 @@ static void note_failed(struct cleaning *t, const struct err *why)
                              partition_index(t->p), why->text);
 
     if (before == NULL || strcmp(before->text, text) != 0)
-        trace(TRACE_WARN, "broker", "%s", text);
+        warn_server(CODE("operation-failed"), "broker", "%s", text);
     note_put(t->c, t->key, (struct note){NOTE_FAILED, text, .retry_ms = retry_ms});
 }
 

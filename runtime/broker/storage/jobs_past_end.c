@@ -2,6 +2,7 @@
 #include "runtime/broker/storage/jobs_past_end.h"
 
 #include "runtime/base/array.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/core.h"
 #include "runtime/broker/metadata/stored_redactions.h"
@@ -23,19 +24,19 @@ static bool warn_if_past_end(struct slots *s, const struct position *at)
     bool is_past = at->next > end && partition_state(slot->partition, NULL) == PARTITION_READY;
     slot_unref(slot);
     if (is_past && at->kept != 0)
-        trace_about(TRACE_WARN, trace_partition("broker", t->name, at->partition),
-                    "version %d of %s, which is kept, is at offset %lld of %s/%d, which ends at "
-                    "%lld, so it %s if it runs again",
-                    at->kept, at->reader, (long long)at->next, t->name, at->partition,
-                    (long long)end,
-                    at->epoch >= 0 ? "needs `leat inputs resume`" : "may skip new records");
+        warn_about(CODE("offset-past-end"), trace_partition("broker", t->name, at->partition),
+                   "version %d of %s, which is kept, is at offset %lld of %s/%d, which ends at "
+                   "%lld, so it %s if it runs again",
+                   at->kept, at->reader, (long long)at->next, t->name, at->partition,
+                   (long long)end,
+                   at->epoch >= 0 ? "needs `leat inputs resume`" : "may skip new records");
     else if (is_past)
-        trace_about(TRACE_WARN, trace_partition("broker", t->name, at->partition),
-                    "%s is at offset %lld of %s/%d, which ends at %lld, so it %s", at->reader,
-                    (long long)at->next, t->name, at->partition, (long long)end,
-                    at->epoch >= 0 ? "stops until `leat inputs resume` is run"
-                                   : "may skip new records: run the job and `leat inputs resume` "
-                                     "before the topic grows");
+        warn_about(CODE("offset-past-end"), trace_partition("broker", t->name, at->partition),
+                   "%s is at offset %lld of %s/%d, which ends at %lld, so it %s", at->reader,
+                   (long long)at->next, t->name, at->partition, (long long)end,
+                   at->epoch >= 0 ? "stops until `leat inputs resume` is run"
+                                  : "may skip new records: run the job and `leat inputs resume` "
+                                    "before the topic grows");
     return is_past;
 }
 
@@ -71,8 +72,9 @@ static void begin_epoch(struct slots *s, int32_t epoch, const struct positions *
     struct err e = {0};
 
     if (metadata_apply(s->metadata, &raise, &e) != 0)
-        trace(TRACE_WARN, "broker",
-              "cannot raise the leader epoch, so these jobs may skip new records: %s", e.text);
+        warn_server(CODE("operation-failed"), "broker",
+                    "cannot raise the leader epoch, so these jobs may skip new records: %s",
+                    e.text);
     for (size_t i = 0; i < jobs->n; i++) // a partition takes its epoch when it is opened
         slot_close_unused(s, jobs->list[i].topic, jobs->list[i].partition);
 }
@@ -88,8 +90,8 @@ void jobs_past_end_check(struct broker *b)
     positions_init(&jobs, b);
     jobs.with_kept = true; // a rollback would continue from their offsets
     if (b->config.list_jobs(b->data_path, &jobs, &e) != 0)
-        trace(TRACE_WARN, "broker", "cannot check whether a job is past the end of its input: %s",
-              e.text);
+        warn_server(CODE("operation-failed"), "broker",
+                    "cannot check whether a job is past the end of its input: %s", e.text);
     size_t n_jobs = jobs.n;
     add_redactions_past_end(&b->slots, &jobs);
     for (size_t i = 0; i < jobs.n; i++) {

@@ -6,6 +6,7 @@
 #include "runtime/base/array.h"
 #include "runtime/base/bytes_split.h"
 #include "runtime/base/crc32c.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/lock_assertions.h"
@@ -101,10 +102,10 @@ static void start_over(struct slots *s)
 
     s->ends.were_lost = s->metadata->by_id.n > 0;
     if (s->ends.were_lost && metadata_apply(s->metadata, &raise, &e) != 0) {
-        trace(TRACE_WARN, "broker",
-              "cannot raise the leader epoch, so readers may not notice if a partition has lost "
-              "records: %s",
-              e.text);
+        warn_server(CODE("operation-failed"), "broker",
+                    "cannot raise the leader epoch, so readers may not notice if a partition has "
+                    "lost records: %s",
+                    e.text);
         return;
     }
     s->ends.has_changed = true;
@@ -121,7 +122,8 @@ void partition_ends_load(struct slots *s)
         return;
     int rc = read_file(s->fs, s->data_dir, &all, &e);
     if (rc != 0 && rc != LEAT_ENOTFOUND)
-        trace(TRACE_WARN, "broker", "%s, so partitions that are missing now go unnoticed", e.text);
+        warn_server(CODE("operation-failed"), "broker",
+                    "%s, so partitions that are missing now go unnoticed", e.text);
     if (rc != 0)
         start_over(s);
     pthread_mutex_lock(&s->lock);

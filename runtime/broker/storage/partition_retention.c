@@ -2,6 +2,7 @@
 //
 // Applies retention to all partitions, and compensates for jumps of the wall clock.
 #include "runtime/base/datetime.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/storage/partition_slots_scan.h"
@@ -26,9 +27,10 @@ int64_t slots_retain_below(struct slots *s, struct partition *p, int64_t limit)
     if (rc == LEAT_ENOSPC && s->storage != NULL && disk_space_free_reserve(s->storage))
         rc = partition_retain_below(p, limit, &freed, &e);
     if (rc < 0)
-        trace_about(TRACE_WARN, trace_partition("broker", partition_topic(p), partition_index(p)),
-                    "topic %s/%d: retention failed: %s", partition_topic(p), partition_index(p),
-                    e.text);
+        warn_about(CODE("operation-failed"),
+                   trace_partition("broker", partition_topic(p), partition_index(p)),
+                   "topic %s/%d: retention failed: %s", partition_topic(p), partition_index(p),
+                   e.text);
     return freed;
 }
 
@@ -75,11 +77,11 @@ static void check_clock(struct slots *s)
     if (ahead == 0)
         return;
     duration_format(ahead > 0 ? ahead : -ahead, text);
-    trace(TRACE_WARN, "broker",
-          "the clock has jumped %s by %s (it was set, or the machine slept); records keep their "
-          "age%s",
-          ahead > 0 ? "ahead" : "back", text,
-          j->ahead_ms >= CLOCK_JUMP_MS_MIN ? ", those from before the start for a day" : "");
+    warn_server(CODE("clock-skew"), "broker",
+                "the clock has jumped %s by %s (it was set, or the machine slept); records keep "
+                "their age%s",
+                ahead > 0 ? "ahead" : "back", text,
+                j->ahead_ms >= CLOCK_JUMP_MS_MIN ? ", those from before the start for a day" : "");
 }
 
 int slots_retain(struct slots *s, int64_t producer_expire_ms, const atomic_bool *stop)

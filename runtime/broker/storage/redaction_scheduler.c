@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
@@ -153,8 +154,8 @@ static int64_t visit(struct broker *b, const struct redacted_partition *p, struc
     json_put_close(report, '}');
     if (has_failed && clock_mono_ms(b->slots.clock) >= b->keeper.redaction.quiet_until_ms) {
         b->keeper.redaction.quiet_until_ms = clock_mono_ms(b->slots.clock) + IDLE_MS;
-        trace_about(TRACE_WARN, trace_partition("broker", p->topic, p->index),
-                    "%s/%d may still have erased data on disk: %s", p->topic, p->index, e.text);
+        warn_about(CODE("erased-data-remains"), trace_partition("broker", p->topic, p->index),
+                   "%s/%d may still have erased data on disk: %s", p->topic, p->index, e.text);
     }
     if (has_failed)
         *wasted_ms += clock_mono_ms(clock_system()) - began_ms;

@@ -4,6 +4,7 @@
 #include "runtime/auth/state_log_access.h"
 #include "runtime/base/array.h"
 #include "runtime/base/datetime.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/core.h"
@@ -317,10 +318,11 @@ static void log_losses(struct retention_holds *h, struct slot *slot, int64_t old
     struct arena a = {0};
 
     for (size_t i = 0, n = readers_of(h, slot, &readers); i < n && readers[i].next < start; i++)
-        trace_about(
-            TRACE_WARN, trace_partition("broker", partition_topic(p), partition_index(p)),
-            "topic %s/%d: retention has deleted offsets %lld to %lld, which %s %s read, "
-            "because the disk had less than %s free (log.retention.min.free.bytes)",
+        warn_about(
+            CODE("records-removed"),
+            trace_partition("broker", partition_topic(p), partition_index(p)),
+            "topic %s/%d: retention has deleted offsets %lld to %lld, which %s %s read, because "
+            "the disk had less than %s free (log.retention.min.free.bytes)",
             partition_topic(p), partition_index(p), (long long)max_i64(readers[i].next, old_start),
             (long long)start - 1, reader_text(&readers[i], &a),
             &readers[i] == &h->unknown ? "may not have" : "has not", size_text(h->space.floor, &a));

@@ -17,6 +17,7 @@
 #include <stdio.h>
 
 #include "runtime/base/blocking_assert.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
@@ -226,7 +227,7 @@ int slot_restore_dir(struct slot *slot, struct err *e)
 static void say_recovery(const struct partition_config *c, const struct partition_recovery *r)
 {
     if (r->cut_bytes > 0)
-        trace_about(TRACE_WARN, trace_partition("broker", c->topic, c->partition),
+        trace_about(TRACE_INFO, trace_partition("broker", c->topic, c->partition),
                     "topic %s/%d: torn tail cut, %lld bytes", c->topic, c->partition,
                     (long long)r->cut_bytes);
 }
@@ -692,8 +693,8 @@ void slots_sweep(struct slots *s)
         if (remove_topic(s, t->id, &e) == 0 && metadata_apply(s->metadata, &c, &e) == 0)
             continue;
         if (!t->grave_said)
-            trace(TRACE_WARN, "broker", "cannot yet remove the files of the deleted topic %s: %s",
-                  t->name, e.text);
+            warn_server(CODE("operation-failed"), "broker",
+                        "cannot yet remove the files of the deleted topic %s: %s", t->name, e.text);
         t->grave_said = true;
     }
     hashmap_deinit(&held);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/broker/txn/producer_ids.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/metadata/metadata_command_queue.h"
 #include "runtime/broker/core.h"
@@ -16,11 +17,12 @@ static void on_reserved(void *arg, int rc, const struct err *e)
     ids->failure = rc;
     if (rc == LEAT_ENOSPC) { // a full disk is logged once, not for every client retry
         disk_space_refused(&b->storage, 0, BLOCK_BYTES, e);
-    } else if (rc < 0) { // an election is logged elsewhere
-        trace(rc == LEAT_EFENCED ? TRACE_DEBUG : TRACE_WARN, "broker",
-              "cannot reserve producer ids: %s", e->text);
+    } else if (rc == LEAT_EFENCED) { // an election is logged elsewhere
+        trace(TRACE_DEBUG, "broker", "cannot reserve producer ids: %s", e->text);
+    } else if (rc < 0) {
+        warn_server(CODE("operation-failed"), "broker", "cannot reserve producer ids: %s", e->text);
     } else if (b->metadata.next_producer_id >= PRODUCER_ID_RESERVED) {
-        trace(TRACE_WARN, "broker", "there are no more producer ids");
+        warn_server(CODE("limit-reached"), "broker", "there are no more producer ids");
         ids->failure = LEAT_ELIMIT;
     } else {
         ids->spare_end = b->metadata.next_producer_id;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/broker/txn/txn_coordinator.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/random.h"
@@ -66,10 +67,10 @@ static bool are_full(struct txns *ts, struct bytes id)
     bool full = ts->by_id.n >= TXN_IDS_MAX || ts->id_bytes + id.n > TXN_ID_BYTES_MAX;
 
     if (full && !ts->logged_full)
-        trace(TRACE_WARN, "transactions",
-              "limit reached with %zu transactional ids of %zu bytes: new ids are refused until "
-              "some have been unused for transactional.id.expiration.ms",
-              ts->by_id.n, ts->id_bytes);
+        warn_server(CODE("limit-reached"), "transactions",
+                    "limit reached with %zu transactional ids of %zu bytes: new ids are refused "
+                    "until some have been unused for transactional.id.expiration.ms",
+                    ts->by_id.n, ts->id_bytes);
     ts->logged_full = full;
     return full;
 }
@@ -129,10 +130,11 @@ static void pump_when_woken(struct txn_entry *x)
 // Logs a forced abort. `leat transactions abort` requests a new epoch on behalf of the producer.
 static void trace_forced_abort(const struct txn_entry *x, const struct txn_event *ev)
 {
-    trace(TRACE_WARN, "transactions", "the transaction of %.*s is aborted: %s", BYTES_FMT(x->id),
-          ev->kind == TXN_ABORT ? "an administrator requested it"
-          : ev->producer.id < 0 ? "a new producer has started with this transactional.id"
-                                : "an administrator or its producer requested a new epoch");
+    warn_server(CODE("transaction-aborted"), "transactions",
+                "the transaction of %.*s is aborted: %s", BYTES_FMT(x->id),
+                ev->kind == TXN_ABORT ? "an administrator requested it"
+                : ev->producer.id < 0 ? "a new producer has started with this transactional.id"
+                                      : "an administrator or its producer requested a new epoch");
 }
 
 static void end_store(struct txn_entry *x, int16_t error)
@@ -229,8 +231,8 @@ static void write_markers(struct txn_entry *x)
     } else if (rc == LEAT_EBUSY) {
         pump_when_woken(x);
     } else if (!x->stuck) {
-        trace(TRACE_WARN, "transactions", "the transaction of %.*s cannot end yet: %s",
-              BYTES_FMT(x->id), e.text);
+        warn_server(CODE("operation-failed"), "transactions",
+                    "the transaction of %.*s cannot end yet: %s", BYTES_FMT(x->id), e.text);
         x->stuck = true;
         broker_wake(j->broker);
     }
@@ -390,10 +392,10 @@ void txns_tick(struct txns *ts)
             broker_wake(ts->broker);
         } else if (now >= x->deadline && !fail_switch("txn_no_timeout") &&
                    step_on_timer(x, TXN_ABORT)) {
-            trace(TRACE_WARN, "transactions",
-                  "the transaction of %.*s is aborted: it was open for longer than its "
-                  "transaction.timeout.ms, %d",
-                  BYTES_FMT(x->id), x->txn.timeout_ms);
+            warn_server(CODE("transaction-aborted"), "transactions",
+                        "the transaction of %.*s is aborted: it was open for longer than its "
+                        "transaction.timeout.ms, %d",
+                        BYTES_FMT(x->id), x->txn.timeout_ms);
         }
     }
     if (now - ts->forgot_ms >= FORGET_EVERY_MS && forget_unused(ts))

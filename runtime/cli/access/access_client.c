@@ -12,6 +12,7 @@
 #include "runtime/broker/metadata/metadata.h"
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/cli/output.h"
+#include "runtime/cli/term/terminal.h"
 #include "runtime/datadir/datadir.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/record/json_put.h"
@@ -127,7 +128,7 @@ static int run_in_directory(const char *path, const struct access_request *reque
         return rc;
     rc = datadir_open(&dir, fs_posix(), path, DATADIR_EMBEDDED, e);
     if (rc == 0 && is_new)
-        terminal_printf(stderr, "note: created the data directory %s\n", path);
+        terminal_printf(stderr, "created the data directory %s\n", path);
     if (rc == 0)
         rc = run_in_metadata(&dir, request, call, e);
     datadir_close(&dir);
@@ -241,7 +242,7 @@ void access_print_acls(struct api_client *q, const char *field, const char *if_e
     access_print_rows(q, field, columns, if_empty);
     if (!value_is_nil(&enforced) && !json_get_flag(&q->root, "enforced", &q->arena)) {
         (void)fflush(stdout);
-        terminal_printf(stderr, "note: this server does not enforce ACLs; see `leat docs "
-                                "security/users`\n");
+        terminal_warning(CODE("setting-without-effect"),
+                         "this server does not enforce ACLs; see `leat docs security/users`");
     }
 }

@@ -4,6 +4,7 @@
 // for a cross product: each resource, with each operation, for each principal and host.
 #include "runtime/cli/access/access_client.h"
 #include "runtime/cli/output.h"
+#include "runtime/cli/term/terminal.h"
 #include "runtime/record/json_put.h"
 
 #define BIT(operation) (1U << (operation))
@@ -217,10 +218,10 @@ static void warn_about_principals(const struct args *a)
         for (size_t k = 0; (principal = args_nth(a, principal_options[i].principal, k)) != NULL;
              k++)
             if (is_spaced_subject(principal))
-                terminal_printf(stderr,
-                                "warning: no client certificate matches \"%s\": write its subject "
-                                "without spaces around , and =, as in User:CN=app,OU=ops\n",
-                                principal);
+                terminal_warning(CODE("setting-without-effect"),
+                                 "no client certificate matches \"%s\": write its subject without "
+                                 "spaces around , and =, as in User:CN=app,OU=ops",
+                                 principal);
 }
 
 static int add(struct api_client *q, struct err *e)

@@ -4,6 +4,7 @@
 #include "runtime/cli/access/access_client.h"
 #include "runtime/cli/access/password_input.h"
 #include "runtime/cli/output.h"
+#include "runtime/cli/term/terminal.h"
 #include "runtime/record/json_put.h"
 
 static int list(struct api_client *q, struct err *e)
@@ -82,10 +83,10 @@ static int add(struct api_client *q, struct err *e)
     int rc = send_password(q, request, &body, "added the user", e);
 
     if (rc == 0 && strchr(a->positional[1], ':') != NULL)
-        terminal_printf(stderr,
-                        "warning: %s can log in only on the Kafka port: HTTP and the schema "
-                        "registry use Basic authentication, which allows no colon in a name\n",
-                        a->positional[1]);
+        terminal_warning(CODE("setting-unworkable"),
+                         "%s can log in only on the Kafka port: HTTP and the schema registry use "
+                         "Basic authentication, which allows no colon in a name",
+                         a->positional[1]);
     return rc;
 }
 

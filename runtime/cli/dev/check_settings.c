@@ -7,26 +7,38 @@
 #include "runtime/cli/output.h"
 #include "runtime/cli/server/settings_merge.h"
 #include "runtime/cli/term/terminal.h"
+#include "runtime/record/diagnostic_json.h"
 #include "runtime/record/json_put.h"
 #include "runtime/server/listener_policy.h"
 
-// Prints the warnings, or adds them to `json`. Returns their number.
-static int report_warnings(const struct args *a, const char *file, char *rest, struct buf *json)
+void check_put_warnings(const struct diagnostics *list, struct buf *json)
 {
-    int n = 0;
+    struct buf text = BUF_EMPTY;
 
     json_put_open(json, "warnings", '[');
-    for (; *rest != 0; n++) {
-        const char *line = strsep(&rest, "\n");
-
-        json_put_text(json, NULL, line);
-        if (output_format(a) == TABLE_LINES)
-            diagnostic_print(file, "warning", bytes_str(line));
-        else if (!args_has(a, "--json"))
-            terminal_printf(stdout, "warning: %s: %s\n", file, line);
+    for (size_t i = 0; i < list->n; i++) {
+        buf_clear(&text);
+        diagnostic_write_text(&list->items[i], &text);
+        json_put_bytes(json, NULL, buf_bytes(&text));
     }
     json_put_close(json, ']');
-    return n;
+    diagnostics_put(list, json);
+    buf_deinit(&text);
+}
+
+// Prints the warnings about a file, unless they are wanted as JSON. Returns their number.
+static int report_warnings(const struct args *a, const char *file, struct diagnostics *list,
+                           struct buf *json)
+{
+    check_put_warnings(list, json);
+    if (output_format(a) == TABLE_LINES) {
+        diagnostics_print(file, list);
+    } else if (!args_has(a, "--json")) {
+        for (size_t i = 0; i < list->n; i++)
+            list->items[i].file = file;
+        terminal_warnings(stdout, list);
+    }
+    return (int)list->n;
 }
 
 static bool has_unprotected_peers(const struct settings_nodes *nodes)
@@ -58,15 +70,16 @@ int check_settings(const struct args *a, const char *file, struct settings *s, i
     if (settings_check_nodes(a, s, e) != 0 || listener_policy_plan(s, facts, &plan, e) != 0)
         return err_wrap(e, e->code = LEAT_ELOAD, "%s", file);
     if (!facts.insecure_option && has_unprotected_peers(&s->nodes))
-        buf_append_str(&plan.warnings,
-                       "the peers are not on loopback, so `leat serve` will require a secret: set "
-                       "nodes.secret or nodes.tls, or start every node with --secret FILE\n");
+        warn_in(CODE("setting-unworkable"), &plan.warnings,
+                "the peers are not on loopback, so `leat serve` will require a secret: set "
+                "nodes.secret or nodes.tls, or start every node with --secret FILE");
     json_put_open(&json, NULL, '{');
     json_put_text(&json, "file", file);
     json_put_bool(&json, "auth", plan.auth.enabled);
     json_put_bool(&json, "acls", plan.auth.acls);
     json_put_int(&json, "jobs", (int64_t)s->n_jobs);
-    *warnings += report_warnings(a, file, arena_move_str(&s->arena, &plan.warnings), &json);
+    *warnings += report_warnings(a, file, &plan.warnings, &json);
+    diagnostics_deinit(&plan.warnings);
     buf_append_str(&json, "}\n");
     if (args_has(a, "--json"))
         terminal_write(stdout, buf_bytes(&json));

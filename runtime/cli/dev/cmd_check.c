@@ -19,24 +19,20 @@
 #include "runtime/http/command_paths.h"
 #include "runtime/http/route.h"
 #include "runtime/plan/editions/editions.h"
-#include "runtime/plan/plan_errors.h"
 #include "runtime/plan/path_patterns.h"
 #include "runtime/plan/editions/edition_notes.h"
 #include "scripts/script.h"
 #include "operators/operator_registry.h"
-#include "projections/views/view_report.h"
 #include "projections/views/view_row_types.h"
 #include "runtime/record/json_put.h"
 #include "runtime/base/plural.h"
 #include "runtime/cli/dev/shard_option.h"
 
-// A job that was loaded, and what is unwise in it: "jobs/a.lua:7: ...", a line each.
+// A job that was loaded, and its warnings, without those that it allows.
 struct checked {
     const char *file;
     struct plan *plan;
-    struct buf warnings;
-    int n_warnings;
-    int n_established; // see struct plan_warning
+    struct diagnostics warnings;
 };
 
 // --- where queries are found ---
@@ -88,85 +84,43 @@ static int check_paths(const struct plan *p, struct err *e)
     return 0;
 }
 
-static bool is_about_rereads(const char *warning)
+static void add_warnings(struct checked *c, const struct diagnostics *found)
 {
-    const char *tag = strrchr(warning, '(');
-
-    return tag != NULL && strcmp(tag, VIEW_REREADS_TAG) == 0;
-}
-
-static bool is_allowed(const struct plan *p, const char *warning)
-{
-    return (plan_warning_names_law(warning) || is_about_rereads(warning)) &&
-           plan_warning_is_allowed(p, script_source(p), warning);
-}
-
-static int check_tables(struct checked *c, struct err *e)
-{
-    struct buf all = BUF_EMPTY;
-    int rc = jobfile_check_counting(c->plan, &all, &c->n_established, e);
-
-    buf_append_byte(&all, 0);
-    for (char *line = (char *)all.p, *end; (end = strchr(line, '\n')) != NULL; line = end + 1) {
-        *end = 0;
-        if (!is_allowed(c->plan, line))
-            buf_printf(&c->warnings, "%s\n", line);
-    }
-    buf_deinit(&all);
-    return rc;
+    for (const struct diagnostic *w = found->items; w != NULL && w < found->items + found->n; w++)
+        if (!diagnostic_is_allowed(w->kind, script_source(c->plan), w->line))
+            (void)diagnostics_add(&c->warnings, w);
 }
 
 static int load(struct checked *c, struct script_options *o, struct err *e)
 {
-    int rc;
+    struct diagnostics of_sql = {0};
 
     o->file = c->file;
-    rc = script_load(&c->plan, o, e);
+    int rc = script_load(&c->plan, o, e);
     if (rc != 0)
         return rc;
-    for (int i = 0; i < c->plan->n_warnings; i++) {
-        const struct plan_warning *w = &c->plan->warnings[i];
-
-        if (is_allowed(c->plan, w->text))
-            continue;
-        buf_printf(&c->warnings, "%s\n", w->text);
-        c->n_established += w->is_established;
-    }
-    rc = check_tables(c, e);
+    add_warnings(c, &c->plan->warnings);
+    rc = jobfile_check(c->plan, &of_sql, e);
+    add_warnings(c, &of_sql);
+    diagnostics_deinit(&of_sql);
     if (rc == 0)
         rc = check_paths(c->plan, e);
-    if (rc == 0)
-        rc = rehearse(c->plan, e);
-    for (size_t i = 0; i < c->warnings.n; i++)
-        c->n_warnings += c->warnings.p[i] == '\n';
-    return rc;
-}
-
-// The next line of the warnings, without its end; false when there is none.
-static bool next_warning(struct bytes *rest, struct bytes *line)
-{
-    const uint8_t *end = rest->n > 0 ? memchr(rest->p, '\n', rest->n) : NULL;
-
-    if (end == NULL)
-        return false;
-    *line = bytes_of(rest->p, (size_t)(end - rest->p));
-    *rest = bytes_of(end + 1, rest->n - line->n - 1);
-    return true;
+    return rc == 0 ? rehearse(c->plan, e) : rc;
 }
 
 static void print_text(const struct checked *c)
 {
-    struct bytes rest = buf_bytes(&c->warnings), line;
     const struct plan *p = c->plan;
 
-    while (next_warning(&rest, &line))
-        terminal_printf(stdout, "warning: %.*s\n", BYTES_FMT(line));
+    terminal_warnings(stdout, &c->warnings);
     terminal_printf(stdout, "%s: job %s version %d: %lld operator%s, %lld table%s, %d %s: ok",
                     c->file, p->job, p->version, COUNTED(p->n_nodes), COUNTED(p->n_tables),
                     p->n_queries, plural_of(p->n_queries, "query", "queries"));
-    if (c->n_warnings > 0)
-        printf(", %d warning%s", c->n_warnings, c->n_warnings == 1 ? "" : "s");
+    if (c->warnings.n > 0)
+        printf(", %lld warning%s", COUNTED(c->warnings.n));
     printf("\n");
+    if (c->warnings.n > 0)
+        printf("For an explanation, run `leat docs %s`.\n", c->warnings.items[0].kind->code);
     if (plan_is_sharded(p)) {
         struct buf shards = BUF_EMPTY;
 
@@ -176,18 +130,9 @@ static void print_text(const struct checked *c)
     }
 }
 
-static void print_findings(const struct checked *c)
-{
-    struct bytes rest = buf_bytes(&c->warnings), line;
-
-    while (next_warning(&rest, &line))
-        diagnostic_print(c->file, "warning", line);
-}
-
-// The plan's own object, with three more fields.
+// The plan's own object, with four more fields.
 static void print_json(const struct checked *c)
 {
-    struct bytes rest = buf_bytes(&c->warnings), line;
     struct buf out = BUF_EMPTY;
 
     plan_write_json(c->plan, &out);
@@ -196,10 +141,8 @@ static void print_json(const struct checked *c)
     json_put_newline(&out, 0);
     json_put_text(&out, "file", c->file);
     json_put_newline(&out, 0);
-    json_put_open(&out, "warnings", '[');
-    while (next_warning(&rest, &line))
-        json_put_bytes(&out, NULL, line);
-    buf_append_str(&out, "]}\n");
+    check_put_warnings(&c->warnings, &out);
+    buf_append_str(&out, "}\n");
     terminal_write(stdout, buf_bytes(&out));
     buf_deinit(&out);
 }
@@ -211,7 +154,7 @@ static void print_edition(struct plan *p)
 
     edition_notes_print(p);
     if (assumed != NULL)
-        terminal_printf(stderr, "warning: %s\n", assumed);
+        terminal_warning(CODE("edition-assumed"), "%s", assumed);
 }
 
 // The names of the jobs that have loaded.
@@ -235,14 +178,14 @@ static int check_file(struct args *a, struct script_options *o, const char *file
     if (rc == 0)
         print_edition(c.plan);
     if (output_format(a) == TABLE_LINES)
-        print_findings(&c);
+        diagnostics_print(file, &c.warnings);
     else if (rc == 0 && args_has(a, "--json"))
         print_json(&c);
     else if (rc == 0)
         print_text(&c);
-    if (rc == 0)
-        *warnings += plan_follows(c.plan, RULE_STRICT_WARNINGS) ? c.n_warnings : c.n_established;
-    buf_deinit(&c.warnings);
+    for (size_t i = 0; rc == 0 && i < c.warnings.n; i++)
+        *warnings += plan_warning_is_strict(c.plan, &c.warnings.items[i]);
+    diagnostics_deinit(&c.warnings);
     plan_free(c.plan);
     return rc;
 }
@@ -260,20 +203,24 @@ static int report_error(const struct args *a, const char *file, const struct err
 static int check_entries(const struct args *a, const struct job_permissions *all,
                          const struct job_names *names, int *warnings)
 {
+    struct diagnostics found = {0};
     int code = EXIT_OK;
 
     for (size_t i = 0; i < all->n; i++) {
         struct err e = {0};
         int rc = job_permissions_check_name(all, i, names->at, names->n, &e);
 
-        *warnings += rc == LEAT_ENOTFOUND;
-        if (rc == LEAT_ENOTFOUND && output_format(a) == TABLE_LINES)
-            diagnostic_print(all->file, "warning", bytes_str(e.text));
-        else if (rc == LEAT_ENOTFOUND)
-            terminal_printf(args_has(a, "--json") ? stderr : stdout, "warning: %s\n", e.text);
+        if (rc == LEAT_ENOTFOUND)
+            warn_in(CODE("setting-without-effect"), &found, "%s", e.text);
         else if (rc != 0)
             code = report_error(a, all->file, &e);
     }
+    *warnings += (int)found.n;
+    if (output_format(a) == TABLE_LINES)
+        diagnostics_print(all->file, &found);
+    else
+        terminal_warnings(args_has(a, "--json") ? stderr : stdout, &found);
+    diagnostics_deinit(&found);
     return code;
 }
 
@@ -349,11 +296,10 @@ const struct command command_check = {
         "Runs no job and touches no data. Warns about state that grows with the number of keys, a "
         "query that scans a whole table, an index that every event changes, a stream that nothing "
         "reads, a job that reads a topic it writes to, and windows that may never close.\n\n"
-        "A warning that ends with \"(law N)\" marks a plan that can violate one of the laws (`leat "
-        "docs laws`). If that is intended, end the job's line with the comment `-- leat: allow law "
-        "N`.\n\n"
-        "One that ends with \"(rereads)\" marks a materialized view that slows as its groups grow. "
-        "`-- leat: allow rereads` suppresses it.\n\n"
+        "Each warning ends with its code, which `leat docs CODE` explains. If the plan is "
+        "intended, end the job's line with the comment `-- leat: allow CODE`. A warning with "
+        "\"(law N)\" marks a plan that can violate one of the laws (`leat docs laws`), and `-- "
+        "leat: allow law N` silences all of those.\n\n"
         "Before edition 4, only the warnings that leat 0.2.0 had fail --strict. "
         "Messages about the job's edition go to stderr, and never fail it.\n\n"
         "A file named leat.lua is checked as a server's settings: the protection of its listeners, "
@@ -362,7 +308,7 @@ const struct command command_check = {
                 "  leat check jobs/*.lua --strict\n"
                 "  leat check job.lua --shards 6\n"
                 "  leat check leat.lua\n"
-                "  leat check job.lua --json | jq .warnings",
+                "  leat check job.lua --json | jq .diagnostics",
     .exits =
         "0 every file loads, 1 a file does not load or --strict found warnings, 2 usage error.",
     .min_positional = 1,

@@ -214,7 +214,7 @@ static int check_new(const struct preview *o, const char *data_dir, struct err *
                 o->plan->job, t->name, data_dir);
         if (format > 0)
             return err_set(e, why.code, "%s", why.text);
-        terminal_printf(stderr, "warning: %s\n", why.text);
+        terminal_warning(CODE("result-incomplete"), "%s", why.text);
     }
     return format == DATADIR_NODE ? check_leads(data_dir, o->plan->job, e) : 0;
 }

@@ -54,7 +54,7 @@ static void test_file(struct session *s, const struct test_file *f)
         junit_add(&s->junit, f, &results);
         (void)fflush(stdout);
         if (results.edition_warning != NULL)
-            terminal_printf(stderr, "warning: %s\n", results.edition_warning);
+            terminal_warning(CODE("edition-assumed"), "%s", results.edition_warning);
     }
     s->run += results.n;
     s->failed += results.n_failed;

@@ -54,11 +54,23 @@ static bool failed_in_a_variation(const struct script_test_results *r)
 }
 
 static void add_difference(struct buf *out, const struct test_file *f, const char *test,
-                           const char *prefix, const struct chaos_failure *x)
+                           const struct chaos_failure *x, bool is_warning)
 {
-    buf_printf(out, "  %s%s\n%s\n    rerun with  leat test %s -k \"%s\" --variation %s:%lld\n",
-               prefix, x->what, x->detail, test_file_shown(f), test, chaos_kind_name(x->kind),
-               (long long)x->number);
+    buf_append_str(out, "  ");
+    if (is_warning)
+        warning_append(out, CODE("test-variation-differs"), "%s", x->what);
+    else
+        buf_printf(out, "%s\n", x->what);
+    buf_printf(out, "%s\n    rerun with  leat test %s -k \"%s\" --variation %s:%lld\n", x->detail,
+               test_file_shown(f), test, chaos_kind_name(x->kind), (long long)x->number);
+}
+
+static void add_warning(struct buf *out, const struct diagnostic_kind *kind, const char *text)
+{
+    if (text == NULL)
+        return;
+    buf_append_str(out, "  ");
+    warning_append(out, kind, "%s", text);
 }
 
 // Names and messages quote what a test or a record holds.
@@ -71,13 +83,11 @@ static void print_failure(const struct test_file *f, const struct script_test_re
     if (!t->passed && c->n_failures == 0)
         buf_printf(&out, "  %s\n", t->message);
     for (int i = 0; i < c->n_failures; i++)
-        add_difference(&out, f, t->name, "", &c->failures[i]);
-    if (t->unchecked != NULL)
-        buf_printf(&out, "  warning: %s\n", t->unchecked);
-    if (t->warning != NULL)
-        buf_printf(&out, "  warning: %s\n", t->warning);
+        add_difference(&out, f, t->name, &c->failures[i], false);
+    add_warning(&out, CODE("test-parked-unchecked"), t->unchecked);
+    add_warning(&out, CODE("test-query-differs"), t->warning);
     for (int i = 0; i < t->n_warnings; i++)
-        add_difference(&out, f, t->name, "warning: ", &t->warnings[i]);
+        add_difference(&out, f, t->name, &t->warnings[i], true);
     terminal_write(stdout, buf_bytes(&out));
     buf_deinit(&out);
 }

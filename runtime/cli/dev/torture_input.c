@@ -212,7 +212,7 @@ static int add_records(struct file_reader *r, const struct args *a, struct err *
     if (rc == 0 && r->n_read == 0)
         return err_set(e, LEAT_EINVAL, "%s has no records", file);
     if (rc == 0 && !args_has(a, "--json"))
-        terminal_write(stderr, bytes_str(buf_cstr(&r->in.columns.notes)));
+        input_notes_print(buf_bytes(&r->in.columns.notes));
     return rc;
 }
 

@@ -6,6 +6,7 @@
 #include "runtime/cli/api_client.h"
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/base/number.h"
+#include "runtime/cli/term/terminal.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 #include "runtime/record/value.h"
@@ -251,8 +252,8 @@ static void print_reloaded(struct api_client *r)
         if (json_get_flag(d, "lacks_expired", &r->arena))
             terminal_printf(stdout, "    %s\n", api_client_text(r, d, "why"));
         if (json_get_flag(d, "warning", &r->arena))
-            terminal_printf(stderr, "warning: %s %s: %s\n", api_client_text(r, d, "what"),
-                            api_client_text(r, d, "name"), api_client_text(r, d, "why"));
+            terminal_warning(CODE("change-not-held"), "%s %s: %s", api_client_text(r, d, "what"),
+                             api_client_text(r, d, "name"), api_client_text(r, d, "why"));
     }
     if (api_client_text(r, &r->root, "rebuild")[0] != 0)
         terminal_printf(

@@ -141,6 +141,21 @@ static void print_comparison(struct api_client *r, struct value rebuild)
         print_table(r, tables.items[i], from, to);
 }
 
+// Prints why a switch waits, a line for each objection.
+static void print_objections(struct api_client *r, const char *name, struct value rebuild)
+{
+    struct value_array all = api_client_array(r, &rebuild, "diagnostics");
+
+    terminal_printf(stdout, "%s: version %lld is ready and waits for `leat %s %s --accept`:\n",
+                    name, number(r, rebuild, "to"), api_client_text(r, &rebuild, "order"),
+                    api_client_text(r, &r->root, "job"));
+    for (size_t i = 0; i < all.n; i++)
+        terminal_printf(stdout, "  %s [%s]\n", api_client_text(r, &all.items[i], "message"),
+                        api_client_text(r, &all.items[i], "code"));
+    if (api_client_text(r, &rebuild, "remark")[0] != 0)
+        terminal_printf(stdout, "  %s\n", api_client_text(r, &rebuild, "remark"));
+}
+
 static void print_versions(struct api_client *r, struct value rebuild)
 {
     const char *job = api_client_text(r, &r->root, "job");
@@ -151,10 +166,12 @@ static void print_versions(struct api_client *r, struct value rebuild)
     if (value_is_nil(&rebuild))
         terminal_printf(stdout, "%s: version %lld is running, and no other is being built\n", name,
                         number(r, r->root, "runs"));
+    else if (api_client_array(r, &rebuild, "diagnostics").n > 0)
+        print_objections(r, name, rebuild);
     else
         terminal_printf(stdout, "%s: %s\n", name, api_client_text(r, &rebuild, "sentence"));
     if (api_client_text(r, &rebuild, "warning")[0] != 0)
-        terminal_printf(stderr, "warning: %s\n", api_client_text(r, &rebuild, "warning"));
+        terminal_warning(CODE("change-not-held"), "%s", api_client_text(r, &rebuild, "warning"));
     print_comparison(r, rebuild);
     for (size_t i = 0; i < kept.n; i++)
         terminal_printf(stdout, "  version %lld is kept until %s\n",

@@ -13,6 +13,7 @@
 #include "runtime/cli/api_client.h"
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/cli/output.h"
+#include "runtime/cli/term/terminal.h"
 #include "runtime/record/json_put.h"
 
 struct remote {
@@ -114,10 +115,10 @@ static int list(struct remote *r, struct err *e)
     int rc = read_matching(r, e);
 
     if (rc == 0 && output_format(r->dlq->args) != TABLE_ALIGNED) {
-        terminal_printf(stderr,
-                        "note: job %s runs in another process, so the records have the fields of "
-                        "GET /v1/parked, without their values\n",
-                        r->dlq->job);
+        terminal_warning(CODE("result-incomplete"),
+                         "job %s runs in another process, so the records have the fields of GET "
+                         "/v1/parked, without their values",
+                         r->dlq->job);
     }
     if (rc == 0) {
         print_items(r, columns);

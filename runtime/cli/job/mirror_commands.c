@@ -8,6 +8,7 @@
 #include "runtime/base/plural.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/shard_range.h"
+#include "runtime/cli/term/terminal.h"
 #include "runtime/record/json_put.h"
 
 // A sink is briefly blocked whenever it reconnects, as after DDL.
@@ -80,10 +81,10 @@ void mirror_commands_warn_of_parked(struct api_client *q, const char *job, const
         int64_t n = json_get_int(&sinks.items[i], "parked", 0, &q->arena);
 
         if (n > 0 && strcmp(api_client_text(q, &sinks.items[i], "sink"), sink) == 0)
-            terminal_printf(stderr,
-                            "warning: PostgreSQL lacks %lld parked change%s of sink %s, which the "
-                            "comparison leaves out: see `leat dlq list %s`\n",
-                            COUNTED(n), sink, job);
+            terminal_warning(CODE("parked"),
+                             "PostgreSQL lacks %lld parked change%s of sink %s, which the "
+                             "comparison leaves out: see `leat dlq list %s`",
+                             COUNTED(n), sink, job);
     }
 }
 
@@ -131,7 +132,7 @@ static int repair(const struct args *a, struct api_client *q, const struct value
         return err_wrap(e, rc, "the repair has not finished, and the sink may still be trying");
     const char *gap = api_client_text(q, &after, "why_not_compared");
     if (gap[0] != 0)
-        terminal_printf(stderr, "warning: after the repair, %s\n", gap);
+        terminal_warning(CODE("mirror-unchecked"), "after the repair, %s", gap);
     if (api_client_text(q, &after, "drift")[0] == 0)
         return 1;
     return err_set(e, LEAT_EINVAL,
@@ -165,7 +166,7 @@ static int compare_and_repair(const struct args *a, struct api_client *q, struct
     if (gap[0] != 0 && !differs)
         return err_set(e, LEAT_EBUSY, "nothing was changed: no drift was found, but %s", gap);
     if (gap[0] != 0)
-        terminal_printf(stderr, "warning: %s\n", gap);
+        terminal_warning(CODE("mirror-unchecked"), "%s", gap);
     rc = differs ? repair(a, q, &found, e) : 0;
     if (rc < 0)
         return rc;

@@ -10,6 +10,7 @@
 #include "runtime/cli/job/outbox_sinks.h"
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/cli/output.h"
+#include "runtime/cli/term/terminal.h"
 #include "runtime/record/json_put.h"
 
 enum { POLL_MS = 100, POLLS_PER_LINE = 20, UNKNOWN_POLLS_MAX = 300 };
@@ -42,7 +43,7 @@ static void print_preview(const struct backfill_command *c, const char *job, str
     }
     fflush(stdout);
     if (warning != NULL)
-        terminal_printf(stderr, "warning: %s\n", warning);
+        terminal_warning(CODE("backfill-incomplete"), "%s", warning);
 }
 
 static void print_outcome(const struct backfill_command *c, const char *job, struct api_client *q)
@@ -137,7 +138,8 @@ static int report(const struct backfill_command *c, int shard, bool prints, stru
         terminal_printf(stdout, "%s: %s\n", job, why);
     fflush(stdout);
     if (is_done && json_get_int(&status, "deliveries", 0, a) == 0)
-        terminal_printf(stderr, "warning: %s has sent nothing: no row passes its filters\n", job);
+        terminal_warning(CODE("backfill-incomplete"),
+                         "%s has sent nothing: no row passes its filters", job);
     if (runs || is_done)
         return runs;
     return strcmp(state, "failed") == 0

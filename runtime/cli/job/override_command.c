@@ -12,6 +12,7 @@
 #include "runtime/cli/job/dlq.h"
 #include "runtime/cli/job/outbox_sinks.h"
 #include "runtime/cli/output.h"
+#include "runtime/cli/term/terminal.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/engine/job_stall_reason.h"
 #include "runtime/record/json_put.h"
@@ -181,7 +182,7 @@ static void warn_about_views(struct override_command *c, const struct override_r
         r->db != NULL ? view_outputs_warning_at(r->db, &c->dlq.arena) : c->warning;
     const char *outcome = c->deadline_ms != 0 && result->n > 0 ? result->outcomes[0] : NULL;
     if (warning != NULL && (outcome == NULL || strstr(outcome, warning) == NULL))
-        terminal_printf(stderr, "leat outbox: warning: %s\n", warning);
+        terminal_warning(CODE("outputs-stale"), "%s", warning);
 }
 
 // --- a shard that another process owns ---
@@ -445,10 +446,10 @@ static int run_here(struct override_command *c, struct override_result *result, 
     if (!c->is_submitted)
         rc = read_guard_check(&c->dlq.guard, rc, e);
     else if (rc == 0 && !read_guard_is_valid(&c->dlq.guard))
-        terminal_printf(stderr,
-                        "warning: the action is stored, but job %s has since moved or restarted, "
-                        "so the outcome shown may be wrong\n",
-                        c->name);
+        terminal_warning(CODE("result-incomplete"),
+                         "the action is stored, but job %s has since moved or restarted, so the "
+                         "outcome shown may be wrong",
+                         c->name);
     read_guard_deinit(&c->dlq.guard);
     return rc;
 }
@@ -462,10 +463,10 @@ static void warn_about_build(const struct override_command *c)
         return;
     job_roles_read(c->dlq.data, c->name, &roles);
     if (roles.of[JOB_BUILDS] != 0)
-        terminal_printf(stderr,
-                        "warning: this applies to version %d. If version %d, which is being built, "
-                        "has stopped, resume it while the server runs\n",
-                        roles.of[JOB_RUNS], roles.of[JOB_BUILDS]);
+        terminal_warning(CODE("switch-waits"),
+                         "this applies to version %d. If version %d, which is being built, has "
+                         "stopped, resume it while the server runs",
+                         roles.of[JOB_RUNS], roles.of[JOB_BUILDS]);
 }
 
 // Runs the action in each selected shard. It is no error if only some have blocked records.

@@ -132,8 +132,7 @@ static bool has_statements(const struct query_run *in)
         return !isatty(STDIN_FILENO);
     enum stdin_mode input = stdin_mode_detect(in->plan);
     if (input == STDIN_OTHER)
-        fprintf(stderr,
-                "note: no statement arrived on standard input; `leat query %s -` waits for one\n",
+        fprintf(stderr, "no statement arrived on standard input; `leat query %s -` waits for one\n",
                 in->job);
     return input == STDIN_STATEMENTS;
 }

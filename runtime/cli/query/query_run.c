@@ -328,12 +328,11 @@ static void add_notes(const struct query_run *in, const struct query_answer *a,
     if (a->next != NULL)
         buf_printf(&r->notes, QUERY_MORE_PAGES, a->next);
     if (a->warning != NULL)
-        buf_printf(&r->notes, "leat query: %s\n", a->warning);
+        warning_append(&r->notes, CODE("query-result-doubtful"), "%s", a->warning);
     if (a->remark != NULL)
-        buf_printf(
-            &r->notes,
-            "leat query: times, decimals and bools may be shown as their stored integers: %s\n",
-            a->remark);
+        warning_append(&r->notes, CODE("sql-not-analyzed"),
+                       "times, decimals and bools may be shown as their stored integers: %s",
+                       a->remark);
 }
 
 static int run_and_format(struct query_run *in, const struct query_spec *q,

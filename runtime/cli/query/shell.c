@@ -426,7 +426,7 @@ static void execute_interactively(struct shell *s, enum statement_kind kind, str
         return;
     }
     if (rc != 0)
-        print_error("warning: results may be out of date", &e);
+        terminal_warning(CODE("result-incomplete"), "results may be out of date: %s", e.text);
     if (execute(s, kind, text, &e) != 0)
         print_error("error", &e);
 }

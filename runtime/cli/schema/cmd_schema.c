@@ -205,7 +205,7 @@ static int config(struct schema_run *s, struct err *e)
         return 0;
     json_rows_print_text(s->args, buf_bytes(&s->json), name != NULL ? columns : columns + 1);
     if (name != NULL && subject.n_versions == 0)
-        terminal_printf(stderr, "note: no schema is registered as %s\n", name);
+        terminal_printf(stderr, "no schema is registered as %s\n", name);
     return 0;
 }
 

@@ -310,7 +310,7 @@ static void print_changes(struct schema_run *s, const struct value *result,
     fputs(buf_cstr(&text), stdout);
     buf_deinit(&text);
     if (json_get_flag(result, "incomplete", &q->arena))
-        fprintf(stderr, "note: only the first %d changes of each kind are listed\n", FINDINGS_MAX);
+        fprintf(stderr, "only the first %d changes of each kind are listed\n", FINDINGS_MAX);
 }
 
 static void print_heading(struct schema_run *s, const struct value *review)

@@ -144,7 +144,7 @@ static int pull_all(struct schema_run *s, struct err *e)
     for (; rc == 0 && *names != NULL; names++) {
         rc = pull_one(&client, *names, CATALOG_LATEST, &s->json, e);
         if (rc == LEAT_EUNSUPPORTED) {
-            terminal_printf(stderr, "note: skipped %s\n", e->text);
+            terminal_warning(CODE("result-incomplete"), "skipped %s", e->text);
             rc = 0;
         }
         arena_reset(&arena);

@@ -97,8 +97,8 @@ static int resolve_local(struct resolver *r, struct bytes text, struct reference
         return rc;
     ref->version = rest_client_number(c, &a.json, "version");
     if (is_new)
-        terminal_printf(stderr, "note: registered the import %s as %s@%d\n", ref->name,
-                        ref->subject, ref->version);
+        terminal_printf(stderr, "registered the import %s as %s@%d\n", ref->name, ref->subject,
+                        ref->version);
     if (r->n_done < ARRAY_LEN(r->done))
         r->done[r->n_done++] = *ref;
     return 0;
@@ -117,8 +117,8 @@ static int resolve_remote(struct resolver *r, struct reference *ref, struct err 
                        why[0] != 0 ? ", and " : "", why, ref->name);
     ref->version = latest.version;
     if (rc == 0)
-        terminal_printf(stderr, "note: the import %s is taken from %s@%d%s%s\n", ref->name,
-                        ref->subject, ref->version, why[0] != 0 ? ", because " : "", why);
+        terminal_printf(stderr, "the import %s is taken from %s@%d%s%s\n", ref->name, ref->subject,
+                        ref->version, why[0] != 0 ? ", because " : "", why);
     return rc;
 }
 

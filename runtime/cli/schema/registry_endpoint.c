@@ -136,10 +136,10 @@ static struct catalog *open_registry(struct deserializer_hooks *h, struct err *e
 
 static void print_warning(struct deserializer_hooks *h, bool is_key, const struct err *why)
 {
-    fflush(stdout);
-    terminal_printf(stderr, "leat %s: cannot decode a %s that appears to have a schema: %s\n",
-                    ((struct command_hooks *)h)->args->command->name, is_key ? "key" : "value",
-                    why->text);
+    (void)h;
+    terminal_warning(CODE("schema-unreadable"),
+                     "cannot decode a %s that appears to have a schema: %s",
+                     is_key ? "key" : "value", why->text);
 }
 
 static void free_hooks(struct deserializer_hooks *h)

@@ -85,10 +85,10 @@ static void warn_of_damaged_segments(const struct manifest *m)
 {
     for (const struct manifest_file *f = m->files; f < m->files + m->n_files; f++)
         if (f->batches == BATCHES_DAMAGED)
-            terminal_printf(stderr,
-                            "warning: backup %lld has damaged records in %s, or lacks records next "
-                            "to it; an older backup may have them intact\n",
-                            (long long)m->number, f->path);
+            terminal_warning(CODE("backup-maybe-damaged"),
+                             "backup %lld has damaged records in %s, or lacks records next to it; "
+                             "an older backup may have them intact",
+                             (long long)m->number, f->path);
 }
 
 static int with_repository(const struct args *a, const char *dir, enum repository_mode use,
@@ -251,11 +251,10 @@ static int check_databases(struct backup_create *t, struct err *e)
 static void report_uncompared(const struct args *a, const struct checked_backup *b, struct buf *out)
 {
     for (const char **at = b->uncompared; *at != NULL; at++)
-        terminal_printf(stderr,
-                        "warning: " PATH_JOB " could not be compared with its checksums, so the "
-                        "backup may contain damage: back it up again while its server runs the "
-                        "job\n",
-                        b->data_dir, *at);
+        terminal_warning(CODE("backup-maybe-damaged"),
+                         PATH_JOB " could not be compared with its checksums, so the backup may "
+                                  "contain damage: back it up again while its server runs the job",
+                         b->data_dir, *at);
     if (*b->uncompared == NULL || !args_has(a, "--json"))
         return;
     json_put_open(out, "not_compared", '[');
@@ -269,8 +268,8 @@ static void release_outboxes(const struct backup_create *t)
     struct err why = {0};
 
     if (backup_release_outboxes(t, &why) != 0)
-        terminal_printf(stderr, "warning: an outbox keeps its rows until the next backup: %s\n",
-                        why.text);
+        terminal_warning(CODE("outbox-not-cleaned"),
+                         "an outbox keeps its rows until the next backup: %s", why.text);
 }
 
 static int create(const struct args *a, struct repository *s, struct buf *out, struct err *e)
@@ -312,10 +311,10 @@ static int create(const struct args *a, struct repository *s, struct buf *out, s
     if (rc == 0)
         report_uncompared(a, &b, out);
     if (rc == 0 && snapshot.left_out.n > 0)
-        terminal_printf(stderr,
-                        "warning: the backup lacks%s which other processes own: back those up "
-                        "too, each into its own directory. `leat restore --job` combines them\n",
-                        buf_cstr(&snapshot.left_out));
+        terminal_warning(CODE("backup-incomplete"),
+                         "the backup lacks%s which other processes own: back those up too, each "
+                         "into its own directory. `leat restore --job` combines them",
+                         buf_cstr(&snapshot.left_out));
     if (rc == 0 && !was_damaged && snapshot.damage.code != 0) {
         partition_damage_print_warning(snapshot.damage.text);
         was_damaged = true;
@@ -326,9 +325,8 @@ static int create(const struct args *a, struct repository *s, struct buf *out, s
         release_outboxes(&b.create);
     backup_snapshot_close(&snapshot);
     if (rc == 0 && is_inside(s->dir, endpoint_data(a)))
-        terminal_printf(stderr,
-                        "warning: %s is inside the data directory, and would be lost with it\n",
-                        s->dir);
+        terminal_warning(CODE("backup-inside-data"),
+                         "%s is inside the data directory, and would be lost with it", s->dir);
     if (was_damaged)
         return 0;
     return rc == 0 && args_has(a, "--keep") ? remove_marked(a, s, false, out, e) : rc;
@@ -363,8 +361,8 @@ static bool add_row(struct repository *s, const struct repository_seal *seal, bo
     if (rc != 0)
         terminal_printf(stderr, "backup %lld: %s\n", (long long)seal->number, why.text);
     for (size_t i = 0; rc == 0 && i < m.n_left_out; i++)
-        terminal_printf(stderr, "warning: backup %lld lacks %s\n", (long long)m.number,
-                        m.left_out[i]);
+        terminal_warning(CODE("backup-incomplete"), "backup %lld lacks %s", (long long)m.number,
+                         m.left_out[i]);
     if (rc == 0)
         warn_of_damaged_segments(&m);
     arena_deinit(&arena);
@@ -557,11 +555,11 @@ static int restore(const struct args *a, struct repository *s, struct buf *out, 
     if (r.job == NULL)
         warn_of_damaged_segments(&m);
     if (r.missing != NULL)
-        terminal_printf(stderr,
-                        "warning: %s still lacks %s, which the backup's server did not run. "
-                        "Restore their owners' backups on their machines, or add them here with "
-                        "`leat restore DIR --job JOB`\n",
-                        r.data_dir, r.missing);
+        terminal_warning(
+            CODE("backup-incomplete"),
+            "%s still lacks %s, which the backup's server did not run. Restore their owners' "
+            "backups on their machines, or add them here with `leat restore DIR --job JOB`",
+            r.data_dir, r.missing);
     append_summary(a, s, &m, out);
     if (args_has(a, "--json")) {
         json_put_text(out, "data", r.data_dir);

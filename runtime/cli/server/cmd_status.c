@@ -2,12 +2,14 @@
 //
 // leat status: what a running server is doing, asked over HTTP. On a terminal the problems come
 // first. A pipe gets the table and all remarks, which scripts read, then the other problems.
+#include "runtime/base/diagnostic.h"
+#include "runtime/base/plural.h"
 #include "runtime/cli/api_client.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/server/status_overview.h"
-#include "runtime/server/monitor/problem_detection.h"
 #include "runtime/base/suggest.h"
 #include "runtime/record/json_get.h"
+#include "runtime/record/json_put.h"
 
 static struct table_print *job_table(struct overview *o)
 {
@@ -75,25 +77,36 @@ static void print_status(const struct args *a, struct overview *o)
 
 // --- --check ---
 
-static int check_ignored(const struct args *a, struct err *e)
+static int check_code(const char *option, const char *code, struct err *e)
+{
+    struct suggestion near = {.name = code};
+    const struct diagnostic_kind *kind;
+
+    if (diagnostic_kind_find(bytes_str(code)) != NULL)
+        return 0;
+    for (size_t i = 0; (kind = diagnostic_kind_at(i)) != NULL; i++)
+        suggest(&near, kind->code);
+    return err_set(e, LEAT_EUSAGE,
+                   "%s: no problem has the code \"%s\"%s; `leat docs diagnostics` lists them",
+                   option, code, suggest_text(&near));
+}
+
+static int check_options(const struct args *a, struct err *e)
 {
     const char *code;
 
     for (size_t i = 0; (code = args_nth(a, "--ignore", i)) != NULL; i++) {
-        struct suggestion near = {.name = code};
-        int k = 0;
-
-        while (k < PROBLEM_KINDS && strcmp(code, problem_codes[k]) != 0)
-            suggest(&near, problem_codes[k++]);
-        if (k == PROBLEM_KINDS)
-            return err_set(e, LEAT_EUSAGE,
-                           "--ignore: no problem has the code \"%s\"%s; `leat docs "
-                           "monitoring` lists them",
-                           code, suggest_text(&near));
+        if (check_code("--ignore", code, e) != 0)
+            return LEAT_EUSAGE;
         if (!args_has(a, "--check"))
             return err_set(e, LEAT_EUSAGE, "--ignore needs --check");
     }
-    return 0;
+    code = args_get(a, "--acknowledge", NULL);
+    if (code == NULL && args_has(a, "--job"))
+        return err_set(e, LEAT_EUSAGE, "--job needs --acknowledge");
+    if (code != NULL && args_has(a, "--check"))
+        return err_set(e, LEAT_EUSAGE, "--acknowledge and --check exclude each other");
+    return code != NULL ? check_code("--acknowledge", code, e) : 0;
 }
 
 static bool is_ignored(const struct args *a, const char *code)
@@ -104,7 +117,8 @@ static bool is_ignored(const struct args *a, const char *code)
     return false;
 }
 
-// Appends the problems that are not ignored, and sets *fails unless all of them are advisory.
+// Appends the problems that are not ignored, and sets *fails unless all of them are advisory. An
+// advisory diagnostic is left out, so that the output stays "ok" before edition 5.
 static int check(const struct args *a, struct overview *o, struct buf *found, bool *fails,
                  struct err *e)
 {
@@ -122,6 +136,13 @@ static int check(const struct args *a, struct overview *o, struct buf *found, bo
         overview_problem(o, &p, found);
         *fails = *fails || !json_get_flag(&p, "advisory", &o->arena);
     }
+    for (const struct value *x = o->diagnostics; x != NULL && x < o->diagnostics + o->n_diagnostics;
+         x++)
+        if (!json_get_flag(x, "advisory", &o->arena) &&
+            !is_ignored(a, overview_text(o, x, "code"))) {
+            overview_diagnostic(o, x, found);
+            *fails = true;
+        }
     return rc;
 }
 
@@ -137,12 +158,49 @@ static int ask(const struct args *a, struct buf *body, struct err *e)
     return rc;
 }
 
+static int acknowledge(const struct args *a, const char *code, struct err *e)
+{
+    const char *job = args_get(a, "--job", NULL);
+    struct buf body = BUF_EMPTY;
+    struct api_client q;
+
+    if (diagnostic_kind_find(bytes_str(code))->report == REPORT_PROBLEM)
+        return err_set(e, LEAT_EUSAGE,
+                       "%s is a problem, which ends with its cause: see `leat docs %s`", code,
+                       code);
+    int rc = api_client_open(&q, a, e);
+    json_put_open(&body, NULL, '{');
+    json_put_text(&body, "code", code);
+    if (job != NULL)
+        json_put_text(&body, "job", job);
+    json_put_close(&body, '}');
+    if (rc == 0)
+        rc = api_client_request(&q, "/v1/diagnostics/acknowledge", buf_bytes(&body), e);
+    int64_t n = rc == 0 ? json_get_int(&q.root, "acknowledged", 0, &q.arena) : 0;
+    if (rc == 0 && n == 0)
+        rc = err_set(e, LEAT_ENOTFOUND,
+                     "this server lists no %s%s%s. If another process runs the job, repeat the "
+                     "command there",
+                     code, job != NULL ? " of job " : "", job != NULL ? job : "");
+    else if (rc == 0 && args_has(a, "--json"))
+        terminal_printf(stdout, "%.*s\n", BYTES_FMT(q.json));
+    else if (rc == 0)
+        printf("acknowledged %lld warning%s\n", COUNTED(n));
+    api_client_close(&q);
+    buf_deinit(&body);
+    return rc;
+}
+
 static int status_run(struct args *a)
 {
     struct overview o = {.color = output_color(a, stdout)};
     struct buf body = BUF_EMPTY, found = BUF_EMPTY;
     struct err e = {0};
-    int rc = check_ignored(a, &e);
+    int rc = check_options(a, &e);
+
+    if (rc == 0 && args_has(a, "--acknowledge"))
+        return acknowledge(a, args_get(a, "--acknowledge", ""), &e) == 0 ? EXIT_OK
+                                                                         : command_failed(a, &e);
 
     if (rc == 0)
         rc = ask(a, &body, &e);
@@ -170,15 +228,21 @@ const struct command command_status = {
     .name = "status",
     .arguments = "",
     .summary = "show what a running server and its jobs are doing",
-    .details = "On a terminal the problems come first, each with a next step. --check prints only "
-               "the problems, and exits with 4 if there is one.",
+    .details =
+        "On a terminal the problems come first, each with a next step. --check prints only "
+        "the problems, and exits with 4 if there is one.\n\n"
+        "A possible wrong result is listed as a warning until its cause ends or you acknowledge "
+        "it. `leat docs CODE` explains it. From edition 5 on, it also fails --check.",
     .examples = "  leat status\n"
                 "  leat status --check --ignore late-records\n"
+                "  leat status --acknowledge records-reordered --job shop\n"
                 "  leat status --json | jq '.jobs[] | select(.state != \"running\")'",
     .max_positional = 0,
     .options = {SERVER_OPTIONS,
                 FORMAT_OPTIONS,
                 {"--check", 0, NULL, "print the problems, and exit with 4 if there is one"},
-                {"--ignore", 0, "CODE", "a problem code that --check ignores; repeatable"}},
+                {"--ignore", 0, "CODE", "a code that --check ignores; repeatable"},
+                {"--acknowledge", 0, "CODE", "remove the warnings with this code from the status"},
+                {"--job", 0, "JOB", "acknowledge only the warnings of this job"}},
     .run = status_run,
 };

@@ -340,17 +340,6 @@ static void print_summary(struct report *r)
     buf_deinit(&out);
 }
 
-// Says what a sound result does not show. A node's jobs are all replicated.
-static void note_missing_checksums(const struct report *r)
-{
-    struct arena a = {0};
-
-    if (!r->json && r->n_damaged == 0 && !r->is_of_node && *job_names(r->verify.dir, &a) != NULL)
-        terminal_printf(stderr, "note: only the files of replicated jobs have page checksums. In "
-                                "others, a changed value in a row may go unnoticed\n");
-    arena_deinit(&a);
-}
-
 static int accept_metadata(const char *dir, struct err *e)
 {
     int rc = access_become_owner(dir, e);
@@ -358,7 +347,7 @@ static int accept_metadata(const char *dir, struct err *e)
     if (rc == 0)
         rc = metadata_accept_in(dir, e);
     if (rc >= 0)
-        terminal_printf(stderr, "note: " PATH_META " %s\n", dir,
+        terminal_printf(stderr, "" PATH_META " %s\n", dir,
                         rc == 1 ? "is accepted as it is" : "has no changes to accept");
     return rc < 0 ? rc : 0;
 }
@@ -386,7 +375,6 @@ static int verify_run(struct args *a)
     if (r.verify.has_mirrors)
         check_mirrors(&r, args_has(a, "--no-mirrors"));
     print_summary(&r);
-    note_missing_checksums(&r);
     buf_deinit(&r.findings);
     buf_deinit(&r.reported);
     buf_deinit(&r.mirror_findings);

@@ -31,14 +31,14 @@ static int export_from_files(struct erasure_export *x, struct buf *out, struct e
     int rc = erasure_export_run(x, e);
 
     if (rc == 0 && x->unread.code != 0)
-        terminal_printf(
-            stderr,
-            "warning: fields that became `personal` after an erasure are neither listed "
-            "nor masked, because the job's database cannot be read: %s\n",
-            x->unread.text);
+        terminal_warning(CODE("erased-data-remains"),
+                         "fields that became `personal` after an erasure are neither listed nor "
+                         "masked, because the job's database cannot be read: %s",
+                         x->unread.text);
     if (rc == 0 && datadir_check(fs_posix(), x->data_dir, NULL) == DATADIR_NODE)
-        terminal_printf(stderr, "warning: a stopped node may lack the last erasures: export them "
-                                "on each node, and restore all lists\n");
+        terminal_warning(CODE("erased-data-remains"),
+                         "a stopped node may lack the last erasures: export them on each node, and "
+                         "restore all lists");
     return rc == 0 ? erasure_list_write(&x->list, out, e) : rc;
 }
 
@@ -57,11 +57,10 @@ int erasure_command_export(const struct args *a)
     if (rc == 0)
         terminal_write(stdout, buf_bytes(&out));
     if (rc == 0 && x.list.n_lost > 0)
-        terminal_printf(stderr,
-                        "warning: this list lacks %lld of the restored erasures, since the "
-                        "job's files were lost: keep an earlier list for the backups from "
-                        "before that restore\n",
-                        (long long)x.list.n_lost);
+        terminal_warning(CODE("erased-data-remains"),
+                         "this list lacks %lld of the restored erasures, since the job's files "
+                         "were lost: keep an earlier list for the backups from before that restore",
+                         (long long)x.list.n_lost);
     erasure_list_deinit(&x.list);
     buf_deinit(&out);
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
@@ -97,11 +96,10 @@ int erasure_command_release(const struct args *a)
     heap_free(path);
     if (rc != 0)
         return command_failed(a, &e);
-    terminal_printf(
-        stderr,
-        "warning: erased data may now be served, and sent to sinks. Erase the entities that "
-        "`leat purge JOB --export` lists as not purged, and run `leat purge JOB`. They stay "
-        "listed, so a later restore also erases what they get from now on\n");
+    terminal_warning(CODE("erased-data-remains"),
+                     "erased data may now be served, and sent to sinks. Erase the entities that "
+                     "`leat purge JOB --export` lists as not purged, and run `leat purge JOB`. "
+                     "They stay listed, so a later restore also erases what they get from now on");
     return EXIT_OK;
 }
 

@@ -9,9 +9,9 @@
 #include "operators/operator_registry.h"
 #include "projections/views/view_row_types.h"
 #include "runtime/base/array.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/os_user_name.h"
 #include "runtime/base/path_resolve.h"
-#include "runtime/base/trace.h"
 #include "runtime/client/kafka/property_names.h"
 #include "runtime/io/landlock.h"
 #include "runtime/io/privileges.h"
@@ -204,7 +204,8 @@ static int confine(struct serve_settings *s, struct err *e)
     if (rc != LEAT_EUNSUPPORTED)
         return rc;
     s->config.process.landlock_why = arena_strdup(&s->arena, e->text);
-    trace(TRACE_WARN, "server", "landlock = true has no effect: %s", e->text);
+    warn_server(CODE("setting-without-effect"), "server", "landlock = true has no effect: %s",
+                e->text);
     err_clear(e);
     return 0;
 }

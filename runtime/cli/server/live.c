@@ -124,12 +124,10 @@ static void print_lines(struct live *l, struct hosted_job **jobs, size_t n,
 
     for (size_t i = 0; i < n; i++) {
         bool late = tells_late(&l->jobs[i], &s[i], now);
-        bool time = s[i].time_why[0] != 0 && !l->jobs[i].told_time;
         bool hold = s[i].hold.why[0] != 0 && !l->jobs[i].told_hold;
 
         l->jobs[i].told_hold = s[i].hold.why[0] != 0;
-        l->jobs[i].told_time = s[i].time_why[0] != 0;
-        if (!due && !late && !time && !hold && s[i].state == l->jobs[i].state &&
+        if (!due && !late && !hold && s[i].state == l->jobs[i].state &&
             (s[i].why[0] != 0) == l->jobs[i].troubled)
             continue;
         if (l->json) {
@@ -149,8 +147,6 @@ static void print_lines(struct live *l, struct hosted_job **jobs, size_t n,
             terminal_printf(stdout, "%s: late: %s\n", hosted_job_instance(jobs[i]), s[i].late_why);
         if (hold)
             terminal_printf(stdout, "%s: held: %s\n", hosted_job_instance(jobs[i]), s[i].hold.why);
-        if (time)
-            terminal_printf(stdout, "%s: time: %s\n", hosted_job_instance(jobs[i]), s[i].time_why);
     }
     if (due)
         l->printed_ns = now;

@@ -19,7 +19,6 @@
 struct live_job {
     enum job_state state;
     bool told_hold;        // the transaction that holds it up has been printed
-    bool told_time;        // the warning about its timestamps has been printed
     bool troubled;         // the job's status gave a reason for trouble
     int64_t late, late_ns; // the count of late records that was reported last, and when
 };

@@ -5,9 +5,9 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/host_port_address.h"
-#include "runtime/base/trace.h"
 #include "runtime/broker/metadata/cluster_state.h"
 #include "runtime/cli/server/signals.h"
 #include "runtime/io/dial.h"
@@ -244,10 +244,10 @@ static int wait_for_own_name(const struct serve_settings *s, struct err *e)
 
     while ((awaited = find_awaited_name(s)) != NULL && !fail_switch("no_wait_for_own_name")) {
         if (awaited != logged) {
-            trace(TRACE_WARN, "nodes",
-                  "waiting for a peer such as %s to resolve to an address of this machine; if "
-                  "none will, name this node's entry with --peer-advertise HOST:PORT",
-                  awaited);
+            warn_server(CODE("peer-unreachable"), "nodes",
+                        "waiting for a peer such as %s to resolve to an address of this machine; "
+                        "if none will, name this node's entry with --peer-advertise HOST:PORT",
+                        awaited);
             logged = awaited;
         }
         if (signals_wait_for_stop(RESOLVE_EVERY_MS)) {
@@ -331,10 +331,10 @@ int nodes_args_check(const struct serve_settings *s, struct err *e)
     }
     if (c->kafka.n > 0 && !address_is_loopback(c->peer.advertised_host) &&
         address_is_loopback(c->kafka.at[0].host) && c->kafka.at[0].advertised_host == NULL) {
-        trace(TRACE_WARN, "server",
-              "Kafka clients cannot reach a leader on another machine, because this node listens "
-              "on %s: set listen.kafka, as `leat docs cluster` shows",
-              c->kafka.at[0].host);
+        warn_server(CODE("setting-unworkable"), "server",
+                    "Kafka clients cannot reach a leader on another machine, because this node "
+                    "listens on %s: set listen.kafka, as `leat docs cluster` shows",
+                    c->kafka.at[0].host);
     }
     return 0;
 }

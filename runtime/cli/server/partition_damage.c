@@ -17,8 +17,9 @@ void partition_damage_report(const char *data_dir, const char *topic, int32_t pa
     json_put_close(&body, '}');
     if (copy_check_find_server(&q, data_dir) &&
         api_client_request(&q, "/v1/scrub", buf_bytes(&body), &e) != 0)
-        terminal_printf(stderr, "warning: cannot tell the server about the damage in %s/%d: %s\n",
-                        topic, partition, e.text);
+        terminal_warning(CODE("operation-failed"),
+                         "cannot tell the server about the damage in %s/%d: %s", topic, partition,
+                         e.text);
     api_client_close(&q);
     buf_deinit(&body);
 }
@@ -41,10 +42,10 @@ static const char *damage_in_status(struct api_client *q)
 
 void partition_damage_print_warning(const char *why)
 {
-    terminal_printf(stderr,
-                    "warning: the backup may contain a damaged partition, so older backups are "
-                    "kept: %s. See `leat docs partition-damaged`\n",
-                    why);
+    terminal_warning(CODE("backup-maybe-damaged"),
+                     "the backup may contain a damaged partition, so older backups are kept: %s. "
+                     "See `leat docs partition-damaged`",
+                     why);
 }
 
 bool partition_damage_warn(const char *data_dir)

@@ -55,9 +55,12 @@ static void add_line(struct finish *f, int list, const char *instance, const str
                                      : arena_printf(a, "%s, %s%s%s", instance, on,
                                                     name != NULL ? " " : "", name ? name : "");
 
+    const char *code = json_get_text(x, "code", NULL, a);
+
     if (list == STEPS)
-        wrap_append(&f->lists[list], stdout, 2, "%s (%s): %s.", subject,
-                    json_get_text(x, "effect", "", a), json_get_text(x, "message", "", a));
+        wrap_append(&f->lists[list], stdout, 2, "%s (%s): %s.%s", subject,
+                    json_get_text(x, "effect", "", a), json_get_text(x, "message", "", a),
+                    code != NULL ? arena_printf(a, " [%s]", code) : "");
     else
         wrap_append(&f->lists[list], stdout, 2, "%s: %s", subject, json_get_text(x, "why", "", a));
 }

@@ -4,6 +4,7 @@
 #include "runtime/base/edited_text.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/cpu_count.h"
+#include "runtime/base/diagnostic.h"
 #include <unistd.h>
 
 #include "runtime/base/memory_budget.h"
@@ -239,8 +240,10 @@ static int listeners(const struct args *a, struct serve_settings *s, struct err 
     s->config.http = plan.http;
     s->config.registry.listeners = plan.registry;
     s->config.auth = plan.auth;
-    for (char *rest = arena_move_str(&s->arena, &plan.warnings); *rest != 0;)
-        trace(TRACE_WARN, "server", "leat.lua: %s", strsep(&rest, "\n"));
+    for (size_t i = 0; i < plan.warnings.n; i++)
+        warn_server(plan.warnings.items[i].kind, "server", "leat.lua: %s",
+                    plan.warnings.items[i].message);
+    diagnostics_deinit(&plan.warnings);
     return rc;
 }
 
@@ -336,10 +339,10 @@ static void leave_broker_settings(struct settings *f)
 
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         if (all[i].given)
-            trace(TRACE_WARN, "server",
-                  "leat.lua: %s is for the embedded broker, and has no effect with an external "
-                  "cluster",
-                  all[i].name);
+            warn_server(CODE("setting-without-effect"), "server",
+                        "leat.lua: %s is for the embedded broker, and has no effect with an "
+                        "external cluster",
+                        all[i].name);
 }
 
 static int choose_home(const struct args *a, struct serve_settings *s, struct err *e)
@@ -382,7 +385,8 @@ static void wish_topics(struct serve_settings *s)
     s->cluster.topics = wishes;
     s->cluster.n_topics = n;
     if (n > 0 && !s->cluster.create)
-        trace(TRACE_WARN, "topics", "with create = false, `topics` and --topic have no effect");
+        warn_server(CODE("setting-without-effect"), "topics",
+                    "with create = false, `topics` and --topic have no effect");
 }
 
 // --- all together ---

@@ -81,6 +81,31 @@ bool overview_has_replication(const struct overview *o)
     return false;
 }
 
+static bool is_same_diagnostic(struct overview *o, const struct value *a, const struct value *b)
+{
+    static const char *const fields[] = {"code", "job", "line", "message"};
+
+    for (size_t i = 0; i < ARRAY_LEN(fields); i++)
+        if (strcmp(overview_text(o, a, fields[i]), overview_text(o, b, fields[i])) != 0)
+            return false;
+    return true;
+}
+
+// Adds those diagnostics of the server or of a job that are not yet known.
+static void add_diagnostics(struct overview *o, const struct value *status)
+{
+    struct value_array all = list_of(o, status, "diagnostics");
+
+    for (size_t i = 0; i < all.n; i++) {
+        size_t k = 0;
+
+        while (k < o->n_diagnostics && !is_same_diagnostic(o, &o->diagnostics[k], &all.items[i]))
+            k++;
+        if (k == o->n_diagnostics)
+            ARRAY_PUSH(o->diagnostics, o->n_diagnostics, o->cap_diagnostics, all.items[i]);
+    }
+}
+
 static void update_jobs(struct overview *o, struct value_array jobs)
 {
     for (size_t n = 0; n < jobs.n; n++) {
@@ -113,6 +138,10 @@ int overview_update(struct overview *o, struct bytes json, struct err *e)
     o->arena = a;
     o->status = status;
     update_jobs(o, json_rows_of(jobs, &o->arena));
+    o->n_diagnostics = 0;
+    add_diagnostics(o, &o->status);
+    for (size_t i = 0; i < o->n_jobs; i++) // its owner may be another process
+        add_diagnostics(o, &o->jobs[i].status);
     return 0;
 }
 
@@ -120,6 +149,7 @@ void overview_deinit(struct overview *o)
 {
     arena_deinit(&o->arena);
     heap_free(o->jobs);
+    heap_free(o->diagnostics);
 }
 
 // Returns whether all shards of the i-th job are running.
@@ -152,31 +182,65 @@ void overview_summary(struct overview *o, struct buf *out)
         jobs = arena_printf(&o->arena, "%zu of %lld job%s running", running, COUNTED(n_jobs));
     if (n > 0)
         problems_text = arena_printf(&o->arena, ", %lld problem%s", COUNTED(n));
+    if (o->n_diagnostics > 0)
+        problems_text = arena_printf(&o->arena, "%s, %lld warning%s", n > 0 ? problems_text : "",
+                                     COUNTED(o->n_diagnostics));
     wrap_append(out, stdout, 1, "%s%s", jobs, problems_text);
 }
 
-// Colours only the leading "!", so that cutting the output after any line leaves no colour on.
-void overview_problem(struct overview *o, const struct value *problem, struct buf *out)
+// Appends an entry and its second line. Only the leading "!" is coloured, so that cutting the output
+// after any line leaves no colour on.
+static void append_entry(struct overview *o, const struct value *entry, const char *text,
+                         const char *next, struct buf *out)
 {
-    bool error = strcmp(overview_text(o, problem, "severity"), "error") == 0;
-    const char *since = overview_text(o, problem, "since"), *time = strchr(since, 'T');
+    bool error = strcmp(overview_text(o, entry, "severity"), "error") == 0;
+    const char *since = overview_text(o, entry, "since"), *time = strchr(since, 'T');
     bool today = strncmp(since, overview_text(o, &o->status, "now"), strcspn(since, "T")) == 0;
     struct buf lines = BUF_EMPTY;
 
-    wrap_append(&lines, stdout, 1, "! %s", overview_text(o, problem, "sentence"));
+    wrap_append(&lines, stdout, 1, "! %s", text);
     if (o->color) {
         buf_printf(out, " \x1b[1;%dm!\x1b[m", error ? 31 : 33);
         buf_consume(&lines, 2);
     }
     buf_append_bytes(out, buf_bytes(&lines));
     buf_deinit(&lines);
-    const char *node = overview_text(o, problem, "node");
-    const char *process = overview_text(o, problem, "process");
+    const char *node = overview_text(o, entry, "node");
+    const char *process = overview_text(o, entry, "process");
     const char *where = node[0] != 0 ? " on node " : process[0] != 0 ? " on " : "";
 
     wrap_append(out, stdout, 3, "since %.*s%s%.5s UTC%s%s; next: %s", today ? 0 : 10, since,
                 today ? "" : " ", time != NULL ? time + 1 : "", where,
-                node[0] != 0 ? node : process, overview_text(o, problem, "next"));
+                node[0] != 0 ? node : process, next);
+}
+
+void overview_problem(struct overview *o, const struct value *problem, struct buf *out)
+{
+    append_entry(o, problem, overview_text(o, problem, "sentence"),
+                 overview_text(o, problem, "next"), out);
+}
+
+void overview_diagnostic(struct overview *o, const struct value *x, struct buf *out)
+{
+    const char *job = overview_text(o, x, "job"), *file = overview_text(o, x, "file");
+    const char *line = overview_text(o, x, "line"), *code = overview_text(o, x, "code");
+    int64_t count = json_get_int(x, "count", 1, &o->arena);
+    struct buf text = BUF_EMPTY;
+
+    buf_printf(&text, "%s: ", job[0] != 0 ? job : "server");
+    if (line[0] != 0)
+        buf_printf(&text, "%s%s%s: ", file, file[0] != 0 ? ":" : "line ", line);
+    buf_append_str(&text, overview_text(o, x, "message"));
+    if (count > 1)
+        buf_printf(&text, " (%lld times)", (long long)count);
+    buf_printf(&text, " [%s]", code);
+    append_entry(o, x, buf_cstr(&text), arena_printf(&o->arena, "leat docs %s", code), out);
+    buf_deinit(&text);
+}
+
+static bool is_of_job(struct overview *o, const struct value *entry, const char *job)
+{
+    return job == NULL || strcmp(overview_text(o, entry, "job"), job) == 0;
 }
 
 void overview_problems(struct overview *o, const char *job, struct buf *out)
@@ -184,8 +248,11 @@ void overview_problems(struct overview *o, const char *job, struct buf *out)
     struct value_array problems = list_of(o, &o->status, "problems");
 
     for (size_t i = 0; i < problems.n; i++)
-        if (job == NULL || strcmp(overview_text(o, &problems.items[i], "job"), job) == 0)
+        if (is_of_job(o, &problems.items[i], job))
             overview_problem(o, &problems.items[i], out);
+    for (size_t i = 0; i < o->n_diagnostics; i++)
+        if (is_of_job(o, &o->diagnostics[i], job))
+            overview_diagnostic(o, &o->diagnostics[i], out);
 }
 
 struct note_writer {
@@ -258,19 +325,20 @@ static void append_job_notes(struct note_writer *r, size_t i)
     const char *name = overview_job_name(o, i), *serving = overview_text(o, job, "answers");
     struct value rebuild = json_get(job, "rebuild", &o->arena);
     struct value incomplete = json_get(job, "incomplete", &o->arena);
+    // A process of an earlier release has only these fields for what are now diagnostics.
+    static const char *const older[] = {"compacted_why", "schema_why", "order_why", "time_why"};
+    bool has_diagnostics = json_get(job, "diagnostics", &o->arena).type != VALUE_MISSING;
 
     append_note(r, "!", name, "", overview_text(o, job, "why"));
     append_note(r, "!", name, "not reloaded: ", overview_text(o, job, "note"));
-    append_note(r, "!", name, "", overview_text(o, job, "compacted_why"));
-    append_note(r, "!", name, "", overview_text(o, job, "schema_why"));
-    append_note(r, "!", name, "", overview_text(o, job, "order_why"));
+    for (size_t k = 0; k < ARRAY_LEN(older) && !has_diagnostics; k++)
+        append_note(r, "!", name, "", overview_text(o, job, older[k]));
     append_note(r, "- schema:", name, "", overview_text(o, job, "schema_note"));
     append_note(r, "-", name, "", overview_text(o, &rebuild, "sentence"));
     append_note(r, "- incomplete:", name, "", overview_text(o, &incomplete, "why"));
     append_note(r, "- held:", name, "", overview_text(o, job, "held_why"));
     append_note(r, "- refused:", name, "", overview_text(o, job, "refused_why"));
     append_note(r, "- late:", name, "", overview_text(o, job, "late_why"));
-    append_note(r, "- time:", name, "", overview_text(o, job, "time_why"));
     append_sink_notes(r, i);
     append_replication_notes(r, i);
     if (!r->all && serving[0] != 0)
@@ -309,7 +377,7 @@ static void append_security_notes(struct note_writer *r)
 }
 
 // Appends the problems that no note has explained, and in a cluster each stopped job, because the
-// table lacks those whose file this node lacks.
+// table lacks those whose file this node lacks. Then come the diagnostics.
 static void append_other_problems(struct note_writer *r)
 {
     struct overview *o = r->overview;
@@ -325,6 +393,10 @@ static void append_other_problems(struct note_writer *r)
         buf_append_byte(r->out, '\n');
         overview_problem(o, p, r->out);
     }
+    for (size_t i = 0; i < o->n_diagnostics; i++) {
+        buf_append_byte(r->out, '\n');
+        overview_diagnostic(o, &o->diagnostics[i], r->out);
+    }
 }
 
 void overview_notes(struct overview *o, const char *job, bool all, struct buf *out)
@@ -338,15 +410,18 @@ void overview_notes(struct overview *o, const char *job, bool all, struct buf *o
                             .out = out};
 
     for (size_t i = 0; !all && i < problems.n; i++)
-        if (job == NULL || strcmp(overview_text(o, &problems.items[i], "job"), job) == 0)
+        if (is_of_job(o, &problems.items[i], job))
             buf_append_str(&r.shown, overview_text(o, &problems.items[i], "sentence"));
+    for (size_t i = 0; !all && i < o->n_diagnostics; i++)
+        if (is_of_job(o, &o->diagnostics[i], job))
+            buf_append_str(&r.shown, overview_text(o, &o->diagnostics[i], "message"));
     if (job == NULL) {
         append_storage_notes(&r);
         append_security_notes(&r);
         append_note(&r, "!", "cluster", "", overview_text(o, &cluster, "why"));
     }
     for (size_t i = 0; i < o->n_jobs; i++)
-        if (job == NULL || strcmp(overview_text(o, &o->jobs[i].status, "job"), job) == 0)
+        if (is_of_job(o, &o->jobs[i].status, job))
             append_job_notes(&r, i);
     if (job == NULL)
         append_note(&r, "-", "cluster", "", overview_text(o, &cluster, "lacks"));

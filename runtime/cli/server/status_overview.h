@@ -22,6 +22,8 @@ struct overview {
     struct value status;
     struct overview_job *jobs;
     size_t n_jobs, cap;
+    struct value *diagnostics; // those of the server and of all jobs
+    size_t n_diagnostics, cap_diagnostics;
     bool color;
     bool selectable; // highlight the `selected` job and keep it in view
     size_t selected;
@@ -43,7 +45,8 @@ bool overview_has_replication(const struct overview *o);
 
 void overview_summary(struct overview *o, struct buf *out);
 void overview_problem(struct overview *o, const struct value *problem, struct buf *out);
-// Appends the problems of one job, or all problems if `job` is NULL.
+void overview_diagnostic(struct overview *o, const struct value *diagnostic, struct buf *out);
+// Appends the problems and diagnostics of one job, or all if `job` is NULL.
 void overview_problems(struct overview *o, const char *job, struct buf *out);
 // Appends the explanations from /status, such as why a job waits, for `job` (NULL: all jobs).
 // Unless `all` is set, omits explanations that were already shown as problems. If it is

@@ -6,6 +6,7 @@
 #include "runtime/cli/term/escape_untrusted_text.h"
 #include "runtime/base/array.h"
 #include "runtime/base/number.h"
+#include "runtime/cli/term/terminal.h"
 #include "runtime/record/csv_put.h"
 #include "runtime/record/value.h"
 
@@ -264,9 +265,9 @@ static void warn_of_blank_line(void)
     static bool warned;
 
     if (!warned)
-        fputs("warning: a row with one empty cell is a blank line in TSV, which many readers "
-              "skip: use --format csv, or add a column\n",
-              stderr);
+        terminal_warning(CODE("null-looks-empty"),
+                         "a row with one empty cell is a blank line in TSV, which many readers "
+                         "skip: use --format csv, or add a column");
     warned = true;
 }
 
@@ -275,7 +276,7 @@ static void warn_of_lone_null(void)
     static bool warned;
 
     if (!warned)
-        fputs("warning: " CSV_LONE_NULL_WARNING "\n", stderr);
+        terminal_warning(CODE("null-looks-empty"), CSV_LONE_NULL_WARNING);
     warned = true;
 }
 
@@ -284,9 +285,9 @@ static void warn_of_empty_string(void)
     static bool warned;
 
     if (!warned)
-        fputs("warning: an empty string is written as an empty cell, like a null: to tell them "
-              "apart, use --format ndjson\n",
-              stderr);
+        terminal_warning(CODE("null-looks-empty"),
+                         "an empty string is written as an empty cell, like a null: to tell them "
+                         "apart, use --format ndjson");
     warned = true;
 }
 

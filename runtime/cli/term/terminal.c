@@ -52,6 +52,30 @@ void terminal_printf(FILE *f, const char *fmt, ...)
     buf_deinit(&shown);
 }
 
+void terminal_warnings(FILE *f, const struct diagnostics *list)
+{
+    struct buf text = BUF_EMPTY;
+
+    for (size_t i = 0; i < list->n; i++)
+        diagnostic_write_warning(&list->items[i], &text);
+    if (text.n > 0 && f != stdout)
+        fflush(stdout);
+    terminal_printf(f, "%s", buf_cstr(&text));
+    buf_deinit(&text);
+}
+
+void terminal_warning(const struct diagnostic_kind *kind, const char *fmt, ...)
+{
+    struct diagnostics list = {0};
+    va_list ap;
+
+    va_start(ap, fmt);
+    (void)diagnostic_vreport(kind, (struct diagnostic_place){.list = &list}, fmt, ap);
+    va_end(ap);
+    terminal_warnings(stderr, &list);
+    diagnostics_deinit(&list);
+}
+
 void terminal_warn(struct buf *text)
 {
     fflush(stdout);

@@ -9,6 +9,7 @@
 
 #include "runtime/cli/term/table.h"
 #include "runtime/base/buf.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/progress_reporter.h"
 
 // Columns of `f` when it is a terminal, else 0.
@@ -21,6 +22,10 @@ void terminal_write(FILE *f, struct bytes text);
 // Prints a sentence that quotes a record, a job file or another server. Control characters are
 // always escaped, since a log is read on a terminal too.
 void terminal_printf(FILE *f, const char *fmt, ...) LEAT_PRINTF(2, 3);
+// Flushes stdout, and prints "warning: MESSAGE [CODE]" on stderr.
+void terminal_warning(const struct diagnostic_kind *kind, const char *fmt, ...) LEAT_PRINTF(2, 3);
+// Prints such a line for each entry.
+void terminal_warnings(FILE *f, const struct diagnostics *list);
 // Flushes stdout, prints `text` on stderr as terminal_printf does, and frees it.
 void terminal_warn(struct buf *text);
 

@@ -166,7 +166,7 @@ static int reset(struct api_client *q, struct err *e)
         terminal_printf(stdout, "%s %s %s%s\n", name, dry ? "would" : "will", effect_of(q),
                         dry ? "; nothing was changed" : "");
     if (api_client_array(q, &q->root, "members").n > 0)
-        fputs("note: the group has members; stop them before the reset\n", stderr);
+        fputs("the group has members; stop them before the reset\n", stderr);
     return 0;
 }
 

@@ -292,15 +292,12 @@ static int failed(struct produce *p, const struct err *e)
 static void print_notes(struct produce *p)
 {
     struct bytes notes = buf_bytes(&p->in.columns.notes);
-    struct buf out = BUF_EMPTY;
 
     notes = bytes_of(notes.p + p->n_noted, notes.n - p->n_noted);
     p->n_noted += notes.n;
     if (notes.n == 0 || args_has(p->args, "--json"))
         return;
-    escape_append(&out, notes, ESCAPE_LINES);
-    fputs(buf_cstr(&out), stderr);
-    buf_deinit(&out);
+    input_notes_print(notes);
 }
 
 // With --wait the jobs that read the topic have their say, before a JSON object ends or below a

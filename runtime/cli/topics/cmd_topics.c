@@ -256,7 +256,8 @@ static void note_if_unknown(const struct kafka_setting *all, size_t n, const cha
             return;
         suggest(&near, all[i].name);
     }
-    terminal_printf(stderr, "note: there is no topic setting %s%s\n", name, suggest_text(&near));
+    terminal_warning(CODE("setting-without-effect"), "there is no topic setting %s%s", name,
+                     suggest_text(&near));
 }
 
 // Names those of the accepted settings that have no effect on the topic as it is now.
@@ -275,10 +276,10 @@ static void note_idle_settings(struct kafka_client *c, const char *topic, struct
         if (value[0] == 0)
             note_if_unknown(all, n, name);
         else if (limits && value[0] != '-' && !policy_has(all, n, "delete"))
-            terminal_printf(stderr,
-                            "note: %s has no effect while the topic is only compacted; "
-                            "--config cleanup.policy=compact,delete also deletes old records\n",
-                            name);
+            terminal_warning(CODE("setting-without-effect"),
+                             "%s has no effect while the topic is only compacted; --config "
+                             "cleanup.policy=compact,delete also deletes old records",
+                             name);
     }
 }
 
@@ -373,7 +374,8 @@ static int change(struct args *a, struct kafka_client *c, const char *name, stru
         rc = n == 0 ? grow(a, c, name, e)
                     : change_result(kafka_set_topic(c, name, configs, n, e), e);
     if (rc == 0 && n > 0 && args_has(a, "--partitions"))
-        fputs("note: --partitions is ignored; give it alone to add partitions\n", stderr);
+        terminal_warning(CODE("setting-without-effect"),
+                         "--partitions is ignored; give it alone to add partitions");
     if (rc == 0)
         note_idle_settings(c, name, &arena, configs, n);
     if (rc == 0)
@@ -460,7 +462,8 @@ static void note_ignored_options(const struct args *a)
 
     for (size_t i = 0; i < ARRAY_LEN(options); i++)
         if (args_has(a, options[i]))
-            fprintf(stderr, "note: %s is ignored; it is for create and set\n", options[i]);
+            terminal_warning(CODE("setting-without-effect"),
+                             "%s is ignored; it is for create and set", options[i]);
 }
 
 struct action {

@@ -232,10 +232,10 @@ static int connect_to_leader(struct wire_client *c, struct kafka_access *access,
         return 0;
     const struct metadata_response_broker *leader = find_sole_leader(c);
     if (leader == NULL) {
-        terminal_printf(stderr,
-                        "note: %s is one of %d brokers, and knows only its own transactions and "
-                        "partitions; Kafka's kafka-transactions.sh queries them all\n",
-                        c->address, res.brokers.n);
+        terminal_warning(CODE("result-incomplete"),
+                         "%s is one of %d brokers, and knows only its own transactions and "
+                         "partitions; Kafka's kafka-transactions.sh queries them all",
+                         c->address, res.brokers.n);
         return 0;
     }
     const char *host = (const char *)arena_copy(arena, leader->host).p;

@@ -62,7 +62,8 @@ static struct query_reader *open_reader(const struct shard_range *all,
     if (shard_range_open(all, JOB_RUNS, &r, NULL, &e) == 0)
         return r;
     if (all->count > 1 && read_guard_is_valid(guard))
-        terminal_printf(stderr, "warning: --wait does not wait for job %s: %s\n", all->job, e.text);
+        terminal_warning(CODE("result-incomplete"), "--wait does not wait for job %s: %s", all->job,
+                         e.text);
     return NULL;
 }
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/client/kafka/consumer_destroy.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/list.h"
 #include "runtime/base/thread.h"
 #include "runtime/base/thread_start.h"
-#include "runtime/base/trace.h"
 
 enum { DESTROY_MS_MAX = 5000 };
 
@@ -49,9 +49,10 @@ void consumer_destroy(const struct rdk *r, rd_kafka_t *rk)
     if (thread_start(&thread, "kafka-close", run_thread, c) != 0)
         destroy_now(c);
     else if (!thread_join_or_detach(thread, DESTROY_MS_MAX))
-        trace(TRACE_WARN, "librdkafka",
-              "a closed consumer has not stopped within %d ms, and stays in memory until it does",
-              DESTROY_MS_MAX);
+        warn_server(
+            CODE("operation-failed"), "librdkafka",
+            "a closed consumer has not stopped within %d ms, and stays in memory until it does",
+            DESTROY_MS_MAX);
 }
 
 void *consumer_opaque_lock(const rd_kafka_t *rk)

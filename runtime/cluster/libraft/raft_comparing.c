@@ -74,7 +74,6 @@ static enum relation relate(struct raft_driver *d, struct raft_peer *peer)
     if (ours.index != theirs->index) {
         if (theirs->term < ours.term || theirs->term > d->log.stored.snapshot.term)
             return LOG_HAS_DIVERGED;
-        peer->is_forgotten = true;
     } else if (ours.checksum != 0 && theirs->checksum != 0) {
         return ours.checksum == theirs->checksum ? LOG_CONTAINS : LOG_HAS_DIVERGED;
     }
@@ -154,7 +153,6 @@ void raft_driver_compare(struct raft_driver *d, int32_t node, const struct raft_
     if (commit->index != peer->report.commit.index || commit->term != peer->report.commit.term ||
         commit->checksum != peer->report.commit.checksum || report->has_unknown_start) {
         peer->may_be_ahead = commit->index > 0;
-        peer->is_forgotten = false;
     }
     peer->report = *report;
     peer->report_ms = now;

@@ -73,7 +73,6 @@ void raft_update_progress(struct raft_driver *d)
             peer->last_denial_ms - peer->first_denial_ms >= d->config.timeout_ms;
         v->progress[i].has_diverged = peer != NULL && peer->has_diverged;
         v->progress[i].reports_divergence = peer != NULL && peer->report.has_diverged;
-        v->progress[i].is_uncompared = peer != NULL && peer->is_uncompared;
     }
 }
 

@@ -19,10 +19,8 @@ struct raft_peer {
 
     struct raft_report report; // that of its latest greeting, or all zeros
     int64_t report_ms;
-    bool may_be_ahead;  // the entry of `report` has not been found in this node's log
-    bool has_diverged;  // the logs have diverged, which lasts until this process ends
-    bool is_forgotten;  // the entry of `report` is compacted, and the storage does not remember it
-    bool is_uncompared; // it was once sent a snapshot while `is_forgotten` was set
+    bool may_be_ahead; // the entry of `report` has not been found in this node's log
+    bool has_diverged; // the logs have diverged, which lasts until this process ends
 };
 
 // An entry or snapshot that has been delivered, and not yet applied.

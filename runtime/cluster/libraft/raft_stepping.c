@@ -119,7 +119,6 @@ static int attach_snapshot(struct raft_driver *d, int32_t to, struct raft_packet
     if (peer->snapshot_sent_ms >= 0 && d->now - peer->snapshot_sent_ms < d->config.timeout_ms)
         return 1;
     peer->snapshot_sent_ms = d->now;
-    peer->is_uncompared |= peer->is_forgotten;
     p->extra = stored->members_index;
     p->members = stored->members;
     return raft_log_read_snapshot(&d->log, &p->snapshot, &d->failure);

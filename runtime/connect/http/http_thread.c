@@ -8,11 +8,11 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/thread.h"
 #include "runtime/base/thread_start.h"
-#include "runtime/base/trace.h"
 #include "runtime/connect/http/http_transfer.h"
 
 enum { STOP_WAIT_MS = 2000, IDLE_WAIT_MS = 60000 };
@@ -140,8 +140,8 @@ static int refresh_endpoint(struct http_thread *t, struct err *e)
     int rc = http_endpoint_refresh(&t->endpoint, e);
 
     if (rc != 0 && !t->files_failed)
-        trace(TRACE_WARN, "sink", "%s sends nothing until its files are valid: %s",
-              t->endpoint.settings.name, e->text);
+        warn_server(CODE("sink-blocked"), "sink", "%s sends nothing until its files are valid: %s",
+                    t->endpoint.settings.name, e->text);
     t->files_failed = rc != 0;
     return rc;
 }

@@ -4,10 +4,10 @@
 #include <stdatomic.h>
 
 #include "runtime/base/clock.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/thread.h"
 #include "runtime/base/thread_start.h"
-#include "runtime/base/trace.h"
 #include "runtime/connect/kafka/consumer_handle.h"
 #include "runtime/connect/kafka/metadata_thread.h"
 #include "runtime/connect/kafka/topic_admin.h"
@@ -131,7 +131,7 @@ static void publish(struct entity_topic_monitor *m, const struct err *verdict)
     if (m->job != NULL &&
         (verdict->code != m->verdict.code || strcmp(verdict->text, m->verdict.text) != 0)) {
         if (verdict->code != 0) {
-            trace_job(TRACE_WARN, m->name, "%s", verdict->text);
+            warn_job(CODE("topic-setting-unsafe"), m->name, "%s", verdict->text);
         }
         m->verdict = *verdict;
         m->job->wake(m->job->arg);

@@ -16,11 +16,11 @@
 #include <stdio.h>
 
 #include "runtime/base/clock.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/thread_start.h"
-#include "runtime/base/trace.h"
 #include "runtime/connect/kafka/topic_admin.h"
 #include "runtime/connect/kafka/consumer_handle.h"
 #include "runtime/base/thread.h"
@@ -108,12 +108,9 @@ static void log_existing_topic(const struct external_topic_spec *spec,
                                const struct source_topic *is)
 {
     if (spec->n_partitions > 0 && spec->n_partitions != is->n_partitions)
-        trace(TRACE_WARN, "topics",
-              "topic %s keeps its %d partition%s, although the settings specify %d", spec->name,
-              is->n_partitions, plural(is->n_partitions), spec->n_partitions);
-    if (spec->n_settings > 0)
-        trace(TRACE_INFO, "topics",
-              "topic %s exists and keeps its settings; `leat topics set` changes them", spec->name);
+        warn_server(CODE("setting-without-effect"), "topics",
+                    "topic %s keeps its %d partition%s, although the settings specify %d",
+                    spec->name, is->n_partitions, plural(is->n_partitions), spec->n_partitions);
 }
 
 // Creates a topic if it is missing. Checks with Describe first, which needs fewer permissions.
@@ -135,7 +132,7 @@ static void create(struct external *x, const struct external_topic_spec *spec, i
     if (rc == LEAT_ECONNECT)
         return;
     if (rc != 0 && *at == 0)
-        trace(TRACE_WARN, "kafka", "%s", e.text);
+        warn_server(CODE("operation-failed"), "kafka", "%s", e.text);
     *at = rc == 0 ? INT64_MAX : now + REFUSED_MS;
 }
 

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "runtime/base/clock.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
@@ -277,10 +278,10 @@ static void close_consumer(struct member *m)
 
     while (error == NULL && !m->rdk->rd_kafka_consumer_closed(m->rk)) {
         if (now_ms() > until || failpoint("owner_group_close") != 0) {
-            trace_job(TRACE_WARN, m->group->job,
-                      "leaving group %s took more than %lld ms, so the other members wait for the "
-                      "session to expire",
-                      m->group_id, (long long)timeout);
+            warn_job(CODE("handover-disturbed"), m->group->job,
+                     "leaving group %s took more than %lld ms, so the other members wait for the "
+                     "session to expire",
+                     m->group_id, (long long)timeout);
             break;
         }
         m->rdk->rd_kafka_queue_poll_callback(events, TURN_MS);
@@ -300,9 +301,9 @@ static void leave(struct member *m)
     if (may_destroy || m->has_assignment)
         consumer_destroy(m->rdk, m->rk);
     else
-        trace_job(TRACE_WARN, m->group->job,
-                  "group %s did not complete a rebalance, so a closed client stays in memory",
-                  m->group_id);
+        warn_job(CODE("operation-failed"), m->group->job,
+                 "group %s did not complete a rebalance, so a closed client stays in memory",
+                 m->group_id);
     m->closing = false;
     m->rk = NULL;
 }
@@ -353,8 +354,8 @@ static bool wants_membership(struct member *m)
     bool member = election_step(&m->membership, &view, now_ms());
 
     if (was_member && view.has_better_clock)
-        trace_job(TRACE_WARN, m->group->job,
-                  "is left to another process, because the clock of this one is wrong");
+        warn_job(CODE("clock-skew"), m->group->job,
+                 "is left to another process, because the clock of this one is wrong");
     if (was_member && !member && view.willing > 0 && !membership_is_forfeited(&view))
         trace_job(TRACE_INFO, m->group->job, "hands over to another process, %s",
                   view.overloaded ? "which runs fewer shards"

@@ -17,9 +17,9 @@
 #include "runtime/base/array.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/datetime.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/minmax.h"
-#include "runtime/base/trace.h"
 #include "runtime/client/kafka/librdkafka_common_config.h"
 #include "runtime/connect/kafka/consumer_handle.h"
 #include "runtime/connect/kafka/election_internal.h"
@@ -424,10 +424,11 @@ void *process_heartbeats_run(void *election)
         set_hearing(election, false);
         update_others(election, NULL);
         if (rc == LEAT_EBUSY && !h.warned)
-            trace(TRACE_WARN, "kafka",
-                  "%s; until then, the status shows no other process, jobs are not spread over the "
-                  "processes, and one without a standby copy may not find a job's owner",
-                  e.text);
+            warn_server(
+                CODE("operation-failed"), "kafka",
+                "%s; until then, the status shows no other process, jobs are not spread over the "
+                "processes, and one without a standby copy may not find a job's owner",
+                e.text);
         h.warned = h.warned || rc == LEAT_EBUSY;
     } while (
         wakeup_wait(&h.election->heartbeats.wakeup, rc == LEAT_EBUSY ? DENIED_RETRY_MS : RETRY_MS));

@@ -2,10 +2,10 @@
 //
 // The sender's topic handling: finding and creating output topics, and detecting their deletion.
 #include "runtime/base/clock.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/number.h"
 #include "runtime/base/plural.h"
-#include "runtime/base/trace.h"
 #include "runtime/connect/kafka/job_resource_names.h"
 #include "runtime/connect/kafka/topic_admin.h"
 #include "runtime/connect/kafka/sender_thread.h"
@@ -96,10 +96,10 @@ static void check_progress_topic(struct sender *s)
 
     s->progress_checked = rc != LEAT_ECONNECT;
     if (rc == 0 && (!c.compacts || c.deletes))
-        trace_job(TRACE_WARN, s->job->name,
-                  "topic %s should have cleanup.policy=compact: if retention deletes the progress "
-                  "record there, the job stops at its next start",
-                  s->progress_topic);
+        warn_job(CODE("topic-setting-unsafe"), s->job->name,
+                 "topic %s should have cleanup.policy=compact: if retention deletes the progress "
+                 "record there, the job stops at its next start",
+                 s->progress_topic);
 }
 
 int sender_ensure_progress_topic(struct sender *s, struct err *e)
@@ -150,11 +150,11 @@ void sender_check_versions(struct sender *s)
             newest = version;
     }
     if (newest > s->job->version)
-        trace_job(TRACE_WARN, s->job->name,
-                  "version %d is restored, but version %lld has published too (see topic %s%lld). "
-                  "If that was after the backup, its records are published again: stop the server "
-                  "and restore a later backup, or expect duplicates",
-                  s->job->version, (long long)newest, prefix, (long long)newest);
+        warn_job(CODE("outputs-may-repeat"), s->job->name,
+                 "version %d is restored, but version %lld has published too (see topic %s%lld). "
+                 "If that was after the backup, its records are published again: stop the server "
+                 "and restore a later backup, or expect duplicates",
+                 s->job->version, (long long)newest, prefix, (long long)newest);
     heap_free(prefix);
     rdk->rd_kafka_metadata_destroy(all);
 }
@@ -205,8 +205,9 @@ static int create_output(struct sender *s, const struct sender_output *o,
                        name, name);
     int rc = create(s, &w, e);
     if (rc == 0 && deleted)
-        trace_job(TRACE_WARN, s->job->name, "output topic %s was deleted, and is recreated with %s",
-                  name, declared ? "the settings in leat.lua" : "the cluster's default settings");
+        warn_job(CODE("topic-recreated"), s->job->name,
+                 "output topic %s was deleted, and is recreated with %s", name,
+                 declared ? "the settings in leat.lua" : "the cluster's default settings");
     return rc == 0 ? await_topic(s, name, out, e) : rc;
 }
 
@@ -295,16 +296,16 @@ static void check_age(struct sender *s, struct target *t, int64_t age_ms)
         return;
     t->cleanup_at = INT64_MAX;
     if (rc == 0)
-        trace_job(TRACE_WARN, s->job->name,
-                  "publishes event times to %s that are older than its retention.ms of %lld. "
-                  "Apache Kafka measures retention from a record's timestamp, and may delete them "
-                  "at once: raise that setting",
-                  t->name, (long long)c.retention_ms);
+        warn_job(CODE("topic-setting-unsafe"), s->job->name,
+                 "publishes event times to %s that are older than its retention.ms of %lld. Apache "
+                 "Kafka measures retention from a record's timestamp, and may delete them at once: "
+                 "raise that setting",
+                 t->name, (long long)c.retention_ms);
     else
-        trace_job(TRACE_WARN, s->job->name,
-                  "publishes event times to %s that are over a week old. Apache Kafka may delete "
-                  "them at once unless retention.ms is longer; to check that, leat %s",
-                  t->name, why.text);
+        warn_job(CODE("topic-setting-unsafe"), s->job->name,
+                 "publishes event times to %s that are over a week old. Apache Kafka may delete "
+                 "them at once unless retention.ms is longer; to check that, leat %s",
+                 t->name, why.text);
 }
 
 void sender_warn_of_old_times(struct sender *s)

@@ -2,6 +2,7 @@
 #include "runtime/connect/kafka/sender_thread.h"
 
 #include "runtime/base/clock.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
@@ -210,9 +211,9 @@ static int take_ownership(struct sender *s, struct err *e)
     if (rc != 0)
         return rc;
     if (s->fenced)
-        trace_job(TRACE_WARN, s->job->name,
-                  "the transaction took longer than the cluster allows, and is sent again; if this "
-                  "persists, raise the client property transaction.timeout.ms");
+        warn_job(CODE("transaction-aborted"), s->job->name,
+                 "the transaction took longer than the cluster allows, and is sent again; if this "
+                 "persists, raise the client property transaction.timeout.ms");
     s->me.owns = true;
     s->me.accepts = s->fenced = false;
     return failpoint("ext_after_claim");

@@ -17,9 +17,8 @@
 // An input topic. Topic and partition structs never move in memory until the source is freed.
 struct kafka_source_topic {
     char *name;
-    bool wanted;           // the job uses this topic, so its metadata is polled
-    bool has_asked_policy; // only the poller uses it
-    struct err status;     // the error of the last metadata request; code 0: `info` is valid
+    bool wanted;       // the job uses this topic, so its metadata is polled
+    struct err status; // the error of the last metadata request; code 0: `info` is valid
     struct source_topic info;
     struct kafka_source_part **parts;
     size_t n_parts, cap_parts;

@@ -4,7 +4,7 @@
 // The job never resumes from these offsets, and continues if the commit fails.
 #include "runtime/connect/kafka/source_internal.h"
 
-#include "runtime/base/trace.h"
+#include "runtime/base/diagnostic.h"
 
 enum { EVERY_MS = 5000, LAST_WAIT_MS = 300 };
 
@@ -20,10 +20,11 @@ static void warn_once(struct lag_committer *t, struct kafka_source *in, rd_kafka
     bool forbidden = code == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED;
 
     if (!t->warned && (forbidden || code == RD_KAFKA_RESP_ERR_UNKNOWN_MEMBER_ID)) {
-        trace_job(TRACE_WARN, in->job, "the cluster's tools cannot show the job's lag: %s %s",
-                  forbidden ? "it needs Read on group"
-                            : "give another --prefix, because something else uses group",
-                  in->group);
+        warn_job(CODE("permission-missing"), in->job,
+                 "the cluster's tools cannot show the job's lag: %s %s",
+                 forbidden ? "it needs Read on group"
+                           : "give another --prefix, because something else uses group",
+                 in->group);
         t->warned = true;
     }
 }

@@ -30,7 +30,6 @@ enum {
     STALE_MS = 1500,
     ALL_MS = 2000,
     AUDIT_MS = 4000,
-    POLICY_MS = 5000,
     REPORT_MS = 2000
 };
 
@@ -133,21 +132,6 @@ static int refresh_uncommitted(struct poller *s, const char *topic, struct err *
     return rc;
 }
 
-// Asks only once, and briefly: the job needs neither the response nor the permission.
-static void note_compaction(struct poller *s, struct kafka_source_topic *t)
-{
-    struct topic_cleanup c = {0};
-    struct err ignored;
-
-    t->has_asked_policy = true;
-    if (external_cleanup(s->rdk, s->consumer.rk, t->name, POLICY_MS, &c, &ignored) == 0 &&
-        c.compacts)
-        trace_job(TRACE_INFO, s->in->job,
-                  "input topic %s is compacted, and the job may not notice if unread records are "
-                  "removed. Keep its min.compaction.lag.ms above the job's longest downtime or lag",
-                  t->name);
-}
-
 static int describe_topics(struct poller *s, struct err *e)
 {
     struct kafka_source *in = s->in;
@@ -166,8 +150,6 @@ static int describe_topics(struct poller *s, struct err *e)
                                consumer_handle_timeout_ms(&s->consumer), &info, e);
         if (rc == 0)
             rc = refresh_uncommitted(s, t->name, e);
-        if (rc == 0 && !t->has_asked_policy)
-            note_compaction(s, t);
         rc = rc == LEAT_ENOTFOUND ? 0 : rc;
         pthread_mutex_lock(&in->lock);
         if (rc == 0 && s->era == in->era)

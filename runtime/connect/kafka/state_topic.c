@@ -2,11 +2,11 @@
 #include "runtime/connect/kafka/state_topic.h"
 
 #include "runtime/base/clock.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
-#include "runtime/base/trace.h"
 #include "runtime/connect/kafka/earlier_run.h"
 #include "runtime/connect/kafka/job_resource_names.h"
 #include "runtime/connect/kafka/producer.h"
@@ -399,10 +399,10 @@ static int check_settings(struct state_topic *t, struct err *e)
     const char *fix = state_topic_unsuitable(&settings);
 
     if (rc == LEAT_EBUSY && !t->warned)
-        trace_job(TRACE_WARN, t->job,
-                  "needs DescribeConfigs on topic %s, to check that the topic is not compacted and "
-                  "has unlimited retention",
-                  t->topic);
+        warn_job(CODE("permission-missing"), t->job,
+                 "needs DescribeConfigs on topic %s, to check that the topic is not compacted and "
+                 "has unlimited retention",
+                 t->topic);
     t->warned = t->warned || rc == LEAT_EBUSY;
     if (rc != 0 && rc != LEAT_EBUSY)
         return rc == LEAT_ENOTFOUND ? LEAT_EIO : rc;

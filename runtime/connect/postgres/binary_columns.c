@@ -19,7 +19,6 @@
 #include <strings.h>
 
 #include "runtime/base/failpoint.h"
-#include "runtime/base/trace.h"
 #include "runtime/connect/postgres/outbox_messages.h"
 #include "runtime/connect/postgres/type_conversion.h"
 #include "runtime/plan/editions/editions.h"
@@ -108,23 +107,16 @@ static int next_bytes_from(const struct pg_receiver *f, bool has_blobs, int byte
     return bytes_from == 0 && (f->host.is_new || !has_blobs) ? f->plan->version : bytes_from;
 }
 
-// Shows the warning in the job's status, and logs it if it is new.
 static void warn(struct pg_session *v, const struct pg_session_table *t, struct bytes names)
 {
-    struct pg_receiver *f = v->receiver;
-    char *shown = f->sources[t - v->tables].base64_warning, text[ERR_TEXT_MAX] = "";
+    char text[ERR_TEXT_MAX] = "";
 
     if (t->table.stream.as_base64 && names.n > 0)
         snprintf(text, sizeof text,
                  "blob columns get the bytea columns of %s as base64, as they did under an earlier "
                  "leat; to get the bytes, raise the job's version, without `carry`",
                  t->table.plan->topic);
-    pthread_mutex_lock(&f->lock);
-    bool is_new = strcmp(shown, text) != 0;
-    memcpy(shown, text, sizeof text);
-    pthread_mutex_unlock(&f->lock);
-    if (is_new && text[0] != 0)
-        trace_job(TRACE_WARN, f->plan->job, "PostgreSQL: %s", text);
+    pg_receiver_set_condition(v->receiver, (int)(t - v->tables), PG_BASE64, text);
 }
 
 static int open_binary(struct pg_session *v, struct err *e)

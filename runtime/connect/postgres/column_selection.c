@@ -16,6 +16,7 @@
 // them. It is empty if the spool may hold any column.
 #include "runtime/connect/postgres/pg_session.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/suggest.h"
 #include "runtime/base/trace.h"
@@ -212,7 +213,7 @@ static int finish_erasure(struct pg_session *v, struct err *e)
     while (rc == 0 && (rc = db_empty_wal(spool_db(v->spool), e)) == LEAT_EBUSY)
         rc = pg_receiver_pause(v->receiver, CHECKPOINT_RETRY_MS);
     if (rc == 0)
-        trace_job(TRACE_WARN, v->receiver->plan->job,
+        trace_job(TRACE_INFO, v->receiver->plan->job,
                   "PostgreSQL: columns that the job no longer reads were erased from " SPOOL_FILE);
     return rc;
 }
@@ -248,12 +249,12 @@ void selection_report(struct pg_session *v, const struct pg_session_table *t)
     const char *job = v->receiver->plan->job;
 
     if (t->oversends != NULL)
-        trace_job(TRACE_WARN, job,
-                  "PostgreSQL sends columns of %s that the job does not read, and they are "
-                  "discarded on arrival. Publication %s needs a column list to prevent that, which "
-                  "takes PostgreSQL 15 and a replica identity other than FULL",
-                  t->oversends, v->plan->slot);
+        warn_job(CODE("publication-too-wide"), job,
+                 "PostgreSQL sends columns of %s that the job does not read, and they are "
+                 "discarded on arrival. Publication %s needs a column list to prevent that, which "
+                 "takes PostgreSQL 15 and a replica identity other than FULL",
+                 t->oversends, v->plan->slot);
     if (t->table.selected != NULL && !is_selected(t))
-        trace_job(TRACE_WARN, job, "PostgreSQL: publication %s has only these columns of %s: %s",
+        trace_job(TRACE_INFO, job, "PostgreSQL: publication %s has only these columns of %s: %s",
                   v->plan->slot, t->table.name, column_set_sql(t->table.selected, &v->scratch));
 }

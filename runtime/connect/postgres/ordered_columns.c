@@ -8,7 +8,6 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "runtime/base/trace.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/effects/copied_columns.h"
 #include "runtime/plan/effects/plan_compared_columns.h"
@@ -89,41 +88,13 @@ static bool arrives_as_text(const struct pg_table *t, const struct pg_column *c)
     return declared == NULL || !type_is_known(declared);
 }
 
-// Stores the warning in `shown`, for the job's status. Returns whether it is new.
-static bool publish(struct pg_receiver *f, char *shown, const char *text)
-{
-    pthread_mutex_lock(&f->lock);
-    bool is_new = strncmp(shown, text, ERR_TEXT_MAX - 1) != 0;
-    snprintf(shown, ERR_TEXT_MAX, "%s", text);
-    pthread_mutex_unlock(&f->lock);
-    return is_new;
-}
-
-// Logs the columns that would be misordered where the plan cannot follow them.
-static void note_unfollowed(const struct plan *p, const struct pg_table *t)
-{
-    struct buf names = BUF_EMPTY;
-
-    for (const struct pg_column *c = t->columns; c < t->columns + t->n_columns; c++)
-        if (pg_type_text_order(pg_type_element(c->type)) >= PG_ORDER_TIMESTAMPTZ)
-            buf_printf(&names, "%s%s", names.n > 0 ? ", " : "", c->name);
-    if (names.n > 0)
-        trace_job(TRACE_INFO, p->job,
-                  "PostgreSQL: inside JSON, in an array or after a topic, these columns of %s are "
-                  "strings that do not sort by value, so convert them before ordering: %s",
-                  t->name, buf_cstr(&names));
-    buf_deinit(&names);
-}
-
 void ordered_columns_check(struct pg_session *v, struct pg_session_table *s)
 {
     struct pg_receiver *f = v->receiver;
     struct pg_table *t = &s->table;
     struct arena *a = &v->scratch;
     const struct compared_columns *of = plan_compared_columns(f->plan, false, a);
-    const char **warnings = arena_alloc(a, ((size_t)t->n_columns + 1) * sizeof *warnings);
     const char *all = "";
-    int n = 0;
 
     for (const struct plan_node *x = f->plan->nodes; &x->source != t->plan; x++)
         of++;
@@ -134,26 +105,16 @@ void ordered_columns_check(struct pg_session *v, struct pg_session_table *s)
 
         if (!arrives_as_text(t, c))
             continue;
-        warnings[n] = warning_of(f->plan, t, c, of, a);
-        if (warnings[n] != NULL) {
-            all = arena_printf(a, "%s%s%s", all, n > 0 ? "; " : "", warnings[n]);
-            n++;
+        const char *warning = warning_of(f->plan, t, c, of, a);
+        if (warning != NULL) {
+            all = arena_printf(a, "%s%s%s", all, all[0] != 0 ? "; " : "", warning);
         } else if (order >= PG_ORDER_DATE && order <= PG_ORDER_TIMESTAMPTZ &&
                    (lists(of->compared, t, c) || lists(of->with_text, t, c) ||
                     lists(of->with_time_bound, t, c))) {
             name_list_add(&t->ordered_dates, name, &v->arena);
-        } else if (order == PG_ORDER_OTHER && lists(of->stored_as_text, t, c)) {
-            // Most such columns are never ordered, so this stays out of the job's status.
-            trace_job(TRACE_INFO, f->plan->job,
-                      "PostgreSQL: '%s' of %s is stored as text, so SQL does not sort it in the "
-                      "order of its type",
-                      c->name, t->name);
         }
     }
-    note_unfollowed(f->plan, t);
-    if (publish(f, f->sources[s - v->tables].order_warning, all))
-        for (int i = 0; i < n; i++)
-            trace_job(TRACE_WARN, f->plan->job, "PostgreSQL: %s", warnings[i]);
+    pg_receiver_set_condition(f, (int)(s - v->tables), PG_MISORDERED, all);
 }
 
 // The text of the infinities sorts by value.
@@ -184,7 +145,6 @@ void ordered_columns_take(struct pg_session *v, const struct pg_table *t, const 
             "the job orders '%s' of %s as text, which is wrong for its year before 1 or after "
             "9999: correct the value, or " BY_NUMBER,
             t->columns[i].name, t->name);
-        if (publish(v->receiver, v->receiver->sources[s - v->tables].year_warning, text))
-            trace_job(TRACE_WARN, v->receiver->plan->job, "PostgreSQL: %s", text);
+        pg_receiver_set_condition(v->receiver, (int)(s - v->tables), PG_UNSORTED_YEAR, text);
     }
 }

@@ -8,7 +8,7 @@
 // transaction that has attached each.
 #include "runtime/connect/postgres/pg_session.h"
 
-#include "runtime/base/trace.h"
+#include "runtime/base/diagnostic.h"
 
 enum { FAILED_CHECKS_REPORTED = 3 }; // fewer are usual while the application runs DDL
 
@@ -59,19 +59,19 @@ static int warn_of_attached(void *arg, const struct bytes *cells, int n, struct 
 
     if (n != 1)
         return err_set(e, LEAT_EPROTO, "a row of the catalog has %d columns", n);
-    trace_job(TRACE_WARN, v->receiver->plan->job,
-              "PostgreSQL: %.*s had rows when it was attached to the outbox, and the job may not "
-              "read them. If they are new events, insert them again through the outbox",
-              BYTES_FMT(cells[0]));
+    warn_job(CODE("input-rows-missed"), v->receiver->plan->job,
+             "PostgreSQL: %.*s had rows when it was attached to the outbox, and the job may not "
+             "read them. If they are new events, insert them again through the outbox",
+             BYTES_FMT(cells[0]));
     return 0;
 }
 
 static void warn_of_unchecked(const struct pg_session *v, const char *what, const struct err *why)
 {
-    trace_job(TRACE_WARN, v->receiver->plan->job,
-              "PostgreSQL: cannot check %s for rows from before a partition was attached (%s). The "
-              "job may not read such rows: insert them again through the outbox",
-              what, why->text);
+    warn_job(CODE("input-rows-missed"), v->receiver->plan->job,
+             "PostgreSQL: cannot check %s for rows from before a partition was attached (%s). The "
+             "job may not read such rows: insert them again through the outbox",
+             what, why->text);
 }
 
 int outbox_partitions_check(struct pg_session *v, struct pg_session_table *t, struct err *e)
@@ -113,16 +113,10 @@ int outbox_partitions_begin(struct pg_session *v, struct pg_session_table *t, st
     const char *sql = arena_printf(&v->scratch, FLAG_SQL, t->table.oid, read);
     int rc = v->plan->polls ? 0 : pg_conn_row(v->conn, sql, &v->scratch, &key, 1, e);
     if (rc == 1)
-        trace_job(TRACE_WARN, v->receiver->plan->job,
-                  "PostgreSQL: %s is partitioned by %s, and an update that moves a row to another "
-                  "partition repeats its event. Leave such rows out with :where, or set by = "
-                  "\"polling\"",
-                  t->table.name, key);
-    else if (!v->plan->polls)
-        trace_job(
-            TRACE_INFO, v->receiver->plan->job,
-            "PostgreSQL: %s is partitioned. Do not update its partition key: a row that moves "
-            "to another partition is read as a new event",
-            t->table.name);
+        warn_job(
+            CODE("outbox-rows-move"), v->receiver->plan->job,
+            "PostgreSQL: %s is partitioned by %s, and an update that moves a row to another "
+            "partition repeats its event. Leave such rows out with :where, or set by = \"polling\"",
+            t->table.name, key);
     return rc >= 0 || rc == LEAT_ESQL ? outbox_partitions_check(v, t, e) : rc;
 }

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
@@ -256,7 +257,7 @@ static int may_start_over(struct pg_session *v, enum pg_verdict verdict, const c
                            "and receivers yourself",
                            why);
     if (v->resumed || (v->n_keyed == v->n_tables && !ambiguous)) {
-        trace_job(TRACE_WARN, v->receiver->plan->job, "PostgreSQL is read again: %s", why);
+        trace_job(TRACE_INFO, v->receiver->plan->job, "PostgreSQL is read again: %s", why);
         return 0;
     }
     for (int i = 0; i < v->n_tables && !is_same_history(verdict); i++)
@@ -355,10 +356,10 @@ static int settle_table(struct pg_session *v, struct pg_session_table *t, enum p
     if (rc == 0)
         rc = binary_columns_begin(v, t, e);
     if (rc == 0 && t->child != NULL && t->table.plan->postgres.children == CHILDREN_WARN)
-        trace_job(TRACE_WARN, v->receiver->plan->job,
-                  "PostgreSQL: tables that inherit from %s, such as %s, are not read; set "
-                  "children = \"include\" to read them, or children = \"ignore\"",
-                  t->table.name, t->child);
+        warn_job(CODE("child-tables-unread"), v->receiver->plan->job,
+                 "PostgreSQL: tables that inherit from %s, such as %s, are not read; set children "
+                 "= \"include\" to read them, or children = \"ignore\"",
+                 t->table.name, t->child);
     if (rc == 0)
         rc = check_handles(v, t, is_same_history(verdict), e);
     if (rc != 0 || t->notes[TABLE_READ].n == 0)
@@ -373,7 +374,7 @@ static int settle_table(struct pg_session *v, struct pg_session_table *t, enum p
     why = arena_printf(&v->scratch, "%s %s", t->table.name, why);
     if (!v->resumed && !t->table.kind->keyed)
         return pg_session_stop(v, t, why, e);
-    trace_job(TRACE_WARN, v->receiver->plan->job, "PostgreSQL: %s; it is read again", why);
+    trace_job(TRACE_INFO, v->receiver->plan->job, "PostgreSQL: %s; it is read again", why);
     return mark_unread(v, t, e);
 }
 
@@ -397,15 +398,12 @@ static int note_repeats(struct pg_session *v, const struct pg_facts *f, struct e
     int rc = spool_note(v->spool, PG_NOTE_RESTORED, &v->scratch, &restored, e);
     bool behind = restored[0] != 0 || access(restored_mark(v), F_OK) == 0 ||
                   (f->slot.exists && v->lsn != 0 && f->slot.confirmed > v->lsn);
-    bool may_reuse_ids = v->n_keyed < v->n_tables || feature_level() < LEVEL_OF(OUTBOX_IDS);
 
     for (int i = 0; i < v->n_tables && behind && !fail_switch("pg_trust_restored"); i++)
         if (v->tables[i].table.kind->keyed) {
             pg_session_set_note(&v->tables[i].notes[TABLE_REPEATS], "yes");
             identify_from_end(v, &v->tables[i]);
         }
-    if (behind && may_reuse_ids)
-        reused_ids_warn_of_offsets(v);
     return rc;
 }
 
@@ -485,31 +483,10 @@ static int warn_of_rollback(struct pg_session *v, struct pg_session_table *t, st
         rc = rc < 0 ? rc : !rc;
     }
     if (rc == 1)
-        trace_job(TRACE_WARN, v->receiver->plan->job,
-                  "PostgreSQL: %s %s. If the data directory was rolled back, the job's tables and "
-                  "state lack the rows that it had read since",
-                  t->table.name, sign);
-    return rc < 0 ? rc : 0;
-}
-
-// A snapshot reflects transactions that the stream has yet to send, so no landmark covers them. If
-// the server has restarted in between, nothing tells whether it still has them.
-static int warn_of_unreached_snapshot(struct pg_session *v, const struct pg_facts *f, struct err *e)
-{
-    if (v->plan->polls || f->newest <= v->lsn)
-        return 0;
-    const char *sql = arena_printf(
-        &v->scratch, "select where extract(epoch from pg_postmaster_start_time()) * 1000 > %lld",
-        (long long)v->time_ms);
-    int rc = pg_conn_row(v->conn, sql, &v->scratch, NULL, 0, e);
-
-    if (rc == 1)
-        trace_job(TRACE_WARN, v->receiver->plan->job,
-                  "PostgreSQL has restarted before the job's stream reached its last snapshot, so "
-                  "a restore cannot be detected. If the server was restored from a copy of its "
-                  "files, stop leat and have the tables read again: select "
-                  "pg_drop_replication_slot('%s')",
-                  v->plan->slot);
+        warn_job(CODE("input-rows-missed"), v->receiver->plan->job,
+                 "PostgreSQL: %s %s. If the data directory was rolled back, the job's tables and "
+                 "state lack the rows that it had read since",
+                 t->table.name, sign);
     return rc < 0 ? rc : 0;
 }
 
@@ -553,21 +530,6 @@ static int note_lost_rows(struct pg_session *v, struct pg_session_table *t,
     t->table.stream.has_lost_rows = true;
     pg_session_set_note(&t->notes[TABLE_LOST_ROWS], "yes");
     return 0;
-}
-
-// Logs what leat cannot detect about an outbox.
-static void note_limits(const struct pg_session *v, const struct pg_table *t, bool is_first_start)
-{
-    const struct plan *p = v->receiver->plan;
-
-    if (is_first_start && pg_outbox_is_cleaned(t) && outbox_deletes(&t->plan->outbox) &&
-        !t->stream.has_lost_rows && plan_has_state(p))
-        trace_job(TRACE_INFO, p->job,
-                  "PostgreSQL: nothing shows that rows of %s were deleted before this first start. "
-                  "If they were, and the statistics were reset since, the job's tables and state "
-                  "may lack them without being marked as incomplete",
-                  t->name);
-    reused_ids_note_limit(t);
 }
 
 // Makes this data directory the original, so that warn_of_rollback can tell a copy of it.
@@ -620,7 +582,7 @@ static int create_slot(struct pg_session *v, bool exists, struct err *e)
         return err_wrap(e, rc, "creating slot %s", slot);
     v->lsn = continuity_lsn(c[1]);
     v->landmark = (struct pg_landmark){.kind = LANDMARK_SLOT, .lsn = v->lsn};
-    trace_job(TRACE_WARN, v->receiver->plan->job,
+    trace_job(TRACE_INFO, v->receiver->plan->job,
               "PostgreSQL now keeps WAL for slot %s, even while the job is not running. When you "
               "remove the job: select pg_drop_replication_slot('%s')",
               slot, slot);
@@ -673,9 +635,7 @@ int pg_handshake(struct pg_session *v, struct err *e)
     if (rc != 0)
         return rc;
     enum pg_verdict verdict = continuity_check(&f);
-    if (verdict == PG_CONTINUE)
-        rc = warn_of_unreached_snapshot(v, &f, e);
-    else if (verdict != PG_BEGIN)
+    if (verdict != PG_CONTINUE && verdict != PG_BEGIN)
         rc = may_start_over(v, verdict, verdict_message(verdict, &f, &v->scratch), e);
     for (int i = 0; i < v->n_tables && rc == 0; i++)
         rc = settle_table(v, &v->tables[i], verdict, e);
@@ -690,9 +650,6 @@ int pg_handshake(struct pg_session *v, struct err *e)
         if (rc == 0)
             rc = outbox_partitions_begin(v, &v->tables[i], e);
     }
-    for (int i = 0; i < v->n_tables && rc == 0 && !v->receiver->has_noted_limits; i++)
-        note_limits(v, &v->tables[i].table, verdict == PG_BEGIN);
-    v->receiver->has_noted_limits = v->receiver->has_noted_limits || rc == 0;
     if (rc == 0 && v->plan->polls)
         mark_original(v);
     if (rc == 0 && verdict != PG_CONTINUE)

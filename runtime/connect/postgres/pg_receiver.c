@@ -7,11 +7,11 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
 #include "runtime/base/thread_start.h"
-#include "runtime/base/trace.h"
 #include "runtime/connect/postgres/column_set.h"
 #include "runtime/connect/postgres/pg_session.h"
 #include "runtime/plan/changelogs/plan_tombstones.h"
@@ -36,9 +36,8 @@ static void replicate_restored_mark(struct pg_receiver *f)
     if (access(mark, F_OK) == 0 &&
         (spool_open(&spool, f->path, true, &e) != 0 ||
          spool_put_note(spool, PG_NOTE_RESTORED, "yes", &e) != 0 || spool_commit(spool, &e) != 0))
-        trace_job(TRACE_WARN, f->plan->job,
-                  "other processes cannot tell that the job was restored from a backup: %s",
-                  e.text);
+        warn_job(CODE("operation-failed"), f->plan->job,
+                 "other processes cannot tell that the job was restored from a backup: %s", e.text);
     spool_close(spool);
     heap_free(mark);
 }
@@ -189,7 +188,7 @@ static void *receiver_run(void *arg)
         }
         if (rc != LEAT_ESTOPPED &&
             (f->state == PG_RECEIVER_STREAMING || strcmp(logged.text, e.text) != 0))
-            trace_job(TRACE_WARN, f->plan->job, "PostgreSQL: %s", e.text);
+            warn_job(CODE("postgres-failing"), f->plan->job, "PostgreSQL: %s", e.text);
         logged = e;
         f->tag = e.tag;
         pg_receiver_report(f, rc == LEAT_ESTOPPED ? PG_RECEIVER_STOPPED : PG_RECEIVER_FAILING,
@@ -272,5 +271,17 @@ void pg_receiver_resume(struct pg_receiver *f, int source, int64_t request)
         f->resumed = !streams;
     }
     f->resume_ended = s->is_spent && !streams;
+    pthread_mutex_unlock(&f->lock);
+}
+
+void pg_receiver_set_condition(struct pg_receiver *f, int i, enum pg_condition which,
+                               const char *text)
+{
+    const struct diagnostic_kind *kind = which == PG_BASE64    ? CODE("base64-in-blob")
+                                         : which == PG_MISSING ? CODE("field-missing")
+                                                               : CODE("ordered-as-text");
+
+    pthread_mutex_lock(&f->lock);
+    condition_set(&f->sources[i].conditions[which], text[0] != 0 ? kind : NULL, 0, "%s", text);
     pthread_mutex_unlock(&f->lock);
 }

@@ -26,21 +26,27 @@ enum pg_receiver_state {
     PG_RECEIVER_STOPPED
 };
 
+// What can be wrong with the columns of a source.
+enum pg_condition {
+    PG_BASE64,        // bytea columns reach blob columns as base64
+    PG_MISSING,       // the job uses columns that it does not get
+    PG_MISORDERED,    // it misorders columns because of their type
+    PG_UNSORTED_YEAR, // it misorders one because of a year
+    PG_CONDITIONS
+};
+
 struct pg_receiver_source {
     const struct plan_source *plan;
     bool needs_tombstones; // a rebuild does, so none is purged
     int64_t purge_end;     // the offset up to which a purge waits for trimming
     // These fields are guarded by the receiver's lock.
-    struct spool_stream stream;        // queue offsets at the last commit; zero before the first
-    int64_t committed;                 // the job's committed offset; 0: not reported yet
-    int64_t confirmed;                 // the part of `committed` that no takeover can discard
-    int64_t request;                   // the id of the last `leat inputs resume`, or 0
-    bool is_spent;                     // that request can waive nothing more
-    char warning[ERR_TEXT_MAX];        // the columns that the job uses and does not get, or ""
-    char lost_columns[ERR_TEXT_MAX];   // the used columns that the table has had, and has no longer
-    char base64_warning[ERR_TEXT_MAX]; // set if bytea columns reach blob columns as base64
-    char order_warning[ERR_TEXT_MAX];  // the columns that the job misorders because of their type
-    char year_warning[ERR_TEXT_MAX];   // the last one that it misorders because of a year
+    struct spool_stream stream; // queue offsets at the last commit; zero before the first
+    int64_t committed;          // the job's committed offset; 0: not reported yet
+    int64_t confirmed;          // the part of `committed` that no takeover can discard
+    int64_t request;            // the id of the last `leat inputs resume`, or 0
+    bool is_spent;              // that request can waive nothing more
+    struct condition conditions[PG_CONDITIONS];
+    char lost_columns[ERR_TEXT_MAX]; // the used columns that the table has had, and has no longer
 };
 
 struct pg_receiver {
@@ -70,7 +76,6 @@ struct pg_receiver {
 
     bool is_copy;              // the job's files were a copy when it started
     bool has_checked_rollback; // set by the first handshake; private to the receiver's thread
-    bool has_noted_limits;     // the outboxes' limits are logged; private to the receiver's thread
 };
 
 // Tests whether the job applies the source's transactions whole (job_whole_transactions.h).
@@ -102,5 +107,8 @@ bool pg_receiver_repeats_requests(struct pg_receiver *f, const char *spent);
 void pg_receiver_end_resume(struct pg_receiver *f, struct buf *spent);
 // Sleeps for `ms`. Returns LEAT_ECANCELED if the job stops meanwhile.
 int pg_receiver_pause(struct pg_receiver *f, int ms) LEAT_CHECKED;
+// Sets a condition of the i-th source, or clears it if `text` is empty.
+void pg_receiver_set_condition(struct pg_receiver *f, int i, enum pg_condition which,
+                               const char *text);
 
 #endif

@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/minmax.h"
-#include "runtime/base/trace.h"
 #include "runtime/base/plural.h"
 #include "runtime/connect/backed_up_offsets.h"
 #include "runtime/connect/postgres/outbox.h"
@@ -348,7 +348,7 @@ int pg_session_clean_all(struct pg_session *v, struct pg_session_table *t, struc
 static void set_clean_error(struct pg_receiver *f, const char *text)
 {
     if (text[0] != 0 && f->clean_error[0] == 0)
-        trace_job(TRACE_WARN, f->plan->job, "PostgreSQL: %s", text);
+        warn_job(CODE("postgres-failing"), f->plan->job, "PostgreSQL: %s", text);
     pthread_mutex_lock(&f->lock);
     snprintf(f->clean_error, sizeof f->clean_error, "%s", text);
     pthread_mutex_unlock(&f->lock);
@@ -385,20 +385,16 @@ static int purge(struct pg_session *v, struct pg_session_table *t, bool *changed
     // Negative control: a kept version misses deletions.
     if (!fail_switch("purge_ignores_versions") &&
         host->oldest_reader(v->receiver->path, l->id, &to, e) != 0) {
-        trace_job(TRACE_WARN, v->receiver->plan->job, "the spool keeps its deletions: %s", e->text);
+        warn_job(CODE("operation-failed"), v->receiver->plan->job,
+                 "the spool keeps its deletions: %s", e->text);
         return 0;
     }
-    bool is_first = l->purged == 0;
     // A wrong clock needs no hold here: only a stale copy of a job database misses them, and stops.
     int rc = spool_purge(l, to, now - TOMBSTONE_KEEP_MS, e);
     if (rc < 0 || l->swept == from)
         return rc;
     if (rc == 1)
         t->purged_at_ms = 0;
-    if (is_first && l->purged > 0)
-        trace_job(TRACE_WARN, v->receiver->plan->job,
-                  "the spool now purges old deletions. If you go back to leat 0.2.0, never put an "
-                  "older job database beside it: that release would keep the deleted rows");
     pg_session_set_note(
         &t->notes[TABLE_PURGED],
         arena_printf(&v->scratch, "%lld %lld", (long long)l->swept, (long long)l->purged));

@@ -15,8 +15,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/minmax.h"
-#include "runtime/base/trace.h"
 
 enum { SKEW_MS = 60000 }; // how far the server's clock may be ahead of this machine's
 
@@ -84,9 +84,9 @@ int pg_time_repair(struct pg_session *v, struct err *e)
     if (rc == 0)
         rc = pg_session_commit(v, e);
     if (rc == 0)
-        trace_job(TRACE_WARN, v->receiver->plan->job,
-                  "PostgreSQL: the timestamps of records were %lld s in the future, and are set "
-                  "back. Captured rows that had such a timestamp are sent to the job again",
-                  (long long)(ahead_ms / 1000));
+        warn_job(CODE("time-ahead"), v->receiver->plan->job,
+                 "PostgreSQL: the timestamps of records were %lld s in the future, and are set "
+                 "back. Captured rows that had such a timestamp are sent to the job again",
+                 (long long)(ahead_ms / 1000));
     return rc;
 }

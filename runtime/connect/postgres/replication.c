@@ -33,6 +33,7 @@
 
 #include <stdlib.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/trace.h"
@@ -125,7 +126,7 @@ static int give_up(struct pg_session *v, struct pg_session_table *t, int why, st
     int rc = pg_session_abort(v, t, stops ? TABLE_STUCK : TABLE_READ, stops ? "yes" : "", e);
 
     if (rc == 0 && !stops)
-        trace_job(TRACE_WARN, v->receiver->plan->job, "PostgreSQL: %s; it is read again", e->text);
+        trace_job(TRACE_INFO, v->receiver->plan->job, "PostgreSQL: %s; it is read again", e->text);
     return rc != 0 ? rc : stops ? pg_session_stop(v, t, e->text, e) : why;
 }
 
@@ -181,11 +182,11 @@ static int on_missed(struct stream *s, int i, const struct pg_relation *r, enum 
     v->tables[i].table.stream = then.stream;
     arena_reset(then.arena);
     if (rc == LEAT_EAGAIN && s->warned_of != then.oid)
-        trace_job(TRACE_WARN, v->receiver->plan->job,
-                  "PostgreSQL: %s was truncated or got another key while the job was not reading. "
-                  "Rows that were published after the backup and are gone now get no deletion: "
-                  "remove them from the job's receivers",
-                  then.name);
+        warn_job(CODE("outputs-stale"), v->receiver->plan->job,
+                 "PostgreSQL: %s was truncated or got another key while the job was not reading. "
+                 "Rows that were published after the backup and are gone now get no deletion: "
+                 "remove them from the job's receivers",
+                 then.name);
     if (rc == LEAT_EAGAIN)
         s->warned_of = then.oid;
     return rc == LEAT_EAGAIN ? 0 : rc;
@@ -384,9 +385,9 @@ static int check_standby_names(struct stream *s, struct err *e)
 
     if (named && !s->passive)
         trace_job(TRACE_INFO, v->receiver->plan->job,
-                  "PostgreSQL: synchronous_standby_names = '%s' matches this job's connection, "
-                  "\"%s\". The job does not act as a standby, and advances its slot periodically",
-                  names, s->application);
+                  "PostgreSQL: the job advances its slot only periodically, so that it does not "
+                  "count as a standby of synchronous_standby_names = '%s'",
+                  names);
     if (named && s->has_flushed)
         s->wakes = 2; // twice: the first wake-up may arrive before our status update
     s->passive = named;

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "runtime/base/trace.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/connect/postgres/outbox.h"
 #include "runtime/connect/postgres/outbox_messages.h"
 #include "runtime/plan/plan_postgres_validation.h"
@@ -50,17 +50,17 @@ static int check_column(struct pg_session *v, const struct pg_table *t, const ch
     }
     t->ids->sequence = (uint32_t)strtoul(c[2], NULL, 10);
     if (is_kept && *c[1] != 't') {
-        trace_job(
-            TRACE_WARN, t->ids->job,
+        warn_job(
+            CODE("delivery-id-unsafe"), t->ids->job,
             "PostgreSQL: column %s of %s identifies deliveries, but has no unique index. " DISCARDS
             ": create unique index on %s (%s), or set columns = { id = false }",
             id, t->name, t->name, id);
     } else if (!is_kept && t->ids->sequence == 0) {
-        trace_job(TRACE_WARN, t->ids->job,
-                  "PostgreSQL: column %s of %s identifies deliveries, but the id of a deleted row "
-                  "can be used again. " DISCARDS ": name a uuid or serial column with columns = "
-                  "{ id = \"NAME\" }, or set after = \"mark\"",
-                  id, t->name);
+        warn_job(CODE("delivery-id-unsafe"), t->ids->job,
+                 "PostgreSQL: column %s of %s identifies deliveries, but the id of a deleted row "
+                 "can be used again. " DISCARDS ": name a uuid or serial column with columns = { "
+                                                "id = \"NAME\" }, or set after = \"mark\"",
+                 id, t->name);
     } else {
         t->ids->expects_uuids = true;
     }
@@ -94,15 +94,6 @@ int reused_ids_begin(struct pg_session *v, struct pg_session_table *t, bool same
     return rc == 0 ? reused_ids_check_sequence(v, &t->table, e) : rc;
 }
 
-void reused_ids_note_limit(const struct pg_table *t)
-{
-    if (t->ids != NULL) {
-        trace_job(TRACE_INFO, t->ids->job,
-                  "PostgreSQL: leat can miss that %s uses an id twice, even a UUID. " DISCARDS,
-                  t->name);
-    }
-}
-
 int reused_ids_check_sequence(struct pg_session *v, const struct pg_table *t, struct err *e)
 {
     struct reused_ids *ids = t->ids;
@@ -122,10 +113,10 @@ int reused_ids_check_sequence(struct pg_session *v, const struct pg_table *t, st
 
     if (rc == 1) {
         ids->has_warned = true;
-        trace_job(TRACE_WARN, ids->job,
-                  "PostgreSQL: deliveries may be lost: sequence %s is below the id %lld, which %s "
-                  "has had. " DISCARDS ": set the sequence above that id with setval()",
-                  name, highest, t->name);
+        warn_job(CODE("delivery-id-reused"), ids->job,
+                 "PostgreSQL: deliveries may be lost: sequence %s is below the id %lld, which %s "
+                 "has had. " DISCARDS ": set the sequence above that id with setval()",
+                 name, highest, t->name);
     }
     return rc < 0 && rc != LEAT_ESQL ? rc : 0; // a locked sequence is checked the next time
 }
@@ -229,20 +220,19 @@ static bool is_uuid(struct bytes id)
 static void warn_not_uuid(const struct pg_table *t, struct bytes id)
 {
     if (pg_is_messages(t)) {
-        trace_job(
-            TRACE_WARN, t->ids->job,
-            "PostgreSQL: the id %.*s of a message identifies deliveries, but is not a UUID, so "
-            "it may be used again. " DISCARDS ": use gen_random_uuid(), or omit the id",
-            BYTES_FMT(id));
+        warn_job(CODE("delivery-id-unsafe"), t->ids->job,
+                 "PostgreSQL: the id %.*s of a message identifies deliveries, but is not a UUID, "
+                 "so it may be used again. " DISCARDS ": use gen_random_uuid(), or omit the id",
+                 BYTES_FMT(id));
         return;
     }
-    trace_job(TRACE_WARN, t->ids->job,
-              "PostgreSQL: the id %.*s in %s is not a UUID, so it can come again after %s, and "
-              "leat cannot always tell. " DISCARDS ": name a uuid column with columns = "
-              "{ id = \"NAME\" }, or make sure that the body has the event's time",
-              BYTES_FMT(id), t->name,
-              t->ids->sequence != 0 ? "a restore, a failover or a restart of its sequence"
-                                    : "its row is deleted");
+    warn_job(CODE("delivery-id-unsafe"), t->ids->job,
+             "PostgreSQL: the id %.*s in %s is not a UUID, so it can come again after %s, and leat "
+             "cannot always tell. " DISCARDS ": name a uuid column with columns = { id = \"NAME\" "
+                                             "}, or make sure that the body has the event's time",
+             BYTES_FMT(id), t->name,
+             t->ids->sequence != 0 ? "a restore, a failover or a restart of its sequence"
+                                   : "its row is deleted");
 }
 
 void reused_ids_check(const struct pg_table *t, const struct row_record *r)
@@ -262,20 +252,9 @@ void reused_ids_check(const struct pg_table *t, const struct row_record *r)
     }
     if (remember(t, id) && !may_be_reread && !ids->has_warned) {
         ids->has_warned = true;
-        trace_job(TRACE_WARN, ids->job,
-                  "PostgreSQL: deliveries may be lost: %s reuses the id %.*s. " DISCARDS
-                  ". If a sequence was restarted, set it above all earlier ids with setval()",
-                  t->name, BYTES_FMT(id));
-    }
-}
-
-void reused_ids_warn_of_offsets(const struct pg_session *v)
-{
-    if (plan_has_sinks(v->receiver->plan)) {
-        trace_job(TRACE_WARN, v->receiver->plan->job,
-                  "PostgreSQL: the spool is older than what the job may have delivered, so its "
-                  "offsets are reused. Unless an outbox's `id` identifies a record, a receiver "
-                  "discards it if it has the offset, key and body of a lost one: compare the "
-                  "receivers with the source");
+        warn_job(CODE("delivery-id-reused"), ids->job,
+                 "PostgreSQL: deliveries may be lost: %s reuses the id %.*s. " DISCARDS
+                 ". If a sequence was restarted, set it above all earlier ids with setval()",
+                 t->name, BYTES_FMT(id));
     }
 }

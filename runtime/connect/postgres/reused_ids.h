@@ -26,14 +26,10 @@
 // rows that the job has cleaned up may be back.
 int reused_ids_begin(struct pg_session *v, struct pg_session_table *t, bool same_history,
                      struct err *e) LEAT_CHECKED;
-// Logs that a reused id can go unnoticed. Does nothing unless the table's ids are checked.
-void reused_ids_note_limit(const struct pg_table *t);
 // Warns if the sequence is below an id that was read, provided that the role may read its value.
 int reused_ids_check_sequence(struct pg_session *v, const struct pg_table *t,
                               struct err *e) LEAT_CHECKED;
 // Checks and samples the record that is appended next. Warns at most once in a session.
 void reused_ids_check(const struct pg_table *t, const struct row_record *r);
-// Warns that the spool has gone back, and so gives the offsets of lost records to other ones.
-void reused_ids_warn_of_offsets(const struct pg_session *v);
 
 #endif

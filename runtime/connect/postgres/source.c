@@ -121,20 +121,18 @@ static void stream_confirmed(struct source_partition *p, int64_t next)
     pthread_mutex_unlock(&f->lock);
 }
 
-static void stream_warning(struct source_partition *p, char *out, size_t size)
+static void stream_conditions(struct source_partition *p, struct diagnostics *out)
 {
     struct pg_receiver *f = &stream_of(p)->source->receiver;
     const struct pg_receiver_source *s = &f->sources[stream_of(p)->i];
-    const char *parts[] = {s->base64_warning, s->warning, s->order_warning, s->year_warning};
 
     pthread_mutex_lock(&f->lock);
-    for (size_t i = 0, n = 0; i < ARRAY_LEN(parts) && n < size; i++)
-        if (parts[i][0] != 0)
-            n += (size_t)snprintf(out + n, size - n, "%s%s", n > 0 ? "; " : "", parts[i]);
+    for (size_t i = 0; i < PG_CONDITIONS; i++)
+        condition_list(&s->conditions[i], out);
     bool has_rows = s->stream.trimmed < s->stream.end;
     pthread_mutex_unlock(&f->lock);
     if (has_rows && s->plan->outbox.after == OUTBOX_BACKUP)
-        backed_up_warn(f->path, s->plan->topic, clock_wall_ms(f->host.clock), out, size);
+        backed_up_warn(f->path, s->plan->topic, clock_wall_ms(f->host.clock), out);
 }
 
 static void stream_lost_columns(struct source_partition *p, char *out, size_t size)
@@ -161,7 +159,7 @@ static const struct source_partition_ops stream_ops = {
     .coming = stream_coming,
     .committed = stream_committed,
     .confirmed = stream_confirmed,
-    .warning = stream_warning,
+    .conditions = stream_conditions,
     .lost_columns = stream_lost_columns,
     .close = stream_close,
 };
@@ -177,7 +175,7 @@ static const struct source_partition_ops whole_stream_ops = {
     .coming = stream_coming,
     .committed = stream_committed,
     .confirmed = stream_confirmed,
-    .warning = stream_warning,
+    .conditions = stream_conditions,
     .lost_columns = stream_lost_columns,
     .close = stream_close,
 };

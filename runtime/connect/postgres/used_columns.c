@@ -181,22 +181,9 @@ static int explain(const struct search *s, struct bytes name, struct buf *out, s
     return rc < 0 ? rc : 0;
 }
 
-// Stores the warning for the job's status. Returns whether it is new.
-static bool publish_warning(struct pg_receiver *f, int i, const char *text)
-{
-    char *warning = f->sources[i].warning;
-
-    pthread_mutex_lock(&f->lock);
-    bool is_new = strncmp(warning, text, ERR_TEXT_MAX - 1) != 0;
-    snprintf(warning, ERR_TEXT_MAX, "%s", text);
-    pthread_mutex_unlock(&f->lock);
-    return is_new;
-}
-
 static int warn(struct pg_session *v, struct pg_session_table *t, struct err *e)
 {
     struct search s = search_new(v, &t->table);
-    const char *reasons[MISSING_MAX];
     struct buf text = BUF_EMPTY, why = BUF_EMPTY;
     int rc = 0;
 
@@ -206,19 +193,15 @@ static int warn(struct pg_session *v, struct pg_session_table *t, struct err *e)
     for (int i = 0; i < s.n_missing && rc == 0; i++) {
         buf_clear(&why);
         rc = explain(&s, s.missing[i], &why, e);
-        reasons[i] = arena_strdup(s.arena, buf_cstr(&why));
         if (i == 0)
             buf_printf(&text, " of %s and gets nil", t->table.name);
         if (s.n_missing == 1)
-            buf_printf(&text, ", since %s", reasons[i]);
+            buf_printf(&text, ", since %s", buf_cstr(&why));
         else
-            buf_printf(&text, ". %.*s: %s", BYTES_FMT(s.missing[i]), reasons[i]);
+            buf_printf(&text, ". %.*s: %s", BYTES_FMT(s.missing[i]), buf_cstr(&why));
     }
-    if (rc == 0 && publish_warning(v->receiver, (int)(t - v->tables), buf_cstr(&text)))
-        for (int i = 0; i < s.n_missing; i++)
-            trace_job(TRACE_WARN, s.plan->job,
-                      "PostgreSQL: the job reads '%.*s' of %s and gets nil, since %s",
-                      BYTES_FMT(s.missing[i]), t->table.name, reasons[i]);
+    if (rc == 0)
+        pg_receiver_set_condition(v->receiver, (int)(t - v->tables), PG_MISSING, buf_cstr(&text));
     buf_deinit(&text);
     buf_deinit(&why);
     return rc;

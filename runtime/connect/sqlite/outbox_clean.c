@@ -18,11 +18,11 @@
 //   for many rows   since each transaction costs two or three syncs, however few rows it has
 //
 // If the application is never idle, published rows stay in its outbox, and leat logs a warning.
+#include "runtime/base/diagnostic.h"
 #include "runtime/connect/sqlite/outbox_file_reader.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/minmax.h"
-#include "runtime/base/trace.h"
 #include "runtime/plan/outbox_settings.h"
 
 enum { PAUSE_MS = 20, BUSY_MS = 50 };
@@ -162,10 +162,11 @@ static int64_t waited_ms(struct outbox_file *f, int64_t now)
         f->dirty_ms = f->warned_ms = now;
     if (now - f->warned_ms > DIRTY_MS_MAX) {
         f->warned_ms = now;
-        trace(TRACE_WARN, "outbox",
-              "%s: other programs have kept %s busy for %d minutes, so published rows cannot be "
-              "cleaned up yet; PRAGMA journal_mode=wal avoids this wait",
-              f->name, f->plan->path, DIRTY_MS_MAX / 60000);
+        warn_server(
+            CODE("outbox-busy"), "outbox",
+            "%s: other programs have kept %s busy for %d minutes, so published rows cannot be "
+            "cleaned up yet; PRAGMA journal_mode=wal avoids this wait",
+            f->name, f->plan->path, DIRTY_MS_MAX / 60000);
     }
     return now - f->dirty_ms;
 }

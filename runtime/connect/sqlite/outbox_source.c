@@ -4,10 +4,10 @@
 #include <strings.h>
 #include <sys/stat.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
-#include "runtime/base/trace.h"
 #include "runtime/connect/backed_up_offsets.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/outbox_settings.h"
@@ -97,11 +97,11 @@ static int rows_are_lost(struct source_partition *p, int64_t committed, struct e
 
     if (f->warns != NULL && committed >= 0 && !f->may_be_restored && first < f->end &&
         lacks_row(f, first, &(struct err){0}) == 1)
-        trace_job(TRACE_WARN, f->warns,
-                  "outbox %s lacks row %lld, which is next. If the data directory was rolled back, "
-                  "the job's tables and state lack the rows that it had read since. An insert that "
-                  "was ignored also leaves such a gap",
-                  f->name, (long long)first);
+        warn_job(CODE("input-rows-missed"), f->warns,
+                 "outbox %s lacks row %lld, which is next. If the data directory was rolled back, "
+                 "the job's tables and state lack the rows that it had read since. An insert that "
+                 "was ignored also leaves such a gap",
+                 f->name, (long long)first);
     f->warns = NULL;
     if ((committed < 0 ? f->source->from_latest : !f->may_be_restored) || first >= f->end)
         return 0;
@@ -120,13 +120,13 @@ static int rows_resume(struct source_partition *p, struct source_mark m, struct 
     return outbox_file_resume(file_of(p), m, e);
 }
 
-static void rows_warning(struct source_partition *p, char *out, size_t size)
+static void rows_conditions(struct source_partition *p, struct diagnostics *out)
 {
     const struct outbox_file *f = file_of(p);
 
     if (f->plan->after == OUTBOX_BACKUP && job_file_of(p) != NULL &&
         f->committed > max_i64(f->backed_up, 1))
-        backed_up_warn(job_file_of(p), f->name, clock_wall_ms(f->clock), out, size);
+        backed_up_warn(job_file_of(p), f->name, clock_wall_ms(f->clock), out);
 }
 
 static void rows_close(struct source_partition *p)
@@ -141,7 +141,7 @@ static const struct source_partition_ops rows_ops = {
     .has_lost_rows = rows_are_lost,
     .mark = rows_mark,
     .resume = rows_resume,
-    .warning = rows_warning,
+    .conditions = rows_conditions,
     .close = rows_close,
 };
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/engine/entities/erasures.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
-#include "runtime/base/trace.h"
 #include "runtime/engine/entities/decider.h"
 #include "runtime/engine/entities/result_recovery.h"
 #include "runtime/engine/job_parts.h"
@@ -123,11 +123,11 @@ int job_erasures_note(struct job *j, const struct event *ev, struct err *e)
     // An imported event may have inherited the header from an event of another entity.
     if (x.sequence < 0 || bytes_is_null(x.entity) || bytes_is_null(x.id) ||
         !erasure_read_header(header, &x, a)) {
-        trace_job(TRACE_WARN, j->plan->job,
-                  "the event at %.*s:0@%lld has a header " EVENT_HEADER_ERASE " that this job did "
-                  "not write, so it erases nothing: to erase its entity, send a command that calls "
-                  "ctx:erase()",
-                  BYTES_FMT(ev->topic), (long long)ev->offset);
+        warn_job(CODE("erased-data-remains"), j->plan->job,
+                 "the event at %.*s:0@%lld has a header " EVENT_HEADER_ERASE
+                 " that this job did not write, so it erases nothing: to erase its entity, send a "
+                 "command that calls ctx:erase()",
+                 BYTES_FMT(ev->topic), (long long)ev->offset);
         return 0;
     }
     int rc = j->store->results->erasures->add(j->store, &x, e);

@@ -3,13 +3,13 @@
 
 #include <stdio.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
-#include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/entities/command_topics.h"
@@ -225,10 +225,10 @@ static void choose_tags(struct job *j)
 
     const struct plan_command *c = plan_command_with_lost_types(j->plan);
     if (c != NULL)
-        trace_job(
-            TRACE_WARN, j->plan->job,
-            "topic %s has events without types, so the decimals, times and bytes of command %s "
-            "are strings in new events too: declare the `events` of entity %s in a new version",
+        warn_job(
+            CODE("older-release-data"), j->plan->job,
+            "topic %s has events without types, so the decimals, times and bytes of command %s are "
+            "strings in new events too: declare the `events` of entity %s in a new version",
             source_of(j, x->events)->plan->topic, c->name, c->entity);
 }
 
@@ -244,11 +244,11 @@ static void choose_ids(struct job *j)
     x->noted_no_ids = true;
     if (plan_has_sinks(j->plan) && plan_has_deadlines(j->plan) &&
         x->events->log->ops->remote == NULL)
-        trace_job(TRACE_WARN, j->plan->job,
-                  "topic %s has events without ids, so a deadline that fires again after a restore "
-                  "may be delivered under a new id, unless the job's sinks set `id`: see `leat "
-                  "docs webhooks`",
-                  source_of(j, x->events)->plan->topic);
+        warn_job(CODE("delivery-id-unsafe"), j->plan->job,
+                 "topic %s has events without ids, so a deadline that fires again after a restore "
+                 "may be delivered under a new id, unless the job's sinks set `id`: see `leat docs "
+                 "webhooks`",
+                 source_of(j, x->events)->plan->topic);
 }
 
 int job_entities_bound(struct job *j, struct err *e)
@@ -568,11 +568,11 @@ static int restore(struct job *j, struct input_part *p, struct err *e)
     int64_t offset = recovery_command_offset(&p->event, x->decider->commands_id), start, end;
 
     if (offset >= 0 && !x->has_warned)
-        trace_job(TRACE_WARN, j->plan->job,
-                  "the job database lacks the events from %s:0@%lld on: they are applied again%s. "
-                  "Commands between them that were rejected, parked, or accepted without events "
-                  "are forgotten, so a retry with the same idempotency key is decided again",
-                  source_of(j, p)->plan->topic, (long long)p->record.offset, outputs_note(j));
+        warn_job(CODE("database-recomputed"), j->plan->job,
+                 "the job database lacks the events from %s:0@%lld on: they are applied again%s. "
+                 "Commands between them that were rejected, parked, or accepted without events are "
+                 "forgotten, so a retry with the same idempotency key is decided again",
+                 source_of(j, p)->plan->topic, (long long)p->record.offset, outputs_note(j));
     x->has_warned = x->has_warned || offset >= 0;
     if (log->ops->remote == NULL && log->ops->bounds(log, &start, &end, &(struct err){0}) == 0)
         offset = min_i64(offset, end - 1); // the topic of commands may be from an older backup

@@ -15,9 +15,9 @@
 // the effect: which records were skipped, how many were sent. Existing results are kept.
 #include "runtime/engine/errors/admin_override.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
-#include "runtime/base/trace.h"
 #include "runtime/engine/input/input.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/output/divergence.h"
@@ -160,7 +160,7 @@ static void warn_of_reuse(struct repositioning *p, int64_t end, const struct bou
                    "the number, key and body of an earlier one, unless the sink sets `id`",
                    (long long)end);
     if (p->result.n > before)
-        trace_job(TRACE_WARN, p->c->plan->job, "%s", buf_cstr(&p->result));
+        warn_job(CODE("delivery-id-reused"), p->c->plan->job, "%s", buf_cstr(&p->result));
 }
 
 // Reports that a topic gives offsets that the job has read to other records, under the same id.
@@ -171,7 +171,7 @@ static void warn_of_reused_offsets(struct repositioning *p)
     buf_append_str(&p->result,
                    "; offsets are reused, so a receiver may discard a new record that has the "
                    "offset, key and body of a lost one, unless the sink sets `id`");
-    trace_job(TRACE_WARN, p->c->plan->job, "%s", buf_cstr(&p->result));
+    warn_job(CODE("delivery-id-reused"), p->c->plan->job, "%s", buf_cstr(&p->result));
 }
 
 // Reports that the job, which was at `offset`, has missed deletions that its spool has purged.
@@ -182,7 +182,7 @@ static void warn_of_purge(struct repositioning *p, struct source_partition *log,
         return;
     buf_append_str(&p->result,
                    "; rows whose deletions were purged remain until you raise the job's version");
-    trace_job(TRACE_WARN, p->c->plan->job, "%s", buf_cstr(&p->result));
+    warn_job(CODE("outputs-stale"), p->c->plan->job, "%s", buf_cstr(&p->result));
 }
 
 static int reposition(struct repositioning *p, int32_t partition, struct source_partition *log,

@@ -18,11 +18,11 @@
 // note. It stands for each entity that a retried record has not held from the start.
 #include "runtime/engine/errors/parking.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
-#include "runtime/base/trace.h"
 #include "runtime/engine/run/run_reordering.h"
 
 enum { WRITTEN_CACHED = 1 << 15 }; // the writes that are remembered, to avoid noting them again
@@ -147,11 +147,11 @@ int parking_is_outdated(struct parking *p, const struct holder *x, struct err *e
         p->store, &(struct entity_write){x->touches.items[0].entity, 1, x->rank.major, false}, e);
 
     if (rc == LATER_POSSIBLE)
-        trace_job(TRACE_WARN, p->plan->job,
-                  "parked record %lld is retried as an outdated version of its row, but too many "
-                  "rows were written since to be sure. If it is not outdated, tables may keep what "
-                  "it replaces. A new version of the job computes them again",
-                  (long long)x->rank.id);
+        warn_job(CODE("records-reordered"), p->plan->job,
+                 "parked record %lld is retried as an outdated version of its row, but too many "
+                 "rows were written since to be sure. If it is not outdated, tables may keep what "
+                 "it replaces. A new version of the job computes them again",
+                 (long long)x->rank.id);
     return rc < 0 ? rc : rc != LATER_NONE;
 }
 

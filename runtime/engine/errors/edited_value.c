@@ -5,7 +5,7 @@
 #include "runtime/engine/errors/edited_value.h"
 
 #include "runtime/base/base64.h"
-#include "runtime/base/trace.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/record/binary_fields.h"
 #include "runtime/record/cleared_fields.h"
 #include "runtime/record/field_name_index.h"
@@ -192,8 +192,8 @@ void edited_value_restore(struct value *edited, const struct value *original, co
                           struct arena *a)
 {
     if (!restore(edited, original, a))
-        trace_job(TRACE_WARN, job,
-                  "the edit of a parked record drops unknown Protobuf fields of a nested message "
-                  "that cannot be matched with the original: to keep them, use the displayed "
-                  "field names, and do not change a list's length and its elements at once");
+        warn_job(CODE("edit-incomplete"), job,
+                 "the edit of a parked record drops unknown Protobuf fields of a nested message "
+                 "that cannot be matched with the original: to keep them, use the displayed field "
+                 "names, and do not change a list's length and its elements at once");
 }

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
@@ -176,7 +177,8 @@ bool restore_decision_answer(struct job *j, struct err *why)
         rc = outputs ? answer_outputs(j, &e) : answer_inputs(j, &e);
     if (rc != 0) {
         x->has_answered_outputs = x->has_answered_inputs = false;
-        trace_job(TRACE_WARN, plan_instance(j->plan), "cannot finish the restore: %s", e.text);
+        warn_job(CODE("operation-failed"), plan_instance(j->plan), "cannot finish the restore: %s",
+                 e.text);
     }
     return rc == 0;
 }
@@ -262,7 +264,7 @@ static int end_matching(struct job *j, int64_t left, int64_t *wait_ms, struct er
     // for PostgreSQL, can one of them have been published again.
     bool by_row = restore_outputs_of(j->plan, false) == RESTORE_ROWS;
     if (!by_row || republish_reads_history(j->plan))
-        trace_job(TRACE_WARN, plan_instance(j->plan), "as decided, records may repeat: %s", reason);
+        trace_job(TRACE_INFO, plan_instance(j->plan), "as decided, records may repeat: %s", reason);
     struct decision d = override(RULING_ACCEPT, RULING_ALL_OUTPUTS, reason);
     return job_decide(j, &d, 1, j->now, e);
 }

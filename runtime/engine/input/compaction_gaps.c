@@ -3,8 +3,6 @@
 
 #include <stdio.h>
 
-#include "runtime/base/trace.h"
-
 enum { NAME_BYTES = 300 };
 
 static const char *name_of(const struct compaction_gaps *c, const char *what, char out[NAME_BYTES])
@@ -48,15 +46,9 @@ int compaction_gaps_write(const struct compaction_gaps *c, struct store *s, stru
     return rc != 0 ? rc : s->ops->number_put(s, name_of(c, "missed", name), c->missed_end, e);
 }
 
-void compaction_gaps_stored(struct compaction_gaps *c, const char *job)
+void compaction_gaps_stored(struct compaction_gaps *c)
 {
-    char text[ERR_TEXT_MAX];
-
     c->changed = false;
-    if (c->logged || !compaction_gaps_format(c, job, text, sizeof text))
-        return;
-    trace_about(TRACE_WARN, (struct trace_subject){"engine", .job = job}, "%s: %s", job, text);
-    c->logged = true;
 }
 
 bool compaction_gaps_format(const struct compaction_gaps *c, const char *job, char *out, size_t n)

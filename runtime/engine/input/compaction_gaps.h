@@ -22,7 +22,6 @@ struct compaction_gaps {
     int64_t missed_end;   // the offset after the last record that the job missed; 0: none
     bool changed;         // whether the fields above have changed since the last commit
     bool is_remote;
-    bool logged;
 };
 
 int compaction_gaps_load(struct compaction_gaps *c, struct store *s, struct err *e) LEAT_CHECKED;
@@ -33,8 +32,8 @@ void compaction_gaps_note(struct compaction_gaps *c, int64_t first, int64_t end)
 // Writes any changes to the store. Call it inside a step.
 int compaction_gaps_write(const struct compaction_gaps *c, struct store *s,
                           struct err *e) LEAT_CHECKED;
-// Marks `c` as committed, and logs its warning, if any, the first time.
-void compaction_gaps_stored(struct compaction_gaps *c, const char *job);
+// Marks `c` as committed.
+void compaction_gaps_stored(struct compaction_gaps *c);
 // Formats the warning into `out`. Returns false if there is none.
 bool compaction_gaps_format(const struct compaction_gaps *c, const char *job, char *out, size_t n);
 

@@ -7,7 +7,7 @@
 struct used_column {
     struct bytes name;
     uint64_t table; // with `was_seen`: the table whose row last had the column
-    bool was_seen, is_lost, was_logged;
+    bool was_seen, is_lost;
     bool is_replaced; // it vanished when another used column appeared
     struct used_column *next;
 };
@@ -61,36 +61,32 @@ static bool compare(struct debezium_columns *c, const struct debezium_change *ch
     return has_new;
 }
 
-bool debezium_columns_check(struct debezium_columns *c, const struct plan *p,
+void debezium_columns_check(struct debezium_columns *c, const struct plan *p,
                             const struct plan_node *source, const struct event *ev,
                             struct bytes stored, struct arena *a)
 {
     struct debezium_entry before = {0};
 
     if (c->is_open && c->shape == ev->change->shape && (c->has_compared || stored.n == 0))
-        return false;
+        return;
     if (!c->is_open)
         list_used(c, p, source, a);
     if (stored.n > 0 && debezium_entry_decode(stored, &before, &(struct err){0}) != 0)
         before.json = BYTES_NULL;
     c->shape = ev->change->shape;
     c->has_compared = stored.n > 0;
-    err_clear(&c->warning);
+    c->warning.kind = NULL;
 
     bool is_prepared = compare(c, ev->change, before.json, a); // it also uses the new name
     for (struct used_column *u = c->used; u != NULL; u = u->next) {
         u->is_replaced = u->is_replaced || (u->is_lost && is_prepared);
         if (!u->is_lost || u->is_replaced)
             continue;
-        (void)err_set(&c->warning, LEAT_ESCHEMA,
+        condition_set(&c->warning, CODE("field-missing"), 0,
                       "%.90s/%d@%lld no longer has the column %.*s, so the job gets nil for it. If "
                       "it was renamed or dropped, restore it or change the job",
                       source->source.topic, ev->partition, (long long)ev->offset,
                       BYTES_FMT(u->name));
-
-        bool is_first = !u->was_logged;
-        u->was_logged = true;
-        return is_first;
+        return;
     }
-    return false;
 }

@@ -13,14 +13,13 @@ struct debezium_columns {
     struct arena arena;
     struct used_column *used; // a list; filled by the first check
     bool is_open;
-    uint64_t shape;     // debezium_change.shape of the last row that was checked
-    bool has_compared;  // a row of that shape has been compared with a stored one
-    struct err warning; // the code is 0 if no column is lost
+    uint64_t shape;           // debezium_change.shape of the last row that was checked
+    bool has_compared;        // a row of that shape has been compared with a stored one
+    struct condition warning; // about a lost column
 };
 
-// Checks an upsert. `stored` is the entry that it replaces, or BYTES_NULL. Returns whether the
-// warning is about a column for the first time.
-bool debezium_columns_check(struct debezium_columns *c, const struct plan *p,
+// Checks an upsert. `stored` is the entry that it replaces, or BYTES_NULL.
+void debezium_columns_check(struct debezium_columns *c, const struct plan *p,
                             const struct plan_node *source, const struct event *ev,
                             struct bytes stored, struct arena *a);
 

@@ -28,10 +28,10 @@
 
 #include <stdio.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
-#include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/input/debezium_columns.h"
 #include "runtime/engine/input/debezium_rows.h"
@@ -57,12 +57,12 @@ struct debezium_stage {
     struct debezium_rows rows;
     struct debezium_columns columns;
     int64_t n_stale;
-    bool knows_stale, has_logged_stale;
+    bool knows_stale, has_listed_stale;
     struct debezium_position ended; // the last row that was marked as a snapshot's last
     int64_t snapshot_until;         // the time until which a snapshot may be running; 0: none is
-    struct err null_warning, key_warning; // the code is 0 until the first occurrence
+    struct condition null_warning, key_warning; // about the first occurrence
     struct duplicate_key duplicate;
-    bool knows_duplicate, has_logged_duplicate;
+    bool knows_duplicate, has_listed_duplicate;
 };
 
 // A truncate that is being turned into records.
@@ -194,11 +194,6 @@ static int keep_stale(struct run *r, const struct input_source *s,
     return rc != 0 ? rc : set_stale(r, s, n, e);
 }
 
-static void log_warning(const struct run *r, const char *text)
-{
-    trace_job(TRACE_WARN, r->plan->job, "%s", text);
-}
-
 // Hashes the change's key and the time of its transaction.
 static int64_t hash_key(const struct debezium_change *c)
 {
@@ -225,7 +220,7 @@ static int track_duplicate(struct run *r, const struct input_source *s, const st
     return save_duplicate(r, s, k, e);
 }
 
-// Counts what an applied change has left in doubt, and logs the first doubt of each kind.
+// Counts what an applied change has left in doubt, and keeps the first doubt of each kind.
 static int note_outcome(struct run *r, const struct input_source *s, const struct event *ev,
                         const struct debezium_outcome *o, struct err *e)
 {
@@ -234,44 +229,39 @@ static int note_outcome(struct run *r, const struct input_source *s, const struc
 
     if (rc != 0)
         return rc;
-    if (ev->change->op == DEBEZIUM_UPSERT && ev->change->shape != 0 && !o->is_ignored &&
+    if (ev->change->op == DEBEZIUM_UPSERT && ev->change->shape != 0 && !o->is_ignored)
         debezium_columns_check(&d->columns, r->plan, &r->plan->nodes[s->node], ev, o->before,
-                               r->arena))
-        log_warning(r, d->columns.warning.text);
-    if (o->doubtful_null.n > 0 && d->null_warning.code == 0) {
-        (void)err_set(&d->null_warning, LEAT_ESCHEMA,
+                               r->arena);
+    if (o->doubtful_null.n > 0 && d->null_warning.kind == NULL) {
+        condition_set(&d->null_warning, CODE("debezium-value-lost"), 0,
                       "%.90s/%d@%lld sets %.*s to null, but for its type Debezium also sends null "
                       "if a TOASTed value is unchanged, so the job may have lost the value. Set "
                       "the table's REPLICA IDENTITY to FULL, and have the connector snapshot it",
                       s->plan->topic, ev->partition, (long long)ev->offset,
                       BYTES_FMT(o->doubtful_null));
-        log_warning(r, d->null_warning.text);
     }
     bool has_null_array = ev->change->null_array.n > 0 && !o->is_ignored;
-    if (has_null_array && d->null_warning.code == 0) {
-        (void)err_set(&d->null_warning, LEAT_ESCHEMA,
+    if (has_null_array && d->null_warning.kind == NULL) {
+        condition_set(&d->null_warning, CODE("debezium-value-lost"), 0,
                       "%.90s/%d@%lld has only nulls in the array %.*s, which is also what Debezium "
                       "sends for a multidimensional array, so the job may lack its values. Store "
                       "such an array as jsonb, or read the table with from.table",
                       s->plan->topic, ev->partition, (long long)ev->offset,
                       BYTES_FMT(ev->change->null_array));
-        log_warning(r, d->null_warning.text);
     }
-    if (o->may_lose_row && d->key_warning.code == 0) {
-        (void)err_set(&d->key_warning, LEAT_ESCHEMA,
+    if (o->may_lose_row && d->key_warning.kind == NULL) {
+        condition_set(&d->key_warning, CODE("debezium-key-shared"), 0,
                       "%.90s/%d@%lld changes a key that had several rows, and the job cannot tell "
                       "which remain. If the table's primary key is DEFERRABLE, the job may lack a "
                       "row: have the connector snapshot the table",
                       s->plan->topic, ev->partition, (long long)ev->offset);
-        log_warning(r, d->key_warning.text);
     }
-    if (o->may_revive_row && d->key_warning.code == 0) {
-        (void)err_set(&d->key_warning, LEAT_ESCHEMA,
+    if (o->may_revive_row && d->key_warning.kind == NULL) {
+        condition_set(&d->key_warning, CODE("debezium-key-shared"), 0,
                       "%.90s/%d@%lld deletes the newer of two rows with one key, and the job keeps "
                       "the older. Unless the table's primary key is DEFERRABLE, the job has missed "
                       "that row's deletion: have the connector snapshot the table",
                       s->plan->topic, ev->partition, (long long)ev->offset);
-        log_warning(r, d->key_warning.text);
     }
     if (o->doubtful_null.n > 0 || has_null_array)
         rc = count(r, s, "doubtful-nulls", 1, e);
@@ -283,68 +273,61 @@ static int note_outcome(struct run *r, const struct input_source *s, const struc
     return count(r, s, "stale-rows", o->more_stale, e);
 }
 
-// Returns whether the source has stale rows, and formats the warning. Until the job has caught up,
-// the rest of the snapshot may be waiting in other partitions.
-static bool report_stale(struct run *r, const struct input_source *s, int64_t lag, int64_t now,
-                         bool may_read, struct err *out)
+// Lists stale rows. Until the job has caught up, the rest of the snapshot may be waiting in other
+// partitions.
+static void list_stale(struct run *r, const struct input_source *s, int64_t lag, int64_t now,
+                       bool may_read, struct diagnostics *out)
 {
     struct debezium_stage *d = stage_of(r, s);
     char name[NAME_BYTES];
 
     if (!d->knows_stale && may_read) {
         d->n_stale = 0;
-        d->knows_stale =
-            run_number_get(r, number_name(r, s, "stale-rows", name), &d->n_stale, out) >= 0;
+        d->knows_stale = run_number_get(r, number_name(r, s, "stale-rows", name), &d->n_stale,
+                                        &(struct err){0}) >= 0;
     }
     bool has_stale = d->n_stale > 0 && now >= d->snapshot_until;
-    d->has_logged_stale = d->has_logged_stale && has_stale;
-    if (!has_stale || (!d->has_logged_stale && (lag > 0 || !d->knows_stale)))
-        return false;
-    (void)err_set(out, LEAT_ESCHEMA,
-                  "the last snapshot in %.90s lacks %lld row%s that the job has. If it has "
-                  "finished and covers the whole table, run: echo '{\"op\":\"delete stale rows\"}' "
-                  "| leat produce %.90s. If it is filtered, send \"keep stale rows\" instead",
-                  s->plan->topic, COUNTED(d->n_stale), s->plan->topic);
-    if (!d->has_logged_stale)
-        log_warning(r, out->text);
-    d->has_logged_stale = true;
-    return true;
+    d->has_listed_stale = d->has_listed_stale && has_stale;
+    if (!has_stale || (!d->has_listed_stale && (lag > 0 || !d->knows_stale)))
+        return;
+    warn_in(CODE("debezium-stale-rows"), out,
+            "the last snapshot in %.90s lacks %lld row%s that the job has. If it has "
+            "finished and covers the whole table, run: echo '{\"op\":\"delete stale rows\"}' "
+            "| leat produce %.90s. If it is filtered, send \"keep stale rows\" instead",
+            s->plan->topic, COUNTED(d->n_stale), s->plan->topic);
+    d->has_listed_stale = true;
 }
 
 // The same for a key that is not unique.
-static bool report_duplicate(struct run *r, const struct input_source *s, int64_t lag,
-                             bool may_read, struct err *out)
+static void list_duplicate(struct run *r, const struct input_source *s, int64_t lag, bool may_read,
+                           struct diagnostics *out)
 {
     struct debezium_stage *d = stage_of(r, s);
     const int64_t *k = d->duplicate.of;
 
     if (!d->knows_duplicate && may_read)
-        d->knows_duplicate = load_duplicate(r, s, &d->duplicate, out) == 0;
-    d->has_logged_duplicate = d->has_logged_duplicate && k[DUPLICATE_KEY] != 0;
-    if (k[DUPLICATE_KEY] == 0 || (!d->has_logged_duplicate && (lag > 0 || !d->knows_duplicate)))
-        return false;
-    (void)err_set(out, LEAT_EKEY,
-                  "%.90s/%d@%lld adds a row under the key of another, and replaces it: the key is "
-                  "not unique, or a delete or truncate is missing. Check the connector's "
-                  "message.key.columns and skipped.operations, and take a new snapshot",
-                  s->plan->topic, (int)k[DUPLICATE_PARTITION], (long long)k[DUPLICATE_OFFSET]);
-    if (!d->has_logged_duplicate)
-        log_warning(r, out->text);
-    d->has_logged_duplicate = true;
-    return true;
+        d->knows_duplicate = load_duplicate(r, s, &d->duplicate, &(struct err){0}) == 0;
+    d->has_listed_duplicate = d->has_listed_duplicate && k[DUPLICATE_KEY] != 0;
+    if (k[DUPLICATE_KEY] == 0 || (!d->has_listed_duplicate && (lag > 0 || !d->knows_duplicate)))
+        return;
+    warn_in(CODE("debezium-key-shared"), out,
+            "%.90s/%d@%lld adds a row under the key of another, and replaces it: the key is "
+            "not unique, or a delete or truncate is missing. Check the connector's "
+            "message.key.columns and skipped.operations, and take a new snapshot",
+            s->plan->topic, (int)k[DUPLICATE_PARTITION], (long long)k[DUPLICATE_OFFSET]);
+    d->has_listed_duplicate = true;
 }
 
-static void stage_warning(struct run *r, const struct input_source *s, int64_t lag, int64_t now,
-                          bool may_read, struct err *out)
+static void stage_conditions(struct run *r, const struct input_source *s, int64_t lag, int64_t now,
+                             bool may_read, struct diagnostics *out)
 {
-    struct debezium_stage *d = stage_of(r, s);
-    bool has_duplicate = report_duplicate(r, s, lag, may_read, out);
+    const struct debezium_stage *d = stage_of(r, s);
 
-    if (report_stale(r, s, lag, now, may_read, out) || has_duplicate)
-        return;
-    *out = d->key_warning.code != 0 ? d->key_warning : d->null_warning;
-    if (out->code == 0)
-        *out = d->columns.warning;
+    list_stale(r, s, lag, now, may_read, out);
+    list_duplicate(r, s, lag, may_read, out);
+    condition_list(&d->key_warning, out);
+    condition_list(&d->null_warning, out);
+    condition_list(&d->columns.warning, out);
 }
 
 // --- changes ---
@@ -565,7 +548,7 @@ int debezium_stage_open(struct source_stage **out, struct states *states, const 
     static const struct source_stage_ops ops = {.row = stage_row,
                                                 .record = stage_record,
                                                 .again = stage_again,
-                                                .warning = stage_warning,
+                                                .conditions = stage_conditions,
                                                 .close = stage_close};
     struct debezium_stage *d = heap_zalloc(sizeof *d);
 

@@ -6,9 +6,9 @@
 #include <sched.h>
 #include <semaphore.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/thread_start.h"
-#include "runtime/base/trace.h"
 #include "runtime/engine/input/input.h"
 #include "runtime/expr/expr.h"
 
@@ -128,10 +128,10 @@ static void start(struct decode_ahead *s)
         code = lower_priority(s);
     s->failed = code != 0;
     if (s->failed)
-        trace_about(TRACE_WARN, (struct trace_subject){"engine", .job = s->job},
-                    "%s: running without a second core: cannot create a thread with the lowest "
-                    "priority (sched_setscheduler): %s",
-                    s->job, strerror(code));
+        warn_about(CODE("operation-failed"), ((struct trace_subject){"engine", .job = s->job}),
+                   "%s: running without a second core: cannot create a thread with the lowest "
+                   "priority (sched_setscheduler): %s",
+                   s->job, strerror(code));
 }
 
 const char *decode_ahead_obstacle(const struct plan_source *s)

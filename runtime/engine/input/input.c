@@ -274,7 +274,7 @@ static int start_compacted(struct inputs *in, struct input_part *p, struct err *
     if (rc != 0)
         return rc;
     p->compacted.is_remote = p->log->ops->remote != NULL;
-    compaction_gaps_stored(&p->compacted, in->plan->job);
+    compaction_gaps_stored(&p->compacted);
     if (p->compacted.is_remote)
         compaction_gaps_note(&p->compacted, p->next, p->log->ops->cleaned(p->log));
     return 0;

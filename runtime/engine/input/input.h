@@ -223,8 +223,8 @@ void inputs_tell_slowest(const struct inputs *in, char *out, size_t n);
 // Writes a warning if a source takes its event time from timestamps that seem to be in seconds, and
 // "" otherwise.
 void inputs_tell_seconds(const struct inputs *in, int64_t now, char *out, size_t n);
-// Appends the partitions' `warning` and `lost_columns` (source.h) to texts of ERR_TEXT_MAX bytes.
-void inputs_tell_missing_columns(const struct inputs *in, char *warning, char *lost);
+// Lists the partitions' conditions, and appends their `lost_columns` (source.h) to `lost`.
+void inputs_conditions(const struct inputs *in, struct diagnostics *out, char lost[ERR_TEXT_MAX]);
 // Whether a topic can be the one that had the id `known`.
 bool input_is_same_topic(struct uuid known, const struct source_topic *is);
 int input_load_anchor(struct inputs *in, struct input_part *p, struct err *e) LEAT_CHECKED;

@@ -84,7 +84,7 @@ void inputs_committed(struct inputs *in)
         p->misses_rows = p->has_new_anchor = false;
         p->stored = *wm_of(in, p);
         p->stored_epoch = p->epoch;
-        compaction_gaps_stored(&p->compacted, in->plan->job);
+        compaction_gaps_stored(&p->compacted);
     }
     DEBUG_ASSERT(inputs_are_sound(in));
 }

@@ -94,28 +94,24 @@ int64_t inputs_held(const struct inputs *in)
     return held;
 }
 
-static void append_report(struct source_partition *log,
-                          void (*report)(struct source_partition *p, char *out, size_t size),
-                          char *out)
+static void append_lost_columns(struct source_partition *log, char *out)
 {
-    if (report == NULL)
-        return;
-
     char text[ERR_TEXT_MAX] = "";
     size_t n = strlen(out);
-    report(log, text, sizeof text);
+
+    log->ops->lost_columns(log, text, sizeof text);
     if (text[0] != 0)
         snprintf(out + n, ERR_TEXT_MAX - n, "%s%s", n > 0 ? "; " : "", text);
 }
 
-void inputs_tell_missing_columns(const struct inputs *in, char *warning, char *lost)
+void inputs_conditions(const struct inputs *in, struct diagnostics *out, char lost[ERR_TEXT_MAX])
 {
     for (int i = 0; i < in->n_parts; i++) {
         struct source_partition *log = in->parts[i].log;
 
-        if (log == NULL)
-            continue;
-        append_report(log, log->ops->warning, warning);
-        append_report(log, log->ops->lost_columns, lost);
+        if (log != NULL && log->ops->conditions != NULL)
+            log->ops->conditions(log, out);
+        if (log != NULL && log->ops->lost_columns != NULL)
+            append_lost_columns(log, lost);
     }
 }

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/engine/input/source_stage.h"
 
-#include <stdio.h>
-
 #include "runtime/engine/input/debezium_stage.h"
 #include "runtime/engine/run/run.h"
 
@@ -23,19 +21,13 @@ int source_stage_again(struct run *r, const struct input_source *s, struct event
     return r->stages[s->node]->ops->again(r, s, ev, class, e);
 }
 
-void source_stages_warn(struct run *r, const struct inputs *in, int64_t lag, int64_t now,
-                        bool may_read, char text[ERR_TEXT_MAX])
+void source_stages_conditions(struct run *r, const struct inputs *in, int64_t lag, int64_t now,
+                              bool may_read, struct diagnostics *out)
 {
-    for (const struct input_source *s = in->sources; s < in->sources + in->n_sources; s++) {
-        struct err why;
-
-        if (r->stages[s->node] == NULL)
-            continue;
-        r->stages[s->node]->ops->warning(r, s, lag, now, may_read, &why);
-        if (text[0] == 0)
-            snprintf(text, ERR_TEXT_MAX, "%s", why.text);
-    }
-    for (int i = 0; i < r->plan->n_nodes && text[0] == 0; i++)
-        if (r->ops[i] != NULL && r->ops[i]->type->warning != NULL)
-            snprintf(text, ERR_TEXT_MAX, "%s", r->ops[i]->type->warning(r->ops[i]));
+    for (const struct input_source *s = in->sources; s < in->sources + in->n_sources; s++)
+        if (r->stages[s->node] != NULL)
+            r->stages[s->node]->ops->conditions(r, s, lag, now, may_read, out);
+    for (int i = 0; i < r->plan->n_nodes; i++)
+        if (r->ops[i] != NULL && r->ops[i]->type->conditions != NULL)
+            r->ops[i]->type->conditions(r->ops[i], out);
 }

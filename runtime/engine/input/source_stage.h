@@ -32,9 +32,9 @@ struct source_stage_ops {
     // if the event must now enter the plan, SOURCE_STAGE_DONE if it must not, or an error.
     int (*again)(struct run *r, const struct input_source *s, struct event *ev, int class,
                  struct err *e);
-    // Formats the stage's warning, or "". It reads the store only if `may_read`.
-    void (*warning)(struct run *r, const struct input_source *s, int64_t lag, int64_t now,
-                    bool may_read, struct err *out);
+    // Lists the stage's conditions. It reads the store only if `may_read`.
+    void (*conditions)(struct run *r, const struct input_source *s, int64_t lag, int64_t now,
+                       bool may_read, struct diagnostics *out);
     void (*close)(struct source_stage *stage);
 };
 
@@ -49,9 +49,9 @@ int source_stage_open(struct source_stage **out, struct states *states, const st
 int source_stage_again(struct run *r, const struct input_source *s, struct event *ev, int class,
                        struct err *e) LEAT_CHECKED;
 
-// Copies the first warning of the stages, or else of the operators, into `text` if that is empty.
-void source_stages_warn(struct run *r, const struct inputs *in, int64_t lag, int64_t now,
-                        bool may_read, char text[ERR_TEXT_MAX]);
+// Lists the conditions of the stages and of the operators.
+void source_stages_conditions(struct run *r, const struct inputs *in, int64_t lag, int64_t now,
+                              bool may_read, struct diagnostics *out);
 
 // Tests whether the partition's head goes through the stage of its source.
 static inline bool source_stage_takes(const struct input_part *p)

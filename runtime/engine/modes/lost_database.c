@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
@@ -217,11 +218,11 @@ void lost_database_warn_if_possible(const struct job *j)
         if (plan_is_sharded(j->plan) &&
             (positions == NULL || positions->has_other_shard(positions, j->plan)))
             return;
-        trace_job(TRACE_WARN, j->plan->job,
-                  "the job starts without state, but topic %s already has records of a job. If "
-                  "its earlier run has written them, its state was lost, and it now publishes "
-                  "them again",
-                  d->topic);
+        warn_job(
+            CODE("outputs-may-repeat"), j->plan->job,
+            "the job starts without state, but topic %s already has records of a job. If its "
+            "earlier run has written them, its state was lost, and it now publishes them again",
+            d->topic);
         return;
     }
 }

@@ -4,10 +4,10 @@
 // job with them.
 #include "runtime/engine/modes/lost_database_internal.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
-#include "runtime/base/trace.h"
 #include "runtime/engine/job_outputs.h"
 #include "runtime/engine/output/divergence.h"
 #include "runtime/plan/effects/effects.h"
@@ -221,8 +221,8 @@ static int stop_in_doubt(const struct job *j, struct buf *doubts, struct err *e)
     bool is_cut = doubts->n > (size_t)room;
 
     if (is_cut)
-        trace_job(TRACE_WARN, plan_instance(j->plan), "if its lost database is recomputed, %s",
-                  buf_cstr(doubts));
+        warn_job(CODE("database-recomputed"), plan_instance(j->plan),
+                 "if its lost database is recomputed, %s", buf_cstr(doubts));
     int rc = err_set_tagged(e, LEAT_ESTOPPED, ERR_TAG_DATABASE_OLDER, format, job,
                             is_cut ? room - (int)strlen(more) : room, buf_cstr(doubts),
                             is_cut ? more : "", job, deletions);
@@ -251,11 +251,11 @@ static void warn_of_partitions(const struct job *j)
             if (!o->is_commands && plan_reaches(j->plan, o->node, (int)(n - j->plan->nodes)))
                 n_parts += o->wm.n;
         if (!s->is_commands && n_parts > 1)
-            trace_job(TRACE_WARN, plan_instance(j->plan),
-                      "the partitions of %s are read again in the order of time, not of arrival. "
-                      "If a key or row gets records from several partitions, state and deliveries "
-                      "from line %d on may differ from the lost ones",
-                      s->plan->topic, n->line);
+            warn_job(CODE("records-reordered"), plan_instance(j->plan),
+                     "the partitions of %s are read again in the order of time, not of arrival. If "
+                     "a key or row gets records from several partitions, state and deliveries from "
+                     "line %d on may differ from the lost ones",
+                     s->plan->topic, n->line);
     }
 }
 
@@ -275,17 +275,13 @@ int lost_database_check(struct job *j, struct err *e)
         job_outputs_release(j);
         return stop_in_doubt(j, &doubts, e);
     }
-    trace_job(TRACE_WARN, plan_instance(j->plan),
-              "the job database was lost, and is recomputed without publishing again%s%s%s. To "
-              "publish everything again, stop the server, and delete the job from both jobs/ and "
-              "published/ in the data directory",
-              doubts.n > 0 ? ", but " : "", buf_cstr(&doubts),
-              plan_has_sinks(j->plan) ? ". Its sinks get their deliveries again" : "");
+    warn_job(CODE("database-recomputed"), plan_instance(j->plan),
+             "the job database was lost, and is recomputed without publishing again%s%s%s. To "
+             "publish everything again, stop the server, and delete the job from both jobs/ and "
+             "published/ in the data directory",
+             doubts.n > 0 ? ", but " : "", buf_cstr(&doubts),
+             plan_has_sinks(j->plan) ? ". Its sinks get their deliveries again" : "");
     warn_of_partitions(j);
-    if (is_external(j) && has_state(j->plan)) // such a cluster does not report its compaction
-        trace_job(TRACE_WARN, plan_instance(j->plan),
-                  "if the cluster has compacted its inputs, the recomputed state and deliveries "
-                  "lack the records that were removed");
     j->lost->has_logged = true;
     buf_deinit(&doubts);
     return 0;

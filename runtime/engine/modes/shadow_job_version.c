@@ -4,10 +4,10 @@
 #include <stdlib.h>
 
 #include "runtime/base/array.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/random.h"
-#include "runtime/base/trace.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/input/partition_idleness.h"
 #include "runtime/engine/job_parts.h"
@@ -448,11 +448,11 @@ static void warn_if_misplaced(const struct job *j, const struct primary_actions 
 
         if (offset == INT64_MAX || (p->next <= offset && offset <= head))
             continue;
-        trace_job(TRACE_WARN, plan_instance(j->plan),
-                  "version %d has repeated an action of `leat dlq` at offset %lld of %s/%d instead "
-                  "of %lld. Check the rows that its record shares with those in between",
-                  j->plan->version, (long long)p->next, j->in.sources[p->source].plan->topic,
-                  p->partition, (long long)offset);
+        warn_job(CODE("records-reordered"), plan_instance(j->plan),
+                 "version %d has repeated an action of `leat dlq` at offset %lld of %s/%d instead "
+                 "of %lld. Check the rows that its record shares with those in between",
+                 j->plan->version, (long long)p->next, j->in.sources[p->source].plan->topic,
+                 p->partition, (long long)offset);
         return;
     }
 }
@@ -535,11 +535,11 @@ static int warn_of_retry(struct job *j, struct err *e)
     char shown[320];
 
     primary_name_format(primary_name(&row, &name), shown, sizeof shown);
-    trace_job(TRACE_WARN, plan_instance(j->plan),
-              "version %d retries parked records while it catches up, starting with %s, and may "
-              "read other rows than the running version did. Check its tables against the outputs "
-              "that were published for those records",
-              j->plan->version, shown);
+    warn_job(CODE("records-reordered"), plan_instance(j->plan),
+             "version %d retries parked records while it catches up, starting with %s, and may "
+             "read other rows than the running version did. Check its tables against the outputs "
+             "that were published for those records",
+             j->plan->version, shown);
     buf_deinit(&name);
     hooks_of(j)->has_warned_of_retry = true;
     return 0;

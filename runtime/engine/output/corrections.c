@@ -3,10 +3,10 @@
 
 #include <limits.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
-#include "runtime/base/trace.h"
 #include "runtime/engine/output/routed_topics.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
@@ -188,10 +188,10 @@ static void add_record(struct run *r, const struct outbox_row *row)
 
         // The row would block the outbox.
         key_text_format(row->key, key, sizeof key);
-        trace_job(TRACE_WARN, plan_instance(r->plan),
-                  "key %s of topic %s keeps its old value, because the new one has %zu bytes: "
-                  "raise the topic's max.message.bytes, and write the row again",
-                  key, r->out.dests[dest].topic, size);
+        warn_job(CODE("outputs-stale"), plan_instance(r->plan),
+                 "key %s of topic %s keeps its old value, because the new one has %zu bytes: raise "
+                 "the topic's max.message.bytes, and write the row again",
+                 key, r->out.dests[dest].topic, size);
     } else {
         outputs_add_again(&r->out, row);
     }

@@ -286,7 +286,7 @@ static int read_back(struct attempt *a, const struct outputs *o, struct err *e)
                 why.text, a->job->plan->job);
     }
     if (a->lost == NULL && c->readback.n_gone > 0)
-        trace_job(TRACE_WARN, plan_instance(a->job->plan),
+        trace_job(TRACE_INFO, plan_instance(a->job->plan),
                   "as decided, records may repeat: its topics have deleted %lld of them%s",
                   (long long)c->readback.n_gone, c->readback.by_row ? ", or they have no id" : "");
     struct job_transaction t = {.now = a->job->now, .write = write_readback, .arg = &c->readback};
@@ -324,7 +324,7 @@ static int align(struct attempt *a, struct err *e)
                                  "%s. A new row that reuses such a record's id and key may be "
                                  "withheld too",
                                  to.result);
-        trace_job(TRACE_WARN, plan_instance(a->job->plan), "%s", to.result);
+        trace_job(TRACE_INFO, plan_instance(a->job->plan), "%s", to.result);
     }
     return a->job->store->ops->outbox_align(a->job->store, &to, e);
 }

@@ -2,8 +2,8 @@
 #include "runtime/engine/output/position_recorder.h"
 
 #include "runtime/base/array.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/minmax.h"
-#include "runtime/base/trace.h"
 #include "runtime/engine/deadlines/deadline_history.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/entities/job_entities.h"
@@ -96,10 +96,10 @@ static int put_position(struct job *j, const struct buf *encoded)
     int rc = j->config.positions->put(j->config.positions, buf_bytes(encoded), &e);
 
     if (rc != 0 && !r->has_warned)
-        trace_job(TRACE_WARN, plan_instance(j->plan),
-                  "cannot store its published position, so it may publish records again if its "
-                  "database is lost: %s",
-                  e.text);
+        warn_job(CODE("operation-failed"), plan_instance(j->plan),
+                 "cannot store its published position, so it may publish records again if its "
+                 "database is lost: %s",
+                 e.text);
     r->has_warned = rc != 0;
     return rc;
 }

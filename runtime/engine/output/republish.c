@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "runtime/base/array.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
@@ -374,20 +375,20 @@ int republish_withhold(struct outputs *o, struct store *s, const struct plan *p,
     if (rc == 0 && w.left <= 0)
         rc = s->ops->repeat_forget(s, NULL, e);
     if (rc == 0 && w.n_differing > 0)
-        trace_job(TRACE_WARN, plan_instance(p),
-                  "as decided, records may repeat: %lld key%s got other values than before the "
-                  "restore",
-                  COUNTED(w.n_differing));
+        trace_job(
+            TRACE_INFO, plan_instance(p),
+            "as decided, records may repeat: %lld key%s got other values than before the restore",
+            COUNTED(w.n_differing));
     if (rc == 0 && w.n_later > 0)
-        trace_job(TRACE_WARN, plan_instance(p),
-                  "new records may be missing: it has withheld %lld record%s with the key and "
-                  "value of a published one, but a later timestamp. The first was caused by %s",
-                  COUNTED(w.n_later), w.later);
+        warn_job(CODE("outputs-missing"), plan_instance(p),
+                 "new records may be missing: it has withheld %lld record%s with the key and value "
+                 "of a published one, but a later timestamp. The first was caused by %s",
+                 COUNTED(w.n_later), w.later);
     if (rc == 0 && w.n_reused > 0)
-        trace_job(TRACE_WARN, plan_instance(p),
-                  "new records may be missing: it has withheld %lld record%s with the id and key "
-                  "of a published one, but another value. The first was caused by %s",
-                  COUNTED(w.n_reused), w.reused);
+        warn_job(CODE("outputs-missing"), plan_instance(p),
+                 "new records may be missing: it has withheld %lld record%s with the id and key of "
+                 "a published one, but another value. The first was caused by %s",
+                 COUNTED(w.n_reused), w.reused);
     if (rc == 0 && (rc = failpoint("after_withholding")) != 0)
         err_set(e, rc, "failpoint after_withholding");
     return rc == 0 ? s->ops->number_put(s, REPEATS_LEFT, w.left, e) : rc;

@@ -170,7 +170,6 @@ void run_close(struct run *r)
         if (r->ops[i] != NULL && r->ops[i]->type->close != NULL)
             r->ops[i]->type->close(r->ops[i]);
         if (r->ops[i] != NULL)
-            hashmap_deinit(&r->ops[i]->defaulted);
         heap_free(r->ops[i]);
         for (int port = 0; port < OUT_PORTS; port++)
             heap_free(r->ports[i * OUT_PORTS + port].routes);

@@ -18,8 +18,8 @@
 #include "runtime/engine/run/run_reordering.h"
 
 #include "runtime/base/array.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/minmax.h"
-#include "runtime/base/trace.h"
 #include "runtime/engine/errors/parking.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/plan_lookup_joins.h"
@@ -48,7 +48,10 @@ void run_reordered(struct operator *o, const char *fmt, ...)
         return;
     last->is_logged = true;
     last->logged_at = r->now;
-    trace_job(TRACE_WARN, r->plan->job, "%s", last->why);
+    (void)diagnostic_report(
+        CODE("records-reordered"),
+        (struct diagnostic_place){.about.job = r->plan->job, .line = o->node->line}, "in %s: %s",
+        plan_node_word(o->node), what);
 }
 
 // --- watching ---

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
@@ -307,12 +308,12 @@ static int commit_page(struct backfill *b, struct err *e)
     b->status = b->record.status;
     b->page_seq = j->sinks->last_seq;
     if (s->state == BACKFILL_FAILED)
-        trace_job(TRACE_WARN, plan_instance(j->plan), "the backfill of sink %s is incomplete: %s",
-                  b->sink, s->error);
+        warn_job(CODE("backfill-incomplete"), plan_instance(j->plan),
+                 "the backfill of sink %s is incomplete: %s", b->sink, s->error);
     else if (s->state == BACKFILL_DONE && s->rows > 0 && s->deliveries == 0)
-        trace_job(TRACE_WARN, plan_instance(j->plan),
-                  "the backfill of sink %s has sent nothing: the job filters out every row",
-                  b->sink);
+        warn_job(CODE("backfill-incomplete"), plan_instance(j->plan),
+                 "the backfill of sink %s has sent nothing: the job filters out every row",
+                 b->sink);
     else if (s->state == BACKFILL_DONE)
         trace_job(TRACE_INFO, plan_instance(j->plan),
                   "the backfill of sink %s has read its %lld row%s", b->sink, COUNTED(s->rows));

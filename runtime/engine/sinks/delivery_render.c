@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/engine/sinks/delivery_render.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/random.h"
-#include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/http_delivery.h"
 #include "runtime/engine/job_transact.h"
@@ -394,9 +394,9 @@ static int handle(struct pass *p, struct rendering *x, int64_t *head)
         return 0;
     if (x->warning != NULL && x->warning != p->warned) {
         p->warned = x->warning;
-        trace_job(TRACE_WARN, plan_instance(p->j->plan),
-                  "sink %.*s: delivery %s %s. Further such deliveries of this retry are not logged",
-                  BYTES_FMT(x->was.sink), x->now.id, x->warning);
+        warn_job(CODE("edit-incomplete"), plan_instance(p->j->plan),
+                 "sink %.*s: delivery %s %s. Further such deliveries of this retry are not logged",
+                 BYTES_FMT(x->was.sink), x->now.id, x->warning);
     }
     x->now.parked = x->was.parked && x->was.next_at >= 0;
     x->now.next_at = 0;

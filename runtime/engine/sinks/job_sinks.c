@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
@@ -291,8 +292,8 @@ static int commit_results(struct job *j, struct err *e)
     if (rc == 0)
         return 0;
     if (all->backoff_ms == 0 && class_is_passing(rc))
-        trace_job(TRACE_WARN, plan_instance(j->plan),
-                  "the results of deliveries cannot be stored yet: %s", e->text);
+        warn_job(CODE("operation-failed"), plan_instance(j->plan),
+                 "the results of deliveries cannot be stored yet: %s", e->text);
     all->backoff_ms = step_backoff(all->backoff_ms);
     all->store_at = j->ran + all->backoff_ms;
     return class_is_passing(rc) ? 0 : rc;
@@ -378,15 +379,15 @@ static void finish(struct job *j, struct sink_queue *q, const struct outcome *o)
     }
     if (o->kind == OUTCOME_GONE && !q->scheduler.gone) {
         memcpy(q->pause, q->error, sizeof q->pause);
-        trace_job(TRACE_WARN, plan_instance(j->plan),
-                  "sink %.*s is paused until `leat outbox resume`: %s", BYTES_FMT(q->name),
-                  q->error);
+        warn_job(CODE("sink-blocked"), plan_instance(j->plan),
+                 "sink %.*s is paused until `leat outbox resume`: %s", BYTES_FMT(q->name),
+                 q->error);
     }
     scheduler_finish(&q->scheduler, o, text, j->ran);
     if (q->scheduler.breaker.open && !was_open)
-        trace_job(TRACE_WARN, plan_instance(j->plan),
-                  "sink %.*s is failing, and gets only probes until one succeeds: %s",
-                  BYTES_FMT(q->name), q->error);
+        warn_job(CODE("sink-failing"), plan_instance(j->plan),
+                 "sink %.*s is failing, and gets only probes until one succeeds: %s",
+                 BYTES_FMT(q->name), q->error);
     else if (was_open && !q->scheduler.breaker.open)
         trace_job(TRACE_INFO, plan_instance(j->plan), "sink %.*s responds again",
                   BYTES_FMT(q->name));
@@ -453,10 +454,10 @@ static int recover_spill(struct job *j, struct sink_queue *q, struct err *e)
     if (spill->in_memory)
         return err_set(e, spill->rc, "sink %.*s: %s", BYTES_FMT(q->name), spill->error.text);
     spill->in_memory = true;
-    trace_job(TRACE_WARN, plan_instance(j->plan),
-              "sink %.*s keeps its failing keys in memory, since a temporary file has failed: %s. "
-              "Set SQLITE_TMPDIR to a writable directory with free space",
-              BYTES_FMT(q->name), spill->error.text);
+    warn_job(CODE("operation-failed"), plan_instance(j->plan),
+             "sink %.*s keeps its failing keys in memory, since a temporary file has failed: %s. "
+             "Set SQLITE_TMPDIR to a writable directory with free space",
+             BYTES_FMT(q->name), spill->error.text);
     return 0;
 }
 

@@ -5,7 +5,7 @@
 // published by the transaction that deletes the row, and so once.
 #include <stdio.h>
 
-#include "runtime/base/trace.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/engine/errors/dead_letter.h"
 #include "runtime/engine/sinks/delivery_id.h"
 #include "runtime/engine/sinks/delivery_record.h"
@@ -41,10 +41,10 @@ static void add_reply(struct writer *w, const struct delivery *d, struct bytes r
     if ((row.dest >= 0 && outputs_add(&w->j->run.out, &row, &why) == 0) || w->q->lost_reply)
         return;
     w->q->lost_reply = true;
-    trace_job(TRACE_WARN, plan_instance(w->j->plan),
-              "sink %.*s: the reply to delivery %s is not published to %.*s: %s. Further such "
-              "replies are not logged",
-              BYTES_FMT(d->sink), d->id, BYTES_FMT(d->reply), why.text);
+    warn_job(CODE("reply-not-published"), plan_instance(w->j->plan),
+             "sink %.*s: the reply to delivery %s is not published to %.*s: %s. Further such "
+             "replies are not logged",
+             BYTES_FMT(d->sink), d->id, BYTES_FMT(d->reply), why.text);
 }
 
 // Adds `n` to the count that the stored row belongs to, if it has a dead letter.
@@ -152,11 +152,10 @@ static int write_result(struct writer *w, const struct delivery_result *r, struc
     arena_reset(&w->arena);
     if (r->kind == RESULT_DONE) {
         if (sent->parked_id != 0 && delivery_is_outdated(w->j, sent))
-            trace_job(
-                TRACE_WARN, plan_instance(w->j->plan),
-                "sink %.*s: the retry of record %lld was delivered as it had been queued; the "
-                "job's current code gives another request (`leat dlq retry --render`)",
-                BYTES_FMT(sent->sink), (long long)sent->parked_id);
+            warn_job(CODE("edit-incomplete"), plan_instance(w->j->plan),
+                     "sink %.*s: the retry of record %lld was delivered as it had been queued; the "
+                     "job's current code gives another request (`leat dlq retry --render`)",
+                     BYTES_FMT(sent->sink), (long long)sent->parked_id);
         rc = remove_delivery(w, sent, e);
         w->q->step.delivered++;
         if (rc == 1 && !bytes_is_null(sent->reply))

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/http/login/cluster_sessions.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
@@ -97,8 +98,10 @@ bool cluster_sessions_offer(struct http_server *s, const struct http_caller *cal
         err_set(&e, LEAT_EFENCED, "the cluster has no leader");
     else if (commit(s, out, &e) == 0)
         return true;
-    trace(e.code == LEAT_ELIMIT ? TRACE_DEBUG : TRACE_WARN, "http",
-          "a console session of %s is valid on this node only: %s", caller->principal.name, e.text);
+    if (e.code != LEAT_ELIMIT)
+        warn_server(CODE("operation-failed"), "http",
+                    "a console session of %s is valid on this node only: %s",
+                    caller->principal.name, e.text);
     return false;
 }
 

@@ -23,6 +23,7 @@
 #include "runtime/record/json_put.h"
 #include "runtime/replication/replicated_directory.h"
 #include "projections/inspect/primary_version_reader.h"
+#include "runtime/record/diagnostic_json.h"
 
 // The worst case of a step.
 #define EFFECT_NONE "none"
@@ -58,15 +59,31 @@ static void open_element(const struct restore_survey *s, struct buf *out)
     json_put_count(out, "shard", s->plan->shard.count > 1 ? s->plan->shard.index : -1);
 }
 
+// Returns the diagnostic of a step's worst case, or NULL if it does no harm.
+static const struct diagnostic_kind *kind_of_effect(const char *effect)
+{
+    if (strcmp(effect, EFFECT_NONE) == 0)
+        return NULL;
+    if (strcmp(effect, EFFECT_MAY_CHANGE) == 0)
+        return CODE("restore-changes");
+    if (strcmp(effect, EFFECT_MAY_LOSE) == 0 || strcmp(effect, EFFECT_LOSES) == 0)
+        return CODE("restore-loses");
+    return CODE("restore-repeats");
+}
+
 static void add_step(struct walk *w, const struct step *step)
 {
+    const struct diagnostic_kind *kind = kind_of_effect(step->effect);
     struct buf *out = &w->s->steps;
 
+    if (kind != NULL)
+        warn_in(kind, &w->s->objections, "%s", step->message);
     open_element(w->s, out);
     json_put_text(out, "on", step->on);
     json_put_text(out, "name", step->name);
     json_put_text(out, "action", step->action);
     json_put_text(out, "effect", step->effect);
+    json_put_text(out, "code", kind != NULL ? kind->code : NULL);
     json_put_count(out, "records", step->records > 0 ? step->records : -1);
     json_put_text(out, "message", step->message);
     json_put_close(out, '}');
@@ -183,7 +200,7 @@ static void survey_outputs(struct walk *w)
             step.message, w->job.is_lost ? "" : " since the backup");
     const char *views = view_outputs_warning_at(w->s->db, w->arena);
     if (views != NULL)
-        step.message = arena_printf(w->arena, "%s. Warning: %s", step.message, views);
+        step.message = arena_printf(w->arena, "%s; %s", step.message, views);
     add_step(w, &step);
 }
 
@@ -482,6 +499,7 @@ void restore_survey_json(const struct restore_survey *s, bool accepted, struct b
     json_put_open(out, "others", '[');
     buf_append_bytes(out, buf_bytes(&s->others));
     json_put_close(out, ']');
+    diagnostics_put(&s->objections, out);
     json_put_bool(out, "accepted", accepted);
     json_put_bool(out, "recovering", s->is_recovering);
     json_put_close(out, '}');
@@ -491,6 +509,7 @@ void restore_survey_deinit(struct restore_survey *s)
 {
     buf_deinit(&s->steps);
     buf_deinit(&s->others);
+    diagnostics_deinit(&s->objections);
 }
 
 // --- without a server ---

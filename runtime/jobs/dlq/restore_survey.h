@@ -18,8 +18,9 @@ struct restore_survey {
     const char *reason, *who;        // for the decisions
     // The results. `steps` and `others` are the elements of JSON arrays.
     struct buf steps;
-    struct buf others;  // stopped jobs and sinks for which a restore is not the cause
-    bool is_recovering; // the decision is stored, and the job has not caught up
+    struct diagnostics objections; // the steps that can do harm
+    struct buf others;             // stopped jobs and sinks for which a restore is not the cause
+    bool is_recovering;            // the decision is stored, and the job has not caught up
     struct decision *decisions;
     size_t n_decisions;
 };

@@ -226,14 +226,19 @@ void preview_notes(const struct preview *o, struct buf *out)
     if (o->plan->shard.index > 0)
         return;
     if (o->upgrade.n == 0 && o->plan->edition_origin == EDITION_STORED)
-        buf_printf(out, "note: job %s keeps edition %d\n", o->plan->job, o->plan->edition);
+        buf_printf(out, "job %s keeps edition %d\n", o->plan->job, o->plan->edition);
     for (int i = 0; i < o->c.differences.n; i++)
         if (o->c.differences.items[i].is_warning) {
-            buf_append_str(out, "warning: ");
-            difference_print(&o->c.differences.items[i], out);
-            buf_append_byte(out, '\n');
+            struct buf text = BUF_EMPTY;
+
+            difference_print(&o->c.differences.items[i], &text);
+            warning_append(out, CODE("change-not-held"), "%s", buf_cstr(&text));
+            buf_deinit(&text);
         }
     for (const struct edition_note *n = edition_notes(o->plan, &a); n != NULL; n = n->next)
-        buf_printf(out, "%s: %s\n", n->is_warning ? "warning" : "note", n->text);
+        if (n->is_warning)
+            warning_append(out, CODE("edition-harmful"), "%s", n->text);
+        else
+            buf_printf(out, "%s\n", n->text);
     arena_deinit(&a);
 }

@@ -7,10 +7,10 @@
 #include "projections/inspect/primary_version_reader.h"
 #include "projections/jobfile_internal.h"
 #include "projections/sinks/stored_reused_offsets.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
-#include "runtime/base/trace.h"
 #include "runtime/broker/broker.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/db/db_query.h"
@@ -188,11 +188,10 @@ static int is_due(struct pass *p, const struct listed_erasure *x, struct err *e)
     if (happens_once && hashmap_get(&p->replay->applied.by_uid, x->uid) != NULL)
         return 0;
     if (version != x->version)
-        trace_job(TRACE_WARN, p->job->plan->job,
-                  "%.*s \"%.*s\" was erased at version %lld, but has version %lld here. "
-                  "Its erasing events are repeated unchanged: check any amounts in them",
-                  BYTES_FMT(x->entity), BYTES_FMT(x->id), (long long)x->version,
-                  (long long)version);
+        warn_job(CODE("erasure-repeated"), p->job->plan->job,
+                 "%.*s \"%.*s\" was erased at version %lld, but has version %lld here. Its erasing "
+                 "events are repeated unchanged: check any amounts in them",
+                 BYTES_FMT(x->entity), BYTES_FMT(x->id), (long long)x->version, (long long)version);
     return 1;
 }
 

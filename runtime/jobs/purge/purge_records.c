@@ -19,6 +19,7 @@
 
 #include "projections/command_results.h"
 #include "projections/jobfile_internal.h"
+#include "runtime/base/active_diagnostics.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/broker/broker.h"
@@ -241,6 +242,7 @@ static int clear_diagnostics(struct job *j, void *arg, struct err *e)
         clear_text(j->sinks->queues[i].pause);
     }
     clear_text(j->run.reordering.why);
+    active_diagnostics_forget_texts(j->plan->job);
     if (erased_values_match_tied(u->sweep->values, bytes_str(j->why.text)))
         clear_text(j->why.text);
     if (rc == 0 && j->ready)

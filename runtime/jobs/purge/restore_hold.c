@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "runtime/base/array.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
 #include "runtime/datadir/datadir.h"
@@ -83,10 +84,9 @@ static void add_current(struct restore_hold *h, const char *dir, struct erasure_
     bool is_purged = rc == 0 && now.list.n > 0 && erasure_export_run(&then, &why) == 0;
 
     if (rc != 0 && rc != LEAT_ENOTFOUND)
-        buf_printf(
-            &h->warnings,
-            "warning: erased data may be back, since the erasures of job %s cannot be read: %s\n",
-            all->job, why.text);
+        warning_append(&h->warnings, CODE("erased-data-remains"),
+                       "erased data may be back, since the erasures of job %s cannot be read: %s",
+                       all->job, why.text);
     for (size_t i = 0; i < now.list.n; i++) {
         now.list.items[i]->is_purged = false;
         is_purged = is_purged && erasure_list_add(&then.list, now.list.items[i])->is_purged;
@@ -119,11 +119,10 @@ static bool warn_of_erased_input(struct restore_hold *h)
         if (strcmp(*job, r->job) != 0 &&
             has_input(r->manifest, r->job, arena_printf(a, "%s.events", *job)) &&
             erasure_export_run(&x, &(struct err){0}) == 0 && x.list.n > 0)
-            buf_printf(&h->warnings,
-                       "warning: job %s may have data that job %s has erased: let it catch up, "
-                       "check its rows, "
-                       "and run `leat purge %s`\n",
-                       r->job, *job, r->job);
+            warning_append(&h->warnings, CODE("erased-data-remains"),
+                           "job %s may have data that job %s has erased: let it catch up, check "
+                           "its rows, and run `leat purge %s`",
+                           r->job, *job, r->job);
         erasure_list_deinit(&x.list);
     }
     return h->warnings.n > n;
@@ -160,25 +159,23 @@ static void warn_of_lost_erasures(struct restore_hold *h, const char *dir,
         (void)!stored_plan_load(path, all->job, &p, &ignored);
     int64_t newer = p == NULL || plan_commands(p) != NULL ? find_newer_backup(&h->restore, all) : 0;
     if (newer != 0)
-        buf_printf(&h->warnings,
-                   "warning: backup %lld has later erasures of job %s, whose data is back now. Run "
-                   "`leat purge "
-                   "%s --export` on the old directory or on a restore of that backup, and restore "
-                   "again with --erasures FILE\n",
-                   (long long)newer, all->job, all->job);
+        warning_append(&h->warnings, CODE("erased-data-remains"),
+                       "backup %lld has later erasures of job %s, whose data is back now. Run "
+                       "`leat purge %s --export` on the old directory or on a restore of that "
+                       "backup, and restore again with --erasures FILE",
+                       (long long)newer, all->job, all->job);
     else if (!has_list && p != NULL && plan_refuse_personal(p, NULL) != 0)
-        buf_printf(
-            &h->warnings,
-            "warning: job %s has personal data, and what was erased or purged after the backup is "
-            "back "
-            "now. Restore again with --erasures FILE, the output of `leat purge %s --export`\n",
+        warning_append(
+            &h->warnings, CODE("erased-data-remains"),
+            "job %s has personal data, and what was erased or purged after the backup is back now. "
+            "Restore again with --erasures FILE, the output of `leat purge %s --export`",
             all->job, all->job);
     else if (!has_list && has_only_topics(&h->restore, all->job))
-        buf_printf(&h->warnings,
-                   "warning: the backup has the events of job %s, but not its database. If it has "
-                   "personal data, what was erased after the backup is back now. Restore again "
-                   "with --erasures FILE, the output of `leat purge %s --export`\n",
-                   all->job, all->job);
+        warning_append(&h->warnings, CODE("erased-data-remains"),
+                       "the backup has the events of job %s, but not its database. If it has "
+                       "personal data, what was erased after the backup is back now. Restore again "
+                       "with --erasures FILE, the output of `leat purge %s --export`",
+                       all->job, all->job);
     plan_free(p);
 }
 
@@ -196,11 +193,10 @@ static void compare_with_backup(struct restore_hold *h, const char *dir, struct 
 
         x->is_applied = own != NULL && own->is_applied;
         if (own == NULL && x->at < h->restore.manifest->taken_ms)
-            buf_printf(
-                &h->warnings,
-                "warning: the backup is newer than the erasure of %.*s \"%.*s\", but lacks it. "
-                "The next start also erases what that entity has got since\n",
-                BYTES_FMT(x->entity), BYTES_FMT(x->id));
+            warning_append(&h->warnings, CODE("erasure-repeated"),
+                           "the backup is newer than the erasure of %.*s \"%.*s\", but lacks it. "
+                           "The next start also erases what that entity has got since",
+                           BYTES_FMT(x->entity), BYTES_FMT(x->id));
     }
     erasure_list_deinit(&then.list);
 }

@@ -4,10 +4,10 @@
 #include "projections/sinks/sink_handover.h"
 #include "projections/upgrade/file_provenance.h"
 #include "projections/views/view_handover.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
-#include "runtime/base/trace.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/jobs/hosted_job.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
@@ -15,12 +15,6 @@
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/plan_views.h"
-
-static struct buf *add_objection(struct buf *all)
-{
-    buf_append_str(all, all->n > 0 ? "; " : "");
-    return all;
-}
 
 static struct output_handover outputs_of(const struct handover *h)
 {
@@ -49,14 +43,14 @@ static int queue_difference(const struct output_handover *outputs, struct store 
     return view_handover(s, outputs->old_path, outputs->now, e);
 }
 
-static void add_stale_outputs(const struct handover *h, struct buf *out)
+static void add_stale_outputs(const struct handover *h, struct diagnostics *out)
 {
     struct output_handover outputs = outputs_of(h);
     struct buf stale = BUF_EMPTY;
 
     output_handover_find_stale(&outputs, h->new_path, &stale);
     if (stale.n > 0)
-        buf_append_bytes(add_objection(out), buf_bytes(&stale));
+        warn_in(CODE("switch-outputs-stale"), out, "%s", buf_cstr(&stale));
     buf_deinit(&stale);
 }
 
@@ -69,137 +63,143 @@ static bool has_ticks(const struct plan *p)
 }
 
 static void add_differing_outputs(const struct handover *h, const struct handover_findings *f,
-                                  struct buf *out)
+                                  struct diagnostics *out)
 {
     const struct comparison_result *c = &f->report->compared;
     long long differ = c->changed + c->only_old + c->only_new, all = c->outputs + c->only_old;
+    const char *cause = f->report->lacks_deadlines
+                            ? ", possibly because the times at which deadlines fired were lost "
+                              "with the job database"
+                            : "";
 
     if (c->unread.code != 0)
-        buf_printf(add_objection(out), "its outputs could not be compared with topic %s",
-                   c->unread.text);
+        warn_in(CODE("switch-not-compared"), out, "its outputs could not be compared with topic %s",
+                c->unread.text);
     else if (c->differs && differ == 0)
-        buf_printf(add_objection(out), "a few of %lld outputs would differ", all);
+        warn_in(CODE("switch-outputs-differ"), out, "a few of %lld outputs would differ%s", all,
+                cause);
     else if (c->differs)
-        buf_printf(add_objection(out), "%s%lld of %lld output%s would differ",
-                   c->estimated ? "about " : "", differ < all ? differ : all, COUNTED(all));
-    if (c->differs && c->unread.code == 0 && f->report->lacks_deadlines)
-        buf_append_str(out, ", possibly because the times at which deadlines fired were lost "
-                            "with the job database");
+        warn_in(CODE("switch-outputs-differ"), out, "%s%lld of %lld output%s would differ%s",
+                c->estimated ? "about " : "", differ < all ? differ : all, COUNTED(all), cause);
     if (f->own_input != NULL && (c->differs || c->not_compared > 0 || c->outputs == 0))
-        buf_printf(add_objection(out),
-                   "it is built from what version %d wrote to topic %s, not from its own output "
-                   "(connect the two parts without the topic, or use a new topic and rebuild = { "
-                   "outputs = \"publish\" })",
-                   h->from, f->own_input);
+        warn_in(CODE("switch-reads-own-output"), out,
+                "it is built from what version %d wrote to topic %s, not from its own output "
+                "(connect the two parts without the topic, or use a new topic and rebuild = { "
+                "outputs = \"publish\" })",
+                h->from, f->own_input);
 }
 
 // Appends the findings that hold a switch only under RULE_CHANGE_CHECKS.
-static void add_risks(const struct handover *h, const struct handover_findings *f, struct buf *out)
+static void add_risks(const struct handover *h, const struct handover_findings *f,
+                      struct diagnostics *out)
 {
     if (h->back && f->report->missed_ticks_line != 0)
-        buf_printf(add_objection(out),
-                   "it has missed ticks of `every` on line %lld while version %d ran, and they are "
-                   "missing from its tables and state",
-                   (long long)f->report->missed_ticks_line, h->from);
+        warn_in(CODE("switch-input-lost"), out,
+                "it has missed ticks of `every` on line %lld while version %d ran, and they are "
+                "missing from its tables and state",
+                (long long)f->report->missed_ticks_line, h->from);
     if (!h->back && f->report->uncompared_line != 0)
-        buf_printf(add_objection(out),
-                   "the output on line %d is affected by the change, and %s not compared",
-                   f->report->uncompared_line,
-                   plan_is_sharded(h->plan) ? "the outputs of a job with shards are" : "was");
+        warn_in(CODE("switch-not-compared"), out,
+                "the output on line %d is affected by the change, and %s not compared",
+                f->report->uncompared_line,
+                plan_is_sharded(h->plan) ? "the outputs of a job with shards are" : "was");
     if (f->report->skipped_entity[0] != 0)
-        buf_printf(add_objection(out),
-                   "it has no entity \"%s\", so it skips the events that version %d has applied",
-                   f->report->skipped_entity, h->from);
+        warn_in(CODE("switch-input-lost"), out,
+                "it has no entity \"%s\", so it skips the events that version %d has applied",
+                f->report->skipped_entity, h->from);
     pending_report_objections(&f->report->pending, h->from, out);
     if (f->report->outdated > 0)
-        buf_printf(add_objection(out),
-                   "its overdue timers publish %lld row%s to an output that cannot be corrected, "
-                   "which may overwrite newer values of those keys",
-                   COUNTED(f->report->outdated));
+        warn_in(CODE("switch-outputs-stale"), out,
+                "its overdue timers publish %lld row%s to an output that cannot be corrected, "
+                "which may overwrite newer values of those keys",
+                COUNTED(f->report->outdated));
     if (f->report->overtaken.n > 0)
-        buf_printf(add_objection(out),
-                   "later records have overtaken %lld record%s that version %d has parked (such as "
-                   "%s, on line %d), so outputs that depend on their order may be repeated or lost "
-                   "(first retry or skip them with `leat dlq`)",
-                   COUNTED(f->report->overtaken.n), h->from, f->report->overtaken.first,
-                   f->report->overtaken.line);
+        warn_in(CODE("switch-over-parked"), out,
+                "later records have overtaken %lld record%s that version %d has parked (such as "
+                "%s, on line %d), so outputs that depend on their order may be repeated or lost "
+                "(first retry or skip them with `leat dlq`)",
+                COUNTED(f->report->overtaken.n), h->from, f->report->overtaken.first,
+                f->report->overtaken.line);
     if (f->report->partly_run[0] != 0)
-        buf_printf(add_objection(out),
-                   "version %d has processed %s in part and then parked it, so some of its outputs "
-                   "may be repeated or lost (first retry or skip it with `leat dlq`)",
-                   h->from, f->report->partly_run);
+        warn_in(CODE("switch-over-parked"), out,
+                "version %d has processed %s in part and then parked it, so some of its outputs "
+                "may be repeated or lost (first retry or skip it with `leat dlq`)",
+                h->from, f->report->partly_run);
     add_stale_outputs(h, out);
 }
 
 static void add_unskipped(const struct handover *h, const struct handover_findings *f,
-                          struct buf *out)
+                          struct diagnostics *out)
 {
     if (f->report->unskipped > 0)
-        buf_printf(add_objection(out),
-                   "it has processed %lld record%s that version %d had blocked and a user had "
-                   "skipped (unless retention or compaction came first)",
-                   COUNTED(f->report->unskipped), h->from);
+        warn_in(CODE("switch-over-parked"), out,
+                "it has processed %lld record%s that version %d had blocked and a user had skipped "
+                "(unless retention or compaction came first)",
+                COUNTED(f->report->unskipped), h->from);
 }
 
-static bool add_input_gaps(const struct handover *h, bool is_lenient, struct buf *out)
+static bool add_input_gaps(const struct handover *h, bool is_lenient, struct diagnostics *out)
 {
     struct err lack = {0};
 
     if (h->back || input_gaps_of_build(h->data_dir, h->plan, h->from, is_lenient, &lack) == 0)
         return false;
-    buf_printf(add_objection(out), "%s%s", lack.text,
-               has_ticks(h->plan) ? ". A new version gets no past ticks of `every`" : "");
+    warn_in(CODE("switch-input-lost"), out, "%s%s", lack.text,
+            has_ticks(h->plan) ? ". A new version gets no past ticks of `every`" : "");
     return true;
 }
 
 // Without RULE_CHANGE_CHECKS, the job's form alone decides about uncompared outputs.
-static void add_uncompared_outputs(const struct handover *h, struct buf *out)
+static void add_uncompared_outputs(const struct handover *h, struct diagnostics *out)
 {
     const struct plan_node *output =
         plan_corrects_outputs(h->plan, h->plan->edition) ? NULL : plan_uncorrected_output(h->plan);
 
     if (plan_is_sharded(h->plan) && plan_has_outputs(h->plan))
-        buf_append_str(add_objection(out), "the outputs of a job with shards are not compared");
+        warn_in(CODE("switch-not-compared"), out,
+                "the outputs of a job with shards are not compared");
     if (output != NULL)
-        buf_printf(add_objection(out),
-                   "the output on line %d gets the changes of a materialized view through state, a "
-                   "table or ctx.db, so it is neither compared nor corrected",
-                   output->line);
+        warn_in(CODE("switch-not-compared"), out,
+                "the output on line %d gets the changes of a materialized view through state, a "
+                "table or ctx.db, so it is neither compared nor corrected",
+                output->line);
 }
 
 void handover_objections(const struct handover *h, const struct handover_findings *f,
-                         struct buf *out)
+                         struct diagnostics *out)
 {
     long long parked = f->report->newly_parked;
     bool is_checked = handover_is_checked(h->plan, h->old_path);
-    struct buf *risks = is_checked ? out : h->warnings;
+    struct diagnostics *risks = is_checked ? out : h->warnings;
     struct err why = {0};
 
-    buf_clear(out);
-    buf_clear(h->warnings);
+    diagnostics_clear(out);
+    diagnostics_clear(h->warnings);
     if (f->hold)
-        buf_printf(add_objection(out), "it is held on request, and its tables are in %s",
-                   h->new_path);
+        warn_in(CODE("switch-held-on-request"), out,
+                "it is held on request, and its tables are in %s", h->new_path);
     if (!add_input_gaps(h, !is_checked, out) && !is_checked)
         (void)add_input_gaps(h, false, risks);
     if (!is_checked)
         add_uncompared_outputs(h, out);
     if (!is_checked &&
         job_versions_check_sink_keys(h->old_path, h->old_plan, h->plan, &why) == LEAT_EINVAL)
-        buf_append_str(add_objection(risks), why.text);
+        warn_in(CODE("switch-outputs-stale"), risks, "%s", why.text);
     add_risks(h, f, risks);
     add_differing_outputs(h, f, out);
     if (f->tables != NULL)
-        buf_append_str(add_objection(out), f->tables);
+        warn_in(CODE("switch-tables-differ"), out, "%s", f->tables);
     if (parked > 0)
-        buf_printf(add_objection(out), "it has parked %lld record%s that version %d has not (%s)",
-                   parked, parked == 1 ? "" : "s", h->from, f->report->first_parked);
+        warn_in(CODE("switch-newly-parked"), out,
+                "it has parked %lld record%s that version %d has not (%s)", parked,
+                parked == 1 ? "" : "s", h->from, f->report->first_parked);
     add_unskipped(h, f, risks);
     if (f->status->compacted_why[0] != 0)
-        buf_append_str(add_objection(out), f->status->compacted_why);
+        warn_in(CODE("switch-input-lost"), out, "%s", f->status->compacted_why);
     if (h->back && f->status->lost_columns[0] != 0)
-        buf_printf(add_objection(out), "it gets nil for columns that are no longer delivered (%s)",
-                   f->status->lost_columns);
+        warn_in(CODE("switch-input-lost"), out,
+                "it gets nil for columns that are no longer delivered (%s)",
+                f->status->lost_columns);
 }
 
 void handover_preview(const struct handover *h)
@@ -222,9 +222,12 @@ int handover_perform(const struct handover *h, struct job *job, struct err *e)
         (void)err_set(e, rc, "failpoint switch_copied");
     if (rc == 0 && !h->back)
         missing_state_warn(h->plan, h->new_path, h->old_path);
-    if (rc == 0 && h->warnings->n > 0)
-        trace_job(TRACE_WARN, plan_instance(h->plan), "version %d takes over, although %.*s",
-                  h->plan->version, BYTES_FMT(buf_bytes(h->warnings)));
+    struct buf waived = BUF_EMPTY;
+    diagnostics_join(h->warnings, &waived);
+    if (rc == 0 && waived.n > 0)
+        warn_job(CODE("change-not-held"), plan_instance(h->plan),
+                 "version %d takes over, although %s", h->plan->version, buf_cstr(&waived));
+    buf_deinit(&waived);
     return rc;
 }
 
@@ -241,9 +244,8 @@ static void inherit_losses(const struct handover *h, int from)
     if (rc <= 0 || (rc = s->ops->commit(s, &(struct store_commit){.now = h->now_ms}, NULL, &e)) < 0)
         s->ops->abort(s);
     if (rc < 0)
-        trace_job(TRACE_WARN, plan_instance(h->plan),
-                  "cannot tell whether the input of version %d is still complete: %s", from,
-                  e.text);
+        warn_job(CODE("operation-failed"), plan_instance(h->plan),
+                 "cannot tell whether the input of version %d is still complete: %s", from, e.text);
     heap_free(path);
 }
 
@@ -264,7 +266,7 @@ int handover_at_once(const struct handover *h, const struct job_versions *v, str
     heap_free(path);
     if (rc == 0 || hosted_job_passing(rc))
         return rc;
-    trace_job(TRACE_WARN, plan_instance(h->plan), "outputs may keep rows of version %d: %s",
-              v->runs, e->text);
+    warn_job(CODE("outputs-stale"), plan_instance(h->plan),
+             "outputs may keep rows of version %d: %s", v->runs, e->text);
     return 0;
 }

@@ -24,7 +24,7 @@ struct handover {
     int64_t now_ms;                          // the wall clock
     struct catalog *catalog;                 // the schema registry, or NULL
     struct corrections_summary *corrections; // gets what keyed outputs are sent; may be NULL
-    struct buf *warnings; // the objections that the edition waives, joined by "; "
+    struct diagnostics *warnings;            // the objections that the edition waives
 };
 
 // What was found while the new version caught up.
@@ -38,10 +38,10 @@ struct handover_findings {
 
 // Tests whether RULE_CHANGE_CHECKS applies to a handover from the database at `old_path` to `p`.
 bool handover_is_checked(const struct plan *p, const char *old_path);
-// Replaces `out` with the reasons why the handover needs a user's approval, joined by "; ". Also
+// Replaces `out` with the reasons why the handover needs a user's approval. Also
 // replaces h->warnings, which handover_perform logs.
 void handover_objections(const struct handover *h, const struct handover_findings *f,
-                         struct buf *out);
+                         struct diagnostics *out);
 // Fills h->corrections without changing anything, if that is cheap.
 void handover_preview(const struct handover *h);
 // Copies the old version's commands and the queues of its sinks, and queues the differences of the

@@ -16,6 +16,7 @@
 #include "projections/upgrade/current_rows.h"
 #include "projections/views/version_sorter.h"
 #include "runtime/base/clock.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
@@ -469,23 +470,25 @@ static void add_risks(const struct differ *d, struct buf *out)
 static void report(struct differ *d)
 {
     const char *job = plan_instance(d->config.plan);
-    struct buf *warnings[] = {&d->change.stale, &d->resumed, &d->repeating};
 
     if (d->summary.text.n > 0)
         trace_job(TRACE_INFO, job, "outputs are corrected (%s)", buf_cstr(&d->summary.text));
     add_failures(d, &d->change.stale);
     add_risks(d, &d->change.stale);
-    for (size_t i = 0; i < ARRAY_LEN(warnings); i++)
-        if (warnings[i]->n > 0)
-            trace_job(TRACE_WARN, job, "%s", buf_cstr(warnings[i]));
+    if (d->change.stale.n > 0)
+        warn_job(CODE("outputs-stale"), job, "%s", buf_cstr(&d->change.stale));
+    if (d->resumed.n > 0)
+        warn_job(CODE("outputs-stale"), job, "%s", buf_cstr(&d->resumed));
+    if (d->repeating.n > 0)
+        warn_job(CODE("outputs-may-repeat"), job, "%s", buf_cstr(&d->repeating));
     if (d->missing.n > 0)
-        trace_job(TRACE_INFO, job, "%s", buf_cstr(&d->missing));
+        warn_job(CODE("outputs-missing"), job, "%s", buf_cstr(&d->missing));
     if (d->dropped > 0)
-        trace_job(TRACE_WARN, job,
-                  "outputs may keep old keys and values, because an older release has run the job "
-                  "before %lld correction%s could be published: to send all rows again, deploy a "
-                  "version with rebuild = { outputs = \"publish\" }",
-                  COUNTED(d->dropped));
+        warn_job(CODE("outputs-stale"), job,
+                 "outputs may keep old keys and values, because an older release has run the job "
+                 "before %lld correction%s could be published: to send all rows again, deploy a "
+                 "version with rebuild = { outputs = \"publish\" }",
+                 COUNTED(d->dropped));
 }
 
 // --- the old code ---

@@ -112,8 +112,8 @@ int pending_handover_end_match(struct pending_handover *h, struct pending_report
 // Counts the item, and keeps it if examples are lacking.
 void pending_report_add(struct pending_report *out, enum pending_fate fate,
                         const struct pending_row *r);
-// Appends what the user must approve, each part after "; " unless `out` is empty.
-void pending_report_objections(const struct pending_report *r, int from, struct buf *out);
+// Lists what the user must approve.
+void pending_report_objections(const struct pending_report *r, int from, struct diagnostics *out);
 // Appends the member "pending".
 void pending_report_write(const struct pending_report *r, bool with_examples, struct buf *json);
 

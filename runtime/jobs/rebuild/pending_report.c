@@ -36,57 +36,59 @@ void pending_report_add(struct pending_report *out, enum pending_fate fate,
     key_text_format(name, x->name, sizeof x->name);
 }
 
-static void object_to_moved(long long n, int kind, int from, const char *risk, struct buf *out)
+static void object_to_moved(long long n, int kind, int from, const char *risk,
+                            struct diagnostics *out)
 {
     if (n > 0)
-        buf_printf(out, "%sit has %lld pending %s%s at another time than version %d, and %s",
-                   out->n > 0 ? "; " : "", n, kinds[kind].noun, plural(n), from, risk);
+        warn_in(CODE("switch-pending-uncertain"), out,
+                "it has %lld pending %s%s at another time than version %d, and %s", n,
+                kinds[kind].noun, plural(n), from, risk);
 }
 
-static void object_to_uncertain(long long n, int kind, int from, struct buf *out)
+static void object_to_uncertain(long long n, int kind, int from, struct diagnostics *out)
 {
     if (n > 0 && kind == PENDING_WINDOW)
-        buf_printf(out,
-                   "%sit has %lld window%s whose first records version %d may have published, "
-                   "and those would be repeated",
-                   out->n > 0 ? "; " : "", COUNTED(n), from);
+        warn_in(CODE("switch-pending-uncertain"), out,
+                "it has %lld window%s whose first records version %d may have published, and those "
+                "would be repeated",
+                COUNTED(n), from);
     else if (n > 0 && kind == PENDING_UNMATCHED)
-        buf_printf(out,
-                   "%sit has %lld unmatched record%s that version %d may have published in pairs, "
-                   "and those would be published as unmatched too",
-                   out->n > 0 ? "; " : "", COUNTED(n), from);
+        warn_in(CODE("switch-pending-uncertain"), out,
+                "it has %lld unmatched record%s that version %d may have published in pairs, and "
+                "those would be published as unmatched too",
+                COUNTED(n), from);
     else if (n > 0)
-        buf_printf(out,
-                   "%sit has %lld %s%s whose state or tables differ from version %d, so what "
-                   "an earlier firing has taken from them may be lost or repeated",
-                   out->n > 0 ? "; " : "", n, kinds[kind].noun, plural(n), from);
+        warn_in(CODE("switch-pending-uncertain"), out,
+                "it has %lld %s%s whose state or tables differ from version %d, so what an earlier "
+                "firing has taken from them may be lost or repeated",
+                n, kinds[kind].noun, plural(n), from);
 }
 
-void pending_report_objections(const struct pending_report *r, int from, struct buf *out)
+void pending_report_objections(const struct pending_report *r, int from, struct diagnostics *out)
 {
     if (r->finished > 0)
-        buf_printf(
-            out,
-            "%sit has fired %lld timer%s that version %d still has pending, and publishes only the "
+        warn_in(
+            CODE("switch-pending-uncertain"), out,
+            "it has fired %lld timer%s that version %d still has pending, and publishes only the "
             "last firing of each, so a firing may be skipped if a timer has set itself again",
-            out->n > 0 ? "; " : "", COUNTED((long long)r->finished), from);
+            COUNTED((long long)r->finished), from);
     if (r->doubtful > 0)
-        buf_printf(out,
-                   "%sit would publish %lld timer%s that version %d may have fired and set again",
-                   out->n > 0 ? "; " : "", COUNTED((long long)r->doubtful), from);
+        warn_in(CODE("switch-pending-uncertain"), out,
+                "it would publish %lld timer%s that version %d may have fired and set again",
+                COUNTED((long long)r->doubtful), from);
     for (int k = 0; k < PENDING_KINDS; k++) {
         long long lost = r->counts[k][FATE_LOST], unsure = r->unsure[k];
 
         if (lost > 0)
-            buf_printf(out, "%s%lld %s%s of version %d would be lost", out->n > 0 ? "; " : "", lost,
-                       kinds[k].noun, plural(lost), from);
+            warn_in(CODE("switch-pending-lost"), out, "%lld %s%s of version %d would be lost", lost,
+                    kinds[k].noun, plural(lost), from);
         if (unsure > 0)
-            buf_printf(out,
-                       "%sit has %lld pending %s%s that version %d has already acted on or never "
-                       "had (after --accept, these change state and tables, but publish and "
-                       "deliver nothing except the changes of rows%s)",
-                       out->n > 0 ? "; " : "", unsure, kinds[k].noun, plural(unsure), from,
-                       k == PENDING_UNMATCHED ? ", and their pairs with new partners" : "");
+            warn_in(CODE("switch-pending-not-repeated"), out,
+                    "it has %lld pending %s%s that version %d has already acted on or never had "
+                    "(after --accept, these change state and tables, but publish and deliver "
+                    "nothing except the changes of rows%s)",
+                    unsure, kinds[k].noun, plural(unsure), from,
+                    k == PENDING_UNMATCHED ? ", and their pairs with new partners" : "");
         object_to_uncertain(r->counts[k][FATE_UNCERTAIN], k, from, out);
         object_to_moved(r->repeating[k], k, from,
                         "its timer function sets timers, so a firing may be skipped or repeated",
@@ -97,27 +99,26 @@ void pending_report_objections(const struct pending_report *r, int from, struct 
                         out);
     }
     if (r->refiring_line != 0)
-        buf_printf(out,
-                   "%sits pending records or timers may set timers on line %d that version %d has "
-                   "already fired, and those would fire again",
-                   out->n > 0 ? "; " : "", r->refiring_line, from);
+        warn_in(CODE("switch-pending-uncertain"), out,
+                "its pending records or timers may set timers on line %d that version %d has "
+                "already fired, and those would fire again",
+                r->refiring_line, from);
     if (r->unpaired_line != 0)
-        buf_printf(
-            out,
-            "%sthe join on line %d may have got results that version %d has yet to emit, and "
-            "their pairs with records that have arrived since would be lost",
-            out->n > 0 ? "; " : "", r->unpaired_line, from);
+        warn_in(CODE("switch-pending-lost"), out,
+                "the join on line %d may have got results that version %d has yet to emit, and "
+                "their pairs with records that have arrived since would be lost",
+                r->unpaired_line, from);
     if (r->spent_line != 0)
-        buf_printf(out,
-                   "%sthe timers, windows or buffered records on line %d depend on parked records, "
-                   "and an earlier version may have published their results, so some may be "
-                   "lost or repeated (fix the job, or first retry or skip those of `leat dlq`)",
-                   out->n > 0 ? "; " : "", r->spent_line);
+        warn_in(CODE("switch-over-parked"), out,
+                "the timers, windows or buffered records on line %d depend on parked records, and "
+                "an earlier version may have published their results, so some may be lost or "
+                "repeated (fix the job, or first retry or skip those of `leat dlq`)",
+                r->spent_line);
     if (r->unowned_line != 0)
-        buf_printf(out,
-                   "%sthe output on line %d makes events of the changes of a view or of `latest`, "
-                   "so those that its timers, windows or buffers cause would be lost or repeated",
-                   out->n > 0 ? "; " : "", r->unowned_line);
+        warn_in(CODE("switch-pending-uncertain"), out,
+                "the output on line %d makes events of the changes of a view or of `latest`, so "
+                "those that its timers, windows or buffers cause would be lost or repeated",
+                r->unowned_line);
 }
 
 static void write_example(const struct pending_example *x, int fate, struct buf *json)

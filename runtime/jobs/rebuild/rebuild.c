@@ -21,6 +21,7 @@
 #include "runtime/base/plural.h"
 #include "runtime/record/json_put.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/record/diagnostic_json.h"
 
 enum { START_RETRY_MS = 1000 };
 
@@ -40,8 +41,8 @@ struct rebuild {
     int64_t parked_then;            // the new version's failed records at the last comparison
     struct err obstacle;            // why the last switchover attempt was abandoned
     struct err old_no_space;        // the full disk that the old version waits for; code 0: none
-    struct buf objections;          // why the switchover needs a user's approval
-    struct buf warnings;            // the objections that the job's edition waives
+    struct diagnostics objections;  // why the switchover needs a user's approval
+    struct diagnostics warnings;    // the objections that the job's edition waives
     struct table_comparison *check; // compares the two versions' tables, or NULL
     struct buf own_input;           // a topic that the job writes with changed code, and also reads
     struct corrections_summary corrections; // what the switchover sends to keyed outputs
@@ -50,12 +51,14 @@ struct rebuild {
     const char *state;
     struct hosted_job *resumable; // `next` while it awaits `leat inputs resume`, or NULL
     struct buf sentence;
+    size_t remark_at; // where it continues after the state and the objections
     int64_t records, lag;
     bool has_report;
     struct switch_report report;
-    struct buf tables;    // the last comparison of the tables, as a JSON array
-    struct buf corrected; // a copy of corrections.json
-    struct buf warning;   // a copy of `warnings`
+    struct buf tables;          // the last comparison of the tables, as a JSON array
+    struct buf corrected;       // a copy of corrections.json
+    struct buf warning;         // a copy of `warnings`
+    struct diagnostics reasons; // a copy of `objections` while the switch waits for them
 };
 
 bool rebuild_needs_pause(const struct plan *p)
@@ -119,8 +122,9 @@ static const char *describe(struct rebuild *r, struct buf *out)
         return "stopped";
     }
     if (r->switchover.state == SWITCHOVER_HELD) {
-        buf_printf(out, "is ready and waits for `leat %s %s --accept`: %s",
-                   r->back ? "rollback" : "switch", plan_of(r)->job, buf_cstr(&r->objections));
+        buf_printf(out, "is ready and waits for `leat %s %s --accept`: ",
+                   r->back ? "rollback" : "switch", plan_of(r)->job);
+        diagnostics_join(&r->objections, out);
         return "held";
     }
     if (r->obstacle.code != 0 ||
@@ -154,6 +158,7 @@ static void update_status(struct rebuild *r)
     r->lag = r->status.lag;
     buf_clear(&r->sentence);
     r->state = describe(r, &r->sentence);
+    r->remark_at = r->sentence.n;
     buf_clear(&r->corrected);
     if (r->corrections.text.n > 0 && (r->switched || strcmp(r->state, "held") == 0)) {
         buf_printf(&r->sentence, " (%s)", buf_cstr(&r->corrections.text));
@@ -161,7 +166,10 @@ static void update_status(struct rebuild *r)
     }
     buf_clear(&r->warning);
     if (r->switched || strcmp(r->state, "held") == 0)
-        buf_append_bytes(&r->warning, buf_bytes(&r->warnings));
+        diagnostics_join(&r->warnings, &r->warning);
+    diagnostics_clear(&r->reasons);
+    for (size_t i = 0; strcmp(r->state, "held") == 0 && i < r->objections.n; i++)
+        (void)diagnostics_add(&r->reasons, &r->objections.items[i]);
     r->resumable = r->status.awaits_resume && !r->old_paused ? r->next : NULL;
     if (r->old_paused && !r->switched && strcmp(r->state, "building") != 0)
         buf_printf(&r->sentence, ". Version %d reads nothing meanwhile; `leat %s %s` resumes it",
@@ -171,8 +179,10 @@ static void update_status(struct rebuild *r)
                    r->from);
     const char *sentence = buf_cstr(&r->sentence);
     pthread_mutex_unlock(&r->lock);
-    if (r->state != was && strcmp(r->state, "building") != 0)
-        trace_job(r->switched ? TRACE_INFO : TRACE_WARN, plan_instance(plan_of(r)), "%s", sentence);
+    if (r->state != was && r->switched)
+        trace_job(TRACE_INFO, plan_instance(plan_of(r)), "%s", sentence);
+    else if (r->state != was && strcmp(r->state, "building") != 0)
+        warn_job(CODE("switch-waits"), plan_instance(plan_of(r)), "%s", sentence);
 }
 
 bool rebuild_is_stuck(struct rebuild *r, struct err *why)
@@ -242,6 +252,12 @@ void rebuild_write(struct rebuild *r, bool whole, struct buf *json)
             json_put_raw(json, "corrections", buf_bytes(&r->corrected));
         if (r->warning.n > 0)
             json_put_bytes(json, "warning", buf_bytes(&r->warning));
+        diagnostics_put(&r->reasons, json);
+        if (r->reasons.n > 0 && r->sentence.n > r->remark_at) {
+            const char *remark = buf_cstr(&r->sentence) + r->remark_at;
+
+            json_put_text(json, "remark", remark + strspn(remark, ". "));
+        }
         if (r->has_report)
             write_report(r, whole, json);
         buf_append_byte(json, '}');
@@ -635,8 +651,9 @@ void rebuild_free(struct rebuild *r)
         return;
     rebuild_suspend(r);
     hosted_job_release(r->wanted);
-    buf_deinit(&r->objections);
-    buf_deinit(&r->warnings);
+    diagnostics_deinit(&r->objections);
+    diagnostics_deinit(&r->reasons);
+    diagnostics_deinit(&r->warnings);
     buf_deinit(&r->warning);
     buf_deinit(&r->own_input);
     buf_deinit(&r->tables);

@@ -68,6 +68,7 @@ static void find_objections(const struct handover *h, struct job *job, struct ha
                             struct buf *out)
 {
     struct table_comparison *tables = NULL;
+    struct diagnostics objections = {0};
     struct job_status status;
 
     job_status(job, &status);
@@ -77,7 +78,10 @@ static void find_objections(const struct handover *h, struct job *job, struct ha
         table_comparison_wait(tables);
         f.tables = table_comparison_objection(tables);
     }
-    handover_objections(h, &f, out);
+    handover_objections(h, &f, &objections);
+    buf_clear(out);
+    diagnostics_join(&objections, out);
+    diagnostics_deinit(&objections);
     table_comparison_free(tables);
 }
 
@@ -155,7 +159,7 @@ static int deploy(struct driver_handover *d, struct handover *h, struct err *e)
 int rehearsed_switch(struct driver_handover *d, struct err *e)
 {
     const struct plan *p = d->job.plan;
-    struct buf warnings = BUF_EMPTY;
+    struct diagnostics warnings = {0};
     struct handover h = {.plan = p,
                          .warnings = &warnings,
                          .from = d->running.plan->version,
@@ -185,7 +189,7 @@ int rehearsed_switch(struct driver_handover *d, struct err *e)
         heap_free(h.old_path);
         heap_free(new_path);
     }
-    buf_deinit(&warnings);
+    diagnostics_deinit(&warnings);
     arena_deinit(&a);
     return rc < 0 ? rc : 0;
 }

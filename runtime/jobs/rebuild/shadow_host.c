@@ -13,6 +13,7 @@
 #include "projections/state/stored_state_reader.h"
 #include "projections/tables/deferred_indexes.h"
 #include "projections/upgrade/missing_state.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/jobs/rebuild/missed_ticks.h"
 #include "runtime/jobs/rebuild/parked_work.h"
 #include "runtime/jobs/rebuild/rebuild.h"
@@ -21,7 +22,6 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/random.h"
-#include "runtime/base/trace.h"
 #include "runtime/engine/modes/shadow_job_version.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/output/routed_topics.h"
@@ -401,11 +401,11 @@ static void warn_of_late_records(struct shadow_host *u)
         return;
     u->n_late_logged = n;
     primary_name_format(name, example, sizeof example);
-    trace_job(TRACE_WARN, u->plan->job,
-              "%lld parked record%s arrived behind the watermark (such as %s). Version %d may "
-              "decide differently what is late, so check the events of those keys for added, "
-              "repeated or missing results (law 6)",
-              COUNTED(n), example, u->plan->version);
+    warn_job(CODE("records-reordered"), u->plan->job,
+             "%lld parked record%s arrived behind the watermark (such as %s). Version %d may "
+             "decide differently what is late, so check the events of those keys for added, "
+             "repeated or missing results",
+             COUNTED(n), example, u->plan->version);
 }
 
 static int build_report(struct shadow_host *u, struct err *e)

@@ -14,9 +14,9 @@
 #include "runtime/jobs/rebuild/backfill.h"
 #include "runtime/datadir/job_path.h"
 #include "projections/inspect/job_schema_catalog.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/base/plural.h"
 #include "runtime/connect/combined_job_sources.h"
 #include "runtime/db/db_capture.h"
@@ -201,8 +201,8 @@ static void *migration_run(void *arg)
     }
     jobfile_close(c->store);
     if (stage_clear(c, &left) != 0)
-        trace_job(TRACE_WARN, plan_instance(c->plan), "cannot remove a temporary file: %s",
-                  left.text);
+        warn_job(CODE("operation-failed"), plan_instance(c->plan),
+                 "cannot remove a temporary file: %s", left.text);
     set_progress(c, rc == LEAT_EAGAIN ? LEAT_EBUSY : rc, e.text);
     return NULL;
 }

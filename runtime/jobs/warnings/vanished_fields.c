@@ -3,15 +3,12 @@
 // The lineage gives the used fields. The earlier code is loaded only if a schema lacks one of them.
 #include "runtime/jobs/warnings/vanished_fields.h"
 
-#include <stdio.h>
-
 #include "operators/operator_registry.h"
 #include "projections/inspect/primary_version_reader.h"
 #include "projections/jobfile.h"
 #include "projections/upgrade/file_provenance.h"
 #include "projections/views/view_row_types.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/plan_schema_subjects.h"
@@ -158,8 +155,8 @@ static void note_use(struct search *s, const struct plan_source *source,
     int version = last_version_with(s, source, x);
 
     if (version > 0) {
-        snprintf(out->warning, sizeof out->warning,
-                 "%s, so the job gets nil for it. Restore the field or change the job", note);
+        condition_set(&out->warning, CODE("field-missing"), 0,
+                      "%s, so the job gets nil for it. Restore the field or change the job", note);
         json_put_int(&s->found, list_key(s, source, x), version);
     }
     if (is_column)
@@ -195,7 +192,7 @@ void vanished_fields_find(struct vanished_fields *out, const struct plan *p, con
     arena_reset(&out->arena);
     out->notes = NULL;
     out->to_store = NULL;
-    out->warning[0] = 0;
+    out->warning.kind = NULL;
     primary_file_meta(path, JOBFILE_VANISHED, &stored);
     if (stored.n > 0 &&
         value_decode(FORMAT_JSON, buf_bytes(&stored), &s.scratch, &s.stored, NULL) != 0)
@@ -205,10 +202,8 @@ void vanished_fields_find(struct vanished_fields *out, const struct plan *p, con
         if (p->nodes[i].kind == NODE_SOURCE)
             search_source(&s, &p->nodes[i]);
     json_put_close(&s.found, '}');
-    if (out->warning[0] != 0 || stored.n > 0)
+    if (out->warning.kind != NULL || stored.n > 0)
         out->to_store = arena_strdup(&out->arena, buf_cstr(&s.found));
-    if (out->warning[0] != 0)
-        trace_job(TRACE_WARN, plan_instance(p), "%s", out->warning);
     plan_free(s.earlier);
     buf_deinit(&s.found);
     buf_deinit(&stored);

@@ -16,11 +16,11 @@ struct vanished_fields {
     // The list for the job's database, or NULL if it has none and needs none. This JSON object maps
     // "topic:field" to the last version of the job that had the field.
     const char *to_store;
-    char warning[ERR_TEXT_MAX]; // about the first use, or ""
+    struct condition warning; // about the first use
 };
 
 // Compares the plan's schemas with those of the version `runs` that it replaces, or else of its own
-// last run, and logs the warning. Call it before the job opens its database. `out` is zeroed, or an
+// last run. Call it before the job opens its database. `out` is zeroed, or an
 // earlier result.
 void vanished_fields_find(struct vanished_fields *out, const struct plan *p, const char *data_dir,
                           int runs);

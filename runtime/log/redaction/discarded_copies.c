@@ -69,7 +69,7 @@ int discarded_copies_sweep(struct fs *fs, const char *dir, const char *suffix,
         rc = sweep_file(&c, (char *)names.p + at);
     buf_deinit(&names);
     if (c.n_deleted > 0)
-        trace(TRACE_WARN, "log",
+        trace(TRACE_INFO, "log",
               "deleted %d of the %d files that were set aside in %s, since they are from before a "
               "purge and may have erased data",
               c.n_deleted, c.n_deleted + c.n_kept, dir);

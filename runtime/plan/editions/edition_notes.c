@@ -3,20 +3,8 @@
 // The messages about editions, built from the table of rules.
 #include "runtime/plan/editions/edition_notes.h"
 
-#include "runtime/plan/editions/constant_keys.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/record/json_put.h"
-
-static const char *constant_key_choice(const struct plan *p)
-{
-    if (p->errors.hold_constant_keys)
-        return "a parked record holds this constant key, and so blocks all later records that use "
-               "it. To let them continue, remove hold_constant_keys";
-    return "a parked record does not hold this constant key, nor a new row's key that may be drawn "
-           "from it. Other records continue, the windows of those keys close, and a retry comes "
-           "last, so it can store an older value. To keep the order instead, set errors = { "
-           "hold_constant_keys = true }";
-}
 
 static const char *add_unbounded_queries(const struct plan *p, const char *text, struct arena *a)
 {
@@ -36,19 +24,17 @@ const struct edition_note *edition_notes(const struct plan *p, struct arena *a)
     for (int i = EDITION_RULES; i-- > 0;) {
         enum language_rule rule = (enum language_rule)i;
         const struct edition_rule *r = &edition_rules[rule];
-        bool follows = plan_follows(p, rule);
         int line = plan_rule_line(p, rule);
 
-        if (line == 0 || (follows && rule != RULE_FREE_CONSTANT_KEYS))
+        if (line == 0 || plan_follows(p, rule))
             continue;
-        const char *text = follows ? constant_key_choice(p)
-                                   : arena_printf(a, "in edition %d, %s. From edition %d on, %s",
-                                                  p->edition, r->without, r->since, r->with);
+        const char *text = arena_printf(a, "in edition %d, %s. From edition %d on, %s", p->edition,
+                                        r->without, r->since, r->with);
         if (rule == RULE_COMPLETE_RESULTS)
             text = add_unbounded_queries(p, text, a);
         struct edition_note *note = arena_alloc(a, sizeof *note);
         *note =
-            (struct edition_note){first, r->name, !follows && r->prevents_harm,
+            (struct edition_note){first, r->name, r->prevents_harm,
                                   arena_printf(a, "%s:%d: %s (%s)", p->file, line, text, r->name)};
         first = note;
     }

@@ -13,7 +13,7 @@ struct edition_note {
     const char *text; // "FILE:LINE: ..."
 };
 
-// Lists the rules of newer editions that would affect the job, and its choice about constant keys.
+// Lists the rules of newer editions that would affect the job.
 const struct edition_note *edition_notes(const struct plan *p, struct arena *a);
 // Writes the result of edition_notes as the field "edition_notes".
 void edition_notes_json(const struct plan *p, struct buf *out);

@@ -564,6 +564,9 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
                          "a job that has lost its state publishes everything again",
                          "it recomputes the state without repeats, or waits for a decision", false,
                          line_unknown},
+    [RULE_CHECKED_RESULTS] = {"checked-results", 5,
+                              "a possible wrong result is only listed in the status",
+                              "it also fails `leat status --check`", false, line_unknown},
 };
 
 bool edition_has(int edition, enum language_rule rule)
@@ -579,6 +582,14 @@ bool plan_follows(const struct plan *p, enum language_rule rule)
 bool plan_change_follows(const struct plan *p, int from_edition, enum language_rule rule)
 {
     return plan_follows(p, rule) || edition_has(from_edition, rule);
+}
+
+bool plan_warning_is_strict(const struct plan *p, const struct diagnostic *warning)
+{
+    int since = warning->kind->strict_edition;
+
+    return since != 0 && (p->edition != 0 ? p->edition : EDITION_DEFAULT) >= since &&
+           (!warning->is_extension || plan_follows(p, RULE_STRICT_WARNINGS));
 }
 
 bool plan_holds_rows(const struct plan *p)

@@ -11,6 +11,7 @@
 
 #include "runtime/plan/editions/edition_numbers.h"
 
+struct diagnostic;
 struct plan;
 struct plan_node;
 
@@ -56,6 +57,7 @@ enum language_rule {
     RULE_SERVICE_HEALTH,
     RULE_FILELESS_JOBS,
     RULE_LOST_STATE,
+    RULE_CHECKED_RESULTS,
     EDITION_RULES
 };
 
@@ -83,6 +85,8 @@ bool plan_change_follows(const struct plan *p, int from_edition, enum language_r
 bool plan_holds_rows(const struct plan *p);
 // Returns whether a table's changes() have the time of the input record, and not that of the write.
 bool plan_changes_keep_input_time(const struct plan *p, const struct plan_node *changes);
+// Returns whether a warning about the plan fails `leat check --strict`.
+bool plan_warning_is_strict(const struct plan *p, const struct diagnostic *warning);
 // Returns the first line of a finished plan that the rule may affect, or 0.
 int plan_rule_line(const struct plan *p, enum language_rule rule);
 // Returns the feature level that all processes need in order to run the job as this one does.

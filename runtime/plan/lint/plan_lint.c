@@ -36,13 +36,11 @@ static void lint_unread(struct plan *p, struct plan_node *n)
         return;
     if (n->kind == NODE_AGGREGATE)
         plan_warn(
-            p, n->line,
-            "in aggregate: its results are unused: add :into \"name\", :final() or :changes()")
-            ->is_established = true;
+            p, CODE("stream-unused"), n->line,
+            "in aggregate: its results are unused: add :into \"name\", :final() or :changes()");
     else
-        plan_warn(p, n->line, "in %s: nothing reads this stream: end it with :to or :into",
-                  plan_node_word(n))
-            ->is_established = true;
+        plan_warn(p, CODE("stream-unused"), n->line,
+                  "in %s: nothing reads this stream: end it with :to or :into", plan_node_word(n));
 }
 
 static void lint_unwritten(struct plan *p, int table)
@@ -52,8 +50,8 @@ static void lint_unwritten(struct plan *p, int table)
     for (int i = 0; i < p->n_nodes; i++)
         written = written || !p->nodes[i].native || plan_node_writes(&p->nodes[i], table);
     if (!written)
-        plan_warn(p, p->tables[table].line, "table %s: nothing writes it", p->tables[table].name)
-            ->is_established = true;
+        plan_warn(p, CODE("table-unwritten"), p->tables[table].line, "table %s: nothing writes it",
+                  p->tables[table].name);
 }
 
 static const struct plan_node *source_of(const struct plan *p, const char *topic)
@@ -69,19 +67,17 @@ static void lint_cycles(struct plan *p)
     const struct plan_node *source;
 
     if (p->errors.dead != NULL && (source = source_of(p, p->errors.dead)) != NULL)
-        plan_warn(p, source->line,
+        plan_warn(p, CODE("job-loop"), source->line,
                   "from \"%s\" reads the dead-letter topic (errors.dead): each dead letter would "
                   "fail again, endlessly",
-                  p->errors.dead)
-            ->is_established = true;
+                  p->errors.dead);
     for (int i = 0; i < p->n_nodes; i++) {
         const struct plan_node *n = &p->nodes[i];
         if (n->kind == NODE_TO && (source = source_of(p, n->to.topic)) != NULL &&
             !plan_is_entity_source(source))
-            plan_warn(p, n->line,
+            plan_warn(p, CODE("job-loop"), n->line,
                       "in to: the job also reads \"%s\" (line %d), so it consumes its own output",
-                      n->to.topic, source->line)
-                ->is_established = true;
+                      n->to.topic, source->line);
     }
 }
 
@@ -95,11 +91,10 @@ static void lint_idle(struct plan *p, int source)
         const struct plan_node *n = &p->nodes[i];
         if (n->traits.waits == NULL || !plan_reaches(p, source, i))
             continue;
-        plan_warn(p, s->line,
+        plan_warn(p, CODE("source-never-idle"), s->line,
                   "from \"%s\" has idle = false: the %s of line %d wait for its next record, "
                   "however long that takes",
-                  s->source.topic, n->traits.waits, n->line)
-            ->is_established = true;
+                  s->source.topic, n->traits.waits, n->line);
         return;
     }
 }
@@ -109,11 +104,10 @@ static void lint_idle(struct plan *p, int source)
 static void lint_dropped(struct plan *p, const struct plan_table *t)
 {
     if (t->dropped != NULL)
-        plan_warn(p, t->line,
+        plan_warn(p, CODE("setting-without-effect"), t->line,
                   "table %s: the second options table overrides `%s` of the first: put all options "
                   "in one table",
-                  t->name, t->dropped)
-            ->is_established = true;
+                  t->name, t->dropped);
 }
 
 static void lint_dead(struct plan *p)
@@ -121,11 +115,10 @@ static void lint_dead(struct plan *p)
     const char *dead = p->errors.dead;
 
     if (dead != NULL && (dead[0] == 0 || plan_check_topic(p, &p->nodes[0], dead, NULL) != 0))
-        plan_warn(p, p->errors.line,
+        plan_warn(p, CODE("dead-topic-invalid"), p->errors.line,
                   "errors.dead: invalid topic name \"%s\", so the job cannot run on a server: fix "
                   "the name or remove the setting",
-                  dead)
-            ->is_established = true;
+                  dead);
 }
 
 static void lint_order(struct plan *p, struct plan_node *n)
@@ -133,7 +126,7 @@ static void lint_order(struct plan *p, struct plan_node *n)
     struct err warning = {0};
 
     if (plan_postgres_misorders(p, n, &warning))
-        plan_warn(p, n->line, "%s", warning.text)->is_established = true;
+        plan_warn(p, CODE("ordered-as-text"), n->line, "%s", warning.text);
 }
 
 static enum search_step step_to_rekeyed_changelog(const struct plan *p, struct plan_edge edge,
@@ -150,11 +143,10 @@ static void lint_keyless(struct plan *p, const struct plan_node *n)
 {
     if (plan_node_has(n, TRAIT_TIMERS) &&
         plan_search_upstream(p, n, step_to_rekeyed_changelog, NULL) != NULL)
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("deletion-lost"), n->line,
                   "in %s: after :by a tombstone of the changelog has no key, and is parked. Write "
-                  "the changelog :into(t), and read t:changes(), which has the deleted row (law 4)",
-                  plan_node_word(n))
-            ->is_established = true;
+                  "the changelog :into(t), and read t:changes(), which has the deleted row",
+                  plan_node_word(n));
 }
 
 // Warns about ctx.db:sql. The engine cannot tell which rows raw SQL uses, so it cannot lock those
@@ -162,11 +154,10 @@ static void lint_keyless(struct plan *p, const struct plan_node *n)
 static void lint_sql(struct plan *p, struct plan_node *n)
 {
     if (p->errors.park == PARK_KEY && plan_node_uses_sql(n))
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("rows-not-locked"), n->line,
                   "in %s: a parked record does not block records of other keys from the rows that "
-                  "ctx.db:sql uses. Use get, put, patch, add and delete of ctx.db.TABLE (law 3)",
-                  plan_node_word(n))
-            ->is_established = true;
+                  "ctx.db:sql uses. Use get, put, patch, add and delete of ctx.db.TABLE",
+                  plan_node_word(n));
 }
 
 struct linted_node {
@@ -188,7 +179,7 @@ static void lint_globals(void *arg, const struct fn_facts *facts)
             advice = "write json(text)";
         else if (bytes_eq_str(name, "json.encode"))
             advice = "pass the table itself, which topics and json columns encode as JSON";
-        plan_warn(l->plan, l->node->line,
+        plan_warn(l->plan, CODE("lua-name-unknown"), l->node->line,
                   "in %s: a function fails when it reaches the unknown name '%.*s': %s",
                   plan_node_word(l->node), BYTES_FMT(name), advice);
     }
@@ -216,10 +207,10 @@ static void lint_untimed_outbox(struct plan *p, const struct plan_node *n)
                                         : NULL;
 
     if (timed != NULL)
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("outbox-without-time"), n->line,
                   "in from.outbox: without `time`, a row's event time is when the job reads it, so "
                   "the %s on line %d gives other results after a pause or in a new version. Store "
-                  "the time in each row, and set time = \"created_at\" (law 2)",
+                  "the time in each row, and set time = \"created_at\"",
                   plan_node_word(timed), timed->line);
 }
 

@@ -452,10 +452,10 @@ static bool lint_lost_deletions(struct plan *p, const struct change_flow *f, con
     if (n == NULL || !changes_may_delete(p, f->changes))
         return false;
     if (n != f->parks_deletions) // plan_lint_deletions.c reports a function that fails
-        plan_warn(p, n->line,
-                  "in %s: the deletion of a row may be dropped here, so %s keeps the row. %s "
-                  "(law 4)",
-                  plan_node_word(n), target, remedy);
+        plan_warn(p, CODE("deletion-lost"), n->line,
+                  "in %s: the deletion of a row may be dropped here, so %s keeps the row. %s",
+                  plan_node_word(n), target, remedy)
+            ->is_extension = true;
     return true;
 }
 
@@ -470,42 +470,46 @@ static void lint_sent(struct plan *p, const struct plan_node *n, const struct ch
     if (filter != NULL) {
         struct plain_path path = plain_path_to(p, n);
 
-        plan_warn(p, filter->line,
+        plan_warn(p, CODE("filtered-row-stays"), filter->line,
                   "in %s: no tombstone is published when a row stops passing, so %s keeps its last "
                   "value that passed. %s. If the changes are meant as events, read $old in this "
-                  "condition, or end the line with `-- leat: allow law 4` (law 4)",
+                  "condition, or end the line with `-- leat: allow law 4`",
                   plan_node_word(filter), target, remedy)
-            ->is_established = sink == NULL && !n->to.has_key && path.has_filter && !path.has_by;
+            ->is_extension = !(sink == NULL && !n->to.has_key && path.has_filter && !path.has_by);
         return;
     }
     if (f->reads_old || lint_lost_deletions(p, f, target, remedy))
         return;
     if (f->moves_key != NULL)
-        plan_warn(p, f->moves_key->line,
+        plan_warn(p, CODE("old-key-stays"), f->moves_key->line,
                   "in %s: an update can give a row another key, and %s then keeps the old key "
-                  "without a tombstone. %s (law 4)",
-                  plan_node_word(f->moves_key), target, remedy);
+                  "without a tombstone. %s",
+                  plan_node_word(f->moves_key), target, remedy)
+            ->is_extension = true;
     // :to retracts a row from the topic that the old row gives.
     else if (any_use(p, n, ROLE_ADDRESS, moves) &&
              (sink != NULL || any_use(p, n, ROLE_ADDRESS, reads_new_field)))
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("old-key-stays"), n->line,
                   "in %s: an update can give a row another %s of %s, and the old one then gets no "
-                  "tombstone. %s (law 4)",
-                  plan_node_word(n), sink != NULL ? "path or key" : "topic", target, remedy);
+                  "tombstone. %s",
+                  plan_node_word(n), sink != NULL ? "path or key" : "topic", target, remedy)
+            ->is_extension = true;
     else if (f->misses_key != NULL && has_deletions(f) && changes_may_delete(p, f->changes))
-        plan_warn(p, f->misses_key->line,
+        plan_warn(p, CODE("deletion-lost"), f->misses_key->line,
                   "in %s: for a deletion it reads the old row, which lacks the fields computed "
-                  "since changes(), so %s keeps the row. Use the row's own columns here (law 4)",
-                  plan_node_word(f->misses_key), target);
+                  "since changes(), so %s keeps the row. Use the row's own columns here",
+                  plan_node_word(f->misses_key), target)
+            ->is_extension = true;
 }
 
 static void lint_append(struct plan *p, const struct plan_node *n, const struct change_flow *f)
 {
     if (has_deletions(f) && changes_may_delete(p, f->changes))
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("changelog-appended"), n->line,
                   "in %s: each change is appended, and the deletion of a row is %s. Set "
-                  "operation_column to record it, or mirror a table instead (law 4)",
-                  plan_node_word(n), plan_sink_syncs_rows(p, n) ? "left out" : "parked");
+                  "operation_column to record it, or mirror a table instead",
+                  plan_node_word(n), plan_sink_syncs_rows(p, n) ? "left out" : "parked")
+            ->is_extension = true;
 }
 
 // Returns a key column of the changed table that the copy's primary key lacks, or BYTES_NULL.
@@ -589,15 +593,17 @@ static void lint_arriving_deletions(struct plan *p, const struct plan_node *into
     const char *name = p->tables[into->into.table].name;
 
     if (f->hides_deletions != NULL)
-        plan_warn(p, into->line,
+        plan_warn(p, CODE("deletion-lost"), into->line,
                   "in into: after the :%s of line %d the deletion of a row is parked, so %s keeps "
-                  "the row. %s (law 4)",
-                  plan_node_word(f->hides_deletions), f->hides_deletions->line, name, advice(p, f));
+                  "the row. %s",
+                  plan_node_word(f->hides_deletions), f->hides_deletions->line, name, advice(p, f))
+            ->is_extension = true;
     else if (!has_same_key(p, into, f->changes))
-        plan_warn(p, into->line,
+        plan_warn(p, CODE("deletion-lost"), into->line,
                   "in into: a deletion has the original key, but the primary key of %s has other "
-                  "values or another order, so the wrong row or none is deleted. %s (law 4)",
-                  name, advice(p, f));
+                  "values or another order, so the wrong row or none is deleted. %s",
+                  name, advice(p, f))
+            ->is_extension = true;
 }
 
 static void lint_copy(struct plan *p, const struct plan_node *into, const struct change_flow *f)
@@ -609,24 +615,24 @@ static void lint_copy(struct plan *p, const struct plan_node *into, const struct
     struct plain_path path = plain_path_to(p, into);
 
     if (f->drops_updates != NULL)
-        plan_warn(p, f->drops_updates->line,
-                  "in %s: a row of %s becomes stale when its next change is filtered out. %s "
-                  "(law 4)",
+        plan_warn(p, CODE("filtered-row-stays"), f->drops_updates->line,
+                  "in %s: a row of %s becomes stale when its next change is filtered out. %s",
                   plan_node_word(f->drops_updates), name, advice(p, f))
-            ->is_established = path.has_filter;
+            ->is_extension = !path.has_filter;
     else
         (void)lint_lost_deletions(p, f, name, advice(p, f));
     if (!bytes_is_null(missing))
-        plan_warn(p, into->line,
+        plan_warn(p, CODE("old-key-stays"), into->line,
                   "in into: the primary key of %s lacks %.*s, so its rows stay when those of %s "
-                  "are deleted or get another key. %s (law 4)",
+                  "are deleted or get another key. %s",
                   name, BYTES_FMT(missing), f->changes->changes.name, advice(p, f))
-            ->is_established = path.exists && !path.changes_values;
+            ->is_extension = !(path.exists && !path.changes_values);
     else if (!bytes_is_null(moving))
-        plan_warn(p, into->line,
+        plan_warn(p, CODE("old-key-stays"), into->line,
                   "in into: an update can change %.*s, which is in the primary key of %s, and the "
-                  "row with the old value then stays. %s (law 4)",
-                  BYTES_FMT(moving), name, advice(p, f));
+                  "row with the old value then stays. %s",
+                  BYTES_FMT(moving), name, advice(p, f))
+            ->is_extension = true;
     else if (has_deletions(f) && changes_may_delete(p, f->changes))
         lint_arriving_deletions(p, into, f);
 }
@@ -650,13 +656,12 @@ void plan_lint_changes(struct plan *p)
         if (n->effects->of.deletions == DELETIONS_APPLIED && n->into.n == 0)
             lint_copy(p, n, &out[i]);
         if (n->kind == NODE_AGGREGATE && !has_counted)
-            plan_warn(
-                p, n->line,
-                "in aggregate: downstream of changes() it counts changes, not rows: a row "
-                "that changes twice counts twice, and deletions count too. To count rows, "
-                "use a view (select ..., count(*) from the table group by ...). To count changes, "
-                "end the line with `-- leat: allow law 4` (law 4)")
-                ->is_established = plain_path_to(p, n).exists;
+            plan_warn(p, CODE("changes-counted"), n->line,
+                      "in aggregate: downstream of changes() it counts changes, not rows: a row "
+                      "that changes twice counts twice, and deletions count too. To count rows, "
+                      "use a view (select ..., count(*) from the table group by ...). To count "
+                      "changes, end the line with `-- leat: allow law 4`")
+                ->is_extension = !plain_path_to(p, n).exists;
         has_counted = has_counted || n->kind == NODE_AGGREGATE;
     }
 }

@@ -62,10 +62,10 @@ void plan_lint_cut_times(struct plan *p, const struct plan_node *n)
             continue;
         s.seen = arena_zalloc(&s.arena, (size_t)p->n_nodes * sizeof(const struct name_list *));
         if (use->expr != NULL ? is_cut(&s, n, use->expr) : is_cut_field(&s, n, use->name))
-            plan_warn(p, n->line,
+            plan_warn(p, CODE("time-digits-lost"), n->line,
                       "in %s: %.*s has microseconds, but gets a result of time(), which drops "
                       "them. Remove time(), and declare the field as \"time(6)\" in the source's "
-                      "`schema` if the job computes with it (law 1)",
+                      "`schema` if the job computes with it",
                       plan_node_word(n), BYTES_FMT(use->name));
         arena_deinit(&s.arena);
     }

@@ -74,34 +74,27 @@ static void lint_node(struct plan *p, struct plan_node *n)
 
     plan_node_fns(n, find_timer_call, &has_timers);
     if (buffer != NULL)
-        plan_warn_timing(
-            p, n,
-            "in process: a deadline may fire while the record that cancels it waits for the "
-            "watermark in the %s on line %d. Set deadlines before that operator, without "
-            "ordered = true, or use ctx:timer",
-            plan_node_word(buffer), buffer->line)
-            ->is_established = true;
+        plan_warn_timing(p, CODE("deadline-race"), n,
+                         "in process: a deadline may fire while the record that cancels it waits "
+                         "for the watermark in the %s on line %d. Set deadlines before that "
+                         "operator, without ordered = true, or use ctx:timer",
+                         plan_node_word(buffer), buffer->line);
     if (by != NULL)
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("rows-not-locked"), n->line,
                   "in process: the key of a record that fails before the :by on line %d is "
                   "unknown, so a deadline that the record cancels may fire while it is parked. Put "
-                  ":by first, with an expression, or key the topic (law 3)",
-                  by->line)
-            ->is_established = true;
+                  ":by first, with an expression, or key the topic",
+                  by->line);
     if (window != NULL)
         plan_warn_timing(
-            p, n,
-            "in process: the watermark may pass a deadline before it fires, and its result "
-            "is then late for the %s on line %d. Use ctx:timer, or write the results to a "
-            "table or a topic",
-            plan_node_word(window), window->line)
-            ->is_established = true;
+            p, CODE("deadline-race"), n,
+            "in process: the watermark may pass a deadline before it fires, and its result is then "
+            "late for the %s on line %d. Use ctx:timer, or write the results to a table or a topic",
+            plan_node_word(window), window->line);
     if (has_timers)
-        plan_warn_timing(
-            p, n,
-            "in process: a key's timers and deadlines go by different clocks, so a rebuild "
-            "may fire them in another order. Use only one kind in a process")
-            ->is_established = true;
+        plan_warn_timing(p, CODE("timers-and-deadlines"), n,
+                         "in process: a key's timers and deadlines go by different clocks, so a "
+                         "rebuild may fire them in another order. Use only one kind in a process");
 }
 
 void plan_lint_deadlines(struct plan *p)

@@ -169,19 +169,21 @@ static bool leaves_copy(struct plan *p, const struct plan_node *n, const struct 
 static void warn_of_dropped(struct plan *p, const struct plan_node *n, const struct deletions *d,
                             const char *table)
 {
-    plan_warn(p, n->line,
+    plan_warn(p, CODE("filtered-row-stays"), n->line,
               "in %s: %s stores each row in %s, where it stays when the :%s of line %d drops its "
-              "next change. Return the row and use :into, after changelog() (law 4)",
+              "next change. Return the row and use :into, after changelog()",
               plan_node_word(n), n->kind == NODE_MATCH ? "a case" : "the function", table,
-              plan_node_word(d->drops), d->drops->line);
+              plan_node_word(d->drops), d->drops->line)
+        ->is_extension = true;
 }
 
 static void warn_of_parked(struct plan *p, const struct plan_node *n)
 {
-    plan_warn(p, n->line,
+    plan_warn(p, CODE("deletion-lost"), n->line,
               "in %s: the deletion of a row is parked here, because the function fails for nil. "
-              "Handle nil first, and delete there what the row has written (law 4)",
-              plan_node_word(n));
+              "Handle nil first, and delete there what the row has written",
+              plan_node_word(n))
+        ->is_extension = true;
 }
 
 static void lint_stored_copies(struct plan *p, const struct plan_node *n, const struct deletions *d,
@@ -195,17 +197,18 @@ static void lint_stored_copies(struct plan *p, const struct plan_node *n, const 
         if (d->drops != NULL)
             warn_of_dropped(p, n, d, row->table);
         else if (row->patches)
-            plan_warn(p, n->line,
+            plan_warn(p, CODE("deletion-lost"), n->line,
                       "in %s: the function patches each row into %s but does nothing for a "
                       "deletion, so %s keeps its values. Set those columns to null, or delete the "
-                      "row, when the record is nil (law 4)",
-                      plan_node_word(n), row->table, row->table);
+                      "row, when the record is nil",
+                      plan_node_word(n), row->table, row->table)
+                ->is_extension = true;
         else
-            plan_warn(
-                p, n->line,
-                "in %s: the function stores each row in %s but does nothing for a deletion, so "
-                "%s keeps the row. Call ctx.db.%s:delete(ctx.key) when the record is nil (law 4)",
-                plan_node_word(n), row->table, row->table, row->table);
+            plan_warn(p, CODE("deletion-lost"), n->line,
+                      "in %s: the function stores each row in %s but does nothing for a deletion, "
+                      "so %s keeps the row. Call ctx.db.%s:delete(ctx.key) when the record is nil",
+                      plan_node_word(n), row->table, row->table, row->table)
+                ->is_extension = true;
         return;
     }
 }
@@ -291,10 +294,11 @@ static bool has_deleting_case(const struct plan *p, const struct plan_node *n, c
 
 static void warn_of_match(struct plan *p, const struct plan_node *n, const char *table)
 {
-    plan_warn(p, n->line,
+    plan_warn(p, CODE("deletion-lost"), n->line,
               "in match: no case removes the copy of a deleted row, so %s keeps it. A deletion "
-              "goes to the case `_` as nil: call ctx.db.%s:delete(ctx.key) there (law 4)",
-              table, table);
+              "goes to the case `_` as nil: call ctx.db.%s:delete(ctx.key) there",
+              table, table)
+        ->is_extension = true;
 }
 
 // Returns whether it has warned.
@@ -410,12 +414,13 @@ static bool lint_filled_by_old(struct plan *p, const struct plan_node *n, const 
 {
     if (n->kind == NODE_INTO ? keys_events(p, n) : n->kind != NODE_AGGREGATE || !n->on_changelog)
         return false;
-    plan_warn(p, d->cause->line,
-              "in %s: reading $old makes a record of a deletion, so the :%s of line %d keeps the "
-              "row or parks the record. %s with a :where on a column that every row has, such as "
-              "\"id ~= nil\" (law 4)",
-              plan_node_word(d->cause), plan_node_word(n), n->line,
-              n->on_changelog ? "Follow it" : "Read changelog(), and follow this operator");
+    plan_warn(
+        p, CODE("deletion-lost"), d->cause->line,
+        "in %s: reading $old makes a record of a deletion, so the :%s of line %d keeps the row or "
+        "parks the record. %s with a :where on a column that every row has, such as \"id ~= nil\"",
+        plan_node_word(d->cause), plan_node_word(n), n->line,
+        n->on_changelog ? "Follow it" : "Read changelog(), and follow this operator")
+        ->is_extension = true;
     return true;
 }
 
@@ -429,25 +434,27 @@ static bool lint_kept_rows(struct plan *p, const struct plan_node *n, const stru
     if (d->fate == FATE_FILLED_BY_OLD)
         return lint_filled_by_old(p, n, d);
     if (d->fate == FATE_FILLED_BY_FUNCTION && (n->on_changelog || n->kind != NODE_AGGREGATE))
-        plan_warn(p, d->cause->line,
+        plan_warn(p, CODE("deletion-lost"), d->cause->line,
                   "in %s: for a deletion the function gets nil and builds a row all the same, "
-                  "which the :%s of line %d keeps. Begin it with `if v == nil then return %s end` "
-                  "(law 4)",
+                  "which the :%s of line %d keeps. Begin it with `if v == nil then return %s end`",
                   plan_node_word(d->cause), plan_node_word(n), n->line,
-                  n->on_changelog ? "nil" : "null");
+                  n->on_changelog ? "nil" : "null")
+            ->is_extension = true;
     else if (d->fate == FATE_IGNORED && is_into && is_copy(p, n, d, n->into.table, NULL))
-        plan_warn(p, d->cause->line,
+        plan_warn(p, CODE("deletion-lost"), d->cause->line,
                   "in %s: its results are events, and it has none for a deletion, so %s keeps the "
-                  "row. Call ctx.db.%s:delete(ctx.key) when the record is nil%s (law 4)",
+                  "row. Call ctx.db.%s:delete(ctx.key) when the record is nil%s",
                   plan_node_word(d->cause), p->tables[n->into.table].name,
                   p->tables[n->into.table].name,
-                  d->cause->kind == NODE_MATCH ? ", in the case `_`" : "");
+                  d->cause->kind == NODE_MATCH ? ", in the case `_`" : "")
+            ->is_extension = true;
     else if (d->fate == FATE_FILTERED || (d->fate == FATE_MERGED && !is_sent))
-        plan_warn(p, d->cause->line,
-                  "in %s: a changelog that is merged with events becomes events, so the :%s of "
-                  "line %d keeps deleted rows. Make every input a changelog, or give each its own "
-                  "operators (law 4)",
-                  plan_node_word(d->cause), plan_node_word(n), n->line);
+        plan_warn(
+            p, CODE("deletion-lost"), d->cause->line,
+            "in %s: a changelog that is merged with events becomes events, so the :%s of line %d "
+            "keeps deleted rows. Make every input a changelog, or give each its own operators",
+            plan_node_word(d->cause), plan_node_word(n), n->line)
+            ->is_extension = true;
     else
         return false;
     return true;

@@ -86,16 +86,16 @@ static bool lint_moves(struct plan *p, int node)
         field = defaulted_field(&p->nodes[node], &plan_node_schema(to, 0)->subject->schema->tree);
         has_warned |= field != NULL;
         if (field != NULL)
-            plan_warn(p, p->nodes[node].line,
+            plan_warn(p, CODE("null-becomes-default"), p->nodes[node].line,
                       "in %s: a null that the function moves into %.*s is nil in Lua and is "
                       "dropped, so \"%s\" gets the default %.*s. Start from copy(v) or with(v, "
-                      "{...}), which keep nulls%s (law 1)",
+                      "{...}), which keep nulls%s",
                       plan_node_word(&p->nodes[node]), BYTES_FMT(field->name), output_name(to),
                       BYTES_FMT(field->fallback),
                       may_be_false(field) ? ""
                                           : arena_printf(&p->arena, ", or write %.*s = ... or null",
                                                          BYTES_FMT(field->name)))
-                ->is_established = to->kind == NODE_TO && moves_field(&p->nodes[node], field);
+                ->is_extension = !(to->kind == NODE_TO && moves_field(&p->nodes[node], field));
     }
     return has_warned;
 }
@@ -347,10 +347,10 @@ static void losses_deinit(struct losses *l)
 static void warn_of_unknown(struct plan *p, int line, const char *place, struct null_fate fate,
                             bool is_analysed)
 {
-    plan_warn(p, line,
+    plan_warn(p, CODE("null-dropped"), line,
               "in %s: the function %s, so a null that it copies may be dropped, and the column "
               "%s.%.*s then keeps its old value. Write %.*s = ... or null for each such field, and "
-              "if this warning stays, end the line with `-- leat: allow law 1` (law 1)",
+              "if this warning stays, end the line with `-- leat: allow law 1`",
               place, is_analysed ? "uses a metatable" : "is too complex to analyse", fate.table,
               BYTES_FMT(fate.column), BYTES_FMT(fate.column));
 }
@@ -363,23 +363,23 @@ static void warn_of_columns(const struct column_search *s, struct losses *l)
     if (m->origin == ORIGIN_UNKNOWN)
         warn_of_unknown(s->plan, s->node->line, plan_node_word(s->node), fate, true);
     else if (bytes_is_null(m->from) || bytes_is_null(m->to))
-        plan_warn(s->plan, s->node->line,
+        plan_warn(s->plan, CODE("null-dropped"), s->node->line,
                   "in %s: the function copies fields under computed names and drops those that are "
                   "null, so the column %s.%.*s keeps its old value%s. Start from copy(v), which "
-                  "keeps nulls, or write out[name] = v[name] or null without pairs (law 1)",
+                  "keeps nulls, or write out[name] = v[name] or null without pairs",
                   plan_node_word(s->node), fate.table, BYTES_FMT(fate.column),
                   buf_cstr(&l->others));
     else
-        plan_warn(
-            s->plan, s->node->line,
-            "in %s: if the %sfield %.*s is null, %s, and the column %s.%.*s %s%s. Write %.*s = "
-            "... or null to clear the column, or %.*s = ... or nil to keep it (law 1)",
-            plan_node_word(s->node), m->origin != ORIGIN_RECORD ? "stored " : "",
-            BYTES_FMT(m->from),
-            fate.is_restored ? "with() changes nothing" : "the function drops it", fate.table,
-            BYTES_FMT(fate.column),
-            fate.is_restored ? "gets any value that its first argument has" : "keeps its old value",
-            buf_cstr(&l->others), BYTES_FMT(m->to), BYTES_FMT(m->to));
+        plan_warn(s->plan, CODE("null-dropped"), s->node->line,
+                  "in %s: if the %sfield %.*s is null, %s, and the column %s.%.*s %s%s. Write %.*s "
+                  "= ... or null to clear the column, or %.*s = ... or nil to keep it",
+                  plan_node_word(s->node), m->origin != ORIGIN_RECORD ? "stored " : "",
+                  BYTES_FMT(m->from),
+                  fate.is_restored ? "with() changes nothing" : "the function drops it", fate.table,
+                  BYTES_FMT(fate.column),
+                  fate.is_restored ? "gets any value that its first argument has"
+                                   : "keeps its old value",
+                  buf_cstr(&l->others), BYTES_FMT(m->to), BYTES_FMT(m->to));
 }
 
 // A function that could not be analysed may give any field to its output, and to each table that
@@ -453,11 +453,12 @@ static void warn_of_default(const struct column_search *s, struct bytes name, st
                               "To publish the null, write %.*s = ... or null%s. To take the "
                               "default, append `or nil`",
                               BYTES_FMT(name), where);
-    plan_warn(s->plan, s->node->line,
+    plan_warn(s->plan, CODE("null-becomes-default"), s->node->line,
               "in %s: %.*s is nil if it is computed from a null, and is then omitted, so \"%s\" "
-              "gets the default %.*s. %s (law 1)",
+              "gets the default %.*s. %s",
               plan_node_word(s->node), BYTES_FMT(name), output_name(d.output),
-              BYTES_FMT(d.field->fallback), advice);
+              BYTES_FMT(d.field->fallback), advice)
+        ->is_extension = true;
 }
 
 static void warn_of_any_default(const struct column_search *s)
@@ -465,12 +466,13 @@ static void warn_of_any_default(const struct column_search *s)
     struct null_default d = plan_null_default(s->plan, s->node, BYTES_NULL);
 
     if (d.output != NULL)
-        plan_warn(s->plan, s->node->line,
+        plan_warn(s->plan, CODE("null-becomes-default"), s->node->line,
                   "in %s: the function is too complex to analyse, so a null may be dropped, and "
                   "%.*s in \"%s\" then gets the default %.*s. Assign `null` in place of nil, and "
-                  "end the line with `-- leat: allow law 1` (law 1)",
+                  "end the line with `-- leat: allow law 1`",
                   plan_node_word(s->node), BYTES_FMT(d.field->name), output_name(d.output),
-                  BYTES_FMT(d.field->fallback));
+                  BYTES_FMT(d.field->fallback))
+            ->is_extension = true;
 }
 
 // A null that is restored for a column is still omitted from a published record.
@@ -549,13 +551,14 @@ static bool warn_of_absence(struct plan *p, struct plan_node *n, struct bytes na
     const char *advice = d.field->lacks_presence ? "declare the field as optional"
                                                  : "make the field nullable, with the default null";
 
-    plan_warn(p, n->line,
+    plan_warn(p, CODE("null-becomes-default"), n->line,
               "in %s: %.*s is nil %s, so %.*s in \"%s\" gets %s%.*s. To publish no value, %s. To "
-              "choose a value, write `or VALUE` in %s (law 1)",
+              "choose a value, write `or VALUE` in %s",
               plan_node_word(n), BYTES_FMT(name), when, BYTES_FMT(field), output_name(d.output),
               d.field->lacks_presence ? "its type's zero value" : "the default ",
               BYTES_FMT(d.field->lacks_presence ? BYTES_LIT("") : d.field->fallback), advice,
-              is_nested ? "its expression" : ":set or :select");
+              is_nested ? "its expression" : ":set or :select")
+        ->is_extension = true;
     return true;
 }
 
@@ -643,10 +646,10 @@ static void warn_of_event(struct plan *p, const struct plan_command *c, struct l
         warn_of_unknown(p, c->line, arena_printf(&p->arena, "command %s", c->name), l->fate,
                         !fn_facts(c->decide)->has_other_null_moves);
     else
-        plan_warn(p, c->line,
+        plan_warn(p, CODE("null-dropped"), c->line,
                   "in command %s: if the %s %.*s is null, the event omits it, and the column "
                   "%s.%.*s keeps its old value%s. %s %.*s = ... or null to clear the column, or "
-                  "%.*s = ... or nil to keep it (law 1)",
+                  "%.*s = ... or nil to keep it",
                   c->name, is_parameter ? "parameter" : "stored field", BYTES_FMT(m->from),
                   l->fate.table, BYTES_FMT(l->fate.column), buf_cstr(&l->others),
                   is_parameter

@@ -129,40 +129,32 @@ static void lint_operator(struct plan *p, struct plan_node *n, struct drivers in
     int table = omits ? in.latest->changes.table : -1;
 
     if (table >= 0 && p->tables[table].select != NULL)
-        plan_warn_timing(
-            p, n,
-            "in %s: view %s emits one change per key and commit, so the result depends on "
-            "the load. Compute it in a materialized view instead",
-            plan_node_word(n), p->tables[table].name)
-            ->is_established = true;
+        plan_warn_timing(p, CODE("depends-on-load"), n,
+                         "in %s: view %s emits one change per key and commit, so the result "
+                         "depends on the load. Compute it in a materialized view instead",
+                         plan_node_word(n), p->tables[table].name);
     else if (omits)
-        plan_warn_timing(
-            p, n,
-            "in %s: changes { latest = true } on line %d omits changes depending on commit "
-            "boundaries, so the result depends on the load. Use changes()",
-            plan_node_word(n), in.latest->line)
-            ->is_established = true;
+        plan_warn_timing(p, CODE("depends-on-load"), n,
+                         "in %s: changes { latest = true } on line %d omits changes depending on "
+                         "commit boundaries, so the result depends on the load. Use changes()",
+                         plan_node_word(n), in.latest->line);
     else if (needs_order(n) && (!in.keys_in_order || (in.second != NULL && compares_keys(n))))
         plan_warn_timing(
-            p, n,
-            "in %s: the result depends on how the records of lines %d and %d interleave, "
-            "which differs between a live job and a backlog. Write :sort() before it",
-            plan_node_word(n), in.first->line, in.second->line)
-            ->is_established = true;
+            p, CODE("depends-on-arrival"), n,
+            "in %s: the result depends on how the records of lines %d and %d interleave, which "
+            "differs between a live job and a backlog. Write :sort() before it",
+            plan_node_word(n), in.first->line, in.second->line);
     else if (has_timers(n) && !plan_node_has(n, TRAIT_DEADLINES) && allows_disorder(p, n))
-        plan_warn_timing(
-            p, n,
-            "in %s: with an out-of-order source (disorder), whether a timer fires before a "
-            "record depends on the records of other keys. Add ordered = true",
-            plan_node_word(n))
-            ->is_established = has_own_disorder(p, n);
+        plan_warn_timing(p, CODE("timer-unordered"), n,
+                         "in %s: with an out-of-order source (disorder), whether a timer fires "
+                         "before a record depends on the records of other keys. Add ordered = true",
+                         plan_node_word(n))
+            ->is_extension = !has_own_disorder(p, n);
     else if (plan_node_slides(n) && n->aggregate.window.grace_ms == 0)
-        plan_warn_timing(
-            p, n,
-            "in aggregate: whether a record counts the later ones of its key in the same "
-            "millisecond depends on the watermark. Give the window grace = \"1ms\" to wait "
-            "for them")
-            ->is_established = true;
+        plan_warn_timing(p, CODE("depends-on-arrival"), n,
+                         "in aggregate: whether a record counts the later ones of its key in the "
+                         "same millisecond depends on the watermark. Give the window grace = "
+                         "\"1ms\" to wait for them");
 }
 
 // Warns if a failed record can change the result by delaying later records of its key. Those
@@ -172,24 +164,23 @@ static void lint_released(struct plan *p, struct plan_node *n, struct drivers in
     if (needs_order(n) && in.keys_in_order && in.second != NULL &&
         (in.second->n_inputs > 1 || plan_node_has(in.second, TRAIT_LOOKS_UP)) &&
         p->errors.park == PARK_KEY && allows_disorder(p, n))
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("retry-may-reorder"), n->line,
                   "in %s: with an out-of-order source (disorder), a retried record may overtake a "
-                  "record that waits in the join on line %d. Write :sort() before it (law 3)",
+                  "record that waits in the join on line %d. Write :sort() before it",
                   plan_node_word(n), in.second->line)
-            ->is_established = has_own_disorder(p, n);
+            ->is_extension = !has_own_disorder(p, n);
     if (needs_order(n) && !compares_keys(n) && in.regrouped != NULL && p->errors.park == PARK_KEY)
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("retry-may-reorder"), n->line,
                   "in %s: line %d delays the records of a key that has a parked record, and after "
-                  "the new key of line %d others overtake them. Write :sort() before it (law 3)",
-                  plan_node_word(n), in.first->line, in.regrouped->line);
+                  "the new key of line %d others overtake them. Write :sort() before it",
+                  plan_node_word(n), in.first->line, in.regrouped->line)
+            ->is_extension = true;
     if (!n->effects->of.drops_duplicates || in.first == NULL || !compares_keys(n))
         return;
     if (in.first->n_inputs > 0 || (in.second != NULL && in.second->n_inputs > 0))
-        plan_warn(
-            p, n->line,
-            "in dedupe: records that are blocked upstream by a parked record may arrive after "
-            "their ids have expired. Dedupe before the operator that blocks them (law 3)")
-            ->is_established = true;
+        plan_warn(p, CODE("dedupe-after-parking"), n->line,
+                  "in dedupe: records that are blocked upstream by a parked record may arrive "
+                  "after their ids have expired. Dedupe before the operator that blocks them");
 }
 
 // Returns what the node's watermark can do to a key that no parked record holds, or NULL. A window
@@ -214,10 +205,11 @@ static void lint_waiting_retry(struct plan *p, const struct plan_node *n, struct
     const char *effect = effect_of_time(p, n);
 
     if (in.waited != NULL && p->errors.park == PARK_KEY && effect != NULL)
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("retry-may-reorder"), n->line,
                   "in %s: while a retried record waits in the join on line %d, %s. Look the table "
-                  "up after this operator (law 3)",
-                  plan_node_word(n), in.waited->line, effect);
+                  "up after this operator",
+                  plan_node_word(n), in.waited->line, effect)
+            ->is_extension = true;
 }
 
 static bool have_same_sources(const struct plan *p, int a, int b)
@@ -303,11 +295,11 @@ static bool lint_tied_merge(struct plan *p, const struct plan_node *merge,
         }
     heap_free(all);
     if (other != NULL)
-        plan_warn_timing(
-            p, sort,
-            "in sort: results of lines %d and %d that end together stay in the order of "
-            "arrival. Join them, or put :time \"$time + 1\" after one of them",
-            (one < other ? one : other)->line, (one < other ? other : one)->line);
+        plan_warn_timing(p, CODE("depends-on-arrival"), sort,
+                         "in sort: results of lines %d and %d that end together stay in the order "
+                         "of arrival. Join them, or put :time \"$time + 1\" after one of them",
+                         (one < other ? one : other)->line, (one < other ? other : one)->line)
+            ->is_extension = true;
     return other != NULL;
 }
 
@@ -387,7 +379,7 @@ static struct bytes overlap(struct plan *p, int a, int b, int table)
 
 static void lint_table(struct plan *p, const struct drivers *of, int table)
 {
-    struct plan_warning *warning = NULL; // for the first pair of writers
+    struct diagnostic *warning = NULL; // for the first pair of writers
 
     // Arrival order is harmless if the table belongs to an aggregate or keeps row versions by time.
     if (p->tables[table].aggregate >= 0 || p->tables[table].history != NULL)
@@ -402,16 +394,18 @@ static void lint_table(struct plan *p, const struct drivers *of, int table)
             column = overlap(p, a, b, table);
             if (bytes_is_null(column))
                 continue;
-            if (warning == NULL)
+            if (warning == NULL) {
                 warning = plan_warn_timing(
-                    p, &p->nodes[b],
-                    "in %s: the records of lines %d and %d may both overwrite %s.%.*s, so the "
-                    "one that arrives last wins. Give each stream its own columns, give the "
-                    "table a history, or write it from one stream, after :sort()",
+                    p, CODE("table-write-race"), &p->nodes[b],
+                    "in %s: the records of lines %d and %d may both overwrite %s.%.*s, so the one "
+                    "that arrives last wins. Give each stream its own columns, give the table a "
+                    "history, or write it from one stream, after :sort()",
                     plan_node_word(&p->nodes[b]), both.first->line, both.second->line,
                     p->tables[table].name, BYTES_FMT(column));
-            warning->is_established |=
-                plan_node_writes(&p->nodes[a], table) && plan_node_writes(&p->nodes[b], table);
+                warning->is_extension = true;
+            }
+            if (plan_node_writes(&p->nodes[a], table) && plan_node_writes(&p->nodes[b], table))
+                warning->is_extension = false;
         }
 }
 
@@ -431,12 +425,12 @@ static void lint_requeued(struct plan *p, const struct drivers *of, int node, in
         p->tables[table].aggregate >= 0 || p->tables[table].history != NULL ||
         !depends_on_row_order(p, n, table) || plan_writes_own_rows(p, n, table))
         return;
-    plan_warn(p, n->line,
+    plan_warn(p, CODE("retry-may-reorder"), n->line,
               "in %s: a record that fails before the join of line %d is written after later "
               "records of other keys once it is retried. If different keys write one row of %s, "
-              "give that table a history (law 3)",
+              "give that table a history",
               plan_node_word(n), join->line, p->tables[table].name)
-        ->is_established = plan_node_writes(n, table);
+        ->is_extension = !plan_node_writes(n, table);
 }
 
 // Returns whether a primary key column of the table gets the record's key.
@@ -468,12 +462,12 @@ static void lint_timer_rows(struct plan *p, const struct drivers *of, int node, 
         bytes_is_null(overlap(p, node, node, table)) || keeps_keys_apart(p, n, table) ||
         plan_writes_own_rows(p, n, table))
         return;
-    plan_warn_timing(
-        p, n,
-        "in %s: if the timers of line %d write one row of %s for different keys, the last "
-        "one differs between a live job and a backlog. Put ctx.key into the primary key, or "
-        "add ordered = true",
-        plan_node_word(n), timers->line, p->tables[table].name);
+    plan_warn_timing(p, CODE("timer-unordered"), n,
+                     "in %s: if the timers of line %d write one row of %s for different keys, the "
+                     "last one differs between a live job and a backlog. Put ctx.key into the "
+                     "primary key, or add ordered = true",
+                     plan_node_word(n), timers->line, p->tables[table].name)
+        ->is_extension = true;
 }
 
 // Returns whether input k really feeds the node. A table's changes() has every Lua function as an

@@ -199,11 +199,12 @@ void plan_lint_shard_rows(struct plan *p)
             continue;
         if (!bytes_is_null(c.field))
             source = arena_printf(&p->arena, "the field %.*s", BYTES_FMT(c.field));
-        plan_warn(p, c.line,
-                  "in %s: with shards, a row of table %s is chosen by %s instead of the topic's "
-                  "key, so each shard may have its own copy of that row. Put the topic's key into "
-                  "the primary key, or republish the records under the row's key with a job that "
-                  "has no shards (law 4)",
-                  plan_node_word(c.node), p->tables[t].name, source);
+        plan_warn(
+            p, CODE("shard-key-differs"), c.line,
+            "in %s: with shards, a row of table %s is chosen by %s instead of the topic's key, so "
+            "each shard may have its own copy of that row. Put the topic's key into the primary "
+            "key, or republish the records under the row's key with a job that has no shards",
+            plan_node_word(c.node), p->tables[t].name, source)
+            ->is_extension = true;
     }
 }

@@ -365,12 +365,12 @@ static bool lint_read(struct plan *p, int reader, int table)
     bool uses_sql = plan_node_uses_sql(&p->nodes[reader]);
 
     if (source != NULL && plan_node_uses(n, table, TABLE_FN_READ))
-        plan_warn_timing(
-            p, n,
-            "in %s: %s %s depends on whether a record arrives before or after a change from "
-            "\"%s\". %s",
-            plan_node_word(n), uses_sql ? "whatever ctx.db:sql reads from" : "what ctx.db finds in",
-            name, source->source.topic, advice(&p->tables[table]));
+        plan_warn_timing(p, CODE("table-read-race"), n,
+                         "in %s: %s %s depends on whether a record arrives before or after a "
+                         "change from \"%s\". %s",
+                         plan_node_word(n),
+                         uses_sql ? "whatever ctx.db:sql reads from" : "what ctx.db finds in", name,
+                         source->source.topic, advice(&p->tables[table]));
     if (source != NULL) // a function's read of a view is reported for the view
         return plan_node_uses(n, table, TABLE_LOOKUP | TABLE_FN_READ);
     // SQL has a warning of its own under law 3.
@@ -379,10 +379,11 @@ static bool lint_read(struct plan *p, int reader, int table)
 
     const struct plan_node *writer = overtaking_writer(p, reader, table);
     if (writer != NULL)
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("rows-not-locked"), n->line,
                   "in %s: a record that is blocked behind a parked one reads %s only when it "
-                  "continues, and then sees what line %d has written meanwhile. %s (law 3)",
-                  plan_node_word(n), name, writer->line, advice(&p->tables[table]));
+                  "continues, and then sees what line %d has written meanwhile. %s",
+                  plan_node_word(n), name, writer->line, advice(&p->tables[table]))
+            ->is_extension = true;
     return writer != NULL;
 }
 
@@ -416,11 +417,10 @@ static void lint_expired(struct plan *p, struct plan_node *n)
     for (const struct plan_table *t = p->tables; t < p->tables + p->n_tables; t++) {
         if (t->ttl == NULL || !plan_node_uses_sql(n) || !sql_may_use(p, n, t))
             continue;
-        plan_warn_timing(
-            p, n,
-            "in %s: if ctx.db:sql reads %s, it sees expired rows until the watermark has "
-            "passed them. Use ctx.db.%s:get, which does not",
-            plan_node_word(n), t->name, t->name);
+        plan_warn_timing(p, CODE("expired-rows-read"), n,
+                         "in %s: if ctx.db:sql reads %s, it sees expired rows until the watermark "
+                         "has passed them. Use ctx.db.%s:get, which does not",
+                         plan_node_word(n), t->name, t->name);
         return;
     }
 }
@@ -469,13 +469,14 @@ static void lint_sorted_writes(struct plan *p, const struct plan_node *n, int ta
             return;
     }
     if (overwrites)
-        plan_warn(p, n->line,
-                  "in %s: line %d delays the records of a key that has a parked record, and they "
-                  "then overwrite newer rows of %s from other keys. Give the table a history, or "
-                  "%s (law 3)",
-                  plan_node_word(n), sort->line, p->tables[table].name,
-                  plan_node_sorts(sort) ? "put :by with its primary key before the :sort()"
-                                        : "add the window's key to its primary key");
+        plan_warn(
+            p, CODE("retry-may-reorder"), n->line,
+            "in %s: line %d delays the records of a key that has a parked record, and they then "
+            "overwrite newer rows of %s from other keys. Give the table a history, or %s",
+            plan_node_word(n), sort->line, p->tables[table].name,
+            plan_node_sorts(sort) ? "put :by with its primary key before the :sort()"
+                                  : "add the window's key to its primary key")
+            ->is_extension = true;
 }
 
 void plan_lint_table_reads(struct plan *p)

@@ -129,11 +129,11 @@ static void lint_aggregate(struct plan *p, int aggregate, const struct fan_out *
                               "Aggregate in a materialized view that reads %s, and publish its "
                               "changes(); `latest` is not enough",
                               fan.view);
-    plan_warn(p, n->line,
-              "in aggregate: one record can change several rows of a group, and %s:changelog() "
-              "emits them one by one, so the :%s of line %d also gets results that never existed. "
-              "%s (law 4)",
-              rows->changes.name, plan_node_word(output), output->line, advice);
+    plan_warn(
+        p, CODE("intermediate-results"), n->line,
+        "in aggregate: one record can change several rows of a group, and %s:changelog() emits "
+        "them one by one, so the :%s of line %d also gets results that never existed. %s",
+        rows->changes.name, plan_node_word(output), output->line, advice);
 }
 
 // The plan does not know whether a view's SQL combines rows, so any view is assumed to.
@@ -142,10 +142,10 @@ static void lint_second_view(struct plan *p, const struct plan_node *changes, st
     const struct plan_node *output = plan_search_downstream(p, changes, step_to_output, &fan);
 
     if (output != NULL)
-        plan_warn(p, changes->line,
+        plan_warn(p, CODE("intermediate-results"), changes->line,
                   "view %s reads a table that is filled from the changes of %s, which can take "
                   "several commits. If it combines rows, the :%s of line %d also gets results that "
-                  "never existed. Select from %s instead of that table (law 4)",
+                  "never existed. Select from %s instead of that table",
                   changes->changes.name, fan.view, plan_node_word(output), output->line, fan.view);
 }
 

@@ -27,28 +27,26 @@ static bool shares_source(const struct plan *p, int node, int table)
     return false;
 }
 
-void plan_lint_view_holds(const struct plan *p, int view, int table, struct buf *warnings)
+void plan_lint_view_holds(const struct plan *p, int view, int table, struct diagnostics *warnings)
 {
     if (p->errors.park != PARK_KEY || !plan_holds_rows(p))
         return;
     for (int i = 0; i < p->n_nodes; i++)
         if (reads(&p->nodes[i], view) && shares_source(p, i, table))
-            buf_printf(warnings,
-                       "%s:%d: in %s: a lookup of view %s does not wait for a parked write to %s "
-                       "by a record with another key, because the view's key does not identify a "
-                       "row of that table. Keep the value in a table, and look that up (law 3)\n",
-                       p->file, p->nodes[i].line, plan_node_word(&p->nodes[i]),
-                       p->tables[view].name, p->tables[table].name);
+            warn_at(CODE("rows-not-locked"), warnings, p->file, p->nodes[i].line,
+                    "in %s: a lookup of view %s does not wait for a parked write to %s by a record "
+                    "with another key, because the view's key does not identify a row of that "
+                    "table. Keep the value in a table, and look that up",
+                    plan_node_word(&p->nodes[i]), p->tables[view].name, p->tables[table].name);
 }
 
-void plan_lint_view_expiry(const struct plan *p, int view, int table, struct buf *warnings)
+void plan_lint_view_expiry(const struct plan *p, int view, int table, struct diagnostics *warnings)
 {
     for (int i = 0; i < p->n_nodes; i++)
         if (reads(&p->nodes[i], view))
-            buf_printf(warnings,
-                       "%s:%d: in %s: view %s includes the expired rows of %s until the watermark "
-                       "has passed them, so the result depends on the order of arrival. Look up "
-                       "the table itself, or remove its ttl (law 2)\n",
-                       p->file, p->nodes[i].line, plan_node_word(&p->nodes[i]),
-                       p->tables[view].name, p->tables[table].name);
+            warn_at(CODE("expired-rows-read"), warnings, p->file, p->nodes[i].line,
+                    "in %s: view %s includes the expired rows of %s until the watermark has passed "
+                    "them, so the result depends on the order of arrival. Look up the table "
+                    "itself, or remove its ttl",
+                    plan_node_word(&p->nodes[i]), p->tables[view].name, p->tables[table].name);
 }

@@ -11,7 +11,7 @@
 // Both append a line for each node that looks up `view`, a materialized view over `table`. The
 // first is for a table whose rows the view's key does not identify, so that no hold on them is
 // seen. The second is for a table whose expired rows the lookup cannot leave out.
-void plan_lint_view_holds(const struct plan *p, int view, int table, struct buf *warnings);
-void plan_lint_view_expiry(const struct plan *p, int view, int table, struct buf *warnings);
+void plan_lint_view_holds(const struct plan *p, int view, int table, struct diagnostics *warnings);
+void plan_lint_view_expiry(const struct plan *p, int view, int table, struct diagnostics *warnings);
 
 #endif

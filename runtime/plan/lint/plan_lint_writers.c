@@ -85,29 +85,26 @@ void plan_lint_writers(struct plan *p)
             if (!can_delete(a) || !can_delete(b) ||
                 (!has_other_origin(p, n, b) && !has_other_origin(p, other, a)))
                 continue;
-            plan_warn(
-                p, n->line,
-                "in %s: line %d sends other rows to the same destination, so a key that passes "
-                "from one to the other can end up deleted. Combine their changelogs with "
-                ":merge before one :%s, or give each its own destination (law 4)",
-                plan_node_word(n), other->line, plan_node_word(n));
+            plan_warn(p, CODE("destination-shared"), n->line,
+                      "in %s: line %d sends other rows to the same destination, so a key that "
+                      "passes from one to the other can end up deleted. Combine their changelogs "
+                      "with :merge before one :%s, or give each its own destination",
+                      plan_node_word(n), other->line, plan_node_word(n));
             break;
         }
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
         if (!events[n - p->nodes] && !n->on_changelog &&
             (n->kind == NODE_TO || plan_node_sink(n) != NULL) &&
             plan_search_upstream(p, n, step_to_second_table, &(int){-1}) != NULL)
-            plan_warn(
-                p, n->line,
-                "in %s: a key that passes from one merged table to another can end up deleted. "
-                "Read the rows with changelog() instead of changes() (law 4)",
-                plan_node_word(n));
+            plan_warn(p, CODE("destination-shared"), n->line,
+                      "in %s: a key that passes from one merged table to another can end up "
+                      "deleted. Read the rows with changelog() instead of changes()",
+                      plan_node_word(n));
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
         if (n->retracts && plan_sink_rekeys(p, n) &&
             has_other_origin(p, n, plan_origin_of_rows(p, n)))
-            plan_warn(p, n->line,
+            plan_warn(p, CODE("destination-shared"), n->line,
                       "in http: if rows share a `key`, a receiver that reads Leat-Record-Key can "
-                      "lose one "
-                      "that passes between the merged changelogs. Set key = \"$key\" (law 4)");
+                      "lose one that passes between the merged changelogs. Set key = \"$key\"");
     heap_free(events);
 }

@@ -198,14 +198,15 @@ static void review_field(struct review *x, struct bytes name)
 
     if (reaches(r, name) || !(is_used || name_list_has(r->converted, name)))
         return;
-    plan_warn(r->plan, x->source->line,
+    plan_warn(r->plan, CODE("debezium-format-missing"), x->source->line,
               "in from: the schema gives %.*s a unit of time, but the job gets the connector's "
               "number, %s. Declare what is meant: use format = \"debezium\", or compute with it "
               "only in expressions, where time(%.*s) converts it and a product takes the number",
               BYTES_FMT(name),
               is_used ? "and uses it as milliseconds"
                       : "only because a function that names it has a constant such as 1000",
-              BYTES_FMT(name));
+              BYTES_FMT(name))
+        ->is_extension = true;
 }
 
 static void review_type(struct review *x, const struct avro *t, struct bytes name)

@@ -254,10 +254,10 @@ static void lint_query(struct plan *p, const struct plan_node *n, const struct p
             identifies = is_same(x, &h->headers[k].expr);
         if (identifies)
             continue;
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("row-address-changes"), n->line,
                   "in http: when %s changes, sink %s gets a deletion before the row, because the "
-                  "query is part of a row's address. If the value does not identify the row, "
-                  "send it in the body (law 4)",
+                  "query is part of a row's address. If the value does not identify the row, send "
+                  "it in the body",
                   x->text, h->sink.name);
         return;
     }
@@ -274,11 +274,12 @@ static void lint_headers(struct plan *p, const struct plan_node *n, const struct
             is_in_address = is_same(&f->expr, &h->parameters[i].expr);
         if (is_in_address)
             continue;
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("old-key-stays"), n->line,
                   "in http: when the header %.*s of a row changes, sink %s gets no deletion with "
-                  "its old value, so a receiver that selects rows by it keeps a stale one. Put "
-                  "the value into the path or its query too, or send it in the body (law 4)",
-                  (int)f->name.n, f->name.p, h->sink.name);
+                  "its old value, so a receiver that selects rows by it keeps a stale one. Put the "
+                  "value into the path or its query too, or send it in the body",
+                  (int)f->name.n, f->name.p, h->sink.name)
+            ->is_extension = true;
         return;
     }
 }
@@ -320,23 +321,24 @@ void plan_lint_sink_changes(struct plan *p, const struct plan_node *n)
     if (!plan_sink_syncs_rows(p, n)) // the note about the edition covers it
         return;
     if (n->retracts && !orders_paths(p, n, h))
-        plan_warn(p, n->line, "in http: " UNORDERED_PATHS " (law 4)", h->sink.name);
+        plan_warn(p, CODE("row-address-changes"), n->line, "in http: " UNORDERED_PATHS "",
+                  h->sink.name);
     else if (n->retracts && h->n_parameters > 1)
         lint_query(p, n, h);
     if (sends_rows)
         lint_headers(p, n, h);
     if (sends_rows && h->has_id)
         plan_warn(
-            p, n->line,
-            "in http: if a row is deleted and returns with the same `id`, the receiver of sink "
-            "%s discards it, and it stays deleted. Remove `id`, so that each change has its own "
-            "(law 4)",
+            p, CODE("row-id-returns"), n->line,
+            "in http: if a row is deleted and returns with the same `id`, the receiver of sink %s "
+            "discards it, and it stays deleted. Remove `id`, so that each change has its own",
             h->sink.name);
     if (n->on_changelog && !n->retracts && filter != NULL &&
         find_upstream(p, n, (struct wanted){true, ROWS_FILTERED}) == NULL)
-        plan_warn(p, n->line,
+        plan_warn(p, CODE("filtered-row-stays"), n->line,
                   "in http: a stream that reads $old is sent as events, so sink %s gets the "
                   "deletion of every row, and none when the :%s of line %d drops or moves a row. "
-                  "Choose the events with a :where that reads $old, or do not read $old (law 4)",
-                  h->sink.name, plan_node_word(filter), filter->line);
+                  "Choose the events with a :where that reads $old, or do not read $old",
+                  h->sink.name, plan_node_word(filter), filter->line)
+            ->is_extension = true;
 }

@@ -7,6 +7,7 @@
 #include <poll.h>
 #include <stdio.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
@@ -62,14 +63,14 @@ bool submission_file_has_changed(const struct replicated_shard *shard)
 void submission_warn_if_blind(const struct replicated_shard *shard, bool lacked_revision)
 {
     if (feature_level() < LEVEL_OF(DEPLOY_REQUEST)) {
-        trace_job(TRACE_WARN, shard->job,
-                  "the changed job file undoes any deployment that this process has missed. Only "
-                  "feature level %d prevents that: run `leat nodes raise`",
-                  LEVEL_OF(DEPLOY_REQUEST));
+        warn_job(CODE("deployment-differs"), shard->job,
+                 "the changed job file undoes any deployment that this process has missed. Only "
+                 "feature level %d prevents that: run `leat nodes raise`",
+                 LEVEL_OF(DEPLOY_REQUEST));
     } else if (lacked_revision) {
-        trace_job(TRACE_WARN, shard->job,
-                  "the changed job file undoes any deployment that this process has missed before "
-                  "the feature level was raised");
+        warn_job(CODE("deployment-differs"), shard->job,
+                 "the changed job file undoes any deployment that this process has missed before "
+                 "the feature level was raised");
     }
 }
 
@@ -110,11 +111,11 @@ static void settle_suspect(struct replicated_shard *shard, uint64_t deployed)
         shard->recorded = false;
     }
     if (suspect != deployed && shard->file_digest != deployed) {
-        trace_job(TRACE_WARN, shard->job,
-                  PATH_JOB_SUBMITTED
-                  " has no checksum and may be damaged, so the job file is treated as this "
-                  "process's first. If you have changed the job file, deploy it with `leat reload`",
-                  shard->server->config.data_dir, shard->instance);
+        warn_job(CODE("deployment-differs"), shard->job,
+                 PATH_JOB_SUBMITTED
+                 " has no checksum and may be damaged, so the job file is treated as this "
+                 "process's first. If you have changed the job file, deploy it with `leat reload`",
+                 shard->server->config.data_dir, shard->instance);
     }
     shard->pending = shard->pending || is_due(shard);
 }
@@ -145,10 +146,10 @@ int submission_init(struct replicated_shard *shard, const struct hosted_job *j, 
     const char *directory = arena_printf(&arena, PATH_JOB, data_dir, shard->instance);
 
     if (rc == LEAT_ECORRUPT) {
-        trace_job(TRACE_WARN, shard->job,
-                  "%s, so the job file is treated as this process's first. If you have changed "
-                  "the job file, deploy it with `leat reload`",
-                  e->text);
+        warn_job(CODE("deployment-differs"), shard->job,
+                 "%s, so the job file is treated as this process's first. If you have changed the "
+                 "job file, deploy it with `leat reload`",
+                 e->text);
         rc = LEAT_ENOTFOUND;
     }
     set_file(shard, j);
@@ -522,8 +523,8 @@ void submission_dismiss(struct replicated_shard *shard, const struct submission 
     struct err e = {0};
 
     if (!how->is_remote && record(shard, how->code, &e) != 0) {
-        trace_job(TRACE_WARN, shard->instance, "the next start may deploy an older job file: %s",
-                  e.text);
+        warn_job(CODE("operation-failed"), shard->instance,
+                 "the next start may deploy an older job file: %s", e.text);
     }
     shard->pending = shard->pending && is_due(shard);
 }
@@ -579,7 +580,8 @@ static bool try_settle(struct replicated_shard *shard)
 
     settle_suspect(shard, shard->deployed_digest);
     if (shard->suspect_digest != 0 && shard->poll_ms != 0 && strcmp(shard->said, waits) != 0) {
-        trace_job(TRACE_WARN, shard->instance, "%s; `leat reload` submits it at once", waits);
+        warn_job(CODE("not-reloaded"), shard->instance, "%s; `leat reload` submits it at once",
+                 waits);
         snprintf(shard->said, sizeof shard->said, "%s", waits);
     }
     return shard->suspect_digest == 0;
@@ -638,7 +640,8 @@ static void send_pending(struct replicated_shard *first, bool changed)
         give_up(first, NULL, how.code, &e);
         dismiss_stale(first, how.code);
     } else if (rc != 0 && changed && strcmp(first->said, e.text) != 0) {
-        trace_job(TRACE_WARN, first->job, "the changed job file waits to be deployed: %s", e.text);
+        warn_job(CODE("not-reloaded"), first->job, "the changed job file waits to be deployed: %s",
+                 e.text);
     }
     memcpy(first->said, e.text, sizeof first->said);
     buf_deinit(&code);

@@ -5,8 +5,8 @@
 // does the waiting that the main thread must not do.
 #include "runtime/server/failover/failover_internal.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/endian.h"
-#include "runtime/base/trace.h"
 #include "runtime/replication/replicated_directory.h"
 
 enum { ROUND_MS = 250, POLL_MS = 1000 };
@@ -32,10 +32,10 @@ static void install_code(struct replicated_shard *shard, struct bytes code)
     shard->mirrored = bytes_hash(code, 0);
     shard->is_unfit = rc != 0 && rc != LEAT_ECLOSED;
     if (shard->is_unfit) {
-        trace_job(TRACE_WARN, shard->instance,
-                  "this process cannot load the deployed code, so the job would stop if it moved "
-                  "here: %s",
-                  e.text);
+        warn_job(CODE("deployment-differs"), shard->instance,
+                 "this process cannot load the deployed code, so the job would stop if it moved "
+                 "here: %s",
+                 e.text);
     }
 }
 

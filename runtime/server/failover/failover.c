@@ -7,6 +7,7 @@
 #include <poll.h>
 #include <stdio.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/thread_start.h"
@@ -273,9 +274,9 @@ static int open_replica(struct replicated_shard *shard, struct err *e)
                                           .arg = s->failover};
 
         if (options.starts_empty && shard->shard.index == 0) {
-            trace_job(TRACE_WARN, shard->job,
-                      "--start-empty lets the job begin without its earlier state: remove the "
-                      "option after this start");
+            warn_job(CODE("setting-unworkable"), shard->job,
+                     "--start-empty lets the job begin without its earlier state: remove the "
+                     "option after this start");
         }
         shard->readers = reader_admission_new(directory);
         rc = replica_open(&options, &shard->replica, e);
@@ -370,9 +371,9 @@ void failover_log_removed(struct server *s)
 
         if (j == NULL && strcmp(job, logged) != 0 &&
             replicated_directory_check_write(s->config.data_dir, *at, NULL) != 0) {
-            trace_job(TRACE_WARN, job,
-                      "no job file declares this replicated job, so this process does not run it. "
-                      "Its state is kept, and it continues in the processes that have its file");
+            warn_job(CODE("job-files-missing"), job,
+                     "no job file declares this replicated job, so this process does not run it. "
+                     "Its state is kept, and it continues in the processes that have its file");
             logged = job;
         }
         hosted_job_release(j);
@@ -400,8 +401,8 @@ static void perform(struct replicated_shard *shard, enum ownership_action action
         break;
     case OWNERSHIP_SUSPEND:
         shard->here = false;
-        trace_job(TRACE_WARN, shard->instance,
-                  "this process no longer owns the job, and closes it once the disk responds");
+        warn_job(CODE("handover-disturbed"), shard->instance,
+                 "this process no longer owns the job, and closes it once the disk responds");
         break;
     case OWNERSHIP_CLOSE:
         shard->here = false;
@@ -413,9 +414,9 @@ static void perform(struct replicated_shard *shard, enum ownership_action action
         replica_release(shard->replica);
         break;
     case OWNERSHIP_DROP:
-        trace_job(TRACE_WARN, shard->instance,
-                  "the handover has taken %d s: the next owner repeats the unconfirmed work",
-                  OWNERSHIP_HANDOVER_MS / 1000);
+        warn_job(CODE("handover-disturbed"), shard->instance,
+                 "the handover has taken %d s: the next owner repeats the unconfirmed work",
+                 OWNERSHIP_HANDOVER_MS / 1000);
         replica_drop(shard->replica);
         break;
     }
@@ -463,8 +464,10 @@ static void show(struct replicated_shard *shard, const struct replica_status *st
         return;
     }
     if (changed && shard->failure.code == 0 && status->reason != REPLICA_REASON_NONE) {
-        trace_job(stopped ? TRACE_ERROR : TRACE_WARN, shard->instance, "the job is not running: %s",
-                  why);
+        if (stopped)
+            trace_job(TRACE_ERROR, shard->instance, "the job is not running: %s", why);
+        else
+            warn_job(CODE("job-waiting"), shard->instance, "the job is not running: %s", why);
     }
     pthread_rwlock_wrlock(&s->lock);
     j->loaded = shard->loaded;

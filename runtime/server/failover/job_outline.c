@@ -8,8 +8,8 @@
 #include <stdio.h>
 
 #include "operators/operator_registry.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 
 // An outline has not been validated, and its name becomes a directory.
 static bool is_job_name(const char *name)
@@ -68,8 +68,9 @@ bool failover_load_outline(const struct server *s, struct hosted_job *j, const s
                          &(struct err){0}) == 0) {
         j->plan->code = arena_copy(&j->plan->arena, outline->code); // for the file's digest
         snprintf(j->note, sizeof j->note, "%s", why->text);
-        trace_job(s->leader_catalog != NULL ? TRACE_DEBUG : TRACE_WARN, hosted_job_instance(j),
-                  "only the deployed code can run here until the job file loads: %s", why->text);
+        if (s->leader_catalog == NULL)
+            warn_job(CODE("not-reloaded"), hosted_job_instance(j),
+                     "only the deployed code can run here until the job file loads: %s", why->text);
     }
     plan_free(outline);
     return j->plan != NULL;

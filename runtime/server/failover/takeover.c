@@ -12,6 +12,7 @@
 
 #include <stdio.h>
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/trace.h"
 #include "runtime/db/db_reader_admission.h"
@@ -132,8 +133,8 @@ static void resume_rollback(struct replicated_shard *shard, const struct job_rol
         rc = server_approve_rebuild(shard->server, shard->slot, false, true, false, &e);
     }
     if (rc != 0) {
-        trace_job(TRACE_WARN, shard->instance, "the rollback to version %d cannot continue: %s",
-                  builds, e.text);
+        warn_job(CODE("switch-waits"), shard->instance,
+                 "the rollback to version %d cannot continue: %s", builds, e.text);
     }
 }
 

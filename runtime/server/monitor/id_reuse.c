@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/server/monitor/id_reuse.h"
 
-#include "runtime/base/trace.h"
 #include "runtime/datadir/copied_directory.h"
 #include "runtime/plan/sinks/sink_settings.h"
 #include "runtime/server/server_internal.h"
@@ -13,14 +12,8 @@ static bool has_sinks(const struct server *s)
 
 void id_reuse_warn_at_start(const struct server *s)
 {
-    if (!has_sinks(s))
-        return;
-    if (s->backend->broker != NULL)
-        copied_directory_check(s->config.data_dir, s->has_new_directory);
-    else
-        trace(TRACE_INFO, "server",
-              "sinks can reuse delivery ids if Kafka truncates, restores or recreates an input "
-              "topic, and receivers may then discard new requests. The option `id` avoids that");
+    if (has_sinks(s) && s->backend->broker != NULL)
+        copied_directory_check(s->config.data_dir);
 }
 
 void id_reuse_note_stop(const struct server *s)

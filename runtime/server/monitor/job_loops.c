@@ -2,8 +2,8 @@
 #include "runtime/server/monitor/job_loops.h"
 
 #include "runtime/base/array.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
 #include "runtime/connect/postgres/pg_conn.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/entities/plan_entities.h"
@@ -116,11 +116,11 @@ static void report_loops(struct graph *g)
             struct vertex from = g->vertices[i], to = g->vertices[k];
 
             if (from.plan != to.plan && g->edges[i * g->n + k] && has_path(g, k, i))
-                trace_job(TRACE_WARN, from.plan->job,
-                          "the job writes %s, which job %s reads, and the results come back "
-                          "through %s (line %d). Unless one of the jobs filters them out, this "
-                          "loop never ends",
-                          input_name(g, to), to.plan->job, input_name(g, from), from.source->line);
+                warn_job(
+                    CODE("job-loop"), from.plan->job,
+                    "the job writes %s, which job %s reads, and the results come back through %s "
+                    "(line %d). Unless one of the jobs filters them out, this loop never ends",
+                    input_name(g, to), to.plan->job, input_name(g, from), from.source->line);
         }
     }
 }

@@ -6,6 +6,7 @@
 #include "runtime/client/http_get.h"
 #include "runtime/base/array.h"
 #include "runtime/base/datetime.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/broker/storage/retention_holds.h"
 #include "runtime/jobs/hosted_job.h"
 #include "runtime/plan/plan_commit_delay.h"
@@ -78,6 +79,7 @@ static struct problem *add(struct search *s, enum problem_kind kind, const char 
     va_start(ap, fmt);
     buf_vprintf(&s->text, fmt, ap);
     va_end(ap);
+    diagnostic_count(diagnostic_kind_named(problem_codes[kind]));
     p.sentence = take_text(s);
     p.next = command(s, "docs", problem_codes[kind]);
     if (s->job != NULL) {

@@ -58,7 +58,7 @@ enum problem_kind {
 // The most consumer groups reported for each kind of problem, since there can be thousands.
 enum { PROBLEMS_OF_GROUPS_MAX = 20 };
 
-// Problem names. Each needs docs/problems/NAME.md and a rule in examples/monitoring/alerts.yml.
+// Each code needs a row in diagnostics.def, and a rule in examples/monitoring/alerts.yml.
 extern const char *const problem_codes[PROBLEM_KINDS];
 
 struct problem {

@@ -3,10 +3,10 @@
 // Errors in reading a job database are ignored here, since the job's own status reports them.
 #include "runtime/server/monitor/slow_stats.h"
 
+#include "runtime/base/active_diagnostics.h"
 #include "runtime/server/monitor/timeseries.h"
 #include "runtime/jobs/watch.h"
 #include "runtime/base/array.h"
-#include "runtime/base/trace.h"
 #include "runtime/jobs/storage/job_storage.h"
 #include "runtime/db/db_housekeeping.h"
 #include "runtime/db/db_query.h"
@@ -115,14 +115,6 @@ static bool misses_the_same(const struct job_sample *a, const struct job_sample 
     return true;
 }
 
-static bool has_altered(const struct job_sample *j)
-{
-    for (int i = 0; j->missing != NULL && i < j->n_nodes; i++)
-        if (j->missing[i].altered > 0)
-            return true;
-    return false;
-}
-
 static struct partial_results copy_results(struct partial_results r, struct arena *a)
 {
     const char **tables = arena_alloc(a, ((size_t)r.n_tables + 1) * sizeof *tables);
@@ -157,11 +149,12 @@ static void read_missing_input(struct job_sample *j, const struct job_sample *wa
         j->missing = NULL;
     if (rc != 0)
         j->commits = -1; // the next sample reads again
-    bool is_logged = is_known && j->missing != NULL && misses_the_same(j, was, false);
-    if (j->partial.why != NULL && !is_logged &&
-        (was == NULL || was->partial.why == NULL || strcmp(was->partial.why, j->partial.why) != 0))
-        trace_job(has_altered(j) ? TRACE_WARN : TRACE_INFO, plan_instance(p),
-                  "incomplete input: %s", j->partial.why);
+    struct diagnostics lacks = {0};
+    if (j->partial.why != NULL)
+        warn_in(CODE("input-incomplete"), &lacks, "incomplete input: %s", j->partial.why);
+    if (rc == 0)
+        active_diagnostics_set(&j->held->db, p->job, &lacks);
+    diagnostics_deinit(&lacks);
 }
 
 static void find_held_wal(struct job_sample *j, const struct job_sample *was, struct arena *a)
@@ -175,10 +168,10 @@ static void find_held_wal(struct job_sample *j, const struct job_sample *was, st
     if (was == NULL || was->wal.bytes == 0)
         j->wal.file = NULL;
     else if (j->wal.file != NULL && was->wal.file == NULL)
-        trace_job(TRACE_WARN, plan_instance(j->held->plan),
-                  "the write-ahead log of %s has grown to %lld MiB, because a reader keeps a "
-                  "transaction open: see `leat docs wal-held`",
-                  j->wal.file, (long long)(j->wal.bytes >> 20));
+        warn_job(CODE("wal-held"), plan_instance(j->held->plan),
+                 "the write-ahead log of %s has grown to %lld MiB, because a reader keeps a "
+                 "transaction open: see `leat docs wal-held`",
+                 j->wal.file, (long long)(j->wal.bytes >> 20));
 }
 
 static void list_jobs(struct slow_stats *out, struct server *s)

@@ -8,6 +8,7 @@
 #include "runtime/server/listeners.h"
 #include "runtime/base/host_port_address.h"
 #include "runtime/http/request_stats.h"
+#include "runtime/record/diagnostic_json.h"
 #include "runtime/record/json_put.h"
 #include "runtime/server/monitor/node_snapshot.h"
 
@@ -61,6 +62,11 @@ bool status_shows_problem(const struct http_caller *caller, const struct problem
                : caller_may(caller, PERMIT_DESCRIBE_GROUP, bytes_str(p->group));
 }
 
+static bool shows_diagnostic(const void *caller, const char *job)
+{
+    return job != NULL ? caller_may_read_job(caller, job) : caller_sees_all(caller);
+}
+
 void status_write_problems(const struct monitor *m, const struct http_caller *caller,
                            struct buf *json)
 {
@@ -103,6 +109,7 @@ void status_write(struct monitor *m, const struct http_caller *caller, const cha
     if (details)
         server_hardening_status(s, json);
     status_write_problems(m, caller, json);
+    diagnostics_put_active(NULL, shows_diagnostic, caller, json);
     json_put_open(json, "jobs", '[');
     for (size_t i = 0; i < m->snapshot.n_jobs; i++) {
         if (!caller_may_read_job(caller, m->snapshot.jobs[i].name))

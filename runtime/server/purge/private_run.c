@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/server/purge/private_run.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
@@ -134,10 +135,10 @@ static int await_upstream(struct private_run *r, const char *instance, struct ha
         if (why.code == LEAT_ECANCELED)
             return why.code;
         (void)hashmap_put(&r->stuck, bytes_str(name), r);
-        trace_job(TRACE_WARN, name,
-                  "this job cannot catch up (%s), and may later send erased data "
-                  "to job %s: erase those entities again",
-                  why.text, instance);
+        warn_job(CODE("erased-data-remains"), name,
+                 "this job cannot catch up (%s), and may later send erased data to job %s: erase "
+                 "those entities again",
+                 why.text, instance);
     }
     return rc;
 }
@@ -167,10 +168,10 @@ static int send_erasures(struct private_run *r, const char *job, struct erasure_
             rc = catch_up(r, job, e);
     }
     if (rc == 0 && replay->has_senders && replay->offsets.n > 0)
-        trace_job(TRACE_WARN, job,
-                  "the restored erasures have happened again. A saga that had caused one of them "
-                  "after a deadline will send that command once more: make sure that `decide` "
-                  "rejects it for an erased entity");
+        warn_job(CODE("erasure-repeated"), job,
+                 "the restored erasures have happened again. A saga that had caused one of them "
+                 "after a deadline will send that command once more: make sure that `decide` "
+                 "rejects it for an erased entity");
     return rc;
 }
 
@@ -184,11 +185,10 @@ static int pause_sink(struct hosted_job *j, const char *sink, struct err *e)
                                     .who = BYTES_LIT(WHO),
                                     .from = RULING_FROM_HERE}};
 
-    trace_job(
-        TRACE_WARN, hosted_job_instance(j),
-        "sink %s is paused, because %s: send it with `leat outbox resume`, or discard it with "
-        "`leat outbox drop`, and purge again",
-        sink, reason);
+    warn_job(CODE("sink-blocked"), hosted_job_instance(j),
+             "sink %s is paused, because %s: send it with `leat outbox resume`, or discard it with "
+             "`leat outbox drop`, and purge again",
+             sink, reason);
     return job_submit_actions(j, &d, 1, e);
 }
 
@@ -230,10 +230,10 @@ static int judge_purge(struct server *s, struct hosted_job *j, struct err *e)
         if (l->outcome == PURGE_REMOVED ||
             (l->outcome == PURGE_OUTSIDE && strcmp(l->kind, "possible_copy") != 0))
             continue;
-        trace_job(TRACE_WARN, j->plan->job, "not purged: %s %s%s%s. %s", l->kind, l->name,
-                  l->items.n > 0 ? ", such as " : "",
-                  l->items.n > 0 ? (const char *)l->items.p : "",
-                  l->advice != NULL ? l->advice : "");
+        warn_job(CODE("erased-data-remains"), j->plan->job, "not purged: %s %s%s%s. %s", l->kind,
+                 l->name, l->items.n > 0 ? ", such as " : "",
+                 l->items.n > 0 ? (const char *)l->items.p : "",
+                 l->advice != NULL ? l->advice : "");
         if (rc == 0 && prevents_start(l))
             rc = err_set(e, LEAT_EEXISTS, "it keeps erased data in %s %s", l->kind, l->name);
     }
@@ -375,9 +375,9 @@ static int update_downstream(struct private_run *r, struct err *e)
                 "start "
                 "without it. To serve its data as it is, run `leat restore --serve-unerased`",
                 job, why.text);
-        trace_job(TRACE_WARN, job,
-                  "this job may have erased data from its input: check its rows, and run `leat "
-                  "purge` on it");
+        warn_job(CODE("erased-data-remains"), job,
+                 "this job may have erased data from its input: check its rows, and run `leat "
+                 "purge` on it");
         rc = pause_sinks(find_job(r->server, job), e);
     }
     return rc;

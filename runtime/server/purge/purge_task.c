@@ -10,6 +10,7 @@
 #include "runtime/auth/audit_queue.h"
 #include "runtime/base/array.h"
 #include "runtime/base/crc32c.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/thread_start.h"
@@ -165,7 +166,8 @@ static bool back_off(struct task *t, const struct err *e)
 {
     if (!wakeup_wait(&t->run.leave, t->pause_ms))
         return false;
-    trace_job(TRACE_WARN, t->instance, "the purge tries again after an error: %s", e->text);
+    warn_job(CODE("purge-stalled"), t->instance, "the purge tries again after an error: %s",
+             e->text);
     if (t->pause_ms < PAUSE_MS_MAX)
         t->pause_ms *= 2;
     return true;

@@ -4,6 +4,7 @@
 #include "runtime/server/access/http_logins.h"
 #include "runtime/server/server.h"
 #include "runtime/backup/restored_ids.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/http/forwarding.h"
@@ -24,9 +25,10 @@ int embedded_registry_open(struct embedded_registry **out, const struct server_c
     registry_set_id_gap(r->registry, id_gap_of_restore(restored_at_ms(b)));
 
     int rc = schemas_topic_open(&r->topic, b, c->registry.asked, r->registry, e);
-    if (rc == 0 && r->topic.off.code != 0)
-        trace(r->topic.off.code == LEAT_ENOTFOUND ? TRACE_WARN : TRACE_ERROR, "registry", "%s",
-              r->topic.off.text);
+    if (rc == 0 && r->topic.off.code == LEAT_ENOTFOUND)
+        warn_server(CODE("setting-unworkable"), "registry", "%s", r->topic.off.text);
+    else if (rc == 0 && r->topic.off.code != 0)
+        trace(TRACE_ERROR, "registry", "%s", r->topic.off.text);
     return rc;
 }
 
@@ -75,9 +77,10 @@ int embedded_registry_listen(struct embedded_registry *r, const struct server_co
                        "the registry cannot listen on %s; is another server there? Choose another "
                        "port with --registry-listen",
                        wanted.text);
-    trace(TRACE_WARN, "registry",
-          "%s is taken, so the registry listens on %s; --registry-listen chooses a port, or none",
-          wanted.text, r->address.text);
+    warn_server(
+        CODE("setting-without-effect"), "registry",
+        "%s is taken, so the registry listens on %s; --registry-listen chooses a port, or none",
+        wanted.text, r->address.text);
     return 0;
 }
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/server/registry/schemas_topic.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
-#include "runtime/base/trace.h"
 #include "runtime/base/plural.h"
 #include "runtime/broker/broker_role.h"
 #include "runtime/broker/reserved_topics.h"
@@ -53,8 +53,9 @@ static void take_record(struct reading *r, const struct batch_record *record)
         registry_replay(r->registry, (struct registry_record){record->key, record->value}, &e) !=
             0 &&
         r->n_warnings++ < WARNINGS_MAX)
-        trace(TRACE_WARN, "registry", "skipped a record in " TOPIC " at offset %lld: %s",
-              (long long)record->offset, e.text);
+        warn_server(CODE("foreign-records-skipped"), "registry",
+                    "skipped a record in " TOPIC " at offset %lld: %s", (long long)record->offset,
+                    e.text);
 }
 
 static int take_batches(struct reading *r, struct bytes batches, const struct aborted_list *aborted,
@@ -98,8 +99,9 @@ static int read_all(struct partition *p, struct reading *r, struct err *e)
             rc = take_batches(r, buf_bytes(&batches), &aborted, e);
     }
     if (r->n_warnings > WARNINGS_MAX)
-        trace(TRACE_WARN, "registry", "skipped in " TOPIC ": %lld more record%s",
-              COUNTED(r->n_warnings - WARNINGS_MAX));
+        warn_server(CODE("foreign-records-skipped"), "registry",
+                    "skipped in " TOPIC ": %lld more record%s",
+                    COUNTED(r->n_warnings - WARNINGS_MAX));
     arena_deinit(&r->arena);
     aborted_list_deinit(&aborted);
     buf_deinit(&batches);
@@ -251,7 +253,7 @@ static int load(void *arg, struct err *e)
         rc = 0;
     }
     if (rc == 0 && t->off.code != 0)
-        trace(TRACE_WARN, "registry", "%s", t->off.text);
+        warn_server(CODE("operation-failed"), "registry", "%s", t->off.text);
     if (rc == 0)
         t->epoch = l->epoch;
     return rc;

@@ -4,9 +4,9 @@
 #include <stdio.h>
 
 #include "runtime/base/clock.h"
+#include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
-#include "runtime/base/trace.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 
@@ -408,9 +408,9 @@ static int conclude(struct mirror_checks *c, struct err *e)
         return rc;
     }
     if (drift_exists(found) && !drift_exists(&before.drift))
-        trace_job(TRACE_WARN, o->plan->job,
-                  "sink %s: mirror %s differs from its table: see `leat outbox %s`", o->sink,
-                  c->feed->targets[c->current]->table, o->plan->job);
+        warn_job(CODE("mirror-drift"), o->plan->job,
+                 "sink %s: mirror %s differs from its table: see `leat outbox %s`", o->sink,
+                 c->feed->targets[c->current]->table, o->plan->job);
     finish(c, c->period_ms);
     return 0;
 }
@@ -433,8 +433,8 @@ int mirror_checks_compare(struct mirror_checks *c, struct err *e)
         return rc == 1 ? conclude(c, e) : 0;
     if (c->failures == FAILURES_MAX) {
         give_up(c, e->text, c->period_ms);
-        trace_job(TRACE_WARN, o->plan->job, "sink %s: %s", o->sink,
-                  c->mirrors[c->current].obstacle.text);
+        warn_job(CODE("mirror-unchecked"), o->plan->job, "sink %s: %s", o->sink,
+                 c->mirrors[c->current].obstacle.text);
     }
     return rc == LEAT_ESQL || c->read_error.code != 0 ? 0 : rc;
 }

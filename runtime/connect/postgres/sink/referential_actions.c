@@ -291,7 +291,7 @@ static int add_guard(struct sink_session *s, const struct action *x, size_t id, 
 // Warns of an action that other writers start. That is right if the job makes the same change.
 static void warn_of(struct sink_session *s, const struct action *x)
 {
-    sink_session_warn(s,
+    sink_session_warn(s, CODE("target-table-unsafe"),
                       arena_printf(&s->arena,
                                    "%s lets the writers of %s change the mirror %s, which causes "
                                    "drift. Unless the job makes the same changes, drop "

@@ -53,7 +53,7 @@ static int convert_cells(struct row_batch *b, const struct target_table *t, stru
             row->invalid = arena_printf(&b->cells, "column %s: %s", c->name, e->text);
             row->invalid_key = row->invalid_key || c->key;
         } else if (rc == 1) {
-            sink_session_warn(b->session,
+            sink_session_warn(b->session, CODE("time-digits-lost"),
                               arena_printf(&b->cells,
                                            "column %s of table %s rounds nanoseconds to "
                                            "microseconds; to keep them, make it text",
@@ -74,7 +74,7 @@ static void warn_of_defaults(struct row_batch *b, const struct target_table *t,
         if (!t->has_default[i] || !bytes_is_null(row->cells[i].text))
             continue;
         t->has_default[i] = false;
-        sink_session_warn(b->session,
+        sink_session_warn(b->session, CODE("target-table-unsafe"),
                           arena_printf(&b->cells,
                                        "column %s of table %s gets NULL, not its default, from "
                                        "records without a value: set the field in the job, or "

@@ -221,23 +221,13 @@ int sink_session_check_tables(struct sink_session *s, struct err *e)
     return rc;
 }
 
-void sink_session_warn(const struct sink_session *s, const char *text)
+void sink_session_warn(const struct sink_session *s, const struct diagnostic_kind *kind,
+                       const char *text)
 {
     if (strstr(buf_cstr(s->options.warned), text) != NULL)
         return;
     buf_append_str(s->options.warned, text);
-    trace_job(TRACE_WARN, s->options.plan->job, "sink %s: %s", s->options.sink, text);
-}
-
-static void warn_of_triggers(struct sink_session *s, const struct target_table *t)
-{
-    const char *outcome =
-        t->target->kind == FEED_APPEND
-            ? "leat does not check what they make of appended rows"
-            : "a row that they skip is parked, and one whose mirrored columns they change is drift";
-
-    sink_session_warn(s, arena_printf(&s->arena, "table %s has triggers or rules (%s): %s",
-                                      t->target->table, t->behavior.triggers, outcome));
+    warn_job(kind, s->options.plan->job, "sink %s: %s", s->options.sink, text);
 }
 
 static int open_tables(struct sink_session *s, struct err *e)
@@ -254,9 +244,7 @@ static int open_tables(struct sink_session *s, struct err *e)
         if (rc == 0 && t->refusal == NULL)
             rc = target_table_migrate(t, s->conn, &s->arena, e);
         if (rc == 0 && t->warning != NULL)
-            sink_session_warn(s, t->warning);
-        if (rc == 0 && t->behavior.triggers != NULL)
-            warn_of_triggers(s, t);
+            sink_session_warn(s, CODE("target-table-unsafe"), t->warning);
     }
     return rc;
 }
@@ -401,11 +389,10 @@ static int check_files(struct sink_session *s, int i, struct err *e)
     s->new_files[i] = cells[FILES];
     if (cells[HAS_LOST_FILE][0] != 't')
         return sink_session_store_files(s, i, e);
-    sink_session_warn(
-        s, arena_printf(a,
-                        "table %s was truncated or rewritten, has lost a partition, or is unlogged "
-                        "and PostgreSQL has restarted; its rows are copied again",
-                        t->target->table));
+    trace_job(TRACE_INFO, s->options.plan->job,
+              "sink %s: table %s was truncated or rewritten, has lost a partition, or is unlogged "
+              "and PostgreSQL has restarted; its rows are copied again",
+              s->options.sink, t->target->table);
     if (t->target->kind == FEED_VIEW) // no record says which of its rows leat has written
         s->versions[i] = 0;
     return 0;
@@ -420,10 +407,11 @@ static int check_durability(struct sink_session *s, const struct target_table *t
     const char *known = json_get_text(&s->mirrors, note, NULL, a), *unlogged = t->behavior.unlogged;
 
     if (*t->behavior.foreign != 0)
-        sink_session_warn(s, arena_printf(a,
-                                          "table %s has the foreign partition %s, which commits "
-                                          "separately, so a failure can repeat its rows",
-                                          t->target->table, t->behavior.foreign));
+        sink_session_warn(s, CODE("target-table-unsafe"),
+                          arena_printf(a,
+                                       "table %s has the foreign partition %s, which commits "
+                                       "separately, so a failure can repeat its rows",
+                                       t->target->table, t->behavior.foreign));
     if (*unlogged == 0)
         return known != NULL ? sink_session_put_note(s, note, "null", e) : 0;
     int rc = pg_conn_row(s->conn, "select stats_reset at time zone 'UTC' from pg_stat_archiver", a,
@@ -440,7 +428,7 @@ static int check_durability(struct sink_session *s, const struct target_table *t
     const char *text = arena_printf(
         a, "table %s is unlogged, and %s; in PostgreSQL, run: alter table %s set logged", unlogged,
         loss, unlogged);
-    sink_session_warn(s, text);
+    sink_session_warn(s, has_lost ? CODE("outputs-missing") : CODE("target-table-unsafe"), text);
     if (has_lost || s->durability.code == 0)
         (void)err_set(&s->durability, LEAT_ESCHEMA, "%s", text);
     return has_lost ? 0 : sink_session_put_note(s, note, arena_printf(a, "\"%s\"", reset), e);
@@ -527,11 +515,12 @@ static int claim(struct sink_session *s, struct claim *c, struct err *e)
         rc = settle_row(s, c, e);
     // After an accept in advance, nothing else has reported the gap.
     if (rc == 0 && c->verdict == CLAIM_GAP)
-        sink_session_warn(s, arena_printf(&s->arena,
-                                          "PostgreSQL has lost the rows appended after delivery "
-                                          "%" PRId64 " up to delivery %" PRId64
-                                          "; as accepted, the sink continues without them",
-                                          found_seq, c->history->last_append));
+        sink_session_warn(s, CODE("outputs-missing"),
+                          arena_printf(&s->arena,
+                                       "PostgreSQL has lost the rows appended after delivery "
+                                       "%" PRId64 " up to delivery %" PRId64
+                                       "; as accepted, the sink continues without them",
+                                       found_seq, c->history->last_append));
     return rc == 0 ? commit_and_prepare(s, e) : rc;
 }
 

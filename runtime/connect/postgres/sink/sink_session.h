@@ -71,6 +71,7 @@ int sink_session_store_files(struct sink_session *s, int mirror, struct err *e) 
 // Checks only the tables.
 int sink_session_check_tables(struct sink_session *s, struct err *e) LEAT_CHECKED;
 // Logs a warning, unless the sink has already done so.
-void sink_session_warn(const struct sink_session *s, const char *text);
+void sink_session_warn(const struct sink_session *s, const struct diagnostic_kind *kind,
+                       const char *text);
 
 #endif

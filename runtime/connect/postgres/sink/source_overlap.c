@@ -185,10 +185,11 @@ static int check_source(struct sink_session *s, struct target_table *t, int node
                        fact,
                        appends ? "each appended row would be read and appended again"
                                : "a mirror would overwrite and delete the application's rows");
-    sink_session_warn(s, arena_printf(&s->arena,
-                                      "%s, and appends to that table. Unless the job filters its "
-                                      "own rows out, this loop never ends",
-                                      fact));
+    sink_session_warn(s, CODE("job-loop"),
+                      arena_printf(&s->arena,
+                                   "%s, and appends to that table. Unless the job filters its "
+                                   "own rows out, this loop never ends",
+                                   fact));
     return 0;
 }
 
