@@ -93,7 +93,7 @@ static void forget_connection(struct replica_writer *w)
     w->is_described = false;
 }
 
-enum closing { CLOSING_NORMAL, CLOSING_FAILED };
+enum closing { CLOSING_QUIET, CLOSING_NORMAL, CLOSING_FAILED };
 
 static void log_closing(struct replica_writer *w, enum closing how, const struct peer_channel *c,
                         const char *reason)
@@ -106,7 +106,8 @@ static void log_closing(struct replica_writer *w, enum closing how, const struct
         warn_server(CODE("under-replicated"), "nodes", "copying from %s has stopped: %s", peer,
                     reason);
     else
-        trace(TRACE_INFO, "nodes", "copying from %s has stopped: %s", peer, reason);
+        trace(how == CLOSING_QUIET ? TRACE_DEBUG : TRACE_INFO, "nodes",
+              "copying from %s has stopped: %s", peer, reason);
 }
 
 static void close_connection(struct replica_writer *w, enum closing how, const char *reason)
@@ -498,7 +499,7 @@ struct replica_writer *replica_writer_new(struct replica_thread *t)
 void replica_writer_stop(struct replica_writer *w)
 {
     if (w->channel != NULL)
-        close_connection(w, TRACE_DEBUG, "this node is stopping");
+        close_connection(w, CLOSING_QUIET, "this node is stopping");
 }
 
 void replica_writer_free(struct replica_writer *w)

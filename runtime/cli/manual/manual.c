@@ -53,6 +53,13 @@ static bool is_reference(const struct manual_piece *p)
     return is_content(p) && bytes_starts(bytes_str(p->page), BYTES_LIT("reference/"));
 }
 
+// Tests whether each section of the piece's page explains the term that is its heading.
+static bool has_entries(const struct manual_piece *p)
+{
+    return is_reference(p) ||
+           (is_content(p) && bytes_starts(bytes_str(p->page), BYTES_LIT("diagnostics/")));
+}
+
 void manual_contents(const struct manual *m, struct buf *out)
 {
     struct bytes last_dir = BYTES_LIT("");
@@ -76,7 +83,7 @@ void manual_contents(const struct manual *m, struct buf *out)
 static void append_section(const struct manual *m, const char *term, struct buf *out)
 {
     for (size_t i = 0; i < m->n; i++)
-        if (is_reference(&m->pieces[i]) && strcmp(m->pieces[i].section, term) == 0)
+        if (has_entries(&m->pieces[i]) && strcmp(m->pieces[i].section, term) == 0)
             buf_printf(out, "%s\n", m->pieces[i].text);
 }
 
@@ -169,7 +176,7 @@ void manual_look_up(const struct manual *m, const char *term, struct buf *out)
 void manual_offer(const struct manual *m, struct candidates *o)
 {
     for (const struct manual_piece *p = m->pieces; p < m->pieces + m->n; p++) {
-        if (is_reference(p) && strchr(p->section, ' ') == NULL)
+        if (has_entries(p) && strchr(p->section, ' ') == NULL)
             candidates_add(o, bytes_str(p->section));
         if (p->kind != PIECE_MAN && strchr(p->key, ' ') == NULL)
             candidates_add(o, bytes_str(p->key));

@@ -33,10 +33,12 @@ static inline void warnings_of(const char *text, struct buf *out)
 
     if (script_load(&p, &o, &e) != 0)
         fail_msg("%s\n%s", e.text, text);
-    for (int i = 0; i < p->n_warnings; i++)
-        buf_printf(out, "%s\n", p->warnings[i].text);
-    if (jobfile_check(p, out, &e) != 0)
+    if (jobfile_check(p, &p->warnings, &e) != 0)
         fail_msg("%s\n%s", e.text, text);
+    for (size_t i = 0; i < p->warnings.n; i++) {
+        diagnostic_write_text(&p->warnings.items[i], out);
+        buf_append_byte(out, '\n');
+    }
     plan_free(p);
 }
 

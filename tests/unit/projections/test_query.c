@@ -291,6 +291,15 @@ static void memory_is_asked_too(void **state)
     ok(fx, commit_to(fx, 14));
 }
 
+static void check_plan(struct fixture *fx, struct buf *warnings)
+{
+    struct diagnostics found = {0};
+
+    ok(fx, jobfile_check(&fx->plan, &found, &fx->e));
+    diagnostics_join(&found, warnings);
+    diagnostics_deinit(&found);
+}
+
 static void checked_at_load(void **state)
 {
     // A query's mistakes are found at load with its line, and one that reads a whole table is
@@ -307,7 +316,7 @@ static void checked_at_load(void **state)
                                       "select 'x"};
 
     with_queries(fx);
-    ok(fx, jobfile_check(&fx->plan, &warnings, &fx->e));
+    check_plan(fx, &warnings);
     assert_non_null(strstr(buf_cstr(&warnings),
                            "jobs/shop.lua:40: query orders_of does a full scan of table orders"));
     buf_deinit(&warnings);
@@ -337,7 +346,7 @@ static void lost_types_are_told(void **state)
     fx->plan.n_views = 2;
     fx->plan.queries = &q;
     fx->plan.n_queries = 1;
-    ok(fx, jobfile_check(&fx->plan, &warnings, &fx->e));
+    check_plan(fx, &warnings);
     assert_non_null(strstr(buf_cstr(&warnings), "jobs/shop.lua:8: view later will be rejected: "));
     assert_non_null(strstr(buf_cstr(&warnings), "jobs/shop.lua:9: query odd shows times, "));
     buf_deinit(&warnings);

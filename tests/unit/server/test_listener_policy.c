@@ -114,12 +114,12 @@ static void each_listener_gets_its_protection(void **state)
         buf_append_str(&got, plan.auth.acls ? " | acls" : "");
         if (plan.warnings.n > 0 && strlen(x->expected) > got.n) // compare its beginning
             buf_printf(&got, " | %.*s", (int)(strlen(x->expected) - got.n - 3),
-                       buf_cstr(&plan.warnings));
+                       plan.warnings.items[0].message);
         else if (plan.warnings.n > 0)
-            fail_msg("%s: %s", x->settings, buf_cstr(&plan.warnings));
+            fail_msg("%s: %s", x->settings, plan.warnings.items[0].message);
         assert_string_equal(buf_cstr(&got), x->expected);
         buf_deinit(&got);
-        buf_deinit(&plan.warnings);
+        diagnostics_deinit(&plan.warnings);
         settings_deinit(&s);
     }
 }
