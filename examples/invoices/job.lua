@@ -28,7 +28,7 @@ positions:match "'position'" {
 
 positions
   :by        "customer"
-  :aggregate { positions = count(), net = sum "net", dearest = max "price" }
+  :aggregate { positions = count(), net = sum "net", dearest = max "price" }   -- leat: allow state-without-ttl
   :into      "customers"                            -- its columns are decimals as well
 
 -- In a Lua function, a decimal behaves like a number and stays exact.

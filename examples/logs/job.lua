@@ -28,7 +28,7 @@ from "mail.sent"
     return list
   end)
   :by        "domain"
-  :aggregate { mails = count(), bytes = sum "bytes" }   -- no window: running totals
+  :aggregate { mails = count(), bytes = sum "bytes" }   -- leat: allow state-without-ttl (no window: running totals)
   :into      "domains"
 
 test("lines that matter are told once per minute and host", function(t)

@@ -5,7 +5,7 @@ local orders = from "orders" { schema = "orders-value", time = "at" }
 
 orders
   :by        "customer"
-  :aggregate { orders = count(), cents = sum "cents", kg = sum "weight", coupons = count "coupon" }
+  :aggregate { orders = count(), cents = sum "cents", kg = sum "weight", coupons = count "coupon" }   -- leat: allow state-without-ttl
   :into      "customers"
 
 orders

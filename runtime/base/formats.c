@@ -17,6 +17,7 @@ _Static_assert(VERSION_OF_JOB_DATABASE == 7, "migrate JF_FORMAT_POOLED as 7, and
 _Static_assert(VERSION_OF_SPOOL == 3, "change_spool.c sets user_version in its SQL");
 _Static_assert(VERSION_OF_SUBMITTED_SETTINGS == 1, "change FORMAT_LINE in settings_submission.c");
 _Static_assert(VERSION_OF_NEEDS_FILE == 1, "job_roster.c stores only 0 or 1, without a version");
+_Static_assert(VERSION_OF_STORED_DIAGNOSTICS == 1, "stored_diagnostics.c stores no version");
 
 static atomic_int level_in_use = FEATURE_LEVEL;
 static atomic_bool is_held;

@@ -37,6 +37,7 @@ class T(unittest.TestCase):
         print("the limit is", os.environ.get("LEAT_WAIT_MAX"))
         job_test("sink_no_occurrence", 1)
     def test_setting(self): job_test("roomy_cache,plain_keyed", 0)
+    def test_warns(self): leat("check", "tests/golden/diagnostics-1/job.lua")
     def test_unknown(self): job_test("roomy", 2)
 
 main()
@@ -48,9 +49,10 @@ def cases(*names):
 
 
 class RunTest(unittest.TestCase):
-    def expect(self, code, text, command, options=(), controls="", skips="", **env):
+    def expect(self, code, text, command, options=(), controls="", skips="", codes="", **env):
         with tempfile.TemporaryDirectory() as tables:
             Path(tables, "controls.txt").write_text(controls)
+            Path(tables, "diagnostics.txt").write_text(codes)
             Path(tables, "allowed-skips.txt").write_text(skips)
             done = subprocess.run(
                 [sys.executable, "tests/tools/run-test", "--tables", tables, *options, "t",
@@ -91,6 +93,10 @@ class RunTest(unittest.TestCase):
         self.expect(1, f"lacks the row: {row}", cases("control"), controls=row + "_other")
         self.expect(1, f"lacks the row: {row}", cases("control"), controls="sink_no_occurrence t")
         self.expect(0, "OK", cases("control"), controls=row)
+
+    def test_a_test_must_provoke_its_codes(self):
+        self.expect(0, "OK", cases("warns"), codes="stream-unused t\njoin-race other")
+        self.expect(1, "does not provoke join-race", cases("warns"), codes="join-race t")
 
     def test_a_setting_needs_no_row(self):
         self.expect(0, "OK", cases("setting"))

@@ -93,7 +93,28 @@ def message(literals, path=LOG):
     return COMMANDS | {path: f"int n = f({literals});\n"}
 
 
+def catalogue(row='"a-code", WARNING, 0, EACH', use='"a-code"', entry="It is so.", test="a-code t"):
+    return {"runtime/base/diagnostics.def": f"{SPDX}DIAGNOSTIC({row}, 0)\n",
+            LOG: f"int n = f(CODE({use}));\n" if use else "int n;\n",
+            "docs/diagnostics/a.md": f"# A\n\n## a-code\n\n{entry}\n" if entry else "# A\n",
+            "tests/diagnostics.txt": f"{test}\n"}
+
+
 CASES = {
+    "a code that is used, explained and provoked": (catalogue(), None),
+    "a code that is never reported": (catalogue(use=""), "a-code is never reported"),
+    "a code without a row":
+        (catalogue(use='"a-code"), CODE("b-code"'), "a.c:2: b-code is not in runtime/base/diag"),
+    "a code without an explanation": (catalogue(entry=""), "a-code has no explanation"),
+    "a long explanation": (catalogue(entry="word\n" * 201), "a-code has 201 words"),
+    "a code without a test": (catalogue(test=""), "a-code is provoked by no test"),
+    "a wrong result that is only logged":
+        (catalogue(row='"a-code", RESULT, 0, EACH'), "that the status lacks"),
+    "a warning in the log without a code":
+        ({LOG: "int n = f(TRACE_WARN);\n"}, "a.c:2: warns outside the catalogue"),
+    "a warning of a command without a code":
+        ({LOG: 'int n = f("leat x: warning: so");\n'}, "a.c:2: warns outside the catalogue"),
+    "a note without a code": ({LOG: 'int n = f("note: so");\n'}, "warns outside the catalogue"),
     "a message names options that exist":
         (message('"`leat drop all %s --yes --force --json` or --from-now"'), None),
     "a message names an option that no command has":
@@ -318,7 +339,9 @@ class Rules(unittest.TestCase):
 
     def test_a_cycle_in_the_layer_table(self):
         with tempfile.TemporaryDirectory() as folder:
-            tidy = Path(shutil.copy(TIDY.with_name("tidy_options.py"), folder)).with_name("tidy")
+            for module in TIDY.parent.glob("tidy_*.py"):
+                shutil.copy(module, folder)
+            tidy = Path(folder, "tidy")
             tidy.write_text(TIDY.read_text().replace(
                 '"runtime/wire": [],', '"runtime/wire": ["runtime/client/tcp.h"],'))
             code, out, _ = run(good_tree(), tidy=tidy)

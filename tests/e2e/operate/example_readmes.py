@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the commands in each example's README verbatim, and checks that the last prints a result."""
+"""Runs the commands in each example's README verbatim, and checks that the last prints a result.
+
+Each example is then checked, reloaded, backed up and restarted. Being correct, it never warns."""
 import os
 import re
 import shutil
@@ -14,12 +16,28 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support import netns
 from tests.support.server import ROOT, binary, main
+from tests.support.silence import noise
 
 
 def commands(readme: Path) -> str:
     """Returns all lines that are indented by four spaces, as one script."""
     lines = readme.read_text().splitlines()
     return "\n".join(line[4:] for line in lines if line.startswith("    "))
+
+
+def operations(block: str) -> str:
+    """Returns the commands that follow a README's own, up to a second `kill`."""
+    run, = re.findall(r"^leat run .*", block, re.M)
+    jobs = "leat status --format csv | tail -n +2 | cut -d, -f1"
+    return f"""{run.replace("run", "check", 1).replace("--data data", "").rstrip("&")} || echo FAILED
+        for job in $({jobs}); do leat reload $job || echo FAILED; done
+        leat backup backups || echo FAILED
+        leat status
+        kill %1; wait
+        {run.replace("leat run", "leat serve --ready-file ready")}
+        until [ -s ready ] || ! kill -0 $!; do sleep 0.1; done
+        leat status || echo FAILED
+        kill $!"""
 
 
 class Examples(unittest.TestCase):
@@ -29,9 +47,8 @@ class Examples(unittest.TestCase):
             os.symlink(binary(), f"{folder}/bin/leat")
             shutil.copytree(ROOT / "examples", f"{folder}/examples")
             path = f"{folder}/bin:{os.environ['PATH']}"
-            script = f"set -m\n{block.replace('kill %1', 'kill %1; wait')}\n"
-            return subprocess.run(["bash", "-c", script], cwd=folder, capture_output=True,
-                                  text=True, timeout=120, env={**os.environ, "PATH": path})
+            return subprocess.run(["bash", "-c", f"set -m\n{block}\n"], cwd=folder, text=True,
+                                  capture_output=True, timeout=300, env={**os.environ, "PATH": path})
 
     def test_each_is_listed(self) -> None:
         listed = re.findall(r"\((\w+)/README.md\)", (ROOT / "examples/README.md").read_text())
@@ -44,12 +61,15 @@ class Examples(unittest.TestCase):
                 continue
             with self.subTest(example=readme.parent.name):
                 asks, = re.findall(r"^(?!kill|leat expr).*\n(?=kill %1)", block, re.M)
-                done = self.paste(block.replace(asks, f"echo '<answer>'\n{asks}echo '</answer>'\n"))
+                block = block.replace(asks, f"echo '<answer>'\n{asks}echo '</answer>'\n")
+                done = self.paste(block.replace("kill %1", operations(block) + "; wait"))
                 answer = done.stdout.split("<answer>")[-1].split("</answer>")[0]
                 said = f"{done.stdout}\n{done.stderr}"
                 self.assertGreater(len(answer.strip()), 4, said)
                 self.assertNotIn("leat: ", done.stderr, said)
                 self.assertRegex(said, r"(?m)^leat [0-9.]+  kafka 127.0.0.1:9092")
+                self.assertNotIn("FAILED", said)
+                self.assertEqual(noise(said), [])
 
 
 if __name__ == "__main__":

@@ -9,6 +9,7 @@ leat_outside_test(lifecycle lives.py --fixed hostings --no-shrink TIER campaigns
 foreach(name bad_machines timeouts keyed_outputs deployments erasure source_partitions)
     leat_outside_test(lifecycle_${name} lives.py --fixed ${name} --no-shrink TIER campaigns release)
 endforeach()
+leat_outside_test(lifecycle_silence silence.py --seed 1 TIER campaigns release)
 leat_outside_test(lifecycle_upgrade lives.py --fixed upgrade --no-shrink TIER platforms
                   LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-previous-release)
 leat_outside_test(lifecycle@long lives.py --seed {seed} --minutes 10 TIER lifecycle soak)

@@ -4,6 +4,6 @@ job "carriers" { version = 1 }
 local parcels = from "depot.outbound" { key = "parcel" }
 
 parcels:select { "parcel", "n" } :http("partner", { path = "/parcels" })
-parcels:by "parcel" :aggregate { n = count(), grams = sum "grams" } :into "weights"
+parcels:by "parcel" :aggregate { n = count(), grams = sum "grams" } :into "weights"   -- leat: allow state-without-ttl
 
 query "weights" { sql = "select parcel, n, grams from weights", merge = "select * from rows" }

@@ -22,9 +22,9 @@ local faults = fields(from "faults.msgpack" { format = "msgpack" })
          fields(from "faults.protobuf" { format = "protobuf" }),
          from "faults.text" { format = "text" } :map(function(v) return parse(v.text) end),
          from "faults.bytes" { format = "bytes" } :map(function(v) return unpack(v.bytes) end))
-  :dedupe { by = "id", within = "30d" }
+  :dedupe { by = "id", within = "30d" }   -- leat: allow depends-on-arrival
 
-faults:into(table "faults" [[ id integer primary key, meter text, code integer ]])
+faults:into(table "faults" [[ id integer primary key, meter text, code integer ]])   -- leat: allow table-write-race
 
 local fault = schema "fault" { id = "integer", meter = "text", code = "integer" }
 faults:to("tickets", { format = "json-schema", schema = fault, key = "text(id)" })

@@ -28,5 +28,5 @@ member:events() :select { "id", name = "data.name" }
 query "members" { sql = "select name, id from members" }
 query "lots" { sql = "select id, bidder, amount from lots", page = "id desc" }
 query "debts" { sql = "select bidder, lots, owed from debts", rows = "all" }
-query "leads" { params = { me = "text" },
+query "leads" { params = { me = "text" },   -- leat: allow query-full-scan
   sql = "select id, amount from lots where bidder = :me order by id" }
