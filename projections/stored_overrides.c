@@ -325,7 +325,7 @@ static int put_aligned(struct jobfile *jf, const struct outbox_alignment *to, st
     struct arena a = {0};
     const char *warning = view_outputs_warning(jf->db, &a);
     const char *result =
-        warning != NULL ? arena_printf(&a, "%s; warning: %s", to->result, warning) : to->result;
+        warning != NULL ? arena_printf(&a, "%s; %s", to->result, warning) : to->result;
     int rc = put_done(jf, to->ruling->id, to->now, result, e);
 
     arena_deinit(&a);

@@ -9,7 +9,9 @@ REMARK = re.compile(r"\b(warning|note): | \[[a-z0-9]+(-[a-z0-9]+)+\]$")
 CHANGES_OF_STATE = re.compile("|".join([
     r"server: \w+ listens on \S+: [\w ,]+",
     r"server: feature level \d+ is now in use",
-    r"[\w/-]+: (reloaded|unchanged)",
+    r"[\w-]+: PostgreSQL now keeps WAL for slot .*",
+    r"[\w-]+: as decided, .*",
+    r"[\w-]+: PostgreSQL is read again: .*",
 ]))
 
 

@@ -191,7 +191,7 @@ static bool project_is_strict(void)
     if (settings_load(&s, "leat.lua", &e) == 0)
         strict = s.strict_tests;
     else
-        terminal_printf(stderr, "leat test: warning: cannot read strict_tests: %s\n", e.text);
+        terminal_warning(CODE("setting-without-effect"), "cannot read strict_tests: %s", e.text);
     settings_deinit(&s);
     return strict;
 }

@@ -87,7 +87,7 @@ static int check_code(const char *option, const char *code, struct err *e)
     for (size_t i = 0; (kind = diagnostic_kind_at(i)) != NULL; i++)
         suggest(&near, kind->code);
     return err_set(e, LEAT_EUSAGE,
-                   "%s: no problem has the code \"%s\"%s; `leat docs diagnostics` lists them",
+                   "%s: no problem has the code \"%s\"%s; `leat docs diagnostic-codes` lists them",
                    option, code, suggest_text(&near));
 }
 

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/connect/postgres/reused_ids.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -21,11 +20,10 @@ struct reused_ids {
     struct buf *notes;    // the table's notes
     uint32_t sequence;    // the oid of the sequence that feeds the column, or 0
     bool is_snapshot_new; // a snapshot has no row that was read before
-    bool expects_uuids;   // all ids have been UUIDs, and their column has not been warned of
     bool has_warned;
 };
 
-// Finds the column's sequence, and warns if the catalog does not rule out the reuse of an id.
+// Finds the column's sequence, and warns if a table that keeps its rows allows an id twice.
 static int check_column(struct pg_session *v, const struct pg_table *t, const char *id,
                         struct err *e)
 {
@@ -55,14 +53,6 @@ static int check_column(struct pg_session *v, const struct pg_table *t, const ch
             "PostgreSQL: column %s of %s identifies deliveries, but has no unique index. " DISCARDS
             ": create unique index on %s (%s), or set columns = { id = false }",
             id, t->name, t->name, id);
-    } else if (!is_kept && t->ids->sequence == 0) {
-        warn_job(CODE("delivery-id-unsafe"), t->ids->job,
-                 "PostgreSQL: column %s of %s identifies deliveries, but the id of a deleted row "
-                 "can be used again. " DISCARDS ": name a uuid or serial column with columns = { "
-                                                "id = \"NAME\" }, or set after = \"mark\"",
-                 id, t->name);
-    } else {
-        t->ids->expects_uuids = true;
     }
     return 0;
 }
@@ -83,8 +73,7 @@ int reused_ids_begin(struct pg_session *v, struct pg_session_table *t, bool same
     *t->table.ids = (struct reused_ids){
         .job = v->receiver->plan->job,
         .notes = t->notes,
-        .is_snapshot_new = is_recreated || (same_history && pg_outbox_is_cleaned(&t->table)),
-        .expects_uuids = pg_is_messages(&t->table)};
+        .is_snapshot_new = is_recreated || (same_history && pg_outbox_is_cleaned(&t->table))};
     int rc = id != NULL ? check_column(v, &t->table, id, e) : 0;
     bool has_ranges = strncmp(buf_cstr(sample), RANGES_TAG, SLOT_BYTES) == 0;
 
@@ -206,35 +195,6 @@ static bool remember(const struct pg_table *t, struct bytes id)
     return is_known;
 }
 
-static bool is_uuid(struct bytes id)
-{
-    static const char form[] = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
-    bool matches = id.n == strlen(form);
-
-    for (size_t i = 0; i < id.n && matches; i++) {
-        matches = form[i] == '-' ? id.p[i] == '-' : isxdigit(id.p[i]) != 0;
-    }
-    return matches;
-}
-
-static void warn_not_uuid(const struct pg_table *t, struct bytes id)
-{
-    if (pg_is_messages(t)) {
-        warn_job(CODE("delivery-id-unsafe"), t->ids->job,
-                 "PostgreSQL: the id %.*s of a message identifies deliveries, but is not a UUID, "
-                 "so it may be used again. " DISCARDS ": use gen_random_uuid(), or omit the id",
-                 BYTES_FMT(id));
-        return;
-    }
-    warn_job(CODE("delivery-id-unsafe"), t->ids->job,
-             "PostgreSQL: the id %.*s in %s is not a UUID, so it can come again after %s, and leat "
-             "cannot always tell. " DISCARDS ": name a uuid column with columns = { id = \"NAME\" "
-                                             "}, or make sure that the body has the event's time",
-             BYTES_FMT(id), t->name,
-             t->ids->sequence != 0 ? "a restore, a failover or a restart of its sequence"
-                                   : "its row is deleted");
-}
-
 void reused_ids_check(const struct pg_table *t, const struct row_record *r)
 {
     struct reused_ids *ids = t->ids;
@@ -246,10 +206,6 @@ void reused_ids_check(const struct pg_table *t, const struct row_record *r)
     struct bytes id = r->headers[0].value;
     bool may_be_reread = ids->notes[TABLE_READ].n == 0 && !ids->is_snapshot_new;
 
-    if (ids->expects_uuids && !is_uuid(id)) {
-        ids->expects_uuids = false;
-        warn_not_uuid(t, id);
-    }
     if (remember(t, id) && !may_be_reread && !ids->has_warned) {
         ids->has_warned = true;
         warn_job(CODE("delivery-id-reused"), ids->job,

@@ -5,10 +5,9 @@
 //   the id is                          the job
 //   a UUID, or unique in kept rows     samples the ids, by Gosper's algorithm for cycle detection
 //   from an ascending sequence         remembers ranges of ids, and watches the sequence's value
-//   anything else                      warns that nothing prevents reuse, and samples the ids
+//   anything else                      samples the ids too, and warns if kept rows are not unique
 //
-// No detection is complete in bounded space, or after both sides were restored. The job therefore
-// warns of every kind of id except a UUID, at the latest when it reads the first one.
+// No detection is complete in bounded space, or after both sides were restored.
 //
 // A note of the spool has a fixed number of slots for hashes of ids. The first rows keep theirs, so
 // that a restart from the beginning is found at once. Any later row takes the slot for the number

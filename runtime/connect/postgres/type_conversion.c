@@ -253,14 +253,6 @@ enum pg_text_order pg_type_text_order(uint32_t type)
     return PG_ORDER_OTHER;
 }
 
-uint32_t pg_type_element(uint32_t type)
-{
-    for (size_t i = 0; i < ARRAY_LEN(types); i++)
-        if (type == types[i].array_oid)
-            return types[i].oid;
-    return type;
-}
-
 bool pg_type_is_money(uint32_t type)
 {
     return type == OID_MONEY || type == OID_MONEY_ARRAY;

@@ -36,7 +36,5 @@ enum pg_text_order {
 };
 
 enum pg_text_order pg_type_text_order(uint32_t type);
-// Returns the type of an array's elements, and any other type unchanged.
-uint32_t pg_type_element(uint32_t type);
 
 #endif

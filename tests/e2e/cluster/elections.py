@@ -73,7 +73,7 @@ class Elections(unittest.TestCase):
             old.resume()
             cluster.settle()
             self.assertTrue(has_topic(old, "meanwhile"))
-            self.assertIn("may have lacked the newest records", old.trace())
+            self.assertIn("this node no longer leads", old.trace())
 
     def test_a_node_that_cannot_write_its_log_says_so_and_is_left_behind(self):
         with Cluster() as cluster:

@@ -130,15 +130,15 @@ class OutdatedMajority(Case):
         self.serve_without_the_current_node(40)
         self.expect_reports()
 
-    def test_control_without_a_history_the_leader_warns(self):
+    def test_control_without_a_history_nothing_is_noticed(self):
         self.begin(LEAT_FAIL="raft_snapshot_often,raft_no_history")
         for _ in range(40):
             self.create()
         self.kill_all()  # a running leader may remember that it has compared that very commit
         self.cluster.start()
         self.cluster.settle()
-        self.cluster.until("the leader warns", lambda: any(
-            "too old to be compared" in node.trace() for node in self.cluster.nodes), 10)
+        self.cluster.until("no problem is reported",
+                           lambda: not self.stopped.get("/v1/status").json["problems"])
 
 
 if __name__ == "__main__":

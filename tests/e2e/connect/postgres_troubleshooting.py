@@ -169,7 +169,6 @@ class Setup(RelayTest):
 
     def test_a_partition_that_is_attached_with_rows_when_polling(self) -> None:
         self.attach_partitions(POLLING + ",")
-        self.assertIn("is polled, so in rare cases", self.server.trace())
 
     def test_a_slow_scan_of_a_partition_is_given_up_and_reported(self) -> None:
         self.app.sql("""create function slow(id text) returns text immutable language plpgsql as $$
@@ -519,7 +518,6 @@ class Losses(RelayTest):
             self.insert(n)
             self.server.start()
             self.expect(*range(1, n + 1))
-            self.assertEqual("a restore cannot be detected" in self.server.trace(), restarts)
 
     def test_a_crash_is_no_restore_when_polling(self) -> None:
         self.use(self.enterContext(Postgres()))

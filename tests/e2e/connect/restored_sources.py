@@ -292,7 +292,6 @@ class ReusedIds(RestoreCase):
         self.insert_ids(*range(22, 120, 2), *range(119, 20, -2))
         self.await_cleaned()
         self.assertNotIn("deliveries may be lost", self.server.trace())
-        self.assertEqual(self.server.trace().count("a restart of its sequence"), 1)
         self.insert_ids(101)
         until(self.server.trace, lambda: "reuses the id 101." in self.server.trace())
 
@@ -307,39 +306,10 @@ class ReusedIds(RestoreCase):
         self.come_back()
         until(self.server.trace, lambda: "reuses the id 7." in self.server.trace())
 
-    def test_ids_of_deleted_rows_need_a_uuid_or_a_sequence(self) -> None:
-        self.app.sql("alter table outbox add u uuid, add i int generated always as identity,"
-                     " add c int generated always as identity (cycle)")
-        for column, warnings in ("u", 0), ("i", 0), ("id", 1), ("c", 2):
-            self.start(OUTBOX % f'table = "outbox", columns = {{ id = "{column}" }}, {POLLING}'
-                       + ' :http "web"')
-            self.stop()
-            self.assertEqual(self.server.trace().count("identifies deliveries"), warnings)
-            shutil.rmtree(self.server.data)
-
-    def test_a_unique_id_of_kept_rows_needs_to_be_a_uuid(self) -> None:
-        self.app.sql("create unique index on outbox (id)")
-        self.start(OUTBOX % 'table = "outbox", after = "keep"' + ' :http "web"')
-        for value in "gen_random_uuid()", "'e1'", "'e2'":
-            self.app.sql("insert into outbox (id, aggregatetype, aggregateid, type, payload)"
-                         f" values ({value}, 'a', 'k', 't', '{{}}')")
-        self.receiver.wait_accepted(3)
-        self.assertRegex(self.server.trace(), "the id e1 in .* after its row is deleted")
-        self.assertEqual(self.server.trace().count("is not a UUID"), 1)
-        self.app.sql("select pg_terminate_backend(active_pid) from pg_replication_slots"
-                     " where database = current_database()")
-        self.insert(4)
-        self.receiver.wait_accepted(4)
-        self.assertEqual(self.server.trace().count("uses an id twice"), 1)
-
-    def test_a_message_needs_a_uuid(self) -> None:
-        self.start(OUTBOX % 'messages = "outbox"' + ' :http "web"')
-        for value in "gen_random_uuid()", "'e1'", "'e2'":
-            self.app.sql("select pg_logical_emit_message(true, 'outbox',"
-                         f" json_build_object('id', {value}, 'aggregateid', 'k')::text)")
-        self.receiver.wait_accepted(3)
-        self.assertIn("the id e1 of a message", self.server.trace())
-        self.assertEqual(self.server.trace().count("is not a UUID"), 1)
+    def test_ids_that_do_not_repeat_get_no_warning(self) -> None:
+        self.start(OUTBOX % 'table = "outbox"' + ' :http "web"')
+        self.send(1, 3)
+        self.assertNotIn(" warn ", self.server.trace())
 
     def test_a_recreated_table_but_not_rows_that_are_read_again(self) -> None:
         self.start_serial('after = "keep"')

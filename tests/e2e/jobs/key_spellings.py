@@ -17,7 +17,6 @@ from tests.support.raw_kafka import batch
 from tests.support.server import Server, leat, main, until
 
 WARNING = "several spellings"
-LIMIT = "does not record how its keys were spelled"
 BY = ':by "exact and dec(k) or k"'
 COUNT = ':aggregate({ n = count() }, { ttl = "1d" })'
 PROCESS = f'from "in" {BY} :process {{ on = function(v, ctx) ctx.state.n = 1 end }} :to "out"'
@@ -121,7 +120,7 @@ class KeySpellings(unittest.TestCase):
             with self.subTest(job=job, new=new):
                 # The fast paths read a small state whole, and so note all its keys.
                 log = self.after_upgrade(job, stored, {"k": new, "exact": True}, LEAT_FAIL="plain")
-                self.assertEqual((log.count(WARNING), log.count(LIMIT)), (int(warns), 1), log)
+                self.assertEqual(log.count(WARNING), int(warns), log)
 
     def test_a_boolean_meets_a_number_of_an_earlier_release(self) -> None:
         for stored, new, warns in (1, True, True), (True, 1, True), (True, True, False):
@@ -129,14 +128,14 @@ class KeySpellings(unittest.TestCase):
             log = self.after_upgrade(job, [stored], {"k": new}, first="other")
             self.assertEqual("true from 1" in log, warns, log)
 
-    def test_the_limit_is_logged_once_for_the_state_of_an_earlier_release(self) -> None:
+    def test_the_state_of_an_earlier_release_alone_gets_no_warning(self) -> None:
         last = ':window { last = "1h", grace = "1ms" } :aggregate { n = count() }'
         for job in [counted("text"), counted("any collate nocase"), sessions("any"),
                     f'from "in" {BY} {last} :to "out"',
                     'from "in" :dedupe { by = "k", within = "1h" } :to "out"']:
             with self.subTest(job=job):
                 log = self.after_upgrade(job, ["A"], {"k": "B"})
-                self.assertEqual((log.count(WARNING), log.count(LIMIT)), (0, 1), log)
+                self.assertEqual(log.count(WARNING), 0, log)
 
     def test_booleans_and_numbers(self) -> None:
         keyed = 'from "in" :by "k"'

@@ -164,15 +164,6 @@ class Recovery(Case):
 class ExternalRecovery(Recovery):
     external = True
 
-    def test_compaction_is_warned_of(self):
-        self.start()
-        self.send(1)
-        self.expect(1)
-        self.lose()
-        self.server.start()
-        self.leat("outbox", "match", "j", "--reason", "test")
-        until(self.server.trace, lambda: "has compacted its inputs" in self.server.trace())
-
 
 class Positions(Case):
     def test_a_running_job_stores_its_position_and_needs_no_old_outputs(self):

@@ -44,8 +44,6 @@ class StatedLimits(unittest.TestCase):
             self.assertEqual(ask(sql), (2, True), sql)
         self.assertEqual(ask("select count(*) as n from v"), (3, False))
         self.assertIn("partly", server.leat("query", "j", "select n from w").err)
-        self.assertIn("table u is filled from the changes of view v", server.trace())
-        self.assertNotIn("table t is filled", server.trace())
 
     def test_the_log_names_a_view_that_compares_dates_as_strings(self) -> None:
         server = self.start("""job "j" { edition = 4 }
@@ -68,12 +66,6 @@ class StatedLimits(unittest.TestCase):
         server.wait_job("j", lambda j: j["parked"] == 1)
         shown = leat("dlq", "show", "j", "1", "--data", server.data).out
         self.assertIn("was due before this record", shown)
-
-    def test_the_log_names_debeziums_null(self) -> None:
-        server = self.start("""job "j" { edition = 4 }
-            from "in" { format = "debezium" } :into(table "t" "id integer primary key")""")
-        until(server.trace, lambda: "may stand for a numeric NaN" in server.trace())
-        until(server.trace, lambda: "no stale rows of in after an incremental" in server.trace())
 
     def test_a_function_that_orders_debeziums_columns(self) -> None:
         job = '''job "j" { edition = 4 }
@@ -115,19 +107,6 @@ class StatedLimits(unittest.TestCase):
                                           ("", ':merge(from "in")', False)):
                 path.write_text(job % (setting, steps))
                 self.assertEqual("without `time`" in leat("check", path).out, warns, steps)
-
-    def test_the_log_names_an_outbox_without_a_time(self) -> None:
-        server = self.start("""job "j" { edition = 4 }
-            from.outbox { name = "timed", sqlite = "a.db", table = "outbox", time = "at" } :to "a"
-            from.outbox { name = "untimed", sqlite = "b.db", table = "outbox" } :to "b" """)
-        until(server.trace, lambda: "untimed has no `time`" in server.trace())
-        self.assertEqual(server.trace().count("has no `time`"), 1)
-
-    def test_the_log_names_computed_shard_keys(self) -> None:
-        server = self.start("""job "j" { edition = 4, shards = "by key" }
-            from "in" { key = "n" } :select { id = "n % 3" }
-              :into(table "t" "id integer primary key")""", "--shards", "j=2")
-        until(server.trace, lambda: "not checked for computed keys" in server.trace())
 
 
 if __name__ == "__main__":

@@ -110,20 +110,12 @@ class Restores(unittest.TestCase):
         self.restore("a")
         self.assertNotEqual(self.send(), lost)
 
-    def test_a_possible_rollback_to_a_snapshot_is_warned_of(self) -> None:
+    def test_a_restart_after_a_long_time_is_silent(self) -> None:
         self.server.start()
         self.server.terminate()
-        self.assertNotIn("rolled back", self.server.trace())
         os.utime(Path(self.server.data, "inode"), (0, 0))
         self.server.start()
-        self.assertRegex(self.server.trace(), " warn .* rolled back to a snapshot")
-
-    def test_so_is_one_to_a_snapshot_from_before_the_first_sink(self) -> None:
-        self.server.start()
-        self.server.terminate()
-        Path(self.server.data, "inode").unlink()
-        self.server.start()
-        self.assertRegex(self.server.trace(), " warn .* rolled back to a snapshot")
+        self.assertNotIn(" warn ", self.server.trace())
 
     def test_resuming_a_truncated_input_warns(self) -> None:
         lost = self.lose_one()

@@ -4,7 +4,7 @@ job "scanners" { version = 1 }
 local scans = from.outbox { name = "scanner", sqlite = param "scans", table = "outbox" }
   :select { gate = "aggregateid", n = "payload.n" }
 
-scans:by "gate" :aggregate { scans = count() } :into "gates"
+scans:by "gate" :aggregate { scans = count() } :into "gates"   -- leat: allow state-without-ttl
 scans:map(function(scan) return tostring(scan.n) end) :to("scans", { format = "bytes" })
 
 query "gates" { sql = "select gate, scans from gates" }
