@@ -13,7 +13,12 @@ from dataclasses import dataclass
 from itertools import groupby
 from pathlib import Path
 
-from runtime.reference import parse_command_help, read_openapi_routes, run_doc_examples
+from runtime.reference import (
+    parse_command_help,
+    read_diagnostics,
+    read_openapi_routes,
+    run_doc_examples,
+)
 from runtime.reference.generate_lua_annotations import (
     Entry,
     Tables,
@@ -27,6 +32,10 @@ SAMPLES = "The examples run on the [sample records](README.md#the-sample-records
 PLACES = {"entity": "an entity",
           "stream": "a stream", "window": "a window", "aggregate": "an aggregate",
           "table": "a table"}
+REPORTS = {"CHECK": "by `leat check`", "EACH": "each time",
+           "CONDITION": "in the status, while it holds",
+           "EVENT": "in the status, until acknowledged",
+           "OBJECTION": "by a switch or restore", "PROBLEM": "as a health problem"}
 AGGREGATED = ':by "customer" :aggregate {{ result = {} }}'
 
 
@@ -159,6 +168,22 @@ def classes(tables: Tables) -> Blocks:
                  for c in tables["classes"]))
 
 
+def diagnostic_codes(_: Tables) -> Blocks:
+    links = {e.code: f"../diagnostics/{e.page}#{e.code}" for e in read_diagnostics.entries()}
+
+    def cells(row: read_diagnostics.Row) -> list[str]:
+        link = f"../problems/{row.code}.md" if row.report == "PROBLEM" else links.get(row.code)
+        return [f"[`{row.code}`]({link})" if link else f"`{row.code}`", row.severity.lower(),
+                row.law.lstrip("0"), REPORTS[row.report], row.strict.lstrip("0")]
+
+    yield ("`leat docs CODE` explains a code, and [the guide](../diagnostics/README.md) describes "
+           "how to acknowledge or silence it. The severity `result` means that a result may be "
+           "wrong, and `law` is [the guarantee](../jobs/laws.md) at risk. The last column has the "
+           "first [edition](../jobs/editions.md) in which the code fails `leat check --strict`.")
+    yield table(["code", "severity", "law", "reported", "strict from edition"],
+                map(cells, read_diagnostics.catalogue()))
+
+
 def metrics(tables: Tables) -> Blocks:
     def cells(m: Entry) -> list[str]:
         labels = ", ".join(filter(None, [m["label"], m["second_label"]]))
@@ -253,6 +278,7 @@ PAGES = [
     ("settings.md", "The settings of leat.lua", server),
     ("metrics.md", "Metrics", metrics),
     ("errors.md", "Error classes", classes),
+    ("diagnostic-codes.md", "The codes of warnings and problems", diagnostic_codes),
     ("tables.md", "The `_leat_*` tables", system_tables),
     ("routes.md", "HTTP routes", http_routes),
     ("commands.md", "Commands", command_list),
