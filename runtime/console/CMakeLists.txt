@@ -43,8 +43,9 @@ set(files
 set(help operate/console-help reference/declarations reference/words reference/aggregates
     reference/expressions reference/tables reference/lua reference/errors reference/tests)
 list(TRANSFORM help REPLACE "(.+)" "${CMAKE_SOURCE_DIR}/docs/\\1.md")
-file(GLOB problems CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/docs/problems/*.md)
-list(APPEND help ${problems})
+file(GLOB explanations CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/docs/problems/*.md
+     ${CMAKE_SOURCE_DIR}/docs/diagnostics/*-*.md)
+list(APPEND help ${explanations})
 
 find_path(LEAT_CODEMIRROR lib/codemirror.js PATHS /usr/share/javascript/codemirror NO_DEFAULT_PATH
           DOC "The CodeMirror 5 directory, or an empty string to build without it")

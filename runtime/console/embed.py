@@ -8,7 +8,8 @@ of the selected documentation pages, so that the browser need not parse Markdown
     {"page": "words", "ids": ["words-where", "where"], "body": [["h2", "where"], ["p", "Keeps…"]]}
 
 A node is a string, or a tag followed by its children; a link has its target id before the children.
-A page's first entry also has the `title` for the menu, which is false for pages in docs/problems.
+A page's first entry also has the `title` for the menu, which is false for the pages that explain
+problems and diagnostics.
 """
 
 import argparse
@@ -76,7 +77,7 @@ class Page:
                 entries.append({"page": name, "ids": [anchor],
                                 "body": [["h2", *self.inline(title)]]})
                 if len(entries) == 1:
-                    listed = self.path.parent.name != "problems"
+                    listed = self.path.parent.name not in ("problems", "diagnostics")
                     entries[0].update(ids=[name], title=listed and title.replace("`", ""))
             elif entries and not text.startswith("<!--"):
                 entries[-1]["body"].append(self.block(text))

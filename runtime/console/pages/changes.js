@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A job's Changes tab: versions, a preview of reloading the saved file, and past changes.
-import { at, badge, button, change, command, duration, empty, h, jobHead, loaded, minor, modal,
-    note, notice, plural, problem, section, source, table, time, visible, wrap,
+import { at, badge, button, change, command, duration, empty, h, jobHead, link, loaded, minor,
+    modal, note, notice, plural, problem, section, source, table, time, visible, wrap,
     wrapped } from "../parts/common.js";
 
 export const fileError = (m) => [problem(m), m.excerpt && source(m.excerpt, m)];
@@ -40,6 +40,7 @@ function saved(page, { plan, take_up }) {
 
 function versions({ job, runs, previous, rebuild: r }) {
     const building = r && r.state !== "switched", c = building && r.comparison;
+    const codes = [...new Set(r?.diagnostics.map((d) => d.code))];
     const action = (verb, route, accept) => [button(verb, () => modal({ title: verb, verb,
         name: job, body: h("p", "Published records are not withdrawn."),
         run: () => change("POST", at`/v1/jobs/${job}/${route}`, { accept }) }), { changes: true }),
@@ -49,6 +50,7 @@ function versions({ job, runs, previous, rebuild: r }) {
             wrapped(`Version ${r.from}`, "old"), wrapped(`Version ${r.to}`, "new")] });
     return (building || previous > 0) && section("Versions",
         h("p", `Version ${runs} is running`, building && visible(`; ${r.sentence}`), "."),
+        codes[0] && h("p", "Explanations:", codes.map((code) => [" ", link(`help#${code}`, code)])),
         differ("Outputs", c?.examples, wrapped("Topic", "topic"), wrapped("Key", "key")),
         c?.tables?.map((t) => t.columns_not_compared?.[0] && h("p",
             `${t.table}: columns not compared: ${t.columns_not_compared.join(", ")}`)),

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The job page: status, charts, operator graph and "Try a record".
-import { at, badge, button, clock, col, command, count, duration, empty, facts, field, form, h,
-    jobHead, line, link, loaded, mono, note, panel, plot, position, problem, problems, prose, rate,
-    redraw, request, samples, section, source, table, url, visible,
+import { at, badge, button, clock, col, command, count, duration, empty, facts, field, findings,
+    form, h, jobHead, line, link, loaded, mono, note, panel, plot, position, problem, problems,
+    prose, rate, redraw, request, samples, section, source, table, url, visible,
     wrap } from "../parts/common.js";
 import { graph } from "../parts/graph.js";
 import { contentColumns } from "../parts/records.js";
@@ -185,7 +185,7 @@ export default function (page) {
         if (response.data !== now) [before, now] = [now, response.data];
         return [jobHead(page, { about: now?.version > 0 && summary(now) }),
             loaded(response, () => (now.nodes.length
-                ? [problems(page.status.problems.filter((p) => p.job === job)), operators(now)]
+                ? [problems(findings(page.status).filter((p) => p.job === job)), operators(now)]
                 : loaded(page.get(api + "/changes", {}, 5), (saved) =>
                     fileError(saved.mistake ?? { detail: now.status.why }))))];
     };

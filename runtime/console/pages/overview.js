@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The Overview page: problems, jobs and machine statistics; and the list of jobs.
-import { ago, at, bytes, clock, col, command, count, duration, empty, h, head, jobState, link,
-    minor, numeric, plural, problems, rate, samples, section, shardOf, spark, stats, table,
+// The Overview page: problems, warnings, jobs and machine statistics; and the list of jobs.
+import { ago, at, bytes, clock, col, command, count, duration, empty, findings, h, head, jobState,
+    link, minor, numeric, plural, problems, rate, samples, section, shardOf, spark, stats, table,
     url } from "../parts/common.js";
 
-function summary({ jobs, problems: { length } }) {
+function summary({ jobs, problems: { length }, diagnostics }) {
     const all = jobs.filter((job) => !job.shard), n = all.filter(({ file }) =>
         jobs.every((job) => job.file !== file || job.state === "running")).length;
     const run = all[0] ? `${n} of ${plural(all.length, "job")}` : "No jobs";
-    return `${run} running, ${length ? plural(length, "problem") : "no problems"}`;
+    return `${run} running, ${length ? plural(length, "problem") : "no problems"}` +
+        (diagnostics[0] ? `, ${plural(diagnostics.length, "warning")}` : "");
 }
 
 const owner = ({ replication: r }) => r && [r.owner ?? "none", r.processes.map((p) =>
@@ -59,8 +60,8 @@ const machine = ({ machine: m, kafka, broker, uptime_ms, nodes: n }) => stats([
 ]);
 
 export default (page) => () => [page.path
-    ? [head("Jobs"), problems(page.status.problems.filter((p) => p.place === "jobs")),
+    ? [head("Jobs"), problems(findings(page.status).filter((p) => p.place === "jobs")),
         jobsTable(page)]
-    : [head(summary(page.status)), problems(page.status.problems),
+    : [head(summary(page.status)), problems(findings(page.status)),
         section("Jobs", jobsTable(page)), section("Machine", machine(page.status))],
 command("status")];

@@ -78,6 +78,14 @@ export const problems = (list) => list[0] && h("ul.problems.card", list.map((p) 
     h("div.row", h("span.dim.small", ago(p.since), p.node && ` on node ${p.node}`),
         p.page && p.page !== location.pathname && link(p.page, { class: "button" }, "Open")))));
 
+// Returns the status's problems, followed by its diagnostics in the same form.
+export const findings = (status) => [...status.problems, ...status.diagnostics.map((d) => ({
+    job: d.job, since: d.since, place: d.job && "jobs", next: `leat docs ${d.code}`,
+    page: d.job && href(`jobs/${encodeURIComponent(d.job)}`),
+    sentence: `${d.job ?? "server"}${d.line ? `, line ${d.line}` : ""}: ${d.message}` +
+        `${d.count > 1 ? ` (${d.count} times)` : ""} [${d.code}]`,
+}))];
+
 export const loaded = ({ data, error }, view) => [
     (error?.status || data === undefined) && problem(error),
     data !== undefined ? view(data) : !error && h("p.loading.dim", "Loading…")];

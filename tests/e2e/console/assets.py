@@ -12,6 +12,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
+from runtime.reference.read_diagnostics import catalogue
 from tests.support.server import ROOT, Server, main
 
 SOURCES = ROOT / "runtime/console"
@@ -69,7 +70,7 @@ class Assets(unittest.TestCase):
         text = self.server.get("/console/help.json").body
         wanted = re.findall(r'\["a","([^"]+)"', text)
         wanted += re.findall(r'help#([\w-]+)', b"".join(OWN.values()).decode())
-        wanted += [page.stem for page in ROOT.glob("docs/problems/*.md")]
+        wanted += [row.code for row in catalogue()]
         for source in ROOT.glob("runtime/**/*.c"):
             wanted += re.findall(r'http_answer_problem\([^,]+,[^,]+,\s*"([\w-]+)"',
                                  source.read_text())

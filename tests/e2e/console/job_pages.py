@@ -177,6 +177,20 @@ class Jobs(ConsoleTest):
         b.see("No pending changes.")
         self.assertIn("degrees > 80", str(b.rows("Applied changes")))
 
+    def test_a_possible_wrong_result_is_shown_and_leads_to_its_explanation(self) -> None:
+        b, server = self.browser, Server("--topic", "people=1", "--topic", "orders=1")
+        server.args.append(server.file("race.lua", """job "race" { edition = 4 }
+            local people = table "people" [[ id text primary key, name text ]]
+            from "people" :into(people)
+            from "orders" :join(people, { on = "buyer", as = "p" }) :to "out" """))
+        self.enterContext(server)
+        for address in ("", "jobs/race"):
+            b.open(server, address)
+            b.see("race, line 4: in join", ".problems")
+            b.see("[join-race]", ".problems")
+        b.click("What to do")
+        b.see("reads the two topics independently", "article")
+
     def test_a_new_version_is_compared_accepted_and_rolled_back(self) -> None:
         b, server = self.browser, Server("--topic", "heat=1")
         job = '''job "hot" { version = %d } local d = from "heat" :select { d = "degrees * %d" }
@@ -187,6 +201,10 @@ class Jobs(ConsoleTest):
         server.settled("hot")
         server.file("hot.lua", job % (2, 2))
         server.request("POST", "/v1/jobs/hot/switch", {})
+        b.open(server, "jobs/hot/changes", login=True)
+        b.see("1 of 1 output would differ")
+        b.click("switch-outputs-differ")
+        b.see("would have published other records", "article")
         b.open(server, "jobs/hot/changes", login=True)
         b.see("1 of 1 output would differ")
         self.assertIn("170", str(b.rows("Outputs that differ")))
