@@ -23,6 +23,7 @@ struct match_case {
     struct bytes type;
     const struct plan_case *plan;
     struct match_action *actions;
+    bool has_seen_fields; // unseen_fields_note needs no further records
 };
 
 struct match {
@@ -174,6 +175,8 @@ static int match_process(struct operator *o, struct event *ev, int input, struct
         run_skipped(o->run, o);
         return 0;
     }
+    if (!c->has_seen_fields)
+        c->has_seen_fields = !unseen_fields_note(o->run, o->node, c->plan, ev);
     if (c->plan->fn != NULL)
         return operator_call_and_emit(o, c->plan->fn, ev, e);
     for (int i = 0; i < c->plan->n_actions; i++) {

@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "runtime/base/diagnostic.h"
+
 // Returns whether `name` follows a hyphen in `expr`: the id in user-id is probably not a field.
 static bool follows_hyphen(struct bytes name, struct bytes expr)
 {
@@ -89,10 +91,10 @@ void missing_fields_observe(struct missing_fields *w, const struct value *record
     DEBUG_ASSERT(fields_are_sound(w));
 }
 
-void missing_fields_report(struct missing_fields *w, const char *command, struct buf *out)
+void missing_fields_report(struct missing_fields *w, struct buf *out)
 {
     for (int i = 0; i < w->n && w->objects > 0; i++)
         if (!w->fields[i].seen)
-            buf_printf(out, "leat %s: no record has a field '%s'%s\n", command, w->fields[i].name,
-                       suggest_text(&w->fields[i].nearest));
+            warning_append(out, CODE("field-never-seen"), "no record has a field '%s'%s",
+                           w->fields[i].name, suggest_text(&w->fields[i].nearest));
 }

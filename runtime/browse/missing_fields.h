@@ -24,6 +24,6 @@ struct missing_fields {
 void missing_fields_add(struct missing_fields *w, const struct expr *x);
 void missing_fields_observe(struct missing_fields *w, const struct value *record, struct arena *a);
 // Appends a warning line for each field that an expression reads but no record had.
-void missing_fields_report(struct missing_fields *w, const char *command, struct buf *out);
+void missing_fields_report(struct missing_fields *w, struct buf *out);
 
 #endif

@@ -205,4 +205,10 @@ void job_status(struct job *j, struct job_status *out);
 // its steps have taken. Any thread may call this.
 int64_t job_meters(struct job *j, struct meter *out);
 
+struct unseen_fields;
+
+// Makes a job that has just been opened count in `u`, and report nothing itself. A job with other
+// code than u->plan then checks nothing. `u` must outlive the job.
+void job_share_unseen_fields(struct job *j, struct unseen_fields *u);
+
 #endif

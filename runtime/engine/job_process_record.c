@@ -20,6 +20,7 @@
 #include "runtime/engine/class.h"
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/input/source_stage.h"
+#include "runtime/engine/run/unseen_fields.h"
 
 static void clear_suspect(struct job *j, enum flight_phase phase, struct flight_id id)
 {
@@ -63,6 +64,21 @@ static bool stops_at_key(const struct input_source *s, const struct input_part *
     return p->class == LEAT_EKEY && s->sharded != NULL && !s->plan->parks_bad_keys;
 }
 
+// Looks for the job's unseen fields in a record that is decoded, even if it lacks its event time.
+static void check_fields(struct job *j, struct input_part *p)
+{
+    struct unseen_fields *u = j->run.unseen;
+
+    if (!u->has_begun) {
+        u->has_begun = u->is_first_run = true;
+        for (int i = 0; i < j->in.n_parts; i++)
+            u->is_first_run = u->is_first_run && j->in.parts[i].stored.newest == WATERMARK_NONE;
+    }
+    if (p->class == 0 || p->class == LEAT_ETIME)
+        (void)unseen_fields_note(&j->run, &j->plan->nodes[j->in.sources[p->source].node], NULL,
+                                 &p->event);
+}
+
 static int enter_source(struct job *j, struct input_part *p, struct err *e)
 {
     int node = j->in.sources[p->source].node;
@@ -73,6 +89,8 @@ static int enter_source(struct job *j, struct input_part *p, struct err *e)
     err_clear(&why);
     j->run.guilty = &j->plan->nodes[node];
     j->run.source = &j->in.sources[p->source].wm;
+    if (j->run.unseen != NULL && j->run.unseen->n_at_sources > 0)
+        check_fields(j, p);
     rc = p->class;
     if (rc == 0) {
         bool is_altered = p->event.view.is_altered;

@@ -14,6 +14,7 @@
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/modes/lost_database.h"
 #include "runtime/engine/output/republish.h"
+#include "runtime/engine/run/unseen_fields.h"
 #include "runtime/engine/sinks/job_sinks.h"
 
 // Returns a counter, which is cached once the job is ready. `last` saves waiting for a sealed step.
@@ -87,6 +88,7 @@ static void publish_conditions(struct job *j, struct job_status *s)
         if (compaction_gaps_format(&j->in.parts[i].compacted, j->plan->job, s->compacted_why,
                                    sizeof s->compacted_why))
             warn_in(CODE("input-incomplete"), all, "%s", s->compacted_why);
+    unseen_fields_conditions(j->run.unseen, all);
     if (had_any || all->n > 0)
         active_diagnostics_set(j, j->plan->job, all);
 }

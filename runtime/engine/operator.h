@@ -182,6 +182,11 @@ void leads_add_token(struct early_exprs *l, const struct plan_expr *x);
 int operator_call(struct operator *o, struct fn *f, struct event *ev, struct fn_call *out,
                   struct err *e) LEAT_CHECKED;
 
+// Looks for the unseen fields (run/unseen_fields.h) that the node, or its case `c`, reads. Returns
+// false once that needs no further records. An operator calls this only for a case.
+bool unseen_fields_note(struct run *r, const struct plan_node *n, const struct plan_case *c,
+                        struct event *ev);
+
 // The event time that x gave as v; near: a time that is known to be close to it. LEAT_ETIME.
 int event_time_of(const struct plan_expr *x, const struct value *v, int64_t near, int64_t *t,
                   struct err *e) LEAT_CHECKED;

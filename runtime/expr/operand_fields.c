@@ -85,3 +85,46 @@ bool expr_cuts_time(const struct expr *x, struct buf *argument)
 {
     return cuts_time(x->tree, argument);
 }
+
+struct path_search {
+    path_use_cb *each;
+    void *arg;
+};
+
+static bool is_written_nil(const struct node *n)
+{
+    return (n->kind == EXPR_CONST && value_is_nil(&n->value)) ||
+           (n->kind == EXPR_PATH && n->n_steps == 1 && bytes_eq_str(n->steps[0].name, "null"));
+}
+
+// Returns whether argument i is tested for nil, given whether the node itself is.
+static bool tests_argument(const struct node *n, int i, bool is_tested)
+{
+    if (n->kind == EXPR_CALL && n->fn->call == NULL) // coalesce
+        return is_tested || i < n->n_args - 1;
+    if (n->kind == EXPR_CALL)
+        return is_tested && n->fn->gives != GIVES_BOOL;
+    if (n->op == OP_AND || n->op == OP_OR || n->op == OP_NOT)
+        return is_tested || i == 0;
+    if (n->op == OP_EQ || n->op == OP_NE)
+        return is_written_nil(n->args[1 - i]);
+    return is_tested && (n->op < OP_LT || n->op > OP_GE);
+}
+
+static void find_path_uses(const struct path_search *s, const struct node *n, bool is_tested,
+                           bool is_conditional)
+{
+    bool is_lazy = n->kind == EXPR_CALL ? n->fn->call == NULL : n->op == OP_AND || n->op == OP_OR;
+    enum path_use untested = is_conditional ? PATH_CONDITIONAL : PATH_REQUIRED;
+
+    if (n->kind == EXPR_PATH && !is_written_nil(n))
+        s->each(s->arg, n->steps, n->n_steps, is_tested ? PATH_OPTIONAL : untested);
+    for (int i = 0; i < n->n_args && n->alternative == NULL; i++) // a-b may be one name
+        find_path_uses(s, n->args[i], tests_argument(n, i, is_tested),
+                       is_conditional || (is_lazy && i > 0));
+}
+
+void expr_path_uses(const struct expr *x, bool is_condition, path_use_cb *each, void *arg)
+{
+    find_path_uses(&(struct path_search){each, arg}, x->tree, is_condition, false);
+}

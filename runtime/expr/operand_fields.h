@@ -19,4 +19,15 @@ void expr_first_arguments(const struct expr *x, const char *function,
 // have microseconds. If so, appends the argument's text to `argument`, which may be NULL.
 bool expr_cuts_time(const struct expr *x, struct buf *argument);
 
+enum path_use {
+    PATH_REQUIRED,    // every evaluation needs its value
+    PATH_CONDITIONAL, // another operand decides whether it is read
+    PATH_OPTIONAL,    // its absence is tested for, or replaced with a default
+};
+
+typedef void path_use_cb(void *arg, const struct path_step *steps, size_t n, enum path_use use);
+
+// Calls `each` for every path. `is_condition`: the result is only tested for truth.
+void expr_path_uses(const struct expr *x, bool is_condition, path_use_cb *each, void *arg);
+
 #endif

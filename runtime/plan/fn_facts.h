@@ -133,6 +133,12 @@ struct fn_nested_read {
     struct bytes within, name;
 };
 
+// A read of a field by a constant name.
+struct fn_read {
+    struct bytes within, name; // as in struct fn_nested_read; `within` is BYTES_NULL at the top
+    bool is_conditional;       // some calls do not reach it
+};
+
 struct fn_facts {
     struct name_set constants;      // the strings in the code, its variables and its tables
     struct name_set code_constants; // those in the code alone
@@ -146,6 +152,11 @@ struct fn_facts {
     struct name_set fields_read;
     const struct fn_nested_read *nested_reads;
     size_t n_nested_reads;
+    const struct fn_read *reads; // a field may appear twice; empty if the analysis has given up
+    size_t n_reads;
+    // The names of the fields whose absence it tests for or that it may have assigned itself, and
+    // of those that it returns.
+    struct name_set fields_optional, fields_returned;
     const struct fn_flow *flows; // see effects/fn_flows.h
     size_t n_flows;
     enum fact forwards_record; // it returns or emits the record or a copy, or a table that has one

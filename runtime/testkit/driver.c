@@ -129,7 +129,11 @@ static int open_job(struct driver *d, struct err *e)
     }
     if (d->config.primary != NULL && d->config.stores.deadlines != NULL)
         c.deadline_history = d->config.stores.deadlines(d->config.primary);
-    return job_open(&d->job, &c, e);
+
+    int rc = job_open(&d->job, &c, e);
+    if (rc == 0 && d->config.unseen != NULL)
+        job_share_unseen_fields(d->job, d->config.unseen);
+    return rc;
 }
 
 static void name_sources(struct driver *d, const struct plan *p)

@@ -51,6 +51,7 @@ struct driver;
 struct driver_log;
 struct response_script;
 struct simulated_receiver;
+struct unseen_fields;
 
 // Makes an empty store for the plan (a fresh in-memory job file), and closes it.
 struct driver_store_factory {
@@ -104,6 +105,7 @@ struct driver_config {
     struct job_mode mode;            // as in job_config
     struct store *primary;           // for a shadow: the store whose deadlines it repeats, or NULL
     struct receiver_config receiver;
+    struct unseen_fields *unseen; // as in job_share_unseen_fields; NULL: the job has its own
 };
 
 struct driver_record {

@@ -5,6 +5,7 @@
 // Each test gets its own state, driver and store. Tests that stand in a file of their own are
 // loaded from there.
 #include "runtime/base/active_diagnostics.h"
+#include "runtime/engine/run/unseen_fields.h"
 #include "runtime/plan/editions/edition_notes.h"
 #include "scripts/testkit/testing.h"
 
@@ -196,9 +197,10 @@ static void vary(const struct testing *t, const struct script_test_options *o,
     result->passed = result->message == NULL;
 }
 
-static void run_one(const struct script_test_options *o, const struct plan *plan, int index,
+static void run_one(const struct script_test_options *o, struct unseen_fields *unseen, int index,
                     struct script_test_results *out, struct script_test_result *result)
 {
+    const struct plan *plan = unseen->plan;
     struct testing t = {.options = o, .plan = plan};
     struct running x = {&t, index};
     struct script *s = NULL;
@@ -207,6 +209,7 @@ static void run_one(const struct script_test_options *o, const struct plan *plan
     struct driver_config c = {.plan = plan,
                               .stores = o->stores,
                               .start_ms = DRIVER_START_MS,
+                              .unseen = unseen,
                               .receiver.script = &t.responses,
                               .n_partitions = o->n_partitions > 0 ? o->n_partitions : 1};
     int64_t started = clock_mono_ns(clock_system());
@@ -235,6 +238,7 @@ static void run_one(const struct script_test_options *o, const struct plan *plan
     if (t.driver != NULL)
         driver_close(t.driver);
     t.responses.replaying = true;
+    c.unseen = NULL; // variations repeat the same records
     if (result->passed && o->chaos)
         vary(&t, o, &c, out, result);
     result->ns = clock_mono_ns(clock_system()) - started;
@@ -281,13 +285,21 @@ int script_tests_run(const struct script_test_options *o, struct script_test_res
     out->edition_warning = edition_assumed_warning(plan, &out->arena);
     active_diagnostics_add_job(
         &(struct active_job){plan, plan->job, script_source(plan), .line = plan->line});
+
+    struct unseen_fields *unseen = unseen_fields_new(plan);
+    bool has_failed = false;
+
     rc = list_of(o, &list, e);
     for (size_t i = 0; i < list.n && rc == 0; i++) {
         if (o->only != NULL && strstr(list.items[i].name, o->only) == NULL)
             continue;
-        run_one(o, plan, (int)i + 1, out, &list.items[i]);
+        run_one(o, unseen, (int)i + 1, out, &list.items[i]);
         append(out, &list.items[i]);
+        has_failed = has_failed || !list.items[i].passed;
     }
+    if (o->only == NULL || has_failed) // a test that was left out may supply the field
+        unseen_fields_report_tests(unseen, has_failed);
+    unseen_fields_free(unseen);
     active_diagnostics_remove(plan);
     plan_free(plan);
     return rc;

@@ -149,7 +149,7 @@ static int try_all(struct trial *t, struct err *e)
     missing_fields_add(&t->wanted, t->expr);
     rc = try_file(t, e);
     if (rc == 0)
-        missing_fields_report(&t->wanted, "expr", &missing);
+        missing_fields_report(&t->wanted, &missing);
     terminal_warn(&missing);
     return rc;
 }

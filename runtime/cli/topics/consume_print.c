@@ -542,7 +542,7 @@ int printer_end(struct printer *p, int rc, struct err *e)
         fprintf(stderr, "leat consume: --plot: none of %lld record%s has a number there\n",
                 COUNTED(p->n_passed));
     struct buf missing = BUF_EMPTY;
-    missing_fields_report(&p->wanted, "consume", &missing);
+    missing_fields_report(&p->wanted, &missing);
     terminal_warn(&missing);
     if (rc == 0 && p->n_bad > 0)
         rc = err_set(e, p->first_bad.code, "%.400s; %lld record%s skipped", p->first_bad.text,

@@ -22,6 +22,7 @@
 #include "runtime/engine/input/source_stage.h"
 #include "runtime/engine/run/pending_log.h"
 #include "runtime/engine/run/run_trace.h"
+#include "runtime/engine/run/unseen_fields.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/plan/plan_views.h"
@@ -81,6 +82,7 @@ static void make_routes(struct run *r, int node, enum plan_port port)
                                            .fields = m->fields,
                                            .input = input_of(m, node, port, nth),
                                            .writes = m->writes_rows};
+        to->routes[i].checks_fields = to->routes[i].input == 0;
     }
 }
 
@@ -154,6 +156,7 @@ int run_open(struct run *r, const struct plan *p, const struct operator_type *co
 
     if (rc != 0)
         return rc;
+    r->unseen = unseen_fields_new(p);
     r->stages = heap_zalloc((size_t)p->n_nodes * sizeof(struct source_stage *));
     for (int i = 0; i < p->n_nodes && rc == 0; i++)
         rc = source_stage_open(&r->stages[i], s->states, &p->nodes[i], e);
@@ -178,6 +181,8 @@ void run_close(struct run *r)
         heap_free(r->numbers[i]->name);
         heap_free(r->numbers[i]);
     }
+    if (r->unseen != NULL && !r->unseen->is_shared)
+        unseen_fields_free(r->unseen);
     pending_log_free(r->pending);
     outputs_deinit(&r->out);
     operator_stats_close(r);
@@ -322,6 +327,8 @@ static int deliver(struct run *r, struct run_route *to, struct event *ev, struct
         ev = &copy;
     }
     to->records++;
+    if (to->checks_fields)
+        to->checks_fields = unseen_fields_note(r, to->op->node, NULL, ev);
     if (r->tracer == NULL && r->keys == NULL)
         rc = to->process(to->op, ev, to->input, e);
     else

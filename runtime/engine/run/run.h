@@ -18,6 +18,7 @@ struct pending_log;
 struct run_time;
 struct source_stage;
 struct tracer;
+struct unseen_fields;
 
 enum { SAMPLES_KEPT_MAX = 1000 }; // with more samples in memory, run_trim is due
 
@@ -35,7 +36,8 @@ struct run_route {
     int64_t records;                // how many have gone this way in the open step
     const struct fieldplan *fields; // what the reader's expressions were compiled against
     int input;
-    bool writes; // the reader writes rows at once, so a savepoint must be open
+    bool writes;        // the reader writes rows at once, so a savepoint must be open
+    bool checks_fields; // the reader may still wait for a field (unseen_fields.h)
 };
 
 struct run_routes {
@@ -117,6 +119,7 @@ struct run {
     struct operator **ops;    // the operators, by node
     struct run_routes *ports; // the readers of each port, by node * OUT_PORTS + port
     struct meters meters;
+    struct unseen_fields *unseen; // NULL after run_open_operators alone
     struct run_follower *followers;
     int n_followers;
     int *temporal_joins; // their nodes

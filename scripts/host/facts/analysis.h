@@ -178,6 +178,7 @@ struct analysis {
     int round, depth, n_frames;
     struct place place;
     bool is_in_doubt;          // the instruction is in a loop that may have no rounds
+    bool is_conditional;       // some calls of the analysed function do not reach the instruction
     bool has_grown;            // in this round
     bool follows_nulls;        // see nulls.c
     bool follows_flows;        // see flows.c
@@ -189,6 +190,8 @@ struct analysis {
     struct values ordered_with_text, ordered_with_time_bound, ordered, sql_arguments; // for flows.c
     struct values returned, emitted, emit_options, events, states, escaped;
     struct values nested_read;          // the ATOM_FIELD that have both names
+    struct values reads;                // ATOM_FIELD for each fn_read; `number`: is_conditional
+    struct values optional;             // the ATOM_FIELD and ATOM_SOURCE that are tested for nil
     struct values doubtful;             // what is emitted or put into a list while `is_in_doubt`
     struct values written_emit_options; // those that are not passed on from `...` or a call
     struct built *built;
@@ -241,6 +244,8 @@ struct values values_sources(struct analysis *x, struct values v, bool scales);
 // Notes the values read in `v` as ordered against `other`. `is_half_open`: the test is
 // v < other or v >= other.
 void values_note_order(struct analysis *x, struct values v, struct values other, bool is_half_open);
+// Notes that the function expects the fields in `v` to be absent at times.
+void values_note_optional(struct analysis *x, struct values v);
 // Returns the value with all that its built tables hold, at any depth.
 struct values values_deep(struct analysis *x, struct values v);
 

@@ -38,6 +38,13 @@ static struct values get_of_record(struct analysis *x, const struct atom *of,
         field.within = bytes_is_null(of->within) ? of->name : of->within;
         if (!bytes_is_null(field.name) && !bytes_is_null(field.within))
             values_add(x, &x->nested_read, values_of(x, field));
+        if (!bytes_is_null(field.name) &&
+            (of->kind == ATOM_RECORD || (of->kind == ATOM_FIELD && !bytes_is_null(field.within)))) {
+            struct atom read = field;
+
+            read.number = x->is_conditional;
+            values_add(x, &x->reads, values_of(x, read));
+        }
     }
     return values_with(x, values_of(x, field), ATOMS_FALSY);
 }
@@ -208,7 +215,10 @@ static struct values get_of_built(struct analysis *x, const struct atom *of, con
     if (++x->depth >= NESTED_MAX)
         x->steps += ANALYSIS_STEPS_MAX;
     t->is_being_read = true;
+    bool was_conditional = x->is_conditional;
+    x->is_conditional = was_conditional || t->changes.n > 0; // `with` may have set the field
     v = values_join(x, v, index_get(x, t->originals, values_of(x, *key)));
+    x->is_conditional = was_conditional;
     t->is_being_read = false;
     x->depth--;
     if (index_has_escaped(x, of))

@@ -120,6 +120,7 @@ static void test_truth(struct run *s, struct instruction in)
     struct values falsy = values_only(s->x, s->r[r].value, ATOMS_FALSY);
     struct values truthy = values_without(s->x, s->r[r].value, ATOMS_FALSY);
 
+    values_note_optional(s->x, truthy);
     falsy = values_join(s->x, falsy, nulls_falsy(s->x, truthy));
     branch(s, r, in.k ? falsy : truthy, in.k ? mark_never_nil(s->x, truthy) : falsy);
     s->r[in.a].value = s->r[r].value;
@@ -130,6 +131,10 @@ static void test_equality(struct run *s, struct instruction in)
     struct values v = s->r[in.a].value, equal = v, different = v, none = {0};
     struct values other = in.op == OP_EQK ? constant(s, in.b) : s->r[in.b].value;
 
+    if (other.kinds == ATOM_NIL || other.kinds == ATOM_NULL)
+        values_note_optional(s->x, v);
+    if (v.kinds == ATOM_NIL || v.kinds == ATOM_NULL)
+        values_note_optional(s->x, other);
     if (other.kinds == ATOM_NIL) {
         equal = values_join(s->x, values_only(s->x, v, ATOM_NIL), nulls_test(s->x, v));
         different = values_without(s->x, v, ATOM_NIL);
@@ -316,6 +321,7 @@ static struct values evaluate(struct run *s, struct instruction in)
     case OP_NEWTABLE:
         return index_new_table(x, &s->frame->sites[s->pc]);
     case OP_NOT:
+        values_note_optional(x, s->r[in.b].value);
         return negation(x, s->r[in.b].value);
     case OP_CONCAT:
         return concatenation(s, in);
@@ -471,13 +477,27 @@ static bool may_skip_loop(const struct run *s, struct instruction in)
            (limit.kinds != ATOM_INTEGER && limit.atoms[0]->number == 0);
 }
 
+// Returns the end of the code that some calls skip, given that it was `end` before the instruction.
+static size_t conditional_end(const struct run *s, struct instruction in, size_t end)
+{
+    size_t target = 0;
+
+    if (in.op == OP_JMP)
+        target = s->pc + 1 + (s->code->code[s->pc] >> 7U) - ZERO_J;
+    else if (in.op == OP_FORPREP || in.op == OP_TFORPREP)
+        target = s->pc + 1 + (size_t)in.bx;
+    else if (in.op >= OP_TAILCALL && in.op <= OP_RETURN1)
+        target = s->code->n_code;
+    return target > end ? target : end;
+}
+
 void frame_run(struct analysis *x, struct frame *f)
 {
     const struct bytecode_tree *code = f->closure->code;
     size_t size = (size_t)code->n_registers * sizeof(struct variable);
     struct run s = {.x = x, .frame = f, .code = code, .r = heap_zalloc(size), .is_reached = true};
-    bool was_in_doubt = x->is_in_doubt;
-    size_t doubt_end = 0;
+    bool was_in_doubt = x->is_in_doubt, was_conditional = x->is_conditional;
+    size_t doubt_end = 0, skipped_end = 0;
 
     for (int i = 0; i < code->n_params; i++)
         s.r[i].value = f->parameters[i];
@@ -498,6 +518,8 @@ void frame_run(struct analysis *x, struct frame *f)
         if (s.pc >= doubt_end && may_skip_loop(&s, in))
             doubt_end = s.pc + 1 + (size_t)in.bx;
         x->is_in_doubt = was_in_doubt || s.pc < doubt_end;
+        x->is_conditional = was_conditional || s.pc < skipped_end;
+        skipped_end = conditional_end(&s, in, skipped_end);
         if (in.op >= OP_EQ && in.op <= OP_LE)
             (void)use_metamethod(x, values_join(x, s.r[in.a].value, s.r[in.b].value));
         if (!control(&s, in) && !store(&s, in))
@@ -506,5 +528,6 @@ void frame_run(struct analysis *x, struct frame *f)
             share_captured(&s);
     }
     x->is_in_doubt = was_in_doubt;
+    x->is_conditional = was_conditional;
     heap_free(s.r);
 }

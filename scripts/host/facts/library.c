@@ -57,7 +57,7 @@ static struct results model_has(struct analysis *x, const struct call *c)
 {
     if (argument(c, 0).kinds == ATOM_NIL)
         return one(x, values_of_kinds(x, ATOM_FALSE));
-    (void)index_get(x, argument(c, 0), argument(c, 1));
+    values_note_optional(x, index_get(x, argument(c, 0), argument(c, 1)));
     return one(x, values_of_kinds(x, ATOM_TRUE | ATOM_FALSE));
 }
 
@@ -216,6 +216,7 @@ static struct results model_xpcall(struct analysis *x, const struct call *c)
 
 static struct results model_type(struct analysis *x, const struct call *c)
 {
+    values_note_optional(x, argument(c, 0));
     return one(x, argument(c, 0).kinds == ATOM_NIL ? values_named(x, ATOM_TEXT, BYTES_LIT("nil"))
                                                    : values_of_kinds(x, ATOM_SCALAR));
 }
@@ -250,6 +251,12 @@ static struct results model_either(struct analysis *x, const struct call *c)
 {
     return x->follows_flows ? one(x, all_arguments(x, c))
                             : compute(x, c, ATOM_SCALAR | ATOMS_FALSY);
+}
+
+static struct results model_coalesce(struct analysis *x, const struct call *c)
+{
+    values_note_optional(x, all_arguments(x, c));
+    return model_either(x, c);
 }
 
 static struct results model_extreme(struct analysis *x, const struct call *c)
@@ -311,7 +318,7 @@ struct results library_call(struct analysis *x, const struct call *c, struct byt
         {"tostring", model_text},
         {"stringformat", model_text},
         {"tableconcat", model_text},
-        {"coalesce", model_either},
+        {"coalesce", model_coalesce},
         {"least", model_extreme},
         {"greatest", model_extreme},
         {"unbase64", model_decode},

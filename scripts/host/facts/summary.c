@@ -425,6 +425,26 @@ static void find_record_uses(struct analysis *x, struct fn_facts *facts, struct 
     facts->forwards_record = fact_of((out.kinds & ATOM_RECORD) != 0, is_lost || has_any_field);
 }
 
+// A copy of the record is read like the record, even for a field that the function has assigned.
+static void find_reads(struct analysis *x, struct fn_facts *facts, struct arena *a)
+{
+    struct fn_read *reads = arena_alloc(a, (x->reads.n + 1) * sizeof *reads);
+    struct values optional = x->optional;
+
+    for (size_t i = 0; i < x->reads.n; i++) {
+        const struct atom *r = x->reads.atoms[i];
+
+        reads[i] = (struct fn_read){keep_name(r->within, a), keep_name(r->name, a), r->number != 0};
+    }
+    for (const struct built *t = x->built; t != NULL; t = t->next)
+        for (const struct built_field *f = t->fields; f != NULL && t->originals.n > 0; f = f->next)
+            values_add_name(x, &optional, f->name);
+    facts->reads = reads;
+    facts->n_reads = x->reads.n;
+    facts->fields_optional = set_of(optional, false, a);
+    facts->fields_returned = set_of(values_only(x, x->returned, ATOM_FIELD), false, a);
+}
+
 // --- the whole ---
 
 // Returns the undefined globals that are read, and the fields of functions, such as json.encode.
@@ -467,6 +487,7 @@ static void interpret(const struct reachable *r, struct fn_facts *facts, struct 
     found = *facts;
     find_ctx_uses(&x, &found, a);
     find_record_uses(&x, &found, a);
+    find_reads(&x, &found, a);
     find_moves(&x, &found, a);
     if (analysis_gave_up(&x))
         return;

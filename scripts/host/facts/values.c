@@ -195,3 +195,9 @@ struct values values_deep(struct analysis *x, struct values v)
     }
     return v;
 }
+
+void values_note_optional(struct analysis *x, struct values v)
+{
+    if (!x->follows_nulls && (v.kinds & (ATOM_FIELD | ATOM_SOURCE)))
+        values_add(x, &x->optional, values_only(x, v, ATOM_FIELD | ATOM_SOURCE));
+}

@@ -128,14 +128,15 @@ class MissingFields(unittest.TestCase):
     def test_one_that_no_record_has_is_named_with_what_may_be_meant(self):
         r = leat("expr", "barr > 8.5 and at.hall ~= nil", stdin=BOILERS)
         self.assertEqual(r.out, "nil\nnil\n")
-        self.assertEqual(r.err, "leat expr: no record has a field 'barr' (did you mean 'bar'?)\n")
+        self.assertEqual(r.err, "warning: no record has a field 'barr' (did you mean 'bar'?)"
+                                " [field-never-seen]\n")
 
     def test_one_that_some_record_has_is_not(self):
         self.assertEqual(leat("expr", "at.hall == 'north' or n", stdin=BOILERS).err, "")
 
     def test_one_that_resembles_nothing_is_named_alone(self):
         self.assertEqual(leat("expr", "pressure", "--json", stdin=BOILERS).err,
-                         "leat expr: no record has a field 'pressure'\n")
+                         "warning: no record has a field 'pressure' [field-never-seen]\n")
 
     def test_without_records_nothing_is_said(self):
         r = leat("expr", "barr", stdin="")

@@ -259,7 +259,8 @@ class Consume(Records):
     def test_field_that_no_record_has(self):
         r = self.server.leat("consume", self.topic, "--where", "idd == 'r1'")
         self.assertEqual((r.out, r.err),
-                         ("", "leat consume: no record has a field 'idd' (did you mean 'id'?)\n"))
+                         ("", "warning: no record has a field 'idd' (did you mean 'id'?)"
+                              " [field-never-seen]\n"))
 
     def test_what_is_not_there_is_said(self):
         def said(*args, code=0):
