@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The HTTP routes for the server's status and Prometheus metrics.
+// The HTTP routes for the server's status, its diagnostics and Prometheus metrics.
 #include "runtime/api/route_helpers.h"
 #include "runtime/base/active_diagnostics.h"
 #include "runtime/record/json_put.h"

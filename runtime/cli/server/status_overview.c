@@ -188,8 +188,8 @@ void overview_summary(struct overview *o, struct buf *out)
     wrap_append(out, stdout, 1, "%s%s", jobs, problems_text);
 }
 
-// Appends an entry and its second line. Only the leading "!" is coloured, so that cutting the output
-// after any line leaves no colour on.
+// Appends an entry and its second line. Only the leading "!" is coloured, so that cutting the
+// output after any line leaves no colour on.
 static void append_entry(struct overview *o, const struct value *entry, const char *text,
                          const char *next, struct buf *out)
 {
