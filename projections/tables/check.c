@@ -81,7 +81,7 @@ static void warn_types(struct sql_subject s, const struct sql_prepared *prepared
                 "because it could not be analyzed: %s",
                 s.kind, s.name, prepared->typed.unparsed);
     else if (prepared->shows_hidden)
-        warn_at(CODE("sql-not-analyzed"), warnings, s.file, s.line,
+        warn_at(CODE("sql-hidden-columns"), warnings, s.file, s.line,
                 "%s %s runs as it is written: %s", s.kind, s.name, prepared->remark)
             ->is_extension = true;
 }

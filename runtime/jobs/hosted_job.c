@@ -544,7 +544,7 @@ void hosted_job_answers(struct hosted_job *j, const char *data_dir)
 {
     struct err lack = {0};
 
-    if (input_gaps_of_build(data_dir, j->plan, j->standin->version, false, &lack) != 0)
+    if (input_gaps_of_build(data_dir, j->plan, j->standin->version, false, NULL, &lack) != 0)
         warn_job(CODE("input-incomplete"), plan_instance(j->plan), "version %d: %s",
                  j->plan->version, lack.text);
     trace_job(TRACE_INFO, plan_instance(j->plan),

@@ -48,12 +48,15 @@ static int restart(struct driver *d, const struct act *a, struct err *e)
 
 static int switch_version(struct driver *d, const struct act *a, struct err *e)
 {
-    struct buf objections = BUF_EMPTY;
+    struct driver_objections objections = {0};
+    struct buf text = BUF_EMPTY;
     int rc = driver_switch(d, a->to.plan, a->approval, &objections, e);
 
+    diagnostics_join(&objections.list, &text);
     if (rc == 1 && a->approval != DRIVER_HOLD)
-        rc = err_set(e, LEAT_ESTOPPED, "the switch is held: %s", buf_cstr(&objections));
-    buf_deinit(&objections);
+        rc = err_set(e, LEAT_ESTOPPED, "the switch is held: %s", buf_cstr(&text));
+    buf_deinit(&text);
+    driver_objections_deinit(&objections);
     return rc < 0 ? rc : driver_run(d, e);
 }
 

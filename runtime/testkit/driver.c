@@ -578,8 +578,14 @@ static int replace_version(struct driver *d, const struct driver_handover *h, st
     return open_job(d, e);
 }
 
+void driver_objections_deinit(struct driver_objections *o)
+{
+    diagnostics_deinit(&o->list);
+    buf_deinit(&o->stale_outputs);
+}
+
 int driver_switch(struct driver *d, const struct plan *to, enum driver_approval approval,
-                  struct buf *objections, struct err *e)
+                  struct driver_objections *objections, struct err *e)
 {
     struct driver_handover h = {.back = to == NULL,
                                 .approval = approval,

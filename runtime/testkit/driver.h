@@ -6,7 +6,9 @@
 #ifndef LEAT_TESTKIT_DRIVER_H
 #define LEAT_TESTKIT_DRIVER_H
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/engine/job.h"
+#include "runtime/engine/pending_items.h"
 
 #define DRIVER_START_MS INT64_C(1767225600000) // 2026-01-01T00:00:00Z
 #define DRIVER_PARTITION_MAX 1000
@@ -32,6 +34,18 @@ struct driver_stored_version {
     struct store *store;
 };
 
+// Why a switch needs a user's approval. A zeroed struct has no objections.
+struct driver_objections {
+    struct diagnostics list;
+    struct driver_pending_risk {
+        const char *kind; // NULL if the versions were not compared
+        int64_t lost, suppressed, uncertain;
+    } pending[PENDING_KINDS];
+    struct buf stale_outputs; // the topics and sinks that keep old rows, each with a NUL
+};
+
+void driver_objections_deinit(struct driver_objections *o);
+
 // A switch or a rollback, which driver_switch asks of its factory.
 struct driver_handover {
     struct job_config job; // for the version that takes over; it lacks only a store
@@ -43,7 +57,7 @@ struct driver_handover {
     // The results:
     struct store *store;    // that of the version that has taken over; NULL: the switch is held
     bool at_once;           // that version has read nothing yet, and will publish all its outputs
-    struct buf *objections; // why a user's approval is needed
+    struct driver_objections *objections;
 };
 
 struct crash_points;
@@ -138,7 +152,7 @@ int driver_upgrade(struct driver *d, const struct driver_version *v, struct err 
 // job must have no shards. Returns 1 if the switch is held. Then, and after an error before the
 // handover, the job goes on as it was.
 int driver_switch(struct driver *d, const struct plan *to, enum driver_approval approval,
-                  struct buf *objections, struct err *e) LEAT_CHECKED;
+                  struct driver_objections *objections, struct err *e) LEAT_CHECKED;
 
 // For callers that handle crashes themselves: one turn, after which the job may be dead.
 int driver_turn(struct driver *d, bool *worked, struct err *e) LEAT_CHECKED;

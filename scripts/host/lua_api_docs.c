@@ -359,20 +359,25 @@ static const struct reference_entry test_terms[] = {
                 "  t:upgrade \"next.lua\"\n"
                 "  t:rows(\"select amount from totals\", { { amount = 30 } })\n"
                 "end)"},
-    {"t:switch", "fun(file: string, options?: { accept?: boolean, held?: string }): string?",
-     .about = "Deploys a job file with another `version`, as `leat switch` does, and continues the "
-              "test with it. If the switch is held, the test fails, unless `accept` is true. With "
-              "`held`, it must be held for a reason that matches that pattern, and the old version "
-              "keeps running. Returns the objections to the switch, or nil.",
+    {"t:switch",
+     "fun(file: string, options?: { accept?: boolean, held?: string }): string?, string[], table",
+     .about =
+         "Deploys a job file with another `version`, as `leat switch` does, and continues the "
+         "test with it. If the switch is held, the test fails, unless `accept` is true. With "
+         "`held`, it must be held for a reason that matches that pattern, and the old version "
+         "keeps running. Returns the objections as a string, or nil; a list of their codes; and "
+         "their details. There, `pending` counts the `lost`, `suppressed` and `uncertain` "
+         "items of each kind that has any, such as `timers`, and `stale_outputs` lists the "
+         "topics and sinks that cannot be corrected.",
      .example = "from \"orders\" :into(totals)\n"
                 "test(\"rows are rebuilt\", function(t)\n"
                 "  t:send(\"orders\", { customer = \"ann\", amount = 30 })\n"
                 "  t:switch \"v2.lua\"\n"
                 "  t:rows(\"select amount from totals\", { { amount = 30 } })\n"
                 "end)"},
-    {"t:rollback", "fun(options?: { accept?: boolean, held?: string }): string?",
+    {"t:rollback", "fun(options?: { accept?: boolean, held?: string }): string?, string[], table",
      .about = "Returns to the version that ran before `t:switch`, as `leat rollback` does. The "
-              "options and the result are those of `t:switch`.",
+              "options and the results are those of `t:switch`.",
      .example = "from \"orders\" :into(totals)\n"
                 "test(\"the old version catches up\", function(t)\n"
                 "  t:switch \"v2.lua\"\n"

@@ -36,18 +36,78 @@ static struct testing *ready_test(lua_State *L, const char *word)
     return t;
 }
 
+static void push_codes(lua_State *L, const struct diagnostics *list)
+{
+    lua_newtable(L);
+    for (size_t i = 0; i < list->n; i++) {
+        (void)lua_pushstring(L, list->items[i].kind->code);
+        lua_rawseti(L, -2, (lua_Integer)i + 1);
+    }
+}
+
+static void set_count(lua_State *L, const char *field, int64_t n)
+{
+    lua_pushinteger(L, n);
+    lua_setfield(L, -2, field);
+}
+
+static void push_details(lua_State *L, const struct driver_objections *o)
+{
+    const char *names = (const char *)o->stale_outputs.p;
+    lua_Integer n = 0;
+
+    lua_newtable(L);
+    lua_newtable(L);
+    for (const struct driver_pending_risk *x = o->pending; x < o->pending + PENDING_KINDS; x++) {
+        if (x->lost + x->suppressed + x->uncertain == 0)
+            continue;
+        lua_newtable(L);
+        set_count(L, "lost", x->lost);
+        set_count(L, "suppressed", x->suppressed);
+        set_count(L, "uncertain", x->uncertain);
+        lua_setfield(L, -2, x->kind);
+    }
+    lua_setfield(L, -2, "pending");
+    lua_newtable(L);
+    for (size_t at = 0; at < o->stale_outputs.n; at += strlen(names + at) + 1) {
+        (void)lua_pushstring(L, names + at);
+        lua_rawseti(L, -2, ++n);
+    }
+    lua_setfield(L, -2, "stale_outputs");
+}
+
+// Pushes the codes and the details of the objections at index 1.
+static int push_results(lua_State *L)
+{
+    const struct driver_objections *o = lua_touserdata(L, 1);
+
+    push_codes(L, &o->list);
+    push_details(L, o);
+    return 2;
+}
+
 // Switches to the plan `to`, or back if that is NULL. The options are at the top of the stack.
 static int switch_to(lua_State *L, struct testing *t, const char *word, const struct plan *to)
 {
     struct act act = {.kind = ACT_SWITCH, .to.plan = to};
     const char *held = take_options(L, lua_gettop(L), word, &act);
-    struct buf found = BUF_EMPTY;
+    struct driver_objections found = {0};
+    struct buf text = BUF_EMPTY;
     struct err e = {0};
     int rc = driver_switch(t->driver, to, act.approval, &found, &e);
-    const char *objections = found.n > 0 ? arena_strdup(&t->arena, buf_cstr(&found)) : NULL;
 
-    buf_deinit(&found);
+    diagnostics_join(&found.list, &text);
+    const char *objections = text.n > 0 ? arena_strdup(&t->arena, buf_cstr(&text)) : NULL;
+    buf_deinit(&text);
     t->plan = driver_plan(t->driver);
+
+    lua_pushcfunction(L, push_results);
+    lua_pushlightuserdata(L, &found);
+    int status = lua_pcall(L, 1, 2, 0); // so that `found` is freed if Lua runs out of memory
+    int codes = lua_gettop(L) - 1;
+    driver_objections_deinit(&found);
+    if (status != LUA_OK)
+        return lua_error(L);
     if (rc < 0)
         test_fails(L, t, word, e.text);
     if (held == NULL && rc == 1)
@@ -60,7 +120,9 @@ static int switch_to(lua_State *L, struct testing *t, const char *word, const st
     test_note(L, t, &act);
     test_perform(L, t, &(struct act){.kind = ACT_RUN});
     (void)lua_pushstring(L, objections);
-    return 1;
+    lua_pushvalue(L, codes);
+    lua_pushvalue(L, codes + 1);
+    return 3;
 }
 
 int test_switch(lua_State *L)

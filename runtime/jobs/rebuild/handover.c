@@ -48,7 +48,7 @@ static void add_stale_outputs(const struct handover *h, struct diagnostics *out)
     struct output_handover outputs = outputs_of(h);
     struct buf stale = BUF_EMPTY;
 
-    output_handover_find_stale(&outputs, h->new_path, &stale);
+    output_handover_find_stale(&outputs, h->new_path, &stale, h->stale_outputs);
     if (stale.n > 0)
         warn_in(CODE("switch-outputs-stale"), out, "%s", buf_cstr(&stale));
     buf_deinit(&stale);
@@ -94,7 +94,7 @@ static void add_risks(const struct handover *h, const struct handover_findings *
                       struct diagnostics *out)
 {
     if (h->back && f->report->missed_ticks_line != 0)
-        warn_in(CODE("switch-input-lost"), out,
+        warn_in(CODE("switch-replay-incomplete"), out,
                 "it has missed ticks of `every` on line %lld while version %d ran, and they are "
                 "missing from its tables and state",
                 (long long)f->report->missed_ticks_line, h->from);
@@ -114,14 +114,14 @@ static void add_risks(const struct handover *h, const struct handover_findings *
                 "which may overwrite newer values of those keys",
                 COUNTED(f->report->outdated));
     if (f->report->overtaken.n > 0)
-        warn_in(CODE("switch-over-parked"), out,
+        warn_in(CODE("switch-parked-overtaken"), out,
                 "later records have overtaken %lld record%s that version %d has parked (such as "
                 "%s, on line %d), so outputs that depend on their order may be repeated or lost "
                 "(first retry or skip them with `leat dlq`)",
                 COUNTED(f->report->overtaken.n), h->from, f->report->overtaken.first,
                 f->report->overtaken.line);
     if (f->report->partly_run[0] != 0)
-        warn_in(CODE("switch-over-parked"), out,
+        warn_in(CODE("switch-parked-in-part"), out,
                 "version %d has processed %s in part and then parked it, so some of its outputs "
                 "may be repeated or lost (first retry or skip it with `leat dlq`)",
                 h->from, f->report->partly_run);
@@ -141,10 +141,13 @@ static void add_unskipped(const struct handover *h, const struct handover_findin
 static bool add_input_gaps(const struct handover *h, bool is_lenient, struct diagnostics *out)
 {
     struct err lack = {0};
+    bool only_deleted = false;
 
-    if (h->back || input_gaps_of_build(h->data_dir, h->plan, h->from, is_lenient, &lack) == 0)
+    if (h->back ||
+        input_gaps_of_build(h->data_dir, h->plan, h->from, is_lenient, &only_deleted, &lack) == 0)
         return false;
-    warn_in(CODE("switch-input-lost"), out, "%s%s", lack.text,
+    warn_in(only_deleted ? CODE("switch-replay-incomplete") : CODE("switch-input-lost"), out,
+            "%s%s", lack.text,
             has_ticks(h->plan) ? ". A new version gets no past ticks of `every`" : "");
     return true;
 }
@@ -188,7 +191,8 @@ void handover_objections(const struct handover *h, const struct handover_finding
     add_risks(h, f, risks);
     add_differing_outputs(h, f, out);
     if (f->tables != NULL)
-        warn_in(CODE("switch-tables-differ"), out, "%s", f->tables);
+        warn_in(f->tables_uncompared ? CODE("switch-not-compared") : CODE("switch-tables-differ"),
+                out, "%s", f->tables);
     if (parked > 0)
         warn_in(CODE("switch-newly-parked"), out,
                 "it has parked %lld record%s that version %d has not (%s)", parked,

@@ -25,6 +25,7 @@ struct handover {
     struct catalog *catalog;                 // the schema registry, or NULL
     struct corrections_summary *corrections; // gets what keyed outputs are sent; may be NULL
     struct diagnostics *warnings;            // the objections that the edition waives
+    struct buf *stale_outputs;               // as in output_handover_find_stale; may be NULL
 };
 
 // What was found while the new version caught up.
@@ -34,6 +35,7 @@ struct handover_findings {
     const struct job_status *status; // of the new version
     const char *own_input;           // as from table_diff_own_input, or NULL
     const char *tables;              // as from table_comparison_objection, or NULL
+    bool tables_uncompared;          // as from table_comparison_has_failed
 };
 
 // Tests whether RULE_CHANGE_CHECKS applies to a handover from the database at `old_path` to `p`.

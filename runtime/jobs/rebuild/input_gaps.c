@@ -240,8 +240,16 @@ static int refuse(const struct input_gaps *s, struct err *why)
     return rc;
 }
 
+static bool lacks_only_deleted(const struct input_gaps *s)
+{
+    for (const struct input_gaps_part *x = s->parts; x < s->parts + s->n; x++)
+        if (x->fate != FATE_CARRIED && x->lacks_earlier)
+            return false;
+    return s->lacks.parked + s->lacks.failed == 0;
+}
+
 int input_gaps_of_build(const char *data_dir, const struct plan *p, int from, bool is_lenient,
-                        struct err *why)
+                        bool *only_deleted, struct err *why)
 {
     struct files f = {job_version_path(data_dir, plan_instance(p), from),
                       job_version_path(data_dir, plan_instance(p), p->version)};
@@ -249,6 +257,8 @@ int input_gaps_of_build(const char *data_dir, const struct plan *p, int from, bo
     struct arena a = {0};
 
     int rc = classify_parts(&s, &f, p, &a, why);
+    if (only_deleted != NULL)
+        *only_deleted = rc == 0 && lacks_only_deleted(&s);
     if (rc == 0)
         rc = refuse(&s, why);
     arena_deinit(&a);

@@ -45,9 +45,10 @@ void input_gaps_text(const struct input_gaps *s, struct buf *out);
 void input_gaps_json(const struct input_gaps *s, struct buf *out);
 
 // Returns LEAT_ESTOPPED if the rebuilt version lacks data that version `from` has; a user must then
-// approve the switchover. The cost is independent of the table sizes.
+// approve the switchover. The cost is independent of the table sizes. Unless it is NULL,
+// *only_deleted is set to whether deleted input records are the only cause.
 int input_gaps_of_build(const char *data_dir, const struct plan *p, int from, bool is_lenient,
-                        struct err *why) LEAT_CHECKED;
+                        bool *only_deleted, struct err *why) LEAT_CHECKED;
 
 // The tables and state of a job version that are computed from incomplete input.
 struct partial_results {

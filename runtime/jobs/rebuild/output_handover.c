@@ -578,7 +578,7 @@ static int rehearse(struct differ *d, const char *new_path)
 }
 
 void output_handover_find_stale(const struct output_handover *h, const char *new_path,
-                                struct buf *out)
+                                struct buf *out, struct buf *names)
 {
     struct differ d = {.config = *h, .is_preview = true, .only_checks = true};
 
@@ -586,6 +586,8 @@ void output_handover_find_stale(const struct output_handover *h, const char *new
         add_failures(&d, &d.change.stale);
     add_risks(&d, &d.change.stale);
     buf_append_bytes(out, buf_bytes(&d.change.stale));
+    if (names != NULL)
+        buf_append_bytes(names, buf_bytes(&d.change.stale_names));
     differ_deinit(&d);
 }
 

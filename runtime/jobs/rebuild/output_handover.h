@@ -32,9 +32,10 @@ struct output_handover {
 };
 
 // Appends a sentence about the outputs that cannot be corrected, if any. Runs the code of both
-// versions on their rows; those of the new one are at `new_path`.
+// versions on their rows; those of the new one are at `new_path`. Unless it is NULL, `names` gets
+// the topics and sinks whose rows cannot be listed, each with a NUL.
 void output_handover_find_stale(const struct output_handover *h, const char *new_path,
-                                struct buf *out);
+                                struct buf *out, struct buf *names);
 // Appends the backfill commands for the new outputs that do not get the existing rows, and a
 // warning for the topics that are written again and may keep stale keys.
 void output_handover_advise(const struct output_handover *h, bool in_place, struct buf *out);

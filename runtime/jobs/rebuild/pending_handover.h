@@ -109,6 +109,8 @@ int pending_handover_is_owed(struct pending_handover *h, int64_t firing, bool is
 int pending_handover_end_match(struct pending_handover *h, struct pending_report *out,
                                struct err *e) LEAT_CHECKED;
 
+// Returns the name of the kind in reports, such as "buffered_records".
+const char *pending_kind_field(enum pending_kind kind);
 // Counts the item, and keeps it if examples are lacking.
 void pending_report_add(struct pending_report *out, enum pending_fate fate,
                         const struct pending_row *r);

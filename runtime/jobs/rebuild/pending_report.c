@@ -18,6 +18,11 @@ static const struct {
 static const char *const fates[FATES] = {"continue", "published", "not_repeated", "lost",
                                          "uncertain"};
 
+const char *pending_kind_field(enum pending_kind kind)
+{
+    return kinds[kind].member;
+}
+
 void pending_report_add(struct pending_report *out, enum pending_fate fate,
                         const struct pending_row *r)
 {
@@ -73,7 +78,7 @@ void pending_report_objections(const struct pending_report *r, int from, struct 
             "last firing of each, so a firing may be skipped if a timer has set itself again",
             COUNTED((long long)r->finished), from);
     if (r->doubtful > 0)
-        warn_in(CODE("switch-pending-uncertain"), out,
+        warn_in(CODE("switch-timer-reset"), out,
                 "it would publish %lld timer%s that version %d may have fired and set again",
                 COUNTED((long long)r->doubtful), from);
     for (int k = 0; k < PENDING_KINDS; k++) {
@@ -99,12 +104,12 @@ void pending_report_objections(const struct pending_report *r, int from, struct 
                         out);
     }
     if (r->refiring_line != 0)
-        warn_in(CODE("switch-pending-uncertain"), out,
+        warn_in(CODE("switch-timers-refire"), out,
                 "its pending records or timers may set timers on line %d that version %d has "
                 "already fired, and those would fire again",
                 r->refiring_line, from);
     if (r->unpaired_line != 0)
-        warn_in(CODE("switch-pending-lost"), out,
+        warn_in(CODE("switch-pairs-lost"), out,
                 "the join on line %d may have got results that version %d has yet to emit, and "
                 "their pairs with records that have arrived since would be lost",
                 r->unpaired_line, from);
@@ -115,7 +120,7 @@ void pending_report_objections(const struct pending_report *r, int from, struct 
                 "repeated (fix the job, or first retry or skip those of `leat dlq`)",
                 r->spent_line);
     if (r->unowned_line != 0)
-        warn_in(CODE("switch-pending-uncertain"), out,
+        warn_in(CODE("switch-change-events"), out,
                 "the output on line %d makes events of the changes of a view or of `latest`, so "
                 "those that its timers, windows or buffers cause would be lost or repeated",
                 r->unowned_line);

@@ -293,7 +293,8 @@ static void find_objections(struct rebuild *r)
         .report = &r->report,
         .status = &r->status,
         .own_input = r->own_input.n > 0 ? buf_cstr(&r->own_input) : NULL,
-        .tables = r->check != NULL ? table_comparison_objection(r->check) : NULL};
+        .tables = r->check != NULL ? table_comparison_objection(r->check) : NULL,
+        .tables_uncompared = r->check != NULL && table_comparison_has_failed(r->check)};
 
     handover_objections(&h, &found, &r->objections);
     if (r->objections.n > 0 && r->obstacle.code == 0)

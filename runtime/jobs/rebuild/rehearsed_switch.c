@@ -65,10 +65,11 @@ static int catch_up(const struct handover *h, struct job *job, struct switch_rep
 }
 
 static void find_objections(const struct handover *h, struct job *job, struct handover_findings f,
-                            struct buf *out)
+                            struct driver_objections *out)
 {
     struct table_comparison *tables = NULL;
-    struct diagnostics objections = {0};
+    const struct pending_report *pending = &f.report->pending;
+    bool is_checked = handover_is_checked(h->plan, h->old_path);
     struct job_status status;
 
     job_status(job, &status);
@@ -77,11 +78,17 @@ static void find_objections(const struct handover *h, struct job *job, struct ha
         tables = table_comparison_start(h->data_dir, h->plan, h->from, NULL);
         table_comparison_wait(tables);
         f.tables = table_comparison_objection(tables);
+        f.tables_uncompared = table_comparison_has_failed(tables);
     }
-    handover_objections(h, &f, &objections);
-    buf_clear(out);
-    diagnostics_join(&objections, out);
-    diagnostics_deinit(&objections);
+    handover_objections(h, &f, &out->list);
+    if (!is_checked) // the edition waives these objections
+        buf_clear(&out->stale_outputs);
+    for (enum pending_kind k = 0; is_checked && k < PENDING_KINDS; k++)
+        out->pending[k] =
+            (struct driver_pending_risk){.kind = pending_kind_field(k),
+                                         .lost = pending->counts[k][FATE_LOST],
+                                         .suppressed = pending->unsure[k],
+                                         .uncertain = pending->counts[k][FATE_UNCERTAIN]};
     table_comparison_free(tables);
 }
 
@@ -101,7 +108,7 @@ static int decide(struct driver_handover *d, const struct handover *h, struct jo
     buf_deinit(&report.compared.examples);
     if (rc != 0)
         return rc;
-    if (d->approval == DRIVER_HOLD || (d->approval != DRIVER_ACCEPT && d->objections->n > 0))
+    if (d->approval == DRIVER_HOLD || (d->approval != DRIVER_ACCEPT && d->objections->list.n > 0))
         return 1;
     return handover_perform(h, job, e);
 }
@@ -162,6 +169,7 @@ int rehearsed_switch(struct driver_handover *d, struct err *e)
     struct diagnostics warnings = {0};
     struct handover h = {.plan = p,
                          .warnings = &warnings,
+                         .stale_outputs = &d->objections->stale_outputs,
                          .from = d->running.plan->version,
                          .old_plan = d->running.plan,
                          .back = d->back,

@@ -16,6 +16,7 @@ struct table_comparison {
     pthread_t thread;
     bool started;     // `thread` was created, and must be joined
     atomic_bool done; // the comparison has ended, so its results may be read
+    bool has_failed;
     struct buf json, objection;
 };
 
@@ -25,6 +26,7 @@ static void *compare(void *arg)
     struct err e = {0};
 
     if (table_diff_run(c->diff, &c->json, &c->objection, &e) != 0) {
+        c->has_failed = true;
         buf_clear(&c->objection);
         buf_printf(&c->objection, "its tables could not be compared: %s", e.text);
     } else if (c->objection.n > 0 && table_diff_is_purged(c->diff)) {
@@ -88,6 +90,12 @@ struct bytes table_comparison_json(const struct table_comparison *c)
 {
     ASSERT(!table_comparison_is_running(c));
     return buf_bytes(&c->json);
+}
+
+bool table_comparison_has_failed(const struct table_comparison *c)
+{
+    ASSERT(!table_comparison_is_running(c));
+    return c->has_failed;
 }
 
 const char *table_comparison_objection(struct table_comparison *c)

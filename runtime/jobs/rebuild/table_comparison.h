@@ -24,5 +24,7 @@ bool table_comparison_is_running(const struct table_comparison *c); // accepts N
 struct bytes table_comparison_json(const struct table_comparison *c);
 // Returns why the switchover must wait and what to do, or NULL. The comparison must have ended.
 const char *table_comparison_objection(struct table_comparison *c);
+// Tests whether the tables could not be compared. The comparison must have ended.
+bool table_comparison_has_failed(const struct table_comparison *c);
 
 #endif

@@ -302,6 +302,7 @@ static void note_stale(struct keyed_change *c, const struct side *after, int nod
             return;
     if (c->stale.n == 0)
         c->stale_node = node;
+    buf_append(&c->stale_names, name_of(n), strlen(name_of(n)) + 1);
     buf_printf(&c->stale,
                "%sreaders of %s %s (line %d) keep the old keys and values of rows that do not "
                "change again, because %s",
@@ -385,6 +386,7 @@ void keyed_change_deinit(struct keyed_change *c)
     heap_free(c->after);
     heap_free(c->continues);
     buf_deinit(&c->stale);
+    buf_deinit(&c->stale_names);
 }
 
 static bool any_writes(const struct plan *p, const bool *nodes, bool is_topic, const char *name)
