@@ -18,7 +18,7 @@ from typing import NamedTuple
 from property_test_leat_runner import Engine
 from random_job_builder import SECOND, START
 
-OBJECTION = "later records have overtaken"
+OBJECTION = "switch-parked-overtaken"
 JOB = """job "j" { version = %d, edition = 4 }
 local seen = table "seen" [[ id text primary key, n integer ]]
 local input = from "in" { schema = schema "s" { id = "text", i = "integer", n = "%s" } }%s
@@ -48,14 +48,18 @@ SINKS = {':to "out"': '"out"', ':http "web"': '"sink:web"',
 # A test can report what it has seen only by failing.
 TEST = """test("cure", function(t)
   local heard = ""
+  local function switch()
+    local _, codes = t:switch("new.lua", { accept = true })
+    for _, code in ipairs(codes) do if code == "%s" then heard = code end end
+  end
   %s
   t:advance "1m"
   local sent = {}
   for _, x in ipairs(t:raw_records(%s)) do sent[#sent + 1] = x.value:match '"i":(%%d+)' end
-  error("sent [" .. table.concat(sent, " ") .. "] " .. (heard:match("%s") or ""))
+  error("sent [" .. table.concat(sent, " ") .. "] " .. heard)
 end)
 """
-PARTLY = "in part and then parked"
+PARTLY = "switch-parked-in-part"
 FAILS = FAULTS["function"][1]
 WAITS = (":sort()", ':by "id":process { ordered = true, on = function(v) return v end }')
 SPLITS = ("", "", ":flatmap(function(v) return { with(v, { n = 1, i = v.i + 10 }), v } end)")
@@ -139,11 +143,10 @@ def draw(seed):
              f'{{ key = "{key}", time = {START + i * SECOND} }})'
              for i, (key, x, bad) in enumerate(records)]
     cut = r.randint(len(steps) - 2, len(steps))
-    switch = ['heard = t:switch("new.lua", { accept = true }) or ""']
     old = JOB % (1, *FAULTS[fault], operator, sink)
     new = JOB % (2, "any", "", operator, sink)
-    edited, live = (TEST % ("\n  ".join(steps[:cut] + x + steps[cut:]), SINKS[sink], OBJECTION)
-                    for x in (switch, []))
+    edited, live = (TEST % (OBJECTION, "\n  ".join(steps[:cut] + x + steps[cut:]), SINKS[sink])
+                    for x in (["switch()"], []))
     return Case(seed, {"job.lua": old + edited, "new.lua": new}, {"job.lua": new + live},
                 _is_overtaken(records[:cut], fault, OPERATORS[operator]))
 
@@ -169,10 +172,9 @@ def _repeated_keys(r, delays=(0,)):
 
 def _partly_run(seed, r, steps, old, new, sinks, may_be_held):
     # The simulated receiver would stop the job at a repeat, even at one that was announced.
-    switch = ['heard = t:switch("new.lua", { accept = true }) or ""',
-              f'assert(not heard:find "{PARTLY}", "sent [] {PARTLY}")']
+    switch = ["switch()", 'assert(heard == "", "sent [] " .. heard)']
     read = SINKS[r.choice(sinks)]
-    edited, live = (TEST % ("\n  ".join(steps + x), read, PARTLY) for x in (switch, []))
+    edited, live = (TEST % (PARTLY, "\n  ".join(steps + x), read) for x in (switch, []))
     return Case(seed, {"job.lua": old + edited, "new.lua": new}, {"job.lua": new + live},
                 may_be_held or sinks[0] == sinks[1], PARTLY)
 
@@ -242,7 +244,7 @@ def judge(case, edited, live):
     got, want = (re.search(r"sent \[([\d ]*)\]", x or "") for x in (edited, live))
     if not got or not want:
         return "failed", f"the job does not run: {live if got else edited}"
-    if case.objection in edited:
+    if f"{got[0]} {case.objection}" in edited:
         return ("held", None) if case.may_be_held else ("failed", "held without cause")
     if case.is_filtered and len(set(got[1].split())) < len(got[1].split()):
         return "failed", f"events are repeated: {got[0]}"

@@ -118,7 +118,8 @@ def check(seed, folder):
     (folder / "schemas").mkdir()
     (folder / f"schemas/out-value.{suffix}").write_text(json.dumps(schema))
     (folder / "j.lua").write_text(job)
-    is_warned = "the default -1" in leat("check", "j.lua", cwd=folder, code=None).out
+    checked = json.loads(leat("check", "j.lua", "--json", cwd=folder, code=None).out or "{}")
+    is_warned = any(d["code"] == "null-becomes-default" for d in checked.get("diagnostics", []))
     tests = [TEST % (o, o, SHAPES[shape] % o) for o in ([3] if is_warned else [3, "null"])]
     (folder / "j.lua").write_text(job + "".join(tests))
     result = leat("test", "j.lua", cwd=folder, code=None)

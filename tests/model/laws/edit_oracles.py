@@ -26,41 +26,46 @@ UNPAIRED = "a paired record is published as unmatched"
 # deploying it. They are counted, but do not fail a run. Delete a row with its fault.
 EXPECTED_FAILURES = []
 
-# For each difference, the objection that announces it. "Outputs would differ" announces none of
-# them: it speaks of the past, and does not say that anything stays wrong.
-_GONE = r"\d+ {0}s? of version \d+ would be lost|pending {0}s? that version .* publish and deliver"
-_RESET = "an earlier firing has taken from them may be lost or repeated"
+
+def _gone(*kinds):
+    """Returns the facts that say that pending items of these kinds will not be published."""
+    return {f"{fate}:{kind}" for fate in ("lost", "suppressed") for kind in kinds}
+
+
+# A fact of the case: the reload was refused until the user agreed to drop an operator's data.
+DROPPED = "dropped"
+# An earlier firing may have taken something from the state of these items.
+_RESET = {"uncertain:timers", "uncertain:deadlines", "uncertain:buffered_records"}
+# For each difference, the facts (see Objections) that announce it. "switch-outputs-differ"
+# announces none of them: it speaks of the past, and does not say that anything stays wrong.
 ANNOUNCEMENTS = {
-    TABLE: "no change of the job explains that",
-    STALE: r"readers of \w+ {output}\S* \(line \d+\) keep the old keys and values",
-    # A reload is refused until the user agrees to drop an operator's data.
-    **{LOST.format(noun): _GONE.format(noun) + "|to drop its data"
-       for noun in ("buffered record", "timer", "deadline")},
-    REPEATED.format("record"): "may have fired and set again",
-    LOST.format("window"): "to drop its data",
-    LOST.format("summand"): _GONE.format("(timer|deadline|window)") + "|to drop its data|" + _RESET,
-    REPEATED.format("summand"): r"whose first records version \d+ may have published|" + _RESET,
-    LOST.format("record"): _GONE.format("(timer|buffered record)"),
-    LOST.format("joined record"): _GONE.format("(unmatched|buffered) record") + "|to drop its data",
-    UNPAIRED: "may have published in pairs",
+    TABLE: {"switch-tables-differ"},
+    LOST.format("buffered record"): _gone("buffered_records") | {DROPPED},
+    LOST.format("timer"): _gone("timers") | {DROPPED},
+    LOST.format("deadline"): _gone("deadlines") | {DROPPED},
+    REPEATED.format("record"): {"switch-timer-reset"},
+    LOST.format("window"): {DROPPED},
+    LOST.format("summand"): _gone("timers", "deadlines", "windows") | {DROPPED} | _RESET,
+    REPEATED.format("summand"): {"uncertain:windows"} | _RESET,
+    LOST.format("record"): _gone("timers", "buffered_records"),
+    LOST.format("joined record"): _gone("unmatched_records", "buffered_records") | {DROPPED},
+    UNPAIRED: {"uncertain:unmatched_records"},
 }
 # This one announces that what follows from changes() or a changelog source is published again.
-ROWS_REPEAT = "deliver nothing except the changes of rows"
+ROWS_REPEAT = "switch-pending-not-repeated"
 # This one announces the same for what follows from timers downstream of muted items.
-TIMERS_REPEAT = "already fired, and those would fire again"
+TIMERS_REPEAT = "switch-timers-refire"
 # This one announces that a stream join's pairs are missing from what follows it.
-PAIRS_LOST = "their pairs with records that have arrived since would be lost"
+PAIRS_LOST = "switch-pairs-lost"
+# This one announces that the events which are made at a commit may be lost or repeated.
+UNOWNED_EVENTS = "switch-change-events"
 # A job with `every` is not deterministic, since a new version gets no past ticks. This objection
 # may hold it although it is unchanged, and announces any difference in what the ticks lead to.
-NO_PAST_TICKS = r"records that version [^;]* are missing from [^;]* gets no past ticks of `every`"
-NO_PAST_TICKS += r"|it has missed ticks of `every` [^;]*"
-# A reload that lengthens a retention is not refused, but has this remark.
-EXPIRED = "what has already expired stays missing"
-# This one announces that the events which are made at a commit may be lost or repeated.
-UNOWNED_EVENTS = "makes events of the changes of a view or of `latest`"
 # Nor can a new version read the rows that the old one has deleted from an outbox, or marked, or the
 # earlier versions of a captured table's rows.
-DELETED_ROWS = r"records that version \d+ has read were deleted, and are missing from [^;]*"
+NO_REPLAY = "switch-replay-incomplete"
+# A reload that lengthens a retention is not refused, but stores this remark, which has no code.
+EXPIRED = "what has already expired stays missing"
 # The operators that treat each version of a row as an event, and those that store what they get.
 MAKES_EVENTS = r":(process|match|changes|join|merge)\("
 STORES = r":(process|match|lag|sort|into|aggregate|dedupe|join)\("
@@ -275,18 +280,18 @@ def _needs_row_versions(lines):
 
 def cause_of_hold(edit, objections):
     """Returns the input that an unchanged job cannot read again, if it is held only for that."""
-    if edit.job.has_ticks and re.fullmatch(NO_PAST_TICKS, objections):
-        return "past ticks"
-    if not re.fullmatch(DELETED_ROWS, objections):
+    if objections.facts != {NO_REPLAY}:
         return None
+    if edit.job.has_ticks:
+        return "past ticks"
     if any("from.outbox" in x and 'after = "keep"' not in x for x in edit.old):
         return "cleaned outbox rows"
     return "earlier versions of captured rows" if _needs_row_versions(edit.old) else None
 
 
 def _unchanged(edit, runs):
-    for objections in filter(None, runs.got.objections):
-        if not cause_of_hold(edit, objections):
+    for objections in runs.got.objections:
+        if objections.text and not cause_of_hold(edit, objections):
             yield HELD, None, ""
     for f in property_test_oracles.against_itself(edit.job, 2, "", runs.old[-1], runs.got):
         yield "the result is not that of the live run", f.output, f.detail
@@ -312,10 +317,11 @@ def is_corrected(edit, output):
     return bool(path) and _has_rows(edit, output) and not {"process", "match"} & set(nearest)
 
 
-def _is_announced(edit, what, output, heard):
+def _is_announced(edit, what, output, objections):
     if not output:
         return False
-    if re.search(NO_PAST_TICKS, heard) and _follows(edit, output, r"= every\b"):
+    heard = {fact for x in objections for fact in x.facts}
+    if NO_REPLAY in heard and _follows(edit, output, r"= every\b"):
         return True
     if output.name.endswith(".appended"):
         if UNOWNED_EVENTS in heard and _follows(edit, output, r"latest = true|= view "):
@@ -328,16 +334,17 @@ def _is_announced(edit, what, output, heard):
     if what.endswith(LOST[4:]) and PAIRS_LOST in heard:
         if _follows(edit, output, r":join\(.*within = "):
             return True
-    if what == TABLE and edit.kind == "retention" and EXPIRED in heard:
+    if what == TABLE and edit.kind == "retention" and any(EXPIRED in x.text for x in objections):
         return output.name == generate_job_edits.BRANCH_OUTPUT
-    if what == STALE and "to drop its data" in heard:  # a removed sort has held the last changes
+    if what == STALE and DROPPED in heard:  # a removed sort has held the last changes
         paths = ([generate_job_edits.path_to(lines, o) for lines in (edit.old, edit.new)]
                  for o in edit.job.outputs if o.mirrors == output.name)
         if any(old.index("changes") > new.index("changes") for old, new in paths
                if "changes" in old):
             return True
-    phrase = ANNOUNCEMENTS.get(what, "").replace("{output}", output.name.split(".")[0])
-    return bool(phrase and re.search(phrase, heard))
+    if what == STALE:  # a routed topic is reported as NAME.*
+        return f"stale:{output.name}".split(".")[0] in {fact.split(".")[0] for fact in heard}
+    return bool(ANNOUNCEMENTS.get(what, set()) & heard)
 
 
 def judge(edit, exempt, runs):
@@ -355,9 +362,10 @@ def judge(edit, exempt, runs):
         found = list(_differences(edit, exempt, runs))
     if got.parked and not (runs.old[-1].parked or runs.new[-1].parked or 2 in exempt):
         found.append(("records stay parked", None, got.parked[0]))
-    heard, failures, announced = "\n".join(got.objections), [], []
+    heard = "\n".join(" ".join([x.text, *sorted(x.facts)]) for x in got.objections)
+    failures, announced = [], []
     for what, output, detail in found:
-        if _is_announced(edit, what, output, heard):
+        if _is_announced(edit, what, output, got.objections):
             announced.append(what)
             continue
         want = (runs.old if edit.way == "rollback" else runs.new)[-1].outputs

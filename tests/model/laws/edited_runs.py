@@ -7,7 +7,7 @@ from collections import Counter
 import edit_oracles
 import generate_job_edits
 import random_job_input_schedules
-from property_test_leat_runner import Run
+from property_test_leat_runner import Objections, Run
 from random_job_builder import Output
 from run_check_random_jobs import Verdict, excused
 
@@ -16,12 +16,12 @@ BEFORE_IDLE = "before idle"  # a live run up to the last input before its versio
 DRAINED = "drained"  # a live run without the inputs that come after its version takes over
 # `heard` collects the objections, which the runner returns with the results.
 DEPLOYMENTS = {
-    "switch": [f'local heard = {{ t:switch("{NEW}", {{ accept = true }}) or "" }}'],
+    "switch": [f'local heard = {{ {{ t:switch("{NEW}", {{ accept = true }}) }} }}'],
     "reload": [f'local heard = {{}} t:upgrade("{NEW}")'],
     "from now": [f'local heard = {{}} t:upgrade("{NEW}", {{ from_now = true }})'],
     "drop": [f'local heard = {{}} t:upgrade("{NEW}", {{ from_now = true, drop = true }})'],
 }
-DEPLOYMENTS["rollback"] = [*DEPLOYMENTS["switch"], 'heard[2] = t:rollback({ accept = true }) or ""']
+DEPLOYMENTS["rollback"] = [*DEPLOYMENTS["switch"], "heard[2] = { t:rollback { accept = true } }"]
 
 
 def _texts(edit):
@@ -96,7 +96,9 @@ def _judge_edit(engine, edit, exempt, old, new, run, got):
     from_now = edit.way == "reload" and _is_refused(edit, got)
     for deployment in ("from now", "drop") if from_now else ():
         if _is_refused(edit, got):
-            refusals, run = [*got.objections, got.error], _edited_run(edit, deployment)
+            facts = frozenset([edit_oracles.DROPPED] if deployment == "drop" else [])
+            refusals = [*got.objections, Objections(facts, got.error)]
+            run = _edited_run(edit, deployment)
             got = engine.run([run])[0][edit.way]._replace(objections=refusals)
             verdict.runs[edit.way], verdict.results[edit.way] = run, got
     if _is_refused(edit, got):
@@ -142,8 +144,9 @@ class Totals:
         if outcome != "compared":
             return
         for objections in verdict.results[edit.way].objections if edit.way != "reload" else []:
-            self.counts.update([("switches", edit.kind), *[("held", edit.kind)] * bool(objections)])
-            if objections and edit.kind == "version":
+            is_held = bool(objections.text)
+            self.counts.update([("switches", edit.kind), *[("held", edit.kind)] * is_held])
+            if is_held and edit.kind == "version":
                 self.counts["unchanged", edit_oracles.cause_of_hold(edit, objections)] += 1
         for lines in edit.old, edit.new:
             after = generate_job_edits.downstream(lines, edit.place)

@@ -8,6 +8,7 @@ run without the failures does, unless the running job reports it. This needs a t
 """
 
 import argparse
+import json
 import random
 import re
 import sys
@@ -65,7 +66,6 @@ test("it", function(t)
     from _leat_parked ]], { { x = "" } })
 end)
 """
-RACE = "what ctx.db finds in r depends on whether a record arrives before or after a change"
 SEND = ('t:send("%s", { g = "%s", i = %d, waits = %s, fails = %s }, '
         '{ key = "%s", time = T0 + %d, partition = 0 }) t:advance "2s"')
 
@@ -77,7 +77,8 @@ def run(folder, job, fails):
     done = leat("test", "j.lua", cwd=folder, code=None)
     found = re.search(r"result [-\d: ]* (\d+);[^.]*\.", done.out + done.err)
     assert found, text + done.out + done.err
-    return found[0], found[1] != "0" or "(law 3)" in done.err  # an overtaken record stays parked
+    is_parked = found[1] != "0"  # an overtaken record stays parked
+    return found[0], is_parked or "[records-reordered]" in done.err
 
 
 def differs_in_lookups(folder, want, got, retried):
@@ -85,7 +86,8 @@ def differs_in_lookups(folder, want, got, retried):
     A retry is meant to see the current rows of a table that another source fills."""
     differing = {int(x.partition(":")[0]) if ":" in x else None
                  for x in set(want.split()) ^ set(got.split())}
-    return differing <= retried and RACE in str(leat("check", "j.lua", cwd=folder))
+    found = json.loads(leat("check", "j.lua", "--json", cwd=folder).out)["diagnostics"]
+    return differing <= retried and any(d["code"] == "table-read-race" for d in found)
 
 
 def check(seed, folder):

@@ -4,7 +4,7 @@
 A job test can only compare, so results are extracted from a failing assertion. Each test ends by
 upgrading the job to a version that also copies the output topics, byte for byte, into a table. One
 SQL statement then turns all tables into a string, which the failure message shows in pieces. This
-also works with earlier releases. The upgrade is a third of a test's cost, so in a build that has
+also works with a release build. The upgrade is a third of a test's cost, so in a build that has
 `t:raw_records` only the live run ends that way.
 """
 
@@ -65,10 +65,20 @@ end
 from("captured", { ahead = "999d" }):into(captured)
 """
 
-IN_HEX = """local function in_hex(texts)
+# Turns the results of each `t:switch` and `t:rollback` into an item for `_objections`.
+IN_HEX = """local function in_hex(heard)
   local all = ""
-  for i, text in ipairs(texts) do
-    local digits = string.gsub(" " .. text, ".", function(c) return ("%02x"):format(c:byte()) end)
+  for i, results in ipairs(heard) do
+    local facts, details = "", results[3]
+    for _, code in ipairs(results[2]) do facts = facts .. " " .. code end
+    for _, name in ipairs(details.stale_outputs) do facts = facts .. " stale:" .. name end
+    for kind, counts in pairs(details.pending) do
+      for fate, n in pairs(counts) do
+        if n > 0 then facts = ("%s %s:%s"):format(facts, fate, kind) end
+      end
+    end
+    local text = facts .. "|" .. (results[1] or "")
+    local digits = string.gsub(text, ".", function(c) return ("%02x"):format(c:byte()) end)
     all = all .. (i > 1 and ";" or "") .. digits
   end
   return all
@@ -87,6 +97,14 @@ class Published(NamedTuple):
     value: object
 
 
+class Objections(NamedTuple):
+    """What leat has reported about one deployment."""
+
+    # The codes, and the details as words such as "lost:timers" and "stale:TOPIC".
+    facts: frozenset
+    text: str = ""
+
+
 class Result(NamedTuple):
     """The results of one run."""
 
@@ -95,7 +113,7 @@ class Result(NamedTuple):
     late: int = 0
     parked: list = []  # the state and error of each dead-letter record
     raw: dict = {}  # for each output's name, its rows (sorted) or records (in order), not decoded
-    objections: list = []  # those of each switch and rollback; "" if it was not held
+    objections: list = []  # the Objections of each switch and rollback, or a reload's remarks
     reordered: int = 0  # the parked records that the job reports as applied out of order
 
 
@@ -128,7 +146,8 @@ def _statement(job, page, with_objections, with_remarks):
         else:
             lists.append(f"select record as x from captured where topic = '{o.name}' order by n")
     lists += ["select '@heard' as x"] * with_objections
-    lists += ["select hex(why) as x from _leat_upgrades where class = 'in place'"] * with_remarks
+    lists += ["select hex('|' || why) as x from _leat_upgrades "
+              "where class = 'in place'"] * with_remarks
     parts = (f"coalesce((select group_concat(x, ';') from ({sql})), '')" for sql in lists)
     whole = " || '|' || ".join(parts)
     pieces = ", ".join(
@@ -213,6 +232,11 @@ def _cell(kind, code):
         return text
 
 
+def _objections(item):
+    facts, _, text = _cell("key", item).partition("|")
+    return Objections(frozenset(facts.split()), text)
+
+
 def _result(job, text):
     late, parked, *outputs = (part.split(";") if part else [] for part in text.split("|"))
     found, raw = {}, {}
@@ -227,7 +251,7 @@ def _result(job, text):
             found[o.name] = [_record(o, item) for item in items]
     # A Lua error names the job's directory, whose number differs between the job's runs.
     reasons = [re.sub(r"\b\d+/job\.lua", "job.lua", _cell("key", x)) for x in parked]
-    heard = [_cell("key", x).strip() for items in outputs[len(job.outputs) :] for x in items]
+    heard = [_objections(x) for items in outputs[len(job.outputs) :] for x in items]
     return Result(None, found, int(late[0]), reasons, raw, heard, int(float(late[1])))
 
 
@@ -357,14 +381,23 @@ class Engine:
     def _check(self, runs):
         for i, run in enumerate(runs):
             _write_job(self._file(i), run)
-        _, out, errors = self._call("check", len(runs))
-        return out + errors  # a refusal goes to standard error
+        return self._call("check", len(runs))[1:]
+
+    def _reports(self, runs):
+        """Returns, for each run, the JSON of `leat check`, or None if it refuses the job."""
+        found, rest = [None] * len(runs), self._check(runs)[0]
+        while rest := rest.lstrip():
+            report, end = json.JSONDecoder().raw_decode(rest)
+            if "error" not in report:
+                found[int(report["file"].partition("/")[0])] = report
+            rest = rest[end:]
+        return found
 
     def findings(self, runs):
         """Returns, for each run, the refusal or the warnings and notes of `leat check`, without
         their places."""
-        found = [[] for _ in runs]
-        for i, text in re.findall(r'"(\d+)/job\.lua:[\d: ]*((?:[^"\\]|\\.)*)"', self._check(runs)):
+        found, printed = [[] for _ in runs], "".join(self._check(runs))
+        for i, text in re.findall(r'"(\d+)/job\.lua:[\d: ]*((?:[^"\\]|\\.)*)"', printed):
             found[int(i)].append(text)
         return found
 
@@ -372,19 +405,18 @@ class Engine:
         """Returns, for each run, the numbers of the laws (see README.md) that `leat check` warns
         that the job may violate. The lack of a rule that the job relies on counts as law 4."""
         laws = []
-        for run, texts in zip(runs, self.findings(runs)):
-            endings = {text.rpartition("(")[2].removesuffix(")") for text in texts}
-            laws.append({int(x[-1]) for x in endings if re.fullmatch(r"law \d", x)})
-            laws[-1] |= {4} if run.job.relies_on in endings else set()
+        for run, report in zip(runs, self._reports(runs)):
+            found = report or {"diagnostics": [], "edition_notes": []}
+            lacks_rule = any(note["rule"] == run.job.relies_on for note in found["edition_notes"])
+            laws.append({d["law"] for d in found["diagnostics"] if d.get("law")})
+            laws[-1] |= {4} if lacks_rule else set()
         return laws
 
-    def warnings(self, runs):
-        """Returns, for each run, the warnings of `leat check`, or None if it refuses the job."""
-        found = [None] * len(runs)
-        ending = re.compile(r'"file":"(\d+)/job\.lua",\s*"warnings":(\[.*\])}$', re.M)
-        for i, warnings in ending.findall(self._check(runs)):
-            found[int(i)] = json.loads(warnings)
-        return found
+    def codes(self, runs):
+        """Returns, for each run, the codes that `leat check` reports, or None if it refuses the
+        job."""
+        return [report and {d["code"] for d in report["diagnostics"]}
+                for report in self._reports(runs)]
 
     def run(self, runs):
         """Returns, for each run, a Result for each of its input schedules (see

@@ -14,6 +14,7 @@ from property_test_oracles import Failure
 
 SHARDS = 3  # the keys a and c, the key b, and no key. Of two shards, one would get all three keys
 SOURCE = re.compile(r'^(local \w+ = from\("(\w+)", \{)(.*)$')
+SHARD_WARNINGS = {"shard-key-differs", "shard-copy-written"}
 KEY_SCHEMA = re.compile("key_schema|key_proto")
 
 
@@ -49,10 +50,10 @@ def run_to_check(job):
     return Run(job, _text(job, not job.mixes_keys), {})
 
 
-def _why_not_compared(verdict, warnings):
-    if warnings is None:
+def _why_not_compared(verdict, codes):
+    if codes is None:
         return "refused"
-    if any("with shards" in w for w in warnings):
+    if codes & SHARD_WARNINGS:
         return "warned"
     # Each shard has its own watermark, so these records are not late in all of them.
     if verdict.job.has_stragglers:
@@ -79,10 +80,10 @@ def compare(engine, verdicts):
     """Runs the jobs that can be split with shards, and adds the differences to their Verdicts.
     Notes the outcome for each job in its `notes`."""
     engine = engine.with_shards(SHARDS)
-    checked = engine.warnings([run_to_check(v.job) for v in verdicts])
+    checked = engine.codes([run_to_check(v.job) for v in verdicts])
     chosen, runs = [], []
-    for verdict, warnings in zip(verdicts, checked):
-        verdict.notes["shards"] = _why_not_compared(verdict, warnings) or "compared"
+    for verdict, codes in zip(verdicts, checked):
+        verdict.notes["shards"] = _why_not_compared(verdict, codes) or "compared"
         if verdict.notes["shards"] != "compared":
             continue
         job = _ended_in_every_shard(verdict.job)

@@ -19,7 +19,7 @@ import run_check_random_jobs
 import shrink_failing_job
 import table_runs
 from list_job_language_features import NOT_GENERATED, Language
-from property_test_leat_runner import Engine
+from property_test_leat_runner import Engine, Objections
 from random_job_builder import Unfit
 
 LEAT = os.path.abspath(os.environ.get("LEAT", "build/leat"))
@@ -396,7 +396,7 @@ class Edits(unittest.TestCase):
 
     def test_captured_table_may_be_held_only_for_what_needs_its_history(self):
         engine = WrongEdit("", "")
-        engine.objections = ["records that version 1 has read were deleted, and are missing from t"]
+        engine.objections = [Objections(frozenset([edit_oracles.NO_REPLAY]), "it is held")]
         for word, is_caught in (("set", True), ("aggregate", True), ("match", False)):
             found = edited_runs.judge(engine, jobs("json", "from.table", word), "version", "switch")
             self.assertEqual({bool(v.failures) for v in found}, {is_caught}, word)
@@ -414,10 +414,10 @@ class Edits(unittest.TestCase):
 
     def test_keyed_output_passes_only_with_its_own_announcement(self):
         engine = WrongEdit("'x' .. k", "'y' .. k")
-        stale = "readers of topic %s (line 9) keep the old keys and values"
-        for objection, is_caught in (("1 of 2 outputs would differ", True),
-                                     (stale % "other", True), (stale % "branch", False)):
-            engine.objections = [objection]
+        for facts, is_caught in (("switch-outputs-differ", True),
+                                 ("switch-outputs-stale stale:other", True),
+                                 ("switch-outputs-stale stale:branch", False)):
+            engine.objections = [Objections(frozenset(facts.split()), "it is held")]
             found = {what for _, what in self.failures(engine, ["set"], "key")}
             self.assertEqual(edit_oracles.STALE in found, is_caught)
 

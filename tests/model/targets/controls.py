@@ -62,5 +62,8 @@ def unnoticed(cases: list[Case]) -> list[str]:
         notices("refused", c.oracle.check_refusal, t.name) for c, t in tables if not may_refuse(t)
     )
     results["false drift"] = notices("drift", cases[0].oracle.check_drift, ["has 1 extra row"])
-    results["no warnings"] = any(notices("warned", c.oracle.check_warnings, "", []) for c in cases)
+    results["a missing or false warning"] = all(
+        notices("warned", c.oracle.check_warnings, {"" if c.oracle.losable else "outputs-missing"})
+        for c in cases
+    )
     return [name for name, is_noticed in results.items() if not is_noticed]

@@ -12,7 +12,7 @@ from tests.model.targets.workload import Workload, record_key
 INVARIANTS = {
     "equal": "A mirror differs from the job's table only by dead letters, or by allowed drift.",
     "drift": "`leat verify` counts exactly the rows that differ and are not dead letters.",
-    "warned": "Triggers, rules and the loss of an unlogged table's appends are reported.",
+    "warned": "The status reports missing outputs exactly if an unlogged table has lost appends.",
     "once": "An appended row is there once, or is a dead letter, or is blocked by one.",
     "untouched": "The application's rows and columns stay as they are.",
     "effects": "Defaults, triggers, rules and sequences act as on the application's own writes.",
@@ -74,12 +74,8 @@ class Oracle:
         if "log" in self.tables and "unlogged" in self.tables["log"].has:
             self.losable = set(self.model.rows["log"])
 
-    def check_warnings(self, why: str, logged: list[str]):
-        require(("has lost the rows" in why) == bool(self.losable), "warned", f"status: {why}")
-        for name, t in self.tables.items():
-            acts = not {"audit", "raise", "skip", "rewrite"}.isdisjoint(t.has)
-            is_named = any(f"table {name} has triggers" in line for line in logged)
-            require(acts == is_named, "warned", f"of {name}: {logged}")
+    def check_warnings(self, codes: set[str]):
+        require(("outputs-missing" in codes) == bool(self.losable), "warned", f"status: {codes}")
 
     def check_drift(self, findings: list[str]):
         counts = re.findall(r"\d+ \w+(?= row)|not compared", " ".join(findings))

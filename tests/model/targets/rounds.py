@@ -13,7 +13,6 @@ import time
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial
-from pathlib import Path
 
 from tests.model.targets.column_types import SHARED_DDL
 from tests.model.targets.oracle import Oracle, Violation, require
@@ -61,6 +60,7 @@ class Round:
         stack.enter_context(self.server)
         self.sinks: dict[str, dict] = {}
         self.jobs: dict[str, dict] = {}
+        self.diagnostics: list[dict] = []
 
     def database(self, name: str, zone: str, stack: ExitStack) -> Session:
         db = self.pg.database(name)
@@ -98,15 +98,13 @@ class Round:
 
     def verify(self):
         report = json.loads(leat("verify", "--json", self.server.data, code=None).out)
-        log = Path(self.server.trace_path).read_text(errors="replace").splitlines()
 
         def check(c: Case):
             self.check(c)
             sink = f"sink {c.name}:"
             findings = (f"{f['kind']}: {f['why']}" for f in report.get("mirror_findings", []))
             c.oracle.check_drift([f for f in findings if sink in f])
-            why = self.sinks[c.name].get("why") or ""
-            c.oracle.check_warnings(why, [line for line in log if sink in line])
+            c.oracle.check_warnings({d["code"] for d in self.diagnostics if d["job"] == c.name})
 
         self.settle(check)
 
@@ -140,7 +138,9 @@ class Round:
         while waiting and time.monotonic() < deadline:
             time.sleep(POLL_S)
             self.server.ended()
-            self.jobs = {j["job"]: j for j in self.server.get("/status").json["jobs"]}
+            status = self.server.get("/status").json
+            self.jobs = {j["job"]: j for j in status["jobs"]}
+            self.diagnostics = status["diagnostics"]
             outbox = self.server.request("GET", "/v1/outbox").json
             self.sinks = {s["job"]: s for s in outbox["sinks"]}
             for c in list(waiting):

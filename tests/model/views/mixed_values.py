@@ -162,6 +162,12 @@ class GroupKeys(unittest.TestCase):
                 self.assertEqual(got, [{"i": i, "t": stays} for i in range(len(selects))])
 
 
+def wrong_rows(job):
+    """Returns the messages of `leat check` that say that rows may be wrong."""
+    found = json.loads(run("check", job, "--json").out)["diagnostics"]
+    return [d["message"] for d in found if d["code"] == "sql-wrong-rows"]
+
+
 class Warnings(unittest.TestCase):
     def test_check_warns_of_an_unreliable_subtype(self):
         for edition, selects, count in (
@@ -172,11 +178,11 @@ class Warnings(unittest.TestCase):
             job = HEAD % edition
             for i, sql in enumerate(selects):
                 job += views(i, sql) + f'query "q{i}" {{ sql = "select * from p{i}" }}\n'
-            self.assertEqual(run("check", job, "--json").out.count(WARNING), 3 * count, job)
+            self.assertEqual([WARNING in x for x in wrong_rows(job)], [True] * 3 * count, job)
 
     def test_check_warns_of_a_stored_group_key(self):
         sql = "select json_array(json_extract(d, '$[0]')) v from t group by json_extract(d, '$[0]')"
-        self.assertEqual(run("check", HEAD % 4 + views(0, sql), "--json").out.count(WARNING), 1)
+        self.assertEqual([WARNING in x for x in wrong_rows(HEAD % 4 + views(0, sql))], [True])
 
     def test_check_warns_of_what_a_merge_loses(self):
         for edition, column, n in (
@@ -188,13 +194,12 @@ class Warnings(unittest.TestCase):
         ):
             job = f"""query "q" {{ sql = "select {column} x from t",
                 merge = "select json_array(x) v from rows order by x" }}"""
-            said = run("check", HEAD % edition + job, "--json").out
-            self.assertEqual(said.count("the merge of query q"), n, (edition, column))
+            self.assertEqual(len(wrong_rows(HEAD % edition + job)), n, (edition, column))
         partly = job.replace("c x", "c collate nocase x").replace("by x", "by x collate nocase")
         partly = partly.replace("json_array(x)", "count(distinct x)")
-        self.assertIn("the merge of", run("check", HEAD % 3 + partly, "--json").out)
+        self.assertTrue(wrong_rows(HEAD % 3 + partly))
         collated = partly.replace("distinct x", "distinct x collate nocase")
-        self.assertNotIn("the merge of", run("check", HEAD % 3 + collated, "--json").out)
+        self.assertFalse(wrong_rows(HEAD % 3 + collated))
 
     def test_only_the_keywords_order_by_make_a_test_compare_the_order(self):
         for end, code in ("/* order by */", 0), ("where 'order by' > ''", 0), ("order\n by 1", 1):

@@ -12,7 +12,6 @@ with a model (string_comparisons.py).
 
 import argparse
 import json
-import re
 import sys
 from collections import Counter
 from datetime import UTC, datetime, timedelta
@@ -27,6 +26,7 @@ from tests.model.views.string_comparisons import JOB, Comparisons
 from tests.support.server import Answer, Server, leat
 
 QUERIES_PER_JOB = 100
+REFUSAL_CODES = {"sql-rejected", "sql-not-analyzed"}
 
 
 class Outcome(NamedTuple):
@@ -109,8 +109,9 @@ class Run:
     def is_warned_of(self, q: Query) -> bool:
         """Returns whether `leat check` says that the forms of this query may differ."""
         job = self.head + self.declaration("q", q, forms(q)["stored"])
-        checked = leat("check", self.server.file("one.lua", job), code=None)
-        found = says(checked.err, "(computed-affinity)")
+        checked = leat("check", self.server.file("one.lua", job), "--json", code=None)
+        notes = json.loads(checked.out)["edition_notes"] if checked.code == 0 else []
+        found = any(note["rule"] == "computed-affinity" for note in notes)
         self.counts["differences with a warning"] += found
         return found
 
@@ -156,7 +157,7 @@ class Run:
             same = done.code == code and says(done.out + done.err, want.refusal)
             self.expect(same and want.refusal != "", "refusal", q.sql, want, done)
 
-    def compare(self, i: int, q: Query, warnings: str) -> None:
+    def compare(self, i: int, q: Query, warned: set[str]) -> None:
         got = {
             form: outcome_of(
                 self.server.request("POST", "/v1/jobs/j/sql", settings)
@@ -168,7 +169,7 @@ class Run:
         for form, outcome in got.items():
             name = f"{form}{i}"
             self.compare_forms(name, q, got["plain"], outcome)
-            is_warned = re.search(rf"query\s+{name}\s+(will|shows)", warnings) is not None
+            is_warned = name in warned
             self.expect(q.is_invalid or is_warned == bool(outcome.refusal), "check", q.sql, outcome)
             rows = [
                 {k: in_test(v, kind) for (k, v), kind in zip(x.items(), outcome.types, strict=True)}
@@ -184,17 +185,20 @@ class Run:
 
     def run(self) -> None:
         path = self.server.file("job.lua", self.job)
-        checked = leat("check", path, code=None)
+        checked = leat("check", path, "--json", code=None)
         self.expect(checked.code == 0, "the job does not load", checked)
         if checked.code != 0:
             self.server.close()
             return
+        lines, found = self.job.split("\n"), json.loads(checked.out)["diagnostics"]
+        warned = {lines[d["line"] - 1] for d in found if d["code"] in REFUSAL_CODES}
+        names = {line.split('"')[1] for line in warned if line.startswith("query ")}
         self.server.args.insert(0, path)
         with self.server as server:
             position = server.produce("in", *self.sends)
             server.leat("query", "j", "select 1", "--min-position", position, "--wait", "60s")
             for i, q in enumerate(self.queries):
-                self.compare(i, q, checked.out + checked.err)
+                self.compare(i, q, names)
             for part in range(3):  # all assertions together can exceed the size of a job file
                 tested = self.test(self.job, self.assertions[part::3])
                 self.expect(tested.code == 0, "leat test", tested)

@@ -124,7 +124,7 @@ class Types(unittest.TestCase):
             ("where x > 1", True),
         ):
             out = self.check(f'query "q" {{ sql = "select x from t {rest}" }}')
-            self.assertEqual("full scan" in out, is_advised, rest)
+            self.assertEqual("[query-full-scan]" in out, is_advised, rest)
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@
 import decimal
 import json
 import random
+import re
 import sqlite3
 import sys
 import tempfile
@@ -123,19 +124,20 @@ class HiddenKeys(unittest.TestCase):
         run("test", with_test(job, body + 't:rows("select message from _leat_parked", {})\n'))
 
     def test_sql_that_cannot_be_analyzed_gets_a_warning(self):
-        for sql, is_warned in (
-            ("select name from v left natural join w", True),
-            ("select distinct * from (v) x", True),
-            ("select distinct * from (select 1 a), (select 2 a), v", True),
-            ("select count(*) from (v) x", False),
-            ("select distinct * from v", False),
+        for sql, code in (
+            ("select name from v left natural join w", "sql-not-analyzed"),
+            ("select distinct * from (v) x", "sql-not-analyzed"),
+            ("select distinct * from (select 1 a), (select 2 a), v", "sql-hidden-columns"),
+            ("select count(*) from (v) x", None),
+            ("select distinct * from v", None),
         ):
             with self.subTest(sql):
                 job = JOB + f'from "q" :map(function(r, ctx) ctx.db:sql "{sql}" end)'
                 job = with_test(job, 't:send("q", { id = 1 })')
-                self.assertEqual("hidden columns" in run("test", job), is_warned)
+                self.assertEqual("[sql-not-analyzed]" in run("test", job), bool(code))
                 job = JOB + f'view "other" "{sql}"'
-                self.assertEqual("hidden columns" in run("check", job), is_warned)
+                found = re.findall(r"\[(sql-[a-z-]+)\]", run("check", job))
+                self.assertEqual(found, [code] if code else [])
 
     def test_control_duplicates_are_lost_without_the_hidden_key(self):
         job = with_test(JOB, SEND)
@@ -155,7 +157,7 @@ class HiddenKeys(unittest.TestCase):
                     self.assertIn(advice, run("check", JOB + use.replace("VIEW", view), code=1))
 
     def test_an_order_without_a_limit_gets_a_warning(self):
-        self.assertIn("view v: a materialized view does not keep the order", run("check", JOB))
+        self.assertIn("[view-order-ignored]", run("check", JOB))
 
     def test_a_live_query_follows_duplicates(self):
         s = Server("--topic", "p=1", command="run")

@@ -3,6 +3,7 @@
 """A view's work per change does not grow with its groups, or else `leat check` warns of it."""
 
 import contextlib
+import json
 import re
 import sqlite3
 import sys
@@ -106,7 +107,10 @@ class Steps(unittest.TestCase):
 
     def test_check_warns_of_exactly_the_views_that_slow_down(self):
         selects = STAGED + CONSTANT + GROWING
-        warned = re.findall(r"view v(\d+): .*\(rereads\)", run("check", job_of(selects)).out)
+        job = job_of(selects)
+        found = json.loads(run("check", job, "--json").out)["diagnostics"]
+        lines = [job.split("\n")[d["line"] - 1] for d in found if d["code"] == "view-rereads"]
+        warned = [re.match(r'view "v(\d+)"', line)[1] for line in lines]
         self.assertEqual(slowing(selects), GROWING)
         self.assertEqual([selects[int(i)] for i in warned], GROWING)
 
