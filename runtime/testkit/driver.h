@@ -8,10 +8,10 @@
 
 #include "runtime/base/diagnostic.h"
 #include "runtime/engine/job.h"
-#include "runtime/engine/pending_items.h"
 
 #define DRIVER_START_MS INT64_C(1767225600000) // 2026-01-01T00:00:00Z
 #define DRIVER_PARTITION_MAX 1000
+#define DRIVER_PENDING_KINDS 5
 
 // A version of the job, and what may be done to take over what another has stored.
 struct driver_version {
@@ -40,7 +40,7 @@ struct driver_objections {
     struct driver_pending_risk {
         const char *kind; // NULL if the versions were not compared
         int64_t lost, suppressed, uncertain;
-    } pending[PENDING_KINDS];
+    } pending[DRIVER_PENDING_KINDS];
     struct buf stale_outputs; // the topics and sinks that keep old rows, each with a NUL
 };
 

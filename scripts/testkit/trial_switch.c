@@ -58,7 +58,8 @@ static void push_details(lua_State *L, const struct driver_objections *o)
 
     lua_newtable(L);
     lua_newtable(L);
-    for (const struct driver_pending_risk *x = o->pending; x < o->pending + PENDING_KINDS; x++) {
+    for (const struct driver_pending_risk *x = o->pending; x < o->pending + ARRAY_LEN(o->pending);
+         x++) {
         if (x->lost + x->suppressed + x->uncertain == 0)
             continue;
         lua_newtable(L);

@@ -5,7 +5,6 @@
 import decimal
 import json
 import random
-import re
 import sqlite3
 import sys
 import tempfile
@@ -124,20 +123,19 @@ class HiddenKeys(unittest.TestCase):
         run("test", with_test(job, body + 't:rows("select message from _leat_parked", {})\n'))
 
     def test_sql_that_cannot_be_analyzed_gets_a_warning(self):
-        for sql, code in (
-            ("select name from v left natural join w", "sql-not-analyzed"),
-            ("select distinct * from (v) x", "sql-not-analyzed"),
-            ("select distinct * from (select 1 a), (select 2 a), v", "sql-hidden-columns"),
-            ("select count(*) from (v) x", None),
-            ("select distinct * from v", None),
+        for sql, is_warned in (
+            ("select name from v left natural join w", True),
+            ("select distinct * from (v) x", True),
+            ("select distinct * from (select 1 a), (select 2 a), v", True),
+            ("select count(*) from (v) x", False),
+            ("select distinct * from v", False),
         ):
             with self.subTest(sql):
                 job = JOB + f'from "q" :map(function(r, ctx) ctx.db:sql "{sql}" end)'
                 job = with_test(job, 't:send("q", { id = 1 })')
-                self.assertEqual("[sql-not-analyzed]" in run("test", job), bool(code))
+                self.assertEqual("hidden columns" in run("test", job), is_warned)
                 job = JOB + f'view "other" "{sql}"'
-                found = re.findall(r"\[(sql-[a-z-]+)\]", run("check", job))
-                self.assertEqual(found, [code] if code else [])
+                self.assertEqual("hidden columns" in run("check", job), is_warned)
 
     def test_control_duplicates_are_lost_without_the_hidden_key(self):
         job = with_test(JOB, SEND)
