@@ -19,7 +19,8 @@ test("an unchanged version takes over, and publishes nothing twice", function(t)
   t:advance "2h"
   sell(t, 20)
   local text, codes, details = t:switch(SAME)
-  assert(text == nil and #codes == 0 and #details.stale_outputs == 0 and not details.pending.windows)
+  assert(text == nil and #codes == 0)
+  assert(#details.stale_outputs == 0 and not details.pending.windows)
   sell(t, 200)
   t:advance "2h"
   t:expect("large", { { amount = 300 }, { amount = 200 } })
