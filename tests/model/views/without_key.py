@@ -155,7 +155,7 @@ class HiddenKeys(unittest.TestCase):
                     self.assertIn(advice, run("check", JOB + use.replace("VIEW", view), code=1))
 
     def test_an_order_without_a_limit_gets_a_warning(self):
-        self.assertIn("view v: a materialized view does not keep the order", run("check", JOB))
+        self.assertIn("[view-order-ignored]", run("check", JOB))
 
     def test_a_live_query_follows_duplicates(self):
         s = Server("--topic", "p=1", command="run")
