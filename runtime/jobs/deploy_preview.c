@@ -7,6 +7,7 @@
 #include "runtime/datadir/job_path.h"
 #include "runtime/base/heap.h"
 #include "runtime/jobs/rebuild/output_handover.h"
+#include "runtime/jobs/rebuild/stale_outputs.h"
 #include "runtime/jobs/stored_plan.h"
 #include "runtime/jobs/warnings/unfilled_columns.h"
 #include "runtime/plan/editions/edition_notes.h"
@@ -107,7 +108,7 @@ int preview_compare(struct preview *o, const char *data_dir, struct err *e)
     if (rc == 0)
         (void)unfilled_columns_mark(o->plan, path, &o->c, &o->arena);
     if (rc == 0 && o->versions.there)
-        output_handover_mark(o->plan, path, &o->c, &o->arena);
+        stale_outputs_mark(o->plan, path, &o->c, &o->arena);
     if (rc == 0 && o->versions.there)
         mark_sink_keys(o->plan, path, &o->c, &o->arena);
     for (int i = 0; rc == 0 && !o->versions.there && i < o->c.differences.n; i++)

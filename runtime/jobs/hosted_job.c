@@ -315,7 +315,7 @@ int hosted_job_check(struct hosted_job *j, const struct job_host *host, struct e
     if (rc == 0 && v.there && !options.from_now)
         rc = unfilled_columns_refuse(j->plan, &options, e);
     if (rc == 0 && v.there && !options.from_now && j->understudy == NULL)
-        rc = output_handover_refuse(j->plan, &options, e);
+        rc = stale_outputs_check_file(j->plan, &options, e);
     return rc == 0 ? host->home->ops->check_file(host->home, j->db, e) : rc;
 }
 

@@ -47,7 +47,5 @@ const char *plan_partitioner_name(const struct plan *p);
 void plan_shard_explain(const struct plan *p, struct buf *out);
 // Appends the same as the JSON field "sharding".
 void plan_shard_json(const struct plan *p, struct buf *out);
-// Appends a sentence about the operators that follow the shard's own watermark, if there are any.
-void plan_shard_watermark_note(const struct plan *p, struct buf *out);
 
 #endif

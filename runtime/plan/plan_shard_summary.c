@@ -32,7 +32,8 @@ static void list_watermark_users(const struct plan *p, struct buf *out)
                        t->ttl != NULL ? "ttl" : "history", t->name);
 }
 
-void plan_shard_watermark_note(const struct plan *p, struct buf *out)
+// Appends a sentence about the operators that follow the shard's own watermark, if there are any.
+static void describe_watermarks(const struct plan *p, struct buf *out)
 {
     struct buf users = BUF_EMPTY;
 
@@ -55,7 +56,7 @@ static const char *table_placement(const struct plan_table *t)
 
 void plan_shard_explain(const struct plan *p, struct buf *out)
 {
-    struct buf note = BUF_EMPTY;
+    struct buf users = BUF_EMPTY;
 
     buf_printf(out, "%d shards, keys hashed with %s\n", p->shard.count, plan_partitioner_name(p));
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
@@ -73,10 +74,10 @@ void plan_shard_explain(const struct plan *p, struct buf *out)
             buf_printf(out, "  table %s: split by key%s\n", t->name,
                        t->by_key ? ", as promised by shards = \"by key\" (not checked)" : "");
     }
-    plan_shard_watermark_note(p, &note);
-    if (note.n > 0)
-        buf_printf(out, "  note: %s\n", buf_cstr(&note));
-    buf_deinit(&note);
+    list_watermark_users(p, &users);
+    if (users.n > 0)
+        buf_printf(out, "  a watermark per shard, for %s\n", buf_cstr(&users));
+    buf_deinit(&users);
 }
 
 void plan_shard_json(const struct plan *p, struct buf *out)
@@ -93,7 +94,7 @@ void plan_shard_json(const struct plan *p, struct buf *out)
     for (const struct plan_table *t = p->tables; t < p->tables + p->n_tables; t++)
         json_put_text(out, t->name, table_placement(t));
     json_put_close(out, '}');
-    plan_shard_watermark_note(p, &note);
+    describe_watermarks(p, &note);
     json_put_text(out, "note", note.n > 0 ? buf_cstr(&note) : NULL);
     json_put_close(out, '}');
     buf_deinit(&note);

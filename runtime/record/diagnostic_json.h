@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The JSON field `diagnostics`: an array of objects with code, severity, law, message, file and line.
+// The JSON field `diagnostics`: objects with code, severity, law, message, file and line.
 #ifndef LEAT_RECORD_DIAGNOSTIC_JSON_H
 #define LEAT_RECORD_DIAGNOSTIC_JSON_H
 

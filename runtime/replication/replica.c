@@ -12,7 +12,6 @@
 #include "runtime/base/minmax.h"
 #include "runtime/base/thread_start.h"
 #include "runtime/base/thread_wakeup.h"
-#include "runtime/base/trace.h"
 #include "runtime/replication/applier.h"
 #include "runtime/replication/checksums_file.h"
 #include "runtime/replication/directory_copy.h"
@@ -187,8 +186,7 @@ static enum replica_outcome survey(struct replica *r)
         return outcome;
     r->next.rebuilds += too_old;
     if (too_old)
-        trace(TRACE_INFO, "replica",
-              "%s: the copy is older than the log, and is rebuilt from the last snapshot",
+        trace(TRACE_INFO, "replica", "%s: the copy is older than the log, and is rebuilt",
               r->place.log->name);
     r->distrusted = false;
     r->probed_end = s->bounds.end;

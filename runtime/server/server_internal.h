@@ -15,7 +15,7 @@
 #include "runtime/server/switch_order.h"
 #include "runtime/base/list.h"
 #include "runtime/http/login_sessions.h"
-#include "runtime/server/stored_diagnostics.h"
+#include "runtime/server/monitor/stored_diagnostics.h"
 
 struct deployed_job;
 struct submission;

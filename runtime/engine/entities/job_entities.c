@@ -242,7 +242,7 @@ static void choose_ids(struct job *j)
     if (!has_none || x->noted_no_ids)
         return;
     x->noted_no_ids = true;
-    // Only a job on a server has a position, and can be restored. The events of t:given have no ids.
+    // Only a job on a server has a position, and can be restored. Events of t:given have no ids.
     if (plan_has_sinks(j->plan) && plan_has_deadlines(j->plan) && j->config.positions != NULL &&
         x->events->log->ops->remote == NULL)
         warn_job(CODE("delivery-id-unsafe"), j->plan->job,

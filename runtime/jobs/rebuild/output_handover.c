@@ -30,6 +30,7 @@
 #include "runtime/jobs/rebuild/parked_changes.h"
 #include "runtime/jobs/rebuild/resumed_topics.h"
 #include "runtime/jobs/rebuild/sink_gaps.h"
+#include "runtime/jobs/rebuild/stale_outputs.h"
 #include "runtime/jobs/stored_plan.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/editions/editions.h"
@@ -504,11 +505,6 @@ static const struct plan *old_plan_of(const struct output_handover *h, bool skip
     return *loaded;
 }
 
-static bool corrects(const struct plan *p)
-{
-    return plan_has_keyed_outputs(p) && !fail_switch("no_output_handover"); // negative control
-}
-
 // Compares the plans, and lists the outputs of the code and the database at `old_path`.
 static int list_stored(struct differ *d, struct err *e)
 {
@@ -543,7 +539,7 @@ static int list_stored(struct differ *d, struct err *e)
 void output_handover_advise(const struct output_handover *h, bool in_place, struct buf *out)
 {
     struct plan *loaded = NULL;
-    const struct plan *old = plan_has_sinks(h->plan) || corrects(h->plan)
+    const struct plan *old = plan_has_sinks(h->plan) || outputs_are_corrected(h->plan)
                                  ? old_plan_of(h, true, &loaded, &(struct err){0})
                                  : NULL;
 
@@ -563,7 +559,7 @@ static int rehearse(struct differ *d, const char *new_path)
     struct store *snapshot = NULL;
     struct plan *copy = NULL;
     struct err e = {0};
-    int rc = corrects(h->plan) ? list_stored(d, &e) : 0;
+    int rc = outputs_are_corrected(h->plan) ? list_stored(d, &e) : 0;
 
     if (rc == 0 && d->change.any) { // the functions of h->plan belong to the job's thread
         rc = stored_plan_load_like(&copy, h->plan, new_path, false, &e);
@@ -628,7 +624,7 @@ static void give_summary(struct differ *d, bool is_valid)
 int output_handover_queue(const struct output_handover *h, struct store *s, struct err *e)
 {
     struct differ d = {.config = *h};
-    int rc = corrects(h->plan) ? list_stored(&d, e) : 0;
+    int rc = outputs_are_corrected(h->plan) ? list_stored(&d, e) : 0;
 
     if (rc == 0)
         rc = replace_queue(&d, s, e);
@@ -648,67 +644,6 @@ void output_handover_preview(const struct output_handover *h, const char *new_pa
 }
 
 // --- in place ---
-
-static int refusal(const struct plan *p, const struct jobfile_options *o,
-                   const struct keyed_change *c, struct err *e)
-{
-    if (c->stale.n == 0 || !plan_follows(p, RULE_CHANGE_CHECKS))
-        return 0;
-    return change_refuse_output(p, o, p->nodes[c->stale_node].line,
-                                bytes_of(c->stale.p, c->stale_first_bytes),
-                                "Write to a new destination", e);
-}
-
-static bool is_used(const char *path)
-{
-    bool used = false;
-
-    return jobfile_used(path, &used, &(struct err){0}) == 0 && used;
-}
-
-static struct keyed_change change_of_file(const struct plan *p, const char *path)
-{
-    struct keyed_change c = {0};
-    struct plan *old = NULL;
-
-    if (corrects(p) && is_used(path) &&
-        stored_plan_load_like(&old, p, path, true, &(struct err){0}) == 0 && old != NULL)
-        keyed_change_find(&c, old, p, true);
-    plan_free(old);
-    return c;
-}
-
-int output_handover_refuse(const struct plan *p, const struct jobfile_options *o, struct err *e)
-{
-    struct keyed_change c = change_of_file(p, o->path);
-    int rc = refusal(p, o, &c, e);
-
-    keyed_change_deinit(&c);
-    return rc;
-}
-
-void output_handover_mark(const struct plan *p, const char *path, struct jobfile_comparison *c,
-                          struct arena *a)
-{
-    struct keyed_change change = change_of_file(p, path);
-
-    if (change.stale.n > 0) {
-        const struct plan_node *n = &p->nodes[change.stale_node];
-        struct difference d = difference_checked(
-            (struct difference){.class = UPGRADE_REBUILD,
-                                .from_now = true,
-                                .sign = '~',
-                                .what = "operator",
-                                .name = n->id,
-                                .text = "its output cannot be corrected in place",
-                                .why = arena_strdup(a, buf_cstr(&change.stale)),
-                                .line = n->line},
-            p->edition);
-
-        differences_add(&c->differences, &d, a);
-    }
-    keyed_change_deinit(&change);
-}
 
 static int refuse_failures(const struct differ *d, struct err *e)
 {
@@ -738,7 +673,8 @@ static int drop_stale_queue(struct differ *d, struct store *s, struct err *e)
 static int on_upgraded(void *arg, struct store *s, struct err *e)
 {
     struct differ *d = arg;
-    int rc = d->options->from_now ? 0 : refusal(d->config.plan, d->options, &d->change, e);
+    int rc =
+        d->options->from_now ? 0 : stale_outputs_refuse(d->config.plan, d->options, &d->change, e);
 
     if (rc != 0 || d->is_done) // a repair opens the file several times
         return rc;
@@ -768,7 +704,7 @@ int output_handover_open(struct store **out, const struct plan *p, const struct 
     struct differ d = {.config = {p, o->path, catalog, clock_wall_ms(clock_system()), NULL, NULL},
                        .in_place = true};
     struct jobfile_options options = with_hook(o, &d);
-    int rc = corrects(p) && is_used(o->path) ? list_stored(&d, e) : 0;
+    int rc = stale_outputs_can_occur(p, o->path) ? list_stored(&d, e) : 0;
 
     if (rc == 0)
         rc = jobfile_open(out, p, &options, e);
@@ -787,7 +723,7 @@ int output_handover_reopen(struct store **s, const struct plan *p, const struct 
     bool unused = true;
     int rc = 0;
 
-    if (was->plan != p && corrects(p)) {
+    if (was->plan != p && outputs_are_corrected(p)) {
         (*s)->ops->abort(*s);
         rc = file_is_unused(was->db, &unused, e);
     }

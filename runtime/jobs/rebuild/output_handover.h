@@ -47,12 +47,6 @@ void output_handover_preview(const struct output_handover *h, const char *new_pa
 
 // --- in place ---
 
-// Fails with LEAT_EINVAL if `p` changes an output of the database o->path that it cannot correct.
-int output_handover_refuse(const struct plan *p, const struct jobfile_options *o,
-                           struct err *e) LEAT_CHECKED;
-// Adds such outputs to the differences, as a change that needs --from-now.
-void output_handover_mark(const struct plan *p, const char *path, struct jobfile_comparison *c,
-                          struct arena *a);
 // Like jobfile_open, and queues the difference in the transaction that applies the changed plan.
 // Without `from_now`, it refuses a change whose difference is incomplete or cannot be computed.
 int output_handover_open(struct store **out, const struct plan *p, const struct jobfile_options *o,

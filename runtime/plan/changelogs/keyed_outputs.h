@@ -21,8 +21,8 @@ struct keyed_change {
     bool corrects;         // as from plan_corrects_outputs; otherwise no output is listed
     bool any;              // whether any output is listed
     struct buf stale;      // a sentence about the outputs that cannot be corrected, or empty
-    struct buf stale_names; // their topics and sinks, each with a NUL
-    int stale_node;        // the first of those, in the later plan
+    struct buf stale_names;   // their topics and sinks, each with a NUL
+    int stale_node;           // the first of those, in the later plan
     size_t stale_first_bytes; // the length of that output's part of the sentence
 };
 

@@ -336,7 +336,7 @@ static int note_kafka(struct copies *c, const char *warning, struct err *e)
         arena_printf(&c->arena,
                      "leat asks Kafka to delete the old records, which stay on its disks until it "
                      "deletes their segments.%s%s",
-                     warning[0] != 0 ? " Warning: " : "", warning);
+                     warning[0] != 0 ? " However, " : "", warning);
 
     purge_note(c->purge,
                &(struct purge_note){warning[0] != 0 ? PURGE_UNREACHED : PURGE_OUTSIDE, "state-log",

@@ -35,9 +35,11 @@ class Check(unittest.TestCase):
 
     def test_every_format_has_the_code(self):
         text = job(RACE % "")
-        self.assertRegex(self.check(text), r"^warning: job.lua:4: in join: .* \(law 2\) \[join-race\]\n"
-                                           r".*ok, 1 warning\n.*`leat docs join-race`.\n$")
-        self.assertRegex(self.check(text, "--format", "lines"), r"^job.lua:4:1: .* \[join-race\]\n$")
+        self.assertRegex(self.check(text),
+                         r"^warning: job.lua:4: in join: .* \(law 2\) \[join-race\]\n"
+                         r".*ok, 1 warning\n.*`leat docs join-race`.\n$")
+        self.assertRegex(self.check(text, "--format", "lines"),
+                         r"^job.lua:4:1: .* \[join-race\]\n$")
         result = json.loads(self.check(text, "--json"))
         found, = result["diagnostics"]
         self.assertEqual(result["warnings"], [f"job.lua:4: {found.pop('message')} (law 2)"])
@@ -115,7 +117,8 @@ class Status(Case):
     def test_an_acknowledged_condition_returns_with_the_next_start(self):
         self.start(job(RACE % ""))
         self.expect("join-race")
-        self.assertEqual(self.leat("status", "--acknowledge", "join-race"), "acknowledged 1 warning\n")
+        self.assertEqual(self.leat("status", "--acknowledge", "join-race"),
+                         "acknowledged 1 warning\n")
         self.assertEqual(self.listed(), [])
         self.restart()
         self.expect("join-race")
@@ -130,9 +133,11 @@ class Status(Case):
         until("the event is stored", Path(self.s.data, "diagnostics").exists)
         self.s.kill()
         self.s.start()
-        self.assertEqual(self.listed(), [before | {"message": "the log of that time has the details"}])
+        self.assertEqual(self.listed(),
+                         [before | {"message": "the log of that time has the details"}])
         self.assertIn("lists no local-time-unclear of job other",
-                      self.leat("status", "--acknowledge", before["code"], "--job", "other", code=1))
+                      self.leat("status", "--acknowledge", before["code"], "--job", "other",
+                                code=1))
         self.leat("status", "--acknowledge", before["code"], "--job", "j")
         self.restart()
         self.assertEqual(self.listed(), [])
@@ -149,7 +154,8 @@ class Status(Case):
         self.s.terminate()
         stored = shutil.copy(GOLDEN / "diagnostics", self.s.data)
         with open(stored, "ab") as file:
-            file.write(b"join-race 1 1 j\nnew-code 1 1 j\noutputs-stale x 1 j\noutputs-stale 1 1 \xff")
+            file.write(b"join-race 1 1 j\nnew-code 1 1 j\n"
+                       b"outputs-stale x 1 j\noutputs-stale 1 1 \xff")
         self.s.start()
         self.assertEqual([(x["code"], x["job"], x["line"], x["since"]) for x in self.listed()], [
             ("records-reordered", "j", 4, "2027-01-01T00:00:00.000Z"),
@@ -164,7 +170,8 @@ class Status(Case):
             self.assertIn(text, self.leat("status", *args, code=2))
         path = "/v1/diagnostics/acknowledge"
         self.assertEqual(self.s.request("POST", path, {"code": "none"}).status, 400)
-        self.assertEqual(self.s.request("POST", path, {"code": "join-race"}, token=False).status, 401)
+        anonymous = self.s.request("POST", path, {"code": "join-race"}, token=False)
+        self.assertEqual(anonymous.status, 401)
 
 
 class Advice(Case):
@@ -201,8 +208,8 @@ class Advice(Case):
     def test_number_digits_lost(self):
         body = 'from "in" :map(function(v) return { n = 1, x = %s } end) :into(table "t" [[ %s ]])'
         columns = "n integer primary key, x any"
-        self.follow("number-digits-lost", body % ("math.max(0, v.x)", columns), body % ("v.x", columns),
-                    {"x": 1234567890123456789012})
+        self.follow("number-digits-lost", body % ("math.max(0, v.x)", columns),
+                    body % ("v.x", columns), {"x": 1234567890123456789012})
 
     def test_setting_without_effect(self):
         self.start(job('from "in" :to "out"'))

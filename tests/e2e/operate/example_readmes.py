@@ -29,7 +29,8 @@ def operations(block: str) -> str:
     """Returns the commands that follow a README's own, up to a second `kill`."""
     run, = re.findall(r"^leat run .*", block, re.M)
     jobs = "leat status --format csv | tail -n +2 | cut -d, -f1"
-    return f"""{run.replace("run", "check", 1).replace("--data data", "").rstrip("&")} || echo FAILED
+    check = run.replace("run", "check", 1).replace("--data data", "").rstrip("&")
+    return f"""{check} || echo FAILED
         for job in $({jobs}); do leat reload $job || echo FAILED; done
         leat backup backups || echo FAILED
         leat status
@@ -48,7 +49,8 @@ class Examples(unittest.TestCase):
             shutil.copytree(ROOT / "examples", f"{folder}/examples")
             path = f"{folder}/bin:{os.environ['PATH']}"
             return subprocess.run(["bash", "-c", f"set -m\n{block}\n"], cwd=folder, text=True,
-                                  capture_output=True, timeout=300, env={**os.environ, "PATH": path})
+                                  capture_output=True, timeout=300,
+                                  env={**os.environ, "PATH": path})
 
     def test_each_is_listed(self) -> None:
         listed = re.findall(r"\((\w+)/README.md\)", (ROOT / "examples/README.md").read_text())

@@ -518,7 +518,7 @@ static void columns_and_constraints(void **state)
          "(column total integer not null): its constraints have changed"},
         {"id text primary key, total integer, check (total > 0)",
          "add check(total> 0) to table orders in place: existing rows may violate it"},
-        {"id text primary key", 
+        {"id text primary key",
          "remove column total integer from table orders in place: its values would be lost"},
         {"id text primary key, note text, total integer",
          "cannot add column note text to table orders in place: it comes before "
@@ -713,8 +713,7 @@ static void process_before_a_table(void **state)
 
     started(r, was);
     send(r, "events", "{\"id\":\"a\"}");
-    refused(r, now,
-            "it feeds `into` on line 4, whose state comes from the old logic");
+    refused(r, now, "it feeds `into` on line 4, whose state comes from the old logic");
 }
 
 // --- all or nothing ---

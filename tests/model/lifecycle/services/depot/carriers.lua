@@ -4,6 +4,8 @@ job "carriers" { version = 1 }
 local parcels = from "depot.outbound" { key = "parcel" }
 
 parcels:select { "parcel", "n" } :http("partner", { path = "/parcels" })
-parcels:by "parcel" :aggregate { n = count(), grams = sum "grams" } :into "weights"   -- leat: allow state-without-ttl
+parcels:by "parcel"
+  :aggregate { n = count(), grams = sum "grams" }  -- leat: allow state-without-ttl
+  :into "weights"
 
 query "weights" { sql = "select parcel, n, grams from weights", merge = "select * from rows" }

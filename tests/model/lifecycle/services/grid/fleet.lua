@@ -24,7 +24,8 @@ local faults = fields(from "faults.msgpack" { format = "msgpack" })
          from "faults.bytes" { format = "bytes" } :map(function(v) return unpack(v.bytes) end))
   :dedupe { by = "id", within = "30d" }   -- leat: allow depends-on-arrival
 
-faults:into(table "faults" [[ id integer primary key, meter text, code integer ]])   -- leat: allow table-write-race
+local fault_rows = table "faults" [[ id integer primary key, meter text, code integer ]]
+faults:into(fault_rows)  -- leat: allow table-write-race
 
 local fault = schema "fault" { id = "integer", meter = "text", code = "integer" }
 faults:to("tickets", { format = "json-schema", schema = fault, key = "text(id)" })

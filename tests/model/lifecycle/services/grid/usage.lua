@@ -2,7 +2,8 @@
 -- Only records advance event time, so no outage makes one late.
 job "usage" { version = 1, partitioner = "crc32" }
 
-local readings = from "readings" { format = "avro", key = "meter", time = "at", idle = false }   -- leat: allow source-never-idle
+local readings = from "readings" {  -- leat: allow source-never-idle
+  format = "avro", key = "meter", time = "at", idle = false }
 local receipts = from "receipts" { proto = "receipt.proto", key = "meter", time = "at",
                                    idle = false }
 

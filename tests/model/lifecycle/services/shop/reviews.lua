@@ -12,7 +12,8 @@ local reviews = from "reviews" { key = "product" }
     return { id = r.id, product = r.product, stars = r.stars }
   end)
 
-local ratings = reviews:by "$key" :aggregate { n = count(), stars = sum "stars" }   -- leat: allow state-without-ttl
+local ratings = reviews:by "$key"
+  :aggregate { n = count(), stars = sum "stars" }  -- leat: allow state-without-ttl
 ratings:into "ratings"
 ratings:changes() :to "ratings"
 reviews:to "reviews.published"

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/server/stored_diagnostics.h"
+#include "runtime/server/monitor/stored_diagnostics.h"
 
 #include <errno.h>
 #include <limits.h>

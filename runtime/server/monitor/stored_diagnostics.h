@@ -7,8 +7,8 @@
 //
 // Messages are left out, since they may quote records that a purge must be able to erase. Lines
 // that cannot be read are dropped. The file exists only while there is an event.
-#ifndef LEAT_SERVER_STORED_DIAGNOSTICS_H
-#define LEAT_SERVER_STORED_DIAGNOSTICS_H
+#ifndef LEAT_SERVER_MONITOR_STORED_DIAGNOSTICS_H
+#define LEAT_SERVER_MONITOR_STORED_DIAGNOSTICS_H
 
 #include <stdint.h>
 
