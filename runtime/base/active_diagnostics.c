@@ -6,6 +6,7 @@
 #include "runtime/base/array.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
 
 enum { ALIKE_MAX = 16 }; // the entries of one kind and job, which bounds the list
 
@@ -15,16 +16,22 @@ struct entry {
     char *job, *file, *message;
     int line;
     int64_t since_ms, count;
+    int64_t serial; // of the job's newest version when this was reported
     bool is_acknowledged;
+};
+
+struct version {
+    struct active_job job; // with a copy of its name
+    int64_t serial;        // rises with each new source, so the shards of a version share one
 };
 
 static struct {
     pthread_mutex_t lock;
     struct entry *entries;
     size_t n, cap;
-    struct active_job *jobs; // with copies of their names
-    size_t n_jobs, cap_jobs;
-    int64_t events_version;
+    struct version *versions;
+    size_t n_versions, cap_versions;
+    int64_t last_serial, events_version;
 } active = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 // Removes the shard from the name of an instance, such as "shop/0of2".
@@ -48,6 +55,16 @@ static bool is_event(const struct entry *x)
     return x->owner == NULL && x->kind->report == REPORT_EVENT;
 }
 
+static int64_t newest_serial(const char *job)
+{
+    int64_t newest = 0;
+
+    for (size_t i = 0; i < active.n_versions; i++)
+        if (is_same_job(active.versions[i].job.name, job))
+            newest = max_i64(newest, active.versions[i].serial);
+    return newest;
+}
+
 static struct entry *add(const struct diagnostic *d, const char *job, const void *owner)
 {
     struct entry x = {.kind = d->kind,
@@ -57,7 +74,8 @@ static struct entry *add(const struct diagnostic *d, const char *job, const void
                       .message = copy_of(d->message),
                       .line = d->line,
                       .since_ms = clock_wall_ms(clock_system()),
-                      .count = 1};
+                      .count = 1,
+                      .serial = newest_serial(job)};
 
     active.events_version += is_event(&x);
     ARRAY_PUSH(active.entries, active.n, active.cap, x);
@@ -92,8 +110,8 @@ static const struct entry *find_equal(const struct diagnostic *d, const char *jo
 
 static bool is_allowed(const struct diagnostic *d, const char *job)
 {
-    for (size_t i = 0; i < active.n_jobs; i++) {
-        const struct active_job *j = &active.jobs[i];
+    for (size_t i = 0; i < active.n_versions; i++) {
+        const struct active_job *j = &active.versions[i].job;
 
         if (is_same_job(j->name, job) &&
             diagnostic_is_allowed(d->kind, j->source, d->line != 0 ? d->line : j->line))
@@ -114,40 +132,64 @@ static void log_line(const struct diagnostic *d, struct trace_subject about)
 
 // --- reports ---
 
-// Returns whether to log the diagnostic.
-static bool enter(const struct diagnostic *d, const char *job)
+static bool is_alike(const struct entry *x, const struct diagnostic *d, const char *job)
 {
-    bool recurs = d->kind->report == REPORT_EVENT;
+    return x->kind == d->kind && x->owner == NULL && is_same_job(x->job, job);
+}
+
+// Returns whether to log the condition.
+static bool enter_condition(const struct diagnostic *d, const char *job)
+{
+    bool is_new = find_equal(d, job, active.n) == NULL;
+    int64_t serial = newest_serial(job);
     int n_alike = 0;
 
-    if (!recurs && find_equal(d, job, active.n) != NULL)
-        return false;
+    for (size_t i = 0; i < active.n; i++) {
+        const struct entry *x = &active.entries[i];
+
+        if (!is_alike(x, d, job) || x->serial != serial)
+            continue;
+        if (has_text(x, d) || ++n_alike == ALIKE_MAX)
+            return false;
+    }
+    (void)add(d, job, NULL);
+    return is_new;
+}
+
+// Without a line, only the text tells two events apart.
+static void enter_event(const struct diagnostic *d, const char *job)
+{
+    int n_alike = 0;
+
     for (size_t i = 0; i < active.n; i++) {
         struct entry *x = &active.entries[i];
 
-        if (x->kind != d->kind || x->owner != NULL || !is_same_job(x->job, job))
+        if (!is_alike(x, d, job))
             continue;
         n_alike++;
-        if (recurs && x->line == d->line) {
+        if (x->line == d->line &&
+            (d->line != 0 || x->message == NULL || has_text(x, d) || n_alike == ALIKE_MAX)) {
             heap_free(x->message);
             x->message = heap_strdup(d->message);
             x->count++;
-            return true;
+            return;
         }
     }
     if (n_alike < ALIKE_MAX)
         (void)add(d, job, NULL);
-    return recurs || n_alike < ALIKE_MAX;
 }
 
 void active_diagnostics_post(const struct diagnostic *d, struct trace_subject about)
 {
-    bool is_listed = d->kind->report == REPORT_CONDITION || d->kind->report == REPORT_EVENT;
-
     if (trace_is_muted())
         return;
     pthread_mutex_lock(&active.lock);
-    bool is_logged = !is_allowed(d, about.job) && (!is_listed || enter(d, about.job));
+    bool is_logged = !is_allowed(d, about.job);
+
+    if (is_logged && d->kind->report == REPORT_CONDITION)
+        is_logged = enter_condition(d, about.job);
+    else if (is_logged && d->kind->report == REPORT_EVENT)
+        enter_event(d, about.job);
     pthread_mutex_unlock(&active.lock);
     if (is_logged)
         log_line(d, about);
@@ -208,42 +250,45 @@ void active_diagnostics_set(const void *owner, const char *name,
     diagnostics_deinit(&news);
 }
 
-// Drops the job's conditions without an owner. Its next run finds those again that still hold.
-static void drop_reported_conditions(const char *job)
+static bool has_serial(int64_t serial)
+{
+    for (size_t i = 0; i < active.n_versions; i++)
+        if (active.versions[i].serial == serial)
+            return true;
+    return false;
+}
+
+// Drops the job's conditions without an owner whose version has ended. Another version finds those
+// again that hold for it.
+static void drop_ended_conditions(const char *job)
 {
     for (size_t i = active.n; i-- > 0;) {
         const struct entry *x = &active.entries[i];
 
-        if (x->owner == NULL && !is_event(x) && is_same_job(x->job, job))
+        if (x->owner == NULL && !is_event(x) && is_same_job(x->job, job) && !has_serial(x->serial))
             drop(i);
     }
 }
 
-// Counts the versions and shards of a job. With `source`, it counts only those with that code.
-static int count_jobs(const char *name, struct bytes source)
-{
-    int n = 0;
-
-    for (size_t i = 0; i < active.n_jobs; i++)
-        n += is_same_job(active.jobs[i].name, name) &&
-             (bytes_is_null(source) || bytes_eq(active.jobs[i].source, source));
-    return n;
-}
-
 void active_diagnostics_add_job(const struct active_job *job)
 {
-    struct active_job copy = *job;
     bool is_known = false;
 
     pthread_mutex_lock(&active.lock);
-    for (size_t i = 0; i < active.n_jobs; i++)
-        is_known = is_known || active.jobs[i].owner == job->owner;
-    if (count_jobs(job->name, job->source) == 0)
-        drop_reported_conditions(job->name);
-    if (!is_known) {
-        copy.name = heap_strdup(job->name);
-        ARRAY_PUSH(active.jobs, active.n_jobs, active.cap_jobs, copy);
+    struct version v = {*job, ++active.last_serial};
+
+    for (size_t i = 0; i < active.n_versions; i++) {
+        const struct active_job *other = &active.versions[i].job;
+
+        is_known = is_known || other->owner == job->owner;
+        if (is_same_job(other->name, job->name) && bytes_eq(other->source, job->source))
+            v.serial = active.versions[i].serial;
     }
+    if (!is_known) {
+        v.job.name = heap_strdup(job->name);
+        ARRAY_PUSH(active.versions, active.n_versions, active.cap_versions, v);
+    }
+    drop_ended_conditions(job->name);
     pthread_mutex_unlock(&active.lock);
 }
 
@@ -253,14 +298,13 @@ void active_diagnostics_remove(const void *owner)
     for (size_t i = active.n; i-- > 0;)
         if (active.entries[i].owner == owner)
             drop(i);
-    for (size_t i = active.n_jobs; i-- > 0;) {
-        const char *name = active.jobs[i].name;
+    for (size_t i = active.n_versions; i-- > 0;) {
+        const char *name = active.versions[i].job.name;
 
-        if (active.jobs[i].owner != owner)
+        if (active.versions[i].job.owner != owner)
             continue;
-        active.jobs[i] = active.jobs[--active.n_jobs];
-        if (count_jobs(name, BYTES_NULL) == 0)
-            drop_reported_conditions(name);
+        active.versions[i] = active.versions[--active.n_versions];
+        drop_ended_conditions(name);
         heap_free((void *)(uintptr_t)name);
     }
     pthread_mutex_unlock(&active.lock);
@@ -270,8 +314,8 @@ void active_diagnostics_remove(const void *owner)
 
 static bool fails_check(const struct entry *x)
 {
-    for (size_t i = 0; i < active.n_jobs && x->kind->severity == SEVERITY_RESULT; i++)
-        if (active.jobs[i].fails_check && is_same_job(active.jobs[i].name, x->job))
+    for (size_t i = 0; i < active.n_versions && x->kind->severity == SEVERITY_RESULT; i++)
+        if (active.versions[i].job.fails_check && is_same_job(active.versions[i].job.name, x->job))
             return true;
     return false;
 }
@@ -338,9 +382,15 @@ void active_diagnostics_forget_texts(const char *job)
 
 void active_diagnostics_restore(const struct active_diagnostic *event)
 {
+    bool is_known = false; // as after the private run of a restored server
+
     ASSERT(event->d.kind->report == REPORT_EVENT);
     pthread_mutex_lock(&active.lock);
-    add(&event->d, event->job, NULL)->since_ms = event->since_ms;
+    for (size_t i = 0; i < active.n; i++)
+        is_known = is_known || (is_alike(&active.entries[i], &event->d, event->job) &&
+                                active.entries[i].line == event->d.line);
+    if (!is_known)
+        add(&event->d, event->job, NULL)->since_ms = event->since_ms;
     pthread_mutex_unlock(&active.lock);
 }
 

@@ -5,11 +5,13 @@
 //
 //   entry                  appears when            is logged        disappears
 //   an owner's condition   its owner sets it       when it is new   with the owner's next list
-//   another condition      it is reported          when it is new   when its job loads or ends
+//   another condition      it is reported          when it is new   with its version of the job
 //   an event               it is reported          each time        when it is acknowledged
 //
-// An acknowledged condition is hidden until it disappears. An event that recurs at the same line
-// is counted. `-- leat: allow CODE` on a diagnostic's line, or on the line of `job` if it has none,
+// An acknowledged condition is hidden until it disappears. An event that recurs is counted. A
+// report names no version, so it is taken to be of the newest.
+//
+// `-- leat: allow CODE` on a diagnostic's line, or on the line of `job` if it has none,
 // keeps it out of both the log and the list.
 #ifndef LEAT_BASE_ACTIVE_DIAGNOSTICS_H
 #define LEAT_BASE_ACTIVE_DIAGNOSTICS_H
@@ -50,7 +52,7 @@ int active_diagnostics_acknowledge(const struct diagnostic_kind *kind, const cha
 // Removes the messages of what the job has reported, since they may quote erased data.
 void active_diagnostics_forget_texts(const char *job);
 
-// Lists an event from before the restart.
+// Lists an event from before the restart, unless one of its kind, job and line is listed.
 void active_diagnostics_restore(const struct active_diagnostic *event);
 // Returns a number that changes whenever an event appears or disappears.
 int64_t active_diagnostics_events_version(void);

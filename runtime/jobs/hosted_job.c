@@ -11,6 +11,7 @@
 #include "projections/inspect/primary_version_reader.h"
 #include "runtime/base/active_diagnostics.h"
 #include "runtime/jobs/purge/purge_run.h"
+#include "runtime/jobs/rebuild/stale_outputs.h"
 #include "runtime/jobs/rebuild/oldest_reader.h"
 #include "runtime/jobs/rebuild/handover.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
@@ -764,7 +765,7 @@ void hosted_job_members(struct hosted_job *j, const struct job_status *s, struct
     json_put_text(out, "note", j->note);
     write_figures(s, out);
     write_newer(j, out);
-    diagnostics_put_active(hosted_job_name(j), NULL, NULL, out);
+    diagnostics_put_active(j->plan != NULL ? j->plan->job : "", NULL, NULL, out);
     sink_backlog_put_status(j, out);
     if (j->plan != NULL && plan_commands(j->plan) != NULL)
         json_put_bool(out, "entities", true);

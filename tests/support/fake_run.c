@@ -491,7 +491,7 @@ void run_late(struct run *r, struct operator *o, struct event *ev, int64_t water
 }
 
 bool unseen_fields_note(struct run *r, const struct plan_node *n, const struct plan_case *c,
-                        const struct event *ev)
+                        struct event *ev)
 {
     (void)r, (void)n, (void)c, (void)ev;
     return false;

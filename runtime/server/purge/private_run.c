@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/server/purge/private_run.h"
 
-#include "runtime/base/diagnostic.h"
+#include "runtime/base/active_diagnostics.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
@@ -237,6 +237,8 @@ static int judge_purge(struct server *s, struct hosted_job *j, struct err *e)
         if (rc == 0 && prevents_start(l))
             rc = err_set(e, LEAT_EEXISTS, "it keeps erased data in %s %s", l->kind, l->name);
     }
+    // Those who may read the status need not be allowed to see these names.
+    active_diagnostics_forget_texts(j->plan->job);
     purge_report_deinit(&state.report);
     return rc;
 }

@@ -211,6 +211,18 @@ class Advice(Case):
         self.follow("number-digits-lost", body % ("math.max(0, v.x)", columns),
                     body % ("v.x", columns), {"x": 1234567890123456789012})
 
+    def test_a_version_that_is_abandoned_leaves_the_warnings_of_the_running_one(self):
+        body = """from "in" :map(function(v) return { n = 1, x = %s } end)
+          :into(table "t" "n integer primary key, x any")"""
+        self.start(job(body % "math.max(0, v.x)"))
+        self.send({"x": 1234567890123456789012})
+        self.expect("number-digits-lost")
+        self.s.file("job.lua", job(body % "v.x", version=2))
+        self.leat("switch", "j", "--hold", code=4)
+        self.expect("number-digits-lost")
+        self.leat("rollback", "j")
+        self.expect("number-digits-lost")
+
     def test_setting_without_effect(self):
         self.start(job('from "in" :to "out"'))
         self.s.args[1] = "in=2"
