@@ -165,10 +165,12 @@ function(leat_outside_tests prefix)
     endforeach()
 endfunction()
 
+# The long run belongs to PART, or else to the part that its directory names in `campaign_part`.
+set(campaign_part faults)
 function(leat_campaign name)
     cmake_parse_arguments(C "" "PART" "SHORT;LONG;NEEDS;LONG_NEEDS" ${ARGN})
     if(NOT C_PART)
-        set(C_PART faults)
+        set(C_PART ${campaign_part})
     endif()
     leat_outside_test(${name} ${C_UNPARSED_ARGUMENTS} ${C_SHORT} --seed 7
                       TIER campaigns RANDOM_FAULTS NEEDS ${C_NEEDS})

@@ -7,9 +7,11 @@ function(crash_test name)
     leat_outside_test(crash_${name} ${ARGN} TIER campaigns RANDOM_FAULTS)
 endfunction()
 
-# crash_test_long(name script argument...) adds a test to `make check-long PART=faults`.
+set(campaign_part crashes)
+
+# crash_test_long(name script argument...) adds a test to `make check-long PART=crashes`.
 function(crash_test_long name)
-    leat_outside_test(crash_${name} ${ARGN} TIER faults RANDOM_FAULTS)
+    leat_outside_test(crash_${name} ${ARGN} TIER crashes RANDOM_FAULTS)
 endfunction()
 
 leat_campaign(crash_exactly_once exactly_once.py SHORT 10000 LONG 30000 --rounds 2)
