@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "operators/support/unfilled_columns.h"
 
-#include <ctype.h>
-
 #include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/lookalike.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/record/cleared_fields.h"
 
@@ -32,21 +31,6 @@ void unfilled_columns_open(struct unfilled_columns *u, const struct operator *o,
             u->names[u->n++] = use->name;
 }
 
-// Compares two names without regard to case and underscores.
-static bool looks_like(struct bytes a, struct bytes b)
-{
-    for (size_t i = 0, k = 0;; i++, k++) {
-        while (i < a.n && a.p[i] == '_')
-            i++;
-        while (k < b.n && b.p[k] == '_')
-            k++;
-        if (i == a.n || k == b.n)
-            return i == a.n && k == b.n;
-        if (tolower(a.p[i]) != tolower(b.p[k]))
-            return false;
-    }
-}
-
 static bool is_column(const struct plan_node *n, struct bytes name)
 {
     for (size_t i = 0; i < n->effects->n_uses; i++)
@@ -64,7 +48,7 @@ static struct bytes lookalike(const struct operator *o, struct event *ev, struct
 
     value_iter_init(&it, &ev->view.root, run_arena(o->run));
     while (value_iter_token(&it, &name, &v, NULL) == 1)
-        if (looks_like(name, column) && !is_column(o->node, name))
+        if (name_looks_like(column, name) && !is_column(o->node, name))
             return name;
     return BYTES_NULL;
 }

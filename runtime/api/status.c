@@ -90,7 +90,7 @@ const struct http_route route_diagnostics_acknowledge = {
     .permission = PERMIT_ALTER_SERVER,
     .summary = "Removes the diagnostics with a code from this process's status, and returns their "
                "number. One whose cause remains returns when its job is loaded again.",
-    .members = {{"code", HTTP_TEXT, "the code, as in `diagnostics` of /v1/status"},
+    .members = {{"code", HTTP_TEXT, "the code, as in `diagnostics` of /v1/status", HTTP_REQUIRED},
                 {"job", HTTP_TEXT, "only those of this job", HTTP_OPTIONAL}},
     .handle = acknowledge,
 };

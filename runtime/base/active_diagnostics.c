@@ -8,7 +8,8 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 
-enum { ALIKE_MAX = 16 }; // the entries of one kind and job, which bounds the list
+// The entries of one kind and job, which bound the list. A wide table has conditions by column.
+enum { CONDITIONS_MAX = 2000, EVENTS_MAX = 16 };
 
 struct entry {
     const struct diagnostic_kind *kind;
@@ -149,7 +150,7 @@ static bool enter_condition(const struct diagnostic *d, const char *job)
 
         if (!is_alike(x, d, job) || x->serial != serial)
             continue;
-        if (has_text(x, d) || ++n_alike == ALIKE_MAX)
+        if (has_text(x, d) || ++n_alike == CONDITIONS_MAX)
             return false;
     }
     (void)add(d, job, NULL);
@@ -168,14 +169,14 @@ static void enter_event(const struct diagnostic *d, const char *job)
             continue;
         n_alike++;
         if (x->line == d->line &&
-            (d->line != 0 || x->message == NULL || has_text(x, d) || n_alike == ALIKE_MAX)) {
+            (d->line != 0 || x->message == NULL || has_text(x, d) || n_alike == EVENTS_MAX)) {
             heap_free(x->message);
             x->message = heap_strdup(d->message);
             x->count++;
             return;
         }
     }
-    if (n_alike < ALIKE_MAX)
+    if (n_alike < EVENTS_MAX)
         (void)add(d, job, NULL);
 }
 

@@ -132,7 +132,8 @@ static enum input_loss inspect_input(struct retained_input *l, const char *data_
     l->gone += gone;
     if (i.read + i.read_elsewhere == 0 || (gone == 0 && !i.compacted))
         return LOSS_NONE;
-    if (gone == 0)
+    // A captured table has all its rows, which is what its reader expects.
+    if (gone == 0 && s->postgres.address == NULL)
         buf_printf(&l->notes, " Compaction may have removed records of %s.\n", i.name);
     return gone == 0 && s->changelog ? LOSS_VERSIONS : LOSS_RECORDS;
 }

@@ -278,7 +278,7 @@ static void warn_of_lost_jobs(struct server *s, struct arena *a)
                      "records, which it would skip",
                      data_dir, *name);
         } else if (!replication_options_include(&s->config.replication, *name)) {
-            warn_job(CODE("job-files-missing"), *name,
+            warn_job(CODE("database-recomputed"), *name,
                      "the job has run here, but " PATH_JOB
                      " is gone, so it starts with its file. If `leat deploy` had sent other code, "
                      "deploy that again. If the job was retired, it now processes its input again: "

@@ -10,6 +10,7 @@ CHANGES_OF_STATE = re.compile("|".join([
     r"server: \w+ listens on \S+: [\w ,]+",
     r"server: feature level \d+ is now in use",
     r"[\w-]+: PostgreSQL now keeps WAL for slot .*",
+    r"[\w-]+: reloaded",
     r"[\w-]+: as decided, .*",
     r"[\w-]+: PostgreSQL is read again: .*",
 ]))

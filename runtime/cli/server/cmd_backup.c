@@ -505,9 +505,7 @@ static void append_restored(const struct restore *r, struct buf *out)
     if (r->job == NULL && manifest_file(r->manifest, DATADIR_META) != NULL)
         wrap_append(out, stdout, 0,
                     "The records that were written to topics after the backup are lost. Start the "
-                    "server, and restart its clients: new records will reuse those offsets. In a "
-                    "cluster, deploy any job that the backup lacks while this node leads, or its "
-                    "deliveries may reuse ids too.");
+                    "server, and restart its clients: new records will reuse those offsets.");
 }
 
 // Runs the restore with the lists of --erasures, which are checked first.

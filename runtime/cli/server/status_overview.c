@@ -216,8 +216,10 @@ static void append_entry(struct overview *o, const struct value *entry, const ch
 
 void overview_problem(struct overview *o, const struct value *problem, struct buf *out)
 {
-    append_entry(o, problem, overview_text(o, problem, "sentence"),
-                 overview_text(o, problem, "next"), out);
+    const char *text = arena_printf(&o->arena, "%s [%s]", overview_text(o, problem, "sentence"),
+                                    overview_text(o, problem, "code"));
+
+    append_entry(o, problem, text, overview_text(o, problem, "next"), out);
 }
 
 void overview_diagnostic(struct overview *o, const struct value *x, struct buf *out)

@@ -94,7 +94,7 @@ void ordered_columns_check(struct pg_session *v, struct pg_session_table *s)
     struct pg_table *t = &s->table;
     struct arena *a = &v->scratch;
     const struct compared_columns *of = plan_compared_columns(f->plan, false, a);
-    const char *all = "";
+    struct diagnostics found = {0};
 
     for (const struct plan_node *x = f->plan->nodes; &x->source != t->plan; x++)
         of++;
@@ -107,14 +107,14 @@ void ordered_columns_check(struct pg_session *v, struct pg_session_table *s)
             continue;
         const char *warning = warning_of(f->plan, t, c, of, a);
         if (warning != NULL) {
-            all = arena_printf(a, "%s%s%s", all, all[0] != 0 ? "; " : "", warning);
+            warn_in(CODE("ordered-as-text"), &found, "%s", warning);
         } else if (order >= PG_ORDER_DATE && order <= PG_ORDER_TIMESTAMPTZ &&
                    (lists(of->compared, t, c) || lists(of->with_text, t, c) ||
                     lists(of->with_time_bound, t, c))) {
             name_list_add(&t->ordered_dates, name, &v->arena);
         }
     }
-    pg_receiver_set_condition(f, (int)(s - v->tables), PG_MISORDERED, all);
+    pg_receiver_take_conditions(f, (int)(s - v->tables), PG_MISORDERED, &found);
 }
 
 // The text of the infinities sorts by value.
@@ -145,6 +145,6 @@ void ordered_columns_take(struct pg_session *v, const struct pg_table *t, const 
             "the job orders '%s' of %s as text, which is wrong for its year before 1 or after "
             "9999: correct the value, or " BY_NUMBER,
             t->columns[i].name, t->name);
-        pg_receiver_set_condition(v->receiver, (int)(s - v->tables), PG_UNSORTED_YEAR, text);
+        pg_receiver_add_condition(v->receiver, (int)(s - v->tables), PG_UNSORTED_YEAR, text);
     }
 }

@@ -404,6 +404,8 @@ static int note_repeats(struct pg_session *v, const struct pg_facts *f, struct e
             pg_session_set_note(&v->tables[i].notes[TABLE_REPEATS], "yes");
             identify_from_end(v, &v->tables[i]);
         }
+    for (int i = 0; i < v->n_tables && behind; i++)
+        reused_ids_warn_of_offsets(v, &v->tables[i].table);
     return rc;
 }
 

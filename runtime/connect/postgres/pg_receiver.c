@@ -79,6 +79,9 @@ void pg_receiver_deinit(struct pg_receiver *f)
     db_lock_release(&f->owner);
     pthread_mutex_destroy(&f->lock);
     commit_gate_release(f->gate);
+    for (int i = 0; i < f->n_sources; i++)
+        for (int which = 0; which < PG_CONDITIONS; which++)
+            diagnostics_deinit(&f->sources[i].conditions[which]);
     heap_free(f->sources);
     heap_free(f->path);
 }
@@ -274,14 +277,43 @@ void pg_receiver_resume(struct pg_receiver *f, int source, int64_t request)
     pthread_mutex_unlock(&f->lock);
 }
 
+static const struct diagnostic_kind *kind_of_condition(enum pg_condition which)
+{
+    return which == PG_BASE64    ? CODE("base64-in-blob")
+           : which == PG_MISSING ? CODE("field-missing")
+                                 : CODE("ordered-as-text");
+}
+
+void pg_receiver_take_conditions(struct pg_receiver *f, int i, enum pg_condition which,
+                                 struct diagnostics *list)
+{
+    pthread_mutex_lock(&f->lock);
+    diagnostics_deinit(&f->sources[i].conditions[which]);
+    f->sources[i].conditions[which] = *list;
+    pthread_mutex_unlock(&f->lock);
+    *list = (struct diagnostics){0};
+}
+
 void pg_receiver_set_condition(struct pg_receiver *f, int i, enum pg_condition which,
                                const char *text)
 {
-    const struct diagnostic_kind *kind = which == PG_BASE64    ? CODE("base64-in-blob")
-                                         : which == PG_MISSING ? CODE("field-missing")
-                                                               : CODE("ordered-as-text");
+    struct diagnostics list = {0};
+
+    if (text[0] != 0)
+        warn_in(kind_of_condition(which), &list, "%s", text);
+    pg_receiver_take_conditions(f, i, which, &list);
+}
+
+void pg_receiver_add_condition(struct pg_receiver *f, int i, enum pg_condition which,
+                               const char *text)
+{
+    struct diagnostics *list = &f->sources[i].conditions[which];
+    bool is_known = false;
 
     pthread_mutex_lock(&f->lock);
-    condition_set(&f->sources[i].conditions[which], text[0] != 0 ? kind : NULL, 0, "%s", text);
+    for (size_t k = 0; k < list->n; k++)
+        is_known = is_known || strcmp(list->items[k].message, text) == 0;
+    if (!is_known)
+        warn_in(kind_of_condition(which), list, "%s", text);
     pthread_mutex_unlock(&f->lock);
 }

@@ -45,7 +45,7 @@ struct pg_receiver_source {
     int64_t confirmed;          // the part of `committed` that no takeover can discard
     int64_t request;            // the id of the last `leat inputs resume`, or 0
     bool is_spent;              // that request can waive nothing more
-    struct condition conditions[PG_CONDITIONS];
+    struct diagnostics conditions[PG_CONDITIONS];
     char lost_columns[ERR_TEXT_MAX]; // the used columns that the table has had, and has no longer
 };
 
@@ -110,5 +110,11 @@ int pg_receiver_pause(struct pg_receiver *f, int ms) LEAT_CHECKED;
 // Sets a condition of the i-th source, or clears it if `text` is empty.
 void pg_receiver_set_condition(struct pg_receiver *f, int i, enum pg_condition which,
                                const char *text);
+// Adds one to those that are set, unless it is among them.
+void pg_receiver_add_condition(struct pg_receiver *f, int i, enum pg_condition which,
+                               const char *text);
+// Sets several conditions of one kind, and leaves the list empty.
+void pg_receiver_take_conditions(struct pg_receiver *f, int i, enum pg_condition which,
+                                 struct diagnostics *list);
 
 #endif

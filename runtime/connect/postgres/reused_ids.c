@@ -214,3 +214,16 @@ void reused_ids_check(const struct pg_table *t, const struct row_record *r)
                  t->name, BYTES_FMT(id));
     }
 }
+
+void reused_ids_warn_of_offsets(const struct pg_session *v, const struct pg_table *t)
+{
+    bool has_ids = t->kind->keyed || !bytes_is_null(plan_postgres_column(&t->plan->postgres, "id"));
+
+    if (plan_has_sinks(v->receiver->plan) && (!has_ids || t->stream.identified_from == 0)) {
+        warn_job(CODE("delivery-id-reused"), v->receiver->plan->job,
+                 "PostgreSQL: deliveries of %s are identified by offsets, and after this restore "
+                 "those offsets are reused. A receiver may discard new events as repeats: compare "
+                 "it with the source",
+                 t->name);
+    }
+}

@@ -28,6 +28,8 @@ int reused_ids_begin(struct pg_session *v, struct pg_session_table *t, bool same
 // Warns if the sequence is below an id that was read, provided that the role may read its value.
 int reused_ids_check_sequence(struct pg_session *v, const struct pg_table *t,
                               struct err *e) LEAT_CHECKED;
+// Warns if the table's deliveries are identified by offsets, which a restored spool uses again.
+void reused_ids_warn_of_offsets(const struct pg_session *v, const struct pg_table *t);
 // Checks and samples the record that is appended next. Warns at most once in a session.
 void reused_ids_check(const struct pg_table *t, const struct row_record *r);
 

@@ -128,7 +128,8 @@ static void stream_conditions(struct source_partition *p, struct diagnostics *ou
 
     pthread_mutex_lock(&f->lock);
     for (size_t i = 0; i < PG_CONDITIONS; i++)
-        condition_list(&s->conditions[i], out);
+        for (size_t k = 0; k < s->conditions[i].n; k++)
+            (void)diagnostics_add(out, &s->conditions[i].items[k]);
     bool has_rows = s->stream.trimmed < s->stream.end;
     pthread_mutex_unlock(&f->lock);
     if (has_rows && s->plan->outbox.after == OUTBOX_BACKUP)

@@ -163,7 +163,7 @@ static int64_t waited_ms(struct outbox_file *f, int64_t now)
     if (now - f->warned_ms > DIRTY_MS_MAX) {
         f->warned_ms = now;
         warn_server(
-            CODE("outbox-busy"), "outbox",
+            CODE("outbox-not-cleaned"), "outbox",
             "%s: other programs have kept %s busy for %d minutes, so published rows cannot be "
             "cleaned up yet; PRAGMA journal_mode=wal avoids this wait",
             f->name, f->plan->path, DIRTY_MS_MAX / 60000);

@@ -16,14 +16,9 @@ void command_warnings_step(struct command_warnings *w, const struct input_part *
     w->may_lack_results = w->may_lack_results || is_recovering;
 }
 
-void command_warnings_before(struct command_warnings *w, const struct job *j,
-                             const struct input_part *p)
+void command_warnings_before(struct command_warnings *w, const struct job *j)
 {
     w->n_parked = j->parking.count;
-    // A lost database that had accepted no command leaves no other sign.
-    if (p->record.offset == 0 && p->record.timestamp < job_clock(j)) {
-        w->may_lack_results = true;
-    }
 }
 
 static bool may_be_unmarked_request(const struct input_part *p, struct arena *a)

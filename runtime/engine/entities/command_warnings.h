@@ -21,8 +21,7 @@ struct command_warnings {
 void command_warnings_step(struct command_warnings *w, const struct input_part *commands,
                            bool is_recovering);
 // Call these two around the head of the command topic.
-void command_warnings_before(struct command_warnings *w, const struct job *j,
-                             const struct input_part *p);
+void command_warnings_before(struct command_warnings *w, const struct job *j);
 void command_warnings_after(struct command_warnings *w, const struct job *j,
                             const struct input_part *p);
 // Call it when a command or its retry has produced events.

@@ -472,7 +472,7 @@ int job_entities_before(struct job *j, struct input_part *p, bool *omit, struct 
         return 1;
     if (p == x->commands) {
         p->timed = false;
-        command_warnings_before(&x->warnings, j, p);
+        command_warnings_before(&x->warnings, j);
         *omit = p->record.offset < x->now.decided;
         return j->time_first && !*omit ? move_time_first(j, p, e) : 0;
     }

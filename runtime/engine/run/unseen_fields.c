@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/engine/run/unseen_fields.h"
 
-#include <ctype.h>
 #include <stdio.h>
 
 #include "runtime/base/heap.h"
+#include "runtime/base/lookalike.h"
 #include "runtime/base/suggest.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/plan/effects/effects.h"
@@ -81,16 +81,6 @@ void job_share_unseen_fields(struct job *j, struct unseen_fields *u)
 
 // --- similar names ---
 
-static bool differs_only_in_style(const char *a, const char *b)
-{
-    for (;; a++, b++) {
-        a += strspn(a, "_- ");
-        b += strspn(b, "_- ");
-        if (*a == 0 || tolower((unsigned char)*a) != tolower((unsigned char)*b))
-            return *a == *b;
-    }
-}
-
 static bool is_also_read(const struct field_lookup *l, struct bytes name)
 {
     for (const struct watched_field *f = l->all->fields; f < l->all->fields + l->all->n; f++)
@@ -108,15 +98,15 @@ static void compare_name(const struct field_lookup *l, struct bytes name)
     if (name.n >= sizeof text || f->is_very_similar)
         return;
     snprintf(text, sizeof text, "%.*s", BYTES_FMT(name));
-    if (differs_only_in_style(s.name, text))
+    bool looks_alike = name_looks_like(f->is->name, name);
+
+    if (looks_alike)
         s.distance = 1;
     else
         suggest(&s, text);
     if (s.distance == 0)
         return;
-
-    size_t shortest = s.distance == 1 ? 3 : 8; // `id` and `ip` are no misspellings of each other
-    f->is_very_similar = s.distance <= 2 && f->is->name.n >= shortest && !is_also_read(l, name);
+    f->is_very_similar = looks_alike && !is_also_read(l, name);
     if (f->is_very_similar || f->closest.distance == 0 || s.distance < f->closest.distance) {
         f->closest.distance = s.distance;
         memcpy(f->closest.best, text, sizeof text);

@@ -41,7 +41,7 @@ static void add_reply(struct writer *w, const struct delivery *d, struct bytes r
     if ((row.dest >= 0 && outputs_add(&w->j->run.out, &row, &why) == 0) || w->q->lost_reply)
         return;
     w->q->lost_reply = true;
-    warn_job(CODE("reply-not-published"), plan_instance(w->j->plan),
+    warn_job(CODE("outputs-missing"), plan_instance(w->j->plan),
              "sink %.*s: the reply to delivery %s is not published to %.*s: %s. Further such "
              "replies are not logged",
              BYTES_FMT(d->sink), d->id, BYTES_FMT(d->reply), why.text);

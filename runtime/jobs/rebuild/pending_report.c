@@ -78,7 +78,7 @@ void pending_report_objections(const struct pending_report *r, int from, struct 
             "last firing of each, so a firing may be skipped if a timer has set itself again",
             COUNTED((long long)r->finished), from);
     if (r->doubtful > 0)
-        warn_in(CODE("switch-timer-reset"), out,
+        warn_in(CODE("switch-timers-refire"), out,
                 "it would publish %lld timer%s that version %d may have fired and set again",
                 COUNTED((long long)r->doubtful), from);
     for (int k = 0; k < PENDING_KINDS; k++) {

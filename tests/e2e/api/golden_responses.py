@@ -89,6 +89,7 @@ WALK: list[tuple[str, Any]] = [
     ("POST /v1/session/codes", {}),
     ("POST /v1/session", {"code": "$code"}),
     ("DELETE /v1/session", None),
+    ("POST /v1/diagnostics/acknowledge", {"code": "join-race"}),
     ("POST /v1/scrub", {}),
     ("GET /v1/scrub", None),
     ("GET /v1/scrub/checksums?instance=shop&file=1.db&page=1", None),

@@ -132,7 +132,7 @@ class Topics(unittest.TestCase):
         said = self.server.leat("produce", "keys", "--delete", "o1").err
         ours, = [r["partition"] for r in self.find("keys") if r["as"] is None]
         theirs, = usual - {ours}
-        self.assertRegex(said, f"goes to partition {ours}, .* --partition {theirs}\n")
+        self.assertRegex(said, f"goes to partition {ours}, .* --partition {theirs} ")
         self.assertEqual(
             self.server.leat("produce", "keys", "--delete", "o1", "--partition", "0").err, "")
 

@@ -145,7 +145,7 @@ class Check(unittest.TestCase):
                       "number of keys; a ttl expires inactive keys: " \
                       ":aggregate({...}, {ttl = \"30d\"})"
             out = leat("check", f.name).out
-            self.assertIn(f"warning: {warning}\n", out)
+            self.assertIn(f"warning: {warning} [state-without-ttl]\n", out)
             self.assertIn("ok, 1 warning\n", out)
             self.assertEqual(leat("check", f.name, "--strict", code=1).out, out)
             plan = json.loads(leat("check", f.name, "--json").out)

@@ -228,7 +228,8 @@ class Completion(unittest.TestCase):
             "inputs resume weather ": "", "query --all weather ": "warmest",
             "query weather warmest -p ": "n= station=", "query --pl": "--plot",
             "query --format t": "table tsv", "query --color=n": "--color=never",
-            "docs dedu": "dedupe", "consume -d /nowhere ": "", "nothing ": "",
+            "docs dedu": "dedupe dedupe-after-parking",
+            "consume -d /nowhere ": "", "nothing ": "",
             "groups show b": "billing",
         }.items():
             r = leat("completion", "--words", "--", *line.split(" "), cwd=server.folder)

@@ -13,7 +13,7 @@ from tests.support.failing_job import Payments, payment
 from tests.support.server import Server, binary, leat, main
 from tests.support.tmux_terminal import Screen
 
-PARKED = (r"1 problem\n ! Job shop has parked 1 record [^\n]*\n"
+PARKED = (r"1 problem\n ! Job shop has parked 1 record [^\n]*\s+\[parked\]\n"
           r"   since [-\d: ]+ UTC; next: leat dlq list shop\n")
 
 

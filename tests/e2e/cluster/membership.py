@@ -140,7 +140,8 @@ class PartialBackups(unittest.TestCase):
             standby.mkdir(parents=True)
             (standby / "submitted").write_text(COUNT)
             self.assertEqual(json.loads(leat(*backup).out)["left_out"], ["count"])
-            self.assertEqual(leat("backup", "verify", vault).err, "warning: backup 2 lacks count\n")
+            self.assertEqual(leat("backup", "verify", vault).err,
+                             "warning: backup 2 lacks count [backup-incomplete]\n")
             done = leat("restore", vault, "--data", data, "--json")
             self.assertIn("still lacks count,", done.err)
             self.assertEqual(json.loads(done.out)["left_out"], ["count"])

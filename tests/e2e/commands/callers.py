@@ -221,11 +221,12 @@ class Warnings(Case):
                 shutil.rmtree(Path(s.data, "published"), ignore_errors=True)
             s.file("site.lua", FIXED)
             s.start()
-            until("the warning", lambda: "is accepted now" in self.s.trace())
+            until("the warning", lambda: "[database-recomputed]" in self.s.trace())
             self.assertEqual(send(s, "/users", {"name": "bob"}).status, 200)
             self.assertIn("u0", self.sql("select id from users"), loss)
-            self.assertEqual(s.trace().count("is accepted now"), 1, loss)
-            self.assertIn("or a success without events", s.trace())
+            if loss != "without events":  # which leaves no sign of the requests that were decided
+                self.assertEqual(s.trace().count("is accepted now"), 1, loss)
+                self.assertIn("or a success without events", s.trace())
 
     def test_a_restore_announces_that_results_without_events_are_lost(self) -> None:
         s = self.start()

@@ -42,6 +42,7 @@ class Options(CaptureCase):
 
     def setUp(self) -> None:
         super().setUp()
+        self.server.args.append("--verbose")
         self.published: list[tuple[str, Any]] = []
 
     def await_stream(self) -> None:

@@ -106,6 +106,7 @@ class Order(unittest.TestCase):
             t :into(table "seen" "n integer primary key")"""))
         self.server.start()
         until(self.server.trace, lambda: self.one("select count(*) from seen") == ROWS)
+        self.server.wait_job("j", lambda job: job["records_in"] >= ROWS)  # and has logged
 
     def one(self, query: str) -> Any:
         answer = self.server.request("POST", "/v1/jobs/j/sql", {"sql": query})
@@ -238,15 +239,6 @@ class Order(unittest.TestCase):
         for c in columns:
             with self.subTest(column=c):
                 self.assertEqual(f"stores 'a_{c}' of public.t" in self.server.trace(), c in warned)
-        self.assertIn("'a_enum' of public.t is stored as text", self.server.trace())
-
-    def test_the_log_lists_what_json_or_a_topic_would_misorder(self) -> None:
-        columns = {"at": OTHERS["zoned"], "int": SORTED["int"], "list": f"array[{OTHERS['zoned']}]"}
-        self.start("table", columns, """
-            t :map(function(v) return { n = v.n, doc = { at = v.a_at } } end)
-              :into(table "docs" "n integer primary key, doc json")""")
-        self.assertRegex(self.one("select max(doc ->> 'at') from docs"), r":01Z$")  # not :01.5Z
-        self.assertIn("before ordering: a_at, b_at, a_list, b_list", self.server.trace())
 
     def test_a_year_that_comes_later_warns(self) -> None:
         self.start("table", {"date": SORTED["date"]},

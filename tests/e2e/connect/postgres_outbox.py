@@ -62,7 +62,7 @@ class Outbox(RelayTest):
         self.server.start()
         self.await_cleaned()
         self.assertNotIn("incomplete", self.server.job("relay"))
-        self.assertEqual("the statistics were reset" in self.server.trace(), after == "delete")
+        self.assertEqual(self.server.job("relay")["diagnostics"], [])
         self.stop()
         shutil.rmtree(Path(self.server.data, "jobs"))
         self.app.sql(meanwhile)

@@ -185,7 +185,7 @@ class Setup(RelayTest):
         until(self.server.trace, lambda: "large for rows from before" in self.server.trace())
         self.insert(2)
         self.expect(1, 2)
-        self.assertIn("Do not update its partition key", self.server.trace())
+        self.assertNotIn("[outbox-rows-move]", self.server.trace())
 
     def test_partitions_by_a_flag_are_warned_of_unless_the_job_reads_it(self) -> None:
         self.app.sql("""alter table outbox rename to model;

@@ -410,7 +410,7 @@ class Reports(Case):
         report = purge(s, code=4)
         self.assertIn("people", names(report["not_reached"], "trial"))
         self.assertIn("members", names(report["kept"], "history"))
-        self.assertNotRegex(s.trace(), r"people\.lua:(?!.*\(law \d\)\n)")  # not the trial's errors
+        self.assertNotRegex(s.trace(), r"people\.lua:(?!.*\(law \d\) \[)")  # not the trial's errors
 
     def test_time_travel_names_the_purge(self) -> None:
         s = self.start(job_code())

@@ -29,7 +29,8 @@ HELLO = b"\0\0\0\x0a\x01leat\0\x01\0\x01\x01"
 NOBODY = 65534
 
 # The routes with a job that each process handles itself, because they begin with its job file.
-LOCAL = {"reload_job", "switch_job", "get_job_changes"}
+LOCAL = {"acknowledge_diagnostics",
+         "reload_job", "switch_job", "get_job_changes"}
 # The routes without a job. Each concerns only its process or the Kafka cluster, or asks the owners.
 WITHOUT_JOB = re.compile(r"/v1/(status|events|live|topics|groups|schemas|users|acls|tokens|session|"
                          r"storage|tasks|nodes|level|scrub|topology|jobs$)|"

@@ -233,7 +233,7 @@ class LostState(Case):
     def test_a_start_without_evidence_of_an_earlier_run_is_logged(self):
         process = self.group.start()
         self.query(process)
-        self.assertIn("so it begins with empty state", process.trace())
+        self.assertIn("the job begins with empty state", process.trace())
 
     def test_a_job_without_outputs_starts_empty_only_on_request(self):
         self.group.jobs = self.without_outputs()

@@ -238,7 +238,7 @@ def compaction_beside_an_aborted_transaction(r: Rig) -> None:
     r.expect(range(5), later)
     why = r.wait(lambda _: True)["compacted_why"]
     assert "may have removed" in why, why
-    assert f"input topic {r.topic} is compacted" in r.server.trace()
+    assert "[input-incomplete]" in r.server.trace()
 
 
 # --- retention ---

@@ -43,6 +43,7 @@ ROUTES_FOR_ALL = {
     "list_parked_causes": "test_parked_lists", "get_parked": "test_parked_lists",
     "decide_parked": "test_decisions", "list_tasks": "test_decisions", "get_task": "test_decisions",
     "stop_task": "test_decisions", "get_topology": "test_listings",
+    "acknowledge_diagnostics": "test_acknowledgements",
     **dict.fromkeys(["deploy_job_code", "retire_job"], "../external/rollouts.py"),
     "set_back_job_time": "../cluster/time_ahead.py",
     **dict.fromkeys(["get_scrub", "start_scrub", "get_page_checksums"],
@@ -111,6 +112,11 @@ class Reading(Fixture):
     @classmethod
     def setUpClass(cls):
         cls.server = cls.serve(cls.addClassCleanup)
+
+    def test_acknowledgements(self):
+        done = self.server.request("POST", "/v1/diagnostics/acknowledge",
+                                   {"code": "join-race", "job": "shop"})
+        self.assertEqual(done.json, {"acknowledged": 0})
 
     def test_every_route_is_classified_and_those_for_one_shard_need_it(self):
         operations = {op["operationId"]: (verb.upper(), path, op)

@@ -134,7 +134,8 @@ class OnAnyBackend(Fixture):
         sent = self.send(records(0, 1))
         self.wait_for_outputs(sent)
         self.save(job(2))
-        self.assertEqual(self.command("switch", "sums", code=4).out.count("not compared\n"), 3)
+        self.assertEqual(self.command("switch", "sums", code=4).out.count("[switch-not-compared]"),
+                         3)
         self.save(job(2).replace("version = 2", "version = 2, edition = 4"))
         held = self.command("switch", "sums", "--hold", code=4).out
         self.assertEqual(held.count("held on request"), 3)

@@ -20,6 +20,7 @@ from "customers" :into(customers)
 from "in" :join(customers, { on = "customer", as = "c" }) :to "out" %s
 """
 BY_ZONE = """from "in" { time = "time(at, 'Europe/Berlin')" } :to "out" %s"""
+LONG = '{"x": 1234567890123456.78}'
 TWICE = {"at": "2026-10-25 02:30:00"}  # the clocks go back at three
 
 
@@ -79,7 +80,9 @@ class Case(unittest.TestCase):
         return self.listed()
 
     def send(self, *records):
-        position = self.s.produce("in", *records)
+        """Sends objects, or lines of JSON."""
+        lines = "".join(f"{r if isinstance(r, str) else json.dumps(r)}\n" for r in records)
+        position = json.loads(self.s.leat("produce", "in", "--json", stdin=lines).out)["position"]
         self.s.leat("query", "j", "select 1", "--min-position", position)
 
     def restart(self):
@@ -202,20 +205,21 @@ class Advice(Case):
 
     def test_column_never_filled(self):
         body = 'from "in" :into(table "t" "id integer primary key, %s integer")'
-        self.follow("column-never-filled", body % "unit_price", body % "unitPrice",
-                    *({"id": i, "unitPrice": 1} for i in range(1000)))
+        for wrong in "unit_price", "unitPirce":
+            self.follow("column-never-filled", body % wrong, body % "unitPrice",
+                        *({"id": i, "unitPrice": 1} for i in range(1000)))
 
     def test_number_digits_lost(self):
         body = 'from "in" :map(function(v) return { n = 1, x = %s } end) :into(table "t" [[ %s ]])'
         columns = "n integer primary key, x any"
         self.follow("number-digits-lost", body % ("math.max(0, v.x)", columns),
-                    body % ("v.x", columns), {"x": 1234567890123456789012})
+                    body % ("v.x", columns), LONG)
 
     def test_a_version_that_is_abandoned_leaves_the_warnings_of_the_running_one(self):
         body = """from "in" :map(function(v) return { n = 1, x = %s } end)
           :into(table "t" "n integer primary key, x any")"""
         self.start(job(body % "math.max(0, v.x)"))
-        self.send({"x": 1234567890123456789012})
+        self.send(LONG)
         self.expect("number-digits-lost")
         self.s.file("job.lua", job(body % "v.x", version=2))
         self.leat("switch", "j", "--hold", code=4)

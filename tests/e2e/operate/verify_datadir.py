@@ -74,7 +74,6 @@ class Verify(unittest.TestCase):
                 create table key_last (a text not null, b text, k text primary key) without rowid;
                 insert into key_last values ('x', null, '1'), ('y', 'z', '2')""")
             self.assertIn("is sound", leat("verify", data).out)
-            self.assertIn("may go unnoticed", leat("verify", data).err)
             db.executescript("""pragma writable_schema = on; update sqlite_schema
                 set sql = replace(sql, 'b text', 'b text not null') where name = 'key_last'""")
             self.assertIn("NULL value in key_last.b", leat("verify", data, code=1).out)

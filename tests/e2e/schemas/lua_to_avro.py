@@ -215,7 +215,7 @@ class AbsentFields(unittest.TestCase):
             result = self.run_on(self.PROTO, operators, "test", test % value)
             self.assertEqual((result.out + result.err).count("r is nil, which"), n)
 
-    def test_the_server_logs_a_default_that_the_analysis_misses(self):
+    def test_a_field_that_is_left_out_gets_its_default_silently(self):
         job = """job "j" { edition = 4 }
             from "in" :by "id" :lag { r = "n" }
               :map(function(v) return with(v, { id = v.r and v.id or 0 }) end)
@@ -230,9 +230,8 @@ class AbsentFields(unittest.TestCase):
             with self.subTest(schema), server:
                 server.produce("in", {"id": 1}, {"id": 2})
                 server.settled("j")
-                self.assertEqual(server.trace().count("a record has no r,"),
-                                 schema not in (self.NULL, self.OPTIONAL), server.trace())
-                self.assertNotIn("a record has no id", server.trace())
+                self.assertEqual(server.job("j")["records_out"], 2)
+                self.assertNotIn(" info ", server.trace())
 
     def test_the_null_of_an_aggregate_is_kept_or_logged(self):
         operators = ':aggregate({ r = max "n" }, { ttl = "1d" }) :changes()'

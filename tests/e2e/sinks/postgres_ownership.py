@@ -404,13 +404,6 @@ class Ownership(SinkCase):
             self.warns("writes topic pong, which job z reads")
             self.assertEqual(self.server.trace().count("which job b reads"), loops, (write, topic))
 
-    def test_the_log_says_which_loops_are_not_detected(self):
-        self.server = SinkServer(self.pg.database().url, """job "a" {}
-            from "in" :postgres("bi", { table = "people", columns = "id integer" })""")
-        self.server.args.append("--verbose")
-        self.enterContext(self.server)
-        self.warns("that loop is detected only within this server")
-
 
 if __name__ == "__main__":
     main()

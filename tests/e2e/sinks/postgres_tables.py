@@ -159,7 +159,6 @@ class Tables(TableCase):
         self.expect("select v from t order by id", "other", "ok")
         self.send({"op": "delete", "id": 2})
         self.expect("select v from t order by id", "other", "gone")
-        self.assertIn("(meddle, soft)", self.server.trace())
         self.server.run("outbox", "repair", "j", "bi", "--dry-run", code=None)
         self.reports("1 extra row (2), 1 changed row (1)")
 
@@ -170,7 +169,6 @@ class Tables(TableCase):
         self.send_at_once(put(1, "skip"), put(2, "value"), *map(put, range(10, 210)))
         self.server.drained("j")
         self.expect("select v, (select count(*) from child) from only t", ("other", 200))
-        self.assertIn("(meddle, route)", self.server.trace())
 
     def test_an_exception_in_a_trigger_stalls_the_sink_and_parks_nothing(self) -> None:
         for job in MIRROR, APPEND:

@@ -43,7 +43,7 @@ ANNOUNCEMENTS = {
     LOST.format("buffered record"): _gone("buffered_records") | {DROPPED},
     LOST.format("timer"): _gone("timers") | {DROPPED},
     LOST.format("deadline"): _gone("deadlines") | {DROPPED},
-    REPEATED.format("record"): {"switch-timer-reset"},
+    REPEATED.format("record"): set(),  # but see TIMERS_REPEAT
     LOST.format("window"): {DROPPED},
     LOST.format("summand"): _gone("timers", "deadlines", "windows") | {DROPPED} | _RESET,
     REPEATED.format("summand"): {"uncertain:windows"} | _RESET,

@@ -135,7 +135,7 @@ class Steps(unittest.TestCase):
     def test_strict_accepts_earlier_editions_and_stated_intent(self):
         job = job_of(GROWING[:1])
         run("check", job, "--strict", code=1)
-        self.assertIn("(rereads)", run("check", job_of(GROWING[:1], 3), "--strict").out)
+        self.assertIn("[view-rereads]", run("check", job_of(GROWING[:1], 3), "--strict").out)
         run("check", job.rstrip() + " -- leat: allow rereads", "--strict")
         run("check", job.replace("[[", "[[ -- leat: allow rereads\n"), "--strict")
         run("check", job.replace("true", "true, full_scan = true"), "--strict")
