@@ -24,6 +24,7 @@
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/input/input_starts.h"
+#include "runtime/engine/job_loop.h"
 #include "runtime/engine/job_memory.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"
@@ -405,6 +406,7 @@ int job_commit(struct job *j, struct err *e)
     struct store_commit c;
 
     job_confirm(j);
+    job_publish_conditions(j);
 
     int rc = prepare(j, &c, e);
     if (rc != 0)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The functions that a job's loop (job.c) shares with job_decide.c and job_status.c.
+// The functions that a job's loop (job.c) shares with its commit, decisions and status.
 #ifndef LEAT_ENGINE_JOB_LOOP_H
 #define LEAT_ENGINE_JOB_LOOP_H
 
@@ -14,5 +14,7 @@ int job_get_ready(struct job *j, struct err *e) LEAT_CHECKED;
 void job_start_over(struct job *j);
 // Renews what job_status returns. If a step is sealed, that takes effect with its commit.
 void job_publish_status(struct job *j);
+// Logs and lists the warnings that hold now, so that they precede the results that they concern.
+void job_publish_conditions(struct job *j);
 
 #endif

@@ -62,7 +62,7 @@ static void set_reason(struct job *j, struct job_status *s)
 }
 
 // Collects what is wrong with the job's inputs and operators now, for the log and the status.
-static void publish_conditions(struct job *j, struct job_status *s)
+static void publish_conditions(struct job *j, struct job_status *s, bool may_read)
 {
     struct diagnostics *all = &j->conditions;
     const char *unreadable = schemas_warning(j->run.schemas);
@@ -73,7 +73,7 @@ static void publish_conditions(struct job *j, struct job_status *s)
         warn_in(CODE("schema-unreadable"), all, "%s", unreadable);
     inputs_conditions(&j->in, all, s->lost_columns);
     if (j->ready)
-        source_stages_conditions(&j->run, &j->in, s->lag, j->now, !job_has_sealed_step(j), all);
+        source_stages_conditions(&j->run, &j->in, s->lag, j->now, may_read, all);
     if (all->n > 0) {
         struct buf text = BUF_EMPTY;
 
@@ -91,6 +91,12 @@ static void publish_conditions(struct job *j, struct job_status *s)
     unseen_fields_conditions(j->run.unseen, all);
     if (had_any || all->n > 0)
         active_diagnostics_set(j, j->plan->job, all);
+}
+
+void job_publish_conditions(struct job *j)
+{
+    // The step has not ended, so the job counts as behind.
+    publish_conditions(j, &(struct job_status){.lag = 1}, false);
 }
 
 void job_publish_status(struct job *j)
@@ -135,7 +141,7 @@ void job_publish_status(struct job *j)
     s.reordered = number(j, j->run.reordered, j->status.reordered);
     snprintf(s.order_why, sizeof s.order_why, "%s", j->run.reordering.why);
     run_tell_late(&j->run, s.late_why, sizeof s.late_why);
-    publish_conditions(j, &s);
+    publish_conditions(j, &s, !job_has_sealed_step(j));
     job_hold_describe(&j->in, &s.hold);
     s.looked = (!j->uninformed && !(recovers && j->state == JOB_RUNNING)) || s.lag > 0;
     s.done = j->nothing_left && j->ready && !recovers && s.lag == 0 && s.hold.offsets == 0 &&

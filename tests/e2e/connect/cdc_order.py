@@ -106,7 +106,6 @@ class Order(unittest.TestCase):
             t :into(table "seen" "n integer primary key")"""))
         self.server.start()
         until(self.server.trace, lambda: self.one("select count(*) from seen") == ROWS)
-        self.server.wait_job("j", lambda job: job["records_in"] >= ROWS)  # and has logged
 
     def one(self, query: str) -> Any:
         answer = self.server.request("POST", "/v1/jobs/j/sql", {"sql": query})
