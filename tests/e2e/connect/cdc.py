@@ -201,7 +201,7 @@ class Capture(CaptureCase):
             users :where "age > 18" :to "out"
             rows "PUBLIC.Plain" :into(table "plain" "id integer primary key")""")
         self.expect("select id as row from users union select id from plain", [1, 2])
-        self.assertEqual(re.findall(r"reads '(\w+)' .* is spelled (\w+)", self.server.trace())[:2],
+        self.assertEqual(re.findall(r"(\w+): the column is spelled (\w+)", self.server.trace()),
                          [("name", "Name"), ("age", "Age")])
         self.assertNotIn("spelled Town", self.server.trace())
 
