@@ -85,6 +85,7 @@ const struct http_route route_diagnostics_acknowledge = {
     .verb = "POST",
     .path = "/v1/diagnostics/acknowledge",
     .name = "acknowledge_diagnostics",
+    .shards = HTTP_SHARDS_JOB,
     .local = true,
     .scope = SCOPE_ADMIN,
     .permission = PERMIT_ALTER_SERVER,

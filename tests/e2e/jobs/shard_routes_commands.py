@@ -24,7 +24,7 @@ ROUTES_WITHOUT_SHARDS = """list_users add_user change_password remove_user list_
     create_topic change_topic delete_topic get_openapi create_session_code open_session get_session
     close_session count_live_queries list_nodes add_node remove_node make_node_leader raise_level
     list_entities get_entity send_command get_command_result rotate_token
-    end_token_overlap""".split()
+    end_token_overlap acknowledge_diagnostics""".split()
 # Routes that need ?shard=N, each with a valid body.
 ROUTES_FOR_ONE = {
     "get_job": None, "list_late_records": None, "list_steps": None, "get_job_source": None,
@@ -43,7 +43,6 @@ ROUTES_FOR_ALL = {
     "list_parked_causes": "test_parked_lists", "get_parked": "test_parked_lists",
     "decide_parked": "test_decisions", "list_tasks": "test_decisions", "get_task": "test_decisions",
     "stop_task": "test_decisions", "get_topology": "test_listings",
-    "acknowledge_diagnostics": "test_acknowledgements",
     **dict.fromkeys(["deploy_job_code", "retire_job"], "../external/rollouts.py"),
     "set_back_job_time": "../cluster/time_ahead.py",
     **dict.fromkeys(["get_scrub", "start_scrub", "get_page_checksums"],
