@@ -7,7 +7,7 @@
 // several lines: a comment or the header of a PEM file must never count as a secret.
 //
 // Earlier releases read a list as one secret too, so that is its fallback key (tls_peer_keys.h).
-// The same holds for a byte order mark and CRLF in a text file, which they took for part of it.
+// They also read a byte order mark and CRLF as part of the secret, which gives a fallback key too.
 #ifndef LEAT_PEER_PEER_SECRET_H
 #define LEAT_PEER_PEER_SECRET_H
 
