@@ -65,6 +65,8 @@
     X(JOURNAL_ADD, JOURNAL_INSERT "VALUES (?1, ?2, ?3, ?4, ?5, NULL)")                             \
     X(JOURNAL_PARKED, JOURNAL_INSERT "SELECT ?1, ?2, ?3, id, ?5, " JOURNAL_PARKED_NAME             \
                                      " FROM _leat_parked WHERE id = ?4 AND " JF_IS_RECORD)         \
+    X(JOURNAL_APPLIED, JOURNAL_FORGET_INHERITED "(SELECT " JOURNAL_PARKED_NAME                     \
+                                                " FROM _leat_parked WHERE id = ?1)")               \
     X(JOURNAL_POSITION, JOURNAL_POSITION_SQL)                                                      \
     X(OUTBOX_ADD, "INSERT OR ABORT INTO _leat_batches"                                             \
                   " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)")                        \
@@ -80,9 +82,9 @@
                  " next_seq = excluded.next_seq, last_batch = excluded.last_batch")                \
     X(PARK_ADD, "INSERT OR ABORT INTO _leat_parked (entry, key, state, class, message, place,"     \
                 " tries, next_at, parked_at, topic, partition, offset, timestamp, time,"           \
-                " record_key, value, headers, n_headers, waits_for, holds)"                        \
+                " record_key, value, headers, n_headers, waits_for, holds, id)"                    \
                 " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16,"  \
-                " ?17, ?18, ?19, ?20)")                                                            \
+                " ?17, ?18, ?19, ?20, nullif(?21, 0))")                                            \
     X(PARK_UPDATE, "UPDATE OR ABORT _leat_parked SET state = ?2, class = ?3, message = ?4,"        \
                    " place = ?5, tries = ?6, next_at = ?7, edited = ?8, reason = ?9,"              \
                    " waits_for = ?10, holds = ?11 WHERE id = ?1")                                  \

@@ -36,7 +36,7 @@
 #define IS_OBSOLETE                                                                                \
     "iif(EXISTS (SELECT 1 FROM _leat_journal WHERE kind = 'deadlines'), " HAS_GAP " AND " IS_GONE  \
     ", ?4 OR " HAS_GAP ")"
-#define ACTIONS "'retry', 'overwrite', 'skip', 'edit', 'crash', 'budget'"
+#define ACTIONS "'retry', 'overwrite', 'skip', 'edit', 'crash', 'budget', 'keep', 'undo'"
 // An hour's limit grows with the rows of the last 720 hours, so that it exceeds any steady rate.
 #define HOURLY(least, rows) "(SELECT " least " + count(*) / 256 FROM " rows ")"
 #define ALL_ACTIONS "_leat_journal WHERE kind IN (" ACTIONS ")"
@@ -47,7 +47,7 @@
 #define ACTION_IS_GONE                                                                             \
     "(SELECT coalesce(" DISTANCE("min", OWN_PARTITION) " >= 0, " IS_GONE ")"                       \
     " FROM _leat_journal p WHERE kind = 'position' AND commit_id >="                               \
-    " a.commit_id + (a.kind IN ('crash', 'budget')) ORDER BY commit_id LIMIT 1)"
+    " a.commit_id + (a.kind IN ('crash', 'budget', 'keep')) ORDER BY commit_id LIMIT 1)"
 #define ACTION_IS_OLD "at < ?2 AND (commit_id < " HORIZON("commit_id") " OR " OF_COMMAND ")"
 #define SUBJECTS(condition)                                                                        \
     "(SELECT subject FROM _leat_journal a WHERE kind IN (" ACTIONS ") AND subject NOT NULL"        \
@@ -96,6 +96,10 @@ static const char *const by_starts[] = {
     ACTIONS ") AND " ACTION_IS_OLD " AND number NOT IN (SELECT id FROM _leat_parked)"
     " AND (" OF_COMMAND " OR " ACTION_IS_GONE ") ORDER BY id LIMIT " HOURLY("50000", ALL_ACTIONS)
     ")",
+
+    STARTS "DELETE FROM _leat_journal AS a WHERE kind IN (" JOURNAL_INHERITED ") AND "
+    ACTION_IS_OLD " AND NOT EXISTS (SELECT 1 FROM starts" OWN_PARTITION " AND coalesce(start, 0) <="
+    " CAST(substr(a.subject, length(node || ' ' || part) + 2) AS INTEGER))",
 
     "DELETE FROM _leat_journal AS p WHERE kind = 'position' AND commit_id < " HORIZON("commit_id")
     " AND commit_id > (SELECT min(commit_id) FROM _leat_journal WHERE kind = 'position')"

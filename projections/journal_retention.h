@@ -19,6 +19,7 @@
 //                              and the record is gone; a command or delivery by age alone.
 //                              Never without RULE_SKIPPED_EXPIRY
 //   actions on a record        with a skipped record, or by the same rule once it is reprocessed
+//   an inherited action        by that rule too, if its record never comes
 //   code, rules                never
 //
 // The row `trimmed` has the horizon, and a replay that begins before it is reported as in doubt.

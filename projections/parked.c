@@ -10,6 +10,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
 #include "runtime/db/db_query.h"
+#include "runtime/engine/class.h"
 #include "runtime/engine/entities/failed_requests.h"
 
 static const char *const state_names[] = {
@@ -28,14 +29,6 @@ static enum parked_state state_of(struct bytes name)
         if (bytes_eq_str(name, state_names[i]))
             return (enum parked_state)i;
     return PARKED_FINAL;
-}
-
-static int class_of(struct bytes name)
-{
-    for (int code = LEAT_ECRASH; code < 0; code++)
-        if (bytes_eq_str(name, err_name(code)))
-            return code;
-    return 0;
 }
 
 static void bind_class(struct db_stmt *s, int i, int class)
@@ -98,6 +91,7 @@ int park_add(struct store *store, struct parked_row *r, struct err *e)
     db_bind_int(s, 9, r->parked_at);
     bind_record(s, r);
     bind_holds(s, 19, r);
+    db_bind_int(s, 21, r->id);
     rc = db_run(s, e);
     if (rc < 0)
         return jf_error(jf, rc, e);
@@ -173,7 +167,7 @@ struct parked_row parked_read(struct db_stmt *s)
         .entry = db_column_text(s, 1),
         .key = db_column_blob(s, 2),
         .state = state_of(db_column_text(s, 3)),
-        .class = class_of(db_column_text(s, 4)),
+        .class = class_named(db_column_text(s, 4)),
         .message = db_column_text(s, 5),
         .where = db_column_text(s, 6),
         .tries = (int32_t)db_column_int(s, 7),
@@ -236,7 +230,7 @@ int park_keys(struct store *store, int (*each)(void *arg, const struct parked_ro
                                .entry = db_column_text(s, 1),
                                .key = db_column_blob(s, 2),
                                .state = state_of(db_column_text(s, 3)),
-                               .class = class_of(db_column_text(s, 4)),
+                               .class = class_named(db_column_text(s, 4)),
                                .waits_for = db_column_int(s, 5),
                                .holds = db_column_blob(s, 6)};
         rc = each(arg, &r);

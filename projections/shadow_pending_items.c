@@ -27,8 +27,6 @@ enum statement {
     ADD_OLD,
     MARK_OLD,
     ADD_NEW,
-    DEBT,
-    OVERDUE,
     UNREACHED,
     REACHED,
     DROP_CAUSE,
@@ -64,9 +62,6 @@ static const char *const statements[STATEMENTS] = {
     [ADD_NEW] = INSERT("in_new") " VALUES (?1, ?2, ?3, ?4, ?5, 1)"
                                  " ON CONFLICT DO UPDATE SET at = ?5, in_new ="
                                  " iif(kind < 2, 1 + (in_old = 1 AND at <> ?5), in_new + 1)",
-    [DEBT] = UPDATE "debt = 1" ITEM " AND kind = ?4 AND at = ?5",
-    [OVERDUE] = UPDATE "debt = 1" OF_KEY " AND name >= ?3"
-                       " AND name < CAST(?3 || x'01' AS BLOB) AND firing NOT NULL AND at >= ?5",
     [UNREACHED] = UPDATE "in_old = 1 WHERE op = ?1 AND in_old = 0 AND firing NOT NULL AND at > ?3"
                          " AND kind <> ?4 AND CAST(name AS TEXT) GLOB ?2",
     [REACHED] = UPDATE "in_old = 0 WHERE op = ?1 AND kind = ?2 AND firing NOT NULL AND at <= ?3",
@@ -167,7 +162,7 @@ int pending_table_fire(struct pending_table *t, const char *op, const struct pen
 
 struct cause_check {
     struct pending_table *table;
-    bool (*is_debt)(void *arg, const char *op, struct bytes cause);
+    bool (*is_debt)(void *arg, struct bytes cause);
     void *arg;
     struct err *err;
 };
@@ -176,7 +171,7 @@ static int check_cause(void *arg, struct db_stmt *s)
 {
     struct cause_check *c = arg;
 
-    if (c->is_debt(c->arg, (const char *)db_column_text(s, 0).p, db_column_blob(s, 3)))
+    if (c->is_debt(c->arg, db_column_blob(s, 3)))
         return 0;
     return run(c->table, DROP_CAUSE,
                DB_ARGS(db_text(db_column_text(s, 0)), db_blob(db_column_blob(s, 1)),
@@ -184,9 +179,8 @@ static int check_cause(void *arg, struct db_stmt *s)
                NULL, c->err);
 }
 
-int pending_table_begin(struct pending_table *t,
-                        bool (*is_debt)(void *arg, const char *op, struct bytes cause), void *arg,
-                        struct err *e)
+int pending_table_begin(struct pending_table *t, bool (*is_debt)(void *arg, struct bytes cause),
+                        void *arg, struct err *e)
 {
     int rc =
         db_each(t->jf->db, "SELECT op, key, name, cause FROM _leat_pending WHERE cause NOT NULL",
@@ -205,18 +199,6 @@ int pending_table_put_new(struct pending_table *t, const char *op, const struct 
                           struct err *e)
 {
     return run(t, ADD_NEW, DB_ARGS(ITEM_ARGS(op, x)), NULL, e);
-}
-
-int pending_table_put_debt(struct pending_table *t, const char *op, const struct pending_item *x,
-                           struct err *e)
-{
-    return run(t, DEBT, DB_ARGS(ITEM_ARGS(op, x)), NULL, e);
-}
-
-int pending_table_put_overdue(struct pending_table *t, const char *op, const struct pending_item *x,
-                              struct err *e)
-{
-    return run(t, OVERDUE, DB_ARGS(ITEM_ARGS(op, x)), NULL, e);
 }
 
 int pending_table_put_unreached(struct pending_table *t, const char *op, const char *names,

@@ -60,20 +60,13 @@ int pending_table_fire(struct pending_table *t, const char *op, const struct pen
 // --- a match, in this order ---
 
 // Forgets the last match, and the causes for which `is_debt` returns false.
-int pending_table_begin(struct pending_table *t,
-                        bool (*is_debt)(void *arg, const char *op, struct bytes cause), void *arg,
-                        struct err *e) LEAT_CHECKED;
+int pending_table_begin(struct pending_table *t, bool (*is_debt)(void *arg, struct bytes cause),
+                        void *arg, struct err *e) LEAT_CHECKED;
 // Notes an item of the old version. Without `adds`, only an existing row is changed.
 int pending_table_put_old(struct pending_table *t, const char *op, const struct pending_item *x,
                           enum pending_presence presence, bool adds, struct err *e) LEAT_CHECKED;
 int pending_table_put_new(struct pending_table *t, const char *op, const struct pending_item *x,
                           struct err *e) LEAT_CHECKED;
-// Gives an existing row a debt for this match.
-int pending_table_put_debt(struct pending_table *t, const char *op, const struct pending_item *x,
-                           struct err *e) LEAT_CHECKED;
-// Gives a debt to all firings of a timer that have a row, from `x->at` on.
-int pending_table_put_overdue(struct pending_table *t, const char *op, const struct pending_item *x,
-                              struct err *e) LEAT_CHECKED;
 // Notes as pending in the old version what has fired by event time after `horizon`, under a name
 // that matches the GLOB pattern `names`.
 int pending_table_put_unreached(struct pending_table *t, const char *op, const char *names,

@@ -14,6 +14,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "projections/inherited_actions.h"
 #include "projections/journal_retention.h"
 #include "projections/sinks/deliveries.h"
 #include "projections/sinks/mirror_capture.h"
@@ -405,6 +406,7 @@ const struct store_ops jobfile_store_ops = {
     .writes_clear = park_writes_clear,
     .writes_count = park_writes_count,
     .decided = journal_decided,
+    .inherited = inherited_actions_each,
     .late_add = late_add,
     .schema_keep = schema_keep,
     .schema_scan = schema_scan,

@@ -169,5 +169,7 @@ int journal_decided(struct store *s, const char *verb, int64_t id, struct bytes 
 
     // t:switch repeats the decisions, so they are journalled in memory too.
     int rc = add_position(jf, jf->journal.records, e);
+    if (rc == 0 && (strcmp(verb, "skip") == 0 || strcmp(verb, "edit") == 0))
+        rc = jf_run(jf, JF_JOURNAL_APPLIED, DB_ARGS(db_int(id)), e);
     return jf_error(jf, rc != 0 ? rc : add_for_parked(jf, verb, id, text, e), e);
 }

@@ -16,6 +16,8 @@
 //   deadlines  a round of deadlines begins, with `at` as clock the round's offsets
 //   retry, skip, edit   a user acts on a parked record        the reason, or the new value
 //   crash, budget       a record is parked with that class    the error message
+//   keep       a record is parked for another version         (engine/errors/kept_records.h)
+//   inherited-skip, inherited-edit                            (inherited_actions.h)
 //   commits    rows of _leat_commits are packed               a block (journal_blocks.h)
 //   trimmed    rows before `commit_id` are deleted            (journal_retention.h)
 #ifndef LEAT_PROJECTIONS_TIME_TRAVEL_JOURNAL_H
@@ -41,6 +43,9 @@ struct jobfile;
 
 #define JOURNAL_INSERT                                                                             \
     "INSERT OR ABORT INTO _leat_journal (kind, commit_id, at, number, content, subject) "
+#define JOURNAL_INHERITED "'inherited-skip', 'inherited-edit'"
+#define JOURNAL_FORGET_INHERITED                                                                   \
+    "DELETE FROM _leat_journal WHERE kind IN (" JOURNAL_INHERITED ") AND subject = "
 #define JOURNAL_LAST_COMMIT "(SELECT coalesce(max(id), 0) FROM _leat_commits)"
 #define JOURNAL_LAST_WALL "coalesce((SELECT wall FROM _leat_commits ORDER BY id DESC LIMIT 1), 0)"
 // Adds the position after the last commit, unless it exists. ?1 is job_journal.records.

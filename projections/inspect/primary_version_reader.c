@@ -4,12 +4,12 @@
 #include "projections/command_results.h"
 #include "projections/erasure_table.h"
 #include "projections/jobfile_internal.h"
-#include "projections/upgrade/version_pair_databases.h"
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/db/db_query.h"
+#include "runtime/engine/errors/parking.h"
 #include "runtime/engine/run/stored_watermarks.h"
 
 struct primary_file {
@@ -35,16 +35,14 @@ static void clear_primary(struct primary *l)
     clear_actions(l);
     hashmap_init(&l->resolved, random_entropy_u64());
     hashmap_deinit(&l->parked);
-    hashmap_deinit(&l->edits);
     hashmap_deinit(&l->disorders);
     hashmap_deinit(&l->meetings);
     hashmap_init(&l->meetings, random_entropy_u64());
     hashmap_init(&l->disorders, random_entropy_u64());
     hashmap_init(&l->parked, random_entropy_u64());
-    hashmap_init(&l->edits, random_entropy_u64());
     arena_reset(&l->arena);
     l->n_offsets = 0;
-    l->has_skipped_blocked = false;
+    l->n_parked = 0;
     l->commit_id = -1;
 }
 
@@ -88,7 +86,6 @@ void primary_file_close(struct primary_file *f)
     if (f == NULL)
         return;
     hashmap_deinit(&f->primary->parked);
-    hashmap_deinit(&f->primary->edits);
     hashmap_deinit(&f->primary->disorders);
     hashmap_deinit(&f->primary->meetings);
     arena_deinit(&f->primary->arena);
@@ -113,32 +110,33 @@ static struct bytes copy(struct primary *l, struct bytes b)
     return bytes_is_null(b) ? b : arena_copy(&l->arena, b);
 }
 
-static void add_parked(struct primary_file *f, struct db_stmt *s)
+static void add_errors(struct primary_file *f, struct db_stmt *s)
 {
-    struct primary_parked *p = arena_alloc(&f->primary->arena, sizeof *p);
-    struct parked_row r = {.topic = db_column_text(s, 0),
-                           .partition = (int32_t)db_column_int(s, 1),
-                           .offset = db_column_int(s, 2),
-                           .time = db_column_int(s, 3),
-                           .key = db_column_blob(s, 4)};
-
-    p->is_derived = r.offset < 0;
-    p->skipped = copy(f->primary, db_column_text(s, 5));
-    p->holds = copy(f->primary, db_column_blob(s, 8));
-    f->primary->has_skipped_blocked |= db_column_int(s, 9) != 0;
-    p->already_published =
-        (int)db_column_int(s, 6) | (db_column_int(s, 7) != 0 ? PUBLISHED_DEAD_LETTER : 0);
-    p->entry = copy(f->primary, db_column_text(s, 10));
-    p->parked_at = db_column_int(s, 11);
-    p->next = hashmap_put(&f->primary->parked, primary_name(&r, &f->name), p);
+    f->primary->errors = (struct plan_errors){.park = db_column_int(s, 0) ? PARK_KEY : PARK_RECORD,
+                                              .park_all = db_column_int(s, 1) != 0};
 }
 
-static void add_edit(struct primary_file *f, struct db_stmt *s)
+static void add_parked(struct primary_file *f, struct db_stmt *s)
 {
-    struct bytes *value = arena_alloc(&f->primary->arena, sizeof *value);
+    struct primary *l = f->primary;
+    struct primary_parked *p = arena_alloc(&l->arena, sizeof *p);
+    struct parked_row r = parked_read(s);
+    bool is_skipped = r.state == PARKED_SKIPPED;
+    bool has_letter = r.state == PARKED_OVERTAKEN || (r.state == PARKED_FINAL && r.tries > 0);
 
-    *value = copy(f->primary, db_column_blob(s, 1));
-    (void)hashmap_put(&f->primary->edits, db_column_text(s, 0), value);
+    *p = (struct primary_parked){
+        .id = r.id,
+        .class = r.class,
+        .entry = copy(l, r.entry),
+        .holds = copy(l, r.holds),
+        .value_hash = bytes_hash(r.value, 0),
+        .skipped = is_skipped ? copy(l, r.reason) : BYTES_NULL,
+        .message = is_skipped ? copy(l, r.message) : BYTES_NULL,
+        .is_holding = parking_is_holding(&l->errors, &r),
+        .already_published = (int)db_column_int(s, db_column_count(s) - 1) |
+                             (has_letter ? PUBLISHED_DEAD_LETTER : 0)};
+    p->next = hashmap_put(&l->parked, primary_name(&r, &f->name), p);
+    l->n_parked += !is_skipped;
 }
 
 static void add_number(struct primary *l, struct hashmap *to, struct db_stmt *s)
@@ -238,13 +236,13 @@ static int read_commit(struct primary_file *f, int64_t id, struct err *e)
     static const char clock[] =
         "SELECT coalesce((SELECT wall FROM _leat_commits WHERE micros > 0 ORDER BY id DESC"
         " LIMIT 1), (SELECT min(wall) FROM _leat_commits), 0)";
+    static const char errors[] = "SELECT value ->> '$.errors.park' IS NOT 'record',"
+                                 " value ->> '$.errors.park_all' FROM _leat_meta WHERE name = 'plan'";
     static const char parked[] =
-        "SELECT topic, partition, offset, time, key, iif(state = 'skipped', reason, NULL),"
-        " (SELECT n.value FROM _leat_numbers n WHERE name = '" PUBLISHED_PREFIX "' || id),"
-        " state IN ('final', 'overtaken'), holds, state = 'skipped' AND waits_for > 0, entry,"
-        " parked_at FROM _leat_parked WHERE " JF_IS_RECORD;
-    static const char edits[] = "SELECT subject, content FROM _leat_journal WHERE kind = 'edit'"
-                                " AND subject IS NOT NULL ORDER BY commit_id, id";
+        "SELECT *, (SELECT n.value FROM _leat_numbers n WHERE name = '" PUBLISHED_PREFIX "' || id)"
+        " FROM _leat_parked WHERE " JF_IS_RECORD;
+    static const char amendment[] = "SELECT coalesce(max(id), 0) FROM _leat_journal INDEXED BY"
+                                    " _leat_journal_kind WHERE kind IN ('skip', 'edit', 'undo')";
     static const char disorders[] =
         "SELECT json_extract(n.value, '$.topic'), json_extract(n.value, '$.disorder_ms') AS ms"
         " FROM _leat_meta m, json_each(m.value, '$.nodes') n WHERE m.name = 'plan' AND ms > 0";
@@ -259,9 +257,11 @@ static int read_commit(struct primary_file *f, int64_t id, struct err *e)
     if (rc == 0)
         rc = read_rows(f, JF_OFFSETS, add_offset, e);
     if (rc == 0)
+        rc = read_rows(f, errors, add_errors, e);
+    if (rc == 0)
         rc = read_rows(f, parked, add_parked, e);
     if (rc == 0)
-        rc = read_rows(f, edits, add_edit, e);
+        rc = db_query_int(f->db, amendment, &f->primary->last_amendment, e);
     if (rc == 0)
         rc = read_actions(f, e);
     if (rc == 0)
@@ -291,37 +291,6 @@ int primary_file_read(struct primary_file *f, struct err *e)
     f->primary->unpublished = unpublished != 0;
     db_rollback(f->db);
     return rc;
-}
-
-// Names a timer's or window's result as primary_name does, and numbers those with the same name.
-#define DERIVED_NAME "time, hex(key), row_number() OVER (PARTITION BY time, hex(key))"
-
-// Commands are left out because a shadow never decides them.
-int primary_file_count_unskipped(struct primary_file *f, struct store *shadow, int64_t *n,
-                                 struct err *e)
-{
-    static const char skipped[] =
-        "WITH s AS (SELECT * FROM _leat_parked WHERE state = 'skipped' AND waits_for > 0 AND"
-        " entry <> ?1 AND reason <> ?2 AND " JF_IS_RECORD "),"
-        " d(time, key, n) AS (SELECT " DERIVED_NAME " FROM s WHERE offset < 0)"
-        " SELECT json_group_array(json_array(topic, partition, offset)),"
-        " (SELECT json_group_array(json_array(time, key, n)) FROM d) FROM s WHERE offset >= 0";
-    static const char processed[] =
-        "SELECT count(*) FROM (SELECT topic, partition, value ->> 2 FROM json_each(?1),"
-        " _leat_offsets WHERE topic = value ->> 0 AND partition = value ->> 1"
-        " UNION SELECT value ->> 0, value ->> 1, value ->> 2 FROM json_each(?2)"
-        " EXCEPT SELECT topic, partition, offset FROM _leat_parked"
-        " EXCEPT SELECT " DERIVED_NAME " FROM _leat_parked WHERE offset < 0 AND " JF_IS_RECORD ")";
-    struct db_stmt *s = NULL;
-    int rc = db_query_first(f->db, skipped, DB_ARGS(db_str(COMMANDS_ENTRY), db_str(PAIR_COUNTED)),
-                            &s, e);
-
-    if (rc == 1)
-        rc = db_query_number(jobfile_of(shadow)->db, processed,
-                             DB_ARGS(db_text(db_column_text(s, 0)), db_text(db_column_text(s, 1))),
-                             n, e);
-    db_stmt_free(s);
-    return rc < 0 ? rc : 0;
 }
 
 int primary_file_copy_commands(struct primary_file *f, struct store *to, bool parked, struct err *e)

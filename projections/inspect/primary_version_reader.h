@@ -31,9 +31,5 @@ int primary_file_copy_commands(struct primary_file *f, struct store *to, bool pa
 int primary_file_code(const char *path, struct buf *out, struct err *e) LEAT_CHECKED;
 // Appends the text of an entry of _leat_meta, or nothing if it is missing or cannot be read.
 void primary_file_meta(const char *path, const char *name, struct buf *out);
-// Counts the records that were skipped while blocked in the primary, and that `shadow` has
-// processed. Both must have the same offsets.
-int primary_file_count_unskipped(struct primary_file *f, struct store *shadow, int64_t *n,
-                                 struct err *e) LEAT_CHECKED;
 
 #endif

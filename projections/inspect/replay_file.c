@@ -149,7 +149,7 @@ int replay_file_span(struct replay_file *f, const struct commit_span *before, st
 static const char entries_sql[] =
     "SELECT kind, subject, at, iif(kind = 'code', " EDITION_SQL ", number), content"
     " FROM _leat_journal INDEXED BY _leat_journal_kind"
-    " WHERE kind IN ('code', 'retry', 'overwrite', 'skip', 'edit', 'crash', 'budget')"
+    " WHERE kind IN ('code', 'retry', 'overwrite', 'skip', 'edit', 'crash', 'budget', 'keep')"
     " AND commit_id >= ?1 AND commit_id < ?2 ORDER BY id";
 
 int replay_file_entries(struct replay_file *f, int64_t from, int64_t to,

@@ -4,16 +4,20 @@
 #include "projections/pooled_format.h"
 #include <sqlite3.h>
 
+#include "projections/inherited_actions.h"
 #include "projections/upgrade/missing_state.h"
 #include "projections/upgrade/version_pair_databases.h"
 #include "projections/upgrade/view_upgrade.h"
 #include "projections/state/state_rows.h"
 #include "projections/views/view_changes.h"
 #include "projections/views/view_handover.h"
+#include "runtime/db/db_query.h"
 #include "runtime/engine/modes/primary_version_position.h"
 #include "runtime/engine/state_blocks.h"
 
 enum { COPY_PAGES = 1024 };
+
+#define PARKED_STATE "state, class, message, place, tries, next_at, parked_at, edited, reason, waits_for"
 
 int copy_unchanged_copy_file(const char *path, const char *copy, const atomic_bool *cancelled,
                              struct err *e)
@@ -40,6 +44,27 @@ int copy_unchanged_copy_file(const char *path, const char *copy, const atomic_bo
     }
     db_close(from);
     return rc;
+}
+
+int copy_unchanged_prepare(struct store *s, const char *old_path, int64_t now, struct err *e)
+{
+    struct db *old, *db = jobfile_of(s)->db;
+    int64_t last = 0;
+    int rc = file_open_made(old_path, &old, e);
+
+    if (rc != 0)
+        return rc;
+    rc = db_query_number(old, "SELECT seq FROM sqlite_sequence WHERE name = '_leat_parked'", NULL,
+                         &last, e);
+    if (rc >= 0)
+        rc = s->ops->begin(s, now, e);
+    if (rc == 0)
+        rc = db_query_run(db, "INSERT INTO sqlite_sequence VALUES ('_leat_parked', ?1)",
+                          DB_ARGS(db_int(last)), e);
+    if (rc == 0)
+        rc = inherited_actions_copy(db, old, e);
+    db_close(old);
+    return rc < 0 ? rc : s->ops->commit(s, &(struct store_commit){.now = now}, NULL, e);
 }
 
 // An SQLite table, and the lineage index (`part`) of the operator or job table that owns it.
@@ -141,8 +166,9 @@ static const char *entry_after(struct pair *p, const char *file, const char *ent
     return pair_text(p, "SELECT min(entry) FROM %s._leat_parked WHERE entry > %Q", file, entry);
 }
 
-// Copies the old version's failed (parked) records. Those that a changed operator had emitted are
-// left out, because the new version's operator has produced its own output.
+// Copies the old version's failed (parked) records. The backfill has kept many of them under their
+// ids, and those keep its locks, which include the old ones. A record that a changed operator had
+// emitted stays only in that way. All that have failed are then tried with the new code.
 static void copy_parked(struct pair *p, const struct lineage *l)
 {
     const char *columns = pair_columns(p, "_leat_parked", false);
@@ -153,32 +179,32 @@ static void copy_parked(struct pair *p, const struct lineage *l)
 
         if (node >= 0 && !l->changed[node])
             pair_run(p,
-                     "UPDATE main._leat_parked SET state = 'skipped', reason = %Q WHERE entry = %Q",
-                     PAIR_COUNTED, entry);
+                     "UPDATE main._leat_parked SET state = 'skipped', reason = %Q WHERE entry = %Q"
+                     " AND id > %lld AND tries > 0",
+                     PAIR_COUNTED, entry, last);
     }
-    pair_run(p, "UPDATE main._leat_parked SET id = -id");
-    pair_run(p, "UPDATE main._leat_parked SET id = %lld - id, waits_for = waits_for + %lld", last,
-             last);
+    pair_run(p, "UPDATE main._leat_parked AS n SET (" PARKED_STATE ") = (SELECT " PARKED_STATE
+                " FROM old._leat_parked o WHERE o.id = n.id) WHERE id IN"
+                " (SELECT id FROM old._leat_parked)");
     pair_run(p,
              "REPLACE INTO main._leat_meta SELECT * FROM old._leat_meta"
              " WHERE name = 'format' AND value = %d",
              JF_FORMAT_POOLED);
-    pair_run(p, "UPDATE main._leat_writes SET rank = rank + %lld", 2 * last);
     pair_run(p, "INSERT INTO main._leat_writes SELECT * FROM old._leat_writes WHERE true"
-                " ON CONFLICT DO UPDATE SET entity = iif(entity = excluded.entity, entity, NULL)");
+                " ON CONFLICT DO UPDATE SET entity = iif(entity = excluded.entity, entity, NULL),"
+                " rank = max(rank, excluded.rank)");
     for (const char *entry = ""; (entry = entry_after(p, "old", entry)) != NULL;) {
         int node = lineage_owner(l, entry);
 
         if (node >= 0 && (!l->changed[node] || l->plan->nodes[node].kind == NODE_SOURCE))
             pair_run(p,
-                     "INSERT INTO main._leat_parked (%s) SELECT %s FROM old._leat_parked"
+                     "INSERT OR IGNORE INTO main._leat_parked (%s) SELECT %s FROM old._leat_parked"
                      " WHERE entry = %Q AND reason IS NOT %Q",
                      columns, columns, entry, PAIR_COUNTED);
     }
-    pair_run(p, "DELETE FROM main.sqlite_sequence WHERE name = '_leat_parked'");
     pair_run(p,
-             "INSERT INTO main.sqlite_sequence SELECT '_leat_parked',"
-             " max(%lld, coalesce(max(id), 0)) FROM main._leat_parked",
+             "UPDATE main._leat_parked SET state = 'retry', next_at = (SELECT max(wall) FROM"
+             " old._leat_commits) WHERE state = 'final' AND id <= %lld AND " JF_IS_RECORD,
              last);
 }
 

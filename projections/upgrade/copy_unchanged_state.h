@@ -22,6 +22,9 @@
 // LEAT_ECANCELED once *cancelled is set.
 int copy_unchanged_copy_file(const char *path, const char *copy, const atomic_bool *cancelled,
                              struct err *e) LEAT_CHECKED;
+// Gives a new store the old version's skips and edits, and reserves the ids of its parked records.
+int copy_unchanged_prepare(struct store *s, const char *old_path, int64_t now,
+                           struct err *e) LEAT_CHECKED;
 
 // Copies the unchanged state into `s`, the new version's store, then syncs and closes it. All
 // operators must have opened their state in `s`. `old_path` must not be open elsewhere.

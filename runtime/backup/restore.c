@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "projections/inherited_actions.h"
 #include "projections/restore_mark.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/io/file.h"
@@ -384,6 +385,38 @@ static int check_shards(const struct restore *r, const char *extracted, struct e
     return rc;
 }
 
+// Returns the version of a job or shard in the data directory `dir` that ran last, or 0.
+static int last_version(const char *dir, const char *instance, struct arena *a)
+{
+    struct job_roles roles;
+    int highest = 0;
+
+    job_roles_read(dir, instance, &roles);
+    for (const int *version = job_databases(dir, instance, a); *version != 0; version++)
+        highest = *version > highest ? *version : highest;
+    return roles.of[JOB_RUNS] > 0 ? roles.of[JOB_RUNS] : highest;
+}
+
+// Gives each extracted shard the skips and edits of the database that it replaces.
+static int inherit_actions(struct restore *r, const char *extracted, struct err *e)
+{
+    struct arena *a = &r->repo->arena;
+    int rc = 0;
+
+    for (const char **job = job_instances(extracted, a); *job != NULL && rc >= 0; job++) {
+        int now = last_version(r->data_dir, *job, a);
+        int then = last_version(extracted, *job, a);
+
+        if (now == 0 || then == 0)
+            continue;
+        rc = inherited_actions_restore(arena_printf(a, PATH_JOB_FILE, extracted, *job, then, "db"),
+                                       arena_printf(a, PATH_JOB_FILE, r->data_dir, *job, now, "db"),
+                                       &r->has_lost_actions, e);
+        r->actions += rc > 0 ? rc : 0;
+    }
+    return rc < 0 ? rc : 0;
+}
+
 // Swaps the directory of a job or shard in `staging` with the live one, if there is one.
 static int swap_in(const struct restore *r, const char *staging, const char *instance,
                    struct err *e)
@@ -442,6 +475,8 @@ static int restore_job(struct restore *r, int format, struct err *e)
     rc = extract(r, arena_printf(a, DATADIR_JOBS "/%s/", r->job), staged_job, e);
     if (rc == 0)
         rc = check_shards(r, staging, e);
+    if (rc == 0)
+        rc = inherit_actions(r, staging, e);
     if (rc == 0)
         rc = mark_jobs(r, staging, e);
     if (rc == 0 && !adds)

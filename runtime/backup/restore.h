@@ -14,6 +14,7 @@
 //
 // A single job is restored into replaced/ and then swapped with its live directory by one rename.
 // If a crash left the job without a directory, the job would process and publish everything again.
+// It first gets the skips and edits of the database that it replaces, if that can be read.
 // A backup with only some of the job's shards is swapped in shard by shard, and the others stay. A
 // shard that is then still missing gets the file JOB_UNRESTORED, so that it does not start empty.
 // So does, in a restore of the whole directory, each job that the backup has left out.
@@ -44,6 +45,8 @@ struct restore {
     bool is_newest;              // whether the repository has no later backup
     const char *replaced;        // out: where the job's previous files are, if it had any
     const char *missing;         // out: the jobs and shards that are still missing, or NULL
+    int64_t actions;             // out: how many skips and edits came from those files
+    bool has_lost_actions;       // out: those of some database could not be read
     int64_t paused_sinks;        // out: how many HTTP sinks were paused, in all databases
     struct access_counts access; // out: what a restore of the whole directory has brought back
 };

@@ -7,6 +7,7 @@
 #ifndef LEAT_ENGINE_CLASS_H
 #define LEAT_ENGINE_CLASS_H
 
+#include "runtime/base/bytes.h"
 #include "runtime/base/err.h"
 
 #include <stdbool.h>
@@ -25,6 +26,15 @@ static inline int class_of(int rc)
     default:
         return 0;
     }
+}
+
+// Returns the class with this name, or 0.
+static inline int class_named(struct bytes name)
+{
+    for (int code = LEAT_ECRASH; code < 0; code++)
+        if (bytes_eq_str(name, err_name(code)))
+            return code;
+    return 0;
 }
 
 // Neither the key nor the event can be trusted: followers go on.

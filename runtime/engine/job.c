@@ -107,6 +107,7 @@ int job_open(struct job **out, const struct job_config *c, struct err *e)
     arena_init(&j->arena);
     job_commit_init(j);
     parking_init(&j->parking, c->plan, j->store, &j->run);
+    j->parking.mirrors = c->mode.mirrors;
     suspect_open(&j->suspect, c->flight, c->gate, j->store);
     relay_init(&j->relay, j->store, c->publisher, &j->run.out);
     find_ticks(j);
@@ -153,6 +154,7 @@ void job_close(struct job *j)
     fencing_reset(&j->claim);
     relay_deinit(&j->relay);
     parking_deinit(&j->parking);
+    kept_records_deinit(&j->kept);
     job_deadlines_close(j);
     progress_tracker_reset(j);
     run_time_free(j->time);
@@ -214,6 +216,8 @@ int job_get_ready(struct job *j, struct err *e)
         rc = job_outputs_open(j, &about, e);
     if (rc == 0 && !j->mode.muted)
         rc = find_debts(j, e);
+    if (rc == 0)
+        rc = kept_records_load(j, e);
     if (rc == 0)
         rc = override_inputs(&about, e);
     if (rc == 0 && j->store->ops->number_get(j->store, PASSED_OVER, &j->passed_over, e) < 0)

@@ -125,6 +125,7 @@ struct job_status {
     bool absent;             // it waits for a topic or a file that is not there; `why` names it
     bool no_space;           // the job waits because the disk is full
     bool awaits_resume;      // the job has stopped at an input, until `leat inputs resume`
+    bool is_promoted;        // it has left shadow mode, and committed no step since
     bool done;   // the last turn found nothing that is left to do before something comes
     bool looked; // a turn has been done, and `lag` is not 0 for want of an answer
     int64_t lag; // records between the offsets and the stable ends

@@ -38,6 +38,7 @@
 static int probe(struct job *j, struct plan_input from, struct event *ev, int class, unsigned how,
                  struct err *e)
 {
+    j->run.refusal = 0;
     parking_find_blocker(&j->parking);
     tracer_begin(&j->parking.tracer);
     if (class == LEAT_ECRASH || ev == NULL ||
@@ -72,6 +73,8 @@ static int park(struct job *j, const struct parking_record *rec, int class, cons
 {
     char where[400];
 
+    if (parking_keeps(&j->parking))
+        return parking_add(&j->parking, rec, class, message, e);
     if (job_entities_must_stop(j, rec->entry) && j->parking.blocker == 0)
         return err_set(e, LEAT_ESTOPPED,
                        "%.*s/%d@%lld cannot be applied: %s. Events are never skipped: `evolve` "
@@ -99,6 +102,41 @@ static struct parking_record source_record(const struct job *j, const struct inp
                                    .partition = p->partition,
                                    .time = p->time,
                                    .timed = p->timed};
+}
+
+static struct parked_row row_of(const struct parking_record *rec)
+{
+    return (struct parked_row){.entry = bytes_str(rec->entry),
+                               .key = rec->key,
+                               .topic = rec->topic,
+                               .partition = rec->partition,
+                               .offset = rec->record->offset,
+                               .timestamp = rec->record->timestamp,
+                               .time = rec->time,
+                               .value = rec->record->value};
+}
+
+struct parked_row job_source_row(const struct job *j, const struct input_part *p)
+{
+    struct parking_record rec = source_record(j, p);
+
+    return row_of(&rec);
+}
+
+int job_keep_source(struct job *j, struct input_part *p, struct err *e)
+{
+    struct parked_row row = job_source_row(j, p);
+    struct keep *k = &j->parking.keep;
+    int rc =
+        kept_records_enter(j, (struct plan_input){j->in.sources[p->source].node, OUT_MAIN}, &row, e);
+
+    p->record.timestamp = row.timestamp;
+    k->is_timeless = !p->timed;
+    if (k->method > KEEP_AFTER_TRIAL && p->class != 0) {
+        k->class = p->class;
+        k->message = bytes_str(p->message);
+    }
+    return rc;
 }
 
 int job_source_enters(struct job *j, const struct input_part *p, struct err *e)
@@ -228,6 +266,30 @@ void job_born_enters(struct job *j, const struct plan_node *n, enum plan_port po
     buf_deinit(&key);
 }
 
+int job_keep_born(struct job *j, struct plan_input from, const struct event *ev, struct err *e)
+{
+    const struct plan_node *n = &j->plan->nodes[from.node];
+    struct born b = {0};
+    bool keyed = !value_is_nil(&ev->key) && born_key_bytes(ev, &b.key, NULL) == 0;
+    struct parked_row row = {.entry = bytes_str(entry_of(j, n, from.port)),
+                             .key = keyed ? buf_bytes(&b.key) : BYTES_NULL,
+                             .topic = ev->topic,
+                             .partition = ev->partition,
+                             .offset = ev->offset,
+                             .timestamp = ev->timestamp,
+                             .time = ev->time};
+    int rc = 0;
+
+    j->parking.keep.method = KEEP_NOT;
+    if (kept_records_may_include(j, from, &row) &&
+        value_write_json(&ev->view.root, &b.value, NULL) == 0) {
+        row.value = buf_bytes(&b.value);
+        rc = kept_records_enter(j, from, &row, e);
+    }
+    born_deinit(&b);
+    return rc;
+}
+
 int job_born_failed(void *arg, struct operator *o, enum plan_port port, struct event *ev, int rc,
                     struct err *e)
 {
@@ -276,6 +338,14 @@ static int node_by_entry(const struct plan *p, struct bytes entry, enum plan_por
             return i;
     }
     return -1;
+}
+
+struct plan_input job_entry_of(const struct plan *p, struct bytes entry)
+{
+    enum plan_port port = OUT_MAIN;
+    int node = node_by_entry(p, entry, &port);
+
+    return (struct plan_input){node, port};
 }
 
 // What a person has put in its place, if so.
@@ -389,6 +459,12 @@ int job_run_again(struct job *j, const struct parked_row *row, struct err *e)
     arena_reset(&j->arena);
     j->run.arena = &j->arena;
     j->run.guilty = &j->plan->nodes[node];
+    if (j->mode.keeps != NULL) {
+        struct parked_row copy = *row;
+
+        if ((rc = kept_records_enter(j, (struct plan_input){node, port}, &copy, e)) != 0)
+            return rc;
+    }
     if (j->plan->nodes[node].kind == NODE_SOURCE)
         return source_again(j, node, row, e);
     rc = born_again(j, node, row, &ev, e);

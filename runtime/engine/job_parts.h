@@ -8,6 +8,7 @@
 
 #include <pthread.h>
 
+#include "runtime/base/minmax.h"
 #include "runtime/base/recent_samples.h"
 #include "runtime/engine/output/fencing.h"
 #include "runtime/engine/input/input.h"
@@ -77,6 +78,7 @@ struct job {
     struct run run;
     struct run_time *time;
     struct parking parking;
+    struct kept_records kept;
     struct diagnostics conditions; // as of the last status
     struct relay relay;
     struct job_sinks *sinks; // NULL for a plan without sinks (sinks/job_sinks.h)
@@ -147,6 +149,16 @@ static inline bool job_has_sealed_step(const struct job *j)
     return j->sealed.stage == STAGE_SEALED;
 }
 
+static inline bool job_may_keep_records(const struct job *j)
+{
+    return j->mode.keeps != NULL || j->kept.inherited.n > 0;
+}
+
+static inline int64_t job_parked_limit(const struct job *j)
+{
+    return add_saturated(j->plan->errors.limit, j->mode.extra_parked);
+}
+
 // The clock that ticks and event time go by.
 static inline int64_t job_clock(const struct job *j)
 {
@@ -207,6 +219,14 @@ enum { JOB_RECORD_WAITS = 2 };
 int job_source_enters(struct job *j, const struct input_part *p, struct err *e) LEAT_CHECKED;
 void job_born_enters(struct job *j, const struct plan_node *n, enum plan_port port,
                      const struct event *ev);
+// Describes the partition's head as the row that it would be parked as.
+struct parked_row job_source_row(const struct job *j, const struct input_part *p);
+// Finds where a parked record enters the plan. The node is -1 if the plan lacks that operator.
+struct plan_input job_entry_of(const struct plan *p, struct bytes entry);
+// If job_may_keep_records, these two come next. They call kept_records_enter.
+int job_keep_source(struct job *j, struct input_part *p, struct err *e) LEAT_CHECKED;
+int job_keep_born(struct job *j, struct plan_input from, const struct event *ev,
+                  struct err *e) LEAT_CHECKED;
 // Finds the entities of the partition's head, which has failed.
 int job_probe_source(struct job *j, struct input_part *p, int class, struct err *e) LEAT_CHECKED;
 // Parks the head after that. Returns 1 if the job stops instead, and JOB_RECORD_WAITS if the record

@@ -34,6 +34,8 @@ static int park_source(struct job *j, struct input_part *p, int class, const cha
                        struct err *e)
 {
     struct parking_again again = {.rerun = job_retry, .arg = j, .now = j->parking.now};
+    struct plan_input entry = {j->in.sources[p->source].node, OUT_MAIN};
+    bool is_amended = j->parking.keep.method > KEEP_AFTER_TRIAL;
     int rc;
 
     flight_set(j->suspect.flight, FLIGHT_RECORD, inputs_flight(&j->in, p));
@@ -42,8 +44,11 @@ static int park_source(struct job *j, struct input_part *p, int class, const cha
     flight_phase(j->suspect.flight, FLIGHT_STEP);
     if (rc == 0)
         rc = job_park_source(j, p, class, message, e);
-    if (rc == JOB_RECORD_WAITS)
+    if (rc == JOB_RECORD_WAITS && !is_amended)
         return 0;
+    rc = rc == JOB_RECORD_WAITS ? 0 : rc;
+    if (rc == 0 && is_amended && j->kept.inherited.n > 0)
+        return kept_records_apply(j, entry, &again, e);
     return rc == 0 && j->mode.parked != NULL ? j->mode.parked(j, &again, e) : rc;
 }
 
@@ -91,6 +96,8 @@ static int enter_source(struct job *j, struct input_part *p, struct err *e)
     j->run.source = &j->in.sources[p->source].wm;
     if (j->run.unseen != NULL && j->run.unseen->n_at_sources > 0)
         check_fields(j, p);
+    if (job_may_keep_records(j) && (rc = job_keep_source(j, p, e)) != 0)
+        return rc;
     rc = p->class;
     if (rc == 0) {
         bool is_altered = p->event.view.is_altered;
@@ -169,6 +176,8 @@ int job_record(struct job *j, struct input_part *p, struct err *e)
         return rc;
     if (stops_at_key(&j->in.sources[p->source], p))
         return stop_at_bad_key(j, p);
+    if (j->kept.inherited.n > 0 && (rc = kept_records_check_time(j, p, e)) != 0)
+        return rc;
     if (j->time_first && !has_only_send_time(j, &j->in.sources[p->source], p)) {
         rc = move_watermark(j, p, e);
         if (rc == 0)
@@ -176,6 +185,9 @@ int job_record(struct job *j, struct input_part *p, struct err *e)
         if (rc != 0 || run_time_is_held(j->time))
             return rc != 0 ? rc : 1; // leave the record unread until due windows and timers finish
     }
+    if (j->mode.keeps != NULL &&
+        ((rc = kept_records_catch_up(j, p, e)) != 0 || run_time_is_held(j->time)))
+        return rc != 0 ? rc : 1;
     omit = omit || (j->mode.omits != NULL && j->mode.omits(j, p));
     if (source_stage_takes(p))
         rc = enter_stage(j, p, omit, e);
@@ -238,6 +250,8 @@ int job_born_enter(void *arg, struct operator *o, enum plan_port port, struct ev
     if (suspect_is_guilty(&j->suspect, FLIGHT_BORN, id))
         rc = park_crasher(j, o, port, ev, e);
     clear_suspect(j, FLIGHT_BORN, id); // the crash suspicion is lifted when the step commits
+    if (rc == 0 && job_may_keep_records(j))
+        rc = job_keep_born(j, (struct plan_input){(int)(o->node - j->plan->nodes), port}, ev, e);
     if (rc == 0)
         flight_set(j->suspect.flight, FLIGHT_BORN, id);
     return rc;
@@ -271,7 +285,10 @@ static int enter_tick(struct job *j, struct job_tick *t, struct event *ev, struc
     if (suspect_is_guilty(&j->suspect, FLIGHT_BORN, id))
         return err_set(why, LEAT_ECRASH, "%s", suspect_sentence(&j->suspect, text));
     flight_set(j->suspect.flight, FLIGHT_BORN, id);
-    rc = run_enter(&j->run, t->node, OUT_MAIN, ev, why);
+    rc = job_may_keep_records(j) ? job_keep_born(j, (struct plan_input){t->node, OUT_MAIN}, ev, why)
+                                 : 0;
+    if (rc == 0)
+        rc = run_enter(&j->run, t->node, OUT_MAIN, ev, why);
     flight_phase(j->suspect.flight, FLIGHT_STEP);
     return rc;
 }

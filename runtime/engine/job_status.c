@@ -107,6 +107,7 @@ void job_publish_status(struct job *j)
                            .absent = j->state == JOB_WAITING && j->absent,
                            .no_space = j->state == JOB_WAITING && j->why.code == LEAT_ENOSPC,
                            .missed_ms = j->missed_ms,
+                           .is_promoted = j->just_promoted,
                            .records_in = j->records_in,
                            .records_out = j->records_out,
                            .records_scouted = j->in.n_scouted,

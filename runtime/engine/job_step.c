@@ -57,6 +57,7 @@ int job_abort(struct job *j, struct err *e)
     inputs_rewind(&j->in);
     for (int i = 0; i < j->n_ticks; i++)
         j->ticks[i].known = false;
+    j->kept.needs_review = !j->mode.dictates_steps && (job_may_keep_records(j) || j->just_promoted);
     rc = parking_load(&j->parking, e); // parked records may hold watermarks
     if (rc == 0 && !j->mode.muted)
         rc = pending_log_load_muted(&j->run, e);
@@ -166,7 +167,8 @@ static int64_t gap_ms(const struct job *j)
 
 static bool must_act(const struct job *j)
 {
-    return j->mode.must_act != NULL && j->mode.must_act(j);
+    return (j->kept.needs_review && j->parking.count > 0) ||
+           (j->mode.must_act != NULL && j->mode.must_act(j));
 }
 
 static int wishes(struct job *j, struct step_wish *w, struct err *e)
@@ -262,7 +264,7 @@ static bool full(struct job *j)
     struct step_caps c = {.records = records_cap(j),
                           .bytes = j->plan->commit.bytes,
                           .every_ms = step_collect_ms(j->plan->commit.every_ms, j->timing.write_ms),
-                          .parked = j->plan->errors.limit};
+                          .parked = job_parked_limit(j)};
 
     if (j->run.ends_early)
         return true;
@@ -365,6 +367,8 @@ static int work(struct job *j, struct err *e)
         rc = run_time_begin(j->time, e);
     if (rc == 0 && !run_time_is_held(j->time) && j->mode.act != NULL)
         rc = j->mode.act(j, &again, e);
+    if (rc == 0 && j->kept.needs_review)
+        rc = kept_records_review(j, e);
     if (rc == 0 && !run_time_is_held(j->time))
         rc = parking_retry(&j->parking, &again, e);
     if (rc == 0 && j->entities != NULL)
@@ -596,7 +600,7 @@ static int check_limits(struct job *j, struct err *e)
         *e = j->stop_err;
         return LEAT_ESTOPPED;
     }
-    if (parked < j->plan->errors.limit || must_act(j))
+    if (parked < job_parked_limit(j) || must_act(j))
         return 0;
     rc = parking_next(&j->parking, &retry, e);
     if (rc != 0 || retry <= j->parking.now) // what a person has decided still runs; no record does

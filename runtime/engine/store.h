@@ -123,6 +123,14 @@ struct parked_row {
     struct bytes holds;
 };
 
+// A skip or an edit that a user has made in another database of the job (errors/kept_records.h).
+struct inherited_action {
+    struct bytes subject; // the record's primary_subject()
+    struct bytes text;    // the reason or the new value; BYTES_NULL: an action has been undone
+    bool is_skip;
+    bool is_timeless; // the record has failed for its event time
+};
+
 // A write to some columns of an entity, at a position in the order of arrival
 // (parked_record_locks.h).
 struct entity_write {
@@ -258,8 +266,8 @@ struct store_ops {
     int (*unmute)(struct store *s, int (*each)(void *arg, const struct outbox_row *r), void *arg,
                   struct err *e);
 
-    // Parked records. Inside a step. add fills id. What was skipped is no longer one of them:
-    // nothing but its row is left.
+    // Parked records. Inside a step. add fills id, unless it is set. What was skipped is no longer
+    // one of them: nothing but its row is left.
     int (*park_add)(struct store *s, struct parked_row *r, struct err *e);
     // Writes all that can change in the row with r->id: everything but entry, key and the record.
     int (*park_update)(struct store *s, const struct parked_row *r, struct err *e);
@@ -287,6 +295,11 @@ struct store_ops {
     int (*writes_count)(struct store *s, int max, struct err *e); // returns at most `max`
     // Keeps what a person has decided about a parked row, for running the job again. May be NULL.
     int (*decided)(struct store *s, const char *verb, int64_t id, struct bytes text, struct err *e);
+    // Calls `each` for the inherited actions that have yet to be applied, or for the one about
+    // `subject`, and passes on a result other than 0. May be NULL.
+    int (*inherited)(struct store *s, struct bytes subject,
+                     int (*each)(void *arg, const struct inherited_action *a), void *arg,
+                     struct err *e);
 
     // A sample of late records, the newest LATE_SAMPLE_ROWS per operator. Inside a step.
     int (*late_add)(struct store *s, const struct late_row *r, struct err *e);

@@ -144,6 +144,10 @@ void deploy_report_versions(const struct hosted_job *j, const char *data_dir, bo
     }
     json_put_close(out, ']');
     if (j->rebuild != NULL) {
+        struct job_status s;
+
+        hosted_job_read((struct hosted_job *)j, &s);
+        json_put_bool(out, "starting", s.state == JOB_RUNNING && (!s.looked || s.is_promoted));
         rebuild_write(j->rebuild, examples, out);
     }
 }

@@ -123,6 +123,9 @@ static void print_comparison(struct api_client *r, struct value rebuild)
     if (number(r, c, "owed") > 0)
         printf("  outputs that version %lld owes, to publish at the switchover: %lld\n", from,
                number(r, c, "owed"));
+    if (number(r, c, "accepted_parked") > 0)
+        printf("  parked records that version %lld accepts, to retry after the switchover: %lld\n",
+               to, number(r, c, "accepted_parked"));
     print_pending(r, json_get(&c, "pending", &r->arena));
     for (size_t i = 0; i < examples.n; i++) {
         struct value x = examples.items[i];
@@ -282,6 +285,14 @@ static int poll_versions(struct api_client *r, int shard, struct err *e)
     }
 }
 
+// Tests whether the version has taken over, and has yet to retry the parked records.
+static bool is_about_to_retry(struct api_client *r, struct value rebuild)
+{
+    return strcmp(api_client_text(r, &rebuild, "state"), "switched") == 0 &&
+           strcmp(api_client_text(r, &r->root, "starting"), "true") == 0 &&
+           number(r, json_get(&rebuild, "comparison", &r->arena), "accepted_parked") > 0;
+}
+
 // Polls a shard until it no longer builds.
 static int watch(struct api_client *r, const struct shards *s, int shard, struct value *rebuild,
                  struct err *e)
@@ -294,7 +305,8 @@ static int watch(struct api_client *r, const struct shards *s, int shard, struct
         if (!s->skipped[shard] && number(r, *rebuild, "to") != to &&
             number(r, r->root, "runs") != to)
             return err_set(e, LEAT_ESTOPPED, "version %lld is no longer being built", to);
-        if (strcmp(api_client_text(r, rebuild, "state"), "building") != 0)
+        if (strcmp(api_client_text(r, rebuild, "state"), "building") != 0 &&
+            !is_about_to_retry(r, *rebuild))
             break;
         if (polls % POLLS_PER_LINE == 0 && isatty(STDERR_FILENO))
             terminal_printf(stderr, "%s\n", api_client_text(r, rebuild, "sentence"));

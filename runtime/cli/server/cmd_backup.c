@@ -492,6 +492,13 @@ static void append_restored(const struct restore *r, struct buf *out)
                     r->access.n_acls, r->access.n_acls == 1 ? "ACL" : "ACLs");
     if (r->replaced != NULL)
         wrap_append(out, stdout, 0, "Its previous files are in %s.", r->replaced);
+    if (r->actions > 0)
+        wrap_append(out, stdout, 0, "It keeps %lld later skip%s or edit%s of parked records.",
+                    (long long)r->actions, r->actions == 1 ? "" : "s", r->actions == 1 ? "" : "s");
+    if (r->has_lost_actions)
+        wrap_append(out, stdout, 0,
+                    "Its previous database cannot be read, so records that were skipped or edited "
+                    "after the backup arrive as they were sent.");
     if (r->will_purge)
         wrap_append(out, stdout, 0,
                     "The server applies the erasures before it opens its ports. Their purge "

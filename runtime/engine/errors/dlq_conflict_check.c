@@ -117,7 +117,7 @@ int parking_admit(struct tracer *t, struct err *e)
     struct request q = parking_request(p);
     int rc;
 
-    if (record_locks_block(&p->holds, &q))
+    if (!p->mirrors && record_locks_block(&p->holds, &q))
         return err_set(e, LEAT_EMISSING, "blocked by an earlier parked record");
     if (t->past == NULL || t->releasing || p->may_overwrite || p->store->ops->write_find == NULL)
         return 0;

@@ -124,6 +124,28 @@ int64_t record_locks_decode(struct bytes encoded, struct touches *out)
     return encoded.n >= 8 ? (int64_t)load_be64(encoded.p) : 0;
 }
 
+void record_locks_unite(struct touches *own, struct bytes encoded)
+{
+    struct touches others = {0};
+
+    (void)record_locks_decode(encoded, &others);
+    for (const struct touch *x = others.items; x != NULL && x < others.items + others.n; x++) {
+        size_t i = 0;
+
+        if (x->modes == TOUCH_ABSENT || x->entity % 2 == 0) // a mark, and no lock
+            continue;
+        while (i < own->n && own->items[i].entity != x->entity)
+            i++;
+        if (i == own->n)
+            ARRAY_PUSH(own->items, own->n, own->cap, *x);
+        else if (own->items[i].op == 0 && x->op != 0)
+            own->items[i] = *x;
+        else if (x->op != 0 && x->watermark > own->items[i].watermark)
+            own->items[i].watermark = x->watermark;
+    }
+    heap_free(others.items);
+}
+
 // --- holders ---
 
 static void enqueue(struct holds *h, struct holder *x, const struct touch *t, enum queue_kind kind)

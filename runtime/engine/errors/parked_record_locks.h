@@ -115,6 +115,9 @@ uint64_t record_locks_own(struct bytes entry, struct bytes key);
 void record_locks_encode(int64_t rank, const struct touches *t, struct buf *out);
 // Decodes a parked record's stored locks, appends them to `out`, and returns the record's rank.
 int64_t record_locks_decode(struct bytes encoded, struct touches *out);
+// Adds the stored locks that a record has in another version. For a key that both have, the later
+// watermark counts, since an idle period may have advanced only one of them.
+void record_locks_unite(struct touches *own, struct bytes encoded);
 
 // Adds a parked record and its locks. record_locks_find then returns it, not an older one with
 // its id.

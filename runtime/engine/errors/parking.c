@@ -18,6 +18,7 @@
 //   final       a person asks for a retry          conflicts with an earlier holder: sequence
 //   overtaken   a person asks for a retry          would overwrite newer data: overtaken
 //
+// A kept record is final without having failed (kept_records.h), and holds unless it has a class.
 // A failed request is final, but has no holder and is not counted (entities/failed_requests.h).
 //
 // Any state becomes `skipped` when a person says so, and a failed version of a changelog's row does
@@ -101,15 +102,17 @@ static void wait_for_row(const struct parking *p, const struct parked_row *row, 
     v->state = left > 0 ? PARKED_RETRY : PARKED_FINAL;
 }
 
-// Tests whether later records wait for the row.
-static bool is_holding(const struct parking *p, const struct parked_row *row)
+bool parking_is_holding(const struct plan_errors *s, const struct parked_row *row)
 {
-    const struct plan_errors *s = &p->plan->errors;
-
     if (bytes_eq_str(row->entry, COMMANDS_ENTRY)) // a retry is a new decision
         return row->state == PARKED_SEQUENCE;
-    return row->state == PARKED_SEQUENCE || bytes_eq_str(row->entry, EVENTS_ENTRY) ||
+    return row->class == 0 || bytes_eq_str(row->entry, EVENTS_ENTRY) ||
            (s->park == PARK_KEY && (s->park_all || !class_is_unreadable(row->class)));
+}
+
+static bool is_holding(const struct parking *p, const struct parked_row *row)
+{
+    return parking_is_holding(&p->plan->errors, row);
 }
 
 // Every parked row has a holder and is counted in one state, and tracing follows the holders.
@@ -214,6 +217,8 @@ int parking_load(struct parking *p, struct err *e)
     parking_drop_written(p);
     p->dirty = true;
     p->review = p->has_commands = false;
+    p->keep.method = KEEP_NOT;
+    p->run->refusal = 0;
     p->count = 0;
     p->worst.is_known = false;
     memset(p->in_state, 0, sizeof p->in_state);
@@ -331,7 +336,10 @@ static void set_holds(struct parking *p, struct parked_row *row, const struct ho
                                .modes = t.modes & (TOUCH_ABSENT | TOUCH_NEEDED)};
         merge_touch(&p->merged, &t, holding && locks);
     }
-    if (was == NULL && rank == RANK_LAST.major && holding && parking_is_complete(p, &p->merged))
+    if (p->keep.method != KEEP_NOT && holding)
+        record_locks_unite(&p->merged, p->keep.locks);
+    else if (was == NULL && rank == RANK_LAST.major && holding &&
+             parking_is_complete(p, &p->merged))
         merge_touch(&p->merged, &COMPLETE_MARK, true);
     buf_clear(&p->encoded);
     record_locks_encode(rank != RANK_LAST.major && rank != 2 * row->id ? rank : 0, &p->merged,
@@ -344,7 +352,7 @@ void parking_find_blocker(struct parking *p)
     struct request q = parking_request(p);
     const struct holder *blocker = record_locks_blocker(&p->holds, &q);
 
-    p->blocker = blocker != NULL ? blocker->rank.id : 0;
+    p->blocker = blocker != NULL && !p->mirrors ? blocker->rank.id : 0;
 }
 
 // Makes the row a waiting one if the record has a blocker.
@@ -358,6 +366,42 @@ static bool must_wait(const struct parking *p, struct parked_row *row)
     row->message = row->where = BYTES_NULL;
     row->next_at = 0;
     return true;
+}
+
+// Makes the row a kept one, unless the record has failed its trial and is parked as usual. It is
+// also kept if it would then lock less than in the running version.
+static bool must_keep(const struct parking *p, struct parked_row *row, int class)
+{
+    struct parked_row failed = {.entry = row->entry, .state = PARKED_FINAL, .class = class};
+
+    if (p->keep.method == KEEP_NOT ||
+        (!parking_keeps(p) && (p->keep.class != 0 || is_holding(p, &failed))))
+        return false;
+    row->state = PARKED_FINAL;
+    row->class = p->keep.class;
+    row->message = parking_keeps(p) && p->keep.method == KEEP_AFTER_TRIAL ? BYTES_NULL
+                   : bytes_is_null(p->keep.message)                       ? BYTES_LIT("")
+                                                                          : p->keep.message;
+    row->where = BYTES_NULL;
+    row->tries = 0;
+    row->next_at = 0;
+    return true;
+}
+
+// Journals how the record was kept, if it was.
+static int end_keep(struct parking *p, int64_t id, struct err *e)
+{
+    struct store *s = p->store;
+    struct buf content = BUF_EMPTY;
+
+    if (p->keep.method == KEEP_NOT)
+        return 0;
+    keep_encode(&p->keep, &content);
+    p->keep.method = KEEP_NOT;
+    int rc = s->ops->decided != NULL ? s->ops->decided(s, "keep", id, buf_bytes(&content), e) : 0;
+
+    buf_deinit(&content);
+    return rc;
 }
 
 // What a muted item has emitted must publish nothing when it is retried either.
@@ -387,7 +431,9 @@ int parking_add(struct parking *p, const struct parking_record *rec, int class, 
         rc = request_is_blocked_already(p, &row, e);
     if (rc != 0)
         return rc;
-    if (sheds || !must_wait(p, &row)) {
+    if (p->mirrors && p->keep.method != KEEP_NOT && !record_locks_find(&p->holds, p->keep.id))
+        row.id = p->keep.id;
+    if (sheds || !(must_wait(p, &row) || must_keep(p, &row, class))) {
         ASSERT(!v.stop);
         wait_for_row(p, &row, class, p->now, &v);
         blame_row(p, &row, &b, class, message);
@@ -399,14 +445,16 @@ int parking_add(struct parking *p, const struct parking_record *rec, int class, 
     rc = p->store->ops->park_add(p->store, &row, e);
     if (rc == 0)
         rc = spend_if_muted(p, row.id, e);
+    if (rc == 0)
+        rc = end_keep(p, row.id, e);
     if (rc != 0)
         return rc;
     load_row(p, &row);
     tracer_enable(&p->tracer, parking_is_active(p));
     DEBUG_ASSERT(parking_is_sound(p));
-    if (row.state == PARKED_SEQUENCE)
-        return 1;
     p->last_id = row.id;
+    if (row.tries == 0)
+        return row.state == PARKED_SEQUENCE;
     p->added[LEAT_EDECODE - class]++;
     return row.state == PARKED_FINAL ? dead_letter_add(p->run, &row, e) : 0;
 }
@@ -471,6 +519,8 @@ struct worst_blocker parking_worst_blocker(struct parking *p)
 // before.
 static bool was_final(const struct parking *p, const struct parked_row *row)
 {
+    if (row->tries == 0 && row->state == PARKED_RETRY) // it was kept, and has never failed
+        return false;
     if (p->run->wait_ms >= 0)
         return row->next_at > row->parked_at + p->run->wait_ms;
     return row->state == PARKED_RETRY &&
@@ -487,7 +537,7 @@ static int failed_again(struct parking *p, struct parked_row *row, bool again, i
     struct blame b;
     int rc;
 
-    if (!must_wait(p, row)) {
+    if (!must_wait(p, row) && !must_keep(p, row, class)) {
         if (v.stop)
             return err_set(e, LEAT_ESTOPPED, "%s", why->text);
         row->tries++;
@@ -502,7 +552,10 @@ static int failed_again(struct parking *p, struct parked_row *row, bool again, i
     set_holds(p, row, p->tracer.past);
     rc = p->store->ops->park_update(p->store, row, e);
     load_row(p, row);
-    if (rc == 0 && (row->state == PARKED_FINAL || row->state == PARKED_OVERTAKEN) && !again)
+    if (rc == 0)
+        rc = end_keep(p, row->id, e);
+    if (rc == 0 && (row->state == PARKED_FINAL || row->state == PARKED_OVERTAKEN) && !again &&
+        !parked_is_kept(row))
         rc = dead_letter_add(p->run, row, e);
     return rc;
 }

@@ -5,6 +5,7 @@
 #define LEAT_ENGINE_ERRORS_PARKING_H
 
 #include "runtime/engine/entities/failed_requests.h"
+#include "runtime/engine/errors/kept_records.h"
 #include "runtime/engine/job_counters.h"
 #include "runtime/engine/run/run_trace.h"
 
@@ -25,6 +26,8 @@ struct parking {
     struct holds holds;
     struct failed_requests requests; // parked rows that have no holder, and are in no count below
     struct tracer tracer;
+    struct keep keep;   // whether and how the running record is kept parked
+    bool mirrors;       // no record is blocked, and kept ones have their ids (job_mode.mirrors)
     uint64_t own;       // the entity of the running record's own key; 0: it has none
     int64_t blocker;    // the id of the parked record that the last one has to wait for; 0: none
     bool may_overwrite; // the running record is applied even if it has been overtaken
@@ -62,6 +65,15 @@ void parking_deinit(struct parking *p);
 struct worst_blocker parking_worst_blocker(struct parking *p);
 // Reads which entities are held. Needs no step.
 int parking_load(struct parking *p, struct err *e) LEAT_CHECKED;
+
+// Tests whether later records wait for the row, under this error policy.
+bool parking_is_holding(const struct plan_errors *s, const struct parked_row *row);
+// Tests whether the running record is parked although it has not failed.
+static inline bool parking_keeps(const struct parking *p)
+{
+    return p->keep.method > KEEP_AFTER_TRIAL ||
+           (p->keep.method == KEEP_AFTER_TRIAL && p->run->has_passed_trial);
+}
 
 // Tests whether records are traced. If so, call parking_begin before each one enters the plan.
 static inline bool parking_is_active(const struct parking *p)

@@ -11,7 +11,7 @@
 //   set_time
 //     begin
 //       act
-//       choose_head, omits, parked, must_act     for each record
+//       choose_head, omits, keeps, parked, must_act     for each record
 //       after_records
 //       take_outputs
 //     commit or abort
@@ -27,7 +27,10 @@
 struct err;
 struct input_part;
 struct job;
+struct keep;
+struct parked_row;
 struct parking_again;
+struct plan_input;
 
 struct job_mode {
     void *arg;          // the mode's own state
@@ -37,6 +40,9 @@ struct job_mode {
     // Whether the mode decides the step boundaries. Each job_turn then runs one step, of any size
     // that a step can have, and the mode sets the idleness data in `j->silence`.
     bool dictates_steps;
+    // Whether only the records that `keeps` names wait, under the ids that it gives them.
+    bool mirrors;
+    int64_t extra_parked; // how many records may be parked beyond errors.limit
 
     // Adjusts the inputs `j->in` whenever they are initialized, also when the job starts over.
     void (*init_inputs)(struct job *j);
@@ -59,6 +65,10 @@ struct job_mode {
     void (*choose_head)(struct job *j);
     // Tests whether the partition's next record should only advance the watermark, and not run.
     bool (*omits)(struct job *j, const struct input_part *p);
+    // Changes `k` if the record is to be kept parked (errors/kept_records.h). On entry, `k` has a
+    // method if the record has an inherited action. A derived record may lack its value.
+    void (*keeps)(struct job *j, struct plan_input entry, const struct parked_row *r,
+                  struct keep *k);
     // Reports that a source record has been parked, as row `j->parking.last_id`.
     int (*parked)(struct job *j, const struct parking_again *again, struct err *e);
     // Called after the step's last record, before the commit.

@@ -5,6 +5,8 @@
 #ifndef LEAT_ENGINE_MODES_PRIMARY_VERSION_POSITION_H
 #define LEAT_ENGINE_MODES_PRIMARY_VERSION_POSITION_H
 
+#include <stdlib.h>
+
 #include "runtime/base/buf.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/engine/errors/decision.h"
@@ -28,14 +30,17 @@ enum { OWED_DELETE = 1, OWED_STOP };
 // What has already been published for a failed record.
 enum already_published { PUBLISHED_OUTPUTS = 1, PUBLISHED_DEAD_LETTER = 2 };
 
+// A parked or skipped record of the primary. The fields are as in struct parked_row.
 struct primary_parked {
+    int64_t id;
+    int class;
+    struct bytes entry, holds;
+    uint64_t value_hash;
+    struct bytes skipped, message; // the reason and the error; BYTES_NULL: it is still parked
+    bool is_holding;               // it locks its keys
+    bool is_met;                   // for the host: the shadow has parked it too
     int already_published;
-    bool is_derived;                   // it has no position in an input
-    int64_t parked_at;                 // the job's clock when it was parked
-    struct bytes skipped;              // why the record was skipped; BYTES_NULL: it is still parked
-    struct bytes holds;                // the record's encoded locks (parked_record_locks.c)
-    struct bytes entry;                // where it is parked, as in struct parked_row
-    const struct primary_parked *next; // another one with the same name, or NULL
+    struct primary_parked *next; // another one with the same name, or NULL
 };
 
 // An operator action on a parked record, from the primary's journal.
@@ -59,16 +64,16 @@ struct primary {
     struct store_offset *offsets; // the committed offsets, ordered by topic and partition
     size_t n_offsets;
     struct hashmap parked;    // the primary's parked records, keyed by primary_name()
-    struct hashmap edits;     // edited values of parked records, keyed by primary_subject()
+    int64_t n_parked;         // how many of them are not skipped
+    struct plan_errors errors; // its `park` and `park_all`
     struct hashmap disorders; // each source's disorder in ms, as an int64_t, keyed by topic
     // The watermarks that do not follow from those of the sources, keyed by primary_meeting().
     struct hashmap meetings;
     struct primary_actions *actions; // ordered by commit
     size_t n_actions;
     struct hashmap resolved;  // the commit of each skip or retry among them, by primary_subject()
-    bool has_skipped_blocked; // a record was skipped while another one blocked it
-    // Set by the host: whether the shadow has the same code, and whether it began with state.
-    bool is_unchanged, is_continued;
+    int64_t last_amendment;   // the journal's newest skip, edit or undo, or 0
+    bool is_continued;        // set by the host: the shadow began with state
     // The first commit whose actions the shadow has yet to repeat: now, and as of its last step.
     int64_t next_actions, committed_next_actions;
     bool unpublished; // the output topics do not match the primary's database (republish.h)
@@ -115,6 +120,23 @@ static inline struct bytes primary_subject(const struct parked_row *r, struct bu
     for (size_t i = 0; i < r->key.n; i++)
         buf_printf(out, "%02X", r->key.p[i]);
     return buf_bytes(out);
+}
+
+// Reads all but the key of a primary_subject(). It begins at the end, since an entry may have spaces.
+static inline bool primary_subject_parse(struct bytes subject, struct parked_row *out)
+{
+    const uint8_t *space = subject.p + subject.n;
+    char *end = NULL;
+
+    for (int i = 0; i < 3 && space != NULL; i++)
+        space = memrchr(subject.p, ' ', (size_t)(space - subject.p));
+    if (space == NULL)
+        return false;
+    out->entry = bytes_of(subject.p, (size_t)(space - subject.p));
+    out->partition = (int32_t)strtol((const char *)space, &end, 10);
+    out->offset = *end == '@' ? strtoll(end + 1, &end, 10) : 0;
+    out->timestamp = strtoll(end, NULL, 10);
+    return true;
 }
 
 #endif

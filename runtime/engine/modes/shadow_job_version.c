@@ -254,41 +254,14 @@ static int report_caught_up(struct job *j, struct err *e)
 
 // --- operator actions ---
 
-// Tests whether a record that fails stays parked until the offsets of the primary's action. A
-// rebuild normally acts at once, which restores the order of records that were passed (law 3).
-// That would also run the records that were skipped while they were blocked.
-static bool keeps_action_order(const struct primary *l)
-{
-    return l->is_continued || (l->is_unchanged && l->has_skipped_blocked);
-}
-
-// Tests whether the record stays parked for a skip or retry that the shadow has yet to repeat.
+// Tests whether the record stays parked for a skip or retry that the shadow has yet to repeat. A
+// build from the start acts at once instead, which restores the order of records that were passed
+// (law 3).
 static bool awaits_action(const struct primary *l, struct bytes subject)
 {
-    const int64_t *commit = keeps_action_order(l) ? hashmap_get(&l->resolved, subject) : NULL;
+    const int64_t *commit = l->is_continued ? hashmap_get(&l->resolved, subject) : NULL;
 
     return commit != NULL && *commit >= l->next_actions;
-}
-
-// Fills `d` with the administrator's skip or edit of this record in the primary; returns the count.
-static int decisions_about(const struct primary *l, const struct parked_row *row,
-                           struct decision d[2])
-{
-    struct buf name = BUF_EMPTY;
-    const struct primary_parked *parked = hashmap_get(&l->parked, primary_name(row, &name));
-    const struct bytes *edit = hashmap_get(&l->edits, primary_subject(row, &name));
-    bool waits = awaits_action(l, buf_bytes(&name));
-
-    buf_deinit(&name);
-    if (!waits && parked != NULL && !bytes_is_null(parked->skipped)) {
-        d[0] = (struct decision){DECISION_SKIP, row->id, .reason = parked->skipped};
-        return 1;
-    }
-    if (edit == NULL || bytes_is_null(*edit))
-        return 0;
-    d[0] = (struct decision){DECISION_EDIT, row->id, .value = *edit};
-    d[1] = (struct decision){DECISION_RETRY, .id = row->id};
-    return waits ? 1 : 2;
 }
 
 static int run_decided(struct job *j, const struct parking_again *again, struct err *e)
@@ -298,29 +271,28 @@ static int run_decided(struct job *j, const struct parking_again *again, struct 
     return rc == 0 ? parking_retry(&j->parking, again, e) : rc;
 }
 
-int shadow_repeat_actions(struct job *j, const struct primary *primary,
-                          const struct parking_again *again, struct err *e)
-{
-    struct parked_row row;
-    struct decision d[2];
-    int rc = j->store->ops->park_get(j->store, j->parking.last_id, j->run.arena, &row, e);
-    int n = rc == 1 ? decisions_about(primary, &row, d) : 0;
-
-    for (int i = 0; i < n && rc >= 0; i++)
-        rc = decision_apply(j->store, &d[i], again->now, e);
-    if (rc < 0 || n == 0)
-        return rc < 0 ? rc : 0;
-    return run_decided(j, again, e);
-}
-
 int shadow_reload_parked(struct job *j, struct err *e)
 {
     return parking_load(&j->parking, e);
 }
 
+// Skips a record that has failed if the primary has skipped it by itself, as a superseded version of
+// a row for example. Such a skip is not inherited.
 static int parked(struct job *j, const struct parking_again *again, struct err *e)
 {
-    return shadow_repeat_actions(j, &hooks_of(j)->primary, again, e);
+    const struct primary *l = j->in.lead;
+    struct buf name = BUF_EMPTY;
+    struct parked_row row;
+    int rc = j->store->ops->park_get(j->store, j->parking.last_id, j->run.arena, &row, e);
+    const struct primary_parked *p = rc == 1 ? hashmap_get(&l->parked, primary_name(&row, &name)) : NULL;
+    bool skips = p != NULL && !bytes_is_null(p->skipped) && bytes_eq(p->entry, row.entry);
+
+    buf_deinit(&name);
+    if (!skips)
+        return rc < 0 ? rc : 0;
+    rc = decision_apply(j->store, &(struct decision){DECISION_SKIP, row.id, .reason = p->skipped},
+                        again->now, e);
+    return rc == 0 ? run_decided(j, again, e) : rc;
 }
 
 // Returns the first actions that the shadow has yet to repeat, or NULL.
@@ -358,7 +330,7 @@ static const struct primary_actions *due_actions(const struct job *j)
     const struct primary_actions *a = next_actions(j->in.lead);
 
     // At the limit, the shadow can read no further without them.
-    if (a == NULL || j->parking.count >= j->plan->errors.limit)
+    if (a == NULL || j->parking.count >= job_parked_limit(j))
         return a;
     for (const struct input_part *p = j->in.parts; p < j->in.parts + j->in.n_parts; p++) {
         int64_t offset = offset_at(j, a, p);
@@ -373,7 +345,7 @@ static const struct primary_actions *due_actions(const struct job *j)
 // partition may reach its offset before the record of another one fails.
 static bool stops_at_actions(const struct job *j)
 {
-    return j->parking.count > 0 || (j->in.n_parts > 1 && keeps_action_order(j->in.lead));
+    return j->parking.count > 0 || (j->in.n_parts > 1 && j->in.lead->is_continued);
 }
 
 static bool must_act(const struct job *j)
@@ -441,7 +413,7 @@ static int repeat_action(struct job *j, const struct primary_action *a, int64_t 
 // partition was slow to deliver its records.
 static void warn_if_misplaced(const struct job *j, const struct primary_actions *a)
 {
-    if (a->n_offsets == 0 || !keeps_action_order(j->in.lead))
+    if (a->n_offsets == 0 || !j->in.lead->is_continued)
         return;
     for (const struct input_part *p = j->in.parts; p < j->in.parts + j->in.n_parts; p++) {
         int64_t offset = offset_at(j, a, p), head = p->has_head ? p->record.offset : p->next;
@@ -533,14 +505,17 @@ static int warn_of_retry(struct job *j, struct err *e)
     if (rc != 1 || row.next_at > j->parking.now)
         return rc < 0 ? rc : 0;
     char shown[320];
+    bool is_parked_in_both = hashmap_get(&j->in.lead->parked, primary_name(&row, &name)) != NULL;
 
-    primary_name_format(primary_name(&row, &name), shown, sizeof shown);
+    primary_name_format(buf_bytes(&name), shown, sizeof shown);
+    buf_deinit(&name);
+    if (is_parked_in_both)
+        return 0;
     warn_job(CODE("records-reordered"), plan_instance(j->plan),
              "version %d retries parked records while it catches up, starting with %s, and may "
              "read other rows than the running version did. Check its tables against the outputs "
              "that were published for those records",
              j->plan->version, shown);
-    buf_deinit(&name);
     hooks_of(j)->has_warned_of_retry = true;
     return 0;
 }
@@ -556,9 +531,68 @@ static int act(struct job *j, const struct parking_again *again, struct err *e)
         rc = warn_of_retry(j, e);
     while (rc == 0 && (a = due_actions(j)) != NULL) {
         hooks_of(j)->primary.next_actions = a->commit_id + 1;
+        j->kept.needs_review = true;
         rc = j->parking.count > 0 ? repeat_commit(j, a, again, e) : 0;
     }
     return rc;
+}
+
+// --- kept records ---
+
+// Tests whether a derived record with another value than the primary's may still be that record, and
+// not another with its name. A timer's value is part of its name, and a window has one result.
+static bool may_have_other_value(const struct job *j, struct plan_input entry,
+                                 const struct parked_row *r)
+{
+    const struct plan_node *n = &j->plan->nodes[entry.node];
+
+    if (entry.port == OUT_SELF && plan_node_has(n, TRAIT_TIMERS) && r->offset < 0)
+        return false;
+    return entry.port == OUT_FINAL || hooks_of(j)->may_differ[entry.node];
+}
+
+// Finds the record in the primary. A parked one is preferred to a skipped one.
+static const struct primary_parked *find_in_primary(struct job *j, struct plan_input entry,
+                                                    const struct parked_row *r)
+{
+    const struct primary_parked *found = NULL;
+    bool is_named = j->plan->nodes[entry.node].kind == NODE_SOURCE || bytes_is_null(r->value) ||
+                    may_have_other_value(j, entry, r);
+
+    for (const struct primary_parked *p =
+             hashmap_get(&j->in.lead->parked, primary_name(r, &j->kept.name));
+         p != NULL; p = p->next)
+        if (bytes_eq(p->entry, r->entry) && (found == NULL || !bytes_is_null(found->skipped)) &&
+            (is_named || p->value_hash == bytes_hash(r->value, 0)))
+            found = p;
+    return found;
+}
+
+static void keeps(struct job *j, struct plan_input entry, const struct parked_row *r,
+                  struct keep *k)
+{
+    const struct primary_parked *p = find_in_primary(j, entry, r);
+    bool is_source = j->plan->nodes[entry.node].kind == NODE_SOURCE;
+    bool is_amended = k->method != KEEP_NOT;
+
+    if (is_amended || parked_is_kept(r))
+        k->is_deferred = awaits_action(j->in.lead, primary_subject(r, &j->kept.name));
+    if (k->is_deferred)
+        k->method = KEEP_AFTER_PROBE;
+    if (p == NULL)
+        return;
+    if (is_amended) {
+        k->class = p->class;
+        k->message = p->message;
+    } else if (bytes_is_null(p->skipped) && hooks_of(j)->keeps_at[entry.node] &&
+               (p->is_holding || !is_source) && !fail_switch("shadow_runs_parked")) {
+        k->method = KEEP_AFTER_TRIAL;
+        k->class = p->is_holding ? 0 : p->class;
+        k->locks = p->holds;
+    }
+    if (k->method != KEEP_NOT && p->class == LEAT_ECRASH)
+        k->method = KEEP_UNSEEN;
+    k->id = p->id;
 }
 
 // --- the mode ---
@@ -578,6 +612,15 @@ static int poll_primary(struct job *j, struct err *e)
     if (h->watched != NULL)
         pending_log_watch(&j->run, h->watched);
     j->run.keys = h->keys;
+    if (rc == 0 && h->has_new_actions && (rc = kept_records_load(j, e)) == 0)
+        h->has_new_actions = false;
+    j->mode.extra_parked = h->primary.n_parked;
+    j->mode.keeps = h->keeps_at != NULL && (h->primary.n_parked > 0 || j->parking.count > 0 ||
+                                            j->kept.inherited.n > 0)
+                        ? keeps
+                        : NULL;
+    j->kept.needs_review = j->kept.needs_review || h->reviewed_commit != h->primary.commit_id;
+    h->reviewed_commit = h->primary.commit_id;
     return rc;
 }
 
@@ -624,6 +667,7 @@ struct job_mode shadow_mode(struct shadow_hooks *hooks)
     hooks->arriving = false;
     return (struct job_mode){.arg = hooks,
                              .now = &hooks->primary.now,
+                             .keeps = hooks->keeps_at != NULL ? keeps : NULL,
                              .poll_ms = SHADOW_POLL_MS,
                              .muted = true,
                              .init_inputs = init_inputs,

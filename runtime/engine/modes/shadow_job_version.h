@@ -10,9 +10,11 @@
 //                primary's is; a source with all partitions there takes the primary's watermarks.
 //                So does an unchanged operator that the primary has let pass an idle source
 //   ticks        they follow the clock of the primary's last step
-//   actions      a record that fails is skipped or edited if that was done in the primary. A
-//                record that is already parked gets the primary's skip, edit or retry at the
-//                offsets that the primary had then
+//   parked       a record that the primary has parked is kept parked at the same entry, so both
+//                postpone the same timers and windows (errors/kept_records.h). It runs in place
+//                instead if it comes from a source and locks nothing, or if it leads to no output
+//   actions      skips and edits are inherited. A record that is already parked gets the primary's
+//                skip, edit or retry at the offsets that the primary had then
 //
 // When nothing is left to do the shadow is caught up: it has closed the same windows, fired the
 // same timers and seen the same ticks as the primary. If the primary is quiesced, either can
@@ -51,6 +53,11 @@ struct shadow_hooks {
     // Tests whether a record of that source should only advance the watermark, and not run. May be
     // NULL.
     bool (*omits)(struct shadow_hooks *f, int node, int32_t partition, int64_t offset);
+    // By node: whether records are kept parked there, and whether their values may differ from the
+    // primary's. Both are NULL if no record is kept.
+    const bool *keeps_at, *may_differ;
+    // Set by the host after it has stored inherited actions.
+    bool has_new_actions;
     // By node: whether its pending items are logged (pending_items.h). May be NULL.
     const bool *watched;
     // Learns which keys the records use, from the next step on. May be NULL.
@@ -61,13 +68,11 @@ struct shadow_hooks {
     // shadow_job_version.c.
     bool arriving;
     bool has_warned_of_retry;
+    int64_t reviewed_commit; // the primary's commit at the last review of parked records
 };
 
 // Returns the job_config.mode of a job that is opened as a shadow. `hooks` must outlive the job.
 struct job_mode shadow_mode(struct shadow_hooks *hooks);
-// If a user skipped or edited the last failed record in the primary version, does the same here.
-int shadow_repeat_actions(struct job *j, const struct primary *primary,
-                          const struct parking_again *again, struct err *e) LEAT_CHECKED;
 
 // Returns the offset up to which a shadow may read the partition. INT64_MAX: the primary does not
 // read the topic.

@@ -7,7 +7,7 @@
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/input/partition_idleness.h"
-#include "runtime/engine/modes/shadow_job_version.h"
+#include "runtime/engine/modes/primary_version_position.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 
 static struct step_replay *of_run(struct run *r)
@@ -159,42 +159,52 @@ bool step_replay_reached(const struct step_replay *t, const struct step_replay_p
     return at->n > 0 && reached >= at->n;
 }
 
-// Copies a recorded skip or edit into t->primary, where shadow_repeat_actions will look for it.
-static void set_primary_action(struct step_replay *t, const struct input_part *p,
-                               struct step_replay_outcome *v)
+static struct step_replay_outcome *outcome_of(struct step_replay *t, const struct parked_row *r,
+                                              struct arena *a)
 {
-    const struct input_source *s = &t->job->in.sources[p->source];
-    struct parked_row row = {.entry = bytes_str(t->job->plan->nodes[s->node].id),
-                             .key = p->record.key,
-                             .topic = s->topic_name,
-                             .partition = p->partition,
-                             .offset = p->record.offset,
-                             .timestamp = p->record.timestamp};
-    struct buf name = BUF_EMPTY;
+    const char *name = arena_printf(a, "%.*s %d@%lld %lld", BYTES_FMT(r->entry), r->partition,
+                                    (long long)r->offset, (long long)r->timestamp);
 
-    (void)hashmap_put(&t->primary.parked, primary_name(&row, &name), &v->parked);
-    (void)hashmap_put(&t->primary.edits, primary_subject(&row, &name), &v->edited);
-    // A shadow edits without a retry if the record awaits a later action, so declare one.
-    if (!v->is_retried && bytes_is_null(v->parked.skipped)) {
-        t->primary.is_continued = true;
-        (void)hashmap_put(&t->primary.resolved, buf_bytes(&name), &t->primary.next_actions);
-    }
-    buf_deinit(&name);
+    return hashmap_get(t->span->outcomes, bytes_str(name));
 }
 
-static void clear_primary(struct step_replay *t)
+static void keeps(struct job *j, struct plan_input entry, const struct parked_row *r,
+                  struct keep *k)
 {
-    hashmap_deinit(&t->primary.parked);
-    hashmap_deinit(&t->primary.edits);
-    hashmap_deinit(&t->primary.resolved);
-    t->primary = (struct primary){0};
+    const struct step_replay *t = j->mode.arg;
+    const char *name = arena_printf(j->run.arena, "%s%.*s", k->is_retry ? " " : "",
+                                    BYTES_FMT(primary_subject(r, &j->kept.name)));
+    const struct keep *recorded = hashmap_get(t->span->kept, bytes_str(name));
+
+    (void)entry;
+    if (recorded != NULL)
+        *k = *recorded;
 }
 
+// Skips or edits the record that has just been parked, if the original run has.
 static int repeat_actions(struct job *j, const struct parking_again *again, struct err *e)
 {
     struct step_replay *t = j->mode.arg;
+    struct parked_row row;
+    int rc = t->span->outcomes->n > 0
+                 ? j->store->ops->park_get(j->store, j->parking.last_id, j->run.arena, &row, e)
+                 : 0;
+    struct step_replay_outcome *v = rc == 1 ? outcome_of(t, &row, j->run.arena) : NULL;
 
-    return t->span->outcomes->n > 0 ? shadow_repeat_actions(j, &t->primary, again, e) : 0;
+    if (v == NULL || (bytes_is_null(v->skipped) && bytes_is_null(v->edited)))
+        return rc < 0 ? rc : 0;
+    struct decision d = {bytes_is_null(v->skipped) ? DECISION_EDIT : DECISION_SKIP, row.id,
+                         .reason = v->skipped, .value = v->edited};
+
+    t->repeated += !v->is_repeated;
+    v->is_repeated = true;
+    rc = decision_apply(j->store, &d, again->now, e);
+    if (rc == 0 && d.kind == DECISION_EDIT && v->is_retried && row.state != PARKED_SEQUENCE)
+        rc = decision_apply(j->store, &(struct decision){DECISION_RETRY, .id = row.id}, again->now,
+                            e);
+    if (rc == 0)
+        rc = parking_load(&j->parking, e);
+    return rc == 0 ? parking_retry(&j->parking, again, e) : rc;
 }
 
 static int act(struct job *j, const struct parking_again *again, struct err *e)
@@ -222,13 +232,11 @@ static int act(struct job *j, const struct parking_again *again, struct err *e)
 static void apply_outcome(struct step_replay *t, struct input_part *p)
 {
     const struct input_source *s = &t->job->in.sources[p->source];
-    const char *name =
-        arena_printf(&p->arena, "%s %d@%lld %lld", t->job->plan->nodes[s->node].id, p->partition,
-                     (long long)p->record.offset, (long long)p->record.timestamp);
-    struct step_replay_outcome *v = hashmap_get(t->span->outcomes, bytes_str(name));
+    struct parked_row row = job_source_row(t->job, p);
+    const struct step_replay_outcome *v = outcome_of(t, &row, &p->arena);
 
-    if (v != NULL && v->decided)
-        set_primary_action(t, p, v);
+    if (v != NULL && v->is_timeless)
+        p->timed = false;
     if (v == NULL || v->class == 0)
         return;
     p->class = v->class;
@@ -309,9 +317,9 @@ static void set_idleness(struct job *j)
             struct watermark_part *w = &j->in.sources[i].wm.parts[k];
             w->idle = w->idle && w->newest == WATERMARK_NONE;
         }
-    t->primary.now = idleness_replay(&j->in, silence, j->now);
-    j->mode.now = &t->primary.now; // turn() resets `now` and `muted` afterwards
-    j->mode.muted = t->primary.now != j->now || t->span->outcomes->n > 0;
+    t->now = idleness_replay(&j->in, silence, j->now);
+    j->mode.now = &t->now; // turn() resets `now` and `muted` afterwards
+    j->mode.muted = t->now != j->now || t->span->outcomes->n > 0;
     if (t->observer != NULL && t->observer->eager)
         j->careful_left = INT64_MAX;
     if (look_ahead(t, 0))
@@ -381,13 +389,15 @@ void step_replay_close(struct step_replay *t)
 {
     job_close(t->job);
     t->job = NULL;
-    clear_primary(t);
 }
 
 void step_replay_begin(struct step_replay *t, const struct step_replay_span *span)
 {
-    clear_primary(t);
     t->span = span;
+    t->repeated = 0;
+    t->job->mode.keeps = span->kept != NULL && span->kept->n > 0 ? keeps : NULL;
+    if (t->job->mode.keeps != NULL) // the records of the version that ran then did not count for the limit
+        t->job->mode.extra_parked = INT64_MAX;
     t->first = true;
     t->arriving = t->saw_older = false;
     t->job->now = t->job->wall = t->job->parking.now = span->now;

@@ -13,7 +13,7 @@
 #include "runtime/base/hashmap.h"
 #include "runtime/engine/errors/decision.h"
 #include "runtime/engine/job.h"
-#include "runtime/engine/modes/primary_version_position.h"
+#include "runtime/engine/errors/kept_records.h"
 
 // An event that enters the plan atomically: a source record, a retry, or a derived record.
 struct step_replay_entry {
@@ -45,8 +45,9 @@ struct step_replay_outcome {
     char *message;
     bool decided;    // a shadow version skipped or edited the record right after parking it
     bool is_retried; // the shadow version has also retried the record that it edited
-    struct primary_parked parked;
-    struct bytes edited;
+    bool is_repeated; // the replay has done the same
+    bool is_timeless; // the record was kept, and has not moved the watermark
+    struct bytes skipped, edited; // the reason and the new value, or BYTES_NULL
 };
 
 // An action on a parked record that a shadow version has repeated inside its step.
@@ -65,6 +66,8 @@ struct step_replay_span {
     struct bytes silence; // a single step's recorded idleness (partition_idleness.h)
     const struct step_replay_position *merged; // end offsets of a multi-batch replay, or NULL
     const struct hashmap *outcomes;            // keyed by "ENTRY PARTITION@OFFSET TIMESTAMP"
+    // The struct keep of each kept record, by its subject, which a space precedes for a retry; or NULL.
+    const struct hashmap *kept;
     bool is_corrections;                       // the step has only published corrections
     const struct step_replay_action *actions;  // applied in the first step, before its retries
     size_t n_actions;
@@ -81,6 +84,7 @@ struct step_replay {
 
     int64_t records, outputs, steps;
     size_t acted;    // how many of the span's actions have been applied
+    size_t repeated; // how many of its outcomes have had their skip or edit
     bool saw_older;  // the batches just replayed had a record at or before `until`
     bool saw_newer;  // a record after `until` has been seen
     bool disordered; // a record at or before `until` followed one after it
@@ -89,7 +93,7 @@ struct step_replay {
     struct job *job;
     const struct step_replay_span *span;
     bool first, arriving;   // whether this is the first, or the final, step of `span`
-    struct primary primary; // the recorded clock, skips and edits for the current step
+    int64_t now;            // the recorded clock of the current step
     struct clock_fake clock;
     struct publisher null_publisher;
     struct err failed; // an error in a hook that cannot return one

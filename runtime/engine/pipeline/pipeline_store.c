@@ -307,6 +307,8 @@ DIRECT(writes_count, (max, e), int max, struct err *e)
 DIRECT(write_find, (w, e), const struct entity_write *w, struct err *e)
 DIRECT(schema_scan, (each, arg, e), int (*each)(void *arg, const struct store_schema *x), void *arg,
        struct err *e)
+DIRECT(inherited, (subject, each, arg, e), struct bytes subject,
+       int (*each)(void *arg, const struct inherited_action *a), void *arg, struct err *e)
 DIRECT(number_get, (name, v, e), const char *name, int64_t *v, struct err *e)
 DIRECT(ruling_get, (output, topic, out, e), bool output, const char *topic, struct ruling *out,
        struct err *e)
@@ -334,7 +336,7 @@ DIRECT_WRITE(repeat_forget, (key, e), const int64_t *key, struct err *e)
 
 void pipeline_wrap_store(struct pipeline *p)
 {
-    _Static_assert(sizeof(struct store_ops) == 44 * sizeof(void *), "wrap every function");
+    _Static_assert(sizeof(struct store_ops) == 45 * sizeof(void *), "wrap every function");
     WRAP(begin);
     WRAP(savepoint);
     WRAP(release);
@@ -364,6 +366,7 @@ void pipeline_wrap_store(struct pipeline *p)
     WRAP(writes_clear);
     WRAP(writes_count);
     WRAP(decided);
+    WRAP(inherited);
     WRAP(late_add);
     WRAP(schema_keep);
     WRAP(schema_scan);

@@ -441,18 +441,11 @@ int pending_change(struct operator *o, const struct pending_item *x, bool cancel
     struct pending_event *added =
         add_event(o, (struct pending_event){.what = cancels ? PENDING_CANCELLED : PENDING_SET,
                                             .item = *x,
-                                            .owner = l->scope.firing,
-                                            .cause_time = ev->time});
+                                            .owner = l->scope.firing});
 
     buf_clear(&l->scratch);
     append_position(&l->scratch, ev);
     added->cause = arena_copy(&l->arena, buf_bytes(&l->scratch));
-    added->cause_key = added->item.key;
-    if (x->kind == PENDING_RECORD) {
-        buf_clear(&l->scratch);
-        append_key(&l->scratch, &ev->key);
-        added->cause_key = arena_copy(&l->arena, never_null(buf_bytes(&l->scratch)));
-    }
     return 0;
 }
 

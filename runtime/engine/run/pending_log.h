@@ -22,8 +22,7 @@ struct pending_event {
     size_t owner;                   // the pending_scope.firing of the outputs that follow
     size_t n_outputs, n_deliveries; // how many the step had at that point
     // For a timer that is set or cancelled: the record that did it, as in struct outbox_row.
-    struct bytes cause, cause_key;
-    int64_t cause_time;
+    struct bytes cause;
     int64_t firing; // the reader's own number for a PENDING_FIRED
 };
 

@@ -392,6 +392,17 @@ static int attempt(struct run *r, int node, enum plan_port port, struct event *e
     return rc;
 }
 
+static int refuse(struct run *r, struct plan_input at, struct event *ev, struct err *e)
+{
+    int class = r->refusal;
+    int rc = r->is_trial ? attempt(r, at.node, at.port, ev, e) : 0;
+
+    if (!r->is_trial && r->tracer != NULL)
+        tracer_begin(r->tracer);
+    r->has_passed_trial = r->is_trial && rc == 0;
+    return rc != 0 ? rc : err_set(e, class, "it is kept parked, as in another version of the job");
+}
+
 // The machine's error outranks the record's. When it is what the record failed with, SQLite may
 // have ended the whole transaction with it, and nothing is left to go back to: it stays the reason.
 static int take_back_rows(struct run *r, int rc, struct err *e)
@@ -426,7 +437,8 @@ int run_enter(struct run *r, int node, enum plan_port port, struct event *ev, st
         operator_stats_record_begin(r);
     rc = r->overrun.known ? overrun_meet(&r->overrun, node, port, ev, e) : 0;
     if (rc == 0)
-        rc = attempt(r, node, port, ev, e);
+        rc = r->refusal == 0 ? attempt(r, node, port, ev, e)
+                             : refuse(r, (struct plan_input){node, port}, ev, e);
     if (r->meters.records.untimed < 0)
         operator_stats_record_end(r, node);
     if (rc != 0 && r->guilty != NULL)

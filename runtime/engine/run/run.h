@@ -147,6 +147,10 @@ struct run {
     int (*witness)(struct run *r, int node, enum plan_port port, struct event *ev, struct err *e);
     struct tracer *tracer; // NULL unless records are traced (run_trace.h)
     unsigned probe;        // enum probe (run_trace.h); 0: the record is run in earnest
+    // For a record that is kept parked (errors/kept_records.h): the class with which it fails,
+    // either at once or after a trial run. 0 for any other record.
+    int refusal;
+    bool is_trial, has_passed_trial;
     struct overrun overrun;
     int64_t wait_ms; // how long the last record waits for a missing row; -1: the job's retries
     const struct plan_node *guilty; // where the last error came from

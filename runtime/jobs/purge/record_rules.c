@@ -430,8 +430,10 @@ int rule_for_journal(struct sweep *s, struct row_edit *x, struct err *e)
         return rc;
     if (!is_replayed(subject))
         replace(x, "subject", bytes_of(subject.p, subject.n - 2 * key.n));
-    if (bytes_eq_str(kind, "edit") ? !is_replayed(subject)
-                                   : !bytes_eq_str(kind, "skip") || has_any_value(s, content))
+    bool is_edit = bytes_eq_str(kind, "edit") || bytes_eq_str(kind, "inherited-edit");
+    bool is_skip = bytes_eq_str(kind, "skip") || bytes_eq_str(kind, "inherited-skip");
+
+    if (is_edit ? !is_replayed(subject) : !is_skip || has_any_value(s, content))
         replace(x, "content", BYTES_LIT(CLEARED_TEXT));
     return 0;
 }

@@ -164,8 +164,9 @@ static int inspect_journal(struct table_search *t, struct purge_note *note, stru
 {
     enum { KIND = 1, SUBJECT = 5, CONTENT };
     struct bytes key = sweep_subject_key(t->sweep, cell_at(t, SUBJECT));
-    bool has_edit = bytes_eq_str(cell_at(t, KIND), "edit") && cell_at(t, CONTENT).n > 0 &&
-                    !bytes_eq_str(cell_at(t, CONTENT), CLEARED_TEXT);
+    bool has_edit = (bytes_eq_str(cell_at(t, KIND), "edit") ||
+                     bytes_eq_str(cell_at(t, KIND), "inherited-edit")) &&
+                    cell_at(t, CONTENT).n > 0 && !bytes_eq_str(cell_at(t, CONTENT), CLEARED_TEXT);
 
     (void)note, (void)e;
     return t->sweep->commands == NULL ? has_edit || key.n > 0 : sweep_find(t->sweep, key);

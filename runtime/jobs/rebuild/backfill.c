@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/jobs/rebuild/backfill.h"
 
+#include "projections/upgrade/copy_unchanged_state.h"
 #include "projections/upgrade/version_pair_databases.h"
 #include "projections/jobfile.h"
 #include "projections/inspect/primary_version_reader.h"
@@ -8,6 +9,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
+#include "runtime/engine/errors/parking.h"
 #include "runtime/engine/modes/shadow_job_version.h"
 
 struct backfill {
@@ -88,24 +90,47 @@ static const struct operator_type **operators_of(const struct lineage *l)
     return types;
 }
 
-// Excludes from the backfill a record that is in the old version's dead-letter queue.
-static int omit_parked(void *arg, const struct parked_row *r)
+// Returns the node at which a record of the old version enters the backfill, or -1.
+static int entry_of(const struct backfill *b, const struct parked_row *r)
+{
+    const struct lineage *l = b->lineage;
+    int node = lineage_owner(l, (const char *)arena_copy(l->arena, r->entry).p);
+
+    return node < 0 || !l->needed[node] || bytes_eq_str(r->reason, PAIR_COUNTED) ? -1 : node;
+}
+
+// Excludes a source record that is skipped, or that is parked without locks.
+static int omit_unlocked(void *arg, const struct parked_row *r)
+{
+    struct backfill *b = arg;
+    struct record_place at = {entry_of(b, r), r->partition, r->offset};
+
+    if (at.node >= 0 && b->lineage->plan->nodes[at.node].kind == NODE_SOURCE &&
+        (r->state == PARKED_SKIPPED || !parking_is_holding(&b->shadow.primary.errors, r)))
+        (void)hashmap_put(&b->omitted, bytes_of(&at, sizeof at), b);
+    return 0;
+}
+
+// Fails if an unchanged operator has parked a result that the backfill has not recognized.
+static int check_kept(void *arg, const struct parked_row *r)
 {
     struct backfill *b = arg;
     const struct lineage *l = b->lineage;
-    int node = lineage_owner(l, (const char *)arena_copy(l->arena, r->entry).p);
-    struct record_place at = {node, r->partition, r->offset};
+    struct store *s = b->config->store;
+    struct parked_row kept;
+    int node = entry_of(b, r);
 
-    if (node < 0 || !l->needed[node] || bytes_eq_str(r->reason, PAIR_COUNTED))
+    if (node < 0 || l->plan->nodes[node].kind == NODE_SOURCE || l->changed[node] ||
+        r->state == PARKED_SKIPPED)
         return 0;
-    if (l->plan->nodes[node].kind == NODE_SOURCE)
-        (void)hashmap_put(&b->omitted, bytes_of(&at, sizeof at), b);
-    else if (!l->changed[node] && r->state != PARKED_SKIPPED)
-        return err_set(b->err, LEAT_ESTOPPED,
-                       "its parked record %lld comes from %s and would be counted twice: retry or "
-                       "skip it first (`leat dlq list %s`)",
-                       (long long)r->id, lineage_name(l, node), l->plan->job);
-    return 0;
+    int rc = s->ops->park_get(s, r->id, l->arena, &kept, b->err);
+
+    if (rc != 0)
+        return rc < 0 ? rc : 0;
+    return err_set(b->err, LEAT_ESTOPPED,
+                   "its parked record %lld comes from %s and would be counted twice: retry or "
+                   "skip it first (`leat dlq list %s`)",
+                   (long long)r->id, lineage_name(l, node), l->plan->job);
 }
 
 // Skips an input ahead to the old version's offsets if the backfill need not or cannot read it.
@@ -139,7 +164,7 @@ static int run_until_caught_up(struct backfill *b, struct err *e)
         struct job_status s;
         struct job_turn t;
 
-        rc = job_turn(b->job, clock_wall_ms(clock_system()), &t, e);
+        rc = job_turn(b->job, clock_wall_ms(b->config->clock), &t, e);
         job_status(b->job, &s);
         if (s.reason == JOB_REASON_INPUT_GAP)
             return err_set(
@@ -168,7 +193,7 @@ static int retry_once(struct backfill *b, struct err *e)
 
     if (rc != 0 || b->n_retries == 0)
         return rc;
-    rc = job_decide(b->job, b->retries, b->n_retries, clock_wall_ms(clock_system()), e);
+    rc = job_decide(b->job, b->retries, b->n_retries, clock_wall_ms(b->config->clock), e);
     return rc == 0 ? run_until_caught_up(b, e) : rc;
 }
 
@@ -183,10 +208,11 @@ static int run_job(struct backfill *b, struct err *e)
                            .deadline_history = &b->deadlines->history,
                            .mode = shadow_mode(&b->shadow),
                            .operators = operators_of(b->lineage),
-                           .clock = clock_system(),
+                           .clock = b->config->clock,
                            .gap_ms = -1};
 
     lenient.errors = (struct plan_errors){.n_retry = -1, .park = PARK_RECORD, .limit = INT64_MAX};
+    c.mode.mirrors = true;
     int rc = job_open(&b->job, &c, e);
     if (rc == 0)
         rc = run_until_caught_up(b, e);
@@ -218,7 +244,9 @@ int backfill_run(const struct backfill_config *c, struct err *e)
                                      .take_outputs = on_outputs,
                                      .ended = on_ended,
                                      .caught_up = on_caught_up,
-                                     .omits = is_omitted};
+                                     .omits = is_omitted,
+                                     .keeps_at = c->lineage->needed,
+                                     .may_differ = c->lineage->changed};
     hashmap_init(&b.omitted, random_entropy_u64());
     int rc = primary_file_open(&old, c->old_path, &b.shadow.primary, e);
     if (rc == 0)
@@ -226,12 +254,16 @@ int backfill_run(const struct backfill_config *c, struct err *e)
     if (rc == 0)
         rc = open_deadlines(&b, old, e);
     if (rc == 0)
-        rc = jobfile_parked(c->old_path, omit_parked, &b, e);
+        rc = jobfile_parked(c->old_path, omit_unlocked, &b, e);
+    if (rc == 0)
+        rc = copy_unchanged_prepare(c->store, c->old_path, b.shadow.primary.now, e);
     for (int i = 0; i < p->n_nodes && rc == 0; i++)
         if (p->nodes[i].kind == NODE_SOURCE)
             rc = place_input(&b, i, e);
     if (rc == 0)
         rc = run_job(&b, e);
+    if (rc == 0)
+        rc = jobfile_parked(c->old_path, check_kept, &b, e);
     primary_file_close(old);
     hashmap_deinit(&b.omitted);
     heap_free(b.retries);

@@ -6,9 +6,10 @@
 //
 //   - operators that feed nothing that has changed discard their input, so deleted records
 //     cannot make them fail
-//   - the old version's failed and skipped records are left out. They are copied to the new
-//     dead-letter queue, and run through the whole job when they are retried
-//   - a record that fails does not block its key or stop the job
+//   - the old version's parked records are kept parked under their ids, so that the changed
+//     operators postpone their timers and windows. One that locks nothing is left out, and so is a
+//     skipped one. A retry later runs each of them through the whole job
+//   - no record is blocked, and one that fails does not stop the job
 //   - records that wait for a retry are retried once at the end
 #ifndef LEAT_JOBS_REBUILD_BACKFILL_H
 #define LEAT_JOBS_REBUILD_BACKFILL_H
@@ -23,6 +24,7 @@ struct backfill_config {
     struct source *source;
     struct publisher *publisher; // required by job_open, but nothing is published
     struct catalog *catalog;
+    struct clock *clock;
     // Called after each job_turn. It should sleep if `worked` is false. An error ends the backfill.
     int (*after_turn)(void *arg, const struct job_status *s, bool worked, struct err *e);
     void *arg;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/jobs/rebuild/handover.h"
 
+#include "projections/inherited_actions.h"
 #include "projections/sinks/sink_handover.h"
 #include "projections/upgrade/file_provenance.h"
 #include "projections/views/view_handover.h"
@@ -122,20 +123,28 @@ static void add_risks(const struct handover *h, const struct handover_findings *
                 f->report->overtaken.line);
     if (f->report->partly_run[0] != 0)
         warn_in(CODE("switch-parked-in-part"), out,
-                "version %d has processed %s in part and then parked it, so some of its outputs "
-                "may be repeated or lost (first retry or skip it with `leat dlq`)",
+                "version %d has parked %s inside the job, and this version has no such record at "
+                "that operator, so some of its outputs may be repeated or lost (first retry or "
+                "skip it with `leat dlq`)",
                 h->from, f->report->partly_run);
     add_stale_outputs(h, out);
 }
 
-static void add_unskipped(const struct handover *h, const struct handover_findings *f,
+// A new version is built again instead (rebuild.c), so this concerns one that has run before.
+static void add_unamended(const struct handover *h, const struct handover_findings *f,
                           struct diagnostics *out)
 {
-    if (f->report->unskipped > 0)
+    if (f->report->unamended > 0)
         warn_in(CODE("switch-over-parked"), out,
-                "it has processed %lld record%s that version %d had blocked and a user had skipped "
-                "(unless retention or compaction came first)",
-                COUNTED(f->report->unskipped), h->from);
+                "it has processed %lld record%s that a user has since skipped or edited in version "
+                "%d, and its results keep the originals (to apply those actions, save its code as a "
+                "new version instead)",
+                COUNTED(f->report->unamended), h->from);
+    if (f->report->is_outdated)
+        warn_in(CODE("switch-over-parked"), out,
+                "it has run records that version %d has parked, under an earlier release of leat, "
+                "so their outputs may be lost (first retry or skip them with `leat dlq`)",
+                h->from);
 }
 
 static bool add_input_gaps(const struct handover *h, bool is_lenient, struct diagnostics *out)
@@ -197,7 +206,7 @@ void handover_objections(const struct handover *h, const struct handover_finding
         warn_in(CODE("switch-newly-parked"), out,
                 "it has parked %lld record%s that version %d has not (%s)", parked,
                 parked == 1 ? "" : "s", h->from, f->report->first_parked);
-    add_unskipped(h, f, risks);
+    add_unamended(h, f, risks);
     if (f->status->compacted_why[0] != 0)
         warn_in(CODE("switch-input-lost"), out, "%s", f->status->compacted_why);
     if (h->back && f->status->lost_columns[0] != 0)
@@ -235,21 +244,24 @@ int handover_perform(const struct handover *h, struct job *job, struct err *e)
     return rc;
 }
 
-// A damaged old database must not keep the new version from starting.
-static void inherit_losses(const struct handover *h, int from)
+// Takes over what the old version knows of the input. If that database is damaged, the new version
+// starts all the same.
+static void inherit(const struct handover *h, int from)
 {
     char *path = job_version_path(h->data_dir, plan_instance(h->plan), from);
     struct store *s = h->store;
     struct err e = {0};
     int rc = s->ops->begin(s, h->now_ms, &e);
 
-    if (rc == 0)
-        rc = missing_state_inherit(h->plan, s, path, &e);
-    if (rc <= 0 || (rc = s->ops->commit(s, &(struct store_commit){.now = h->now_ms}, NULL, &e)) < 0)
+    int n_actions = rc == 0 ? inherited_actions_take(s, path, &e) : rc;
+
+    rc = n_actions < 0 ? n_actions : missing_state_inherit(h->plan, s, path, &e);
+    if (rc < 0 || rc + n_actions == 0 || (rc = s->ops->commit(s, &(struct store_commit){.now = h->now_ms}, NULL, &e)) < 0)
         s->ops->abort(s);
     if (rc < 0)
         warn_job(CODE("operation-failed"), plan_instance(h->plan),
-                 "cannot tell whether the input of version %d is still complete: %s", from, e.text);
+                 "cannot read which records version %d has lost, skipped or edited: %s", from,
+                 e.text);
     heap_free(path);
 }
 
@@ -260,7 +272,7 @@ int handover_at_once(const struct handover *h, const struct job_versions *v, str
     if (v->runs == 0 || v->runs == h->plan->version || v->lost)
         return 0;
     if (!v->used)
-        inherit_losses(h, v->runs);
+        inherit(h, v->runs);
     if (!v->published)
         return 0;
     char *path = job_version_path(h->data_dir, plan_instance(h->plan), v->runs);

@@ -5,14 +5,11 @@
 #include "projections/shadow_version_outputs.h"
 #include "projections/state/stored_state_reader.h"
 #include "runtime/base/array.h"
-#include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
 #include "runtime/db/db.h"
-#include "runtime/engine/errors/parked_record_locks.h"
 #include "runtime/jobs/rebuild/operator_successors.h"
 #include "runtime/jobs/rebuild/old_timers.h"
-#include "runtime/jobs/rebuild/parked_work.h"
 #include "runtime/jobs/rebuild/pending_horizons.h"
 #include "runtime/jobs/rebuild/pending_splits.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
@@ -134,15 +131,6 @@ static void watch_from(struct pending_handover *h, int node)
         if (s->node >= 0 && downstream[s->node])
             h->watched[s->node] = true;
     arena_deinit(&a);
-}
-
-void pending_handover_watch(struct pending_handover *h, uint64_t op)
-{
-    const struct plan *p = h->config.plan;
-
-    for (int i = 0; i < p->n_nodes && h->n_subjects > 0; i++)
-        if (!h->watched[i] && record_locks_operator(bytes_str(p->nodes[i].id)) == op)
-            watch_from(h, i);
 }
 
 void pending_handover_watch_all(struct pending_handover *h)
@@ -269,32 +257,6 @@ int pending_handover_open(struct pending_handover *h, const struct pending_hando
 
 // --- steps ---
 
-// A stored cause is the record's time, the length of its key, the key, and its position.
-static struct bytes encode_cause(struct pending_handover *h, const struct pending_event *x)
-{
-    buf_clear(&h->scratch);
-    buf_append_be64(&h->scratch, (uint64_t)x->cause_time);
-    buf_append_be32(&h->scratch, (uint32_t)x->cause_key.n);
-    buf_append_bytes(&h->scratch, x->cause_key);
-    buf_append_bytes(&h->scratch, x->cause);
-    return buf_bytes(&h->scratch);
-}
-
-static bool is_debt(void *arg, const char *op, struct bytes cause)
-{
-    enum { HEAD_BYTES = 8 + 4 };
-    const struct pending_handover *h = arg;
-
-    if (cause.n < HEAD_BYTES || load_be32(cause.p + 8) > cause.n - HEAD_BYTES)
-        return false;
-    struct outbox_row r = {.time = (int64_t)load_be64(cause.p),
-                           .key = bytes_of(cause.p + HEAD_BYTES, load_be32(cause.p + 8))};
-
-    r.cause = bytes_of(r.key.p + r.key.n, cause.n - HEAD_BYTES - r.key.n);
-    return h->config.is_unprocessed(h->config.arg,
-                                    sketch_find_node(&h->config.changes->lineage.is, op), &r);
-}
-
 int pending_handover_take(struct pending_handover *h, struct pending_log *log, struct err *e)
 {
     struct store *s = h->config.store;
@@ -310,10 +272,10 @@ int pending_handover_take(struct pending_handover *h, struct pending_log *log, s
             h->n_added++;
             rc = pending_table_fire(h->table, op, &x->item, parent, &x->firing, e);
         } else if (x->what != PENDING_RETURNED) {
-            struct bytes cause = encode_cause(h, x);
+            bool is_debt = h->config.is_unprocessed(h->config.arg, x->cause);
 
             rc = pending_table_change(h->table, op, &x->item, parent,
-                                      is_debt(h, op, cause) ? cause : BYTES_NULL, e);
+                                      is_debt ? x->cause : BYTES_NULL, e);
         }
     }
     return rc < 0 || log->n == 0 ? rc : s->ops->number_put(s, LAST_FIRING_NUMBER, last, e);
@@ -334,24 +296,13 @@ struct listing {
     struct err *err;
 };
 
-// Tests whether the old version has parked or put off what the operator emits at that time.
-static bool is_unemitted(struct listing *l, struct bytes key, int64_t time)
-{
-    buf_clear(&l->h->scratch);
-    buf_printf(&l->h->scratch, "%s:-1@-1", l->subject->old_id);
-    struct outbox_row r = {.cause = buf_bytes(&l->h->scratch), .key = key, .time = time};
-
-    return l->h->config.is_unprocessed(l->h->config.arg, -1, &r);
-}
-
 // Tests whether an unmatched record has been emitted. Its row may remain, without any sign of that.
 static bool has_expired(struct listing *l, const struct pending_item *x)
 {
     const struct horizons *z = &l->subject->horizons;
     int lane = pending_lane(x);
 
-    return x->at <= z->was.horizon[lane] && x->at > z->old_muted_until[lane] &&
-           !is_unemitted(l, x->key, add_saturated(x->at, z->was.stored.ahead[lane]));
+    return x->at <= z->was.horizon[lane] && x->at > z->old_muted_until[lane];
 }
 
 // Keeps a record that the old version has paired from being published as unmatched.
@@ -361,21 +312,6 @@ static int put_matched(void *arg, const struct pending_item *x)
 
     return pending_table_put_old(l->h->table, l->subject->id, x, ITEM_PAIRED,
                                  l->halted && l->subject->node >= 0, l->err);
-}
-
-// A timer that is parked or postponed may have fired in the new version, and been set again by work
-// that the old version has yet to do. An edit may have moved that firing to an earlier time.
-static int put_overdue(struct listing *l, const struct pending_item *x)
-{
-    struct parked_work *w = l->h->config.parked;
-    struct bytes op = bytes_str(l->subject->old_id);
-    struct pending_item first = *x;
-
-    if (!parked_work_has_result(w, op, x->key, x->at, INT64_MAX))
-        return 0;
-    if (l->subject->has_changed && !l->subject->may_repeat)
-        first.at = min_i64(x->at, parked_work_first_unfired(w, op, x));
-    return pending_table_put_overdue(l->h->table, l->subject->id, &first, l->err);
 }
 
 static int put_old(void *arg, const struct pending_item *x)
@@ -393,8 +329,6 @@ static int put_old(void *arg, const struct pending_item *x)
     if (rc == 0 && x->kind == PENDING_UNMATCHED && has_expired(l, x))
         return 0;
     l->h->n_old++;
-    if (rc == 0 && x->kind < PENDING_RECORD)
-        rc = put_overdue(l, x);
     if (rc == 0)
         rc = splits_put_parts(&l->subject->horizons, l->h->table, x, l->err);
     if (rc < 0)
@@ -409,7 +343,7 @@ static int put_new(void *arg, const struct pending_item *x)
 
     if (x->kind == PENDING_UNMATCHED && x->at <= l->subject->horizons.is.horizon[pending_lane(x)])
         return 0;
-    int rc = x->kind == PENDING_WINDOW && is_unemitted(l, x->key, x->at - 1)
+    int rc = x->kind == PENDING_WINDOW && l->subject->horizons.was.follows_parked
                  ? pending_is_parked_window(l->h->config.old_db, l->subject->old_id, x, l->err)
                  : 0;
 
@@ -449,28 +383,6 @@ static int list(struct listing *l, struct db *db, const struct stored_operator *
                : pending_parked_timers(db, op->id, v.each, l, l->err);
 }
 
-// Gives a debt to a fired item whose result the old version has parked or postponed.
-static int put_debt(void *arg, const struct pending_row *r)
-{
-    struct listing *l = arg;
-    const struct subject *s = l->subject;
-    struct pending_item x = r->item;
-
-    if (!r->has_fired || x.kind < PENDING_RECORD || !bytes_eq_str(r->op, s->id))
-        return 0;
-    int64_t due = add_saturated(x.at, s->horizons.was.delay[pending_lane(&x)]);
-
-    if (x.kind == PENDING_RECORD)
-        x.key = pending_record_key(&x);
-    else if (x.kind == PENDING_WINDOW)
-        x.at--;
-    else
-        x.at = add_saturated(x.at, s->horizons.was.stored.ahead[pending_lane(&x)]);
-    return parked_work_has_result(l->h->config.parked, bytes_str(s->old_id), x.key, x.at, due)
-               ? pending_table_put_debt(l->h->table, s->id, &r->item, l->err)
-               : 0;
-}
-
 static int list_both(struct listing *l)
 {
     struct db *old = l->h->config.old_db, *own = pending_table_db(l->h->table);
@@ -487,8 +399,6 @@ static int list_both(struct listing *l)
     db_rollback(old);
     if (rc == 0)
         rc = horizons_put_unreached(z, l->h->table, l->halted, l->err);
-    if (rc == 0 && l->subject->node >= 0 && l->h->config.parked->old->parked.n > 0)
-        rc = pending_table_each(l->h->table, put_debt, l, l->err);
     if (rc != 0 || !l->halted || l->subject->node < 0)
         return rc;
     return list(l, own, &z->is.stored, (struct pending_visitor){.each = put_new, .arg = l});
@@ -545,7 +455,7 @@ static int find_parked(struct pending_handover *h, struct err *e)
 
 int pending_handover_match(struct pending_handover *h, bool halted, struct err *e)
 {
-    int rc = pending_table_begin(h->table, is_debt, h, e);
+    int rc = pending_table_begin(h->table, h->config.is_unprocessed, h->config.arg, e);
 
     if (rc == 0 && halted && h->n_subjects > 0)
         rc = find_parked(h, e);
@@ -746,9 +656,13 @@ static int find_later(const struct pending_handover *h, const struct subject *s,
 // Tests whether parked records leave it unknown which of the subject's items have had their effect.
 static bool depends_on_spent(const struct subject *s)
 {
-    const struct horizon_side *was = &s->horizons.was;
+    const struct horizon_side *was = &s->horizons.was, *is = &s->horizons.is;
+    // A postponed record of a join looks like an expired one, so both versions must postpone it.
+    bool expires_otherwise = was->stored.holds == HOLDS_UNMATCHED &&
+                             (was->stored.kept[0] || was->stored.kept[1]) &&
+                             memcmp(was->delay, is->delay, sizeof was->delay) != 0;
 
-    return was->n_spent != s->horizons.is.n_spent ||
+    return was->n_spent != is->n_spent || (was->follows_parked && expires_otherwise) ||
            (s->has_changed && was->follows_parked && (was->n_spent > 0 || s->had_muted));
 }
 

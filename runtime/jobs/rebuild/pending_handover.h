@@ -27,9 +27,9 @@
 // A parked record is spent if an earlier version has published its outputs. No version stores which
 // of its items have had their effect, so it is an objection unless both have it and equal code.
 //
-// An operator is watched only if it or its upstream has changed or reads the clock, a parked record
-// requires it (parked_work.h), or it has muted items. The outputs of its firings wait in
-// _leat_owed. When they are many, those of items that the old version no longer has are dropped.
+// An operator is watched only if it or its upstream has changed or reads the clock, the old version
+// has parked records, or it has muted items. The outputs of its firings wait in _leat_owed. When
+// they are many, those of items that the old version no longer has are dropped.
 #ifndef LEAT_JOBS_REBUILD_PENDING_HANDOVER_H
 #define LEAT_JOBS_REBUILD_PENDING_HANDOVER_H
 
@@ -37,7 +37,6 @@
 #include "runtime/engine/run/pending_log.h"
 
 struct db;
-struct parked_work;
 struct pending_handover;
 struct pending_row;
 
@@ -72,11 +71,9 @@ struct pending_handover_config {
     struct store *store;
     struct db *old_db;
     const int64_t *old_now; // the wall-clock time of the old version's last step
-    struct parked_work *parked;
     bool is_checked; // whether RULE_CHANGE_CHECKS applies
-    // Tests whether the old version has yet to run the record that caused this row at that node of
-    // the new version, or for -1 at any node.
-    bool (*is_unprocessed)(void *arg, int node, const struct outbox_row *r);
+    // Tests whether the old version has yet to run the input record at this position.
+    bool (*is_unprocessed)(void *arg, struct bytes position);
     void *arg;
 };
 
@@ -88,8 +85,6 @@ int pending_handover_open(struct pending_handover *h, const struct pending_hando
                           struct err *e) LEAT_CHECKED;
 // Returns the flags of the watched nodes, which stay valid and up to date.
 const bool *pending_handover_watched(const struct pending_handover *h);
-// Watches the node with this record_locks_operator, and those downstream of it.
-void pending_handover_watch(struct pending_handover *h, uint64_t op);
 void pending_handover_watch_all(struct pending_handover *h);
 
 // The remaining functions need an open transaction.

@@ -227,6 +227,7 @@ static void write_report(const struct rebuild *r, bool whole, struct buf *json)
     json_put_int(json, "only_old", b->compared.only_old);
     json_put_int(json, "only_new", b->compared.only_new);
     json_put_int(json, "owed", b->owed);
+    json_put_int(json, "accepted_parked", b->accepted_parked);
     json_put_int(json, "newly_parked", b->newly_parked);
     pending_report_write(&b->pending, whole, json);
     if (whole)
@@ -568,6 +569,21 @@ static void check_old_space(struct rebuild *r, struct hosted_job *old)
         (void)err_set(&r->old_no_space, LEAT_ENOSPC, "version %d waits: %s", r->from, s.why);
 }
 
+// Deletes a build whose results no longer follow from the amended input, so that it starts again.
+static enum rebuild_do start_over(struct rebuild *r, struct hosted_job *old)
+{
+    trace_job(TRACE_INFO, plan_instance(plan_of(r)), "version %d is built again, since %s",
+              plan_of(r)->version,
+              r->report.is_outdated ? "an earlier release has begun the build"
+                                    : "records that it has processed were skipped or edited");
+    rebuild_suspend(r);
+    set_quiesced(old, false);
+    r->status = (struct job_status){0};
+    diagnostics_clear(&r->objections);
+    r->failure.code = version_files_drop_draft(r->host.data_dir, plan_of(r), &r->failure);
+    return REBUILD_DO_NOTHING;
+}
+
 enum rebuild_do rebuild_tick(struct rebuild *r, struct hosted_job *old, struct http_server *http)
 {
     int64_t now = clock_mono_ms(clock_system());
@@ -581,7 +597,11 @@ enum rebuild_do rebuild_tick(struct rebuild *r, struct hosted_job *old, struct h
         what = prepare(r, old, now);
     } else {
         struct switchover_facts f = gather(r, old, http, now);
-        what = advance(r, old, &f);
+        bool is_stale = f.has_report && !r->back && (r->report.unamended > 0 || r->report.is_outdated);
+
+        what = is_stale && version_files_is_draft(r->host.data_dir, plan_of(r))
+                   ? start_over(r, old)
+                   : advance(r, old, &f);
     }
     if (!r->switched)
         update_status(r);

@@ -2,13 +2,17 @@
 #include "runtime/jobs/rebuild/rehearsed_switch.h"
 
 #include "projections/jobfile.h"
+#include "projections/upgrade/copy_unchanged_state.h"
+#include "projections/upgrade/missing_state.h"
 #include "projections/upgrade/table_diff.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/tmpdir.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
+#include "runtime/jobs/rebuild/backfill.h"
 #include "runtime/jobs/rebuild/handover.h"
 #include "runtime/jobs/rebuild/rebuild.h"
+#include "runtime/jobs/rebuild/state_migration.h"
 #include "runtime/jobs/rebuild/table_comparison.h"
 #include "runtime/jobs/rebuild/version_files.h"
 #include "runtime/plan/plan_shard.h"
@@ -137,6 +141,37 @@ static int run_in_shadow(struct driver_handover *d, struct handover *h, struct e
     return rc;
 }
 
+static int count_idle_turns(void *arg, const struct job_status *s, bool worked, struct err *e)
+{
+    int *idle = arg;
+
+    *idle = worked ? 0 : *idle + 1;
+    return *idle < IDLE_TURNS_MAX ? 0 : err_set(e, LEAT_EBUSY, "it does not catch up: %s", s->why);
+}
+
+// Creates the new version's database as state_migration.h does. The old one is a copy already.
+static int migrate_state(const struct driver_handover *d, const struct handover *h, struct err *e)
+{
+    struct jobfile_options file = {.path = h->new_path, .throwaway = true, .previous = h->old_path};
+    struct arena a = {0};
+    struct lineage l;
+    int idle = 0;
+    struct backfill_config c = {&l,         h->old_path,  NULL,             d->job.source, d->job.publisher,
+                                h->catalog, d->job.clock, count_idle_turns, &idle};
+    int rc = missing_state_lineage(&l, h->plan, h->old_path, &a, e);
+
+    if (rc == 0)
+        rc = jobfile_open(&c.store, h->plan, &file, e);
+    if (rc == 0)
+        rc = backfill_run(&c, e);
+    if (rc == 0)
+        rc = copy_unchanged_into(c.store, &l, h->old_path, e);
+    else
+        jobfile_close(c.store);
+    arena_deinit(&a);
+    return err_wrap(e, rc, "cannot migrate state from version %d", h->from);
+}
+
 // Returns 1 if the switch is held.
 static int deploy(struct driver_handover *d, struct handover *h, struct err *e)
 {
@@ -156,6 +191,8 @@ static int deploy(struct driver_handover *d, struct handover *h, struct err *e)
     d->at_once = !h->back && job_versions_decide(h->plan, &v, NULL) != VERSION_BESIDE;
     if (!d->at_once)
         rc = version_files_begin(h->data_dir, h->plan, h->from, e);
+    if (rc == 0 && !d->at_once && state_migration_is_due(h->data_dir, h->plan))
+        rc = migrate_state(d, h, e);
     if (rc == 0)
         rc = jobfile_open(&h->store, h->plan, &file, e);
     if (rc != 0)
@@ -178,10 +215,6 @@ int rehearsed_switch(struct driver_handover *d, struct err *e)
                          .catalog = d->job.catalog,
                          .now_ms = clock_wall_ms(d->job.clock)};
     struct arena a = {0};
-
-    if (p->rebuild.carry && !d->back)
-        return err_set(e, LEAT_EUNSUPPORTED,
-                       "a test cannot migrate state: try rebuild.carry on a server");
 
     int rc = d->back ? rebuild_check_rollback(d->running.plan, p->version, e) : 0;
     if (rc == 0)

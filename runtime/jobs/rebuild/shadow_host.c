@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "projections/command_results.h"
+#include "projections/inherited_actions.h"
 #include "projections/jobfile.h"
 #include "projections/inspect/primary_version_reader.h"
 #include "projections/routed_topic_names.h"
@@ -13,14 +14,12 @@
 #include "projections/state/stored_state_reader.h"
 #include "projections/tables/deferred_indexes.h"
 #include "projections/upgrade/missing_state.h"
-#include "runtime/base/diagnostic.h"
 #include "runtime/jobs/rebuild/missed_ticks.h"
-#include "runtime/jobs/rebuild/parked_work.h"
+#include "runtime/jobs/rebuild/parked_match.h"
 #include "runtime/jobs/rebuild/rebuild.h"
 #include "runtime/jobs/rebuild/version_checks.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/plural.h"
 #include "runtime/base/random.h"
 #include "runtime/engine/modes/shadow_job_version.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
@@ -30,6 +29,8 @@
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
+
+#define KEEPS_PARKED_NUMBER COMPARED "keeps-parked" // an earlier release's build lacks it
 
 enum { COPY_RESULTS_MS = 1000 }; // the interval at which the results of commands are copied
 enum { NICENESS = 5 };           // lowers the rebuild's priority below the server's other threads
@@ -54,10 +55,8 @@ struct shadow_host {
     bool is_incomparable; // the code is unchanged, but other code has written some outputs
     struct pending_handover *pending;
     struct overtaken *overtaken;
-    struct parked_work parked;
-    int64_t parked_commit;  // the old version's commit when `parked` was loaded
-    int64_t n_parked_again; // how many results both versions have parked
-    int64_t n_late_logged;  // the count in the last warning about late parked records
+    struct parked_match parked;
+    int64_t last_amendment; // that of the old version when its actions were last copied
     enum { MATCH_NONE, MATCH_RUNNING, MATCH_HALTED } match; // the open match of pending items
     size_t n_deliveries;      // how many deliveries of the step have been taken
     struct hashmap owed_rows; // topic and key of row changes to publish at the switchover
@@ -94,31 +93,18 @@ static int kinds_of(const struct shadow_host *u, int dest, const struct outbox_r
     return dest >= 0 ? u->outputs.dests[dest].kinds : 0;
 }
 
-// Returns whether the old version has yet to run what caused the row, at the question's place.
-static bool has_not_run(struct shadow_host *u, const struct outbox_row *r, struct reach_question q)
+static bool is_unprocessed(void *arg, struct bytes position)
 {
-    enum reach reach = parked_work_ask(&u->parked, r, q);
-
-    if (reach == REACH_UNKNOWN && !parked_work_is_derived(r) && u->draft.partly_run[0] == 0)
-        primary_name_format(r->cause, u->draft.partly_run, sizeof u->draft.partly_run);
-    return reach != REACH_DONE;
+    return parked_match_owes_outputs(&((struct shadow_host *)arg)->parked, position);
 }
 
-// An event of a derived record that `has_firing` is owed only if that firing is.
-static bool is_owed(struct shadow_host *u, int dest, const struct outbox_row *r, bool has_firing)
+static bool is_owed(struct shadow_host *u, int dest, const struct outbox_row *r)
 {
-    int kind = kinds_of(u, dest, r) & OUTPUT_LETTERS ? PUBLISHED_DEAD_LETTER : PUBLISHED_OUTPUTS;
-
     if (topic_is_sink(r->topic) && fail_switch("sink_no_muting")) // negative control
         return true;
-    if (has_firing && parked_work_is_derived(r) && !(kinds_of(u, dest, r) & OUTPUT_ROWS))
-        return false;
-    return has_not_run(u, r, (struct reach_question){kind, -1, r->topic});
-}
-
-static bool is_unprocessed(void *arg, int node, const struct outbox_row *r)
-{
-    return has_not_run(arg, r, (struct reach_question){PUBLISHED_OUTPUTS, node, BYTES_NULL});
+    if (kinds_of(u, dest, r) & OUTPUT_LETTERS)
+        return parked_match_owes_letter(&u->parked, r);
+    return is_unprocessed(u, r->cause);
 }
 
 static struct bytes row_name(struct shadow_host *u, const struct outbox_row *r)
@@ -145,7 +131,7 @@ static int note_owed(void *arg, const struct outbox_row *r)
     struct shadow_host *u = arg;
     int dest = routed_topics_dest(&u->outputs, (const char *)r->topic.p);
 
-    if ((kinds_of(u, dest, r) & OUTPUT_ROWS) && (r->id == 0 || is_owed(u, dest, r, true)) &&
+    if ((kinds_of(u, dest, r) & OUTPUT_ROWS) && (r->id == 0 || is_owed(u, dest, r)) &&
         test_destination(u, r, plan_keys_destination))
         (void)hashmap_put(&u->owed_rows, row_name(u, r), u);
     return 0;
@@ -178,7 +164,7 @@ static int recheck_owed(void *arg, const struct outbox_row *r)
     int rc = 0;
 
     if (dest >= 0 || topic_is_sink(r->topic)) {
-        rc = is_owed(u, dest, r, r->id != 0);
+        rc = is_owed(u, dest, r);
         u->owes_parked = u->owes_parked || rc == 1;
         if (rc == 0 && r->id != 0 && (rc = is_firing_owed(u, dest, r)) == 1)
             u->draft.outdated += u->match == MATCH_HALTED && (kinds_of(u, dest, r) & OUTPUT_ROWS) &&
@@ -205,7 +191,7 @@ static int keep_if_owed(struct shadow_host *u, int dest, const struct outbox_row
         !((kinds & OUTPUT_ROWS) &&
           test_destination(u, r, u->corrects ? plan_corrects_destination : plan_keys_destination));
 
-    if (is_owed(u, dest, r, is_of_item)) {
+    if (is_owed(u, dest, r)) {
         u->owes_parked = true;
         (void)note_owed(u, r);
     } else if (!is_of_item) {
@@ -333,42 +319,6 @@ static int drop_unowed_firings(struct shadow_host *u, struct err *e)
     return match_pending(u, NULL, e);
 }
 
-// Describes the record whose name is in u->name.
-static void describe_parked(struct shadow_host *u, const struct parked_row *r)
-{
-    char name[sizeof u->draft.first_parked / 2], *out = u->draft.first_parked;
-
-    primary_name_format(buf_bytes(&u->name), name, sizeof name);
-    snprintf(
-        out, sizeof u->draft.first_parked, "%s: %.*s", name,
-        BYTES_FMT(r->message.n > 0 ? r->message : BYTES_LIT("it is blocked by another record")));
-    out[bytes_utf8_prefix(bytes_str(out))] = 0;
-}
-
-static int mark_spent(void *arg, const struct parked_row *r)
-{
-    struct shadow_host *u = arg;
-    const struct primary_parked *p =
-        hashmap_get(&u->shadow.primary.parked, primary_name(r, &u->name));
-    char name[48];
-
-    // The switchover replaces those with the old version's.
-    if (r->class == LEAT_ESINK || bytes_eq_str(r->entry, COMMANDS_ENTRY))
-        return 0;
-    if (parked_reach_match(&u->parked.reach, &p, r->entry) == REACH_UNKNOWN && r->offset >= 0 &&
-        bytes_is_null(p->skipped))
-        primary_name_format(buf_bytes(&u->name), u->draft.partly_run, sizeof u->draft.partly_run);
-    u->n_parked_again +=
-        p != NULL && parked_work_is_result(&u->parked, p) && bytes_eq(p->entry, r->entry);
-    if ((p == NULL || !bytes_is_null(p->skipped)) && u->draft.newly_parked++ == 0)
-        describe_parked(u, r);
-    snprintf(name, sizeof name, PUBLISHED_PREFIX "%lld", (long long)r->id);
-    if (fail_switch("follow_no_debts"))
-        return 0;
-    return u->store->ops->number_put(u->store, name,
-                                     p != NULL ? p->already_published : PUBLISHED_OUTPUTS, u->err);
-}
-
 static int note_other_outputs(struct shadow_host *u, struct err *e)
 {
     const struct switch_report *r = &u->draft;
@@ -379,45 +329,18 @@ static int note_other_outputs(struct shadow_host *u, struct err *e)
     return u->store->ops->number_put(u->store, OTHER_OUTPUTS_NUMBER, has_others, e);
 }
 
-// An ambiguous result is harmless if none has run in the new version, and nothing is published.
-static void note_ambiguous_result(struct shadow_host *u)
-{
-    struct bytes name;
-    int64_t n = parked_work_count_results(&u->parked, &name);
-
-    if (!bytes_is_null(name) && (u->n_parked_again != n || u->draft.owed > 0))
-        primary_name_format(name, u->draft.partly_run, sizeof u->draft.partly_run);
-}
-
-// A retry restores the watermark that a record found, but a rebuild does not repeat idle periods.
-// This is no objection, because most such records were out of order within an open window.
-static void warn_of_late_records(struct shadow_host *u)
-{
-    struct bytes name = BYTES_NULL;
-    int64_t n = parked_work_count_late(&u->parked, &name);
-    char example[sizeof u->draft.partly_run];
-
-    if (n <= u->n_late_logged)
-        return;
-    u->n_late_logged = n;
-    primary_name_format(name, example, sizeof example);
-    warn_job(CODE("records-reordered"), u->plan->job,
-             "%lld parked record%s arrived behind the watermark (such as %s). Version %d may "
-             "decide differently what is late, so check the events of those keys for added, "
-             "repeated or missing results",
-             COUNTED(n), example, u->plan->version);
-}
-
 static int build_report(struct shadow_host *u, struct err *e)
 {
     buf_deinit(&u->draft.compared.examples);
     u->draft = (struct switch_report){.unpublished = u->shadow.primary.unpublished};
-    u->n_parked_again = 0;
-    int rc = u->store->ops->park_scan(u->store, NULL, NULL, mark_spent, u, e);
-    if (rc >= 0) // the match reads those marks
+    int64_t unused;
+    int rc = u->store->ops->number_get(u->store, KEEPS_PARKED_NUMBER, &unused, e);
+
+    u->draft.is_outdated = rc == 0 && u->shadow.primary.n_parked > 0;
+    if (rc >= 0)
+        rc = parked_match_report(&u->parked, u->store, &u->draft, e);
+    if (rc >= 0) // this match reads the marks of that one
         rc = match_pending(u, &u->draft.pending, e);
-    note_ambiguous_result(u);
-    warn_of_late_records(u);
     if (rc >= 0)
         rc = u->store->ops->number_put(u->store, OWED_NUMBER, u->draft.owed, e);
     if (rc >= 0)
@@ -425,8 +348,6 @@ static int build_report(struct shadow_host *u, struct err *e)
     if (rc >= 0)
         rc = u->store->ops->number_get(u->store, MISSED_TICKS_NUMBER, &u->draft.missed_ticks_line,
                                        e);
-    if (rc >= 0 && (u->is_unchanged || u->plan->version < u->changes.lineage.was.version))
-        rc = primary_file_count_unskipped(u->file, u->store, &u->draft.unskipped, e);
     if (rc >= 0)
         rc = comparison_result(u->comparison, u->catalog, &u->draft.compared, e);
     if (rc >= 0)
@@ -513,6 +434,22 @@ static int on_caught_up(struct shadow_hooks *f, struct err *e)
     return rc;
 }
 
+static int inherit_actions(struct shadow_host *u, struct err *e)
+{
+    return inherited_actions_take(u->store, u->primary_path, e);
+}
+
+// Copies the old version's skips and edits, if it has new ones.
+static int follow_actions(struct shadow_host *u, struct err *e)
+{
+    int64_t last = u->shadow.primary.last_amendment;
+    int rc = last != u->last_amendment ? transact(u, inherit_actions, e) : 0;
+
+    u->last_amendment = rc >= 0 ? last : u->last_amendment;
+    u->shadow.has_new_actions = u->shadow.has_new_actions || rc > 0;
+    return rc < 0 ? rc : 0;
+}
+
 // Reads the output topics' end offsets, then the old version's offsets, which must be no older.
 static int on_refresh(struct shadow_hooks *f, struct err *e)
 {
@@ -536,10 +473,10 @@ static int on_refresh(struct shadow_hooks *f, struct err *e)
         return rc < 0 ? rc : LEAT_EAGAIN;
     rc = primary_file_read(u->file, e);
     f->keys = overtaken_listener(u->overtaken);
-    if (rc == 0 && u->parked_commit != f->primary.commit_id) {
-        parked_work_load(&u->parked, u->plan, u->pending);
-        u->parked_commit = f->primary.commit_id;
-    }
+    if (rc == 0 && f->primary.n_parked > 0)
+        pending_handover_watch_all(u->pending);
+    if (rc == 0)
+        rc = follow_actions(u, e);
     if (rc == 0 && pending_handover_wants_match(u->pending))
         rc = transact(u, drop_unowed_firings, e);
     return rc < 0 ? rc : 0;
@@ -559,8 +496,7 @@ struct shadow_host *shadow_host_new(const char *primary_path, bool own_inputs)
     u->primary_path = heap_strdup(primary_path);
     u->own_inputs = own_inputs;
     u->pending = pending_handover_new();
-    u->parked.old = &u->shadow.primary;
-    u->parked_commit = -1;
+    u->last_amendment = -1;
     hashmap_init(&u->owed_rows, random_entropy_u64());
     pthread_mutex_init(&u->lock, NULL);
     return u;
@@ -573,7 +509,7 @@ void shadow_host_free(struct shadow_host *u)
     comparison_free(u->comparison);
     pending_handover_free(u->pending);
     overtaken_free(u->overtaken);
-    parked_work_deinit(&u->parked);
+    parked_match_deinit(&u->parked);
     arena_deinit(&u->arena);
     primary_file_close(u->file);
     outputs_deinit(&u->outputs);
@@ -601,6 +537,8 @@ static int mark_following(struct shadow_host *u, struct err *e)
         from = origin.used ? FROM_THE_MIDDLE : FROM_START;
         rc = u->store->ops->number_put(u->store, SHADOW_NUMBER, from, e);
     }
+    if (rc == 0)
+        rc = u->store->ops->number_put(u->store, KEEPS_PARKED_NUMBER, 1, e);
     return rc < 0 ? rc : (int)from;
 }
 
@@ -652,7 +590,6 @@ static int open_pending(struct shadow_host *u, struct err *e)
                                         .store = u->store,
                                         .old_db = primary_file_db(u->file),
                                         .old_now = &u->shadow.primary.now,
-                                        .parked = &u->parked,
                                         .is_unprocessed = is_unprocessed,
                                         .arg = u};
 
@@ -688,12 +625,13 @@ int shadow_host_open(struct shadow_host *u, struct job_config *c, struct source 
     // A partition has the outputs of all shards, so one shard cannot compare its own with it.
     bool compares = u->is_from_start && !u->is_incomparable && !rebuild_needs_pause(c->plan) &&
                     !plan_is_sharded(c->plan);
-    u->parked.reach.lineage = &u->changes.lineage;
+    parked_match_init(&u->parked, &u->changes.lineage, &u->shadow.primary);
+    u->shadow.keeps_at = u->parked.keeps_at;
+    u->shadow.may_differ = u->changes.may_differ;
     u->overtaken = overtaken_new(&u->changes.lineage, &u->shadow.primary, c->store);
     u->comparison = comparison_new(c->plan, c->store, topics, compares, u->own_inputs);
     if (u->is_unchanged)
         comparison_excuse_others(u->comparison, primary_file_producer_id(u->file));
-    u->shadow.primary.is_unchanged = u->is_unchanged;
     u->shadow.primary.is_continued = from == FROM_THE_MIDDLE;
     c->mode = shadow_mode(&u->shadow);
     c->deadline_history = &primary_file_deadlines(u->file)->history;

@@ -3,14 +3,15 @@
 // Runs a new job version in shadow mode (engine/modes/shadow_job_version.h): it reads up to the old
 // version's offsets, compares its outputs instead of publishing them, and reports the differences.
 //
-// The new version drops its outputs, since the old version has published them. The exceptions are:
+// The new version drops its outputs, since the old version has published them. It also keeps the old
+// version's parked records parked, and retries them after the switchover. The exceptions are:
 //
-//   in the old version   in the new version  at the switchover
-//   a record failed      it succeeded        its outputs are published first
-//   a timer is delayed   it fired            its outputs are published first; likewise for a window
-//   a retry is pending   it failed for good  its dead letter is published first
-//   a record succeeded   it failed           a retry will not publish its outputs again
-//   it failed for good   it failed           its dead letter will not be published again
+//   in the old version        in the new version  at the switchover
+//   a source record failed,   it succeeded        its outputs are published first
+//   and locks nothing
+//   a retry is pending        it failed for good  its dead letter is published first
+//   a record succeeded        it failed           a retry will not publish its outputs again
+//   it failed for good        it failed           its dead letter will not be published again
 //
 // Pending timers and buffered records are further exceptions (pending_handover.h).
 //
@@ -33,7 +34,9 @@ struct switch_report {
     int64_t newly_parked;   // records that have failed only in the new version
     char first_parked[240]; // position and error of the first newly failed record
     char partly_run[160];   // a parked record of which it is unknown what has run, or ""
-    int64_t unskipped;      // records that it has processed, but that were skipped while blocked
+    int64_t accepted_parked; // parked records that the new code accepts, and will retry
+    int64_t unamended;      // records that it had processed before a user skipped or edited them
+    bool is_outdated;       // an earlier release has begun the build, and has run parked records
     bool unpublished;       // the old version has outputs that are not in their topics yet
     bool lacks_deadlines;   // the old version has lost its journal of deadlines with its database
     struct pending_report pending;

@@ -139,7 +139,8 @@ static int stage_backfill(struct state_migration *c, struct err *e)
     rc = await_admission(c, io, e);
     if (rc == 0)
         rc = backfill_run(&(struct backfill_config){&c->lineage, c->copy, c->store, sources,
-                                                    io->publisher, &c->schemas.catalog, on_turn, c},
+                                                    io->publisher, &c->schemas.catalog,
+                                                    clock_system(), on_turn, c},
                           e);
     sources_free(sources, io->source);
     io->ops->detach(io);

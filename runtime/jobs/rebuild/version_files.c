@@ -80,6 +80,20 @@ int version_files_begin(const char *data_dir, const struct plan *p, int from, st
     return rc != 0 ? rc : job_roles_write(data_dir, plan_instance(p), &roles, e);
 }
 
+bool version_files_is_draft(const char *data_dir, const struct plan *p)
+{
+    struct job_roles roles;
+
+    job_roles_read(data_dir, plan_instance(p), &roles);
+    return roles.draft == p->version;
+}
+
+int version_files_drop_draft(const char *data_dir, const struct plan *p, struct err *e)
+{
+    ASSERT(version_files_is_draft(data_dir, p));
+    return delete_version(data_dir, plan_instance(p), p->version, e);
+}
+
 int version_files_hold(const char *data_dir, const struct plan *p, int from, bool hold, bool accept,
                        struct err *e)
 {

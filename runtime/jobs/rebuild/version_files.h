@@ -12,6 +12,11 @@
 // Records that version p->version is being built beside `from`. Deletes an outdated partial build.
 int version_files_begin(const char *data_dir, const struct plan *p, int from,
                         struct err *e) LEAT_CHECKED;
+// Tests whether p->version has never run, so that its files may be deleted.
+bool version_files_is_draft(const char *data_dir, const struct plan *p);
+// Deletes the files of such a version. The next version_files_begin starts its build again.
+int version_files_drop_draft(const char *data_dir, const struct plan *p,
+                             struct err *e) LEAT_CHECKED;
 // Records whether the switchover from version `from` to p->version waits for a user's approval.
 // With `accept`, it also records that a person has accepted the switch to exactly this code.
 int version_files_hold(const char *data_dir, const struct plan *p, int from, bool hold, bool accept,

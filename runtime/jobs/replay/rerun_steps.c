@@ -22,7 +22,7 @@ struct replayer {
     struct deadline_journal deadlines;
     // The remaining fields are reset for each group of commits that is replayed.
     struct arena arena;
-    struct hashmap verdicts;
+    struct hashmap verdicts, kept;
     struct decision *decisions;
     size_t n_decisions, cap_decisions;
     int64_t decided_at;
@@ -146,8 +146,19 @@ static int note_decision(struct replayer *m, enum decision_kind kind, const stru
     v->decided = true;
     v->is_retried |= kind == DECISION_RETRY;
     if (kind == DECISION_EDIT || kind == DECISION_SKIP)
-        *(kind == DECISION_EDIT ? &v->edited : &v->parked.skipped) = text;
+        *(kind == DECISION_EDIT ? &v->edited : &v->skipped) = text;
     return 0;
+}
+
+static void note_kept(struct replayer *m, const struct replay_entry *n)
+{
+    struct keep *k = arena_alloc(&m->arena, sizeof *k);
+
+    *k = keep_decode(arena_copy(&m->arena, n->content));
+    (void)hashmap_put(
+        &m->kept, bytes_str(arena_printf(&m->arena, "%s%s", k->is_retry ? " " : "", n->subject)), k);
+    if (k->is_timeless)
+        verdict_of(m, n)->is_timeless = true;
 }
 
 static int take_note(void *arg, const struct replay_entry *n, struct err *e)
@@ -164,6 +175,8 @@ static int take_note(void *arg, const struct replay_entry *n, struct err *e)
     for (size_t i = 0; i < ARRAY_LEN(verbs); i++)
         if (strcmp(n->kind, verbs[i]) == 0)
             return note_decision(m, (enum decision_kind)i, n, e);
+    if (strcmp(n->kind, "keep") == 0)
+        return note_kept(m, n), 0;
     struct step_replay_outcome *v = verdict_of(m, n);
     v->class = strcmp(n->kind, "crash") == 0 ? LEAT_ECRASH : LEAT_EBUDGET;
     v->message = arena_printf(&m->arena, "%.*s", BYTES_FMT(n->content));
@@ -179,6 +192,8 @@ static int take_notes(struct replayer *m, int64_t from, const struct commit_span
     m->has_step = span != NULL && span->kind != SPAN_ACTION;
     hashmap_deinit(&m->verdicts);
     hashmap_init(&m->verdicts, 0);
+    hashmap_deinit(&m->kept);
+    hashmap_init(&m->kept, 0);
     m->n_decisions = m->n_actions = 0;
     int rc = replay_file_entries(&m->session->file, from, to, take_note, m, e);
     if (rc == 0)
@@ -200,6 +215,7 @@ static int run_steps(struct replayer *m, struct err *e)
                                    .silence = r->span.silence,
                                    .merged = r->span.kind == SPAN_MERGED ? &end : NULL,
                                    .outcomes = &m->verdicts,
+                                   .kept = &m->kept,
                                    .actions = m->actions,
                                    .n_actions = m->n_actions,
                                    .is_corrections = r->span.pause == PAUSE_CORRECTIONS &&
@@ -220,7 +236,7 @@ static int run_steps(struct replayer *m, struct err *e)
         progress_step(&m->progress, r->replay.records, r->replay.records);
     } while (rc == 1);
     r->replay.span = NULL;
-    int64_t repeated = (int64_t)(r->replay.primary.edits.n + r->replay.acted);
+    int64_t repeated = (int64_t)(r->replay.repeated + r->replay.acted);
     r->undecided += (int64_t)m->n_actions - repeated;
     r->decisions += repeated;
     r->split += leg.merged == NULL && r->replay.steps > steps + 1;
@@ -358,6 +374,7 @@ int rerun(struct replay_session *p, struct rerun *r, struct err *e)
     r->plan = NULL;
     segment_source_deinit(&m.source);
     hashmap_deinit(&m.verdicts);
+    hashmap_deinit(&m.kept);
     heap_free(m.decisions);
     heap_free(m.actions);
     arena_deinit(&m.arena);

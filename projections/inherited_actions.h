@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Copies users' skips and edits from one job database to another, so that they amend the input of
+// every version. They are rows of the journal, which is already replicated, backed up, purged and
+// trimmed. The last of these rows about a record is the one in force:
+//
+//   kind                             means
+//   skip, edit, undo                 this database has applied the action
+//   inherited-skip, inherited-edit   it has yet to (engine/errors/kept_records.h), and then replaces
+//                                    the row with one of the above. An edit without a value undoes
+//
+// The database that is copied from always wins, so no clocks are compared.
+#ifndef LEAT_PROJECTIONS_INHERITED_ACTIONS_H
+#define LEAT_PROJECTIONS_INHERITED_ACTIONS_H
+
+#include "runtime/engine/store.h"
+
+struct db;
+
+// Copies the actions that `to` lacks, in its open transaction, and returns their number.
+int inherited_actions_copy(struct db *to, struct db *from, struct err *e) LEAT_CHECKED;
+// Does the same for a store with an open step, from the database at `path`.
+int inherited_actions_take(struct store *s, const char *path, struct err *e) LEAT_CHECKED;
+// Does the same between two closed databases. If one of them is damaged, missing or older than the
+// journal, it copies nothing and sets *has_failed.
+int inherited_actions_restore(const char *to, const char *from, bool *has_failed,
+                              struct err *e) LEAT_CHECKED;
+// Calls `each` for the actions that arrived after the job had begun to read, and that it has not
+// applied. Once it has caught up, those are about records that it has processed without them.
+int inherited_actions_missed(struct store *s,
+                             int (*each)(void *arg, const struct inherited_action *a), void *arg,
+                             struct err *e) LEAT_CHECKED;
+// Implements store_ops.inherited.
+int inherited_actions_each(struct store *s, struct bytes subject,
+                           int (*each)(void *arg, const struct inherited_action *a), void *arg,
+                           struct err *e);
+
+#endif
