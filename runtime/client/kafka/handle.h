@@ -46,7 +46,7 @@ struct kafka_client {
     struct deliveries ledger;
     struct err delivery; // the first failure
     int64_t failed;      // mark of the record that failed first
-    int64_t progress_ns; // when the last answer came
+    int64_t progress_ns; // the last delivery report, or the first record after an idle period
     struct kafka_ack *acks;
     int32_t n_acks;
     pthread_mutex_t refusal_lock; // guards `refusal`, which librdkafka's threads write

@@ -6,6 +6,7 @@
 #include "runtime/client/kafka/client.h"
 
 #include "runtime/base/clock.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/client/kafka/handle.h"
 
@@ -100,6 +101,15 @@ static const char *likely_cause(const char *refusal)
     return "";
 }
 
+// Returns whether a record awaits its acknowledgement; only then does the timeout run. The length
+// of librdkafka's queue cannot tell, since it also counts events, such as a lost connection.
+static bool awaits_ack(struct kafka_client *c)
+{
+    if (fail_switch("events_count_as_records"))
+        return c->rdk.rd_kafka_outq_len(c->rk) > 0;
+    return deliveries_open(&c->ledger) > 0;
+}
+
 // Whether the broker has stopped taking records. It may only be slow, so any answer counts.
 static int check_progress(struct kafka_client *c, struct err *e)
 {
@@ -110,7 +120,7 @@ static int check_progress(struct kafka_client *c, struct err *e)
         return err_set(e, c->delivery.code, "%s", c->delivery.text);
     if (kafka_stopped(c))
         return err_set(e, LEAT_ECANCELED, "stopped");
-    if (silent_ms < limit)
+    if (silent_ms < limit || !awaits_ack(c))
         return 0;
     pthread_mutex_lock(&c->refusal_lock);
     if (strstr(c->refusal, "Unknown topic") != NULL)
@@ -133,14 +143,15 @@ static int check_progress(struct kafka_client *c, struct err *e)
 int kafka_produce(struct kafka_client *c, const char *topic, const struct kafka_record *r,
                   struct err *e)
 {
-    int64_t number = deliveries_add(&c->ledger, r->mark);
     rd_kafka_resp_err_t code = RD_KAFKA_RESP_ERR__QUEUE_FULL;
     int rc = 0;
 
     if (c->topic == NULL)
         c->topic = c->rdk.rd_kafka_topic_new(c->rk, topic, NULL);
-    if (c->rdk.rd_kafka_outq_len(c->rk) == 0)
-        c->progress_ns = clock_mono_ns(c->clock); // nothing was asked of it so far
+    if (!awaits_ack(c))
+        c->progress_ns = clock_mono_ns(c->clock);
+    int64_t number = deliveries_add(&c->ledger, r->mark);
+
     while (deliveries_open(&c->ledger) > LEDGER_OPEN_MAX && rc == 0) {
         c->rdk.rd_kafka_poll(c->rk, 100);
         rc = check_progress(c, e);

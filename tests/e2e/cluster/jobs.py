@@ -117,10 +117,9 @@ class Takeovers(ClusterJobCase):
                 while not done.is_set():
                     numbers = range(len(self.sent), len(self.sent) + 200)
                     lines = "".join(json.dumps({"n": n, "k": "a"}) + "\n" for n in numbers)
-                    result = leat("produce", "in", "--key", "k", "--brokers", self.cluster.brokers,
-                                  "--timeout", 100, stdin=lines, code=None)
-                    self.assertTrue(result.code == 0 or "nothing was sent" in result.err, result)
-                    self.sent += numbers if result.code == 0 else ()
+                    leat("produce", "in", "--key", "k", "--brokers", self.cluster.brokers,
+                         "--timeout", 100, stdin=lines)
+                    self.sent += numbers
             except AssertionError as failure:
                 failures.append(str(failure))
 
@@ -146,6 +145,22 @@ class Takeovers(ClusterJobCase):
         self.assertEqual(failures, [])
         self.send(self.cluster.leader(), 1)
         self.expect(self.cluster.leader())
+
+    def test_produce_survives_a_leader_that_dies_before_its_first_record(self):
+        leader = self.create().start().leader()
+        self.succeed(leader, "GET", "/v1/topics/in")
+        skipped = 100_000  # more than a pipe holds, so the write ends after the command connects
+        command = self.enterContext(subprocess.Popen(
+            [binary(), "produce", "in", "--key", "k", "--skip", str(skipped), "--brokers",
+             leader.address],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+        self.addCleanup(command.kill)
+        command.stdin.write('{"n": 0, "k": "a"}\n' * skipped)
+        command.stdin.flush()
+        successor = self.cluster.kill(leader)
+        out = command.communicate('{"n": 1, "k": "a"}\n{"n": 2, "k": "a"}\n', timeout=120)[0]
+        self.assertEqual(command.returncode, 0, out)
+        self.assertEqual([record["n"] for record in successor.consume("in")], [1, 2])
 
     def skip_without_followers(self, env):
         """Returns the status of an operator's action whose commit no other node can store."""

@@ -3,6 +3,7 @@
 // Tests that a producer times out when the broker stops responding, never because sending is slow.
 // The client's librdkafka function table is replaced by a small queue that acknowledges records at
 // a fixed rate; waiting advances a fake clock.
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/client/kafka/handle.h"
 #include "tests/support/unit.h"
@@ -16,12 +17,15 @@ struct fixture {
     int64_t busy_ms;   // time spent on the oldest record
     int n_queued, n_acked;
     int n_acked_max; // the broker stops responding after this many records
+    int n_events;    // errors, such as a lost connection, that the next poll takes
     struct err e;
 };
 
 static int queue_length(rd_kafka_t *rk)
 {
-    return ((struct fixture *)rk)->n_queued;
+    struct fixture *fx = (struct fixture *)rk;
+
+    return fx->n_queued + fx->n_events;
 }
 
 static rd_kafka_resp_err_t queue_add(rd_kafka_t *rk, ...)
@@ -39,6 +43,7 @@ static int queue_poll(rd_kafka_t *rk, int ms)
     struct fixture *fx = (struct fixture *)rk;
     rd_kafka_message_t ack = {.offset = fx->n_acked, ._private = (void *)(uintptr_t)fx->n_acked};
 
+    fx->n_events = 0;
     clock_fake_advance(&fx->clock, ms);
     fx->busy_ms += ms;
     assert_true(fx->busy_ms < HOUR_MS); // otherwise the producer would wait forever
@@ -74,6 +79,7 @@ static int tear_down(void **state)
 {
     struct fixture *fx = *state;
 
+    failpoint_arm(NULL);
     pthread_mutex_destroy(&fx->client.refusal_lock);
     deliveries_deinit(&fx->client.ledger);
     heap_free(fx->client.acks);
@@ -128,6 +134,30 @@ static void idle_input_causes_no_timeout(void **state)
     assert_int_equal(send_all(fx), 0);
 }
 
+static void lose_connection_while_idle(struct fixture *fx)
+{
+    clock_fake_advance(&fx->clock, HOUR_MS);
+    fx->n_events++;
+}
+
+static void a_lost_connection_does_not_start_the_timeout(void **state)
+{
+    struct fixture *fx = *state;
+
+    lose_connection_while_idle(fx); // with empty input
+    assert_int_equal(kafka_flush(&fx->client, &fx->e), 0);
+    lose_connection_while_idle(fx); // before the first record
+    assert_int_equal(send_all(fx), 0);
+    lose_connection_while_idle(fx); // between two records
+    assert_int_equal(send_all(fx), 0);
+    lose_connection_while_idle(fx); // after the last record
+    assert_int_equal(kafka_flush(&fx->client, &fx->e), 0);
+
+    failpoint_arm("events_count_as_records");
+    lose_connection_while_idle(fx);
+    assert_int_equal(send_all(fx), LEAT_ECONNECT);
+}
+
 int suite_client_slow_broker(void)
 {
     const struct CMUnitTest tests[] = {
@@ -136,6 +166,8 @@ int suite_client_slow_broker(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_timeout_replaces_the_default, set_up, tear_down),
         cmocka_unit_test_setup_teardown(idle_input_causes_no_timeout, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_lost_connection_does_not_start_the_timeout, set_up,
+                                        tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
