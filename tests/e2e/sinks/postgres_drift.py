@@ -23,6 +23,17 @@ TAMPER = """delete from t where id in (2, 300); update t set v = 'x' where id = 
     insert into t values (-1, 'x'), (1000, 'x'), (1001, null)"""
 END_SESSION = """select pg_terminate_backend(pid) from pg_stat_activity
     where application_name = 'leat j sink bi' and datname = current_database()"""
+# Unique indexes on the key (k, n), and the partitions of their tables.
+INDEXES = [
+    ("k, n", ""),
+    ("k, n desc", ""),
+    ("n desc nulls last, k nulls first", ""),
+    ("k text_pattern_ops desc, n", ""),
+    ('k collate "und-x-icu", n', ""),
+    ("k desc, n", [f"for values with (modulus 2, remainder {i})" for i in (0, 1)]),
+    ("n desc, k", ["for values from (0) to (500)", "default"]),
+]
+INDEXED_ROWS = 1500
 
 
 class Drift(SinkCase):
@@ -31,8 +42,8 @@ class Drift(SinkCase):
         cls.pg = cls.enterClassContext(Postgres())
 
     def start(self, schema="select", columns="id integer primary key, v text", verify="false",
-              more='from "gone" :match "op" { d = t:delete "id" }', fail=""):
-        self.db = self.pg.database()
+              more='from "gone" :match "op" { d = t:delete "id" }', fail="", options=""):
+        self.db = self.pg.database(options=options)
         self.db.sql(schema)
         server = SinkServer(self.db.url, f"""job "j" {{ version = 1 }}
             local t = table "t" [[ {columns} ]]
@@ -285,6 +296,84 @@ class Drift(SinkCase):
         self.assertEqual(self.compare(), (0, 0, 0))
         self.db.sql("update t set b = null where k = '' and n = 0; update t set n = 99 where n = 1")
         self.assertEqual(self.compare(), (10, 10, 1))
+
+    def start_indexed(self, indexes, fail=""):
+        schema, more = "", 'local input = from "rows"'
+        for i, (index, partitions) in enumerate(indexes):
+            method = "hash" if "modulus" in str(partitions) else "range"
+            schema += f"""create table i{i} (k text not null, n int, v text)
+                {f"partition by {method} (n)" if partitions else ""};
+                create unique index on i{i} ({index}); create index on i{i} (k);"""
+            schema += "".join(f"create table i{i}_{p} partition of i{i} {bound};"
+                              for p, bound in enumerate(partitions))
+            more += f"""\ninput:into(table "i{i}" "k text, n integer, v text, primary key (k, n)")
+                :postgres "bi" """
+        self.start(schema, more=more, fail=fail)
+        # Some slices end within a value of the first column, and others span many.
+        self.server.send("rows", *({"k": "aB"[n % 2] if n % 10 else f"é'{n}", "n": n // 3}
+                                   for n in range(0, 3 * INDEXED_ROWS, 3)))
+        self.expect(f"select count(*) from i{len(indexes) - 1}", INDEXED_ROWS)
+
+    def reads(self):
+        """Compares, and returns how many rows and index entries of each table that has read."""
+        def counts():  # a session reports its statistics at the latest when it ends
+            self.server.terminate()
+            self.db.sql("select pg_stat_force_next_flush()")
+            self.expect(END_SESSION.replace("pg_terminate_backend(pid)", "count(*)"), 0)
+            return [int(n) for (n,) in self.db.sql("""select sum(pg_stat_get_tuples_returned(oid))
+                from pg_class where relname ~ '^i[0-9]' group by left(relname, 2)
+                order by left(relname, 2)""")]
+
+        before = counts()
+        self.server.start()
+        self.assertEqual(self.compare(), (0, 0, 0))
+        return [n - earlier for n, earlier in zip(counts(), before)]
+
+    def test_each_phase_reads_a_row_once_whatever_the_index(self):
+        self.start_indexed(INDEXES)
+        for statistics in "select", "analyze":
+            self.db.sql(statistics)
+            for n, index in zip(self.reads(), INDEXES, strict=True):
+                self.assertLess(n, 2.1 * INDEXED_ROWS, (index, statistics))
+        self.server.start()
+        for i in range(len(INDEXES)):
+            self.db.sql(f"""update i{i} set n = -n where n % 7 = 1;
+                update i{i} set v = '' where n = 0; insert into i{i} values ('a', null)""")
+        moved = len(INDEXES) * len(range(1, INDEXED_ROWS, 7))
+        self.assertEqual(self.compare(), (moved, moved + len(INDEXES), len(INDEXES)))
+
+    def test_control_another_order_rereads_the_table(self):
+        self.start_indexed([("k desc, n", "")], "postgres_check_ignores_index")
+        self.assertGreater(self.reads()[0], 2.5 * INDEXED_ROWS)
+
+    def test_keys_that_the_database_cannot_store_are_reported(self):
+        self.start(columns="id text primary key", more="", options="encoding 'LATIN1'")
+        self.server.send("in", {"id": "Łu😀"}, {"id": "ann"})
+        self.server.letters("j", 1)
+        self.server.run("dlq", "skip", "j", "--all", "--reason", "a test")
+        self.db.sql("insert into t values (repeat('é', 40))")
+        self.assertEqual(self.compare(), (1, 1, 0))
+        self.assertEqual(self.mirrors()["drift"], 'mirror t has 1 missing row '
+                         f'["\\u0141u\\U0001f600"], 1 extra row ({"é" * 29}...')
+
+    def test_a_result_that_cannot_be_stored_is_a_failed_comparison(self):
+        self.start()
+        self.fill(3)
+        self.db.sql("""create function refuse() returns trigger language plpgsql as $$ begin
+            if tg_argv[0] = 'disconnect' then perform pg_terminate_backend(pg_backend_pid());
+            end if; raise 'no'; end $$; delete from t where id = 1""")
+        for how in "raise", "disconnect":
+            self.db.sql(f"""drop trigger if exists refuse on leat_progress;
+                create trigger refuse before update on leat_progress for each row
+                when (new.mirrors::text ~ 'missing') execute function refuse('{how}')""")
+            logged = self.server.trace().count("[mirror-unchecked]")
+            until(self.server.trace, lambda: self.act("compare")["blocked"] is None)
+            until(self.server.trace,
+                  lambda n=logged: self.server.trace().count("[mirror-unchecked]") > n)
+            until(self.server.trace, lambda: self.act("poll")["done"])
+            self.assertIn("cannot store the result", self.mirrors()["why_not_compared"])
+        self.db.sql("drop trigger refuse on leat_progress")
+        self.assertEqual(self.compare(), (1, 0, 0))
 
     def test_arrays_time_zones_and_null_keys(self):
         self.start("""create table t (id timestamptz unique, at timestamp, a int[], v text);

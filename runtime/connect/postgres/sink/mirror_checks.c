@@ -402,10 +402,11 @@ static int conclude(struct mirror_checks *c, struct err *e)
     m->obstacle.code = 0;
     m->misses = 0;
     int rc = store(c, c->current, e);
-    if (rc != 0) { // another writer or DDL may be the cause of what was found
-        *m = before;
+    if (rc == LEAT_EFENCED) // another writer or DDL may be the cause of what was found
         end_comparison(c);
-        return rc;
+    if (rc != 0) {
+        *m = before;
+        return err_wrap(e, rc, "cannot store the result in leat_progress");
     }
     if (drift_exists(found) && !drift_exists(&before.drift))
         warn_job(CODE("mirror-drift"), o->plan->job,
@@ -428,9 +429,11 @@ int mirror_checks_compare(struct mirror_checks *c, struct err *e)
     *e = c->read_error;
     rc = e->code != 0 ? e->code : mirror_comparison_step(c->comparison, e);
     c->slice_ms += now_ms() - began;
+    if (rc == 1)
+        rc = conclude(c, e);
+    if (c->comparison == NULL)
+        return rc;
     c->failures = rc < 0 ? c->failures + 1 : 0;
-    if (rc >= 0)
-        return rc == 1 ? conclude(c, e) : 0;
     if (c->failures == FAILURES_MAX) {
         give_up(c, e->text, c->period_ms);
         warn_job(CODE("mirror-unchecked"), o->plan->job, "sink %s: %s", o->sink,

@@ -13,6 +13,8 @@
 //   not equal     the job starts                     the same     soon
 //   any           a request                          the same     now, from its first row
 //
+// Storing the result is a part of the last slice, so it fails in the same way.
+//
 // Unless a command waits, a plain view with pending changes is compared along with its next copy.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_MIRROR_CHECKS_H
 #define LEAT_CONNECT_POSTGRES_SINK_MIRROR_CHECKS_H

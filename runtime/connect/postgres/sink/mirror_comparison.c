@@ -17,44 +17,61 @@ enum {
     SLICE_MS = 50, // a slower slice halves the next one
     KEYS_SHOWN = 3,
     KEY_BYTES_SHOWN = 60,
+    INDEX_COLUMNS_MAX = 32, // PostgreSQL's INDEX_MAX_KEYS
 };
 
 // The seeds that keep apart what is marked.
 enum mark { MARK_FOUND = 1, MARK_PARKED };
 
-// The start of each query. The settings last for its implicit transaction.
+// The start of each query. The settings last for its implicit transaction. They leave only index
+// scans, since other plans read the table for each slice. The high cost of a row keeps the planner
+// from a smaller index on a part of the key.
 #define LIMITS_SQL                                                                                 \
     "set local transaction_read_only = on; set local lock_timeout = '200ms';"                      \
     " set local statement_timeout = '5s'; set local enable_seqscan = off;"                         \
-    " set local max_parallel_workers_per_gather = 0; "
+    " set local enable_sort = off; set local enable_incremental_sort = off;"                       \
+    " set local cpu_tuple_cost = 10; set local max_parallel_workers_per_gather = 0; "
 
-// SQL for keyset pagination along the mirror's unique index.
-enum { ASCENDING, DESCENDING, AS_LITERALS, HAS_NULL, KEYSET_PARTS };
+// The rest of a query for the columns of an index `i`, in their order. Each has its collation, and
+// the operators of its class for <, = and >. Bit 1 of indoption is DESC, and bit 2 NULLS FIRST.
+enum { FIELD, COLUMN, EQUAL, FORWARD, BACKWARD, NULLS_FIRST, NOT_NULL, INDEX_CELLS };
 
-static const char keyset_sql[] =
-    "select string_agg(sorted, ',' order by n), string_agg(sorted || ' desc', ',' order by n),"
-    " string_agg('quote_literal(' || col || ')', $$ || ',' || $$ order by n),"
-    " string_agg(case when attnotnull then 'false' else col || ' is null' end, ' or ')"
-    " from pg_index, generate_series(0, indnkeyatts - 1) n, pg_attribute,"
-    " format('t.%I', attname) col, concat(col, (select format(' collate %s.%I',"
-    " collnamespace::regnamespace, collname) from pg_collation where oid = indcollation[n])) sorted"
-    " where indisunique and indisvalid and indpred is null and indexprs is null"
-    " and attrelid = indrelid and attnum = indkey[n]";
+static const char index_columns_sql[] =
+    "select quote_ident(attname), concat('t.', quote_ident(attname), (select format(' collate"
+    " %s.%I', collnamespace::regnamespace, collname) from pg_collation"
+    " where oid = indcollation[n])), op[3], op[5 - 4 * (indoption[n] & 1)],"
+    " op[1 + 4 * (indoption[n] & 1)], indoption[n] & 2 > 0, attnotnull"
+    " from i, generate_series(0, indnkeyatts - 1) n, pg_attribute, lateral (select array_agg("
+    "  format('operator(%s.%s)', oprnamespace::regnamespace, oprname) order by amopstrategy)"
+    "  from pg_opclass c, pg_amop, pg_operator o where c.oid = indclass[n] and o.oid = amopopr"
+    "  and (amopfamily, amoplefttype, amoprighttype) = (opcfamily, opcintype, opcintype)) x(op)"
+    " where attrelid = indrelid and attnum = indkey[n] order by n";
+
+// SQL that the mirror's unique index can serve, about the row `t` and the key `s`.
+struct key_index {
+    const char *same_key, *has_null;
+    const char *forward, *backward; // for ORDER BY
+    // For each column, the condition that `t` has the same earlier columns, and follows `s` in this
+    // one. Each is one range of the index, which a row comparison is only for a uniform order.
+    const char *follows[INDEX_COLUMNS_MAX];
+    const char *follows_in_any;
+    int n_columns;
+    struct arena arena;
+};
 
 struct mirror_comparison {
     struct sink_feed *feed;
     struct sink_session *session;
     struct row_batch *batch;
     int mirror;
-    enum { BEGINNING, MARKING, SWEEPING } phase;
+    enum { BEGINNING, MARKING, SWEEPING, ENDED } phase;
     int64_t slice_rows;
     struct hash_file marks;
     struct drift drift;
     uint64_t digest;
     struct buf after, through; // the keys that are left; rows beyond them are new
     int64_t parked_seq;        // the last dead letter that is marked
-    const char *keyset[KEYSET_PARTS];
-    struct arena keyset_arena;
+    struct key_index index;
     int64_t zone; // a hash of the time zone in which keys are printed
 
     // --- the slice ---
@@ -81,6 +98,7 @@ static const struct target_table *table_of(const struct mirror_comparison *c)
     return &c->session->tables[c->mirror];
 }
 
+// Counts a row. The keys are stored in PostgreSQL, so this adds only ASCII to them.
 static void count(struct mirror_comparison *c, enum drift_kind kind, struct bytes key)
 {
     char *keys = c->drift.keys[kind];
@@ -89,12 +107,28 @@ static void count(struct mirror_comparison *c, enum drift_kind kind, struct byte
     if (c->drift.rows[kind]++ >= KEYS_SHOWN)
         return;
     buf_printf(&list, "%s%s", keys, keys[0] != 0 ? " " : "");
-    buf_append_cut(&list, key, KEY_BYTES_SHOWN);
+    size_t n =
+        bytes_utf8_prefix(bytes_of(key.p, key.n < KEY_BYTES_SHOWN ? key.n : KEY_BYTES_SHOWN));
+    buf_printf(&list, "%.*s%s", (int)n, key.p, n < key.n ? "..." : "");
     for (size_t i = 0; i < list.n; i++)
         list.p[i] = list.p[i] < ' ' ? ' ' : list.p[i];
     if (list.n < sizeof c->drift.keys[kind])
         memcpy(keys, buf_cstr(&list), list.n + 1);
     buf_deinit(&list);
+}
+
+// Counts a row whose key the server has rejected, and may lack the characters for.
+static void count_rejected(struct mirror_comparison *c, struct bytes key)
+{
+    struct buf ascii = BUF_EMPTY;
+
+    for (size_t at = 0; at < key.n;) {
+        uint32_t code = bytes_utf8_next(key, &at);
+
+        buf_printf(&ascii, code < 0x80 ? "%c" : code <= 0xffff ? "\\u%04x" : "\\U%08x", code);
+    }
+    count(c, DRIFT_MISSING, buf_bytes(&ascii));
+    buf_deinit(&ascii);
 }
 
 // --- reading the table ---
@@ -137,7 +171,7 @@ int mirror_comparison_read(struct mirror_comparison *c, struct err *e)
     const struct sink_feed_ops *ops = c->feed->ops;
 
     row_spool_clear(c->spool);
-    if (c->phase == SWEEPING)
+    if (c->phase >= SWEEPING)
         return 0;
     c->n_rows = 0;
     c->digest = 0;
@@ -171,6 +205,51 @@ static int read_parked(struct mirror_comparison *c, struct err *e)
         rc = c->feed->ops->parked(c->feed, c->mirror, c->parked_seq, add_parked, c, e);
     c->feed->ops->end(c->feed);
     return rc;
+}
+
+// --- the index ---
+
+static int add_index_column(void *arg, const struct bytes *cells, int n, struct err *e)
+{
+    struct key_index *x = arg;
+    struct arena *a = &x->arena;
+    const char *cell[INDEX_CELLS], *comma = x->n_columns > 0 ? ", " : "";
+
+    if (n != INDEX_CELLS || x->n_columns == INDEX_COLUMNS_MAX)
+        return err_set(e, LEAT_EPROTO, "the server's description of an index is invalid");
+    for (int i = 0; i < n; i++)
+        cell[i] = (const char *)cells[i].p;
+    if (fail_switch("postgres_check_ignores_index")) {
+        cell[FORWARD] = ">";
+        cell[BACKWARD] = "<";
+    }
+    bool nulls_first = *cell[NULLS_FIRST] == 't';
+    const char *follows =
+        arena_printf(a, "%s and %s %s s.%s", x->same_key, cell[COLUMN], cell[FORWARD], cell[FIELD]);
+    x->follows[x->n_columns++] = follows;
+    x->follows_in_any = arena_printf(a, "%s or %s", x->follows_in_any, follows);
+    x->same_key =
+        arena_printf(a, "%s and %s %s s.%s", x->same_key, cell[COLUMN], cell[EQUAL], cell[FIELD]);
+    x->forward = arena_printf(a, "%s%s%s using %s nulls %s", x->forward, comma, cell[COLUMN],
+                              cell[BACKWARD], nulls_first ? "first" : "last");
+    x->backward = arena_printf(a, "%s%s%s using %s nulls %s", x->backward, comma, cell[COLUMN],
+                               cell[FORWARD], nulls_first ? "last" : "first");
+    if (*cell[NOT_NULL] != 't')
+        x->has_null = arena_printf(a, "%s or t.%s is null", x->has_null, cell[FIELD]);
+    return 0;
+}
+
+static int read_index(struct mirror_comparison *c, struct err *e)
+{
+    struct key_index *x = &c->index;
+    const char *sql = arena_printf(
+        &c->arena, "with i as (select * from %s order by indisprimary desc limit 1) %s",
+        target_table_key_indexes(table_of(c), &c->arena), index_columns_sql);
+
+    arena_deinit(&x->arena);
+    *x = (struct key_index){"true", "false", "", "", .follows_in_any = "false"};
+    int rc = pg_conn_rows(c->session->conn, sql, add_index_column, x, e);
+    return rc != 0 || x->n_columns > 0 ? rc : err_set(e, LEAT_ESQL, "its key has no unique index");
 }
 
 // --- marking ---
@@ -224,9 +303,11 @@ static const char *values_of(const struct feed_target *t, const char *alias, str
 }
 
 // The row types of the session's temporary tables parse the records exactly as COPY would.
-static const char *lookup_sql(const struct target_table *t, bool only_key, const char *records,
-                              struct arena *a)
+// OFFSET has each lookup planned by itself. A join could hash the table, or choose another index.
+static const char *lookup_sql(struct mirror_comparison *c, bool only_key, const char *records)
 {
+    const struct target_table *t = table_of(c);
+    struct arena *a = &c->arena;
     const char *theirs = target_table_columns(t, true, "t.", a);
     const char *ours = target_table_columns(t, true, "s.", a);
     const char *same = only_key ? "false"
@@ -236,9 +317,11 @@ static const char *lookup_sql(const struct target_table *t, bool only_key, const
     return arena_printf(a,
                         LIMITS_SQL "select t.ctid is not null, %s, row(%s)::text, row(%s)::text"
                                    " from unnest(%s::pg_temp.leat_%s_%d[]) s"
-                                   " left join %s t on (%s) = (%s)",
+                                   " left join lateral (select ctid, %s from %s t where %s"
+                                   " offset 0) t on true",
                         same, ours, theirs, pg_conn_literal(a, records), only_key ? "keys" : "rows",
-                        t->target->index, t->name, theirs, ours);
+                        t->target->index, target_table_columns(t, false, "", a), t->name,
+                        c->index.same_key);
 }
 
 static int on_looked_up(void *arg, const struct bytes *cells, int n, struct err *e)
@@ -277,7 +360,7 @@ static int try_lookup(struct lookup *l, struct feed_row *row, struct err *e)
     buf_append_byte(&array, '}');
     arena_reset(&c->arena);
     if (rc == 0)
-        rc = pg_conn_rows(c->session->conn, lookup_sql(t, l->only_key, buf_cstr(&array), &c->arena),
+        rc = pg_conn_rows(c->session->conn, lookup_sql(c, l->only_key, buf_cstr(&array)),
                           on_looked_up, l, e);
     buf_deinit(&array);
     const char *state =
@@ -297,7 +380,7 @@ static int look_up(struct lookup l, struct err *e)
         return rc;
     if (l.n == 1 && l.only_key) {
         if (!l.only_marks)
-            count(l.c, DRIFT_MISSING, row.key);
+            count_rejected(l.c, row.key);
         return 0;
     }
     struct lookup first = l;
@@ -347,29 +430,16 @@ static int select_number(struct mirror_comparison *c, const char *sql, int64_t *
     return rc < 0 ? rc : 0;
 }
 
-// Reads the keyset, and the mirror's last key as SQL literals, which is "" if there is none.
-static int plan_sweep(struct mirror_comparison *c, const char **last, struct err *e)
+// Reads the mirror's last key as a record, which is "" if there is none.
+static int read_last_key(struct mirror_comparison *c, const char **last, struct err *e)
 {
-    const struct target_table *t = table_of(c);
-    struct arena *a = &c->keyset_arena;
-    const char *names = "", **k = c->keyset;
-
-    for (int i = 0; i < t->target->n_columns; i++)
-        if (t->target->columns[i].key)
-            names = arena_printf(a, "%s,%s", names, pg_conn_literal(a, t->target->columns[i].name));
     const char *sql = arena_printf(
-        a,
-        "%s and indrelid = %s::oid group by indexrelid, indisprimary"
-        " having array_agg(attname) <@ array[%s]::name[] order by indisprimary desc limit 1",
-        keyset_sql, t->relation, names + 1);
-    int rc = pg_conn_row(c->session->conn, sql, a, k, KEYSET_PARTS, e);
-    if (rc != 1)
-        return rc < 0 ? rc : err_set(e, LEAT_ESQL, "its key has no unique index");
-    sql = arena_printf(a,
-                       LIMITS_SQL "select coalesce((select %s from %s t where not (%s)"
-                                  " order by %s limit 1), '')",
-                       k[AS_LITERALS], t->name, k[HAS_NULL], k[DESCENDING]);
-    rc = pg_conn_row(c->session->conn, sql, a, last, 1, e);
+        &c->arena,
+        LIMITS_SQL "select (select row(%s) from %s t where not (%s) order by %s limit 1)",
+        target_table_columns(table_of(c), true, "t.", &c->arena), table_of(c)->name,
+        c->index.has_null, c->index.backward);
+    int rc = pg_conn_row(c->session->conn, sql, &c->arena, last, 1, e);
+
     return rc < 0 ? rc : 0;
 }
 
@@ -385,7 +455,7 @@ static int mark(struct mirror_comparison *c, struct err *e)
     if (rc == 0)
         rc = look_up_spooled(c, c->spool, 0, rows_end, false, e);
     if (rc == 0 && c->is_last)
-        rc = plan_sweep(c, &last, e);
+        rc = read_last_key(c, &last, e);
     if (rc != 0) {
         c->drift = before;
         return rc;
@@ -415,11 +485,13 @@ int mirror_comparison_mark_batch(struct mirror_comparison *c, struct err *e)
 
 static int on_swept(void *arg, const struct bytes *cells, int n, struct err *e)
 {
-    enum { KEY, LITERALS, CELLS };
+    enum { KEY, IS_NEW, CELLS };
     struct mirror_comparison *c = arg;
 
     if (n != CELLS)
         return err_set(e, LEAT_EPROTO, "the server returned %d columns, not %d", n, CELLS);
+    if (bytes_eq_str(cells[IS_NEW], "t"))
+        return 0;
     int rc = hash_file_has(&c->marks, bytes_hash(cells[KEY], MARK_FOUND), e);
     if (rc < 0)
         return rc;
@@ -427,42 +499,63 @@ static int on_swept(void *arg, const struct bytes *cells, int n, struct err *e)
         count(c, DRIFT_EXTRA, cells[KEY]);
     c->n_rows++;
     buf_clear(&c->last_key);
-    buf_append_bytes(&c->last_key, cells[LITERALS]);
+    buf_append_bytes(&c->last_key, cells[KEY]);
     return 0;
 }
 
-static int sweep_where(struct mirror_comparison *c, const char *clauses, struct err *e)
+// Returns a FROM item `s` with the fields of a key, which the planner sees as constants.
+static const char *key_item(struct mirror_comparison *c, struct buf *key)
 {
-    const char *sql =
-        arena_printf(&c->arena, LIMITS_SQL "select row(%s)::text, concat(%s) from %s t where %s",
-                     target_table_columns(table_of(c), true, "t.", &c->arena),
-                     c->keyset[AS_LITERALS], table_of(c)->name, clauses);
+    return arena_printf(&c->arena, "(select (%s::pg_temp.leat_keys_%d).*) s",
+                        pg_conn_literal(&c->arena, buf_cstr(key)), table_of(c)->target->index);
+}
+
+static int sweep_rows(struct mirror_comparison *c, const char *is_new, const char *clauses,
+                      struct err *e)
+{
+    const char *sql = arena_printf(&c->arena, LIMITS_SQL "select row(%s)::text, %s from %s t%s",
+                                   target_table_columns(table_of(c), true, "t.", &c->arena), is_new,
+                                   table_of(c)->name, clauses);
 
     return pg_conn_rows(c->session->conn, sql, on_swept, c, e);
+}
+
+// Fills the slice from the range in which a row follows `after` in one column of the index. The
+// first slice has no such key, and reads from the start.
+static int sweep_range(struct mirror_comparison *c, int column, struct err *e)
+{
+    const struct key_index *x = &c->index;
+    struct arena *a = &c->arena;
+    const char *range = " where true";
+
+    if (c->after.n > 0)
+        range = arena_printf(a, ", %s where %s", key_item(c, &c->after), x->follows[column]);
+    return sweep_rows(
+        c, arena_printf(a, "(select %s from %s)", x->follows_in_any, key_item(c, &c->through)),
+        arena_printf(a, "%s and not (%s) order by %s limit %lld", range, x->has_null, x->forward,
+                     (long long)(c->slice_rows - c->n_rows)),
+        e);
 }
 
 // Keys with a NULL are in no range, and are read at the end.
 static int sweep(struct mirror_comparison *c, struct err *e)
 {
     struct drift before = c->drift;
-    const char *key = c->keyset[ASCENDING];
-    const char *start =
-        c->after.n > 0 ? arena_printf(&c->arena, "(%s) > (%s)", key, buf_cstr(&c->after)) : "true";
-    const char *range = arena_printf(
-        &c->arena, "%s and (%s) <= (%s) and not (%s) order by %s limit %lld", start, key,
-        buf_cstr(&c->through), c->keyset[HAS_NULL], key, (long long)c->slice_rows);
+    int ranges = c->through.n == 0 ? 0 : c->after.n == 0 ? 1 : c->index.n_columns, rc = 0;
 
     c->n_rows = 0;
-    int rc = c->through.n > 0 ? sweep_where(c, range, e) : 0;
+    while (rc == 0 && ranges > 0 && c->n_rows < c->slice_rows)
+        rc = sweep_range(c, --ranges, e);
     bool is_last = c->n_rows < c->slice_rows;
     if (rc == 0 && is_last)
-        rc = sweep_where(c, c->keyset[HAS_NULL], e);
+        rc = sweep_rows(c, "false", arena_printf(&c->arena, " where %s", c->index.has_null), e);
     if (rc != 0) {
         c->drift = before;
         return rc;
     }
     buf_clear(&c->after);
     buf_append_bytes(&c->after, buf_bytes(&c->last_key));
+    c->phase = is_last ? ENDED : SWEEPING;
     return is_last;
 }
 
@@ -483,7 +576,11 @@ int mirror_comparison_step(struct mirror_comparison *c, struct err *e)
     int64_t began = clock_mono_ms(clock_system());
 
     arena_reset(&c->arena);
+    if (c->phase == ENDED)
+        return 1;
     int rc = check_zone(c, e);
+    if (rc == 0 && c->phase == BEGINNING)
+        rc = read_index(c, e);
     if (rc == 0)
         rc = c->phase == SWEEPING ? sweep(c, e) : mark(c, e);
     int64_t took = clock_mono_ms(clock_system()) - began;
@@ -519,7 +616,7 @@ void mirror_comparison_free(struct mirror_comparison *c)
     buf_deinit(&c->after);
     buf_deinit(&c->through);
     buf_deinit(&c->last_key);
-    arena_deinit(&c->keyset_arena);
+    arena_deinit(&c->index.arena);
     arena_deinit(&c->arena);
     heap_free(c);
 }

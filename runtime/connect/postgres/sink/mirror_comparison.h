@@ -7,6 +7,10 @@
 // them. The keys that the sink writes meanwhile are marked in the same way. The sweep then reads
 // the mirror's keys in the order of their index, in which an update moves no row. A row is extra if
 // its key has no mark. So the two sides need no common order, and no value is converted back.
+// A sweep by ranges of ctid would need no order at all, but misses a row that moves meanwhile.
+//
+// Both phases use the collations, operators and directions that the catalog gives for that index,
+// so each reads a row once.
 //
 // A slice only reads, and leaves nothing in the session, so a comparison outlasts its connection.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_MIRROR_COMPARISON_H
@@ -36,8 +40,8 @@ struct mirror_comparison *mirror_comparison_new(struct sink_feed *feed, struct s
 void mirror_comparison_free(struct mirror_comparison *c);
 // Reads the next slice from the open snapshot. A plain view is one slice.
 int mirror_comparison_read(struct mirror_comparison *c, struct err *e) LEAT_CHECKED;
-// Compares that slice, once the snapshot is written. Returns 1 at the end, otherwise 0. After an
-// error, the next slice begins at the same place.
+// Compares that slice, once the snapshot is written. Returns 1 from the end on, otherwise 0. After
+// an error, the next slice begins at the same place.
 int mirror_comparison_step(struct mirror_comparison *c, struct err *e) LEAT_CHECKED;
 // Marks the keys of the batch, before it is written.
 int mirror_comparison_mark_batch(struct mirror_comparison *c, struct err *e) LEAT_CHECKED;

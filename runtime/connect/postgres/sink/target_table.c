@@ -465,25 +465,33 @@ static int ensure_columns(struct inspection *x, struct err *e)
     return rc == 0 && added ? read_columns(x, e) : rc;
 }
 
+const char *target_table_key_indexes(const struct target_table *t, struct arena *a)
+{
+    int n = 0;
+
+    for (int i = 0; i < t->target->n_columns; i++)
+        n += t->target->columns[i].key;
+    return arena_printf(
+        a,
+        "pg_index where indrelid = %s and indisunique and indisvalid and indimmediate"
+        " and indpred is null and indnkeyatts = %d and indnkeyatts = (select count(*)"
+        " from pg_attribute where attrelid = indrelid and attname in (%s)"
+        " and attnum = any ((indkey::int2[])[0:indnkeyatts - 1]))",
+        t->relation, n, target_table_literals(t, true, a));
+}
+
 // Checks that an index on exactly the key's columns can serve ON CONFLICT. That clause uses all
 // such indexes, so none may have a nondeterministic collation.
 static int check_key(const struct inspection *x, struct err *e)
 {
     const struct feed_target *t = x->table->target;
     struct arena *a = x->arena;
-    int n = 0;
-
-    for (int i = 0; i < t->n_columns; i++)
-        n += t->columns[i].key;
-    const char *sql = arena_printf(
-        a,
-        "select indexrelid::regclass, exists (select from pg_collation"
-        " where oid = any (indcollation::oid[]) and not collisdeterministic)"
-        " from pg_index where indrelid = %s and indisunique and indisvalid and indimmediate"
-        " and indpred is null and indnkeyatts = %d and indnkeyatts = (select count(*)"
-        " from pg_attribute where attrelid = indrelid and attname in (%s)"
-        " and attnum = any ((indkey::int2[])[0:indnkeyatts - 1])) order by 2 desc limit 1",
-        x->table->relation, n, target_table_literals(x->table, true, a));
+    const char *sql =
+        arena_printf(a,
+                     "select indexrelid::regclass, exists (select from pg_collation"
+                     " where oid = any (indcollation::oid[]) and not collisdeterministic)"
+                     " from %s order by 2 desc limit 1",
+                     target_table_key_indexes(x->table, a));
     const char *cells[2];
     int rc = pg_conn_row(x->conn, sql, a, cells, 2, e);
     if (rc == 1 && cells[1][0] == 't')

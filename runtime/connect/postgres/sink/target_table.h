@@ -107,6 +107,8 @@ const char *target_table_misspelling(const struct target_table *t, const struct 
 bool target_table_explain_check(struct err *e);
 // Tests whether the table is a mirror, or an append with a column for the delivery's id.
 bool target_table_has_key(const struct target_table *t);
+// Returns FROM and WHERE, without the first keyword, for the unique indexes on exactly the key.
+const char *target_table_key_indexes(const struct target_table *t, struct arena *a);
 // Lists all columns, or only those of the key, as in `prefix"a", prefix"b"`.
 const char *target_table_columns(const struct target_table *t, bool only_key, const char *prefix,
                                  struct arena *a);
