@@ -51,6 +51,7 @@ static int add_target(struct job_feed *f, const struct postgres_target *t, struc
     ARRAY_RESERVE(f->base.targets, f->cap_targets, (size_t)f->base.n_targets + 1);
     s->target.index = f->base.n_targets;
     s->target.is_exact = plan_follows(f->jf->plan, RULE_EXACT_TARGETS);
+    s->target.needs_plain_spellings = plan_follows(f->jf->plan, RULE_PLAIN_SPELLINGS);
     f->base.targets[f->base.n_targets++] = &s->target;
     return 0;
 }

@@ -66,7 +66,8 @@ struct feed_target {
     const struct feed_column *columns;
     int n_columns;
     bool create;
-    bool is_exact; // RULE_EXACT_TARGETS
+    bool is_exact;              // RULE_EXACT_TARGETS
+    bool needs_plain_spellings; // RULE_PLAIN_SPELLINGS
     int64_t every_ms;
     // For a mirror, as of the open snapshot: a number that changes whenever a copy cannot be
     // brought up to date from the changed keys.

@@ -79,7 +79,7 @@ leat_outside_tests(e2e jobs/decimal_differential.py jobs/decode_ahead_thread.py
                    VARIANT soak WITH ENV LEAT_SEED={seed} TIER soak)
 leat_outside_tests(e2e connect/cdc.py connect/cdc_options.py connect/postgres_troubleshooting.py
                    connect/postgres_histories.py sinks/postgres_ownership.py
-                   sinks/postgres_tables.py
+                   sinks/postgres_tables.py sinks/postgres_spellings.py
                    VARIANT newest_postgres WITH TIER platforms NEEDS postgres
                    LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-newest-postgres)
 

@@ -521,6 +521,9 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
                             "an exception in a trigger stalls the sink",
                             "the table is refused, or those rows are parked", false,
                             line_of_postgres_target},
+    [RULE_PLAIN_SPELLINGS] = {"plain-spellings", 5,
+                              "PostgreSQL guesses the meaning of a value such as 03.04.2026",
+                              "that row is parked", false, line_of_postgres_target},
     // It only moves the ends of commits, which a replay must find again, so no job gets a note.
     [RULE_STEADY_EXPIRY] = {"steady-expiry", 4, "a commit ends after 500 expired rows",
                             "each record lets it delete more", false, line_unknown},

@@ -8,6 +8,7 @@ class Value(NamedTuple):
     sent: object
     stored: str | None
     may_park: bool = False
+    guess: str | None = None  # what PostgreSQL stores for an ambiguous spelling
 
 
 class ColumnType(NamedTuple):
@@ -15,6 +16,14 @@ class ColumnType(NamedTuple):
     postgres: str
     values: list[Value]
     may_refuse: bool = False  # PostgreSQL would change some values silently
+
+    def with_guesses(self) -> "ColumnType":
+        """Returns the type without the rule plain-spellings."""
+        values = [
+            v._replace(stored=v.guess, may_park=v.sent in NEW_INTEGERS) if v.guess else v
+            for v in self.values
+        ]
+        return self._replace(values=values)
 
 
 def same(*values) -> list[Value]:
@@ -25,6 +34,11 @@ def unfit(*values) -> list[Value]:
     return [Value(v, f"<{v!r}, which does not fit>", True) for v in values]
 
 
+def ambiguous(sent, guess: str) -> Value:
+    return unfit(sent)[0]._replace(guess=guess)
+
+
+NEW_INTEGERS = ("0x10", "1_000")  # PostgreSQL accepts them from version 16 on
 NULL = Value(None, None)
 UUID = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"
 STRINGS = same("", " a ", "\\N", "\\.", "NULL", "it's", 'a"b,{c}', "a\tb\r\nc\\", "é😀")
@@ -70,6 +84,26 @@ VALUE_TYPES = [
         Value([1, -2], "{1,-2}"), Value([[1], [2]], "{{1},{2}}", True),
         *unfit([40000], [1.5], [[1], [2, 3]])]),
     ColumnType("json", "numeric(6,1)[]", [Value([1.5], "{1.5}"), *unfit([1.26])], True),
+]
+GUESSING_TYPES = [
+    ColumnType("any", "date", [
+        *same("2026-04-03"), Value("3 Apr 2026", "2026-04-03"), *unfit("25.04.2026"),
+        ambiguous("03.04.2026", "2026-03-04"), ambiguous("03-04-2026", "2026-03-04")]),
+    ColumnType("any", "timestamptz", [
+        Value("2026-03-01 13:00 Europe/Berlin", f"{NOON}+00"),
+        ambiguous("2026-03-01 14:00 IST", f"{NOON}+00"),
+        ambiguous("2026-03-01 10:00 UTC+2", f"{NOON}+00")]),
+    ColumnType("text", "time", [*same("10:30:00.5"), ambiguous("10:30.5", "00:10:30.5")]),
+    ColumnType("text", "interval", [
+        Value("PT90M", "01:30:00"), *same("-1 days +02:00:00"), ambiguous("-1h30m", "-00:30:00")]),
+    ColumnType("any", "money", [
+        Value("1.50", "$1.50"), Value(2, "$2.00"), ambiguous("1,50", "$150.00")]),
+    ColumnType("any", "public.positive", [
+        *same(16, "17"), ambiguous("0x10", "16"), ambiguous("1_000", "1000")]),
+    ColumnType("json", "date[]", [
+        Value(["2026-04-03"], "{2026-04-03}"), ambiguous(["03/04/2026"], "{2026-03-04}")]),
+    ColumnType("text", "daterange", [
+        *same("[2026-04-03,)"), ambiguous("[03.04.2026,)", "[2026-03-04,)")]),
 ]
 # fmt: on
 

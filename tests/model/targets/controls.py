@@ -66,4 +66,7 @@ def unnoticed(cases: list[Case]) -> list[str]:
         notices("warned", c.oracle.check_warnings, {"" if c.oracle.losable else "outputs-missing"})
         for c in cases
     )
+    results["a false report of a guess"] = any(
+        notices("guessed", c.oracle.check_guesses, {"target-value-ambiguous"}) for c in cases
+    )
     return [name for name, is_noticed in results.items() if not is_noticed]

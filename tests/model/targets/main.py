@@ -75,7 +75,7 @@ def main() -> int:
     add("count", type=int, nargs="?", default=JOBS_PER_ROUND, help="the number of seeds")
     add("--seed", type=int, default=random.SystemRandom().randrange(10**9), help="the first one")
     add("--seeds", type=int, nargs="+", help="run these seeds")
-    add("--edition", type=int, default=4, help="before 4, reported drift and losses pass")
+    add("--edition", type=int, default=5, help="older ones may report drift, losses or guesses")
     add("--without", nargs="+", default=[], metavar="TABLE.FEATURE")
     add("--limit", type=float, default=90, help="seconds after which a wait counts as a hang")
     add("--shrink", action="store_true", help="remove the features that a failure does not need")

@@ -13,6 +13,7 @@ INVARIANTS = {
     "equal": "A mirror differs from the job's table only by dead letters, or by allowed drift.",
     "drift": "`leat verify` counts exactly the rows that differ and are not dead letters.",
     "warned": "The status reports missing outputs exactly if an unlogged table has lost appends.",
+    "guessed": "Before edition 5, the status reports an ambiguous spelling, and no plain one.",
     "once": "An appended row is there once, or is a dead letter, or is blocked by one.",
     "untouched": "The application's rows and columns stay as they are.",
     "effects": "Defaults, triggers, rules and sequences act as on the application's own writes.",
@@ -76,6 +77,19 @@ class Oracle:
 
     def check_warnings(self, codes: set[str]):
         require(("outputs-missing" in codes) == bool(self.losable), "warned", f"status: {codes}")
+
+    def check_guesses(self, codes: set[str]):
+        """A restart clears the warning, which a comparison then repeats only for mirrors."""
+        tables = [t for t in self.tables.values() if t.guesses]
+        may_warn = any(t.name in self.model.had_guess for t in tables)
+        must_warn = any(
+            row.v.guess and not row.v.may_park and key in self.found[t.name]
+            for t in tables
+            for key, row in self.model.rows[t.name].items()
+            if t.is_mirror and key not in self.parked[t.name]
+        )
+        is_warned = "target-value-ambiguous" in codes
+        require(must_warn <= is_warned <= may_warn, "guessed", f"status: {codes}")
 
     def check_drift(self, findings: list[str]):
         counts = re.findall(r"\d+ \w+(?= row)|not compared", " ".join(findings))

@@ -104,7 +104,9 @@ class Round:
             sink = f"sink {c.name}:"
             findings = (f"{f['kind']}: {f['why']}" for f in report.get("mirror_findings", []))
             c.oracle.check_drift([f for f in findings if sink in f])
-            c.oracle.check_warnings({d["code"] for d in self.diagnostics if d["job"] == c.name})
+            codes = {d["code"] for d in self.diagnostics if d["job"] == c.name}
+            c.oracle.check_warnings(codes)
+            c.oracle.check_guesses(codes)
 
         self.settle(check)
 

@@ -10,7 +10,7 @@
 import random
 from typing import NamedTuple
 
-from tests.model.targets.column_types import KEY_TYPES, NULL, VALUE_TYPES, Value
+from tests.model.targets.column_types import GUESSING_TYPES, KEY_TYPES, NULL, VALUE_TYPES, Value
 
 # The values of `n` on which a feature acts.
 SPECIAL = {"check": -1, "not-null": None, "raise": 101, "skip": 102, "rewrite": 103}
@@ -20,6 +20,7 @@ DEFERRED = "deferrable initially deferred"
 ACTIONS = ["no action", f"no action {DEFERRED}", "restrict", "cascade", "set null", "set default"]
 ACTIONS += ["cascade on update cascade"]
 TYPES = {f"{t.leat} as {t.postgres}": t for t in VALUE_TYPES}
+GUESSING = {f"{t.leat} as {t.postgres}": t for t in GUESSING_TYPES}
 KEYS = {t.postgres: t for t in KEY_TYPES}
 
 # Each feature has a probability, and variants. Those that may be refused are rarer, since they
@@ -81,11 +82,13 @@ def literal(value) -> str:
 
 
 class Table:
-    def __init__(self, name: str, has: dict[str, str], parent_key: str, is_exact: bool):
-        self.is_exact = is_exact  # the rule exact-targets
+    def __init__(self, name: str, has: dict[str, str], parent_key: str, edition: int):
+        self.is_exact = edition >= 4  # the rule exact-targets
         self.name, self.has, self.is_mirror = name, has, name != "log"
         self.key, self.parent_key = KEYS[has.get("key", "bigint")], KEYS[parent_key]
-        self.type = TYPES[has.get("type", "integer as bigint")]
+        self.type = (TYPES | GUESSING)[has.get("type", "integer as bigint")]
+        self.guesses = edition < 5  # without the rule plain-spellings
+        self.type = self.type.with_guesses() if self.guesses else self.type
         self.gap = self.key.values[7]  # the key that may have no partition
 
     def declaration(self) -> str:
@@ -184,12 +187,15 @@ class Target:
         self.seed, self.without, self.zone = seed, without, rng.choice(ZONES)
         self.edition, self.is_exact = edition, edition >= 4
         layout = rng.choice(LAYOUTS).split()
-        drawn = {t: draw_features(rng, t, layout).items() for t in layout}
-        has = {t: {f: v for f, v in drawn[t] if f"{t}.{f}" not in without} for t in layout}
+        drawn = {t: draw_features(rng, t, layout) for t in layout}
+        for t in layout:
+            if "type" not in drawn[t] and rng.random() < 0.6:
+                drawn[t]["type"] = rng.choice(list(GUESSING))
+        has = {t: {f: v for f, v in drawn[t].items() if f"{t}.{f}" not in without} for t in layout}
         if not self.is_exact:  # the sink would wait until the trigger accepts the row
             has = {t: {f: v for f, v in has[t].items() if f != "raise"} for t in layout}
         parent_key = has.get("parents", {}).get("key", "bigint")
-        self.tables = {t: Table(t, has[t], parent_key, self.is_exact) for t in layout}
+        self.tables = {t: Table(t, has[t], parent_key, edition) for t in layout}
 
     def parents_first(self) -> list[Table]:
         return sorted(self.tables.values(), key=lambda t: t.name != "parents")

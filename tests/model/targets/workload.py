@@ -18,6 +18,7 @@ class Workload:
         self.rows: dict[str, dict[str, Row]] = {t: {} for t in target.tables}
         self.deleted: dict[str, set[str]] = {t: set() for t in target.tables}  # at any time
         self.swapped: set[str] = set()  # the tables in which a unique value has changed its row
+        self.had_guess: set[str] = set()  # the tables that have had an ambiguous spelling
         self.invalid_share = 0.0
         self.numbers = count(1)
         self.writes: list[dict] = []
@@ -49,6 +50,8 @@ class Workload:
 
     def put(self, t: Table, row: Row):
         self.rows[t.name][row.id.stored] = row
+        if row.v.guess:
+            self.had_guess.add(t.name)
         if t.is_mirror:
             self.writes.append({"table": t.name, "id": row.id.sent, "row": row.sent()})
         else:

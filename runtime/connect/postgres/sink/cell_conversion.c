@@ -21,7 +21,8 @@ struct conversion {
     struct arena *arena;
     struct buf out; // the literal of an array or a range
     bool is_key;
-    bool rounds; // whether nanoseconds are lost
+    bool rounds;  // CELL_ROUNDED
+    bool guesses; // CELL_GUESSED
 };
 
 struct lossy_type {
@@ -36,12 +37,17 @@ static bool is_scalar(const struct conversion *c, const char *name)
     return strcmp(c->type->scalar, name) == 0;
 }
 
+static int shown_length(const char *text)
+{
+    return (int)bytes_utf8_prefix(bytes_of(text, strnlen(text, 80)));
+}
+
 static int inexact(const struct conversion *c, const char *text, struct err *e)
 {
     return err_set(e, LEAT_ETYPE,
                    "the type %s cannot hold \"%.*s\" exactly; change the value in the job, or the "
                    "column's type",
-                   c->type->shown, (int)bytes_utf8_prefix(bytes_of(text, strnlen(text, 80))), text);
+                   c->type->shown, shown_length(text), text);
 }
 
 // --- strings and numbers ---
@@ -216,6 +222,25 @@ static const struct lossy_type lossy_types[] = {
     {"interval", convert_interval, false, "interval"},
 };
 
+static int convert_scalar(struct conversion *c, const char **text, struct err *e)
+{
+    const struct column_type *t = c->type;
+    const char *given = *text;
+    bool is_plain = t->plain == NULL || plain_spelling_matches(t->plain, given);
+
+    if (!is_plain && t->needs_plain)
+        return err_set(e, LEAT_ETYPE, "\"%.*s\" is ambiguous or invalid for the type %s; write %s",
+                       shown_length(given), given, t->shown, plain_spelling_advice(t->plain));
+    int rc = t->lossy != NULL ? t->lossy->convert(c, text, e) : 0;
+    if (rc != 0 || is_plain || c->guesses)
+        return rc;
+    // What the server rejects is no guess. It is parked when it is written.
+    const char *literal = pg_conn_literal(c->arena, given);
+    rc = pg_conn_run(c->conn, arena_printf(c->arena, "select %s::%s", literal, t->scalar_shown), e);
+    c->guesses = rc == 0;
+    return rc == LEAT_ESQL ? 0 : rc;
+}
+
 // --- arrays and ranges ---
 
 static void put_quoted(struct buf *out, const char *text)
@@ -260,8 +285,8 @@ static int convert_literal(struct conversion *c, bool is_array, const char **tex
     struct buf out = BUF_EMPTY, element = BUF_EMPTY;
     int rc = 0;
 
-    if (c->type->lossy == NULL || (!is_array && !c->type->is_range))
-        return c->type->lossy == NULL ? 0 : c->type->lossy->convert(c, text, e);
+    if ((c->type->lossy == NULL && c->type->plain == NULL) || (!is_array && !c->type->is_range))
+        return convert_scalar(c, text, e);
     p += strcspn(p, delimiters); // an array's dimensions, or an empty range
     buf_append(&out, *text, (size_t)(p - *text));
     while (*p != 0 && rc == 0) {
@@ -271,8 +296,7 @@ static int convert_literal(struct conversion *c, bool is_array, const char **tex
         }
         const char *start = p, *given = take_element(&p, delimiters, &element), *value = given;
         if (strcasecmp(given, is_array ? "null" : "empty") != 0)
-            rc = is_array ? convert_literal(c, false, &value, e)
-                          : c->type->lossy->convert(c, &value, e);
+            rc = is_array ? convert_literal(c, false, &value, e) : convert_scalar(c, &value, e);
         if (value == given)
             buf_append(&out, start, (size_t)(p - start));
         else
@@ -340,7 +364,7 @@ static int put_list(struct conversion *c, const struct value *list, int depth, s
     return more < 0 ? LEAT_ETYPE : rc;
 }
 
-bool cell_conversion_plan(struct column_type *type, const struct feed_column *c)
+void cell_conversion_plan(struct column_type *type, const struct feed_column *c)
 {
     // The catalog check has compared the digits of a declared number or time with the column's.
     bool is_untyped = c->type == LOGICAL_TEXT || c->type == LOGICAL_ANY || c->type == LOGICAL_JSON;
@@ -352,7 +376,9 @@ bool cell_conversion_plan(struct column_type *type, const struct feed_column *c)
             (!l->needs_modifier || type->modifier >= 0))
             type->lossy = l;
     }
-    return type->lossy != NULL || type->is_array;
+    if (is_untyped && !fail_switch("postgres_trusts_spellings"))
+        type->plain = plain_spelling_of(type->scalar);
+    type->converts = type->lossy != NULL || type->plain != NULL || type->is_array;
 }
 
 int cell_conversion_apply(const struct column_type *type, const struct feed_column *c,
@@ -376,5 +402,5 @@ int cell_conversion_apply(const struct column_type *type, const struct feed_colu
     }
     if (rc == 0)
         cell->text = bytes_str(text);
-    return rc == 0 ? x.rounds : rc;
+    return rc == 0 ? x.rounds * CELL_ROUNDED + x.guesses * CELL_GUESSED : rc;
 }

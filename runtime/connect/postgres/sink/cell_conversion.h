@@ -5,11 +5,13 @@
 // PostgreSQL's input functions round, cut or reinterpret some values without an error. Lengths,
 // digits and ISO times are checked here. The server converts any other time to the widest type of
 // its kind and to the column's, and the value must survive that round trip. A converted time has
-// an offset, so it does not depend on the session's time zone.
+// an offset, so it does not depend on the session's time zone. A value must also have a plain
+// spelling (plain_spelling.h); without RULE_PLAIN_SPELLINGS, any other is only reported.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_CELL_CONVERSION_H
 #define LEAT_CONNECT_POSTGRES_SINK_CELL_CONVERSION_H
 
 #include "runtime/connect/postgres/pg_conn.h"
+#include "runtime/connect/postgres/sink/plain_spelling.h"
 #include "runtime/engine/sink_feed.h"
 
 struct lossy_type;
@@ -22,12 +24,20 @@ struct column_type {
     int modifier;             // the scalar's typmod; -1: none
     bool is_array, is_range;
     const struct lossy_type *lossy; // NULL: the scalar stores a cell exactly or rejects it
+    struct plain_spelling *plain;   // NULL: the spelling is not checked
+    bool needs_plain;               // RULE_PLAIN_SPELLINGS
+    bool converts;                  // whether the cells need cell_conversion_apply
 };
 
-// Sets `lossy`, and returns whether the column's cells need cell_conversion_apply.
-bool cell_conversion_plan(struct column_type *type, const struct feed_column *c);
-// Converts a cell, which is not NULL. LEAT_ETYPE: the column would store another value. `conn` must
-// have no open transaction. Returns 1 if only nanoseconds are lost, which no type of time can hold.
+enum cell_doubt {
+    CELL_ROUNDED = 1, // nanoseconds are lost, which no type of time can hold
+    CELL_GUESSED = 2, // the server accepts the spelling, but it is not plain
+};
+
+// Sets `lossy`, `plain` and `converts`.
+void cell_conversion_plan(struct column_type *type, const struct feed_column *c);
+// Converts a cell, which is not NULL, and returns a set of enum cell_doubt. LEAT_ETYPE: the column
+// might store another value. `conn` must have no open transaction.
 int cell_conversion_apply(const struct column_type *type, const struct feed_column *c,
                           struct feed_cell *cell, struct pg_connection *conn, struct arena *a,
                           struct err *e) LEAT_CHECKED;

@@ -34,6 +34,29 @@ static struct batch_part *part_of(struct row_batch *b, int target)
     return &b->parts[target];
 }
 
+static void warn_of_doubts(struct row_batch *b, const struct target_table *t, int i, int doubts)
+{
+    const char *column = t->target->columns[i].name;
+    struct column_type *type = &t->types[i];
+
+    if ((unsigned)doubts & CELL_ROUNDED)
+        sink_session_warn(b->session, CODE("time-digits-lost"),
+                          arena_printf(&b->cells,
+                                       "column %s of table %s rounds nanoseconds to "
+                                       "microseconds; to keep them, make it text",
+                                       column, t->target->table));
+    if (!((unsigned)doubts & CELL_GUESSED))
+        return;
+    sink_session_warn(b->session, CODE("target-value-ambiguous"),
+                      arena_printf(&b->cells,
+                                   "column %s of table %s gets values whose meaning as %s "
+                                   "PostgreSQL has to guess; write %s, or declare edition = 5 to "
+                                   "park such rows",
+                                   column, t->target->table, type->shown,
+                                   plain_spelling_advice(type->plain)));
+    type->plain = NULL; // each further check could cost a round trip
+}
+
 static int convert_cells(struct row_batch *b, const struct target_table *t, struct feed_row *row,
                          struct err *e)
 {
@@ -45,19 +68,15 @@ static int convert_cells(struct row_batch *b, const struct target_table *t, stru
     for (int i = 0; i < t->target->n_columns; i++) {
         const struct feed_column *c = &t->target->columns[i];
 
-        if (bytes_is_null(cells[i].text) || (t->types[i].lossy == NULL && !t->types[i].is_array) ||
+        if (bytes_is_null(cells[i].text) || !t->types[i].converts ||
             (row->invalid != NULL && !c->key))
             continue;
         int rc = cell_conversion_apply(&t->types[i], c, &cells[i], b->session->conn, &b->cells, e);
         if (rc == LEAT_ETYPE) {
             row->invalid = arena_printf(&b->cells, "column %s: %s", c->name, e->text);
             row->invalid_key = row->invalid_key || c->key;
-        } else if (rc == 1) {
-            sink_session_warn(b->session, CODE("time-digits-lost"),
-                              arena_printf(&b->cells,
-                                           "column %s of table %s rounds nanoseconds to "
-                                           "microseconds; to keep them, make it text",
-                                           c->name, t->target->table));
+        } else if (rc > 0) {
+            warn_of_doubts(b, t, i, rc);
         } else if (rc != 0) {
             return rc;
         }

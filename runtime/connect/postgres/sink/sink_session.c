@@ -26,10 +26,11 @@
 
 // A commit must be durable before the job forgets its rows, and it waits for the synchronous
 // standbys if the server is set up so. A writer that hangs in a transaction must lose its lock.
-// Defaults and triggers see the time zone that they see for other clients.
+// Defaults and triggers see the time zone that they see for other clients. Without array_nulls,
+// the NULL in an array would be a string.
 static const char session_settings[] =
     "reset timezone; reset synchronous_commit; set idle_in_transaction_session_timeout = '30s';"
-    "select set_config('synchronous_commit', 'on', false)"
+    "set array_nulls = on; select set_config('synchronous_commit', 'on', false)"
     " where current_setting('synchronous_commit') = 'off'";
 
 // The advisory lock keeps jobs and shards from creating the same table at once.

@@ -345,12 +345,14 @@ static void note_type(const struct inspection *x, int i, const struct bytes *cel
         .scalar_shown = (const char *)arena_copy(x->arena, cells[SCALAR_SHOWN]).p,
         .modifier = (int)strtol((const char *)cells[SCALAR_MODIFIER].p, NULL, 10),
         .is_array = f->category == 'A',
-        .is_range = bytes_eq_str(cells[IN_RANGE], "t")};
-    t->converts = cell_conversion_plan(&t->types[i], c) || t->converts;
+        .is_range = bytes_eq_str(cells[IN_RANGE], "t"),
+        .needs_plain = t->target->needs_plain_spellings};
+    cell_conversion_plan(&t->types[i], c);
+    t->converts = t->converts || t->types[i].converts;
     t->has_untyped_key = t->has_untyped_key || (t->target->kind == FEED_TABLE && c->key &&
                                                 c->type == LOGICAL_ANY && !is_json(f));
     if (bytes_eq_str(cells[COMPOSITE], "t"))
-        risk = "whose fields PostgreSQL may round, or read in the database's time zone";
+        risk = "whose fields PostgreSQL may round, or read by the database's settings";
     else if (has_string_keys(c) && !is_json(f) && strchr("SE", f->category) == NULL &&
              t->spellings[i] == SPELLING_ANY)
         risk = "in which two spellings of a key share a row";
