@@ -126,7 +126,7 @@ def _timeouts(edit, output, runs):
     old, new, got = (_count(output, x, lambda x: (x.key, int(x.value["n"])))
                      for x in (runs.old[-1], runs.new[-1], runs.got))
     owed = old & new
-    if edit.way == "switch":
+    if edit.is_switch:
         arrived = Counter(x.record.key[0].encode() for x in edit.timed_inputs
                           if x.record.arrival[0] <= edit.times[0])
         owed |= Counter((key, n) for key, n in new if n >= arrived[key])

@@ -21,12 +21,14 @@ DEPLOYMENTS = {
     "from now": [f'local heard = {{}} t:upgrade("{NEW}", {{ from_now = true }})'],
     "drop": [f'local heard = {{}} t:upgrade("{NEW}", {{ from_now = true, drop = true }})'],
 }
+DEPLOYMENTS["carry"] = DEPLOYMENTS["switch"]
 DEPLOYMENTS["rollback"] = [*DEPLOYMENTS["switch"], "heard[2] = { t:rollback { accept = true } }"]
 
 
 def _texts(edit):
     old, new = edit.job.text(edit.old), "-- Every line has moved.\n" + edit.job.text(edit.new)
-    return old, new if edit.way == "reload" else new.replace("version = 1", "version = 2", 1)
+    version = "version = 2" + ", rebuild = { carry = true }" * (edit.way == "carry")
+    return old, new if edit.way == "reload" else new.replace("version = 1", version, 1)
 
 
 def _parts(edit, is_new):
@@ -47,7 +49,7 @@ def _live_run(edit, is_new):
         parts[1].insert(0, "t:restart()")
     ends = range(1, len(parts) + 1) if is_cut else [len(parts)]
     scripts = {f"live {n}": sum(parts[:n], []) for n in ends}
-    if is_cut and edit.way in ("rollback", "switch" if is_new else None):
+    if is_cut and (edit.way == "rollback" or edit.is_switch and is_new):
         scripts[BEFORE_IDLE] = sum(parts[: 1 if is_new else 2], [])
         while scripts[BEFORE_IDLE] and scripts[BEFORE_IDLE][-1].startswith("t:advance"):
             scripts[BEFORE_IDLE].pop()

@@ -21,7 +21,7 @@ WEIGHTS = {"version": 2, "filter": 2, "projection": 2, "key": 1, "view": 8, "tim
 REGROUPS = ("gap", "size", "timeout")
 # These edits change when a result is due. The others change what it is.
 MOVES_TIME = ("timer", "deadline", "grace", "sort", "source", "partners", *REGROUPS)
-WAYS = {"switch": 5, "rollback": 3, "reload": 2}
+WAYS = {"switch": 4, "carry": 2, "rollback": 3, "reload": 2}
 
 # For each kind of edit, the patterns that it finds in a line, with their replacements.
 REWRITES = {
@@ -114,13 +114,17 @@ RETAINERS = [
 
 class Edit(NamedTuple):
     kind: str
-    way: str  # "switch", "rollback" (a switch and then a rollback) or "reload"
+    way: str  # "switch", "carry" (a switch that migrates state), "reload", or "rollback" of a switch
     job: object  # the generated job, with the output of the added branch
     old: list  # the lines of each version
     new: list
     place: int | None  # the index of the line that differs
     times: list  # the clock at each deployment
     timed_inputs: list | None  # the inputs of the added branch, if that sets timers or deadlines
+
+    @property
+    def is_switch(self):
+        return self.way in ("switch", "carry")
 
 
 def _random(job, *names):

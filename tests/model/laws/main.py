@@ -14,6 +14,7 @@ from pathlib import Path
 import cured_runs
 import edited_runs
 import generate_random_jobs
+import parked_runs
 import property_test_oracles
 import receiver_runs
 import run_check_random_jobs
@@ -109,9 +110,9 @@ def arguments():
     p.add_argument("--out", type=Path, default=Path("build/laws"), help="where failures go")
     p.add_argument("--shrink", type=int, default=3, help="failures to shrink, of each kind")
     p.add_argument("--complete", action="store_true", help="require full coverage, few exemptions")
-    p.add_argument("--only", choices=["edits", "receivers", "tables"],
-                   help="edit the jobs while they run (law 6), compare receivers (law 4), or "
-                        "compare buffered writes with plain ones")
+    p.add_argument("--only", choices=["edits", "parked", "receivers", "tables"],
+                   help="edit the jobs while they run (law 6), only do so over parked records, "
+                        "compare receivers (law 4), or compare buffered writes with plain ones")
     p.add_argument("--print", action="store_true", help="print the jobs instead of running them")
     return p.parse_args()
 
@@ -179,6 +180,8 @@ def main():
     seeds = range(args.seed, args.seed + args.jobs)
     if args.only == "receivers":
         return receiver_runs.main(args, seeds)
+    if args.only == "parked":
+        return int(not parked_runs.main(args, seeds))
     if args.only == "tables":
         return _main_of_tables(args, seeds)
     with tempfile.TemporaryDirectory(prefix="leat-laws-") as directory:
@@ -201,6 +204,7 @@ def main():
     has_passed = totals.report(args.complete)
     if args.only == "edits":
         has_passed = cured_runs.main(args, seeds) and has_passed
+        has_passed = parked_runs.main(args, seeds) and has_passed
     return 0 if has_passed else 1
 
 
