@@ -13,5 +13,7 @@ leat_outside_test(laws_tables@soak ${laws} --only tables --seed {seed} --jobs 10
 leat_outside_test(laws@soak ${laws} --seed {seed} --jobs 500 TIER soak)
 leat_outside_test(laws_postponed postponed_rows.py TIER optimised)
 leat_outside_test(laws_postponed@soak postponed_rows.py --seed {seed} --jobs 2000 TIER soak)
+leat_outside_test(laws_late late_records.py TIER optimised)
+leat_outside_test(laws_late@soak late_records.py --seed {seed} --jobs 5000 TIER soak)
 leat_outside_test(laws_defaults defaulted_outputs.py TIER optimised)
 leat_outside_test(laws_defaults@soak defaulted_outputs.py --seed {seed} --jobs 2000 TIER soak)
