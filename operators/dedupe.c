@@ -264,17 +264,24 @@ static void remember(struct dedupe *d, struct seen *s, int64_t time)
     run_undo_bytes(d->op.run, &s->now, sizeof(s->now));
     s->now = (struct seen_now){.time = time, .there = true};
     rowcache_list(&d->cache, &s->cached);
+    horizon_note(&d->op, MARK_OLDEST, time);
 }
 
-// Tests whether a record may count as the first only because the watermark has passed it.
+static int64_t dedupe_horizon(const struct operator *o, int input)
+{
+    (void)input;
+    return horizon_of_expiry(o, MARK_OLDEST, settings_of(o->node)->within_ms);
+}
+
+// Tests whether a record may count as the first only because the watermark has passed it. An
+// expired id is certain to be found until its whole bucket has expired.
 static bool may_be_forgotten(const struct dedupe *d, const struct seen *s, int64_t time)
 {
     int64_t since = add_saturated(time, -settings_of(d->op.node)->within_ms);
 
-    if (s->now.there)
-        return s->now.time >= since;
-    return since > INT64_MIN + d->bucket_ms &&
-           is_bucket_over(d, bucket_of(d, since), d->op.watermark);
+    return (s->now.there && s->now.time >= since) ||
+           (since > INT64_MIN + d->bucket_ms &&
+            is_bucket_over(d, bucket_of(d, since), d->op.watermark));
 }
 
 // Only reports whether there are stored ids, because their encoding does not tell true from 1.
@@ -303,10 +310,12 @@ static int dedupe_process(struct operator *o, struct event *ev, int input, struc
     if (rc != 0)
         return rc;
     DEBUG_ASSERT(seen_is_sound(s));
-    if (s->now.there && !is_over(d, s->now.time, ev->time))
+    bool is_duplicate = s->now.there && !is_over(d, s->now.time, ev->time);
+
+    if (o->late != ON_TIME && (is_duplicate || !may_be_forgotten(d, s, ev->time)))
+        horizon_state_is_intact(o, ev);
+    if (is_duplicate)
         return 0;
-    if (operator_may_defer(o) && may_be_forgotten(d, s, ev->time))
-        operator_watch_forgotten(o, &(struct value){.type = VALUE_BYTES, .s = buf_bytes(&d->id)});
     remember(d, s, ev->time);
     return operator_emit(o, OUT_MAIN, ev, e);
 }
@@ -466,6 +475,7 @@ static const struct operator_type operator_dedupe = {
     .open = dedupe_open,
     .process = dedupe_process,
     .watermark = operator_nothing_due,
+    .horizon = dedupe_horizon,
     .due = operator_never_due,
     .flush = dedupe_flush,
     .aborted = dedupe_aborted,

@@ -270,6 +270,8 @@ static int table_process(struct join *j, struct event *ev, struct err *e)
     rc = table_row(j, ev, &row, e);
     if (rc < 0)
         return rc;
+    if (!value_is_nil(&row)) // so it has not expired
+        j->op.late = ON_TIME;
     if (value_is_nil(&row) && x->wait_ms >= 0 &&
         !(x->kind == JOIN_LEFT && join_waits(j->op.node)) && !needs_no_wait(j, ev)) {
         operator_waits(&j->op, x->wait_ms);
@@ -319,7 +321,8 @@ static int release(struct join *j, const struct event *ev, struct err *e)
     if (rc != 0 || value_is_nil(&own.view.root) || time_wanted(j, &own, &at, NULL) != 0 ||
         needs_no_wait(j, &own))
         return rc;
-    return join_wait_joined(j, own.time, at, e);
+    join_wait_joined(j, own.time, at);
+    return 0;
 }
 
 // --- either ---
@@ -358,6 +361,12 @@ static int join_watermark(struct operator *o, int64_t w, struct err *e)
     struct join *j = (struct join *)o;
 
     return of_streams(o) ? join_streams_watermark(j, w, e) : join_wait_watermark(j, w, e);
+}
+
+// The engine adds the horizon of a table whose rows expire.
+static int64_t join_horizon(const struct operator *o, int input)
+{
+    return of_streams(o) ? join_streams_horizon((const struct join *)o, input) : HORIZON_NONE;
 }
 
 static int64_t join_due(struct operator *o)
@@ -405,7 +414,6 @@ static void join_committed(struct operator *o)
 
 static void join_aborted(struct operator *o)
 {
-    ((struct join *)o)->joined.is_known = ((struct join *)o)->joined.is_dirty = false;
     if (of_streams(o))
         waiting_aborted(&((struct join *)o)->buffer);
     else
@@ -447,9 +455,10 @@ static const struct operator_type operator_join = {
     .open = join_open,
     .process = join_process,
     .watermark = join_watermark,
+    .horizon = join_horizon,
     .due = join_due,
     .awaits = join_wait_awaits,
-    .written = join_wait_written,
+    .writer_horizon = join_wait_writer_horizon,
     .output_watermark = join_output_watermark,
     .touches = join_touches,
     .resume = join_resume,

@@ -9,6 +9,7 @@
 #include "operators/cache/waiting_records.h"
 #include "operators/support/pair_order.h"
 #include "operators/support/rowkey.h"
+#include "runtime/engine/horizon.h"
 #include "runtime/engine/pending_items.h"
 
 extern const struct word word_join;
@@ -64,11 +65,6 @@ struct join {
     struct buf item;     // scratch space for an item of the queue, or for a pending item
     int *writers;        // the nodes whose watermarks make up the table's
     int n_writers;
-    // The time up to which published results assume that the table is complete.
-    struct {
-        int64_t time;
-        bool is_known, is_dirty;
-    } joined;
     const uint8_t *pending_mode;
     bool has_sinks; // with a stream: whether unmatched records need an occurrence
     bool has_plain_keys; // with a stream: only one input names windows, so no pair does
@@ -86,6 +82,7 @@ int join_values(const struct join *j, const struct value *left, const struct val
 
 int join_streams_open(struct join *j, struct err *e) LEAT_CHECKED;
 int join_streams_process(struct join *j, struct event *ev, int side, struct err *e) LEAT_CHECKED;
+int64_t join_streams_horizon(const struct join *j, int side);
 int join_streams_watermark(struct join *j, int64_t w, struct err *e) LEAT_CHECKED;
 // Lists a warning if one input keeps the buffer from expiring.
 void join_streams_conditions(const struct operator *o, struct diagnostics *out);
@@ -99,8 +96,8 @@ int64_t join_wait_due(struct join *j);
 int join_wait_awaits(struct operator *o, const int **nodes, int64_t *w);
 int64_t join_wait_output_watermark(struct join *j, int64_t w);
 // Notes that a record with the event time `time` has been joined as of `at`.
-int join_wait_joined(struct join *j, int64_t time, int64_t at, struct err *e) LEAT_CHECKED;
-int join_wait_written(struct operator *o, int writer, struct event *ev, struct err *e) LEAT_CHECKED;
+void join_wait_joined(struct join *j, int64_t time, int64_t at);
+int64_t join_wait_writer_horizon(const struct operator *o, int writer);
 int join_wait_flush(struct join *j, struct err *e) LEAT_CHECKED;
 
 // Returns the advice for a changelog's join with a table: the materialized view to write instead.

@@ -11,8 +11,9 @@
 //
 // When the watermark has passed its expiry, a record is dropped. If it never matched and its side
 // is kept (the left of a left join, both of an outer one), it is emitted alone. Its event time is
-// then its expiry, because with its own time it would be late downstream. A record that has expired
-// when it arrives is late. A record that is emitted alone keeps its headers; a pair has none.
+// then its expiry, because with its own time it would be late downstream. A record is late if a
+// partner may have expired, and is dropped if it has expired itself. A record that is emitted alone
+// keeps its headers; a pair has none.
 //
 // The records wait in a buffer (cache/waiting_records.h), where a record's window is its expiry.
 #include "operators/join.h"
@@ -160,6 +161,7 @@ static int wait_for_others(struct join *j, const struct waiting_key *k, struct e
     if (!met && kept)
         pack_headers(content, ev);
     waiting_add(&j->buffer, k, side, ev->time, met && kept);
+    horizon_note(&j->op, side == SIDE_LEFT ? MARK_OLDEST : MARK_OLDEST_RIGHT, ev->time);
     return 0;
 }
 
@@ -193,6 +195,20 @@ void join_streams_conditions(const struct operator *o, struct diagnostics *out)
         condition_list(&j->stall.warning, out);
 }
 
+int64_t join_streams_horizon(const struct join *j, int side)
+{
+    const struct join_settings *x = join_settings(j->op.node);
+    const int64_t *ahead = j->buffer.rows.spec.ahead;
+    int64_t own = watermark_less(watermark_less(j->op.watermark, 1), ahead[side]);
+    int64_t theirs = side == SIDE_LEFT ? ahead[SIDE_RIGHT] : ahead[SIDE_LEFT];
+    int64_t expired =
+        horizon_of_expiry(&j->op, side == SIDE_LEFT ? MARK_OLDEST_RIGHT : MARK_OLDEST, theirs);
+
+    // The earliest partner of a record expires this long after the record's time.
+    return max_i64(own,
+                   watermark_less(expired, plus(theirs, side == SIDE_LEFT ? x->lo_ms : -x->hi_ms)));
+}
+
 int join_streams_process(struct join *j, struct event *ev, int side, struct err *e)
 {
     const struct lanes *b = &j->buffer.rows;
@@ -206,8 +222,8 @@ int join_streams_process(struct join *j, struct event *ev, int side, struct err 
         return err_set(e, LEAT_EKEY, "the record has no key: put :by before the join");
     if (n != b->spec.n_key)
         return err_set(e, LEAT_EKEY, "the key has %d part%s, not %d", n, plural(n), b->spec.n_key);
-    if (lanes_dead(b, lanes_window(b, side, ev->time))) {
-        run_late(j->op.run, &j->op, ev, j->op.watermark);
+    if (j->op.late != ON_TIME && lanes_dead(b, lanes_window(b, side, ev->time))) {
+        j->op.late = LATE_DROPPED;
         return 0;
     }
     note_stall(j, side, ev->time);

@@ -32,8 +32,6 @@
 // The name of a flag in the job database, set once records have waited in this join. If `wait` is
 // later removed from the job, the queue is still opened, and drained immediately.
 #define WAITED_NUMBER "waited:%s"
-// The name under which join.joined is stored.
-#define JOINED_NUMBER "joined:%s"
 
 // The header of a queue item, before the key and the event.
 struct item_header {
@@ -230,50 +228,25 @@ int join_wait_watermark(struct join *j, int64_t w, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
-static int load_joined(struct join *j, struct err *e)
-{
-    char name[512];
-
-    snprintf(name, sizeof name, JOINED_NUMBER, j->op.node->id);
-    int rc = run_number_get(j->op.run, name, &j->joined.time, e);
-
-    if (rc == 0)
-        j->joined.time = INT64_MIN;
-    j->joined.is_known = rc >= 0;
-    return rc < 0 ? rc : 0;
-}
-
-int join_wait_joined(struct join *j, int64_t time, int64_t at, struct err *e)
+void join_wait_joined(struct join *j, int64_t time, int64_t at)
 {
     int64_t due = due_at(j, &(struct item_header){.at = at, .time = time});
-    int rc = j->joined.is_known ? 0 : load_joined(j, e);
 
     if (due != INT64_MIN) // the wait has ended, so later versions were not expected
         at = min_i64(at, due - 1);
-    if (rc == 0 && at > j->joined.time) {
-        run_undo_bytes(j->op.run, &j->joined, sizeof j->joined);
-        j->joined.time = at;
-        j->joined.is_dirty = true;
-    }
-    return rc;
+    horizon_note(&j->op, MARK_JOINED, at);
 }
 
-int join_wait_written(struct operator *o, int writer, struct event *ev, struct err *e)
+// After the job's time has been set back, the mark may be ahead of the watermarks.
+int64_t join_wait_writer_horizon(const struct operator *o, int writer)
 {
-    struct join *j = (struct join *)o;
-    int i = 0;
+    const struct join *j = (const struct join *)o;
+    int64_t w = max_i64(o->watermark, run_watermark_of(o->run, writer));
 
-    while (i < j->n_writers && j->writers[i] != writer)
-        i++;
-    // After the job's time has been set back, j->joined is ahead of the watermarks.
-    if (i == j->n_writers || !join_waits(o->node) ||
-        ev->time >= max_i64(o->watermark, run_watermark_of(o->run, writer)))
-        return 0;
-    int rc = j->joined.is_known ? 0 : load_joined(j, e);
-
-    if (rc == 0 && ev->time <= j->joined.time)
-        run_late(o->run, o, ev, j->joined.time);
-    return rc;
+    for (int i = 0; i < j->n_writers && join_waits(o->node); i++)
+        if (j->writers[i] == writer)
+            return min_i64(o->marks[MARK_JOINED], watermark_less(w, 1));
+    return HORIZON_NONE;
 }
 
 int join_wait_flush(struct join *j, struct err *e)
@@ -281,12 +254,7 @@ int join_wait_flush(struct join *j, struct err *e)
     char name[512];
     int rc = 0;
 
-    if (j->joined.is_dirty) {
-        snprintf(name, sizeof name, JOINED_NUMBER, j->op.node->id);
-        rc = run_number_put(j->op.run, name, j->joined.time, e);
-        j->joined.is_dirty = false;
-    }
-    if (rc == 0 && j->queue.at.stored < j->queue.at.tail) {
+    if (j->queue.at.stored < j->queue.at.tail) {
         snprintf(name, sizeof name, WAITED_NUMBER, j->op.node->id);
         rc = run_number_put(j->op.run, name, 1, e);
     }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // lag, like SQL's LAG: adds fields with the values that expressions had for the previous record of
-// the same key. "Previous" is in reading order, so nothing waits and nothing is late. The first
-// record of a key has no such fields. A tombstone passes through and is not remembered.
+// the same key. "Previous" is in reading order, so nothing waits. The first record of a key has no
+// such fields. A tombstone passes through and is not remembered.
 //
 // A key's state (cache/keyed.h) is one object with the remembered values. It is tagged with a hash
 // of the operator's settings, so each key starts from scratch after the settings change.
@@ -73,9 +73,12 @@ static int advance(struct lag *l, struct event *ev, struct keyed_body *b, struct
 {
     struct arena *a = run_arena(l->op.run);
     struct value before = VALUE_OF_MISSING;
+    bool is_new = is_forgotten(l, b, ev->time);
     int rc = 0;
 
-    if (!is_forgotten(l, b, ev->time))
+    if (l->keyed.ttl_ms > 0)
+        horizon_use_state(&l->op, ev, is_new ? INT64_MIN : b->touched, l->keyed.ttl_ms);
+    if (!is_new)
         rc = value_decode(FORMAT_STATE, arena_copy(a, b->state), a, &before, e);
     if (rc == 0)
         rc = exchange(l, ev, &before, out, e);
@@ -97,8 +100,10 @@ static int lag_process(struct operator *o, struct event *ev, int input, struct e
     int rc;
 
     (void)input;
-    if (value_is_nil(&ev->view.root))
+    if (value_is_nil(&ev->view.root)) {
+        o->late = ON_TIME;
         return operator_emit(o, OUT_MAIN, ev, e);
+    }
     rc = object_builder_copy(&ev->view.root, (size_t)settings_of(o->node)->n, run_arena(o->run),
                              &out, e);
     if (rc == 0)
@@ -110,6 +115,12 @@ static int lag_process(struct operator *o, struct event *ev, int input, struct e
     if (rc == 0)
         rc = keyed_set(&l->keyed, entry, &body, true, e);
     return rc == 0 ? object_builder_emit(o, ev, out, e) : rc;
+}
+
+static int64_t lag_horizon(const struct operator *o, int input)
+{
+    (void)input;
+    return horizon_of_expiry(o, MARK_OLDEST, settings_of(o->node)->ttl_ms);
 }
 
 static int lag_open(struct operator *o, struct err *e)
@@ -164,6 +175,7 @@ static const struct operator_type operator_lag = {
     .open = lag_open,
     .process = lag_process,
     .watermark = operator_nothing_due,
+    .horizon = lag_horizon,
     .due = operator_never_due,
     .touches = keyed_touches,
     .resume = lag_resume,

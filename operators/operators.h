@@ -5,6 +5,7 @@
 #ifndef LEAT_OPERATORS_OPERATORS_H
 #define LEAT_OPERATORS_OPERATORS_H
 
+#include "runtime/engine/horizon.h"
 #include "runtime/engine/operator.h"
 #include "runtime/plan/plan_type_inference.h"
 #include "runtime/plan/plan_errors.h"

@@ -22,13 +22,13 @@
 #include "operators/cache/process_state_edits.h"
 #include "operators/cache/stored_pending_items.h"
 #include "operators/support/mixed_keys.h"
+#include "operators/support/upstream_disorder.h"
 
 #include "runtime/base/limits.h"
 #include "runtime/engine/delivery.h"
 #include "runtime/engine/pending_items.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/effects/effects.h"
-#include "runtime/plan/effects/plan_search.h"
 #include "runtime/plan/fn_facts.h"
 
 struct process_settings {
@@ -64,44 +64,6 @@ struct process {
 #define GENERATION_SHIFT 32
 #define JOB_VERSION(v) ((v) & ((INT64_C(1) << GENERATION_SHIFT) - 1))
 
-static enum search_step add_disorder(const struct plan *p, struct plan_edge edge, void *arg)
-{
-    int64_t *most = arg;
-
-    (void)p;
-    if (edge.from->kind == NODE_SOURCE && edge.from->source.disorder_ms > *most)
-        *most = edge.from->source.disorder_ms;
-    return plan_node_sorts(edge.from) ? SEARCH_SKIP : SEARCH_CONTINUE;
-}
-
-// Adds the disorder of the sources upstream. A window's results have none, unless they get another
-// time. Those of a sliding window keep 1 ms, so that they come before a timer of their own time.
-static enum search_step add_disorder_after_windows(const struct plan *p, struct plan_edge edge,
-                                                   void *arg)
-{
-    bool slides = edge.port == OUT_MAIN && plan_node_slides(edge.from);
-    int64_t *most = arg, before = 0;
-
-    if (edge.port == OUT_FINAL)
-        return SEARCH_SKIP;
-    if (edge.from->n_inputs == 0 || !(slides || plan_node_sets_time(edge.from)))
-        return add_disorder(p, edge, arg);
-    (void)plan_search_upstream(p, edge.from, add_disorder, &before);
-    before = slides && before > 0 ? 1 : before;
-    *most = before > *most ? before : *most;
-    return SEARCH_SKIP;
-}
-
-// The largest disorder of the sources whose records reach the node without being sorted.
-static int64_t disorder_of(const struct plan *p, const struct plan_node *n)
-{
-    int64_t most = 0;
-
-    if (!plan_node_sorts(n))
-        (void)plan_search_upstream(p, n, add_disorder_after_windows, &most);
-    return most;
-}
-
 static int process_open(struct operator *o, struct err *e)
 {
     struct process *p = (struct process *)o;
@@ -116,7 +78,7 @@ static int process_open(struct operator *o, struct err *e)
                         &generation, e);
     if (rc < 0)
         return rc;
-    p->disorder_ms = disorder_of(run_plan(o->run), o->node);
+    p->disorder_ms = upstream_disorder(run_plan(o->run), o->node);
     p->version = run_plan(o->run)->version | generation << GENERATION_SHIFT;
     // A parked timer does not store its kind, so its retry gets that of the operator's other
     // timers. An operator with both kinds is warned of when the job is loaded.
@@ -237,6 +199,9 @@ static int state_of(struct process *p, struct event *ev, struct keyed_entry *x,
 
     if (!bytes_is_null(b->state) && keyed_expired(&p->keyed, b, ev->time))
         b->state = BYTES_NULL;
+    if (p->keyed.ttl_ms > 0)
+        horizon_use_state(&p->op, ev, bytes_is_null(b->state) ? INT64_MIN : b->touched,
+                          p->keyed.ttl_ms);
     if (bytes_is_null(b->state)) {
         k->state = first_state(p);
         return 0;
@@ -404,6 +369,7 @@ static int take_timer(struct process *p, struct keyed_entry *x, struct keyed_tim
     view_of(&ev->view, NULL, value_text(arena_copy(a, b.timers[i].name)), a);
     p->occurrence = bytes_hash(b.timers[i].name, b.timers[i].origin);
     p->took_deadline = due.deadline;
+    horizon_note(&p->op, MARK_EMITTED, watermark_less(due.at, 1));
     timer_remove(&b, i);
     return keyed_set(&p->keyed, x, &b, undo, e);
 }
@@ -432,6 +398,7 @@ static int call_earlier_timer(struct process *p, struct keyed_entry *x, struct e
 static int fire_until(struct process *p, struct keyed_entry *x, int64_t until, struct err *e)
 {
     struct tables *t = run_tables(p->op.run), before = t != NULL ? *t : (struct tables){0};
+    enum lateness late = p->op.late; // the record's, which its timers must not change
     struct event ev;
     int rc = 0;
 
@@ -456,6 +423,7 @@ static int fire_until(struct process *p, struct keyed_entry *x, int64_t until, s
         t->time = before.time;
         t->stamps = before.stamps;
     }
+    p->op.late = late;
     return rc;
 }
 
@@ -497,6 +465,14 @@ static int process_watermark(struct operator *o, int64_t w, struct err *e)
             break;
     }
     return rc;
+}
+
+// A timer fires before a record of its own time.
+static int64_t process_horizon(const struct operator *o, int input)
+{
+    (void)input;
+    return max_i64(o->marks[MARK_EMITTED],
+                   horizon_of_expiry(o, MARK_OLDEST, settings_of(o->node)->ttl_ms));
 }
 
 static int64_t process_due(struct operator *o)
@@ -598,6 +574,7 @@ static const struct operator_type operator_process = {
     .open = process_open,
     .process = process_process,
     .watermark = process_watermark,
+    .horizon = process_horizon,
     .due = process_due,
     .first_deadline = process_first_deadline,
     .fire_deadline = process_fire_deadline,

@@ -101,12 +101,18 @@ static int sort_process(struct operator *o, struct event *ev, int input, struct 
         return err_set(e, LEAT_EKEY, "the record has no key: put :by before it");
     if (n != b->spec.n_key)
         return err_set(e, LEAT_EKEY, "the key has %d part%s, not %d", n, plural(n), b->spec.n_key);
-    if (ev->time >= o->watermark) {
+    if (o->late == ON_TIME) {
         rc = *s->pending_mode != 0 ? note_pending(s, ev, e) : 0;
         return rc != 0 ? rc : add(buffer_of(o), ev, parts, e);
     }
-    run_late(o->run, o, ev, o->watermark);
+    o->late = LATE_PROCESSED;
     return operator_emit(o, OUT_MAIN, ev, e);
+}
+
+static int64_t sort_horizon(const struct operator *o, int input)
+{
+    (void)input;
+    return watermark_less(o->watermark, 1);
 }
 
 // --- emitting ---
@@ -299,6 +305,7 @@ static const struct operator_type operator_sort = {
     .open = sort_open,
     .process = sort_process,
     .watermark = sort_watermark,
+    .horizon = sort_horizon,
     .due = sort_due,
     .touches = sort_touches,
     .resume = sort_resume,

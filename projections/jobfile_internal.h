@@ -111,6 +111,7 @@
                 " partition = excluded.partition, offset = excluded.offset,"                       \
                 " time = excluded.time, watermark = excluded.watermark, key = excluded.key,"       \
                 " value = excluded.value, clock_at = excluded.clock_at")                           \
+    X(LATE_DROP, "DELETE FROM _leat_late WHERE op = ?1 AND slot = ?2")                             \
     X(LATE_LAST, "SELECT coalesce(max(n), -1) FROM _leat_late WHERE op = ?1")                      \
     X(REPEAT_ADD, "INSERT OR ABORT INTO _leat_repeats VALUES (?1, ?2, ?3)")                        \
     X(REPEAT_STRIKE, "DELETE FROM _leat_repeats WHERE key = ?1 AND value = ?2 AND n ="             \

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Samples of late records, in _leat_late. (The operators decide which records are late.) Each
-// operator has a ring buffer of rows: sample n goes to slot n modulo the ring size, so the table
-// never grows and nothing is deleted.
+// Samples of late records, in _leat_late. Each operator has a ring buffer of rows: sample n goes to
+// slot n modulo the ring size, so the table never grows. The ring size is added to the slot of a
+// record that was processed, since a new column would keep earlier releases from writing samples.
 #include "projections/jobfile_internal.h"
 #include "runtime/base/limits.h"
 
@@ -20,6 +20,18 @@ static int last_n(struct jobfile *jf, struct bytes op, int64_t *n, struct err *e
     return rc < 0 ? rc : 0;
 }
 
+static int drop_slot(struct jobfile *jf, struct bytes op, int64_t slot, struct err *e)
+{
+    struct db_stmt *s;
+    int rc = jf_own(jf, JF_LATE_DROP, &s, e);
+
+    if (rc < 0)
+        return rc;
+    db_bind_text(s, 1, op);
+    db_bind_int(s, 2, slot);
+    return db_run(s, e);
+}
+
 int late_add(struct store *store, const struct late_row *r, struct err *e)
 {
     struct jobfile *jf = jobfile_of(store);
@@ -29,12 +41,16 @@ int late_add(struct store *store, const struct late_row *r, struct err *e)
 
     if (rc == 0)
         rc = last_n(jf, r->op, &n, e);
+    int64_t slot = (n + 1) % LATE_SAMPLE_ROWS;
+
+    if (rc == 0)
+        rc = drop_slot(jf, r->op, r->is_processed ? slot : slot + LATE_SAMPLE_ROWS, e);
     if (rc == 0)
         rc = jf_own(jf, JF_LATE_PUT, &s, e);
     if (rc < 0)
         return jf_error(jf, rc, e);
     db_bind_text(s, 1, r->op);
-    db_bind_int(s, 2, (n + 1) % LATE_SAMPLE_ROWS);
+    db_bind_int(s, 2, r->is_processed ? slot + LATE_SAMPLE_ROWS : slot);
     db_bind_int(s, 3, n + 1);
     db_bind_text(s, 4, r->topic);
     db_bind_int(s, 5, r->partition);

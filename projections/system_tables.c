@@ -326,7 +326,8 @@ static const struct system_column view_changes[] = {
 static const struct system_column late[] = {
     {"op", "TEXT", "", "The id of the operator for which the record was late."},
     {"slot", "INTEGER", "",
-     "The row's slot in the operator's ring buffer. A new record overwrites the oldest."},
+     "The row's slot in the operator's ring buffer: below 100 if the operator has dropped the "
+     "record, and from 100 on if it has processed it. A new record replaces the oldest."},
     {"n", "INTEGER", "NOT NULL",
      "The number of the row among all that were written for the operator, counted from 0."},
     {"topic", "TEXT", "", "The input that the record came from."},
@@ -612,6 +613,8 @@ static const struct system_table tables[] = {
         "exists while the state table of that name may have records that correct the job's outputs "
         "after a change. "
         "`joined:<id>` is the time up to which a temporal join has taken its table as complete. "
+        "`emitted:<id>`, `rows-expired:<id>`, `renewed:<id>`, `oldest:<id>` and "
+        "`oldest-right:<id>` are the event times by which an operator's late records are found. "
         "`entity:refused` counts the refused commands of jobs and producers, and the last of them "
         "has `entity:refused_offset` and the row `entity:refused_result` of `_leat_results`. "
         "`unread <topic>/<partition>` counts the offsets of an external topic or a SQLite outbox "

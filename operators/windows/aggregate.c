@@ -519,6 +519,8 @@ static int count_into(struct aggregate *g, int64_t start, uint64_t hash, const s
     if (rc == 0 && g->ttl_ms > 0 && group_is_over(g, group, ev->time))
         rc = group_expire(g, group, e);
     first = rc == 0 && !(group->flags & GROUP_PRESENT);
+    if (rc == 0 && g->ttl_ms > 0)
+        horizon_use_state(&g->op, ev, first ? INT64_MIN : *group_touched(g, group), g->ttl_ms);
     if (first)
         rc = aggregate_begin(g, group, parts, e);
     if (rc < 0)
@@ -601,7 +603,6 @@ static int aggregate_process(struct operator *o, struct event *ev, int input, st
 {
     struct aggregate *g = (struct aggregate *)o;
     int64_t first, last;
-    bool late = false;
     int rc = g->stale ? aggregate_reload(g, e) : 0;
 
     (void)input;
@@ -614,18 +615,30 @@ static int aggregate_process(struct operator *o, struct event *ev, int input, st
         rc = window_time_check(ev->time, e);
     if (rc < 0)
         return rc;
-    while (first <= last && window_deadline(g->window, first) <= o->watermark) {
-        first = window_next(g->window, first);
-        late = true;
+    if (o->late != ON_TIME && g->window->kind != WINDOW_NONE) {
+        int64_t earliest = first;
+
+        while (first <= last && window_deadline(g->window, first) <= o->watermark)
+            first = window_next(g->window, first);
+        o->late = first > earliest ? LATE_DROPPED : ON_TIME;
     }
     if (first <= last)
         rc = count_windows(g, first, last, ev, e);
-    if (*g->r.pending_mode != 0 && rc == 0 && first <= last && !late)
+    if (rc == 0 && o->late == LATE_DROPPED)
+        return operator_emit(o, OUT_LATE, ev, e);
+    if (rc == 0 && *g->r.pending_mode != 0)
         rc = results_count_late(&g->r, ev, window_end(g->window, first), e);
-    if (rc < 0 || !late)
-        return rc;
-    run_late(o->run, o, ev, o->watermark);
-    return operator_emit(o, OUT_LATE, ev, e);
+    return rc;
+}
+
+static int64_t aggregate_horizon(const struct operator *o, int input)
+{
+    const struct aggregate *g = (const struct aggregate *)o;
+
+    (void)input;
+    if (g->window->kind != WINDOW_NONE)
+        return window_horizon(g->window, o->watermark);
+    return horizon_of_expiry(o, MARK_OLDEST, o->node->aggregate.ttl_ms);
 }
 
 // A late record goes on without its arguments having been evaluated.
@@ -725,6 +738,7 @@ const struct operator_type operator_aggregate = {
     .leads = aggregate_leads,
     .row = aggregate_row,
     .watermark = aggregate_watermark,
+    .horizon = aggregate_horizon,
     .due = aggregate_due,
     .output_watermark = window_output_watermark,
     .touches = window_touches,

@@ -310,13 +310,11 @@ static int last_process(struct operator *o, struct event *ev, int input, struct 
         return err_set(e, LEAT_ETYPE,
                        "a sliding window adds fields to an object, not to %s",
                        value_type_name(&ev->view.root));
-    if (out < o->watermark) {
+    if (o->late != ON_TIME) {
+        o->late = LATE_DROPPED;
         if (!lanes_dead(&x->lanes, ev->time))
             rc = keep(x, ev, parts, true, &r, e);
-        if (rc < 0)
-            return rc;
-        run_late(o->run, o, ev, o->watermark);
-        return operator_emit(o, OUT_LATE, ev, e);
+        return rc < 0 ? rc : operator_emit(o, OUT_LATE, ev, e);
     }
     rc = keep(x, ev, parts, false, &r, e);
     if (rc == 0 && *x->r.pending_mode != 0)
@@ -338,6 +336,12 @@ static int last_watermark(struct operator *o, int64_t w, struct err *e)
             break;
     }
     return rc;
+}
+
+static int64_t last_horizon(const struct operator *o, int input)
+{
+    (void)input;
+    return watermark_less(o->watermark, o->node->aggregate.window.grace_ms + 1);
 }
 
 static int64_t last_due(struct operator *o)
@@ -448,6 +452,7 @@ const struct operator_type operator_last = {
     .open = last_open,
     .process = last_process,
     .watermark = last_watermark,
+    .horizon = last_horizon,
     .due = last_due,
     .output_watermark = window_output_watermark,
     .touches = window_touches,

@@ -5,7 +5,7 @@
 // begins a new session.
 //
 //   record     finds the open sessions of its key that overlap its own [t, t + gap). None: a new
-//              one, or late when that would have closed already. One: it grows. Several: the
+//              one, or none if that would have closed already. One: it grows. Several: the
 //              earliest takes in the others (a bridge), which are gone with their rows
 //   watermark  sessions whose end + grace it has reached are closed by end, then key bytes
 //   flush      rows that are left behind are deleted, dirty sessions written, each once (see
@@ -20,6 +20,9 @@
 // A key is in memory with all of its open sessions or not at all. They are read when a record has
 // the key, or when the watermark reaches one of them in the due index. A job that began without
 // rows and has evicted nothing never reads a session, and needs no due index (session_resident.c).
+//
+// A record is late if it may overlap a closed session of any key, unless it lies inside an open one
+// of its own. It is dropped only if its session would have closed already.
 //
 // A record that is late by itself may join an open session and pull its start to where a closed
 // session began. Both would be the same row of a table: the open one's replaces it (and is told as
@@ -294,6 +297,27 @@ static void undefer(struct sessions *x, struct session_key *k)
             touch(x, k->list[i]);
 }
 
+// The latest time that may lie in a closed session. A retry may have set the watermark back.
+static int64_t closed_until(const struct operator *o)
+{
+    return min_i64(o->marks[MARK_EMITTED],
+                   watermark_less(o->watermark, o->node->aggregate.window.grace_ms + 1));
+}
+
+// The latest time at which a new session would have closed already.
+static int64_t closes_until(const struct operator *o)
+{
+    const struct plan_window *w = &o->node->aggregate.window;
+
+    return watermark_less(o->watermark, w->size_ms + w->grace_ms);
+}
+
+static int64_t sessions_horizon(const struct operator *o, int input)
+{
+    (void)input;
+    return max_i64(closed_until(o), closes_until(o));
+}
+
 static int sessions_process(struct operator *o, struct event *ev, int input, struct err *e)
 {
     struct sessions *x = (struct sessions *)o;
@@ -314,10 +338,13 @@ static int sessions_process(struct operator *o, struct event *ev, int input, str
     if (k->deferred)
         undefer(x, k);
     n = overlapping(x, k, ev->time, &at);
-    if (n == 0 && ev->time + x->window->size_ms + x->window->grace_ms <= o->watermark) {
-        run_late(o->run, o, ev, o->watermark);
+    if (o->late != ON_TIME && n == 0 && ev->time <= closes_until(o)) {
+        o->late = LATE_DROPPED;
         return operator_emit(o, OUT_LATE, ev, e);
     }
+    if (o->late != ON_TIME && n > 0 &&
+        (ev->time >= k->list[at]->b.start || ev->time > closed_until(o)))
+        o->late = ON_TIME;
     rc = functions_eval(&x->r.f, ev, e);
     if (rc < 0)
         return rc;
@@ -355,6 +382,7 @@ static int close_session(struct sessions *x, struct session *s, struct err *e)
     int rc;
 
     list_cut(s->key, 0, 1);
+    horizon_note(&x->op, MARK_EMITTED, s->b.end - 1);
     s->b.flags |= SESSION_OVER;
     ARRAY_PUSH(x->graves, x->n_graves, x->cap_graves, s);
     x->indexed_graves = x->indexed_graves || s->due_at != DUE_NEVER;
@@ -575,6 +603,7 @@ const struct operator_type operator_session = {
     .open = sessions_open,
     .process = sessions_process,
     .watermark = sessions_watermark,
+    .horizon = sessions_horizon,
     .due = sessions_due,
     .output_watermark = window_output_watermark,
     .touches = window_touches,

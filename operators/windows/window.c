@@ -204,6 +204,17 @@ int64_t window_open_from(const struct plan_window *w, int64_t watermark)
     return from + 1;
 }
 
+int64_t window_horizon(const struct plan_window *w, int64_t watermark)
+{
+    int64_t t = watermark_less(watermark, w->grace_ms), open, first, closed;
+
+    if (window_of(w, t, &open, &closed, NULL) != 0) // outside of the calendar, a bound will do
+        return t;
+    if (!by_calendar(w))
+        return open - w->every_ms + w->size_ms - 1;
+    return window_of(w, open - 1, &first, &closed, NULL) == 0 ? window_end(w, closed) - 1 : t;
+}
+
 // A result has an event time inside its window, and comes out `grace` after the window's end. So
 // may the change that a record makes within the grace.
 int64_t window_output_watermark(const struct operator *o, enum plan_port port, int64_t w)

@@ -32,6 +32,8 @@ int64_t window_next(const struct plan_window *w, int64_t start);
 int64_t window_end(const struct plan_window *w, int64_t start);
 // The watermark that closes the window: its end + grace.
 int64_t window_deadline(const struct plan_window *w, int64_t start);
+// Returns the latest time that is in a tumbling or hopping window which the watermark has closed.
+int64_t window_horizon(const struct plan_window *w, int64_t watermark);
 // operator_type.output_watermark of the three operators with windows.
 int64_t window_output_watermark(const struct operator *o, enum plan_port port, int64_t w);
 // The hook `touches` of the operators that run an aggregate.

@@ -319,16 +319,22 @@ void report_steps(struct report *r, const char *after, size_t limit, struct buf 
              "itiis", limit, out);
 }
 
+// The slot tells what has become of a record (late_record_samples.c).
+#define LATE_IS_PROCESSED "slot >= 100"
+_Static_assert(LATE_SAMPLE_ROWS == 100, "LATE_IS_PROCESSED and the manual have the number");
+
 void report_late(struct report *r, const char *op, const char *after, size_t limit, struct buf *out)
 {
     static const char sql[] =
         "SELECT op AS operator, topic, partition, offset, time, watermark, clock_at, key,"
-        " iif(length(value) <= 16384, value, NULL) AS value, printf('%s@%019d', op, n) AS cursor"
+        " iif(length(value) <= 16384, value, NULL) AS value,"
+        " iif(" LATE_IS_PROCESSED ", 'processed', 'dropped') AS outcome,"
+        " printf('%s@%019d', op, n) AS cursor"
         " FROM _leat_late WHERE op = coalesce(:b, op) AND (:a IS NULL OR cursor < :a)"
         " ORDER BY cursor DESC LIMIT :x + 1";
 
     put_list(r, select_rows(r, sql, (struct params){.a = after, .b = op, .x = (int64_t)limit}),
-             "sTiitttkv", limit, out);
+             "sTiitttkvs", limit, out);
 }
 
 // --- one record ---
@@ -356,13 +362,15 @@ static void find_parked(struct report *r, struct params with, struct record_trac
 // Looks for the record in _leat_late, a ring buffer in which it may have been overwritten.
 static void find_late(struct report *r, struct params with, struct record_trace *t)
 {
-    static const char sql[] = "SELECT op, time, watermark, clock_at FROM _leat_late" THE_RECORD;
+    static const char sql[] = "SELECT op, time, watermark, clock_at, " LATE_IS_PROCESSED
+                              " FROM _leat_late" THE_RECORD " ORDER BY 5 DESC";
 
     for (struct db_stmt *s = select_rows(r, sql, with); next_row(r, s);) {
         t->late_at = text_of(r, s, 0);
         t->time = time_of(s, 1);
         t->watermark = time_of(s, 2);
         t->clock_at = time_of(s, 3);
+        t->late_processed = db_column_int(s, 4) != 0;
     }
     t->late_unknown = select_int(r,
                                  "SELECT 1 FROM _leat_late GROUP BY op HAVING min(n) > 0"

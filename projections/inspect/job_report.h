@@ -54,6 +54,7 @@ struct record_trace {
         *message;                      // a parked record's error message, or why it was skipped
     const char *late_at;               // the id of the operator that found the record late, or NULL
     int64_t time, watermark, clock_at; // for a late record: these columns of _leat_late
+    bool late_processed;               // no operator has dropped the late record
     bool late_unknown; // the record may have been late, but its sample was overwritten
     bool gaps;         // the job has skipped records without reading them
     bool changed;      // the job's operators have changed at some point

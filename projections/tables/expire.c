@@ -426,6 +426,8 @@ static int drop(struct jobfile *jf, struct expiry_rows *x, int64_t at, int max, 
         }
         *n += (int)db_changes(jf->db);
     }
+    if (x->grain == 0 && *n > before)
+        jf->tables.expired_tables |= UINT64_C(1) << table_of(jf, x) % 64;
     if (jf->tables.expired != NULL && x - jf->expiry->rows < jf->plan->n_tables)
         jf->tables.expired[x - jf->expiry->rows] += *n - before;
     DEBUG_ASSERT(expiry_is_sound(jf->expiry, x));

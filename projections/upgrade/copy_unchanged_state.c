@@ -206,7 +206,7 @@ static void copy_metadata(struct pair *p, const struct lineage *l)
     pair_run(p,
              "REPLACE INTO main._leat_numbers SELECT * FROM old._leat_numbers"
              " WHERE name IN ('skipped', 'late', 'reordered', 'leads', 'paused', 'expiring', %Q)"
-             " OR name GLOB '" PUBLISHED_PREFIX "*'",
+             " OR name = 'late-unchecked' OR name GLOB '" PUBLISHED_PREFIX "*'",
              PASSED_OVER);
     pair_run(p, "REPLACE INTO main._leat_meta SELECT * FROM old._leat_meta"
                 " WHERE name IN ('cluster', 'prefix') OR name GLOB 'erasure_findings*'");

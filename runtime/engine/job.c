@@ -116,6 +116,7 @@ int job_open(struct job **out, const struct job_config *c, struct err *e)
     rc = job_open_run(j, e);
     j->run.schemas = schemas_new(c->plan, c->catalog);
     j->run.out.limits = c->publisher;
+    j->run.hides_unchecked = c->hides_unchecked_late;
     if (c->cache_bytes > 0)
         j->run.memory.cache = c->cache_bytes;
     if (c->step_bytes > 0)

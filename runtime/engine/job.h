@@ -80,6 +80,7 @@ struct job_config {
     // whenever the gate has changed.
     struct commit_gate *commit_gate;
     bool inputs_may_grow; // tests: a partition that appears under a keyed job is no reason to stop
+    bool hides_unchecked_late; // tests: see run.hides_unchecked
     // Bytes of state in memory between steps, and in one. 0: JOB_CACHE_BYTES, JOB_STEP_BYTES.
     size_t cache_bytes, step_bytes;
     // Tests: the idle clocks of the job whose place this one takes (job_drained). They must stay
@@ -121,6 +122,7 @@ struct job_status {
     enum job_reason reason; // the code for `why`; JOB_REASON_NONE if that is empty
     char topic[256];        // the topic that `reason` is about, or ""
     int64_t records_in, records_out, commits, parked, late, skipped, passed_over;
+    int64_t late_checked;    // the part of `late` that makes a health problem
     int64_t records_scouted; // how often the scout has decoded a record for the job
     bool absent;             // it waits for a topic or a file that is not there; `why` names it
     bool no_space;           // the job waits because the disk is full

@@ -122,7 +122,7 @@ void job_publish_status(struct job *j)
                            .awaits_resume = j->state == JOB_STOPPED &&
                                             (j->why.tag == ERR_TAG_INPUT_LOST || j->in.damaged),
                            .unread_ms = job_counters_inputs(j),
-                           .late = number(j, j->run.late, j->status.late),
+                           .late_checked = number(j, j->run.late, j->status.late_checked),
                            .skipped = number(j, j->run.skipped, j->status.skipped),
                            .passed_over = j->passed_over,
                            .lag = inputs_lag(&j->in),
@@ -138,6 +138,8 @@ void job_publish_status(struct job *j)
         s.time_ahead_ms = time_ahead_ms(j);
     if (j->ready)
         inputs_tell_slowest(&j->in, s.watermark_by, sizeof s.watermark_by);
+    s.late =
+        s.late_checked + number(j, j->run.late_unchecked, j->status.late - j->status.late_checked);
     s.reordered = number(j, j->run.reordered, j->status.reordered);
     snprintf(s.order_why, sizeof s.order_why, "%s", j->run.reordering.why);
     run_tell_late(&j->run, s.late_why, sizeof s.late_why);

@@ -24,6 +24,25 @@ struct early_exprs;
 struct deadline_shift;
 struct delivery_new;
 
+// What becomes of a record that an operator is processing (horizon.h).
+enum lateness {
+    ON_TIME,
+    LATE_POSSIBLY,  // it is processed, but may miss what the operator has emitted or deleted
+    LATE_PROCESSED, // it is processed, although the operator has stopped waiting for it
+    LATE_DROPPED,   // it is left out of a window or a join
+};
+
+// The event times from which horizons are computed. The engine stores them with each step.
+enum horizon_mark {
+    MARK_EMITTED, // the latest time that could have changed a closed session or a fired timer
+    MARK_JOINED,  // the time up to which a temporal join has taken its table as complete
+    MARK_ROWS,    // the latest time at which a row was alive that a table's ttl has deleted
+    MARK_RENEWED, // the latest time at which a key's state began after some state had expired
+    MARK_OLDEST,  // the time of the oldest record that was stored; in a join, on the left side
+    MARK_OLDEST_RIGHT,
+    HORIZON_MARKS
+};
+
 struct operator_type {
     size_t size; // the size of the operator's own struct, which starts with struct operator
 
@@ -47,15 +66,17 @@ struct operator_type {
     // parked at this operator and emit returns 0. An error returned here ends the step. The engine
     // sets o->watermark and passes w on downstream afterwards. Optional.
     int (*watermark)(struct operator *o, int64_t w, struct err *e);
+    // The horizon for records of that input (horizon.h). Only asked for a record that is out of
+    // order. Required of every operator that has `watermark`.
+    int64_t (*horizon)(const struct operator *o, int input);
     // The smallest watermark at which there is something to do; INT64_MAX for nothing. Cheap; asked
     // often. Optional.
     int64_t (*due)(struct operator *o);
     // Gives the other nodes whose watermarks make something due as soon as all have reached *w, and
     // returns their number. Optional.
     int (*awaits)(struct operator *o, const int **nodes, int64_t *w);
-    // The node `writer`, which writes rows, has processed the event. Calls run_late if the operator
-    // has stopped waiting for it. Only of temporal joins.
-    int (*written)(struct operator *o, int writer, struct event *ev, struct err *e);
+    // The horizon for the records of another node, which writes rows. Only of temporal joins.
+    int64_t (*writer_horizon)(const struct operator *o, int writer);
     // Between records: gives a lower bound for the wall-clock time of the operator's first
     // deadline, or INT64_MAX. Only called if operator.has_deadlines is set, as is the next hook.
     int (*first_deadline)(struct operator *o, int64_t *at, struct err *e);
@@ -110,6 +131,8 @@ struct operator {
     const struct plan_node *node;
     struct run *run;
     int64_t watermark; // how far event time has come for this operator
+    int64_t marks[HORIZON_MARKS];
+    enum lateness late; // set by the engine during process(), which may correct it
     // Set inside process() if the watermark is set back to where it was when the record was parked.
     bool rewound;
     bool has_deadlines;   // set by open() if the operator may have deadlines
@@ -211,12 +234,10 @@ int64_t run_watermark_of(const struct run *r, int node);
 int run_output(struct run *r, const struct plan_node *to, struct event *ev, struct value key,
                struct bytes value, const struct header *headers, size_t n_headers,
                struct err *e) LEAT_CHECKED;
-// Counts a record that came after its window had closed or its join had run, and keeps a sample.
-void run_late(struct run *r, struct operator *o, struct event *ev, int64_t watermark);
+// Sets a mark, which is restored if the record fails. Operators call horizon_note.
+void operator_set_mark(struct operator *o, enum horizon_mark m, int64_t time);
 // Warns, in the log and the job's status, that the order of records may have changed a result.
 LEAT_PRINTF(2, 3) void run_reordered(struct operator *o, const char *fmt, ...);
-// Has a retried record reported, unless it held the key. The watermark may have ended its state.
-void operator_watch_forgotten(struct operator *o, const struct value *key);
 // Has a retried record reported if a later one has called this with the same time.
 void operator_watch_time(struct operator *o, int64_t time);
 // Has a record or timer reported if a failure has delayed it, and its key's deadline `at` might

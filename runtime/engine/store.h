@@ -138,6 +138,7 @@ struct late_row {
     int64_t offset, time, watermark;
     int64_t clock_at; // when the clock had moved the watermark there; INT64_MIN: records had
     struct bytes key, value;
+    bool is_processed; // the operator has not dropped the record
 };
 
 // A schema that the job has read or written with.

@@ -171,6 +171,7 @@ struct tables {
     bool read_only; // `sql` refuses statements that write
     bool stamps; // `time` is a timer's or an expiry's, and also the timestamp of changes
     int64_t *expired; // `expire` adds the rows that it deletes, by table; may be NULL; not owned
+    uint64_t expired_tables; // `expire` sets the bit table % 64 if it deletes rows of that table
     struct table_tap *tap; // NULL unless a dry run listens
     struct table_trace *trace; // NULL unless records are traced
     void *attachment;      // the prepared actions of the job's script; NULL at first; not owned

@@ -244,7 +244,7 @@ enum plan_trait {
     TRAIT_MERGES = 1 << 5,       // the operator merges all its inputs into one stream
     TRAIT_IMMEDIATE = 1 << 6,    // the operator emits only while it processes an input record
     TRAIT_SINK = 1 << 7,         // the operator has no output
-    TRAIT_COUNTS_LATE = 1 << 8,  // the operator reports late records with run_late
+    TRAIT_COUNTS_LATE = 1 << 8,  // the operator drops late records, or stops waiting for them
     TRAIT_TIMERS = 1 << 9,       // the operator has timers that Lua functions set
     TRAIT_READ_ONLY = 1 << 13,   // the operator's Lua functions cannot write tables
     TRAIT_LOOKS_UP = 1 << 14,    // the operator reads rows of the table plan_traits.table

@@ -102,6 +102,7 @@ static struct job_config config_of_job(struct driver *d)
                            .scouting =
                                job_scouting_or(d->config.scouted ? SCOUT_ALWAYS : SCOUT_NEVER),
                            .inputs_may_grow = true,
+                           .hides_unchecked_late = true,
                            .drained = d->drained,
                            .n_drained = d->n_drained,
                            .ends_step = ends_step,

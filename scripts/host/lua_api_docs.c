@@ -282,8 +282,8 @@ static const struct reference_entry test_terms[] = {
                 "  t:skipped(1)\n"
                 "end)"},
     {"t:late", "fun(name: string, records: table[])",
-     .about = "Compares the late records of a window. The name is the window's `:name`, or the "
-              "topic or table that its `:late()` goes to.",
+     .about = "Compares the late records of an operator. The name is its `:name`, or the topic or "
+              "table that a window's `:late()` goes to. Before edition 5, it must be a window.",
      .example = "from \"orders\" :window { size = \"1h\" } :name \"hours\" :aggregate { n = "
                 "count() } :into \"hourly\"\n"
                 "test(\"too late\", function(t)\n"

@@ -8,6 +8,7 @@
 #include "runtime/base/sql_text.h"
 #include "runtime/base/suggest.h"
 #include "runtime/engine/store.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/sinks/plan_http_settings.h"
 #include "runtime/record/timestamp.h"
 #include "runtime/base/pattern.h"
@@ -357,6 +358,9 @@ static const char *late_operator(const struct testing *t, const char *name)
                 return t->plan->nodes[n->inputs[k].node].id;
         }
     }
+    for (int i = 0; i < t->plan->n_nodes && plan_follows(t->plan, RULE_CHECKED_LATENESS); i++)
+        if (t->plan->nodes[i].name != NULL && strcmp(t->plan->nodes[i].name, name) == 0)
+            return t->plan->nodes[i].id;
     return NULL;
 }
 

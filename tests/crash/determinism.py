@@ -66,6 +66,7 @@ SKIPPED_TABLES = {"_leat_commits", "_leat_meta", "_leat_batches", "_leat_relay",
 CLOCKED_NUMBERS = ("expiring$|every-watermark:|meeting:|held-back:|leads$|lets:|silent:|buffered:"
                    "|expired:|key-kinds-|key-spellings-"
                    "|crash:1:")  # counts kills within a step, until the next step commits
+HORIZON_NUMBERS = "emitted:|rows-expired:|renewed:|oldest"  # these are event times
 SKIPPED_COLUMNS = {"_leat_parked": {"parked_at", "next_at"},
                    "_leat_offsets": {"idle", "read_at", "topic_id"}}
 TIME_COLUMNS = {"_leat_parked": {"timestamp", "time", "holds"},
@@ -447,7 +448,8 @@ def rows(job, db, table, has_sessions):
         over, = db.execute("select min(watermark) from _leat_offsets").fetchone()
         found = [r for r in found if int.from_bytes(r[-1], "big") + remembered(job) >= over]
     if table == "_leat_numbers":
-        found = [r for r in found if not re.match(CLOCKED_NUMBERS, r[0])]
+        found = [r for r in found if not re.match(CLOCKED_NUMBERS, r[0])
+                 and not (job.outbox and re.match(HORIZON_NUMBERS, r[0]))]
     if re.match("_leat_state_.*process", table):  # first the two times of the rows left out
         found = [[c[16:] if isinstance(c, bytes) else c for c in r] for r in found]
     if has_sessions:

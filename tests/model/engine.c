@@ -294,9 +294,11 @@ static int finish(struct engine *x)
     for (size_t i = 0; i < ARRAY_LEN(topics); i++)
         take(x, topics[i]);
     if (x->trial->category == JOINS) {
+        // The model counts the records that are dropped, and not those that may miss a partner.
         rc = db_query_int(db_of(x),
-                          "SELECT coalesce(sum(value), 0) FROM _leat_numbers"
-                          " WHERE name GLOB 'late:*/join'",
+                          "SELECT coalesce(sum(iif(name = 'late-unchecked', -value, value)), 0)"
+                          " FROM _leat_numbers WHERE name GLOB 'late:*/join'"
+                          " OR name = 'late-unchecked'",
                           &n, &x->e);
         put_int(transcript_section(x->seen, "first.late"), n);
     }

@@ -97,3 +97,10 @@ void decider_note_erasing(struct run *r, const struct event *ev)
     (void)r, (void)ev;
     UNREACHABLE("the fake run has no entities");
 }
+
+int operator_expired(struct operator *o, const struct value *key, const struct value *old,
+                     int64_t at, struct err *e)
+{
+    (void)o, (void)key, (void)old, (void)at, (void)e;
+    UNREACHABLE("a fake run has no changes()");
+}

@@ -115,6 +115,21 @@ static int sink_process(struct operator *o, struct event *ev, int input, struct 
 
 static const struct operator_type sink = {.size = sizeof(struct operator), .process = sink_process};
 
+// Marks are not stored, so only the records that are certain to be late are counted.
+static int deliver(struct operator *o, struct event *ev, struct err *e)
+{
+    if (ev->time < o->watermark && o->type->horizon != NULL && ev->time <= o->type->horizon(o, 0))
+        o->late = LATE_POSSIBLY;
+    int rc = o->type->process(o, ev, 0, e);
+
+    if (rc == 0 && o->late > LATE_POSSIBLY) {
+        run_undo_bytes(o->run, &o->run->late, sizeof(o->run->late));
+        o->run->late++;
+    }
+    o->late = ON_TIME;
+    return rc;
+}
+
 int operator_emit(struct operator *o, enum plan_port port, struct event *ev, struct err *e)
 {
     int rc = 0;
@@ -122,7 +137,7 @@ int operator_emit(struct operator *o, enum plan_port port, struct event *ev, str
     for (int i = 0; i < o->node->n_outs[port] && rc == 0; i++) {
         struct operator *to = o->run->ops[o->node->outs[port][i].node];
 
-        rc = to->type->process(to, ev, 0, e);
+        rc = deliver(to, ev, e);
     }
     return rc;
 }
@@ -131,13 +146,6 @@ int operator_emit(struct operator *o, enum plan_port port, struct event *ev, str
 int operator_self(struct operator *o, struct event *ev, struct err *e)
 {
     return o->type->process(o, ev, INPUT_SELF, e);
-}
-
-int operator_expired(struct operator *o, const struct value *key, const struct value *old,
-                     int64_t at, struct err *e)
-{
-    (void)o, (void)key, (void)old, (void)at, (void)e;
-    UNREACHABLE("a fake run has no changes()");
 }
 
 bool operator_pause(struct operator *o)
@@ -201,11 +209,6 @@ bool run_is_taken(const struct run *r, uint64_t row)
 void operator_touch(struct operator *o, const struct value *key, unsigned modes)
 {
     (void)o, (void)key, (void)modes;
-}
-
-void operator_watch_forgotten(struct operator *o, const struct value *key)
-{
-    (void)o, (void)key;
 }
 
 void operator_watch_deadline(struct operator *o, int64_t at)
@@ -483,11 +486,9 @@ int run_output(struct run *r, const struct plan_node *to, struct event *ev, stru
     return 0;
 }
 
-void run_late(struct run *r, struct operator *o, struct event *ev, int64_t watermark)
+void operator_set_mark(struct operator *o, enum horizon_mark m, int64_t time)
 {
-    (void)o, (void)ev, (void)watermark;
-    run_undo_bytes(r, &r->late, sizeof(r->late));
-    r->late++;
+    o->marks[m] = time;
 }
 
 bool unseen_fields_note(struct run *r, const struct plan_node *n, const struct plan_case *c,
@@ -711,7 +712,7 @@ int fake_send(struct run *r, int node, const char *json, struct value key, int64
     int rc = view_scan(&ev.view, NULL, FORMAT_JSON, raw, &r->record, &r->err);
 
     ASSERT(rc == 0);
-    rc = r->ops[node]->type->process(r->ops[node], &ev, 0, &r->err);
+    rc = deliver(r->ops[node], &ev, &r->err);
     if (rc < 0) {
         undo_run(r);
         r->text.n = text;

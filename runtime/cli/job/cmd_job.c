@@ -42,7 +42,7 @@ static const struct part {
     {"--late",
      "/late",
      "items",
-     {"topic", "partition", "offset", "time", "watermark", "key", "value"}},
+     {"topic", "partition", "offset", "time", "watermark", "outcome", "key", "value"}},
     {"--steps", "/steps", "items", {"id", "at", "records", "micros", "offsets"}},
     {"--times", "", "inputs", {"topic", "partition", "next", "watermark", "idle", "last_time"}},
     {"--changes", "/changes", "taken_up", {"at", "class", "what", "name", "sign", "text"}},

@@ -120,7 +120,7 @@ static void append_each(const struct parked_set *l, struct buf *out)
 {
     static const char *const words[DLQ_OUTCOMES] = {
         [DLQ_REPROCESSED] = "reprocessed",
-        [DLQ_LATE] = "reprocessed, but too late for its windows: they do not count it",
+        [DLQ_LATE] = "reprocessed, but too late: `leat job --late` shows if it was dropped",
         [DLQ_FAILED] = "failed again",
         [DLQ_WAITING] = "not retried yet: `leat status` shows what the job is doing",
         [DLQ_SKIPPED] = "already skipped",
@@ -145,7 +145,7 @@ static void append_each(const struct parked_set *l, struct buf *out)
 static void append_totals(const char *job, const int64_t n[DLQ_OUTCOMES], struct buf *out)
 {
     static const char *const rare[DLQ_OUTCOMES] = {
-        [DLQ_LATE] = "reprocessed, but too late for their windows",
+        [DLQ_LATE] = "reprocessed, but too late",
         [DLQ_WAITING] = "not retried yet",
         [DLQ_SKIPPED] = "already skipped",
         [DLQ_OVERTAKEN] = "overtaken and not applied",
@@ -175,7 +175,7 @@ static void append_text(const struct action *x, struct buf *out)
         append_each(&x->dlq->all, out);
     if (t->may_be_late > 0)
         buf_printf(out,
-                   " %lld of the reprocessed records may have been too late for their windows: "
+                   " %lld of the reprocessed records may have been too late: "
                    "the job lists only its newest late records, and `leat status` counts all\n",
                    (long long)t->may_be_late);
     if (t->blocked_ran + t->blocked_failed > 0 && terminal_width(stdout) > 0)

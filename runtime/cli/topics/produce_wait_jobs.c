@@ -344,14 +344,10 @@ void produce_wait_print(const struct produce_wait *w, struct buf *out)
         if (t->is_remote)
             buf_append_str(out, " in another process; `leat status` counts late and parked ones");
         if (t->late > 0 && job_stored_shards(w->data_dir, t->job) > 1)
-            buf_printf(out,
-                       ", %lld too late for their windows or joins (leat job %s --late --shard N)",
-                       (long long)t->late, t->job);
+            buf_printf(out, ", %lld too late (leat job %s --late --shard N)", (long long)t->late,
+                       t->job);
         else if (t->late > 0)
-            buf_printf(out,
-                       ", %lld too late for their windows or joins (leat query %s \"select time, "
-                       "watermark, value from _leat_late\")",
-                       (long long)t->late, t->job);
+            buf_printf(out, ", %lld too late (leat job %s --late)", (long long)t->late, t->job);
         if (t->parked > 0)
             buf_printf(out, ", %lld parked (leat dlq list %s)", (long long)t->parked, t->job);
         buf_append_byte(out, '\n');

@@ -127,6 +127,7 @@ function details(page, node, o, tried) {
             ({ items }) => table({ label: "Late records", rows: items, columns: [
                 col("Late", (r) => link(
                     at`topics/${r.topic}?open=${r.partition}@${r.offset}`, line(r.key))),
+                wrap("Outcome", (r) => r.outcome),
                 wrap("Event time", (r) => clock(r.time)),
                 wrap("Watermark", (r) => [clock(r.watermark), r.clock_at && " by the clock"])],
             })), command("job", job, "--late")]);

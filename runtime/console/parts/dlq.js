@@ -5,7 +5,7 @@ import { at, badge, button, change, command, count, field, h, link, modal, note,
     url, visible } from "./common.js";
 
 const ROUTE = "/v1/parked/decisions";
-const OUTCOMES = { cured: "reprocessed", late: "reprocessed, but too late for a window",
+const OUTCOMES = { cured: "reprocessed", late: "reprocessed, but late",
     failed: "failed again", waiting: "not retried yet", skipped: "skipped", edited: "restored",
     gone: "already reprocessed", overtaken: "overtaken" };
 const send = (body) => change("POST", ROUTE, body);

@@ -164,7 +164,11 @@ static void note_results(struct dry_run *d, const struct run *r)
         note_output(d, r, &r->out.rows[i]);
     for (size_t i = 0; i < r->n_samples; i++) {
         const struct run_sample *x = &r->samples[i];
-        struct dry_note *note = note_add(d, (int)(x->node - r->plan->nodes), DRY_LATE, NULL);
+
+        if (x->late == LATE_POSSIBLY) // what it has done says more, and an old record always is
+            continue;
+        struct dry_note *note = note_add(d, (int)(x->node - r->plan->nodes), DRY_LATE,
+                                         x->late == LATE_DROPPED ? "drops" : "counts");
 
         if (note != NULL) {
             note->time = x->time;

@@ -15,7 +15,7 @@ enum dry_kind {
     DRY_EXPIRED,   // like DRY_ROW, but the row had already expired at `time`
     DRY_PUBLISHED, // a record goes to the topic `name`
     DRY_NO_ROW,    // a lookup found no row with the key in the table `name`
-    DRY_LATE,      // an event was late: its `time` is before `watermark`
+    DRY_LATE,      // an event was late: its `time` is before `watermark`; `name` is a verb
     DRY_SKIPPED,   // :match has no case for the record type in `value`
     DRY_FAILED,    // the record failed; `name` is the error message
     DRY_KINDS

@@ -374,7 +374,7 @@ int pending_count_late(struct operator *o, const struct pending_item *x, struct 
         &horizon, e);
 
     if (rc == 1 && x->at <= horizon)
-        run_late(r, o, ev, horizon);
+        run_late(o, ev, LATE_PROCESSED, horizon);
     return rc < 0 ? rc : 0;
 }
 

@@ -19,6 +19,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/engine/class.h"
+#include "runtime/engine/horizon.h"
 #include "runtime/engine/input/source_stage.h"
 #include "runtime/engine/run/pending_log.h"
 #include "runtime/engine/run/run_trace.h"
@@ -42,11 +43,14 @@ static int open_operator(struct run *r, int i, const struct operator_type *const
     ASSERT(t != NULL && t->size >= sizeof *o);
     // Without a shape, a changed job would go on from state rows that mean something else.
     ASSERT(t->flush == NULL || n->word->shape != NULL);
+    ASSERT(t->watermark == NULL || t->horizon != NULL); // or it would miss records silently
     o = heap_zalloc(t->size);
     o->type = t;
     o->node = n;
     o->run = r;
     o->watermark = INT64_MIN;
+    for (int m = 0; m < HORIZON_MARKS; m++)
+        o->marks[m] = horizon_mark_unset(m);
     r->ops[i] = o;
     rc = t->open != NULL ? t->open(o, e) : 0;
     if (rc != 0)
@@ -86,7 +90,7 @@ static void make_routes(struct run *r, int node, enum plan_port port)
     }
 }
 
-static struct run_number *number_of(struct run *r, const char *name)
+struct run_number *run_number_of(struct run *r, const char *name)
 {
     struct run_number *x;
 
@@ -102,15 +106,11 @@ static struct run_number *number_of(struct run *r, const char *name)
 
 static void make_counters(struct run *r)
 {
-    char name[512];
-
-    r->skipped = number_of(r, "skipped");
-    r->late = number_of(r, "late");
-    r->reordered = number_of(r, "reordered");
+    r->skipped = run_number_of(r, "skipped");
+    r->late = run_number_of(r, "late");
+    r->late_unchecked = run_number_of(r, "late-unchecked");
+    r->reordered = run_number_of(r, "reordered");
     for (int i = 0; i < r->plan->n_nodes; i++) {
-        snprintf(name, sizeof name, "late:%s", r->plan->nodes[i].id);
-        if (plan_node_has(&r->plan->nodes[i], TRAIT_COUNTS_LATE))
-            r->late_of[i] = number_of(r, name);
         if (plan_node_has(&r->plan->nodes[i], TRAIT_AS_OF))
             r->temporal_joins[r->n_temporal_joins++] = i;
         if (r->plan->nodes[i].kind == NODE_TO)
@@ -126,6 +126,7 @@ int run_open_operators(struct run *r, const struct plan *p,
 
     *r = (struct run){.plan = p,
                       .store = s,
+                      .expected = WATERMARK_NONE,
                       .memory = {.cache = JOB_CACHE_BYTES, .step = JOB_STEP_BYTES}};
     if (fail_switch("roomy_cache")) // a test build's cache holds hardly any key
         r->memory.cache *= 64;
@@ -172,7 +173,6 @@ void run_close(struct run *r)
     for (int i = 0; i < r->plan->n_nodes; i++) {
         if (r->ops[i] != NULL && r->ops[i]->type->close != NULL)
             r->ops[i]->type->close(r->ops[i]);
-        if (r->ops[i] != NULL)
         heap_free(r->ops[i]);
         for (int port = 0; port < OUT_PORTS; port++)
             heap_free(r->ports[i * OUT_PORTS + port].routes);
@@ -298,8 +298,8 @@ static int deliver_observed(struct run *r, struct run_route *to, struct event *e
         if (l->event != NULL)
             l->on_key(l, o->node, ev, has_state ? &ev->key : NULL);
     }
-    int rc =
-        r->tracer != NULL ? tracer_deliver(r->tracer, to, ev, e) : to->process(o, ev, to->input, e);
+    int rc = r->tracer != NULL ? tracer_deliver(r->tracer, to, ev, e)
+                               : run_process(o, to->process, ev, to->input, e);
 
     if (l != NULL)
         l->event = outer;
@@ -330,11 +330,11 @@ static int deliver(struct run *r, struct run_route *to, struct event *ev, struct
     if (to->checks_fields)
         to->checks_fields = unseen_fields_note(r, to->op->node, NULL, ev);
     if (r->tracer == NULL && r->keys == NULL)
-        rc = to->process(to->op, ev, to->input, e);
+        rc = run_process(to->op, to->process, ev, to->input, e);
     else
         rc = deliver_observed(r, to, ev, e);
     if (r->n_temporal_joins > 0 && to->writes && rc == 0)
-        rc = run_check_write(r, to->op, ev, e);
+        run_check_write(r, to->op, ev);
     if (rc != 0 && r->guilty == NULL)
         r->guilty = to->op->node;
     return rc;
@@ -756,7 +756,7 @@ int run_number_load(struct run *r, struct run_number *x, struct err *e)
 
 int run_number_get(struct run *r, const char *name, int64_t *v, struct err *e)
 {
-    struct run_number *x = number_of(r, name);
+    struct run_number *x = run_number_of(r, name);
     int rc;
 
     if (x->known && x->dirty) {
@@ -769,7 +769,7 @@ int run_number_get(struct run *r, const char *name, int64_t *v, struct err *e)
 
 int run_number_put(struct run *r, const char *name, int64_t v, struct err *e)
 {
-    struct run_number *x = number_of(r, name);
+    struct run_number *x = run_number_of(r, name);
 
     (void)e;
     run_undo_bytes(r, x, sizeof *x);

@@ -71,6 +71,7 @@ struct run_sample {
     size_t pos; // where its topic, key and value start in run.sample_bytes
     size_t topic_n, key_n, value_n;
     bool null_key, null_value;
+    enum lateness late;
 };
 
 // The last record that was late, kept for the job's status.
@@ -78,6 +79,8 @@ struct run_last_late {
     char topic[96]; // "" while no record was late
     int64_t offset, time, watermark, clock_at;
     int32_t partition;
+    enum lateness late;
+    int line;        // that of the operator
     bool is_version; // it has written the table of a temporal join
 };
 
@@ -177,6 +180,11 @@ struct run {
     size_t n_numbers;
     struct run_number **late_of; // by node: its counter of late records, or NULL
     struct run_number *skipped, *late, *reordered;
+    // The late records that `late` leaves out in a job without RULE_CHECKED_LATENESS.
+    struct run_number *late_unchecked;
+    bool hides_unchecked, has_hidden; // a test only logs the first of those, and samples none
+    const struct operator *late_at;   // the first operator on the record's way that found it late
+    int64_t expected; // older events are out of order, whatever the watermark (run_time_expect)
     // The watermark of the source that had the latest record, or NULL.
     const struct watermark *source;
     struct run_last_late last_late;
@@ -194,9 +202,23 @@ int run_open_operators(struct run *r, const struct plan *p,
                        struct err *e) LEAT_CHECKED;
 void run_close(struct run *r); // after a failed open too
 
-// Lets the temporal joins count an event that the operator has written too late for them.
-int run_check_write(struct run *r, struct operator *o, struct event *ev,
-                    struct err *e) LEAT_CHECKED;
+// Like run_process, for an event that is out of order.
+int run_process_behind(struct operator *o, process_cb process, struct event *ev, int input,
+                       struct err *e) LEAT_CHECKED;
+// Has an operator process an event, and counts the event if it is late there.
+static inline int run_process(struct operator *o, process_cb process, struct event *ev, int input,
+                              struct err *e)
+{
+    if (ev->time >= o->watermark && ev->time >= o->run->expected)
+        return process(o, ev, input, e);
+    return run_process_behind(o, process, ev, input, e);
+}
+// Counts an event that the operator has written too late for a temporal join.
+void run_check_write(struct run *r, struct operator *o, struct event *ev);
+// Counts a late record, and keeps a sample.
+void run_late(struct operator *o, struct event *ev, enum lateness late, int64_t watermark);
+// Moves the horizons of the operators that use the tables whose rows have expired at `at`.
+void run_rows_expired(struct run *r, int64_t at);
 
 // Begins a step whose clock reads `now`.
 void run_begin(struct run *r, int64_t now);
@@ -244,6 +266,8 @@ int run_flush(struct run *r, struct err *e) LEAT_CHECKED;
 int run_write(struct run *r, struct err *e) LEAT_CHECKED;
 // Writes the samples of late records early: between records, when there are many.
 int run_trim(struct run *r, struct err *e) LEAT_CHECKED;
+// Returns the number with that name, which lives as long as the run.
+struct run_number *run_number_of(struct run *r, const char *name);
 // Reads x->value from the store, unless it is known. Returns a negative error code on failure.
 int run_number_load(struct run *r, struct run_number *x, struct err *e) LEAT_CHECKED;
 void run_count(struct run *r, struct run_number *x); // adds one; undone if the record fails

@@ -275,6 +275,15 @@ inline int run_time_record(struct run_time *rt, int source, bool moved, struct e
     return rc == 0 ? end_move(rt, e) : rc;
 }
 
+// A record that is out of order in its partition can have missed timers, even while another
+// partition delays the watermark. If no operator reacts to watermarks, they have none of their own.
+inline int64_t run_time_expect(const struct run_time *rt, int source, int slot, int64_t time)
+{
+    int64_t w = rt->sources[source]->parts[slot].w;
+
+    return (rt->closes ? time < w : rt->expires) ? w : WATERMARK_NONE;
+}
+
 int run_time_tick(struct run_time *rt, int node, struct err *e)
 {
     int64_t from = rt->run->ops[node]->watermark;

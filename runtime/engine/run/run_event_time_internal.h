@@ -19,6 +19,7 @@ struct stored_watermark {
     int64_t floor;     // the watermark before the last upgrade in place, or WATERMARK_NONE
     int64_t held_back; // the value of held-back:ID, if `has_held_back`
     bool has_held_back;
+    int64_t marks[HORIZON_MARKS];
 };
 
 struct upstream_memo {

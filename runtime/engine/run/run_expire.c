@@ -137,6 +137,7 @@ static int let_go(struct run_time *rt, int64_t at, struct err *e)
     t->time = at;
     rc = t->ops->expire(t, at, rt->expire_left, &n, e);
     rt->expire_left -= n;
+    run_rows_expired(r, at);
     if (rc == 0 && r->watches)
         rc = tell(rt, at, e);
     return rc;

@@ -9,12 +9,12 @@
 //   a later record has read a row that it writes, or has written one that it reads
 //   a later record has overwritten a column that it adds to, or changes() shows their order
 //   a later record of the same event time has entered the waiting join that it enters
-//   the watermark has passed it, at a key that it did not hold and whose state can expire
 //   it runs before a deadline of its key that was due when it arrived
 //   a timer or sorted record that it has postponed runs before an overdue deadline of its key
 //   work that it has postponed shares a row with a later record, or with one that is still parked
 //
 // What later records have done is found in their notes, under the watch's `watched` columns.
+// A record that only the watermark has passed is late instead (run_late_records.c).
 #include "runtime/engine/run/run_reordering.h"
 
 #include "runtime/base/array.h"
@@ -77,31 +77,12 @@ static void add_watch(struct tracer *t, struct watch w)
             continue;
         x->noted |= w.noted;
         x->watched |= w.watched;
-        x->is_behind |= w.is_behind;
         x->passes_parked |= w.passes_parked;
         x->precedes_deadline |= w.precedes_deadline;
         x->node = x->node != NULL ? x->node : w.node;
         return;
     }
     ARRAY_PUSH(all->items, all->n, all->cap, w);
-}
-
-// Tests whether the watermark alone can change a key's state. Most windows count the record as late
-// instead, and a dedupe calls operator_watch_forgotten.
-static bool acts_on_watermark(const struct plan_node *n)
-{
-    const struct operator_effects *of = &n->effects->of;
-
-    return of->has_ttl || plan_node_slides(n) ||
-           (n->traits.waits != NULL && n->kind != NODE_AGGREGATE);
-}
-
-static bool is_held(const struct holder *h, uint64_t entity)
-{
-    for (size_t i = 0; i < h->touches.n; i++)
-        if (h->touches.items[i].entity == entity)
-            return true;
-    return false;
 }
 
 // A key that the record overwrites needs no note of its own, because its touch leaves one.
@@ -113,8 +94,6 @@ void reordering_watch_key(struct tracer *t, const struct touch *x, const struct 
         return;
     w.has_own_note = x->written == 0;
     w.noted = w.has_own_note ? UINT64_MAX : 0;
-    w.is_behind = t->past != NULL && (x->modes & TOUCH_DEFERS) && o->watermark > t->event->time &&
-                  acts_on_watermark(o->node) && !is_held(t->past, x->entity);
     add_watch(t, w);
 }
 
@@ -212,19 +191,6 @@ void reordering_watch_row(struct tracer *t, const struct touch *x, const struct 
         add_watch(t, (struct watch){.entity = x->entity, .watched = UINT64_MAX, .node = n});
 }
 
-void operator_watch_forgotten(struct operator *o, const struct value *key)
-{
-    struct tracer *t = o->run->tracer;
-
-    if (t == NULL || t->past == NULL || t->run->probe != 0)
-        return;
-
-    uint64_t entity = tracer_entity(t, o->node, key);
-
-    for (size_t i = 0; i < t->watches.n && !is_held(t->past, entity); i++)
-        t->watches.items[i].is_behind |= t->watches.items[i].entity == entity;
-}
-
 void operator_watch_time(struct operator *o, int64_t time)
 {
     struct tracer *t = o->run->tracer;
@@ -287,9 +253,9 @@ static void report(struct tracer *t, const struct watch *x, int later)
                       "result. Compare ctx.time with the deadline in `on` (law 3)",
                       id);
     else
-        run_reordered(o, "%s %s passed parked record %lld before it was applied, " MAY_DIFFER,
-                      later != LATER_NONE ? "later records" : "the watermark",
-                      later == LATER_POSSIBLE ? "may have" : "had", id);
+        run_reordered(
+            o, "later records %s passed parked record %lld before it was applied, " MAY_DIFFER,
+            later == LATER_POSSIBLE ? "may have" : "had", id);
 }
 
 int reordering_check(struct tracer *t, int64_t rank, struct err *e)
@@ -306,7 +272,7 @@ int reordering_check(struct tracer *t, int64_t rank, struct err *e)
 
         if (rc < 0)
             return rc;
-        if (rc != LATER_NONE || x->is_behind || x->passes_parked || x->precedes_deadline) {
+        if (rc != LATER_NONE || x->passes_parked || x->precedes_deadline) {
             report(t, x, rc);
             break;
         }

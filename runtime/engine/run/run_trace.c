@@ -502,7 +502,7 @@ static int probe_operator(struct tracer *t, struct run_route *to, struct event *
     struct probed_node *probed = &t->probed[o->node - t->run->plan->nodes];
     bool waits = o->node->traits.waits != NULL, guesses;
     int64_t deliveries = ++t->deliveries, failures = t->failures;
-    int rc = probed->has_failed ? LEAT_ELUA : o->type->process(o, ev, to->input, e);
+    int rc = probed->has_failed ? LEAT_ELUA : run_process(o, o->type->process, ev, to->input, e);
 
     if (rc != 0 && class_of(rc) == 0)
         return rc;
@@ -540,7 +540,8 @@ int tracer_deliver(struct tracer *t, struct run_route *to, struct event *ev, str
     if (t->has_unsure_rows && derived)
         t->run->probe |= PROBE_UNSURE;
     t->derived = derived || (o->node->kind == NODE_CHANGES && to->input != INPUT_SELF);
-    rc = t->run->probe != 0 ? probe_operator(t, to, ev, e) : to->process(o, ev, to->input, e);
+    rc = t->run->probe != 0 ? probe_operator(t, to, ev, e)
+                            : run_process(o, to->process, ev, to->input, e);
     o->watermark = watermark;
     o->rewound = rewound;
     t->run->probe = probe;

@@ -38,7 +38,6 @@ struct watch {
     const struct plan_node *node; // the one that the report names
     bool has_own_note;            // the notes are not those by which a record is overtaken
     bool is_row;                  // the entity is a table's row, or the notes of its readers
-    bool is_behind;               // the watermark has passed the record, which did not hold the key
     bool passes_parked;           // the record is postponed work, and runs before an older record
     bool precedes_deadline;       // the record runs before a deadline that was due when it arrived
 };

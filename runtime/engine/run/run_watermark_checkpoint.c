@@ -15,11 +15,14 @@
 // old plan (projections/upgrade/watermark_floors.h), and writes:
 //
 //   floor:ID             the watermark that the operator had then; only a set-back lowers it
+//
+// The marks of the operators' horizons (horizon.h) are stored in the same way.
 #include "runtime/engine/run/run_event_time_internal.h"
 
 #include <stdio.h>
 
 #include "runtime/base/minmax.h"
+#include "runtime/engine/horizon.h"
 #include "runtime/engine/run/pending_log.h"
 #include "runtime/engine/run/stored_watermarks.h"
 
@@ -34,6 +37,44 @@ static const char *name_of(const struct run *r, const char *prefix, int node, ch
 {
     snprintf(out, NAME_BYTES, "%s%s", prefix, r->plan->nodes[node].id);
     return out;
+}
+
+// --- horizons ---
+
+static const char *const mark_prefixes[HORIZON_MARKS] = {
+    [MARK_EMITTED] = "emitted:", [MARK_JOINED] = "joined:", [MARK_ROWS] = "rows-expired:",
+    [MARK_RENEWED] = "renewed:", [MARK_OLDEST] = "oldest:", [MARK_OLDEST_RIGHT] = "oldest-right:"};
+
+static int load_marks(struct run_time *rt, int node, struct err *e)
+{
+    struct run *r = rt->run;
+    struct operator *o = r->ops[node];
+    char name[NAME_BYTES];
+    int rc = 0;
+
+    for (int m = 0; m < HORIZON_MARKS && rc >= 0; m++) {
+        o->marks[m] = horizon_mark_unset(m);
+        if (m == MARK_ROWS ? rt->expires : o->type->horizon != NULL)
+            rc = r->store->ops->number_get(r->store, name_of(r, mark_prefixes[m], node, name),
+                                           &o->marks[m], e);
+        rt->stored[node].marks[m] = o->marks[m];
+    }
+    return rc < 0 ? rc : 0;
+}
+
+static int save_marks(struct run_time *rt, int node, struct err *e)
+{
+    struct run *r = rt->run;
+    const int64_t *marks = r->ops[node]->marks;
+    char name[NAME_BYTES];
+    int rc = 0;
+
+    for (int m = 0; m < HORIZON_MARKS && rc == 0; m++) {
+        if (marks[m] != rt->stored[node].marks[m])
+            rc = run_number_put(r, name_of(r, mark_prefixes[m], node, name), marks[m], e);
+        rt->stored[node].marks[m] = marks[m];
+    }
+    return rc;
 }
 
 // --- operators with several sources ---
@@ -193,6 +234,8 @@ static int restore_operators(struct run_time *rt, struct err *e)
         int64_t kept = INT64_MIN, w;
 
         rc = load_stored(rt, i, e);
+        if (rc == 0)
+            rc = load_marks(rt, i, e);
         if (rc != 0 || r->plan->nodes[i].n_inputs == 0)
             continue;
         w = max_i64(input_minimum(rt, i, true), rt->stored[i].floor);
@@ -240,6 +283,8 @@ int run_time_set_back(struct run_time *rt, int64_t clock, int64_t lowest, struct
     for (int i = 0; i < r->plan->n_nodes && rc == 0; i++) {
         struct operator *o = r->ops[i];
 
+        for (int m = 0; m < MARK_OLDEST; m++)
+            o->marks[m] = min_i64(o->marks[m], clock);
         if (rt->sources[i] != NULL) {
             o->watermark = min_i64(o->watermark, rt->sources[i]->w);
         } else if (o->watermark > clock && o->node->kind == NODE_EVERY) {
@@ -262,6 +307,8 @@ int run_time_save(struct run_time *rt, struct err *e)
 
     for (int i = 0; i < r->plan->n_nodes && rc == 0; i++)
         rc = save_held_back(rt, i, e);
+    for (int i = 0; i < r->plan->n_nodes && rc == 0; i++)
+        rc = save_marks(rt, i, e);
     if (rc == 0)
         rc = save_bounds(rt, e);
     if (rc == 0 && rt->paused != rt->was_paused)

@@ -14,7 +14,7 @@
 enum dlq_outcome {
     DLQ_LEFT, // the bulk action ended before it reached the record
     DLQ_REPROCESSED,
-    DLQ_LATE,    // reprocessed, but too late for one of its windows
+    DLQ_LATE,    // reprocessed, but late for an operator
     DLQ_FAILED,  // retried, and failed again
     DLQ_WAITING, // the action is stored, and the job has not retried the record yet
     DLQ_SKIPPED,

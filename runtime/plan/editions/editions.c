@@ -567,6 +567,11 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
     [RULE_CHECKED_RESULTS] = {"checked-results", 5,
                               "a possible wrong result is only listed in the status",
                               "it also fails `leat status --check`", false, line_unknown},
+    [RULE_CHECKED_LATENESS] =
+        {"checked-lateness", 5,
+         "a record that is late for a timer, a ttl, a :dedupe, a closed session or an expired "
+         "partner is only counted and sampled",
+         "it also counts in checks and tests, like any other late record", false, line_unknown},
 };
 
 bool edition_has(int edition, enum language_rule rule)

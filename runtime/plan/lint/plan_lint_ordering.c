@@ -183,35 +183,6 @@ static void lint_released(struct plan *p, struct plan_node *n, struct drivers in
                   "after their ids have expired. Dedupe before the operator that blocks them");
 }
 
-// Returns what the node's watermark can do to a key that no parked record holds, or NULL. A window
-// is left out, because it counts the retried record as late.
-static const char *effect_of_time(const struct plan *p, const struct plan_node *n)
-{
-    for (int t = 0; t < p->n_tables; t++)
-        if (p->tables[t].ttl != NULL && plan_node_uses(n, t, TABLE_LOOKUP | TABLE_FN_READ))
-            return "a row that it reads may expire";
-    if (n->n_inputs > 1 && plan_node_has(n, TRAIT_COUNTS_LATE))
-        return "its partners here may expire";
-    if (has_timers(n) && !plan_node_has(n, TRAIT_DEADLINES))
-        return "the timers of its key may fire";
-    if (n->effects->of.drops_duplicates)
-        return "its id may be forgotten here";
-    return n->effects->of.has_ttl ? "the state of its key may expire" : NULL;
-}
-
-// A retried record gives up its keys when it begins to wait for a table.
-static void lint_waiting_retry(struct plan *p, const struct plan_node *n, struct drivers in)
-{
-    const char *effect = effect_of_time(p, n);
-
-    if (in.waited != NULL && p->errors.park == PARK_KEY && effect != NULL)
-        plan_warn(p, CODE("retry-may-reorder"), n->line,
-                  "in %s: while a retried record waits in the join on line %d, %s. Look the table "
-                  "up after this operator",
-                  plan_node_word(n), in.waited->line, effect)
-            ->is_extension = true;
-}
-
 static bool have_same_sources(const struct plan *p, int a, int b)
 {
     for (int i = 0; i < p->n_nodes; i++)
@@ -494,7 +465,6 @@ void plan_lint_arrival(struct plan *p)
         }
         lint_operator(p, n, of[i]);
         lint_released(p, &p->nodes[i], of[i]);
-        lint_waiting_retry(p, n, of[i]);
         if (plan_node_sorts(n))
             lint_tied_windows(p, n);
         for (int t = 0; t < p->n_tables; t++) {

@@ -79,10 +79,10 @@ static void tracker_update(struct job_tracker *t, const struct job_status *s, in
         t->read_ms = now;
     if (s->lag == 0)
         t->caught_up_ms = now;
-    if (s->late != t->late && s->late_why[0] != 0) // ignores late records from earlier runs
+    if (s->late_checked != t->late && s->late_why[0] != 0) // ignores those of earlier runs
         t->late_ms = now;
     t->records_in = s->records_in;
-    t->late = s->late;
+    t->late = s->late_checked;
 }
 
 static void refresh_job(struct monitor *m, struct hosted_job *j, struct job_snapshot *f)

@@ -32,7 +32,7 @@ from "prices" :into(prices)
 source() :join(prices, { on = "'p'", at = "$time", wait = "1s", as = "price", kind = "left" })"""
 PAIRS = """local other = from "other"
 source() :join(other, { within = { "-1m", "1m" }, as = "other" }) :sort() :to "out" """
-LATER, WATERMARK = "later records had passed", "the watermark had passed"
+LATER, WATERMARK = "later records had passed", "[test-late-unlisted]"
 POSTPONED = "had postponed may have used a row out of order"
 
 
@@ -66,7 +66,8 @@ class Reordered(unittest.TestCase):
         blocked = send("a", 0, 'g = "x", fails = true') + send("a", 100, 'g = "y"')
         others = send("b", 200, 'g = "%s"') + send("b", 300, 'g = "z"')
         self.check(PREVIOUS + GROUPS % "1d", blocked + others % "x", LATER)
-        self.check(PREVIOUS + GROUPS % "2s", blocked + others % "w", WATERMARK)
+        self.check(PREVIOUS + GROUPS % "2s", blocked + others % "w", None)  # nothing has expired
+        self.check(PREVIOUS + GROUPS % "2s", blocked + others % "w" + send("c", 9000), WATERMARK)
         self.check(PREVIOUS + ':by "g" :aggregate { n = count() } :into "t"',
                    blocked + others % "x", None)
 
@@ -147,7 +148,7 @@ class Reordered(unittest.TestCase):
         job = """source() :process { on = function(v, ctx) ctx:timer("t", ctx.time + 1000) end,
           timer = function(_, ctx) return { id = ctx.key } end }
           :into(table "r" "id text primary key")"""
-        self.check(job, send("a", 0, "fails = true") + send("b", 5000) + send("a", 500), None)
+        self.check(job, send("a", 0, "fails = true") + send("b", 5000) + send("a", 500), WATERMARK)
 
     def test_a_postponed_timer_overtakes_a_record_that_has_failed_again(self):
         path = self.directory / "j.lua"

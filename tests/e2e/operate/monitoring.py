@@ -111,8 +111,8 @@ class Problems(unittest.TestCase):
             self.assertEqual(
                 expect(server, "late-records")["sentence"],
                 "In job shop, record in:0@1 of 2020-01-01T00:00:00Z arrived too late: earlier "
-                "records had advanced the watermark to 2020-01-09T00:00:00Z. To wait for "
-                "such records, raise the source's `disorder` or the window's `grace`")
+                "records had advanced the watermark to 2020-01-09T00:00:00Z. Line 6 dropped it. "
+                "To wait for such records, raise the source's `disorder` or the window's `grace`")
             server.file("shop.lua", JOB + "frm 'x'")
             server.process.send_signal(signal.SIGHUP)
             expect(server, "late-records", "not-reloaded")

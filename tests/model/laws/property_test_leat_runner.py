@@ -133,7 +133,8 @@ def _topics(job):
 def _statement(job, page, with_objections, with_remarks):
     """Returns SQL for one string: lists are separated by `|`, their items by `;`."""
     reason = "state || ' ' || coalesce(class || ': ' || message, '')"
-    lists = ["select count(*) as x from _leat_late union all "
+    lists = ["select count(*) + (select coalesce(sum(value), 0) from _leat_numbers "
+             "where name = 'late-unchecked') as x from _leat_late union all "
              "select total(value) from _leat_numbers where name = 'reordered'",
              f"select hex({reason}) as x from _leat_parked"]
     for o in job.outputs:

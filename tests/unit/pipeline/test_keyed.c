@@ -374,7 +374,7 @@ static void check_join(enum join_kind kind, int64_t lo, int64_t hi, int64_t grac
         job_status(driver_job(f.driver), &status);
         assert_int_equal(status.parked, 0);
         if (!broken)
-            assert_int_equal(status.late, late);
+            assert_int_equal(status.late_checked, late);
         buf_deinit(&model);
         buf_deinit(&job);
         done(&f);

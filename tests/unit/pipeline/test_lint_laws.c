@@ -419,7 +419,7 @@ static void table_reads(void **state)
         {JOB T "{ history = '1d' } from 'b' { changelog = true } :into(t) from 'a' "
                ":join(t, { as = 'x', at = '$time', wait = '1m' }) "
                ":join(from 'c', { as = 'y', within = { 0, 9 } }) :to 'o'",
-         "its partners here may expire"},
+         NULL},
         {JOB T "{ history = '1d' } from 'b' { changelog = true } :into(t) from 'a' "
                ":join(from 'c', { as = 'y', within = { 0, 9 } }) "
                ":join(t, { as = 'x', at = '$time', wait = '1m' }) :to 'o'",
@@ -526,12 +526,10 @@ static void waiting_joins_and_windows(void **state)
     static const struct lint list[] = {
         {WAITED PUT_AT("v.id"), "is written after later records of other keys"},
         {WAITED PUT_AT("ctx.key"), NULL},
-        {WAITED ":dedupe { within = '1m' } :to 'o'", "its id may be forgotten"},
-        {WAITED ":lag({ p = 'n' }, { ttl = '1m' }) :to 'o'", "state of its key may expire"},
-        {WAITED ":process { ttl = '1m', on = function(v) return v end } :to 'o'",
-         "state of its key may expire"},
-        {WAITED ":aggregate({ n = count() }, { ttl = '1m' }) :into 'c'",
-         "state of its key may expire"},
+        {WAITED ":dedupe { within = '1m' } :to 'o'", NULL},
+        {WAITED ":lag({ p = 'n' }, { ttl = '1m' }) :to 'o'", NULL},
+        {WAITED ":process { ttl = '1m', on = function(v) return v end } :to 'o'", NULL},
+        {WAITED ":aggregate({ n = count() }, { ttl = '1m' }) :into 'c'", NULL},
         {WAITED ":lag { p = 'n' } :to 'o'", NULL},
         {JOB
          "local a = " WINDOWS_OF("from 'a'") ":final() a:time '$time + 1' :merge(a, " WINDOWS_OF(
@@ -567,7 +565,7 @@ static void waiting_joins_and_windows(void **state)
          "that end together"},
         {WAITED ":map(function(v, ctx) return ctx.db.e:get(ctx.key) end) :to 'o' "
                 "table 'e' 'id text primary key, at time' { ttl = '1m after at' }",
-         "a row that it reads may expire"},
+         NULL},
     };
 
     (void)state;
