@@ -176,7 +176,9 @@ int replay_file_entries(struct replay_file *f, int64_t from, int64_t to,
 int replay_file_tries(struct replay_file *f, const struct replay_entry *n, int64_t *out,
                       struct err *e)
 {
-    int rc = db_query_number(f->db, "SELECT tries FROM _leat_parked WHERE id = ?1 AND state = ?2",
+    int rc = db_query_number(f->db,
+                             "SELECT max(tries, class NOT NULL) FROM _leat_parked WHERE id = ?1"
+                             " AND state = ?2",
                              DB_ARGS(db_int(n->number), db_str("skipped")), out, e);
 
     return rc < 0 ? rc : 0;

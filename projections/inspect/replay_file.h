@@ -73,6 +73,7 @@ int replay_file_entries(struct replay_file *f, int64_t from, int64_t to,
                         int (*each)(void *arg, const struct replay_entry *n, struct err *e),
                         void *arg, struct err *e) LEAT_CHECKED;
 // Gets the tries of the record that journal row `n` has skipped, or 0 if its row has expired.
+// A record that was kept parked counts as tried.
 int replay_file_tries(struct replay_file *f, const struct replay_entry *n, int64_t *out,
                       struct err *e) LEAT_CHECKED;
 // Gets the job code that was running at `commit`, or else the earliest code in the journal.

@@ -459,7 +459,7 @@ int job_run_again(struct job *j, const struct parked_row *row, struct err *e)
     arena_reset(&j->arena);
     j->run.arena = &j->arena;
     j->run.guilty = &j->plan->nodes[node];
-    if (j->mode.keeps != NULL) {
+    if (job_may_keep_records(j)) {
         struct parked_row copy = *row;
 
         if ((rc = kept_records_enter(j, (struct plan_input){node, port}, &copy, e)) != 0)

@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- A switch is held for a parked result that the new version may not make again in the same way.
+-- A switch is held for a parked result that the new version does not make again in the same way.
 job "ambiguous" { version = 1, edition = 4 }
 
 local function checked(v)
@@ -33,6 +33,12 @@ test("a tick", function(t) assert(is_held(t, "first", "90m")) end)
 test("a tick whose interval changes", function(t)
   assert(is_held(t, "first", "90m", "upgrade/switch_parked_interval.lua"))
 end)
-test("a deadline", function(t) assert(is_held(t, "due", "1m")) end)
-test("a row under another key", function(t) assert(is_held(t, "rows", "1m")) end)
+test("a deadline stays parked, and is published once", function(t)
+  assert(not is_held(t, "due", "1m"))
+  t:expect("deadlines", { { n = 1 } })
+end)
+test("so is a row under another key", function(t)
+  assert(not is_held(t, "rows", "1m"))
+  t:expect("rekeyed", { { k = "a", n = 1 } })
+end)
 test("nothing is parked", function(t) assert(not is_held(t, "first", "1m")) end)

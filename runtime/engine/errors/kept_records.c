@@ -178,7 +178,7 @@ int kept_records_catch_up(struct job *j, const struct input_part *p, struct err 
 static int decide(struct job *j, struct plan_input entry, struct parked_row *r,
                   struct inherited_action *a, struct keep *k, struct err *e)
 {
-    int rc = k->is_retry ? 0 : find_action(j, entry, r, a, e);
+    int rc = find_action(j, entry, r, a, e);
 
     if (rc == 1 && !a->is_skip && !bytes_is_null(r->edited) && bytes_eq(r->edited, a->text))
         rc = 0; // a state migration has copied the row with its edit
@@ -209,7 +209,7 @@ int kept_records_enter(struct job *j, struct plan_input entry, struct parked_row
     *k = (struct keep){.is_retry = r->id != 0};
     int rc = decide(j, entry, r, &a, k, e);
 
-    if (rc == 1 && j->plan->nodes[entry.node].kind != NODE_SOURCE) {
+    if (rc == 1 && (k->is_retry || j->plan->nodes[entry.node].kind != NODE_SOURCE)) {
         k->method = KEEP_AFTER_PROBE; // it has to lock its keys until the review
         j->kept.needs_review = true;
     }

@@ -123,9 +123,9 @@ static void add_risks(const struct handover *h, const struct handover_findings *
                 f->report->overtaken.line);
     if (f->report->partly_run[0] != 0)
         warn_in(CODE("switch-parked-in-part"), out,
-                "version %d has parked %s inside the job, and this version has no such record at "
-                "that operator, so some of its outputs may be repeated or lost (first retry or "
-                "skip it with `leat dlq`)",
+                "version %d has processed %s in part and then parked it, and the other version "
+                "does not recognize it there, so some of its outputs may be repeated or lost "
+                "(first retry or skip it with `leat dlq`)",
                 h->from, f->report->partly_run);
     add_stale_outputs(h, out);
 }

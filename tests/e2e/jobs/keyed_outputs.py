@@ -32,13 +32,13 @@ KILLS = ("outputs_listed", "corrections_queued", "corrections_taken")
 
 
 class Case(unittest.TestCase):
-    def start(self, body: str, *args: str, fail: str = "") -> None:
+    def start(self, body: str, *args: str, fail: str = "", **options: str) -> None:
         self.receiver = self.enterContext(Receiver())
         settings = f'return {{ sinks = {{ crm = {{ http = "{self.receiver.url}" }} }} }}'
         self.server = Server("--topic", "views=2", "--topic", "counts=1", *args, settings=settings,
                              env={"LEAT_FAIL": fail})
         self.addCleanup(self.server.close)
-        self.server.args.append(self.save(1, body))
+        self.server.args.append(self.save(1, body, **options))
         self.server.start()
 
     def save(self, version: int, body: str, options: str = "commit = { bytes = 1 }") -> str:
@@ -184,7 +184,7 @@ class Changes(Case):
                  from "views" { key = "user" }
                    :map(function(v) assert(%s, "refused") return v end) :into(rows)
                  rows:changes() """ + sink
-        self.start(job % "v.n ~= 2")
+        self.start(job % "v.n ~= 2", options='errors = { park = "record" }')
         self.send({"user": "ann", "team": "a", "n": 1}, {"user": "bob", "team": "b", "n": 2})
         until("the first row has arrived", self.requests)
         self.save(2, job % "true")

@@ -193,7 +193,7 @@ class Timers(Case):
         self.t = ago(600)
         self.send(self.at("fired", 0, bad=True), self.at("waits", 9, bad=True),
                   self.at("clock", 10))
-        self.assertIn("not repeated: 0", self.switch(2, timeout(5, "timer")))
+        self.assertIn("to retry after the switchover: 2", self.switch(2, timeout(5, "timer")))
         self.send(self.at("clock", 100))
         self.expect("fired", "waits")
 
@@ -568,7 +568,7 @@ class Sorted(Case):
                           self.at("b", 5, n=4))
                 self.expect(30, field="n")
                 said = self.switch(2, SORTED % "num(n)", "--accept")
-                self.assertIn("buffered records that continue: 1; published at the switchover: 1",
+                self.assertIn("buffered records that continue: 2; published at the switchover: 0",
                               said)
                 self.send(self.at("b", 9, n=5))
                 self.expect(30, 10, 20, 40, field="n")

@@ -310,7 +310,7 @@ class Parked(Case):
         self.start(PICKY % 2, DEAD, fail)
         self.send(1, 2, 3)
         self.save(2, COPY, DEAD)
-        self.assertEqual(self.switch("--accept")["owed"], 0 if fail else 2)
+        self.assertEqual(self.switch("--accept")["accepted_parked"], 1)
         self.send(4)
         self.run_leat("rollback", "j", "--accept")
         self.run_leat("dlq", "skip", "j", "1", "--reason", "published")
@@ -322,7 +322,7 @@ class Parked(Case):
         self.cured_and_back("", [1, 2, 3, 4, 5])
 
     def test_control_without_pending_outputs(self) -> None:
-        self.cured_and_back("follow_no_debts", [1, 4, 3, 4, 5])
+        self.cured_and_back("follow_no_debts", [1, 2, 3, 4, 3, 4, 5])
 
     def test_a_pending_change_does_not_overwrite_a_later_one(self) -> None:
         body = ('from "in" :map(function(v) assert(v.i ~= %d) return v end) :by "k"'
@@ -344,7 +344,7 @@ class Parked(Case):
         self.send(2, 3, t=1000)
         self.send(4, t=2000)
         self.save(2, body % 99)
-        self.assertEqual(self.switch("--accept")["owed"], 3)
+        self.assertEqual(self.switch()["accepted_parked"], 1)
         self.expect([1, 5])
         self.expect([1, 2, 3], "timers")
 
@@ -463,6 +463,7 @@ class ActionsWithTwoSources(Case):
         from "in" :map(function(v, ctx)
           if v.i == 7 and ctx.db.seen:get(1) == nil then ctx:retry "not yet" end
           return { i = v.i } end) :into(table "t" [[ i integer primary key ]])"""
+    SOON = '"200ms", "500ms", "1s", "2s", "5s", "10s", "30s"'
     WINDOW = ':window { size = "1ms" } :aggregate { n = count() } :final()'
 
     def begin(self, body: str, errors: str, *parked: int) -> None:
@@ -532,25 +533,15 @@ class ActionsWithTwoSources(Case):
         self.rebuild(3)
         self.assertEqual(self.rows(), [0, 9, 10])
 
-    def test_a_blocker_that_no_longer_fails_holds_the_rollback(self) -> None:
+    def test_a_blocked_record_stays_skipped_if_its_blocker_no_longer_fails(self) -> None:
         self.begin(self.NEEDS, 'retry = { "1h" }')
         self.send(7, 8)
         self.send_other(1)
         self.skip(2)
         self.run_leat("dlq", "retry", "j", "1")
+        self.expect_kept([0, 7])
+        self.rebuild(3)
         self.assertEqual(self.rows(), [0, 7])
-        self.assertIn("processed 1 record that version 2 had blocked",
-                      self.run_leat("rollback", "j", code=4))
-        self.run_leat("rollback", "j", "--accept")
-        self.assertEqual(self.rows(), [0, 7, 8])
-
-    def test_a_blocker_that_no_longer_fails_holds_a_rebuild(self) -> None:
-        self.begin(self.NEEDS, 'retry = { "1h" }')
-        self.send(7, 8)
-        self.send_other(1)
-        self.skip(2)
-        self.run_leat("dlq", "retry", "j", "1")
-        self.assertIn("processed 1 record", self.rebuild(3, code=4))
 
     def block_a_result(self, operator: str) -> None:
         self.begin(self.NEEDS.replace('from "in"', f"""from "in" {{ idle = false }} :by "i"
@@ -559,19 +550,19 @@ class ActionsWithTwoSources(Case):
                    'retry = { "1h" }')
         self.send(7, 8, 9)
 
-    def expect_held_for_a_result(self, operator: str) -> None:
+    def expect_a_result_to_stay_skipped(self, operator: str) -> None:
         self.block_a_result(operator)
         self.send_other(1)
         self.skip(2)
         self.run_leat("dlq", "retry", "j", "1")
         self.assertNotIn(8, self.rows())
-        self.assertIn("processed 1 record", self.run_leat("rollback", "j", code=4))
+        self.expect_kept(self.rows())
 
-    def test_a_skipped_window_result_holds_the_rollback(self) -> None:
-        self.expect_held_for_a_result(self.WINDOW)
+    def test_a_skipped_window_result_stays_skipped_in_a_rollback(self) -> None:
+        self.expect_a_result_to_stay_skipped(self.WINDOW)
 
-    def test_a_skipped_timer_result_holds_the_rollback(self) -> None:
-        self.expect_held_for_a_result(""":process {
+    def test_a_skipped_timer_result_stays_skipped_in_a_rollback(self) -> None:
+        self.expect_a_result_to_stay_skipped(""":process {
             on = function(v, ctx) ctx:timer(tostring(v.i), ctx.time + 1) end,
             timer = function(name) return { i = tonumber(name) } end }""")
 
@@ -586,8 +577,10 @@ class ActionsWithTwoSources(Case):
         self.rebuild(3)
         self.run_leat("rollback", "j")
         self.assertNotIn("retries parked records", self.server.trace())
+        self.code = (self.code[0], "edition = 4, errors = { retry = { %s } }" % self.SOON)
         self.rebuild(4)
         self.send_other(1)
+        self.server.wait_job("j", lambda j: j["parked"] == 0)
         with contextlib.closing(sqlite3.connect(self.db(2))) as db, db:  # the hour has passed
             db.execute("UPDATE _leat_parked SET next_at = 1 WHERE state = 'retry'")
         self.run_leat("rollback", "j")

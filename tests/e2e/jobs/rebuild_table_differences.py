@@ -110,7 +110,7 @@ class Tables(Case):
         self.assertIn("in place", self.tables()["totals"]["explanation"])
 
     def test_a_record_that_no_longer_fails_explains_its_row(self):
-        picky = 'input :map(function(v) assert(v.i ~= %d) return v end) :to "out"'
+        picky = 'input :map(function(v) assert(v.i ~= %d) return v end) :into(table "p" "i integer")'
         self.start(PLAIN + picky % 2)
         self.send(1, 2)
         self.save(2, PLAIN + picky % 0)

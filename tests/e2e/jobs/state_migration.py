@@ -259,7 +259,7 @@ class Migration(Case):
         self.carry_parked_records()
         self.expect_as_the_twin(32)
 
-    def test_a_parked_window_that_a_new_table_would_count_twice(self) -> None:
+    def test_a_parked_window_stays_parked_for_a_new_table(self) -> None:
         self.given(HEAD + """local closed = from "moves" { time = "at", idle = false } :by "id"
                      :window { size = "1s" } :aggregate { n = sum "n" } :final()
                    closed :into(table "t" [[ id text primary key, n integer check (n <> 1) ]])
@@ -267,12 +267,12 @@ class Migration(Case):
         self.send(4)
         self.wait_done(version=1)
         self.save(2, carry=True)
-        self.assertIn("would be counted twice", self.command("switch", "bank", code=1))
-        self.command("dlq", "skip", "bank", "1", "--reason", "wrong")
         self.switched()
+        self.assertEqual(self.rows("select id, state from _leat_parked"), [(1, "final")])
+        self.command("dlq", "skip", "bank", "1", "--reason", "wrong")
         self.send(1)
         self.wait_done()
-        self.assertEqual(self.rows("select count(*), max(n) from counts"), [(4, 1)])
+        self.assertEqual(self.rows("select count(*), max(n) from counts"), [(3, 1)])
         self.assertEqual(self.rows("select n from t order by n"), [(0,), (2,), (3,)])
 
     def test_a_window_that_the_clock_has_closed_is_not_published_again(self) -> None:

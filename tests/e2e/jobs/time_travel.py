@@ -320,11 +320,16 @@ from "in" :by "k" :process { on = function(v) assert(v.good, "bad") return v end
     PARKED = "select id, state, class, tries, edited from _leat_parked order by id"
     END = "--at", "clock:2200-01-01"
 
-    def act(self, actions: str) -> None:
+    def act(self, actions: str, rolls_back: bool = False) -> None:
         """The odd ones of ten records fail. A blocked one is skipped, so order matters."""
         self.server = s = Server("--topic", "in=1")
         s.args.append(s.file("j.lua", self.JOB % 1))
         self.enterContext(s)
+        if rolls_back:
+            s.produce("in", {"k": "b", "n": 0, "good": True})
+            s.settled("j")
+            s.file("j.lua", self.JOB % 2)
+            leat("switch", "j", "--data", s.data)
         s.produce("in", *({"k": "a", "n": n, "good": n % 2 == 0} for n in range(1, 11)))
         s.settled("j")
         for verb, n, *more in map(str.split, f"skip 9; {actions}".split(";")):
@@ -335,7 +340,7 @@ from "in" :by "k" :process { on = function(v) assert(v.good, "bad") return v end
                 "select state from _leat_parked where state <> 'skipped' order by id limit 1"
             ) in ([], [("final",)]))
         s.file("j.lua", self.JOB % 2)
-        leat("switch", "j", "--accept", "--data", s.data)
+        leat("rollback" if rolls_back else "switch", "j", "--accept", "--data", s.data)
         s.terminate()
 
     def rows(self, sql: str, *more: str, **options: Any) -> list[tuple[Any, ...]]:
@@ -350,7 +355,7 @@ from "in" :by "k" :process { on = function(v) assert(v.good, "bad") return v end
         for actions, stored in (("skip 1; skip 3", [2, 4]),
                                 ("skip 1; cure 3 --retry", [2, 3, 4]),
                                 ("skip 1; skip 3; cure 5 --retry", [2, 4, 5, 6]),
-                                ("skip 1; skip 3; cure 5", [2, 4]),
+                                ("skip 1; skip 3; cure 5", [2, 4, 5, 6]),
                                 ("cure 1 --retry; skip 3; cure 7; skip 5", [1, 2, 4, 6, 7, 8, 10]),
                                 ("edit 1; skip 1", [2])):
             with self.subTest(actions):
@@ -362,18 +367,18 @@ from "in" :by "k" :process { on = function(v) assert(v.good, "bad") return v end
     def test_random_actions_are_replayed_exactly(self) -> None:
         r = random.Random(int(os.environ.get("LEAT_SEED", "1")))
         verbs = "skip {}", "skip {}", "edit {}", "edit {} --retry", "cure {}", "cure {} --retry"
-        for _ in range(4):
+        for rolls_back in False, True, False, True:
             numbers = sorted(r.choices((1, 3, 5, 7), k=6), key=lambda n: n + 3 * r.random())
             actions = "; ".join(r.choice(verbs).format(n) for n in numbers)
             with self.subTest(actions):
-                self.act(actions)
+                self.act(actions, rolls_back)
                 self.expect_exact_replay()
             self.doCleanups()
 
     @runner.needs_test_build
     def test_control_a_skip_at_once_loses_the_try(self) -> None:
-        self.act("skip 1; skip 3")
-        self.assertIn((3, "skipped", "lua", 1, None), self.rows(self.PARKED))
+        self.act("skip 1; skip 3", rolls_back=True)
+        self.assertIn((3, "skipped", "lua", 0, None), self.rows(self.PARKED, *self.END))
         self.assertIn((3, "skipped", None, 0, None),
                       self.rows(self.PARKED, *self.END, env={"LEAT_FAIL": "rerun_acts_at_once"}))
 

@@ -102,13 +102,13 @@ class Record(NamedTuple):
 
 def _records(r):
     """The first record is good and long past, since a version without outputs is replaced at once.
-    A key has at most one bad record."""
-    records, now, bad = [Record(0, "c", START, 300, None)], 300, set()
+    A record that is left parked blocks the actions on the later ones of its key."""
+    records, now, left = [Record(0, "c", START, 300, None)], 300, set()
     for i in range(1, r.randint(4, 8)):
         key, pause = r.choice("aab"), r.choice((1, 20, 20, 40, 90, 300))
-        is_bad = key not in bad and r.random() < 0.5
-        bad |= {key} if is_bad else set()
-        action = r.choice(("leave", "leave", "skip", "edit")) if is_bad else None
+        action = r.choice((None, None, None, None, "leave", "leave", "skip", "edit"))
+        action = action and ("leave" if key in left else action)
+        left |= {key} if action == "leave" else set()
         records.append(Record(i, key, START + now * SECOND, pause, action))
         now += pause
     return records

@@ -444,6 +444,18 @@ class Edits(unittest.TestCase):
                 self.assertIn(f"a {noun} is {fault}", found)
 
 
+class Parked(unittest.TestCase):
+    def failures(self, switch):
+        engine = Engine(LEAT, DIRECTORY).with_switch(switch)
+        if not engine.has_raw_records:
+            self.skipTest("needs a test build")
+        cases = map(parked_runs.draw, range(1, 23))
+        return [x for c in cases if (x := parked_runs.judge(*engine.run_files([c.edited, c.live], ())))]
+
+    def test_a_version_that_runs_parked_records_in_place_is_caught(self):
+        self.assertTrue(self.failures("shadow_runs_parked"))
+
+
 class Shrinking(unittest.TestCase):
     def test_a_failure_becomes_a_small_file_that_fails(self):
         engine = Sabotaged(":to(", ':where "false":to(')
