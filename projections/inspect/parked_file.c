@@ -77,6 +77,16 @@ int parked_file_count_late(struct parked_file *f, int64_t *n, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
+int parked_file_sources(struct parked_file *f, struct arena *a, const char **ids, struct err *e)
+{
+    static const char sql[] =
+        "SELECT group_concat(char(10) || (n.value ->> 'id') || char(10), '') FROM _leat_meta m,"
+        " json_each(m.value, '$.nodes') n WHERE m.name = 'plan' AND n.value ->> 'kind' = 'from'";
+    int rc = db_query_text(f->db, sql, NULL, a, ids, e);
+
+    return rc < 0 ? rc : 0;
+}
+
 int parked_file_is_late(struct parked_file *f, const struct parked_row *row, struct err *e)
 {
     int rc =

@@ -24,6 +24,9 @@ int parked_file_is_late(struct parked_file *f, const struct parked_row *row,
 int parked_file_each_late(struct parked_file *f,
                           void (*each)(void *arg, const struct parked_row *position), void *arg,
                           struct err *e) LEAT_CHECKED;
+// Gets the ids of the job's sources, each between two newlines.
+int parked_file_sources(struct parked_file *f, struct arena *a, const char **ids,
+                        struct err *e) LEAT_CHECKED;
 // Gets the highest id ever assigned to a parked record.
 int parked_file_last_id(struct parked_file *f, int64_t *id, struct err *e) LEAT_CHECKED;
 

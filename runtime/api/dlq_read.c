@@ -115,6 +115,8 @@ static void put_summary(const struct parked_set *l, const struct parked_record *
     json_put_bytes(out, "topic", row->topic);
     json_put_int(out, "partition", row->partition);
     json_put_int(out, "offset", row->offset);
+    if (parked_row_is_derived(l, row, &a))
+        json_put_bool(out, "derived", true);
     json_put_time(out, "time", row->time);
     arena_deinit(&a);
 }
@@ -164,6 +166,8 @@ static int list_job(struct http_call *c, struct hosted_job *j, void *arg, struct
     int rc = parked_filter_check(&filter, e);
     if (rc == 0)
         rc = parked_file_open(&f, l.path, e);
+    if (rc == 0)
+        rc = parked_file_sources(f, &l.arena, &l.sources, e);
     if (rc == 0)
         rc = parked_set_load_page(&l, f, page, e);
     parked_set_choose(&l, &filter);
@@ -281,7 +285,8 @@ static int put_record(struct http_call *c, struct parked_set *l, struct parked_f
     struct parked_row row;
     int64_t number = parked_id_number(id);
 
-    if (parked_set_load_page(l, f, (struct parked_page){.first = number, .n = 1}, e) != 0)
+    if (parked_set_load_page(l, f, (struct parked_page){.first = number, .n = 1}, e) != 0 ||
+        parked_file_sources(f, &l->arena, &l->sources, e) != 0)
         return e->code;
     const struct parked_record *r = parked_set_find(l, id, e);
     int rc = r != NULL ? parked_file_get(f, number, &row, e) : LEAT_ENOTFOUND;

@@ -27,7 +27,7 @@ static inline int class_of(int rc)
     }
 }
 
-// Neither the key nor the event can be trusted: followers go on.
+// Tests whether the source has rejected the record's bytes, so that no field of it is certain.
 static inline bool class_is_unreadable(int class)
 {
     return class == LEAT_EDECODE || class == LEAT_ESCHEMA || class == LEAT_ENUMBER;

@@ -88,7 +88,9 @@ int job_decide(struct job *j, const struct decision *d, size_t n, int64_t now, s
         return 0;
     }
     rc = job_sinks_load(j, e);
-    if (rc == 0)
+    for (size_t i = 0; i < n && rc == 0; i++)
+        rc = parking_reload_row(&j->parking, d[i].id, e);
+    if (rc == 1)
         rc = parking_load(&j->parking, e);
     if (rc == 0 && j->state == JOB_STOPPED && (j->in.n_begun < j->in.n_parts || j->relay.unclaimed))
         job_start_over(j); // the checks of its inputs or outputs have not been passed

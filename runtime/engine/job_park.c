@@ -17,6 +17,7 @@
 
 #include "runtime/base/datetime.h"
 #include "runtime/base/diagnostic.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/deadlines/time_set_back.h"
@@ -47,8 +48,9 @@ static int probe(struct job *j, struct plan_input from, struct event *ev, int cl
                         how | (class == LEAT_EBUDGET ? PROBE_NO_LUA : 0), e);
 }
 
-// Does the same for a source's record that has failed before it entered the plan. A value that only
-// violates its inline schema, or has no valid time, may still have the fields that make its keys.
+// Does the same for a source's record that has failed before it entered the plan. A rejected value
+// may still have the fields that make its keys, and an undecodable one has the record's own key.
+// An edit will change that value, so no filter can be trusted to drop it.
 static int probe_raw(struct job *j, const struct input_source *s, const struct input_raw *raw,
                      int class, struct err *e)
 {
@@ -57,10 +59,15 @@ static int probe_raw(struct job *j, const struct input_source *s, const struct i
     int rc = class == LEAT_ECRASH ? class : input_decode(s, raw, &ev, &why);
     unsigned how = rc != 0 ? PROBE_NO_TIME : 0;
 
-    if (class_is_unreadable(rc) && !format_has_id(s->plan->format) &&
-        j->run.stages[s->node] == NULL)
-        rc = view_scan(&ev.view, s->fields, s->plan->format, raw->record->value, raw->arena, NULL);
-    if (how != 0)
+    if (class_is_unreadable(rc) && !fail_switch("rejected_values_unprobed") &&
+        (rc != LEAT_EDECODE || (j->plan->errors.park_all && !bytes_is_null(raw->record->key)))) {
+        struct input_raw lenient = *raw;
+
+        lenient.is_lenient = true;
+        rc = input_decode(s, &lenient, &ev, &why);
+        how |= j->plan->errors.park_all ? PROBE_REJECTED | PROBE_UNSURE : 0;
+    }
+    if (rc != 0)
         ev.time = raw->now;
     return probe(j, (struct plan_input){s->node, OUT_MAIN},
                  rc == 0 || class_is_timeless(rc) ? &ev : NULL, class, how, e);

@@ -32,7 +32,7 @@ static const struct setting errors_settings[] = {
      .given = SETTING_PLACE(struct plan_errors, park_all), .choices = park_names,
      .about =
          "What a failed record blocks: later records that use its key, state or rows; only itself; "
-         "or the whole job. The default is the first, unless the value could not be decoded.",
+         "or the whole job. The default is the first.",
      .example = "job \"shop\" { errors = { park = \"record\" } }"},
     {SETTING("hold_constant_keys", FLAG, struct plan_errors, hold_constant_keys),
      .given = SETTING_PLACE(struct plan_errors, chooses_constant_keys),

@@ -235,7 +235,6 @@ static int put_classes(struct buf *out, struct err *e)
                 "class %s: it has no description in runtime/reference/dump_language_docs.c",
                 err_name(code));
         begin_entry(out, err_name(code), class_about[-code], NULL);
-        json_put_bool(out, "unreadable", class_is_unreadable(code));
         json_put_close(out, '}');
     }
     json_put_close(out, ']');

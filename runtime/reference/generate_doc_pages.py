@@ -160,12 +160,8 @@ def server(tables: Tables) -> Blocks:
 
 
 def classes(tables: Tables) -> Blocks:
-    yield ("A record that fails is [parked](../jobs/dead-letters.md) with one of these classes. "
-           "The last column applies to a job that does not set "
-           "[`errors.park`](declarations.md#job).")
-    yield table(["class", "meaning", "later records of its key"],
-                ([f"`{c['name']}`", c["about"], "continue" if c["unreadable"] else "are blocked"]
-                 for c in tables["classes"]))
+    yield "A record that fails is [parked](../jobs/dead-letters.md) with one of these classes."
+    yield table(["class", "meaning"], ([f"`{c['name']}`", c["about"]] for c in tables["classes"]))
 
 
 def diagnostic_codes(_: Tables) -> Blocks:

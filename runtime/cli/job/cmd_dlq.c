@@ -157,8 +157,10 @@ static int dlq_run(struct args *a)
         rc = dlq_via_server(&d, &e);
     else if (rc == 0 && (rc = dlq_load(&d, &e)) == 0)
         rc = v->run(&d, &e);
+    int code =
+        rc == 0 && d.has_failed_again && dlq_reports_failed_retry(&d) ? EXIT_DECIDE : EXIT_OK;
     dlq_free(&d);
-    return rc == 0 ? EXIT_OK : command_failed(a, &e);
+    return rc == 0 ? code : command_failed(a, &e);
 }
 
 const struct command command_dlq = {
@@ -196,6 +198,7 @@ const struct command command_dlq = {
                 "  leat dlq skip bookings 118 --reason \"a test order\"\n"
                 "  leat dlq export bookings parked.ndjson\n"
                 "  leat dlq list bookings --http https://leat-1:8080 --token-file token",
+    .exits = COMMAND_EXITS ", 4 a retried record has failed again or is overtaken",
     .min_positional = 2,
     .max_positional = -1,
     .options =

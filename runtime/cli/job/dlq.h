@@ -21,6 +21,7 @@ struct dlq {
     int built;         // the server applied them to this version, which is being built; or 0
     bool only_stopped; // the server is to apply them only to a version that has stopped at an input
     bool is_declined;  // the server has found no such version, and has applied nothing
+    bool has_failed_again; // a retried record has failed or is overtaken
     int64_t now;
 };
 
@@ -32,6 +33,8 @@ int dlq_init(struct dlq *d, struct args *a, size_t ids_end, struct err *e) LEAT_
 // (arguments 2 to ids_end, and --id) or by the filter options. By default it selects all failed
 // records, but not those that wait behind them.
 int dlq_load(struct dlq *d, struct err *e) LEAT_CHECKED;
+// Tests whether the job's edition makes a failed retry an exit code.
+bool dlq_reports_failed_retry(struct dlq *d);
 // Returns the shard of an id that is given as a plain number, or PARKED_NO_SHARD.
 int dlq_default_shard(const struct dlq *d);
 void dlq_free(struct dlq *d);

@@ -241,6 +241,8 @@ static int perform(struct action *x, struct buf *out, struct err *e)
     progress_start(&x->bar, progress_bar(), d->args->positional[0], x->count.records);
     rc = bulk_run(&x->bulk, e);
     progress_end(&x->bar);
+    x->dlq->has_failed_again =
+        x->bulk.counters.outcomes[DLQ_FAILED] + x->bulk.counters.outcomes[DLQ_OVERTAKEN] > 0;
     if (rc != 0 && x->bulk.counters.done == 0)
         return read_guard_check(&d->guard, rc, e);
     if (dlq_await_confirmation(d, e) != 0)

@@ -349,6 +349,8 @@ void dlq_print_one(struct dlq *d, const struct parked_record *r)
         append_text(&out, row->state == PARKED_SKIPPED ? " skipped: " : " sender: ", row->reason);
         buf_append_byte(&out, '\n');
     }
+    if (row->offset >= 0 && parked_row_is_derived(&d->all, row, &d->arena))
+        buf_printf(&out, " derived: the job has made this value from %s\n", origin(d, row));
     append_headers(d, row, &out);
     append_schema(&r->decoded, &out);
     append_value(&out, "", row->value);
@@ -435,6 +437,8 @@ void dlq_row_json(struct dlq *d, const struct parked_record *r, struct buf *out)
     put_bytes(out, "topic", row->topic);
     json_put_int(out, "partition", row->partition);
     json_put_int(out, "offset", row->offset);
+    if (parked_row_is_derived(&d->all, row, &d->arena))
+        json_put_bool(out, "derived", true);
     json_put_int(out, "timestamp", row->timestamp);
     json_put_int(out, "time", row->time);
     put_headers(d, row, out);

@@ -6,6 +6,8 @@
 #include "runtime/datadir/job_path.h"
 #include "runtime/base/clock.h"
 #include "runtime/cli/schema/registry_endpoint.h"
+#include "runtime/jobs/dlq/parked_transfer.h"
+#include "runtime/plan/editions/editions.h"
 
 int dlq_default_shard(const struct dlq *d)
 {
@@ -152,6 +154,19 @@ int dlq_load(struct dlq *d, struct err *e)
     int rc = shard_range_is_forwarded(&d->shards) ? load_from_server(d, e) : load_from_files(d, e);
 
     return rc == 0 ? select_records(d, e) : rc;
+}
+
+// dlq_via_server has loaded nothing. An owner that is too old to send a page has an old edition.
+bool dlq_reports_failed_retry(struct dlq *d)
+{
+    struct parked_transfer page = {
+        .shard = d->shards.first, .first = INT64_MAX - 1, .edition = d->all.edition};
+
+    d->remote.fetch = fetch_page;
+    if (d->all.job == NULL &&
+        parked_transfer_fetch(&d->remote, false, &d->arena, &page, &(struct err){0}) != 0)
+        return false;
+    return edition_has(page.edition, RULE_RETRY_EXIT_CODE);
 }
 
 void dlq_free(struct dlq *d)

@@ -187,7 +187,15 @@ static int post_slice(struct remote *r, size_t first, struct err *e)
     }
     json_put_close(&body, '}');
     int rc = api_client_request(&r->client, path, buf_bytes(&body), e);
+    struct value_array results = api_client_array(&r->client, &r->client.root, "results");
+
     buf_deinit(&body);
+    for (size_t i = 0; i < results.n && rc == 0; i++) {
+        const char *outcome = api_client_text(&r->client, &results.items[i], "outcome");
+
+        r->dlq->has_failed_again |=
+            strcmp(outcome, "failed") == 0 || strcmp(outcome, "overtaken") == 0;
+    }
     return rc != 0 ? rc : keep_items(r, "results", e);
 }
 

@@ -1,15 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A dead letter is the record as it came: key, value, headers and timestamp; why it is here stands
-// in headers that Kafka Connect introduced and that most tools know:
+// A dead letter has the key, value, headers and timestamp of what has failed. The reason is in
+// headers that Kafka Connect introduced and that most tools know:
 //
-//   __connect.errors.topic .partition .offset       where the record came from
+//   __connect.errors.topic .partition .offset       where this very record is in the input
 //   __connect.errors.connector.name .task.id        the job; always 0
 //   __connect.errors.stage                          the operator that failed
 //   __connect.errors.exception.class.name           the class
 //   __connect.errors.exception.message              the sentence, at most 1 KiB, always UTF-8
 //   __connect.errors.exception.stacktrace           "jobs/a.lua:19: in match"
 //   leat.parked.id                                  its row in _leat_parked
+//
+// Tools send a letter back to the topic that it names, so it names an input only if it is that
+// record. An operator's output, a delivery, a row that was built from a change event, an edited
+// value and a shortened letter have leat.source.topic, .partition and .offset instead. The result
+// of a window or a timer stems from no single record: it names its operator, with the offset -1.
 //
 // It goes through the outbox, in the transaction that parks the record: once, or not at all.
 //
@@ -18,7 +23,9 @@
 // key: what is left says where the record is. The row in _leat_parked has all of it.
 #include "runtime/engine/errors/dead_letter.h"
 
+#include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
+#include "runtime/schema/debezium/debezium.h"
 
 enum { LETTER_HEADERS = 10 };
 
@@ -56,6 +63,25 @@ static struct bytes number_text(struct arena *a, int64_t v)
     return bytes_str(arena_printf(a, "%lld", (long long)v));
 }
 
+// Tests whether the row's value is that of the input record at its position.
+static bool is_input(const struct plan *p, const struct parked_row *row)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (n->kind == NODE_SOURCE && bytes_eq_str(row->entry, n->id))
+            return bytes_is_null(row->edited) && !debezium_is_own_record(row->value);
+    return false;
+}
+
+// Renames the position, with which `why` begins, so that the letter no longer claims to be there.
+static void disown_position(struct header *h, const struct parked_row *row)
+{
+    if (row->offset < 0 || fail_switch("letters_claim_input"))
+        return;
+    h[0].name = BYTES_LIT(LETTER_SOURCE "topic");
+    h[1].name = BYTES_LIT(LETTER_SOURCE "partition");
+    h[2].name = BYTES_LIT(LETTER_SOURCE "offset");
+}
+
 static size_t why(const struct run *r, const struct parked_row *row, struct arena *a,
                   struct header *h)
 {
@@ -78,8 +104,8 @@ static size_t why(const struct run *r, const struct parked_row *row, struct aren
 // Tests whether the header describes an earlier failure of the record.
 static bool is_error_header(struct bytes name)
 {
-    return bytes_starts(name, BYTES_LIT("__connect.errors.")) ||
-           bytes_eq_str(name, "leat.parked.id");
+    return bytes_starts(name, BYTES_LIT(LETTER_ERRORS)) ||
+           bytes_starts(name, BYTES_LIT(LETTER_SOURCE)) || bytes_eq_str(name, "leat.parked.id");
 }
 
 static int own_headers(const struct parked_row *row, struct arena *a, struct header **out)
@@ -92,14 +118,11 @@ static int own_headers(const struct parked_row *row, struct arena *a, struct hea
 }
 
 // `headers`: the record's own, n_own of them, and after them ours.
-static int add_what_fits(struct outputs *o, struct output_new *out, size_t n_own, struct err *e)
+static int add_without_value(struct outputs *o, struct output_new *out, size_t n_own, struct err *e)
 {
-    int rc = outputs_add(o, out, e);
+    out->value = BYTES_NULL;
 
-    if (rc == LEAT_EBUDGET) {
-        out->value = BYTES_NULL;
-        rc = outputs_add(o, out, e);
-    }
+    int rc = outputs_add(o, out, e);
     if (rc == LEAT_EBUDGET) {
         out->headers += n_own;
         out->n_headers -= n_own;
@@ -115,9 +138,10 @@ static int add_what_fits(struct outputs *o, struct output_new *out, size_t n_own
 int dead_letter_add(struct run *r, const struct parked_row *row, struct err *e)
 {
     int dest = r->plan->errors.dead != NULL ? outputs_dest(&r->out, r->plan->errors.dead) : -1;
+    bool is_record = is_input(r->plan, row);
     struct output_new out = {.dest = dest,
-                             .key = row->key,
-                             .value = row->value,
+                             .key = is_record ? row->record_key : row->key,
+                             .value = bytes_is_null(row->edited) ? row->value : row->edited,
                              .time = row->timestamp,
                              .topic = row->topic,
                              .partition = row->partition,
@@ -130,8 +154,10 @@ int dead_letter_add(struct run *r, const struct parked_row *row, struct err *e)
     if (dest < 0)
         return 0;
     arena_init(&a);
-    if (own_headers(row, &a, &own) != 0)
+    if (own_headers(row, &a, &own) != 0) {
         n_own = 0;
+        is_record = false;
+    }
     headers = arena_alloc(&a, (n_own + LETTER_HEADERS) * sizeof *headers);
     for (size_t i = 0; i < n_own; i++)
         if (!is_error_header(own[i].name))
@@ -139,7 +165,13 @@ int dead_letter_add(struct run *r, const struct parked_row *row, struct err *e)
     n_own = out.n_headers;
     out.headers = headers;
     out.n_headers = n_own + why(r, row, &a, headers + n_own);
-    rc = add_what_fits(&r->out, &out, n_own, e);
+    if (!is_record)
+        disown_position(headers + n_own, row);
+    rc = outputs_add(&r->out, &out, e);
+    if (rc == LEAT_EBUDGET) {
+        disown_position(headers + n_own, row);
+        rc = add_without_value(&r->out, &out, n_own, e);
+    }
     arena_deinit(&a);
     return rc;
 }

@@ -13,6 +13,12 @@
 // A read lock does not block a plain write, because correcting a row that a record has looked up is
 // the usual way to fix that record.
 //
+// Resolving N records must cost N, not N squared, so nothing walks a whole list for one record. A
+// release wakes only the records that name the released one as their blocker. Records are resolved
+// in arrival order, so a search in a list starts where the last one has ended. Each such visit of
+// a record passes the failpoint `parked_visit`, which lets a test count the work. What remains is
+// one pass per step, for the status and for the state that operators retain.
+//
 // The column `holds` stores a parked record's locks: its rank (8 bytes, 0 for the default), then
 // per entity its hash (8), modes (1), the operator's hash (8), and unless that is 0, watermark (8),
 // time (8), the key's length (4) and the key. Numbers are big-endian.
@@ -20,6 +26,7 @@
 
 #include "runtime/base/array.h"
 #include "runtime/base/endian.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
 
@@ -36,12 +43,14 @@ enum { TOUCH_BYTES = 17, DEFERRAL_BYTES = 20 }; // sizes of a stored lock's fixe
 
 struct queue {
     struct hold *first, *last;
+    struct hold *recent; // where the last search has ended, or NULL
 };
 
 struct entity {
     uint64_t name;
     struct queue queues[QUEUES];
     size_t n; // the number of locks in all queues of the entity
+    bool is_unordered; // the watermarks in a queue may not ascend
 };
 
 struct hold {
@@ -55,6 +64,35 @@ struct hold {
 static struct entity *entity_find(const struct holds *h, uint64_t name)
 {
     return hashmap_get(&h->entities, bytes_of(&name, sizeof name));
+}
+
+// Tests whether the record has arrived before `rank`, as one step of a walk.
+static bool precedes(const struct holder *x, struct rank rank)
+{
+    (void)failpoint("parked_visit");
+    return rank_is_before(x->rank, rank);
+}
+
+// Returns the queue's last lock before `rank`, or NULL.
+static struct hold *last_before(struct queue *q, struct rank rank)
+{
+    struct hold *hold = q->recent != NULL ? q->recent : q->first;
+
+    if (q->first == NULL || !precedes(q->first->holder, rank))
+        return NULL;
+    if (precedes(q->last->holder, rank))
+        return q->last;
+    while (!precedes(hold->holder, rank))
+        hold = hold->prev;
+    while (precedes(hold->next->holder, rank))
+        hold = hold->next;
+    return q->recent = hold;
+}
+
+// Returns the watermark after which the lock postpones timers or windows.
+static int64_t defers_after(const struct hold *hold)
+{
+    return hold->touch != NULL && hold->touch->op != 0 ? hold->touch->watermark : INT64_MAX;
 }
 
 void record_locks_init(struct holds *h)
@@ -124,6 +162,51 @@ int64_t record_locks_decode(struct bytes encoded, struct touches *out)
     return encoded.n >= 8 ? (int64_t)load_be64(encoded.p) : 0;
 }
 
+// --- waking ---
+
+static void move_to(struct holder *x, struct ordered_set *set)
+{
+    if (x->set != NULL)
+        ordered_set_remove(x->set, &x->node);
+    if ((x->set = set) != NULL)
+        ordered_set_add(set, &x->node, bytes_of(x->order, sizeof x->order));
+}
+
+static struct holder *first_of(const struct ordered_set *set)
+{
+    struct ordered_node *node = ordered_set_after(set, BYTES_NULL);
+
+    return node != NULL ? container_of(node, struct holder, node) : NULL;
+}
+
+void record_locks_wake(struct holds *h, struct holder *x)
+{
+    (void)failpoint("parked_visit");
+    if (record_locks_find(h, x->rank.id) == x) // one that is being replaced has the same key
+        move_to(x, &h->awake);
+}
+
+void record_locks_sleep(struct holds *h, struct holder *x)
+{
+    struct holder *by = x->state == PARKED_SEQUENCE ? record_locks_find(h, x->waits_for) : NULL;
+
+    move_to(x, by != NULL ? &by->waiters : NULL);
+}
+
+struct holder *record_locks_first_awake(const struct holds *h)
+{
+    return first_of(&h->awake);
+}
+
+// Wakes the later users of a row that `x` is the first to miss: its creator inherits x's rank.
+static void wake_creators(struct holds *h, const struct holder *x, const struct entity *en)
+{
+    for (int kind = QUEUE_READ; kind <= QUEUE_ORDER; kind++)
+        for (const struct hold *hold = en->queues[kind].last;
+             hold != NULL && precedes(x, hold->holder->rank); hold = hold->prev)
+            record_locks_wake(h, hold->holder);
+}
+
 // --- holders ---
 
 static void enqueue(struct holds *h, struct holder *x, const struct touch *t, enum queue_kind kind)
@@ -139,13 +222,15 @@ static void enqueue(struct holds *h, struct holder *x, const struct touch *t, en
         (void)hashmap_put(&h->entities, bytes_of(&name, sizeof name), en);
     }
     q = &en->queues[kind];
-    prev = q->first != NULL && rank_is_before(x->rank, q->first->holder->rank) ? NULL : q->last;
-    while (prev != NULL && rank_is_before(x->rank, prev->holder->rank))
-        prev = prev->prev;
+    prev = last_before(q, x->rank);
     *hold = (struct hold){x, t, en, q, prev, prev != NULL ? prev->next : q->first};
     *(hold->prev != NULL ? &hold->prev->next : &q->first) = hold;
     *(hold->next != NULL ? &hold->next->prev : &q->last) = hold;
     en->n++;
+    en->is_unordered |= (prev != NULL && defers_after(prev) > defers_after(hold)) ||
+                        (hold->next != NULL && defers_after(hold) > defers_after(hold->next));
+    if (kind == QUEUE_WANTED && prev == NULL)
+        wake_creators(h, x, en);
 }
 
 static enum queue_kind queue_of(unsigned modes)
@@ -192,21 +277,31 @@ struct holder *record_locks_add(struct holds *h, const struct parked_row *row, b
                          .holding = holding && row->state != PARKED_SKIPPED,
                          .waits_for = row->waits_for,
                          .own = record_locks_own(row->entry, row->key),
-                         .prev = replaced != NULL ? replaced : h->last};
+                         .prev = replaced != NULL ? replaced : h->recent};
     if (row->holds.n > 0)
         buf_append_bytes(&x->encoded, row->holds);
     x->rank = (struct rank){record_locks_decode(buf_bytes(&x->encoded), &x->touches), row->id};
     if (x->rank.major == 0)
         x->rank.major = 2 * row->id;
-    while (x->prev != NULL && rank_is_before(x->rank, x->prev->rank))
+    store_be64(x->order, (uint64_t)x->rank.major);
+    store_be64(x->order + 8, (uint64_t)x->rank.id);
+    if (replaced != NULL)
+        move_to(replaced, NULL);
+    else if (h->last != NULL && precedes(h->last, x->rank))
+        x->prev = h->last;
+    while (x->prev != NULL && precedes(x, x->prev->rank))
         x->prev = x->prev->prev;
     x->next = x->prev != NULL ? x->prev->next : h->first;
+    for (; x->next != NULL && precedes(x->next, x->rank); x->next = x->next->next)
+        x->prev = x->next;
+    h->recent = x->prev != h->last ? x : h->recent;
     *(x->prev != NULL ? &x->prev->next : &h->first) = x;
     *(x->next != NULL ? &x->next->prev : &h->last) = x;
     if (row->state != PARKED_SKIPPED)
         enqueue_all(h, x, row->class == LEAT_EMISSING);
     x->is_complete = is_complete(x);
     h->n_complete += x->is_complete;
+    record_locks_sleep(h, x);
     return x;
 }
 
@@ -218,16 +313,27 @@ void record_locks_release(struct holds *h, struct holder *x)
 
         *(hold->prev != NULL ? &hold->prev->next : &hold->queue->first) = hold->next;
         *(hold->next != NULL ? &hold->next->prev : &hold->queue->last) = hold->prev;
+        if (hold->queue->recent == hold)
+            hold->queue->recent = hold->prev;
         if (--en->n == 0)
             heap_free(hashmap_remove(&h->entities, bytes_of(&en->name, sizeof en->name)));
     }
     h->n_complete -= x->is_complete;
     x->holding = x->is_complete = false;
+    for (struct holder *y; (y = first_of(&x->waiters)) != NULL;)
+        move_to(y, &h->awake);
+    for (struct holder *y = h->first; fail_switch("release_wakes_all") && y != NULL; y = y->next)
+        record_locks_wake(h, y);
+    if (x->state == PARKED_SKIPPED)
+        record_locks_wake(h, x);
 }
 
 void record_locks_remove(struct holds *h, struct holder *x)
 {
     record_locks_release(h, x);
+    move_to(x, NULL);
+    if (h->recent == x)
+        h->recent = x->prev;
     if (record_locks_find(h, x->rank.id) == x)
         (void)hashmap_remove(&h->by_id, bytes_of(&x->rank.id, sizeof x->rank.id));
     *(x->prev != NULL ? &x->prev->next : &h->first) = x->next;
@@ -277,20 +383,17 @@ struct search {
     struct holder *found; // the blocker found so far, or NULL
 };
 
-static void search_queue(struct search *s, const struct queue *q, struct rank rank)
+static void search_queue(struct search *s, struct queue *q, struct rank rank)
 {
-    const struct hold *hold = s->latest ? q->last : q->first;
+    const struct hold *hold = s->latest ? last_before(q, rank) : q->first;
 
-    if (q->first == NULL || !rank_is_before(q->first->holder->rank, rank))
+    if (hold == NULL || !precedes(hold->holder, rank))
         return;
-    while (!rank_is_before(hold->holder->rank, rank))
-        hold = hold->prev;
     if (s->found == NULL || rank_is_before(s->found->rank, hold->holder->rank))
         s->found = hold->holder;
 }
 
-static void search_entity(struct search *s, const struct entity *en, unsigned modes,
-                          struct rank rank)
+static void search_entity(struct search *s, struct entity *en, unsigned modes, struct rank rank)
 {
     if (en == NULL)
         return;
@@ -395,10 +498,11 @@ bool record_locks_defer(const struct holds *h, uint64_t entity, int64_t due, int
 
     for (int kind = QUEUE_ADD; en != NULL && kind <= QUEUE_ORDER; kind++)
         for (const struct hold *hold = en->queues[kind].first; hold != NULL; hold = hold->next) {
-            const struct touch *t = hold->touch;
-
-            if (t != NULL && t->op != 0 && t->watermark < due && t->time < end)
+            (void)failpoint("parked_visit");
+            if (defers_after(hold) < due && hold->touch->time < end)
                 return true;
+            if (defers_after(hold) >= due && !en->is_unordered)
+                break;
         }
     return false;
 }

@@ -8,6 +8,7 @@
 #define LEAT_ENGINE_ERRORS_PARKED_RECORD_LOCKS_H
 
 #include "runtime/base/hashmap.h"
+#include "runtime/base/ordered_set.h"
 #include "runtime/engine/store.h"
 
 enum { HOLDS_MAX = 128 }; // the most locks of one parked record, besides that on its own key
@@ -80,6 +81,10 @@ struct holder {
     struct holder *cause; // for record_locks_worst_blocker: the failed record that blocks this one
     int64_t blocked_keys; // for record_locks_worst_blocker: how many keys this record blocks
     struct holder *prev, *next; // the neighbouring parked records, in arrival order
+    struct ordered_set waiters; // the records whose waits_for names this one
+    struct ordered_set *set;    // its blocker's `waiters`, holds.awake, or NULL
+    struct ordered_node node;   // its place in `set`
+    uint8_t order[16];          // the key of `node`: the rank, big-endian
 };
 
 // Returns a special lock that lets newer versions of a changelog row overtake a failed version. It
@@ -102,6 +107,8 @@ struct holds {
     struct hashmap entities; // the lock queues, by entity hash
     struct hashmap by_id;    // struct holder, by parked record id
     struct holder *first, *last;
+    struct holder *recent;    // where the search for a place inside the list starts, or NULL
+    struct ordered_set awake; // the skipped records, and the blocked ones that may be free now
     size_t n_complete; // the holders with is_complete
 };
 
@@ -119,11 +126,17 @@ int64_t record_locks_decode(struct bytes encoded, struct touches *out);
 // Adds a parked record and its locks. record_locks_find then returns it, not an older one with
 // its id.
 struct holder *record_locks_add(struct holds *h, const struct parked_row *row, bool holding);
-// Releases the parked record's locks, but keeps it in the list of parked records.
+// Releases the parked record's locks and wakes its waiters, but keeps it in the list.
 void record_locks_release(struct holds *h, struct holder *x);
 // Releases the parked record's locks, and frees `x`.
 void record_locks_remove(struct holds *h, struct holder *x);
 struct holder *record_locks_find(const struct holds *h, int64_t id);
+// Adds the record to holds.awake.
+void record_locks_wake(struct holds *h, struct holder *x);
+// Takes the record out of holds.awake. A blocked one wakes again when its `waits_for` is released.
+void record_locks_sleep(struct holds *h, struct holder *x);
+// Returns the earliest record of holds.awake, or NULL.
+struct holder *record_locks_first_awake(const struct holds *h);
 
 // Tests whether any parked record has a lock of any kind on the key or row with this hash.
 bool record_locks_have(const struct holds *h, uint64_t entity);

@@ -7,7 +7,7 @@
 // touches, except those that run_lock_policy.h exempts, or none:
 //
 //   class                                     state                        holds
-//   decode schema number                      final                        if park = "key"
+//   decode schema number                      final                        if errors.park_all
 //   missing                                   retry 1 s, 10 s ..., final   unless park = "record"
 //   all others                                final                        unless park = "record"
 //   none: an earlier record holds an entity   sequence                     always
@@ -50,6 +50,7 @@
 #include "runtime/engine/errors/parking.h"
 
 #include "runtime/base/array.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/engine/class.h"
@@ -219,10 +220,37 @@ int parking_load(struct parking *p, struct err *e)
     memset(p->in_state, 0, sizeof p->in_state);
     failed_requests_clear(&p->requests);
     rc = p->store->ops->park_keys(p->store, load_keys, &(struct loading){p, e}, e);
-    for (const struct holder *x = p->holds.first; x != NULL && !p->review; x = x->next)
-        p->review = needs_review(p, x);
+    for (struct holder *x = p->holds.first; x != NULL; x = x->next)
+        if (needs_review(p, x))
+            record_locks_wake(&p->holds, x);
+        else
+            record_locks_sleep(&p->holds, x);
+    p->review = record_locks_first_awake(&p->holds) != NULL;
     tracer_enable(&p->tracer, parking_is_active(p));
     return rc < 0 ? rc : 0;
+}
+
+int parking_reload_row(struct parking *p, int64_t id, struct err *e)
+{
+    struct holder *x = fail_switch("actions_reload_all") ? NULL : record_locks_find(&p->holds, id);
+    struct parked_row row;
+    struct arena a = {0};
+    int rc = x != NULL ? p->store->ops->park_get(p->store, id, &a, &row, e) : 0;
+
+    arena_deinit(&a);
+    if (rc < 0 || x == NULL || x->state == PARKED_SKIPPED)
+        return rc < 0 ? rc : 1;
+    tally(p, x->state, -1);
+    x->state = rc == 1 ? row.state : PARKED_SKIPPED;
+    tally(p, x->state, 1);
+    if (x->state == PARKED_SKIPPED && x->encoded.n == 0) // no step has to clear stored locks
+        record_locks_remove(&p->holds, x);
+    else if (x->state == PARKED_SKIPPED)
+        record_locks_release(&p->holds, x);
+    parking_drop_written(p);
+    p->review |= record_locks_first_awake(&p->holds) != NULL;
+    tracer_enable(&p->tracer, parking_is_active(p));
+    return 0;
 }
 
 // Deletes the notes of writes, which only mean something to records that are parked.
@@ -459,6 +487,8 @@ int parking_next(struct parking *p, int64_t *at, struct err *e)
 
 struct worst_blocker parking_worst_blocker(struct parking *p)
 {
+    if (p->in_state[PARKED_SEQUENCE] == 0)
+        return (struct worst_blocker){0};
     if (!p->worst.is_known)
         p->worst.id = record_locks_worst_blocker(&p->holds, &p->worst.keys);
     p->worst.is_known = true;
@@ -552,15 +582,13 @@ static int try_row(struct parking *p, struct parked_row *row, const struct parki
                         &why, e);
 }
 
-// Lets go of the holder's entities, handles what was deferred for it, and frees it. *next is set to
-// the holder that follows it then.
-static int release(struct parking *p, struct holder *x, struct holder **next, struct err *e)
+// Lets go of the holder's entities, handles what was deferred for it, and frees it.
+static int release(struct parking *p, struct holder *x, struct err *e)
 {
     int rc;
 
     record_locks_release(&p->holds, x);
     rc = tracer_resume(&p->tracer, x, e);
-    *next = x->next != NULL && x->next->rank.id == x->rank.id ? x->next->next : x->next;
     record_locks_remove(&p->holds, x);
     tracer_enable(&p->tracer, parking_is_active(p));
     DEBUG_ASSERT(rc != 0 || parking_is_sound(p));
@@ -610,15 +638,16 @@ static int review_waiting(struct parking *p, struct holder *x, const struct park
     return rc < 0 ? rc : blocker == NULL;
 }
 
-// Goes through the holders in their order, up to the one with the id `until`. One pass is enough,
-// because a record only waits for earlier ones.
-static int review(struct parking *p, int64_t until, const struct parking_again *again,
+// Goes through the awake holders in their order, up to the rank `until`. That ends, because a
+// record only wakes later ones.
+static int review(struct parking *p, struct rank until, const struct parking_again *again,
                   struct err *e)
 {
-    struct holder *x = p->holds.first;
+    struct holder *x;
     int rc = 0;
 
-    while (rc >= 0 && x != NULL && x->rank.id != until) {
+    while (rc >= 0 && (x = record_locks_first_awake(&p->holds)) != NULL &&
+           rank_is_before(x->rank, until)) {
         if (!needs_review(p, x))
             rc = 0;
         else if (x->state == PARKED_SEQUENCE)
@@ -627,11 +656,11 @@ static int review(struct parking *p, int64_t until, const struct parking_again *
                  (rc = p->store->ops->park_release(p->store, x->rank.id, e)) == 0)
             rc = 1;
         if (rc == 1)
-            rc = release(p, x, &x, e);
-        else
-            x = x->next;
+            rc = release(p, x, e);
+        else if (rc == 0)
+            record_locks_sleep(&p->holds, x);
     }
-    p->review = x != NULL;
+    p->review = record_locks_first_awake(&p->holds) != NULL;
     return rc;
 }
 
@@ -641,7 +670,7 @@ int parking_release(struct parking *p, const struct parking_again *again, struct
 
     if (!p->review)
         return 0;
-    rc = review(p, 0, again, e);
+    rc = review(p, RANK_LAST, again, e);
     tracer_retain_all(&p->tracer);
     return rc;
 }
@@ -659,19 +688,19 @@ static int first_due(struct parking *p, int64_t now, struct arena *a, struct par
 int parking_retry(struct parking *p, const struct parking_again *again, struct err *e)
 {
     struct parked_row row;
-    struct holder *x, *next;
+    struct holder *x;
     struct arena a;
     int rc;
 
     arena_init(&a);
     while ((rc = first_due(p, again->now, &a, &row, e)) == 1) {
-        rc = p->review ? review(p, row.id, again, e) : 0;
         x = record_locks_find(&p->holds, row.id);
         ASSERT(x != NULL);
+        rc = review(p, x->rank, again, e);
         if (rc == 0)
             rc = run_holder(p, x, &row, again, e);
         if (rc == 0)
-            rc = release(p, x, &next, e);
+            rc = release(p, x, e);
         if (rc != 0)
             break;
         p->review = true;

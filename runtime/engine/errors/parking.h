@@ -39,7 +39,7 @@ struct parking {
     int64_t next_at;         // when the earliest retry is due; INT64_MAX: there is none
     bool has_commands;       // a command has had a holder since the last load
     bool dirty;              // next_at has to be asked again
-    bool review;             // some holder is gone, so the waiting records have to be looked at
+    bool review;             // some holder is gone, so holds.awake has to be looked at
     struct worst_blocker worst;
     // How many records are parked in each state. Overtaken ones count as final.
     int64_t in_state[PARKED_SKIPPED];
@@ -60,6 +60,8 @@ struct parking_record {
 void parking_init(struct parking *p, const struct plan *plan, struct store *s, struct run *r);
 void parking_deinit(struct parking *p);
 struct worst_blocker parking_worst_blocker(struct parking *p);
+// Follows a retry, edit or skip of a row. Returns 1 if that needs parking_load instead.
+int parking_reload_row(struct parking *p, int64_t id, struct err *e) LEAT_CHECKED;
 // Reads which entities are held. Needs no step.
 int parking_load(struct parking *p, struct err *e) LEAT_CHECKED;
 

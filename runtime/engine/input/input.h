@@ -190,6 +190,7 @@ struct input_raw {
     int64_t near;        // event time of the records before it; INT64_MIN: not known
     struct arena *arena; // holds what the event points to
     bool by_hand;        // a person has written its value or key, perhaps as plain JSON
+    bool is_lenient;     // a value that fails its schema is taken as it is, an unreadable one as {}
     struct bytes edit_of; // the value that a person has replaced; BYTES_NULL: none
     struct value *time;  // receives what the source's `time` gives; may be NULL
 };

@@ -106,6 +106,7 @@ static int read_value(const struct input_source *s, const struct input_raw *raw,
 
         struct schemas_input in = with_id(s, raw, value, FRAMING_VALUE_HEADER, ev);
         in.edit_of = original;
+        in.is_lenient = raw->is_lenient;
         return schemas_value(s->schemas, &in, &ev->view, e);
     }
     if (s->plan->changelog && s->plan->format == FORMAT_JSON && bytes_eq_str(value, "null"))
@@ -186,6 +187,23 @@ static int refuse_truncate(const struct input_source *s, const struct input_raw 
                    "still has the deleted rows: read the topic with format = \"debezium\"");
 }
 
+// Gives the event the fields that a rejected value still has without its schema, or else none.
+static int salvage_value(const struct input_source *s, const struct input_raw *raw,
+                         struct event *ev)
+{
+    static const struct value_object empty = {0};
+    struct bytes value = ev->change != NULL ? ev->change->row : raw->record->value;
+    bool is_json = ev->change != NULL || format_has_id(s->plan->format);
+
+    if (is_json && value.n > FRAMING_BYTES && value.p[0] == 0)
+        value = bytes_of(value.p + FRAMING_BYTES, value.n - FRAMING_BYTES);
+    if (view_scan(&ev->view, s->fields, is_json ? FORMAT_JSON : s->plan->format, value, raw->arena,
+                  NULL) != 0)
+        view_of(&ev->view, s->fields, (struct value){.type = VALUE_OBJECT, .object = &empty},
+                raw->arena);
+    return 0;
+}
+
 static int decode(const struct input_source *s, const struct input_raw *raw, struct event *ev,
                   struct err *e)
 {
@@ -201,6 +219,8 @@ static int decode(const struct input_source *s, const struct input_raw *raw, str
     else if (rc == 0)
         rc = s->plan->outbox.table == NULL ? read_value(s, raw, ev, e)
                                            : read_outbox_value(s, raw, ev, e);
+    if (class_is_unreadable(rc) && raw->is_lenient)
+        rc = salvage_value(s, raw, ev);
     if (rc == LEAT_EDECODE && s->plan->changelog && s->plan->postgres.address != NULL &&
         row_record_original_size(r->value).n > 0)
         return err_set(e, rc,

@@ -487,7 +487,7 @@ int schemas_value(struct schemas *s, const struct schemas_input *in, struct view
     const struct plan_schema *schema = &n->source.schema;
     int rc = scan(s, in, 0, v, e);
 
-    if (rc != 0 || schema->subject != NULL || schema->type == NULL)
+    if (rc != 0 || schema->subject != NULL || schema->type == NULL || in->is_lenient)
         return rc;
 
     struct view read = *v;

@@ -37,6 +37,7 @@ struct schemas_input {
     struct bytes bytes;
     struct bytes header; // the record header that carries the schema id, if any
     bool by_hand;        // whether a user typed the bytes, which may then be plain JSON
+    bool is_lenient;     // an inline schema is not checked
     struct arena *arena;
     struct framing edit_of; // the value that the user has replaced, or all zero
 };

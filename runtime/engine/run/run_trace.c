@@ -435,6 +435,13 @@ static bool exceeds_paths(struct tracer *t, const struct plan_node *n)
     return true;
 }
 
+// A rejected record without a key postpones nothing, so it must not hold back a later watermark.
+static bool postpones_nothing(struct tracer *t, const struct value *k)
+{
+    unsigned how = t->run->probe & (PROBE_REJECTED | PROBE_LATER);
+    return (how == PROBE_REJECTED && value_is_nil(k)) || lock_of(t, -1, k, 1, 0).lock == LOCK_NONE;
+}
+
 // Finds the keys and rows that a window's future result will use. If there are any, the key's
 // earlier windows are postponed too, or the failed record would block their results out of order.
 static int probe_final(struct tracer *t, struct operator *o, const struct event *ev, struct err *e)
@@ -443,7 +450,7 @@ static int probe_final(struct tracer *t, struct operator *o, const struct event 
     size_t touches = t->touches.n;
     int rc;
 
-    if (lock_of(t, -1, &ev->key, 1, 0).lock == LOCK_NONE) // its windows close as usual
+    if (postpones_nothing(t, &ev->key)) // its windows close as usual
         return 0;
     t->run->probe |= PROBE_NO_TIME | PROBE_LATER;
     rc = pass_on(o, OUT_FINAL, ev, e);
@@ -470,7 +477,7 @@ static int probe_postponed(struct tracer *t, struct operator *o, const struct ev
     struct event later = *ev;
     int rc;
 
-    if (lock_of(t, -1, &ev->key, 1, 0).lock == LOCK_NONE) // nothing is postponed
+    if (postpones_nothing(t, &ev->key))
         return 0;
     view_of(&later.view, NULL, (struct value){.type = VALUE_OBJECT, .object = &empty},
             t->run->arena);
@@ -738,14 +745,16 @@ void tracer_retain(struct tracer *t, const struct holder *x)
 
 void tracer_retain_all(struct tracer *t)
 {
+    const struct holder *x = NULL; // the walk is needless unless an operator has retained state
     for (int i = 0; i < t->run->plan->n_nodes; i++) {
         struct operator *o = t->run->ops[i];
 
+        x = o->has_parked || o->capped ? t->holds->first : x;
         if (o->capped)
             operator_overdue(o); // the operator's watermark was held back, and may advance now
         o->has_parked = o->capped = false;
     }
-    for (const struct holder *x = t->holds->first; x != NULL; x = x->next)
+    for (; x != NULL; x = x->next)
         tracer_retain(t, x);
 }
 

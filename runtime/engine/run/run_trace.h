@@ -12,12 +12,13 @@
 // Flags for a probe: a rerun of a failed record to find the keys and rows that it uses.
 enum probe {
     PROBE_ON = 1,
-    PROBE_NO_LUA = 2,  // Lua functions are not called, because one has exceeded its budget
-    PROBE_NO_TIME = 4, // the record's event time is unknown
-    PROBE_LATER = 8,   // the event represents what a timer or a closing window will emit
-    PROBE_AGAIN = 16,  // the record runs a second time, to draw another number
-    PROBE_UNSURE = 32, // the event comes from state that an earlier parked record may still change
-    PROBE_GUESS = 64,  // a second probe, in which such an event passes every filter
+    PROBE_NO_LUA = 2,     // Lua functions are not called, because one has exceeded its budget
+    PROBE_NO_TIME = 4,    // the record's event time is unknown
+    PROBE_LATER = 8,      // the event represents what a timer or a closing window will emit
+    PROBE_AGAIN = 16,     // the record runs a second time, to draw another number
+    PROBE_UNSURE = 32,    // an edit or an earlier parked record may still change the event
+    PROBE_GUESS = 64,     // a second probe, in which such an event passes every filter
+    PROBE_REJECTED = 128, // the source has rejected the value, which may lack any field
 };
 
 // What one probe has seen of a node.

@@ -19,6 +19,7 @@
 #include "runtime/record/batch.h"
 #include "runtime/record/json_put.h"
 #include "runtime/record/value.h"
+#include "runtime/schema/debezium/debezium.h"
 #include "runtime/base/array.h"
 
 // --- one record ---
@@ -57,6 +58,15 @@ struct decoded_part parked_set_decode(const struct parked_set *l, struct parked_
     row->value = decoded_part_or(&value, row->value);
     row->edited = deserializer_text(l->deserializer, parked_row_part(row, row->edited, false), a);
     return value;
+}
+
+bool parked_row_is_derived(const struct parked_set *l, const struct parked_row *row,
+                           struct arena *a)
+{
+    const char *entry = arena_printf(a, "\n%.*s\n", BYTES_FMT(row->entry));
+
+    return (l->sources != NULL && strstr(l->sources, entry) == NULL) ||
+           debezium_is_own_record(row->value);
 }
 
 struct bytes parked_row_type(const struct parked_row *row, struct arena *a)
@@ -147,6 +157,7 @@ static int take_remote(struct parked_set *l, struct err *e)
             ARRAY_PUSH(l->rows, l->n, l->cap, page.rows[i]);
         first = page.next;
         l->edition = page.edition;
+        l->sources = page.sources;
     }
     return rc;
 }
@@ -243,9 +254,13 @@ int parked_set_shard(const struct parked_set *l)
 int parked_set_read_edition(struct parked_set *l, struct err *e)
 {
     struct provenance found;
+    struct parked_file *f = NULL;
     int rc = provenance_of_file(l->path, &found, e);
 
     l->edition = rc == 0 ? found.edition : 0;
+    if (rc == 0 && l->whole && (rc = parked_file_open(&f, l->path, e)) == 0)
+        rc = parked_file_sources(f, &l->arena, &l->sources, e);
+    parked_file_close(f);
     return rc;
 }
 

@@ -61,6 +61,7 @@ struct parked_set {
     struct parked_record *rows; // the failed and blocked records, ordered by id
     size_t n, cap;
     int edition;                       // that of the job; set by parked_set_load
+    const char *sources;               // as from parked_file_sources; NULL: unknown
     int64_t n_left_out;                // the count of parked_set_leave_out_requests
     struct deserializer *deserializer; // decodes values and keys that have a schema
     bool whole;                        // values and headers were loaded, not only metadata
@@ -77,7 +78,7 @@ void parked_set_use(struct parked_set *l, int shard, const char *path);
 int parked_set_shard(const struct parked_set *l);
 // Adds the failed records of that database.
 int parked_set_load(struct parked_set *l, struct err *e) LEAT_CHECKED;
-// Sets l->edition from that database.
+// Sets l->edition and l->sources from that database.
 int parked_set_read_edition(struct parked_set *l, struct err *e) LEAT_CHECKED;
 // Adds a copy of one row of that database, without linking it to others. Ids must ascend.
 const struct parked_record *parked_set_add(struct parked_set *l, const struct parked_row *row);
@@ -149,6 +150,9 @@ void parked_set_count_json(const struct parked_set_count *n, struct buf *out);
 // Keeps only the records that a dry run selected. Returns LEAT_EEXISTS if that set has changed.
 int parked_set_restrict(struct parked_set *l, const char *selection, struct err *e) LEAT_CHECKED;
 
+// Tests whether the job has made the row's value, which is then not the record at its position.
+bool parked_row_is_derived(const struct parked_set *l, const struct parked_row *row,
+                           struct arena *a);
 // Parses the record's headers and returns their number, which is 0 if they cannot be read.
 size_t parked_row_headers(const struct parked_row *row, struct arena *a, struct header **out);
 // Decodes a schema-encoded value in `row` to JSON, which is what users see and edit. Rows loaded

@@ -151,6 +151,7 @@ int parked_transfer_write(struct parked_set *l, int64_t first, struct buf *out, 
     }
     json_put_open(out, NULL, '{');
     json_put_int(out, "edition", l->edition);
+    json_put_text(out, "sources", l->sources);
     json_put_count(out, "next", s.next != 0 ? s.next : -1);
     json_put_open(out, "late", '[');
     if (rc == 0 && !l->whole) {
@@ -275,6 +276,8 @@ static bool read_page(struct bytes json, struct arena *a, struct parked_transfer
         // Release 0.3.0 sends no edition, and treats the failed requests of every job by the rule.
         page->edition =
             (int)json_get_int(&root, "edition", edition_rules[RULE_FAILED_REQUESTS].since, &tmp);
+        struct bytes sources = json_get_bytes(&root, "sources", &tmp);
+        page->sources = sources.n > 0 ? arena_printf(a, "%.*s", BYTES_FMT(sources)) : NULL;
         page->n_late = json_get_int(&root, "late_total", 0, &tmp);
         page->next = json_get_int(&root, "next", INT64_MAX, &tmp);
         page->rows = arena_zalloc(a, (value_count(&rows) + 1) * sizeof *page->rows);

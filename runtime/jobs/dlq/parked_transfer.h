@@ -25,6 +25,7 @@ struct parked_transfer {
     size_t n;
     struct value late;
     int edition;    // that of the job
+    const char *sources; // as in parked_set
     int64_t n_late; // as from parked_file_count_late
 };
 

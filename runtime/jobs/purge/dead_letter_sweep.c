@@ -11,12 +11,14 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/broker/broker.h"
 #include "runtime/broker/storage/redactions.h"
+#include "runtime/engine/errors/dead_letter.h"
 
-#define ERRORS "__connect.errors."
+#define ERRORS LETTER_ERRORS
 #define KEPT_HEADERS                                                                               \
     "[\"" ERRORS "topic\",\"" ERRORS "partition\",\"" ERRORS "offset\",\"" ERRORS                  \
     "connector.name\",\"" ERRORS "task.id\",\"" ERRORS "stage\",\"" ERRORS                         \
-    "exception.class.name\",\"leat.parked.id\"]"
+    "exception.class.name\",\"leat.parked.id\",\"" LETTER_SOURCE "topic\",\"" LETTER_SOURCE        \
+    "partition\",\"" LETTER_SOURCE "offset\"]"
 
 enum { ORDER_OFFSETS_MAX = 4096 };
 
@@ -57,9 +59,18 @@ static int load_parked(struct letters *l, struct err *e)
     return rc;
 }
 
+// Returns the letter's topic, partition or offset, under whichever prefix it has.
+static struct bytes position_header(struct sweep *s, const struct batch_record *r, const char *name)
+{
+    struct bytes text = sweep_header(s, r, arena_printf(&s->arena, ERRORS "%s", name));
+
+    return text.n > 0 ? text
+                      : sweep_header(s, r, arena_printf(&s->arena, LETTER_SOURCE "%s", name));
+}
+
 static int64_t header_number(struct sweep *s, const struct batch_record *r, const char *name)
 {
-    struct bytes text = sweep_header(s, r, name);
+    struct bytes text = position_header(s, r, name);
 
     return text.n > 0 ? strtoll((const char *)text.p, NULL, 10) : -1;
 }
@@ -87,9 +98,9 @@ static int judge(struct letters *l, const struct batch_record *r, struct err *e)
         "SELECT max(partition = ?2) FROM _leat_offsets WHERE topic = ?1 AND ?3 >= 0 GROUP BY topic";
     struct sweep *s = l->sweep;
     struct parked_row row = {.entry = sweep_header(s, r, ERRORS "stage"),
-                             .topic = sweep_header(s, r, ERRORS "topic"),
-                             .partition = (int32_t)header_number(s, r, ERRORS "partition"),
-                             .offset = header_number(s, r, ERRORS "offset"),
+                             .topic = position_header(s, r, "topic"),
+                             .partition = (int32_t)header_number(s, r, "partition"),
+                             .offset = header_number(s, r, "offset"),
                              .record_key = r->key,
                              .value = r->value};
     struct row_cause cause;

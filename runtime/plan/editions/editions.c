@@ -567,6 +567,13 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
     [RULE_CHECKED_RESULTS] = {"checked-results", 5,
                               "a possible wrong result is only listed in the status",
                               "it also fails `leat status --check`", false, line_unknown},
+    // Any job may get a bad record, so a note would say nothing about this job.
+    [RULE_SCHEMA_LOCKS] = {"schema-locks", 5,
+                           "a record that cannot be decoded or fails its schema blocks nothing",
+                           "it locks its keys like any parked record", false, line_unknown},
+    [RULE_RETRY_EXIT_CODE] = {"retry-exit-code", 5,
+                              "`leat dlq retry` exits with 0 if a record fails again",
+                              "it exits with 4", false, line_unknown},
 };
 
 bool edition_has(int edition, enum language_rule rule)
@@ -702,6 +709,7 @@ int plan_pass_edition(struct plan *p, struct err *e)
     if (p->errors.hold_constant_keys && p->errors.park != PARK_KEY)
         return plan_reject(p, p->line, e,
                            "errors: hold_constant_keys needs park = \"key\", or no `park`");
+    p->errors.park_all |= p->errors.park == PARK_KEY && plan_follows(p, RULE_SCHEMA_LOCKS);
     p->errors.limits_deliveries = p->errors.chooses_limit || !plan_follows(p, RULE_SINK_ERRORS);
     for (int i = 0; i < p->n_nodes; i++) {
         if (p->nodes[i].kind != NODE_SOURCE)

@@ -724,6 +724,12 @@ struct bytes debezium_completed_row(struct bytes row, struct bytes binary_fields
     return own_record(COMPLETED_ROW, row, binary_fields, a);
 }
 
+bool debezium_is_own_record(struct bytes value)
+{
+    return bytes_starts(value, BYTES_LIT(COMPLETED_START)) ||
+           bytes_starts(value, BYTES_LIT("{\"op\":\"" TRUNCATED_ROW "\""));
+}
+
 bool debezium_is_truncate(const struct value *v, struct arena *a)
 {
     struct value envelope, op, after;

@@ -148,6 +148,8 @@ struct bytes debezium_truncated_row(struct bytes binary_key_fields, struct arena
 
 // Returns a value that can replace that of an upsert, with `row` as its row.
 struct bytes debezium_completed_row(struct bytes row, struct bytes binary_fields, struct arena *a);
+// Tests whether the value is the result of debezium_truncated_row or debezium_completed_row.
+bool debezium_is_own_record(struct bytes value);
 
 // Returns whether a decoded value is a truncate event, for sources that read envelopes themselves.
 bool debezium_is_truncate(const struct value *v, struct arena *a);

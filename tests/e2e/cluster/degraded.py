@@ -11,8 +11,8 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.e2e.cluster.jobs import registry
-from tests.support.cluster import DETECTING
-from tests.support.cluster_job_case import ClusterJobCase, job_code
+from tests.support.cluster import DETECTING, Cluster
+from tests.support.cluster_job_case import TOPICS, ClusterJobCase, job_code
 from tests.support.raw_kafka import i32, string
 from tests.support.server import ROOT, leat, main
 
@@ -103,6 +103,17 @@ class Follower(ClusterJobCase):
         self.assertIn("REBUILD", run(leader, ("plan", "changed.lua"), 2).out)
         self.assertIn("new; it reads", run(leader, ("plan", "new.lua")).out)
         self.assertIn(f"node {leader.number}", run(follower, ("plan", "new.lua"), 1).err)
+
+    def test_a_forwarded_retry_that_fails_again_has_the_exit_code_of_edition_5(self):
+        code = job_code().replace("version = 1", "version = 1, edition = 5")
+        self.cluster = Cluster(*TOPICS, jobs={"sums.lua": code})
+        self.addCleanup(self.cluster.close)
+        leader = self.cluster.start().leader()
+        self.send(leader, -1)
+        leader.wait_job("sums", lambda j: j["parked"] == 1)
+        follower = self.cluster.followers()[0]
+        self.assertIn("failed", leat("dlq", "retry", "sums", "--all", "--data", follower.data,
+                                     code=4).out)
 
     def test_remote_commands_give_the_leaders_answer(self):
         leader = self.create().start().leader()

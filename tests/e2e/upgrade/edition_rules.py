@@ -164,6 +164,8 @@ ELSEWHERE = {"captured-decimals": "tests/e2e/connect/cdc_types.py",
              "fileless-jobs": "tests/e2e/cluster/revisions.py",
              "quoted-lone-nulls": "tests/e2e/upgrade/edition_rules.py",
              "required-defaults": "tests/e2e/upgrade/edition_rules.py",
+             "retry-exit-code": "tests/e2e/jobs/failed_records.py",
+             "schema-locks": "tests/e2e/upgrade/edition_rules.py",
              "served-test-queries": "tests/e2e/upgrade/edition_rules.py",
              "service-health": "tests/unit/server/test_probes.c",
              "skipped-expiry": "tests/e2e/jobs/table_bounds.py",
@@ -200,6 +202,17 @@ class Rules(unittest.TestCase):
             self.assertIn(rule, (ROOT / script).read_text())
         for rule, since in SINCE.items():
             self.assertIn(f"| `{rule}` | {since} |", (ROOT / "docs/jobs/editions.md").read_text())
+
+    def test_a_rejected_record_blocks_its_key_from_edition_5_on(self):
+        body = 'from "in" { schema = schema "s" { x = "number" } } :to "out"'
+        for edition, park in (4, None), (4, "key"), (5, None), (5, "record"):
+            settings = f'errors = {{ park = "{park}" }}' if park else ""
+            passes = park == "record" or (edition, park) == (4, None)
+            for bad, kind in ('{"x":[1]}', "schema"), ("{", "decode"), ('{"x":1e999}', "number"):
+                test = f"""t:send("in", '{bad}', {{ key = "a", raw = true }})
+                    t:send("in", {{ x = 2 }}, {{ key = "a" }})
+                    t:parked {{ {{ class = "{kind}" }}, {"" if passes else "{}"} }}"""
+                run("test", job(body, test, settings), "--edition", edition)
 
     def test_string_arithmetic_is_an_error(self):
         body = """local one = "1" + 0

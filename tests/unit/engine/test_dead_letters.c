@@ -109,7 +109,8 @@ static char *large_json(size_t n)
     return text;
 }
 
-// A record as large as a batch may be is parked whole; its letter says where it is.
+// A record as large as a batch may be is parked whole; its letter says where it is, but
+// does not claim to be it: sent to the input, the letter would be a tombstone.
 static void test_too_large(void **state)
 {
     char *value = large_json(BATCH_BYTES_MAX - 200), *key = large_json(BATCH_BYTES_MAX);
@@ -125,15 +126,15 @@ static void test_too_large(void **state)
     letter = the_letter(&r);
     assert_true(bytes_eq_str(letter->key, "k"));
     assert_true(bytes_is_null(letter->value));
-    expect_header(letter, "__connect.errors.topic", "in");
-    expect_header(letter, "__connect.errors.offset", "0");
+    expect_header(letter, "leat.source.topic", "in");
+    expect_header(letter, "leat.source.offset", "0");
     expect_header(letter, "leat.parked.id", "1");
     assert_true(bytes_eq_str(r.store.now.parked[0].value, value));
     rig_send(&r, "in", 0, key, value);
     rig_run(&r);
     letter = the_letter(&r);
     assert_true(bytes_is_null(letter->key));
-    expect_header(letter, "__connect.errors.offset", "1");
+    expect_header(letter, "leat.source.offset", "1");
     heap_free(value);
     heap_free(key);
     rig_stop(&r);
