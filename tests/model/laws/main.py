@@ -46,6 +46,9 @@ class Totals:
         self.counts.update(entities="entity" in verdict.results)
         self.counts.update(deadlines="deadlines" in verdict.results)
         self.counts.update(respelled="respelled" in verdict.results)
+        self.counts.update(letters="letters" in verdict.results)
+        if rejected := verdict.results.get("rejected"):
+            self.counts.update(rejected=1, reported=bool(property_test_oracles.reported(rejected)))
         if "shards" in verdict.notes:
             self.shards[verdict.notes["shards"]] += 1
         if failure:
@@ -87,6 +90,8 @@ class Totals:
         print(f"jobs also run with an entity, and rebuilt: {c['entities']}")
         print(f"jobs also run with deadlines, and rebuilt: {c['deadlines']}")
         print(f"jobs also run respelled: {c['respelled']}")
+        print(f"jobs with a rejected and edited record: {c['rejected']} ({c['reported']} reported "
+              f"it as out of place); with checked dead letters: {c['letters']}")
         injected = self.retries.total()
         shares = (f"{n / injected:.1%} {outcome}" for outcome, n in self.retries.most_common())
         print(f"failures injected and retried: {injected} ({', '.join(shares)})")

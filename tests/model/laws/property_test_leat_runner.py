@@ -316,6 +316,11 @@ class Engine:
         code, _, _ = self.with_switch("before_commit=kill")._call("test", 1)
         return code == -signal.SIGKILL
 
+    @functools.cached_property
+    def has_edition_5(self):
+        (self._file(0) / "job.lua").write_text(PROBE.replace("version = 1", "edition = 5"))
+        return self._call("check", 1)[0] == 0
+
     def _file(self, i):
         # One directory per job, since all jobs use the same subject names.
         (self.directory / str(i) / "schemas").mkdir(parents=True, exist_ok=True)

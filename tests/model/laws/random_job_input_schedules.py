@@ -175,7 +175,7 @@ def _stream_to_fail(job, r):
     return r.choice(places) if places else None
 
 
-def _with_gate(job, stream, condition, fail):
+def with_gate(job, stream, condition, fail):
     """Returns the job's lines, with a function after `stream` that fails on a condition."""
     gate = function(f"if {condition} then {fail} end return v")
     lines = []
@@ -192,7 +192,7 @@ def with_poison(job):
     r = random.Random(job.recipe.seed)
     if not (s := _stream_to_fail(job, r)):
         return None
-    lines = _with_gate(job, s, f"ctx.time == {r.choice(s.records).time}", 'error("poison")')
+    lines = with_gate(job, s, f"ctx.time == {r.choice(s.records).time}", 'error("poison")')
     return job.text(lines), backlog(job)
 
 
@@ -211,7 +211,7 @@ def with_failure(job):
     # failed record.
     by_hand = job.language.retries and r.random() < 0.5 and not job.reads_changelog
     fail = 'error "injected"' if by_hand else "ctx:retry()"
-    lines = _with_gate(job, s, condition, fail)
+    lines = with_gate(job, s, condition, fail)
     errors = r.choice(({}, {"park": "key"}, {"park": "key", "limit": 500, "dead": "dead"}))
     if job.options.get("edition") == 4:  # law 3 covers a constant key only if it is held
         errors = errors | {"hold_constant_keys": True}

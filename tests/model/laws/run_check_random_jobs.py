@@ -8,6 +8,7 @@ import deadline_runs
 import entity_runs
 import property_test_oracles
 import random_job_input_schedules
+import rejected_runs
 import respelled_runs
 import sharded_runs
 from property_test_leat_runner import Run
@@ -145,6 +146,8 @@ def judge(engine, jobs):
         entity_runs.compare(engine, verdicts)
         deadline_runs.compare(engine, verdicts)
     respelled_runs.compare(engine, verdicts)
+    if engine.has_raw_records and engine.has_edition_5:
+        rejected_runs.compare(engine, verdicts)
     for i, (run, _) in paced.items():  # only now, so that no other comparison repeats it
         verdicts[i].runs["paced"] = run
     return verdicts

@@ -14,12 +14,13 @@ import edit_oracles
 import edited_runs
 import generate_random_jobs
 import receiver_runs
+import rejected_runs
 import respelled_runs
 import run_check_random_jobs
 import shrink_failing_job
 import table_runs
 from list_job_language_features import NOT_GENERATED, Language
-from property_test_leat_runner import Engine, Objections
+from property_test_leat_runner import Engine, Objections, Result
 from random_job_builder import Unfit
 
 LEAT = os.path.abspath(os.environ.get("LEAT", "build/leat"))
@@ -329,6 +330,30 @@ class Tables(unittest.TestCase):
             faulty = engine.with_switch(switch)
             found = (table_runs.check(faulty, range(i, i + 10))[1] for i in range(1, 100, 10))
             self.assertTrue(any(found), switch)
+
+
+class Rejected(unittest.TestCase):
+    def found(self, switch, *words):
+        """Returns what the oracles find with the switch, in jobs that pass without it."""
+        engine = Engine(LEAT, DIRECTORY)
+        if not engine.is_test_build:
+            self.skipTest("a release build has no deliberate bugs")
+        some, found = jobs("json", *words, count=25), []
+        for runner in engine, engine.with_switch(switch):
+            verdicts = [run_check_random_jobs.Verdict(job, set(), [], {}, {"live": Result()}, {})
+                        for job in some]
+            rejected_runs.compare(runner, verdicts)
+            found.append({f.what for v in verdicts for f in v.failures})
+        self.assertEqual(found[0], set())
+        return found[1]
+
+    def test_a_schema_failure_that_locks_only_its_own_key_is_found(self):
+        found = self.found("rejected_values_unprobed", "from", "window", "aggregate", "final")
+        self.assertIn("a schema failure loses its place", found)
+
+    def test_a_letter_that_claims_the_input_is_found(self):
+        self.assertIn("a dead letter is wrong",
+                      self.found("letters_claim_input", "from", "set", "sort", "where"))
 
 
 class Receivers(unittest.TestCase):
