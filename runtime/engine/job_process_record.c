@@ -40,7 +40,7 @@ static int park_source(struct job *j, struct input_part *p, int class, const cha
 
     flight_set(j->suspect.flight, FLIGHT_RECORD, inputs_flight(&j->in, p));
     j->suspect.flight->alone = j->suspect.alone;
-    rc = job_probe_source(j, p, class, e);
+    rc = job_probe_source(j, p, j->parking.keep.method == KEEP_UNSEEN ? LEAT_ECRASH : class, e);
     flight_phase(j->suspect.flight, FLIGHT_STEP);
     if (rc == 0)
         rc = job_park_source(j, p, class, message, e);

@@ -219,6 +219,33 @@ int kept_records_enter(struct job *j, struct plan_input entry, struct parked_row
     return rc < 0 ? rc : 0;
 }
 
+int kept_records_refuse(struct run *r, struct err *e)
+{
+    r->has_passed_trial = r->is_trial;
+    return err_set(e, r->refusal, "it is kept parked, as in another version of the job");
+}
+
+bool kept_records_fill(const struct parking *p, struct parked_row *row, int class)
+{
+    const struct keep *k = &p->keep;
+    struct parked_row failed = {.entry = row->entry, .state = PARKED_FINAL, .class = class};
+    bool locks_less = k->class == 0 && !parking_is_holding(&p->plan->errors, &failed);
+
+    if (k->method == KEEP_NOT || !(parking_keeps(p) || locks_less))
+        return false;
+    if (p->mirrors && row->id == 0 && record_locks_find(&p->holds, k->id) == NULL)
+        row->id = k->id;
+    row->state = PARKED_FINAL;
+    row->class = k->class;
+    row->message = bytes_is_null(k->message) ? BYTES_LIT("") : k->message;
+    if (k->method == KEEP_AFTER_TRIAL && p->run->has_passed_trial)
+        row->message = BYTES_NULL;
+    row->where = BYTES_NULL;
+    row->tries = 0;
+    row->next_at = 0;
+    return true;
+}
+
 // --- actions ---
 
 struct decisions {
@@ -254,8 +281,10 @@ static int store_decisions(struct job *j, int rc, struct decisions *all, struct 
 {
     for (size_t i = 0; i < all->n && rc == 0; i++)
         rc = decision_apply(j->store, &all->items[i], j->parking.now, e);
+    for (size_t i = 0; i < all->n && rc == 0; i++)
+        rc = parking_reload_row(&j->parking, all->items[i].id, e);
     heap_free(all->items);
-    if (rc == 0 && all->n > 0)
+    if (rc == 1)
         rc = parking_load(&j->parking, e);
     return rc < 0 ? rc : all->n > 0;
 }
@@ -303,14 +332,25 @@ int kept_records_review(struct job *j, struct err *e)
 // The content is the method and the flags in one byte, the name of the class, a NUL, and the locks.
 enum { METHOD_BITS = 3, IS_RETRY = 4, IS_TIMELESS = 8 };
 
-void keep_encode(const struct keep *k, struct buf *out)
+int kept_records_journal(struct parking *p, int64_t id, struct err *e)
 {
-    buf_append_byte(out, (uint8_t)((int)k->method | (k->is_retry ? IS_RETRY : 0) |
-                                   (k->is_timeless ? IS_TIMELESS : 0)));
-    buf_append_str(out, k->class != 0 ? err_name(k->class) : "");
-    buf_append_byte(out, 0);
+    struct keep *k = &p->keep;
+    struct store *s = p->store;
+    struct buf content = BUF_EMPTY;
+
+    if (k->method == KEEP_NOT)
+        return 0;
+    buf_append_byte(&content, (uint8_t)((int)k->method | (k->is_retry ? IS_RETRY : 0) |
+                                        (k->is_timeless ? IS_TIMELESS : 0)));
+    buf_append_str(&content, k->class != 0 ? err_name(k->class) : "");
+    buf_append_byte(&content, 0);
     if (k->locks.n > 0)
-        buf_append_bytes(out, k->locks);
+        buf_append_bytes(&content, k->locks);
+    k->method = KEEP_NOT;
+    int rc = s->ops->decided != NULL ? s->ops->decided(s, "keep", id, buf_bytes(&content), e) : 0;
+
+    buf_deinit(&content);
+    return rc;
 }
 
 struct keep keep_decode(struct bytes content)

@@ -26,7 +26,9 @@
 
 struct input_part;
 struct job;
+struct parking;
 struct parking_again;
+struct run;
 
 // The journal stores these numbers.
 enum keep_method {
@@ -76,15 +78,22 @@ bool kept_records_may_include(struct job *j, struct plan_input entry, const stru
 // timestamp may change to the one under which its action is stored.
 int kept_records_enter(struct job *j, struct plan_input entry, struct parked_row *r,
                        struct err *e) LEAT_CHECKED;
+// Returns the error with which run_enter fails that record.
+int kept_records_refuse(struct run *r, struct err *e);
+// Makes the record's row a kept one and returns true, unless it has failed its trial with `class`
+// and is parked as usual. It is kept even then if it would lock less than in the running version.
+// The row has no message if the trial has succeeded.
+bool kept_records_fill(const struct parking *p, struct parked_row *row, int class);
+// Journals how the record with this row was kept, if it was, and ends that.
+int kept_records_journal(struct parking *p, int64_t id, struct err *e) LEAT_CHECKED;
 // Applies the inherited action, if any, to the source record that has just been kept.
 int kept_records_apply(struct job *j, struct plan_input entry, const struct parking_again *again,
                        struct err *e) LEAT_CHECKED;
 // Applies inherited actions to all parked records, and retries those that need no longer be kept.
 int kept_records_review(struct job *j, struct err *e) LEAT_CHECKED;
 
-// Converts to and from the content of a row `keep` in the journal. A row that a purge has cleared
-// reads as a record that locks its keys.
-void keep_encode(const struct keep *k, struct buf *out);
+// Reads the content of a row `keep` in the journal. A row that a purge has cleared reads as a record
+// that locks its keys.
 struct keep keep_decode(struct bytes content);
 
 #endif

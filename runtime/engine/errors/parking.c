@@ -396,42 +396,6 @@ static bool must_wait(const struct parking *p, struct parked_row *row)
     return true;
 }
 
-// Makes the row a kept one, unless the record has failed its trial and is parked as usual. It is
-// also kept if it would then lock less than in the running version.
-static bool must_keep(const struct parking *p, struct parked_row *row, int class)
-{
-    struct parked_row failed = {.entry = row->entry, .state = PARKED_FINAL, .class = class};
-
-    if (p->keep.method == KEEP_NOT ||
-        (!parking_keeps(p) && (p->keep.class != 0 || is_holding(p, &failed))))
-        return false;
-    row->state = PARKED_FINAL;
-    row->class = p->keep.class;
-    row->message = parking_keeps(p) && p->keep.method == KEEP_AFTER_TRIAL ? BYTES_NULL
-                   : bytes_is_null(p->keep.message)                       ? BYTES_LIT("")
-                                                                          : p->keep.message;
-    row->where = BYTES_NULL;
-    row->tries = 0;
-    row->next_at = 0;
-    return true;
-}
-
-// Journals how the record was kept, if it was.
-static int end_keep(struct parking *p, int64_t id, struct err *e)
-{
-    struct store *s = p->store;
-    struct buf content = BUF_EMPTY;
-
-    if (p->keep.method == KEEP_NOT)
-        return 0;
-    keep_encode(&p->keep, &content);
-    p->keep.method = KEEP_NOT;
-    int rc = s->ops->decided != NULL ? s->ops->decided(s, "keep", id, buf_bytes(&content), e) : 0;
-
-    buf_deinit(&content);
-    return rc;
-}
-
 // What a muted item has emitted must publish nothing when it is retried either.
 static int spend_if_muted(struct parking *p, int64_t id, struct err *e)
 {
@@ -459,9 +423,7 @@ int parking_add(struct parking *p, const struct parking_record *rec, int class, 
         rc = request_is_blocked_already(p, &row, e);
     if (rc != 0)
         return rc;
-    if (p->mirrors && p->keep.method != KEEP_NOT && !record_locks_find(&p->holds, p->keep.id))
-        row.id = p->keep.id;
-    if (sheds || !(must_wait(p, &row) || must_keep(p, &row, class))) {
+    if (sheds || !(must_wait(p, &row) || kept_records_fill(p, &row, class))) {
         ASSERT(!v.stop);
         wait_for_row(p, &row, class, p->now, &v);
         blame_row(p, &row, &b, class, message);
@@ -474,7 +436,7 @@ int parking_add(struct parking *p, const struct parking_record *rec, int class, 
     if (rc == 0)
         rc = spend_if_muted(p, row.id, e);
     if (rc == 0)
-        rc = end_keep(p, row.id, e);
+        rc = kept_records_journal(p, row.id, e);
     if (rc != 0)
         return rc;
     load_row(p, &row);
@@ -567,7 +529,7 @@ static int failed_again(struct parking *p, struct parked_row *row, bool again, i
     struct blame b;
     int rc;
 
-    if (!must_wait(p, row) && !must_keep(p, row, class)) {
+    if (!must_wait(p, row) && !kept_records_fill(p, row, class)) {
         if (v.stop)
             return err_set(e, LEAT_ESTOPPED, "%s", why->text);
         row->tries++;
@@ -583,7 +545,7 @@ static int failed_again(struct parking *p, struct parked_row *row, bool again, i
     rc = p->store->ops->park_update(p->store, row, e);
     load_row(p, row);
     if (rc == 0)
-        rc = end_keep(p, row->id, e);
+        rc = kept_records_journal(p, row->id, e);
     if (rc == 0 && (row->state == PARKED_FINAL || row->state == PARKED_OVERTAKEN) && !again &&
         !parked_is_kept(row))
         rc = dead_letter_add(p->run, row, e);

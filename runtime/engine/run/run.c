@@ -20,6 +20,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/horizon.h"
+#include "runtime/engine/errors/kept_records.h"
 #include "runtime/engine/input/source_stage.h"
 #include "runtime/engine/run/pending_log.h"
 #include "runtime/engine/run/run_trace.h"
@@ -375,6 +376,8 @@ static int attempt(struct run *r, int node, enum plan_port port, struct event *e
 
     if (r->tracer != NULL)
         tracer_begin(r->tracer);
+    if (r->refusal != 0 && !r->is_trial)
+        return kept_records_refuse(r, e);
     if (flush)
         rc = run_savepoint(r, e);
     if (rc == 0 && r->old_rows != NULL && r->old_rows[node] != NULL)
@@ -389,18 +392,7 @@ static int attempt(struct run *r, int node, enum plan_port port, struct event *e
         rc = run_changes(r, ev, e);
     if (rc == 0 && flush)
         rc = run_flush(r, e);
-    return rc;
-}
-
-static int refuse(struct run *r, struct plan_input at, struct event *ev, struct err *e)
-{
-    int class = r->refusal;
-    int rc = r->is_trial ? attempt(r, at.node, at.port, ev, e) : 0;
-
-    if (!r->is_trial && r->tracer != NULL)
-        tracer_begin(r->tracer);
-    r->has_passed_trial = r->is_trial && rc == 0;
-    return rc != 0 ? rc : err_set(e, class, "it is kept parked, as in another version of the job");
+    return rc == 0 && r->refusal != 0 ? kept_records_refuse(r, e) : rc;
 }
 
 // The machine's error outranks the record's. When it is what the record failed with, SQLite may
@@ -437,8 +429,7 @@ int run_enter(struct run *r, int node, enum plan_port port, struct event *ev, st
         operator_stats_record_begin(r);
     rc = r->overrun.known ? overrun_meet(&r->overrun, node, port, ev, e) : 0;
     if (rc == 0)
-        rc = r->refusal == 0 ? attempt(r, node, port, ev, e)
-                             : refuse(r, (struct plan_input){node, port}, ev, e);
+        rc = attempt(r, node, port, ev, e);
     if (r->meters.records.untimed < 0)
         operator_stats_record_end(r, node);
     if (rc != 0 && r->guilty != NULL)
