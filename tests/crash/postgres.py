@@ -2,12 +2,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that PostgreSQL commits reach a job once and in order, while both sides are killed.
 
-    postgres.py replication|polling|capture ROWS KILLS [--seed N] [--control SWITCH]
+    postgres.py replication|polling|capture|migrations ROWS KILLS [--seed N] [--control SWITCH]
 
 Eight writers commit ROWS rows, in transactions that pause and sometimes roll back. They start
 before leat does. While they write, leat and PostgreSQL are each killed KILLS times, and leat also
 dies at failpoints. An outbox is compared with its topic at the end. CDC tables are compared after
-each of the KILLS, when the writers have finished their round.
+each of the KILLS, when the writers have finished their round. With `migrations`, random DDL hits
+the busy tables while leat runs, is stopped or is killed, and a topic must have each change.
 
 --control disables a safeguard, and succeeds only if a comparison finds a difference or the job
 stops. The seed fixes the writers' choices, but not their timing. LEAT_POSTGRES selects the
@@ -15,6 +16,9 @@ PostgreSQL version.
 """
 import argparse
 import contextlib
+import functools
+import itertools
+import json
 import random
 import signal
 import sqlite3
@@ -23,7 +27,9 @@ import time
 from collections import defaultdict
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from hashlib import md5
 from pathlib import Path
+from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
@@ -159,11 +165,112 @@ class Capture:
         return f"equal {self.comparisons} times, with {self.rows} rows at the end"
 
 
+class Migrations:
+    """DDL at captured tables. Each change of a row has the next `n`, and is also written to
+    `truth`. A snapshot may add versions of a row that have the same `n`."""
+
+    names = ("plain", "parted")
+    tables = f"""
+        create table owners (id int primary key, n int not null default 0);
+        insert into owners select generate_series(0, {OWNERS});
+        create table truth (seq bigserial, name text, id int, n int);
+        create table plain (id int primary key, n int, note text);
+        alter table plain alter note set storage external;
+        create table parted (like plain including all) partition by range (id);
+        create table low partition of parted for values from (0) to (20);
+        create table high partition of parted for values from (20) to (1000);
+        create function put(name text, id int, n int) returns void language plpgsql as $$
+        declare changed int;
+        begin
+            execute format(case when n is null then 'delete from %I where id = $1' else
+                'insert into %I (id, n, note) values ($1, $2, repeat(md5($1::text), 99))'
+                ' on conflict (id) do update set n = $2' end, name) using id, n;
+            get diagnostics changed = row_count;
+            insert into truth (name, id, n) select name, id, n where changed > 0;
+        end $$;
+        create function change(owner int, k int, choice int) returns int language sql as $$
+            with o as (update owners set n = n + 1 where id = owner returning n)
+            select put(case when k % 2 = 0 then 'plain' else 'parted' end, owner,
+                       case when choice > 0 then n end) from o;
+            select 1 $$"""
+    job = "".join(f"""
+        local {name} = from.table {{ postgres = "env:APP", table = "{name}" }}
+        {name} :to "{name}.out"
+        {name} :into(table "{name}" "id integer primary key, n integer")""" for name in names)
+
+    def __init__(self) -> None:
+        self.columns: dict[str, list[str]] = {name: [] for name in self.names}
+        self.statements = 0
+
+    def migrate(self, c: "Campaign") -> None:
+        self.statements += 1
+        t, new, at = c.rng.choice(self.names), f"c{self.statements}", 1000 + self.statements
+        extra, bounds = self.columns[t], f"for values from ({at}) to ({at + 1})"
+        kind = c.rng.choice(["add", "add", "type", "partition", "attach"]
+                            + ["drop", "rename", "rewrite"] * bool(extra))
+        old = extra.pop(c.rng.randrange(len(extra))) if kind in ("drop", "rename") else None
+        if kind in ("add", "rename"):
+            extra.append(new)
+        default = c.rng.choice(["null", "7", "random() * 99"])
+        for statement in {
+            "add": [f"alter table {t} add {new} int default {default}"],
+            "drop": [f"alter table {t} drop {old}"],
+            "rename": [f"alter table {t} rename {old} to {new}"],
+            "type": [f"alter table {t} alter n type {c.rng.choice(['int', 'bigint'])}"],
+            "rewrite": [f"alter table {t} alter {extra and extra[0]} type bigint using {at}"],
+            "partition": [f"create table {new} partition of parted {bounds}",
+                          f"select put('parted', {at}, 1)", f"select put('parted', {at}, 2)",
+                          f"drop table {new};"
+                          f"insert into truth (name, id) values ('parted', {at})"],
+            "attach": [f"create table {new} (like parted including all);"
+                       f"select put('{new}', {at}, 1);"
+                       f"alter table parted attach partition {new} {bounds};"
+                       f"update truth set name = 'parted' where id = {at}"],
+        }[kind]:
+            c.app.sql(statement)
+
+    def end_round(self, c: "Campaign") -> None:
+        n = c.app.one("select change(0, 0, 1), change(0, 1, 1); select n from owners where id = 0")
+        c.wait("the last change is read",
+               lambda: c.read(f"select 1 from parted where id = 0 and n = {n}"))
+
+    def published(self, c: "Campaign", name: str) -> dict[str, list[Any]]:
+        versions = defaultdict(list)
+        for record in c.server.consume(f"{name}.out", "--json"):
+            versions[record["key"]].append(record["value"])
+        return versions
+
+    def has_converged(self, c: "Campaign", name: str) -> bool:
+        rows = json.loads(c.app.one(f"select json_object_agg(id, r) from {name} r"))
+        return bool(rows == {key: v[-1] for key, v in self.published(c, name).items() if v[-1]})
+
+    def result(self, c: "Campaign") -> str:
+        for name in self.names:
+            c.wait(f"the topic {name} has the rows", functools.partial(self.has_converged, c, name))
+            got, want = defaultdict(list), defaultdict(list)
+            for key, n in c.app.sql(f"select id, n from truth where name = '{name}' order by seq"):
+                want[key].append(n and int(n))
+            for key, rows in self.published(c, name).items():
+                if any(row and row["note"] != md5(key.encode()).hexdigest() * 99 for row in rows):
+                    raise DifferenceError(f"row {key} of {name} has had a wrong note")
+                got[key] = [row and row["n"] for was, row in itertools.pairwise([None, *rows])
+                            if not (was and row and was != row and was["n"] == row["n"])]
+            if wrong := [key for key in got | want if got[key] != want[key]]:
+                raise DifferenceError(f"{len(wrong)} rows of {name} differ; row {wrong[0]} has had "
+                                      f"{want[wrong[0]]}, and the topic has {got[wrong[0]]}")
+        if "input-incomplete" in Path(c.server.trace_path).read_text():
+            raise DifferenceError("complete results were reported as incomplete")
+        return (f"{c.app.one('select count(*) from truth')} changes, each once and in order, "
+                f"across {self.statements} migrations")
+
+
 class Campaign:
     def __init__(self, pg: Postgres, server: Server, args: argparse.Namespace) -> None:
         self.pg, self.server, self.args = pg, server, args
         self.rng = random.Random(args.seed)
-        self.workload: Capture | Outbox = Capture() if args.way == "capture" else Outbox(args.way)
+        self.workload: Capture | Migrations | Outbox = (
+            Capture() if args.way == "capture" else
+            Migrations() if args.way == "migrations" else Outbox(args.way))
         self.app = pg.admin
         self.app.sql(self.workload.tables)
         job = 'job "shop" { version = 1 }' + self.workload.job
@@ -244,12 +351,34 @@ class Campaign:
         self.pg.kill()
         self.pg.start()
 
+    def migrate_and(self, workload: Migrations, kill: Callable[[], None] | None) -> None:
+        """Runs DDL while the writers continue. Without `kill`, leat is stopped meanwhile."""
+        goal, self.goal = self.goal, float("inf")
+        if kill is None:
+            self.server.kill()
+        for _ in range(self.rng.randint(1, 3)):
+            workload.migrate(self)
+            more = sum(self.written) + self.rng.randrange(20)
+            until("the writers go on", lambda more=more: sum(self.written) >= more)
+        self.goal = goal
+        if kill is None:
+            self.kill_leat(self.rng.choice([None, "pg_first_row", "pg_before_commit"]))
+        else:
+            kill()
+
     def run(self) -> str:
         points = ["pg_before_commit"] if self.args.control else FAILPOINTS
         kills = [self.kill_postgres,
                  lambda: self.kill_leat(self.rng.choice(points))] * self.args.kills
+        if isinstance(self.workload, Migrations):
+            kills = [functools.partial(self.migrate_and, self.workload, kill)
+                     for kill in [*kills, *[None, lambda: None] * self.args.kills]]
         self.rng.shuffle(kills)
-        kills.insert(0, lambda: self.kill_leat("pg_first_row"))
+        if isinstance(self.workload, Migrations):  # the first snapshot has no earlier changes
+            self.kill_leat(None)
+            self.server.settled("shop")
+        else:
+            kills.insert(0, lambda: self.kill_leat("pg_first_row"))
         for i, kill in enumerate(kills, 1):
             self.round(self.args.rows * i / len(kills), kill)
             self.workload.end_round(self)
@@ -260,14 +389,15 @@ class Campaign:
 
 def main() -> None:
     parser = argparse.ArgumentParser(usage=__doc__)
-    parser.add_argument("way", choices=["replication", "polling", "capture"])
+    parser.add_argument("way", choices=["replication", "polling", "capture", "migrations"])
     parser.add_argument("rows", type=int)
     parser.add_argument("kills", type=int)
     parser.add_argument("--seed", type=int, default=random.randrange(10**6))
     parser.add_argument("--control")
     args = parser.parse_args()
     with (Postgres(wal_level="replica" if args.way == "polling" else "logical") as pg,
-          contextlib.closing(Server("--topic", "events=4")) as server):
+          contextlib.closing(Server("--topic", "events=4", "--topic", "plain.out=2",
+                                    "--topic", "parted.out=2")) as server):
         version = pg.admin.one("show server_version").split()[0]
         print(f"PostgreSQL {version}, seed {args.seed}: ", end="", flush=True)
         try:
