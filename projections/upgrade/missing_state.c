@@ -112,6 +112,11 @@ static bool reads_topic(const struct plan_node *n)
            n->source.postgres.address == NULL && !plan_is_command_source(n);
 }
 
+bool missing_state_is_captured(const struct plan_node *n)
+{
+    return n->kind == NODE_SOURCE && n->source.changelog && n->source.postgres.address != NULL;
+}
+
 bool missing_state_needs_start(const struct plan_node *n)
 {
     return reads_topic(n) && !n->source.from_latest;
@@ -159,11 +164,13 @@ int missing_state_input(const struct plan *p, const char *path, struct missing_i
         const struct plan_node *n = &p->nodes[i];
         struct db_stmt *s = NULL;
 
-        if (!reads_topic(n) && !reads_outbox_by_offset(n))
+        if (!reads_topic(n) && !reads_outbox_by_offset(n) && !missing_state_is_captured(n))
             continue;
         rc = db_query_first(db, sql, DB_ARGS(db_str(n->source.topic)), &s, e);
         if (rc == 1)
-            out[i] = missing_input_of(n, s);
+            out[i] = missing_state_is_captured(n)
+                         ? (struct missing_input){.skipped = db_column_int(s, 1) != 0}
+                         : missing_input_of(n, s);
         db_stmt_free(s);
     }
     db_close(db);

@@ -31,6 +31,8 @@ struct missing_input {
     int64_t altered; // records that it has read, but with a value that its schema has changed
 };
 
+// Returns whether a node is a from.table. It can miss old versions of rows, but not their last.
+bool missing_state_is_captured(const struct plan_node *n);
 // Returns whether a node is a source that reads its topic from the first record ever written.
 bool missing_state_needs_start(const struct plan_node *n);
 // Sets the entry in `out` of each source that has missed records. It scans no job table.

@@ -84,9 +84,11 @@ foreach(control announce_early keep_failed_seal publish_sealed db_nosync)
     crash_test(pipeline_control_${control} pipelined_commit.py control ${control} --seed 7)
 endforeach()
 
-foreach(method replication polling capture)
+foreach(method replication polling capture migrations)
     leat_campaign(crash_postgres_${method} postgres.py ${method} SHORT 1000 1 LONG 15000 8)
 endforeach()
 crash_test_long(postgres_control_confirm postgres.py replication 30000 30 --control pg_confirm_early)
 crash_test_long(postgres_control_polling postgres.py polling 20000 1 --control pg_poll_by_seq)
 crash_test(postgres_control_capture postgres.py capture 1000 1 --control pg_forget_unsent --seed 7)
+crash_test(postgres_control_migrations postgres.py migrations 400 1
+           --control pg_snapshot_drops_changes --seed 7)

@@ -24,7 +24,8 @@
 // default, changing a type, renaming an enum label, altering a composite type, and attaching,
 // detaching or truncating a partition. They are detected by a fingerprint of the table's catalog
 // entries, and trigger a new snapshot. So does a change that contradicts the rows already read,
-// which can arrive before the next catalog check.
+// which can arrive before the next catalog check. Up to that snapshot, a change needs no stored
+// row (struct pg_catch_up), unless it lacks a TOAST value.
 #include "runtime/connect/postgres/source_table.h"
 
 #include "runtime/base/endian.h"
@@ -221,6 +222,42 @@ static bool find_column(struct bytes record, struct bytes name, struct arena *a,
     return false;
 }
 
+static bool is_column(const struct pg_table *t, struct bytes name)
+{
+    for (int i = 0; i < t->n_columns; i++)
+        if (bytes_eq_str(name, t->columns[i].name))
+            return true;
+    return false;
+}
+
+// Finds the next column of `row`, from *position on, whose name the table no longer has.
+static bool find_renamed(const struct pg_table *t, struct bytes row, int *position,
+                         struct value *out)
+{
+    struct value object;
+    struct value_iter it;
+    struct bytes name;
+
+    if (bytes_is_null(row) || value_decode(FORMAT_JSON, row, t->arena, &object, NULL) != 0)
+        return false;
+    value_iter_init(&it, &object, t->arena);
+    for (int i = 0; value_iter_token(&it, &name, out, NULL) == 1; i++)
+        if (i >= *position && !is_column(t, name)) {
+            *position = i + 1;
+            return true;
+        }
+    return false;
+}
+
+// Finds column `i` in a row from before RENAME COLUMN, where it is the only one that is gone.
+static bool find_by_position(const struct pg_table *t, struct bytes row, int i, struct value *out)
+{
+    int position = 0;
+
+    return t->catch_up.is_on && find_renamed(t, row, &position, out) && position == i + 1 &&
+           !find_renamed(t, row, &position, &(struct value){0});
+}
+
 static int value_of(const struct pg_table *t, const struct pg_row *row, struct bytes before,
                     struct bytes *value, struct err *e)
 {
@@ -229,7 +266,8 @@ static int value_of(const struct pg_table *t, const struct pg_row *row, struct b
     for (int i = 0; i < t->n_columns; i++) {
         add_column(t, i, row->cells[i], &o);
         if (is_unsent(row, i) && !fail_switch("pg_forget_unsent") &&
-            !find_column(before, o.names[i], t->arena, &o.values[i]))
+            !find_column(before, o.names[i], t->arena, &o.values[i]) &&
+            !find_by_position(t, before, i, &o.values[i]))
             return inconsistent(t, e);
     }
     return write_json(t, &(struct value){.type = VALUE_OBJECT, .object = &o}, value, e);
@@ -254,6 +292,11 @@ static int find_stored(struct pg_table *t, struct stored *s, struct err *e)
     return rc;
 }
 
+static bool must_repeat(const struct pg_table *t, const struct stored *s)
+{
+    return !s->in_baseline && s->row.offset < t->catch_up.repeats_end;
+}
+
 // Appends a record to the stream `to` in place of the row's stored version, if there is one.
 static int replace(struct pg_table *t, const struct stored *s, struct spool_stream *to,
                    int64_t time_ms, struct bytes value, struct err *e)
@@ -276,14 +319,6 @@ static bool is_same(const struct pg_table *t, const struct value *x, const struc
 
     return write_json(t, x, &json_x, NULL) == 0 && write_json(t, y, &json_y, NULL) == 0 &&
            bytes_eq(json_x, json_y);
-}
-
-static bool is_column(const struct pg_table *t, struct bytes name)
-{
-    for (int i = 0; i < t->n_columns; i++)
-        if (bytes_eq_str(name, t->columns[i].name))
-            return true;
-    return false;
 }
 
 // Returns whether `was` has the value under a name that is gone, as after RENAME COLUMN.
@@ -327,25 +362,6 @@ static bool agree(const struct pg_table *t, struct bytes was, struct bytes now)
 // the new key itself cannot be computed from it.
 
 #define LOOKUP_PREFIX "\xff" // no key begins with this, since it is not UTF-8
-
-// Finds the next column of `row`, from *position on, whose name the table no longer has.
-static bool find_renamed(const struct pg_table *t, struct bytes row, int *position,
-                         struct value *out)
-{
-    struct value object;
-    struct value_iter it;
-    struct bytes name;
-
-    if (value_decode(FORMAT_JSON, row, t->arena, &object, NULL) != 0)
-        return false;
-    value_iter_init(&it, &object, t->arena);
-    for (int i = 0; value_iter_token(&it, &name, out, NULL) == 1; i++)
-        if (i >= *position && !is_column(t, name)) {
-            *position = i + 1;
-            return true;
-        }
-    return false;
-}
 
 static bool find_fill(const struct pg_table *t, struct bytes name, struct value *out)
 {
@@ -500,7 +516,7 @@ static int take_read(struct pg_table *t, const struct pg_change *c, struct err *
         rc = mark_present(t, &s, e);
     if (rc != 0)
         return rc;
-    if (bytes_eq(s.row.value, value) && (s.in_baseline ? hides : !t->snapshot.repeats)) {
+    if (bytes_eq(s.row.value, value) && (s.in_baseline ? hides : !must_repeat(t, &s))) {
         rc = s.in_baseline ? 0 : binary_columns_changed(t, s.row.offset, e);
         if (rc <= 0)
             return rc;
@@ -526,11 +542,10 @@ static struct pg_snapshot ends_of(const struct pg_table *t)
                                 .baseline_first = t->baseline != NULL ? t->baseline->end : 0};
 }
 
-void cdc_snapshot_begin(struct pg_table *t, bool is_first, bool repeats)
+void cdc_snapshot_begin(struct pg_table *t, bool is_first)
 {
     t->snapshot = ends_of(t);
     t->snapshot.is_first = is_first;
-    t->snapshot.repeats = repeats;
 }
 
 // Selects the default that ADD COLUMN has stored in the catalog instead of in the rows. A
@@ -593,7 +608,7 @@ static int expect_stored(struct pg_table *t, struct stored *s, bool expected, st
 {
     int rc = find_stored(t, s, e);
 
-    return rc < 0 ? rc : (rc == 1) == expected ? 0 : inconsistent(t, e);
+    return rc < 0 ? rc : (rc == 1) == expected || t->catch_up.is_on ? 0 : inconsistent(t, e);
 }
 
 static int captured_take(struct pg_table *t, const struct pg_change *c, struct err *e)
@@ -615,38 +630,22 @@ static int captured_take(struct pg_table *t, const struct pg_change *c, struct e
         rc = expect_stored(t, &before, true, e);
     if (rc == 0 && exists)
         rc = key_of(t, &c->row, old, &after.key, e);
+    bool stays = rc == 0 && existed && exists && bytes_eq(before.key, after.key);
+    bool is_stale = t->catch_up.stale_end != 0 &&
+                    (before.in_baseline || before.row.offset < t->catch_up.stale_end);
+    if (rc == 0 && existed && !stays)
+        rc = replace(t, &before, &t->stream, c->time_ms, BYTES_NULL, e);
     if (rc == 0 && exists)
-        rc = value_of(t, &c->row, before.row.value, &value, e);
-    if (rc != 0)
+        rc = value_of(t, &c->row, is_stale ? BYTES_NULL : before.row.value, &value, e);
+    if (rc != 0 || !exists)
         return rc;
-    if (existed && exists && bytes_eq(before.key, after.key))
-        return bytes_eq(before.row.value, value)
+    if (stays)
+        return bytes_eq(before.row.value, value) && !must_repeat(t, &before)
                    ? 0
                    : replace(t, &before, &t->stream, c->time_ms, value, e);
-    if (existed)
-        rc = replace(t, &before, &t->stream, c->time_ms, BYTES_NULL, e);
-    if (rc == 0 && exists && t->with_children) // another member may have the key
+    if (t->with_children || t->catch_up.is_on) // another member, or a former row, may have the key
         rc = expect_stored(t, &after, false, e);
-    return rc == 0 && exists ? replace(t, &after, &t->stream, c->time_ms, value, e) : rc;
-}
-
-int cdc_take_missed(struct pg_table *t, const struct pg_change *c, int64_t first, struct err *e)
-{
-    struct stored s = {0};
-    int64_t newest = 0;
-
-    if (c->kind == PG_TRUNCATE)
-        return inconsistent(t, e);
-    if (c->old.cells == NULL)
-        return 0;
-    int rc = key_of(t, &c->old, &c->old, &s.key, e);
-    if (rc == 0)
-        rc = find_stored(t, &s, e);
-    if (rc == 0)
-        rc = spool_key_offset(&t->stream, s.key, &newest, e);
-    if (rc != 0 || newest >= first)
-        return rc < 0 ? rc : 0;
-    return replace(t, &s, &t->stream, c->time_ms, BYTES_NULL, e);
+    return rc == 0 ? replace(t, &after, &t->stream, c->time_ms, value, e) : rc;
 }
 
 const struct pg_table_kind pg_captured_kind = {

@@ -32,6 +32,7 @@ struct spool_stream {
     bool as_decimals;        // spool_read adds FIELDS_DECIMAL to that header
     int64_t identified_from; // see source_partition_ops; the session stores it in a note
     bool has_lost_rows;      // likewise
+    int64_t snapshot_end;    // the job applies its unread records below this offset together
     // The expiry of tombstones has come to `swept`, and has deleted the last one before `purged`.
     int64_t swept, purged;
     struct spool_stream *next; // next stream of the same spool

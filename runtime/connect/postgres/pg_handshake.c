@@ -6,9 +6,9 @@
 // job stops until `leat inputs resume`, and the affected tables get a new snapshot. Outbox rows
 // that were already read are deleted or marked first, so the snapshot has exactly the unread rows;
 // those that wait for a backup stay, and the snapshot leaves them out.
-// CDC tables lose nothing by a new snapshot, so they get one automatically, unless another reader
-// may own the slot or the address may be wrong. A slot that is merely ahead of the job is kept,
-// since it has deletions and messages that no snapshot shows.
+// CDC tables converge by a new snapshot, so they get one automatically, unless another reader may
+// own the slot or the address may be wrong. The note TABLE_GAP says that they have missed changes.
+// A slot that is merely ahead of the job is kept, since it has the later changes and messages.
 //
 // The replication slot's name is stored locally before the slot is created, and its position
 // afterwards. After a crash in between, leat recognizes the slot as its own and recreates it.
@@ -63,7 +63,7 @@ static int check_server(struct pg_session *v, struct err *e)
             e, LEAT_EINVAL,
             "wal_level is %s: alter system set wal_level = logical, and restart the server" OR_POLL,
             c[1]);
-    rc = pg_session_connect(v, true, e); // try anyway: hosted servers use other roles
+    rc = pg_session_open_connection(v, &v->stream, e); // try anyway: hosted servers use other roles
     if (rc == LEAT_ECONNECT && *c[2] != 't')
         return err_wrap(e, rc, "a permission is missing (alter role %s replication" OR_POLL ")",
                         c[3]);
@@ -325,8 +325,8 @@ static const char *stream_tag(struct pg_session *v, const struct pg_session_tabl
     return arena_printf(&v->scratch, "<%lld>", (long long)t->table.stream.number);
 }
 
-// Returns why reading the table cannot resume where it stopped, or NULL if it can.
-static const char *discontinuity(struct pg_session *v, struct pg_session_table *t)
+// Returns why the slot may lack changes of the table, or NULL if it has all.
+static const char *stream_gap(struct pg_session *v, struct pg_session_table *t)
 {
     struct buf *options = &v->notes[NOTE_OPTIONS];
 
@@ -339,6 +339,14 @@ static const char *discontinuity(struct pg_session *v, struct pg_session_table *
         return "is in a publication whose options or owner were altered, so changes may be missing";
     if (strstr(buf_cstr(&v->notes[NOTE_SOURCES]), stream_tag(v, t)) == NULL)
         return "was not read for a while, during which the job continued";
+    return NULL;
+}
+
+// Returns why reading the table cannot resume where it stopped, or NULL if it can.
+static const char *discontinuity(struct pg_session *v, struct pg_session_table *t)
+{
+    if (stream_gap(v, t) != NULL)
+        return stream_gap(v, t);
     if (!note_equals(&t->notes[TABLE_SHAPE], t->shape))
         return "has been altered";
     return v->resumed && t->notes[TABLE_STUCK].n > 0 ? "had a change that cannot be read" : NULL;
@@ -362,6 +370,9 @@ static int settle_table(struct pg_session *v, struct pg_session_table *t, enum p
                  t->table.name, t->child);
     if (rc == 0)
         rc = check_handles(v, t, is_same_history(verdict), e);
+    if (t->table.kind->keyed && t->notes[TABLE_MEMBERSHIP].n > 0 &&
+        (verdict != PG_CONTINUE || stream_gap(v, t) != NULL))
+        pg_session_set_note(&t->notes[TABLE_GAP], "yes");
     if (rc != 0 || t->notes[TABLE_READ].n == 0)
         return rc;
     if (verdict != PG_CONTINUE)
@@ -604,6 +615,9 @@ static int settle_published(struct pg_session *v, struct pg_session_table *t, ui
     if (t->table.kind->keyed && (!note_equals(&t->notes[TABLE_MEMBERSHIP], t->membership) ||
                                  !note_equals(&t->notes[TABLE_SHAPE], t->shape)))
         buf_clear(&t->notes[TABLE_READ]);
+    if (t->table.kind->keyed && t->notes[TABLE_MEMBERSHIP].n > 0) // a replaced entry is no gap
+        pg_session_set_note(&t->notes[TABLE_MEMBERSHIP], t->membership);
+    pg_session_note_snapshot(v, t);
     selection_report(v, t);
     return 0;
 }

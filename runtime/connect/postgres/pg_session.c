@@ -33,8 +33,8 @@ static const char *const session_note_names[PG_SESSION_NOTES] = {
     "database", "slot",  "timeline", "lsn",   "time",   "went back", "publication", "options",
     "sources",  "stuck", "redated",  "shown", "waived", "spent",     "rolled back"};
 static const char *const table_note_names[TABLE_NOTES] = {
-    "read",    "tie",    "shape",    "handles",   "stuck",     "columns", "children",
-    "repeats", "missed", "ids from", "lost rows", "id sample", "purged"};
+    "read",    "tie", "shape",    "handles",  "stuck",     "columns",   "children",
+    "repeats", "gap", "snapshot", "ids from", "lost rows", "id sample", "purged"};
 
 // --- notes and commits ---
 
@@ -102,6 +102,19 @@ static int load_landmark(struct pg_session *v, struct err *e)
     l->time_ms = strtoll(rest, &rest, 10);
     l->with_messages = strtoul(rest, NULL, 10) != 0;
     return rc;
+}
+
+void pg_session_note_snapshot(struct pg_session *v, struct pg_session_table *t)
+{
+    struct buf *note = &t->notes[TABLE_SNAPSHOT];
+
+    if (v->plan->polls || !t->table.kind->keyed || t->notes[TABLE_READ].n == 0)
+        return;
+    buf_clear(note);
+    buf_printf(note, "%s %lld", buf_cstr(&t->notes[TABLE_READ]),
+               (long long)t->table.stream.snapshot_end);
+    for (int i = 0; i < t->table.n_members; i++)
+        buf_printf(note, " %u", t->table.members[i].oid);
 }
 
 static void publish_streams(struct pg_session *v)
@@ -529,6 +542,28 @@ static int open_baseline(struct pg_session *v, struct pg_session_table *t, struc
                         true, t->table.baseline, e);
 }
 
+// Sets the fields of the table's stream that are stored in its notes.
+static void load_stream_notes(struct pg_session *v, struct pg_session_table *t)
+{
+    struct spool_stream *l = &t->table.stream;
+    const char *lost = buf_cstr(&t->notes[TABLE_LOST_ROWS]);
+    const char *snapshot = buf_cstr(&t->notes[TABLE_SNAPSHOT]);
+    char *purged;
+
+    l->identified_from = strtoll(buf_cstr(&t->notes[TABLE_IDENTIFIED]), NULL, 10);
+    // A later version is built from the latest rows, whatever was missed before.
+    l->has_lost_rows = l->keyed ? v->receiver->plan->version <= strtol(lost, NULL, 10) : *lost != 0;
+    l->snapshot_end = strtoll(snapshot + strcspn(snapshot, " "), NULL, 10);
+    l->swept = strtoll(buf_cstr(&t->notes[TABLE_PURGED]), &purged, 10);
+    l->purged = strtoll(purged, NULL, 10);
+    // An earlier release does not keep that note. The table's own oid begins its membership.
+    if (l->keyed && t->notes[TABLE_READ].n > 0 &&
+        continuity_lsn(snapshot) != continuity_lsn(buf_cstr(&t->notes[TABLE_READ])))
+        pg_session_set_note(&t->notes[TABLE_SNAPSHOT],
+                            arena_printf(&v->scratch, "%s 0 %lu", buf_cstr(&t->notes[TABLE_READ]),
+                                         strtoul(buf_cstr(&t->notes[TABLE_MEMBERSHIP]), NULL, 10)));
+}
+
 static int open_spool(struct pg_session *v, struct err *e)
 {
     int rc = spool_open(&v->spool, v->receiver->path, true, e);
@@ -555,11 +590,7 @@ static int open_spool(struct pg_session *v, struct err *e)
         t->first_end = t->table.stream.end;
         if (rc == 0)
             rc = load_notes(v, t, e);
-        t->table.stream.identified_from = strtoll(buf_cstr(&t->notes[TABLE_IDENTIFIED]), NULL, 10);
-        t->table.stream.has_lost_rows = t->notes[TABLE_LOST_ROWS].n > 0;
-        char *purged;
-        t->table.stream.swept = strtoll(buf_cstr(&t->notes[TABLE_PURGED]), &purged, 10);
-        t->table.stream.purged = strtoll(purged, NULL, 10);
+        load_stream_notes(v, t);
         if (rc == 0)
             rc = open_baseline(v, t, e);
     }
@@ -577,18 +608,23 @@ static int open_spool(struct pg_session *v, struct err *e)
     return rc == 0 ? pg_session_commit(v, e) : rc;
 }
 
-int pg_session_connect(struct pg_session *v, bool replication, struct err *e)
+int pg_session_open_connection(struct pg_session *v, struct pg_connection **conn, struct err *e)
 {
     struct pg_conn_options o = {.address = v->plan->address,
                                 .name =
                                     arena_printf(&v->scratch, "leat %s", v->receiver->plan->job),
-                                .replication = replication,
+                                .replication = conn == &v->stream,
                                 .stop_fd = v->receiver->stop_fd};
-    int rc = pg_conn_open(replication ? &v->stream : &v->conn, &o, e);
+    int rc = pg_conn_open(conn, &o, e);
 
-    if (rc == 0)
-        rc = session_fencing_mark(replication ? v->stream : v->conn, v->receiver->gate, e);
-    if (rc != 0 || replication)
+    return rc == 0 ? session_fencing_mark(*conn, v->receiver->gate, e) : rc;
+}
+
+static int session_connect(struct pg_session *v, struct err *e)
+{
+    int rc = pg_session_open_connection(v, &v->conn, e);
+
+    if (rc != 0)
         return rc;
     ASSERT(pg_session_is_confirmed(v));
     rc = session_fencing_end_deposed(v->conn, v->receiver->gate, v->receiver->plan->job,
@@ -598,6 +634,7 @@ int pg_session_connect(struct pg_session *v, bool replication, struct err *e)
 
 static void session_deinit(struct pg_session *v)
 {
+    pg_conn_close(v->snapshot);
     pg_conn_close(v->stream);
     pg_conn_close(v->conn);
     spool_close(v->spool);
@@ -624,7 +661,7 @@ int pg_session_run(struct pg_receiver *f, struct err *e)
     if (rc == 0)
         rc = pg_session_await_confirmation(&v, e);
     if (rc == 0)
-        rc = pg_session_connect(&v, false, e);
+        rc = session_connect(&v, e);
     if (rc == 0)
         rc = pg_handshake(&v, e);
     if (rc == 0)

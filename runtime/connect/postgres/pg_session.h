@@ -11,7 +11,7 @@
 //   outbox_children.c    checks that no event of an outbox's child table is missed
 //   outbox_partitions.c  warns where the partitions of an outbox can lose or repeat events
 //   pg_handshake.c   compares the server with the spool's notes, and creates the slot
-//   initial_snapshot.c   reads new tables at a known LSN
+//   initial_snapshot.c   reads snapshots, and merges them into the stream
 //   replication.c    reads the replication stream
 //   stream_recovery.c        gives up a slot whose stream always fails at the same position
 //   record_time.c    derives the timestamps of records from the server's times
@@ -19,7 +19,7 @@
 //   used_columns.c   reports columns that the job uses and the table does not deliver
 //   ordered_columns.c    warns where the job orders a column whose text does not sort by value
 //   waivers.c        decides what `leat inputs resume` waives
-//   binary_columns.c lists the bytea columns for the job
+//   binary_columns.c lists the bytea, decimal and time columns for the job
 //
 // In a replicated job a takeover may discard the spool's last commits, so PostgreSQL is changed
 // only on the basis of confirmed ones (db/commit_gate.h):
@@ -66,7 +66,7 @@ enum pg_session_note {
 
 // Keys of the metadata that is stored locally for each table.
 enum table_note {
-    // The LSN of the initial snapshot or, when polling, the last poll's snapshot; "" if never read.
+    // The LSN of the last snapshot or, when polling, the last poll's snapshot; "" if one is due.
     TABLE_READ,
     TABLE_MEMBERSHIP, // pg_session_table.membership at the time of the snapshot
     TABLE_SHAPE,      // the table's schema fingerprint at the time of the snapshot
@@ -75,9 +75,10 @@ enum table_note {
     TABLE_COLUMNS,    // the columns that the spool may hold (column_selection.c)
     TABLE_CHILDREN,   // an outbox's children (outbox_children.c) or partitions
     TABLE_REPEATS,    // set if the next snapshot must publish unchanged rows too
-    TABLE_MISSED,     // "LSN OFFSET" of the last such snapshot; deletions before it are still taken
+    TABLE_GAP,        // set if a captured table has missed changes since its last snapshot
+    TABLE_SNAPSHOT,   // "LSN END OID...": that snapshot, spool_stream.snapshot_end, and the members
     TABLE_IDENTIFIED, // the stored value of spool_stream.identified_from
-    TABLE_LOST_ROWS,  // the stored value of spool_stream.has_lost_rows
+    TABLE_LOST_ROWS,  // spool_stream.has_lost_rows; for a captured table, up to which version
     TABLE_ID_SAMPLE,  // hashes or ranges of the ids of some earlier rows (reused_ids.h)
     TABLE_PURGED,     // "SWEPT PURGED", the stored values of those fields of spool_stream
     TABLE_NOTES
@@ -128,6 +129,7 @@ struct pg_session {
     struct spool *spool;
     struct pg_connection *conn;   // the connection for ordinary SQL
     struct pg_connection *stream; // the replication connection
+    struct pg_connection *snapshot; // the connection that has a snapshot open, or NULL
     struct err refusal;           // why the sessions of previous owners could not be ended
     struct pg_session_table *tables;
     int n_tables, n_keyed;
@@ -139,8 +141,9 @@ struct pg_session {
     uint64_t lsn;                // all transactions that committed below this LSN have been read
     int64_t time_ms;             // time of the newest record; never decreases
     struct pg_landmark landmark; // stored with `lsn`; not used when polling
-    // The LSN of an uncommitted snapshot, which the stream has to reach first; 0: there is none.
+    // The LSN of the open snapshot, which the stream has to reach first; 0: there is none.
     uint64_t snapshot_lsn;
+    int64_t snapshot_ms;             // the server's time when it was taken
     int64_t ticket;                  // the ticket of the spool's last commit
     int64_t trim_at_ms, check_at_ms; // when to next delete processed rows, and recheck the catalog
     struct arena arena;              // lives as long as the session
@@ -152,7 +155,11 @@ struct pg_session {
 
 // Connects to PostgreSQL and reads changes until an error occurs, which it returns.
 int pg_session_run(struct pg_receiver *f, struct err *e) LEAT_CHECKED;
-int pg_session_connect(struct pg_session *v, bool replication, struct err *e) LEAT_CHECKED;
+// Opens v->stream, or another connection for ordinary SQL.
+int pg_session_open_connection(struct pg_session *v, struct pg_connection **conn,
+                               struct err *e) LEAT_CHECKED;
+// Updates the note TABLE_SNAPSHOT, unless a snapshot is due.
+void pg_session_note_snapshot(struct pg_session *v, struct pg_session_table *t);
 // Commits the local queue, which makes the records read so far durable and visible to the job.
 int pg_session_commit(struct pg_session *v, struct err *e) LEAT_CHECKED;
 // Waits until the spool's last commit is confirmed. Returns LEAT_ECANCELED if it never will be.
@@ -203,7 +210,7 @@ const char *catalog_table_oid(struct arena *a, const char *given);
 // --- table_members.c ---
 
 int members_read(struct pg_session *v, struct pg_session_table *t, struct err *e) LEAT_CHECKED;
-// Returns LEAT_EAGAIN if the replication connection's snapshot has a partition that is no member.
+// Returns LEAT_EAGAIN if the open snapshot has a partition that is no member.
 // The stream may describe it only before the snapshot's LSN, and it may be gone at the next check.
 int members_check_snapshot(struct pg_session *v, const struct pg_session_table *t,
                            struct err *e) LEAT_CHECKED;
@@ -312,8 +319,11 @@ int binary_columns_begin(struct pg_session *v, struct pg_session_table *t,
 
 // --- initial_snapshot.c ---
 
-// Reads the tables that have no note TABLE_READ, on the replication connection.
-int initial_snapshot_run(struct pg_session *v, struct err *e) LEAT_CHECKED;
+// Opens a snapshot if a table has no note TABLE_READ. Reads it at once, or leaves
+// pg_session.snapshot_lsn set for the stream to reach.
+int initial_snapshot_begin(struct pg_session *v, struct err *e) LEAT_CHECKED;
+// Reads those tables from the open snapshot, closes it, and commits.
+int initial_snapshot_finish(struct pg_session *v, bool has_caught_up, struct err *e) LEAT_CHECKED;
 
 // --- replication.c and outbox_polling.c: neither returns 0 ---
 

@@ -114,7 +114,7 @@ static void read_relation(struct cursor *c, struct pgoutput_message *m)
     m->oid = (uint32_t)read_int(c, 4);
     r->schema = read_name(c);
     r->name = read_name(c);
-    (void)read_int(c, 1);
+    r->has_full_identity = read_int(c, 1) == 'f';
     r->n_columns = read_int(c, 2);
     r->columns = allocate(c, r->n_columns, sizeof *r->columns);
     for (size_t i = 0; i < r->n_columns && c->rc == 0; i++) {

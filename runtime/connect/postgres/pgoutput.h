@@ -35,6 +35,7 @@ struct pgoutput_relation {
     const char *schema, *name;
     struct pgoutput_column *columns;
     size_t n_columns;
+    bool has_full_identity; // REPLICA IDENTITY FULL
 };
 
 struct pgoutput_tuple {

@@ -53,8 +53,7 @@ int64_t pg_time_of_commit(struct pg_session *v, uint64_t lsn, int64_t commit_ms,
 {
     if (lsn < v->lsn) // a repeat, which gives no records
         return commit_ms;
-    int64_t time_ms =
-        lsn < v->snapshot_lsn ? v->time_ms : plausible(v, min_i64(commit_ms, sent_ms));
+    int64_t time_ms = plausible(v, min_i64(commit_ms, sent_ms));
 
     if (commit_ms > max_i64(time_ms, v->time_ms))
         note_redated(v, lsn);

@@ -1,10 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Change data capture (CDC) by logical replication. New tables begin with initial_snapshot.c.
-//
-// Restores. A restored spool does not know the rows that were published after its backup, so a
-// snapshot cannot find their deletions. The handshake therefore keeps a slot that has survived, and
-// the deletions that the slot has from before the snapshot are not skipped (cdc_take_missed).
+// Change data capture (CDC) by logical replication. Snapshots are in initial_snapshot.c.
 //
 // Streaming. Whole transactions are appended to the local queue, which is committed when the server
 // pauses. An LSN, even a keepalive's, is confirmed to the server only after that commit. So if the
@@ -33,7 +29,6 @@
 
 #include <stdlib.h>
 
-#include "runtime/base/diagnostic.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/trace.h"
@@ -72,7 +67,6 @@ struct stream {
     bool rechecked;                 // the catalog has been checked since that result
     bool in_transaction;
     bool unchecked;      // other sessions may not see the incoming transaction yet
-    uint32_t warned_of;  // the last table of which on_missed has warned
     uint32_t described;  // the relation that the previous message has described, or 0
     uint32_t xid;        // id of the transaction being received
     uint64_t commit_lsn; // the commit LSN of the transaction being received
@@ -112,7 +106,7 @@ static int on_relation(struct stream *s, const struct pgoutput_message *m, struc
         struct pg_relation *r = relations_find(&s->relations[i], m->oid);
 
         if (r != NULL)
-            rc = relation_describe(r, &v->tables[i].table, &m->relation, e);
+            rc = relation_describe(&s->relations[i], r, &v->tables[i].table, &m->relation, e);
         if (r != NULL && rc == 0)
             rc = binary_columns_note(&v->tables[i].table, r->columns, r->n_columns, e);
     }
@@ -165,69 +159,55 @@ static int on_commit(struct stream *s, struct err *e)
     return 0;
 }
 
-// Takes a change that the table's snapshot already reflects, if the spool may have missed its row.
-static int on_missed(struct stream *s, int i, const struct pg_relation *r, enum pg_change_kind kind,
-                     const struct pgoutput_message *m, struct err *e)
+// Returns LEAT_EAGAIN if the change shows that rows have come or gone outside of the stream.
+static int check_parts(const struct stream *s, int i, const struct pg_relation *r,
+                       enum pg_change_kind kind, struct err *e)
 {
-    struct pg_session *v = s->session;
-    struct pg_table then = v->tables[i].table;
+    const struct pg_session_table *t = &s->session->tables[i];
 
-    if (s->commit_lsn >= s->relations[i].missed_lsn || s->commit_lsn < v->lsn)
-        return 0;
-    struct pg_change c = {kind, v->time_ms, .old = relation_row(r, &m->old, then.arena)};
-    then.columns = r->columns;
-    then.n_columns = r->n_columns;
-    int rc = cdc_take_missed(&then, &c, s->relations[i].missed_offset, e);
-    s->has_records = s->has_records || then.stream.end != v->tables[i].table.stream.end;
-    v->tables[i].table.stream = then.stream;
-    arena_reset(then.arena);
-    if (rc == LEAT_EAGAIN && s->warned_of != then.oid)
-        warn_job(CODE("outputs-stale"), v->receiver->plan->job,
-                 "PostgreSQL: %s was truncated or got another key while the job was not reading. "
-                 "Rows that were published after the backup and are gone now get no deletion: "
-                 "remove them from the job's receivers",
-                 then.name);
-    if (rc == LEAT_EAGAIN)
-        s->warned_of = then.oid;
-    return rc == LEAT_EAGAIN ? 0 : rc;
+    // The stored rows do not say which partition or child they came from.
+    if (kind == PG_TRUNCATE && (r->oid != t->table.oid || t->n_entries > 1))
+        return err_set(e, LEAT_EAGAIN, "a part of %s was truncated", t->table.name);
+    // A partition's first change is sent under the table's name, right after the partition's own
+    // description. Nothing else shows a partition that came and went between two catalog checks.
+    if (kind != PG_TRUNCATE && t->table.kind->keyed && t->partitioned && s->described != 0 &&
+        !t->table.catch_up.is_on && relations_find(&s->relations[i], s->described) == NULL)
+        return err_set(e, LEAT_EAGAIN, "the partitions of %s have changed", t->table.name);
+    return 0;
 }
 
 static int on_change(struct stream *s, int i, const struct pg_relation *r, enum pg_change_kind kind,
                      const struct pgoutput_message *m, struct err *e)
 {
     struct pg_session *v = s->session;
-    struct pg_table then = v->tables[i].table;
+    struct pg_session_table *t = &v->tables[i];
+    struct pg_table then = t->table;
 
     if (!s->in_transaction || !relation_fits(r, &m->row) || !relation_fits(r, &m->old))
         return err_set(e, LEAT_EPROTO, "the stream has an unexpected change of %s", then.name);
-    if (s->commit_lsn < s->relations[i].read_lsn)
-        return on_missed(s, i, r, kind, m, e);
-    if (s->commit_lsn >= r->until || (kind != PG_INSERT && !then.kind->keyed))
+    if (s->commit_lsn < s->relations[i].read_lsn || s->commit_lsn >= r->until || r->is_foreign ||
+        (kind != PG_INSERT && !then.kind->keyed))
         return 0;
     if (s->commit_lsn < v->lsn)
         return skip_repeat(s, e);
     pg_session_advance_time(v, s->time_ms);
-    // The stored rows do not say which partition or child they came from.
-    if (kind == PG_TRUNCATE && (r->oid != then.oid || v->tables[i].n_entries > 1))
-        return give_up(v, &v->tables[i],
-                       err_set(e, LEAT_EAGAIN, "a part of %s was truncated", then.name), e);
-    // A partition's first change is sent under the table's name, right after the partition's own
-    // description. Nothing else shows a partition that came and went between two catalog checks.
-    if (kind != PG_TRUNCATE && then.kind->keyed && v->tables[i].partitioned && s->described != 0 &&
-        relations_find(&s->relations[i], s->described) == NULL)
-        return give_up(v, &v->tables[i],
-                       err_set(e, LEAT_EAGAIN, "the partitions of %s have changed", then.name), e);
+    t->table.catch_up.was_truncated |= kind == PG_TRUNCATE;
+    if (check_parts(s, i, r, kind, e) != 0) // a snapshot shows what they are
+        return then.catch_up.is_on ? 0 : give_up(v, t, LEAT_EAGAIN, e);
     struct pg_change c = {kind, v->time_ms, relation_row(r, &m->row, then.arena),
                           relation_row(r, &m->old, then.arena)};
     then.columns = r->columns;
     then.n_columns = r->n_columns;
     ordered_columns_take(v, &then, c.row.cells);
-    int rc = then.kind->take(&then, &c, e);
-    v->tables[i].table.stream = then.stream;
+    int rc = r->is_doubtful ? LEAT_EAGAIN : then.kind->take(&then, &c, e);
+    t->table.stream = then.stream;
     arena_reset(then.arena);
     commit_pacing_add_change(&s->pacing, s->received_ms);
     s->has_records = true;
-    return rc == LEAT_ESTOPPED || rc == LEAT_EAGAIN ? give_up(v, &v->tables[i], rc, e) : rc;
+    if (rc != LEAT_EAGAIN || !then.catch_up.is_on)
+        return rc == LEAT_ESTOPPED || rc == LEAT_EAGAIN ? give_up(v, t, rc, e) : rc;
+    pg_session_set_note(&t->notes[TABLE_GAP], "yes");
+    return 0;
 }
 
 // A message outside of a transaction arrives between transactions, and has a position of its own.
@@ -307,7 +287,7 @@ static int await_visible(struct stream *s, struct err *e);
 // Tests whether the spool has uncommitted records, and no snapshot keeps them from being committed.
 static bool may_store(const struct stream *s)
 {
-    return s->has_records && s->session->lsn >= s->session->snapshot_lsn;
+    return s->has_records && s->session->snapshot_lsn == 0;
 }
 
 static int on_begin(struct stream *s, const struct pgoutput_message *m, struct bytes frame,
@@ -319,6 +299,10 @@ static int on_begin(struct stream *s, const struct pgoutput_message *m, struct b
 
     if (rc != 0)
         return rc;
+    if (v->snapshot_lsn != 0 && m->commit_lsn >= v->snapshot_lsn) {
+        reach(s, v->snapshot_lsn); // the next connection gets this transaction again
+        return 0;
+    }
     s->in_transaction = s->unchecked = true;
     s->xid = m->xid;
     s->commit_lsn = m->commit_lsn;
@@ -406,9 +390,7 @@ static int wake_standbys(struct stream *s, struct err *e)
 
 static bool is_commit_due(const struct stream *s, bool paused, int64_t now)
 {
-    if (s->session->snapshot_lsn != 0)
-        return !s->in_transaction && may_store(s);
-    if (s->in_transaction || s->session->lsn == s->stored)
+    if (s->in_transaction || s->session->lsn == s->stored || s->session->snapshot_lsn != 0)
         return false;
     if (s->has_records)
         return paused || commit_pacing_is_overdue(&s->pacing, now);
@@ -448,6 +430,14 @@ static int check_whole(const struct stream *s, struct err *e)
     return 0;
 }
 
+static void note_committed(struct stream *s)
+{
+    s->stored = s->session->lsn;
+    commit_pacing_committed(&s->pacing, clock_mono_ms(s->session->receiver->host.clock));
+    s->has_records = false;
+    follow_confirmations(s);
+}
+
 static int store(struct stream *s, struct err *e)
 {
     struct pg_session *v = s->session;
@@ -460,11 +450,7 @@ static int store(struct stream *s, struct err *e)
         rc = pg_session_commit(v, e);
     if (rc != 0)
         return rc;
-    v->snapshot_lsn = 0;
-    s->stored = v->lsn;
-    commit_pacing_committed(&s->pacing, clock_mono_ms(v->receiver->host.clock));
-    s->has_records = false;
-    follow_confirmations(s);
+    note_committed(s);
     rc = s->passive ? 0 : check_standby_names(s, e);
     return rc == 0 ? confirm(s, s->replicated, false, e) : rc;
 }
@@ -611,23 +597,55 @@ static int start(struct stream *s, struct err *e)
     return rc;
 }
 
-// Advances the slot by SQL, for which replication is stopped and restarted. This can take long if
-// an old transaction is open, since the server decodes all WAL that the slot retains.
-static int advance(struct stream *s, struct err *e)
+// Closes the replication connection, and waits a while for the server to release the slot.
+static int stop(struct stream *s, struct pg_slot *slot, struct err *e)
 {
     struct pg_session *v = s->session;
-    struct pg_slot slot = {.active = true};
-    int64_t began = clock_mono_ms(v->receiver->host.clock);
     int rc = 0;
 
     pg_conn_close(v->stream);
     v->stream = NULL;
     s->has_flushed = false;
-    for (int i = 0; rc == 0 && slot.active && i < RELEASE_TRIES; i++) {
+    slot->active = true;
+    for (int i = 0; rc == 0 && slot->active && i < RELEASE_TRIES; i++) {
         rc = pg_receiver_pause(v->receiver, i);
         if (rc == 0)
-            rc = pg_find_slot(v, &slot, e);
+            rc = pg_find_slot(v, slot, e);
     }
+    return rc;
+}
+
+// Reads the snapshot whose LSN the stream has reached. The server would time out an unread stream
+// meanwhile, and a new one describes the relations again.
+static int join_snapshot(struct stream *s, struct err *e)
+{
+    struct pg_session *v = s->session;
+    struct pg_slot slot;
+    int rc = stop(s, &slot, e);
+
+    ASSERT(!s->in_transaction);
+    if (rc == 0)
+        rc = initial_snapshot_finish(v, true, e);
+    if (rc != 0)
+        return rc;
+    note_committed(s);
+    for (int i = 0; i < v->n_tables; i++) {
+        relations_deinit(&s->relations[i]);
+        relations_init(&s->relations[i], v, &v->tables[i]);
+    }
+    rc = pg_session_open_connection(v, &v->stream, e);
+    return rc == 0 ? start(s, e) : rc;
+}
+
+// Advances the slot by SQL, for which replication is stopped and restarted. This can take long if
+// an old transaction is open, since the server decodes all WAL that the slot retains.
+static int advance(struct stream *s, struct err *e)
+{
+    struct pg_session *v = s->session;
+    struct pg_slot slot;
+    int64_t began = clock_mono_ms(v->receiver->host.clock);
+    int rc = stop(s, &slot, e);
+
     if (rc == 0 && (!slot.exists || slot.active || slot.invalid || slot.confirmed > confirmable(s)))
         return LEAT_EAGAIN;
     const char *sql = arena_printf(&v->scratch, "select pg_replication_slot_advance('%s', '%X/%X')",
@@ -639,7 +657,7 @@ static int advance(struct stream *s, struct err *e)
     int64_t now = clock_mono_ms(v->receiver->host.clock);
     s->advance_at_ms = now + ADVANCE_MS + ADVANCE_COST_FACTOR * (now - began);
     if (rc == 0)
-        rc = s->ends ? LEAT_EAGAIN : pg_session_connect(v, true, e);
+        rc = s->ends ? LEAT_EAGAIN : pg_session_open_connection(v, &v->stream, e);
     return rc == 0 ? start(s, e) : rc;
 }
 
@@ -664,7 +682,7 @@ int replication_run(struct pg_session *v, struct err *e)
 {
     // The handshake has waited for this LSN's confirmation, or has created the slot there.
     struct stream s = {.session = v, .stored = v->lsn, .ticketed = v->lsn, .replicated = v->lsn};
-    int rc = initial_snapshot_run(v, e);
+    int rc = initial_snapshot_begin(v, e);
 
     arena_init(&s.message);
     s.relations = arena_zalloc(&v->arena, (size_t)v->n_tables * sizeof *s.relations);
@@ -680,7 +698,7 @@ int replication_run(struct pg_session *v, struct err *e)
         rc = start(&s, e);
     s.advance_at_ms = clock_mono_ms(v->receiver->host.clock) + ADVANCE_MS;
     while (rc == 0) {
-        rc = turn(&s, e);
+        rc = v->snapshot_lsn != 0 && s.seen >= v->snapshot_lsn ? join_snapshot(&s, e) : turn(&s, e);
         if (rc == ADVANCE)
             rc = advance(&s, e);
     }

@@ -55,7 +55,9 @@ static int stream_fetch(struct source_partition *p, int64_t offset, size_t bytes
 
 static int64_t stream_compacted_end(struct source_partition *p)
 {
-    return stream_of(p)->source->streams[stream_of(p)->i].trimmed;
+    const struct spool_stream *l = &stream_of(p)->source->streams[stream_of(p)->i];
+
+    return max_i64(l->trimmed, l->snapshot_end);
 }
 
 static int64_t stream_identified_from(struct source_partition *p)

@@ -60,10 +60,20 @@ struct pg_member {
 struct pg_snapshot {
     int64_t first, baseline_first; // the ends of the two streams when the snapshot began
     bool is_first;                 // the table has never been read
-    bool repeats;                  // unchanged rows are published too
     int64_t moved_end; // the end of the baseline's rows that await their new key; 0: none do
     // A row with the values that ADD COLUMN has left in older rows; BYTES_NULL: not known.
     struct bytes fills;
+};
+
+// The state of a captured table that takes the stream's changes until it gets a new snapshot. Its
+// stored rows may lack the effects of DDL, and the changes may have other columns than the table.
+struct pg_catch_up {
+    bool is_on;
+    bool has_new_key;           // the key is not that of the stored rows
+    bool was_truncated;         // the stream has had a TRUNCATE
+    int64_t stale_end;          // the records below this offset may have missed changes
+    int64_t repeats_end;        // the rows below this offset are published again, even if unchanged
+    const char *stored_columns; // the set of columns that the stored rows had at first
 };
 
 struct pg_table {
@@ -85,6 +95,7 @@ struct pg_table {
     // With from = "latest": the rows that have yielded no record yet. The job does not read them.
     struct spool_stream *baseline;
     struct pg_snapshot snapshot;
+    struct pg_catch_up catch_up;
     // The detection of reused ids; NULL unless the rows' ids identify deliveries.
     struct reused_ids *ids;
     // The date columns that the job orders, and that have had no year outside 1 to 9999 so far.
@@ -125,7 +136,7 @@ extern const struct pg_table_kind pg_captured_kind;
 
 // Chooses the key, marks its columns, and appends its fingerprint and a newline to `shape`.
 int cdc_key_choose(const struct pg_table *t, struct buf *shape, struct err *e) LEAT_CHECKED;
-void cdc_snapshot_begin(struct pg_table *t, bool is_first, bool repeats);
+void cdc_snapshot_begin(struct pg_table *t, bool is_first);
 // Sets pg_snapshot.fills, in `a`, if the table has a baseline. `former_shape` is the fingerprint at
 // the last snapshot.
 int cdc_snapshot_find_fills(struct pg_table *t, const char *former_shape, struct arena *a,
@@ -134,10 +145,5 @@ int cdc_snapshot_find_fills(struct pg_table *t, const char *former_shape, struct
 int cdc_snapshot_change_key(struct pg_table *t, int64_t time_ms, struct err *e) LEAT_CHECKED;
 // Ends a snapshot: appends a tombstone for each stored row that the snapshot did not have.
 int cdc_snapshot_end(struct pg_table *t, int64_t time_ms, struct err *e) LEAT_CHECKED;
-// Takes a change that precedes the snapshot which began at the offset `first`. If it removes a key
-// that the snapshot has neither found nor deleted, this appends a tombstone. Returns LEAT_EAGAIN if
-// the change does not say which keys it removes.
-int cdc_take_missed(struct pg_table *t, const struct pg_change *c, int64_t first,
-                    struct err *e) LEAT_CHECKED;
 
 #endif

@@ -132,7 +132,7 @@ int members_check_snapshot(struct pg_session *v, const struct pg_session_table *
         "select from pg_inherits where inhparent = any('{%s}') and inhrelid <> all('{%s}')",
         buf_cstr(&oids), buf_cstr(&oids));
     buf_deinit(&oids);
-    int rc = pg_conn_row(v->stream, sql, &v->scratch, NULL, 0, e);
+    int rc = pg_conn_row(v->snapshot, sql, &v->scratch, NULL, 0, e);
     return rc == 1 ? LEAT_EAGAIN : rc;
 }
 

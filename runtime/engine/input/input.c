@@ -499,6 +499,8 @@ static int sample_ends(struct inputs *in, struct err *e)
             p->stable = stable;
         if (rc == 0 && p->log->ops->hold != NULL)
             p->hold = p->log->ops->hold(p->log);
+        if (rc == 0)
+            input_follow_missed(in, p);
     }
     return rc;
 }

@@ -62,7 +62,8 @@ struct input_part {
     struct source_mark anchor;  // the one that is stored, or about to be (source_remote_ops)
     bool has_new_anchor;        // `anchor` is yet to be stored
     bool disowned; // the log is another one, and the mark that shows it is to be stored
-    bool misses_rows; // its outbox has lost rows, which is yet to be stored
+    bool misses_rows; // its outbox or captured table has lost rows, which is yet to be stored
+    bool has_missed;  // that has been found
     struct compaction_gaps compacted;
     struct input_position before; // the position before the last inputs_committed
     struct input_reported reported;
@@ -313,6 +314,8 @@ int inputs_mark_truncated(struct inputs *in, struct job *j, int64_t now,
 void input_note_lost(const struct inputs *in, struct input_part *p);
 // Finds out whether an outbox has lost rows that the job has not read. Call it when it is placed.
 int input_find_missed(struct inputs *in, struct input_part *p, struct err *e) LEAT_CHECKED;
+// Does the same for a captured table, which can miss changes while the job runs.
+void input_follow_missed(const struct inputs *in, struct input_part *p);
 // Sets input_part.n_read from the store.
 int input_load_read(struct inputs *in, struct input_part *p, struct err *e) LEAT_CHECKED;
 // Stores what the two functions above have found.

@@ -41,9 +41,17 @@ int input_find_missed(struct inputs *in, struct input_part *p, struct err *e)
 
     if (rc != 1)
         return rc;
+    p->has_missed = true;
     rc = in->store->ops->number_get(in->store, name_of(in, p, "missed", name), &(int64_t){0}, e);
     p->misses_rows = rc == 0;
     return rc < 0 ? rc : 0;
+}
+
+void input_follow_missed(const struct inputs *in, struct input_part *p)
+{
+    if (!p->has_missed && in->sources[p->source].plan->outbox.table == NULL &&
+        p->log->ops->has_lost_rows != NULL && p->log->ops->has_lost_rows(p->log, -1, NULL) == 1)
+        p->has_missed = p->misses_rows = true;
 }
 
 static bool counts_unread(const struct inputs *in, const struct input_part *p)

@@ -279,6 +279,11 @@ static void append_cause(const struct plan_source *s, struct missing_input m, st
                    m.deleted > 0 ? "were" : "may have been");
         return;
     }
+    if (s->postgres.address != NULL) {
+        buf_printf(out, "%sPostgreSQL may not have sent some changes of %s",
+                   out->n > 0 ? ", and " : "", topic);
+        return;
+    }
     if (m.deleted > 0)
         buf_printf(out, "%sthe first %lld record%s of topic %s had been deleted",
                    out->n > 0 ? ", and " : "", COUNTED(m.deleted), topic);
@@ -306,6 +311,14 @@ static void name_results(struct partial_results *r, const struct lineage *l, con
     }
 }
 
+static bool is_published(const struct plan *p, const bool *parts)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (parts[i] && (p->nodes[i].kind == NODE_TO || plan_node_sink(&p->nodes[i]) != NULL))
+            return true;
+    return false;
+}
+
 static int find_lacking(struct partial_results *out, const struct plan *p, const char *path,
                         const struct missing_input *missing, struct arena *a, struct err *e)
 {
@@ -319,6 +332,8 @@ static int find_lacking(struct partial_results *out, const struct plan *p, const
         if (missing[i].deleted == 0 && !missing[i].skipped && !missing[i].gone)
             continue;
         losses[i] = missing[i].is_marked ? LOSS_NONE : LOSS_RECORDS;
+        if (missing_state_is_captured(&p->nodes[i]))
+            losses[i] = LOSS_VERSIONS;
         has_marks = has_marks || missing[i].is_marked;
         append_cause(&p->nodes[i].source, missing[i], &causes);
     }
@@ -328,6 +343,11 @@ static int find_lacking(struct partial_results *out, const struct plan *p, const
 
         rc = has_marks ? missing_state_marked(&l, path, lacking, e) : 0;
         name_results(out, &l, lacking, &names);
+        for (int i = 0; i < l.n; i++) // an output gets every version of a row
+            lacking[i] = i < p->n_nodes && losses[i] == LOSS_VERSIONS;
+        lineage_spread(&l, lacking);
+        if (is_published(p, lacking))
+            buf_printf(&names, "%sthe job's outputs", names.n > 0 ? " and " : "");
     }
     if (names.n > 0)
         out->why =
@@ -364,14 +384,9 @@ static int add_altered(struct partial_results *out, const struct plan *p,
     int rc = causes.n > 0 ? missing_state_lineage(&l, p, NULL, a, e) : 0;
     if (rc == 0 && causes.n > 0) {
         const bool *wrong = lineage_incomplete(&l, losses);
-        bool is_published = false;
 
         name_results(&all, &l, wrong, &names);
-        for (int i = 0; i < p->n_nodes; i++)
-            is_published =
-                is_published ||
-                (wrong[i] && (p->nodes[i].kind == NODE_TO || plan_node_sink(&p->nodes[i]) != NULL));
-        if (is_published || names.n == 0)
+        if (is_published(p, wrong) || names.n == 0)
             buf_printf(&names, "%sthe job's outputs", names.n > 0 ? " and " : "");
         for (int i = 0; i < out->n_tables; i++)
             if (!has_table(&all, out->tables[i]))

@@ -46,9 +46,11 @@ class Options(CaptureCase):
         self.published: list[tuple[str, Any]] = []
 
     def await_stream(self) -> None:
+        """Waits until the job streams, and has no snapshot open."""
         until(self.server.trace, lambda: self.app.sql(
             f"select 1 from pg_stat_replication join pg_replication_slots on pid = active_pid "
-            f"where slot_name = '{self.slot}' and state = 'streaming'"))
+            f"where slot_name = '{self.slot}' and state = 'streaming' and not exists (select "
+            f"from pg_stat_activity where datname = database and state = 'idle in transaction')"))
 
     def expect_log(self, text: str) -> None:
         until(self.server.trace, lambda: text in self.server.trace())
@@ -169,8 +171,8 @@ class Options(CaptureCase):
         self.server.start()
         self.await_stream()
         self.app.sql("truncate t")
-        self.expect_records(("1", {"id": 1, "n": 1}), ("4", {"id": 4, "n": 2}), ("7", None),
-                            ("5", None), ("1", None), ("4", None), ("6", None))
+        self.expect_records(("4", {"id": 4, "n": 2}), ("5", None), ("7", None),
+                            ("1", {"id": 1, "n": 1}), ("4", None), ("1", None), ("6", None))
 
     def test_latest_publishes_the_update_of_a_new_column(self) -> None:
         self.app.sql("""create table t (id int primary key, n int) partition by list (id);
@@ -193,7 +195,7 @@ class Options(CaptureCase):
         self.app.sql(f"""delete from t where id = 3; update t set n = 1 where id = 4;
                          {rekey % "code"}""")
         changed = {"id": 4, "code": 14, "n": 1}
-        self.expect_records(("14", changed), ("3", None), ("4", None))
+        self.expect_records(("3", None), ("4", changed), ("4", None), ("14", changed))
         self.app.sql("delete from t where id = 4")
         self.expect_records(("14", None))
         for n, change in enumerate(("alter table t add site bytea not null default 'a';"
@@ -209,8 +211,8 @@ class Options(CaptureCase):
                         insert into t values (1, 7), (2, 7)""")
         self.start('rows("t", { from = "latest" }) :to "out"', edition=4)
         self.await_stream()
-        self.app.sql("""delete from t where id = 1;
-                        alter table t drop constraint t_pkey, add primary key (code)""")
+        self.app.sql(f"""alter publication {self.slot} drop table t; delete from t where id = 1;
+                         alter table t drop constraint t_pkey, add primary key (code)""")
         self.expect_records(("7", {"id": 2, "code": 7}), ("2", None), ("1", None))
 
     def test_latest_takes_another_key_for_a_change_without_the_rule(self) -> None:

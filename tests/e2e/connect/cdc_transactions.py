@@ -132,6 +132,9 @@ class Books(unittest.TestCase):
     def test_control_without_a_catalog_check_half_a_migration_is_seen(self) -> None:
         self.assertEqual(self.migrate(fail="pg_trust_catalog"), [-20])
 
+    def test_control_a_snapshot_apart_from_its_changes_is_seen(self) -> None:
+        self.assertEqual(self.migrate(fail="pg_snapshot_apart"), [-20])
+
     def test_a_kill_after_a_spill_leaves_nothing(self) -> None:
         self.book(1, 50)
         self.start(SPILLS, "commit = { bytes = 100 }", fail="after_spill=kill@3")

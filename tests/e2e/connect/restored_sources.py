@@ -83,7 +83,7 @@ class Deletions(RestoreCase):
     def expect_deletions(self, options: str) -> None:
         records = self.restore(options, """delete from t where id in (2, 3, 5, 6);
             update t set id = 7 where id = 4; insert into t values (5)""")
-        self.assertEqual(sorted(key for key, row in records if row is None), ["2", "3", "4", "6"])
+        self.assertEqual([key for key, row in records if row is None], ["2", "3", "5", "6", "4"])
         self.assertLessEqual({"0", "5", "7"}, {key for key, row in records if row})
 
     def test_the_slot_supplies_each_deletion_once(self) -> None:
