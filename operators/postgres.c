@@ -125,7 +125,7 @@ static int put_value(struct append *x, const struct append_column *c, struct val
     if (c->encoding == ENCODE_JSON)
         return value_write_json(&v, &x->body, e);
     if (is_foreign_token)
-        (void)numeric_unwrap(&v);
+        (void)captured_unwrap(&v);
     if (c->encoding == ENCODE_TIME && is_foreign_token && put_time(&x->body, &v))
         return 0;
     if (c->encoding == ENCODE_BLOB)

@@ -72,8 +72,8 @@ bool agg_always_retracts(const struct agg_type *code);
 
 extern const struct agg_type agg_exact_sum, agg_exact_avg;
 
-// Orders two arguments of a function with AGG_WANTS_ORDERED. Captured binary data is the only token
-// that such a function gets.
+// Orders two arguments of a function with AGG_WANTS_ORDERED. Captured binary data and times are the
+// only tokens that such a function gets.
 static inline int agg_cmp(const struct value *a, const struct value *b, int *cmp, struct err *e)
 {
     return a->type == VALUE_LAZY || b->type == VALUE_LAZY ? binary_cmp(a, b, cmp, e)

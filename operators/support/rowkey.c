@@ -105,7 +105,7 @@ struct value rowkey_typed(const struct rowkey *k, int i, struct value v)
     if (is_type(type, "decimal"))
         return typed_decimal(type, v, a);
     if (v.type == VALUE_LAZY)
-        (void)numeric_unwrap(&v); // a row's key is the same in every edition
+        (void)captured_unwrap(&v); // a row's key is the same in every edition
     if ((is_type(type, "blob") && binary_unwrap(&v, a)) || token_force_key(&v, a, NULL) != 0)
         return v;
 

@@ -19,7 +19,7 @@ static int plain_value(enum format f, const struct value *v, struct arena *a, st
 
     if (value_is_object(v) && value_count_present(v) == 1)
         rc = value_member_token(v, bytes_str(name), a, &plain, e);
-    if (rc == 0 && !numeric_unwrap(&plain) && !(f == FORMAT_BYTES && binary_unwrap(&plain, a)))
+    if (rc == 0 && !captured_unwrap(&plain) && !(f == FORMAT_BYTES && binary_unwrap(&plain, a)))
         rc = value_force(&plain, a, e);
     if (rc != 0)
         return rc;

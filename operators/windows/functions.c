@@ -50,7 +50,7 @@ static void place_arguments(struct functions *f, int i)
     f->n_args += has_second_value(&f->specs[i]) ? 2 : 1;
 }
 
-// Tests whether the function may get a captured bytea, which it orders and returns as binary data.
+// Tests whether the function may get a captured bytea or time, which it returns in its own form.
 static bool may_order_binary(struct operator *o, const struct plan_aggregate *a)
 {
     return a->function->wants == AGG_WANTS_ORDERED && !type_is_number(plan_expr_type(&a->arg)) &&
@@ -152,7 +152,8 @@ const struct value *functions_decode(const struct functions *f, int i, const str
 {
     const struct agg_function *function = f->specs[i].function;
 
-    if (function->code->carries || (function->wants == AGG_WANTS_ORDERED && binary_is_marked(arg)))
+    if (function->code->carries ||
+        (function->wants == AGG_WANTS_ORDERED && (binary_is_marked(arg) || captured_is_time(arg))))
         return arg;
     room[0] = arg[0];
     if (has_second_value(&f->specs[i]))

@@ -420,8 +420,10 @@ int cell_convert(const struct column *c, const struct value *v, struct arena *tm
         *to = forced;
         return 0;
     }
-    if (v->type == VALUE_LAZY && (c->type == LOGICAL_TEXT || c->type == LOGICAL_BLOB))
-        (void)numeric_unwrap(&forced);
+    if (v->type == VALUE_LAZY && c->type == LOGICAL_ANY && c->pk == 0)
+        (void)captured_time_as_sorted_text(&forced, tmp);
+    else if (v->type == VALUE_LAZY && (c->type == LOGICAL_TEXT || c->type == LOGICAL_BLOB))
+        (void)captured_unwrap(&forced);
     if (v->type == VALUE_LAZY && !keeps_digits(c, v)) {
         bool as_key = c->pk > 0 && c->type != LOGICAL_TIME && !is_decimal(c);
 

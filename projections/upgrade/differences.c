@@ -9,7 +9,7 @@
 #include "projections/upgrade/new_results.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/plan/editions/edition_notes.h"
-#include "runtime/plan/editions/editions.h"
+#include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/job_language_declarations.h"
 #include "runtime/record/json_get.h"
 
@@ -433,14 +433,10 @@ static void find_settings(struct finding *f)
     }
 }
 
-// Tests whether operators would keep a captured numeric both as a string and as a decimal.
-static bool would_mix_numerics(const struct finding *f)
+// Tests whether operators would keep a captured column both as a string and with its type.
+static bool would_mix_types(const struct finding *f)
 {
-    enum language_rule rule = RULE_CAPTURED_DECIMALS;
-
-    if (f->is->plan == NULL ||
-        edition_has(f->was->edition, rule) == edition_has(f->is->edition, rule) ||
-        plan_rule_line(f->is->plan, rule) == 0)
+    if (f->is->plan == NULL || !plan_postgres_retypes(f->is->plan, f->was->edition, f->is->edition))
         return false;
     for (int i = 0; i < f->is->n_nodes; i++)
         if (f->is->nodes[i].stateful && f->is->plan->nodes[i].kind != NODE_INTO)
@@ -458,10 +454,10 @@ static void find_edition(struct finding *f)
         f->is->plan != NULL ? edition_differences(f->is->plan, was, is, f->arena) : "";
     enum upgrade_class class = rules[0] ? UPGRADE_FROM_NOW : UPGRADE_IN_PLACE;
 
-    if (would_mix_numerics(f)) {
+    if (would_mix_types(f)) {
         class = UPGRADE_REBUILD;
-        rules =
-            arena_printf(f->arena, "%s; state may mix numerics as strings and as decimals", rules);
+        rules = arena_printf(f->arena, "%s; state may mix captured strings with decimals or times",
+                             rules);
     }
     finding_add(f, &(struct difference){.class = class,
                                         .from_now = class == UPGRADE_REBUILD,

@@ -7,7 +7,6 @@
 #include "projections/upgrade/protobuf_names.h"
 #include "runtime/record/json_get.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
-#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/outbox_settings.h"
 #include "runtime/plan/plan_postgres_validation.h"
@@ -48,17 +47,16 @@ static bool tables_equal(const struct sketch_table *x, const struct sketch_table
     return equal;
 }
 
-// State that was computed from a captured table's strings cannot continue with its decimals.
+// State that was computed from a captured table's strings cannot continue with its typed values.
 static bool is_retyped(const struct side *s, int part, int other)
 {
     const struct plan *p = (s->is_old ? s->other : s->own)->plan;
-    enum language_rule rule = RULE_CAPTURED_DECIMALS;
 
-    if (p == NULL || edition_has(s->own->edition, rule) == edition_has(s->other->edition, rule))
+    if (p == NULL)
         return false;
     const struct plan_node *n = &p->nodes[s->is_old ? other : part];
     return n->kind == NODE_SOURCE && plan_postgres_is_untyped_table(&n->source) &&
-           plan_rule_line(p, rule) != 0;
+           plan_postgres_retypes(p, s->own->edition, s->other->edition);
 }
 
 static bool is_equal(const struct side *s, int part)

@@ -56,7 +56,8 @@ struct expr {
     int n_code, n_constants, n_calls, n_registers;
     struct bytes *paths, *fields; // the text of each path that is read, and its first name
     int n_paths;
-    unsigned metas; // as in struct parser
+    unsigned metas;      // as in struct parser
+    bool compares_times; // see expr_compare_times
 };
 
 // Compiles x->tree, and adds the paths that it reads to `plan` unless that is NULL.

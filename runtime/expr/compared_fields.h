@@ -43,6 +43,9 @@ void expr_compared_fields(const struct expr *x, bool is_ordered, compared_field_
 void expr_compared_refs(const struct expr *x, bool is_ordered, compared_field_cb *each, void *arg);
 // Calls `each` with the values that the expression may return unchanged.
 void expr_result_refs(const struct expr *x, compared_field_cb *each, void *arg);
+// Makes the expression read a time's string as a time where it compares that with a number. It is
+// for records with times whose type is not known yet. Call it before the first evaluation.
+void expr_compare_times(struct expr *x);
 // Tests whether the string is a prefix of a time such as 2026-01-31T12:00:00.
 bool expr_begins_iso_time(struct bytes s);
 

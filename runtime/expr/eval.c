@@ -8,6 +8,8 @@
 
 #include <math.h>
 
+#include "runtime/expr/compared_fields.h"
+#include "runtime/record/binary_fields.h"
 #include "runtime/record/cleared_fields.h"
 
 enum { REGISTERS_ON_STACK = 16 };
@@ -104,6 +106,11 @@ static int read_meta(const struct machine *m, const struct insn *i, struct value
     UNREACHABLE("every meta is read");
 }
 
+void expr_compare_times(struct expr *x)
+{
+    x->compares_times = true;
+}
+
 static int call(const struct machine *m, const struct insn *i, struct value *out)
 {
     const struct node *n = m->x->calls[i->a];
@@ -115,6 +122,10 @@ static int call(const struct machine *m, const struct insn *i, struct value *out
                      m->env->event != NULL ? m->env->event->time : 0,
                      n};
     struct value result;
+
+    for (int k = 1; m->x->compares_times && k < c.n && strcmp(n->fn->term.name, "oneof") == 0; k++)
+        m->r[i->dst + k] = captured_time_operand(c.args[k], &c.args[0]);
+
     int rc = builtin_call(n->fn, &c, &result);
 
     if (rc == 0)
@@ -193,7 +204,7 @@ static inline bool arithmetic_fast(enum op op, const struct value *a, const stru
 static int binary(const struct machine *m, const struct insn *i, struct value *out)
 {
     const struct value *a = operand(m, i->a), *b = operand(m, i->b);
-    struct value result;
+    struct value result, times[2];
     int rc;
 
     if (i->code >= OP_LT && i->code <= OP_EQ && compare_fast((enum op)i->code, a, b, &result)) {
@@ -202,6 +213,12 @@ static int binary(const struct machine *m, const struct insn *i, struct value *o
     }
     if (i->code >= OP_ADD && i->code <= OP_DIV && arithmetic_fast((enum op)i->code, a, b, out))
         return 0;
+    if (m->x->compares_times && i->code >= OP_LT && i->code <= OP_EQ) {
+        times[0] = captured_time_operand(*a, b);
+        times[1] = captured_time_operand(*b, a);
+        a = &times[0];
+        b = &times[1];
+    }
     rc = op_binary((enum op)i->code, a, b, m->env->arena, &result, m->e);
     if (rc == 0)
         *out = result;

@@ -9,7 +9,8 @@
 // OUT_LATE passes an aggregate's input on, so its readers share the input's plan.
 #include "runtime/plan/plan_passes.h"
 
-#include "runtime/expr/expr.h"
+#include "runtime/expr/compared_fields.h"
+#include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/record/conform.h"
 
 static struct fieldplan *emitted(const struct plan *p, const struct plan_input *in)
@@ -70,6 +71,8 @@ static int compile_expr(void *arg, struct plan_expr *x)
         return 0;
     if (expr_compile_typed(&x->compiled, bytes_str(x->text), &binds, &scope, c->err) != 0)
         return plan_error(c->plan, c->node, x->line, c->err);
+    if (plan_postgres_captures_times(c->plan))
+        expr_compare_times(x->compiled);
     return plan_outbox_reads(c->plan, c->node, x, c->err);
 }
 

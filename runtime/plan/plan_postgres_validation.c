@@ -115,6 +115,25 @@ bool plan_postgres_is_untyped_table(const struct plan_source *s)
     return s->postgres.address != NULL && s->changelog && s->schema.type == NULL;
 }
 
+bool plan_postgres_retypes(const struct plan *p, int edition, int other)
+{
+    static const enum language_rule rules[] = {RULE_CAPTURED_DECIMALS, RULE_CAPTURED_TIMES};
+
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
+        if (edition_has(edition, rules[i]) != edition_has(other, rules[i]) &&
+            plan_rule_line(p, rules[i]) != 0)
+            return true;
+    return false;
+}
+
+bool plan_postgres_captures_times(const struct plan *p)
+{
+    for (int i = 0; i < p->n_nodes && plan_follows(p, RULE_CAPTURED_TIMES); i++)
+        if (p->nodes[i].kind == NODE_SOURCE && plan_postgres_is_untyped_table(&p->nodes[i].source))
+            return true;
+    return false;
+}
+
 static enum search_step step_to_untyped_table(const struct plan *p, struct plan_edge edge,
                                               void *arg)
 {

@@ -24,5 +24,10 @@ bool plan_postgres_misorders(const struct plan *p, struct plan_node *n, struct e
 
 // Returns whether the source is a from.table without a schema, as RULE_CAPTURED_DECIMALS requires.
 bool plan_postgres_is_untyped_table(const struct plan_source *s);
+// Returns whether the job computes with such a table's columns, and the two editions give them
+// different types.
+bool plan_postgres_retypes(const struct plan *p, int edition, int other);
+// Returns whether the job has such a table, and gets its timestamps as times.
+bool plan_postgres_captures_times(const struct plan *p);
 
 #endif

@@ -5,10 +5,13 @@
 #include "runtime/record/binary_fields.h"
 
 #include "runtime/base/base64.h"
+#include "runtime/base/datetime.h"
 #include "runtime/record/passthrough_token.h"
+#include "runtime/record/timestamp.h"
 
 #define DETAIL "base64"
 #define NUMERIC_DETAIL "numeric" // the same for a decimal that is written as its string
+#define TIME_DETAIL "timestamp"  // and for such a time
 
 static struct value binary_token(struct bytes base64, struct arena *a)
 {
@@ -52,6 +55,11 @@ int binary_cmp(const struct value *a, const struct value *b, int *cmp, struct er
     struct value y = binary_is_marked(b) ? token_decoded(b) : *b;
     size_t i = 0;
 
+    if (captured_is_time(a) || captured_is_time(b)) {
+        y = token_decoded(b);
+        x = captured_time_operand(token_decoded(a), &y);
+        y = captured_time_operand(y, &x);
+    }
     if (x.type != VALUE_TEXT || y.type != VALUE_TEXT || (x.type == a->type && y.type == b->type))
         return value_cmp(&x, &y, cmp, e);
     while (i < x.s.n && i < y.s.n && x.s.p[i] == y.s.p[i])
@@ -60,15 +68,48 @@ int binary_cmp(const struct value *a, const struct value *b, int *cmp, struct er
     return 0;
 }
 
-bool numeric_unwrap(struct value *v)
+bool captured_is_time(const struct value *v)
+{
+    return token_is_typed(v) && bytes_eq_str(token_parts(v).detail, TIME_DETAIL);
+}
+
+struct value captured_time_operand(struct value v, const struct value *other)
+{
+    struct timestamp t;
+
+    if (v.type != VALUE_TEXT ||
+        (other->type != VALUE_INT && other->type != VALUE_FLOAT && other->type != VALUE_DECIMAL))
+        return v;
+    if (bytes_eq_str(v.s, "infinity") || bytes_eq_str(v.s, "-infinity"))
+        return value_int(v.s.p[0] == '-' ? INT64_MIN : INT64_MAX);
+    bool is_iso = v.s.n >= strlen("2026-01-31") && v.s.p[strlen("2026")] == '-';
+    return is_iso && timestamp_of(&v, &t) ? timestamp_number(t) : v;
+}
+
+bool captured_unwrap(struct value *v)
 {
     if (!token_is_typed(v))
         return false;
 
     struct typed_token token = token_parts(v);
-    if (token.kind != 0 || !bytes_eq_str(token.detail, NUMERIC_DETAIL))
+    if (token.kind != 0 ||
+        !(bytes_eq_str(token.detail, NUMERIC_DETAIL) || bytes_eq_str(token.detail, TIME_DETAIL)))
         return false;
     *v = token.written;
+    return true;
+}
+
+bool captured_time_as_sorted_text(struct value *v, struct arena *a)
+{
+    char text[TIMESTAMP_TEXT_SIZE];
+    struct timestamp t;
+
+    if (!captured_is_time(v) || !timestamp_of(v, &t) || !captured_unwrap(v))
+        return false;
+    if (v->s.p[v->s.n - 1] == 'Z') {
+        timestamp_format(t, TIME_SCALE_MICROS, text);
+        *v = value_text(arena_copy(a, bytes_str(text)));
+    }
     return true;
 }
 
@@ -134,9 +175,46 @@ static void mark_decimal(struct value *v, struct arena *a)
                          a);
 }
 
+// Makes a string read as a time(6). "infinity" and the years outside 1 to 9999 stay strings.
+static void mark_time(struct value *v, struct arena *a)
+{
+    struct value text = *v;
+    struct timestamp t;
+
+    if (!token_is_typed(v) && value_force(&text, a, NULL) == 0 && text.type == VALUE_TEXT &&
+        timestamp_of(&text, &t) && t.ms >= DATETIME_MIN && t.ms <= DATETIME_MAX)
+        *v = token_typed(&(struct typed_token){.decoded = timestamp_number(t),
+                                               .written = text,
+                                               .detail = BYTES_LIT(TIME_DETAIL)},
+                         a);
+}
+
+// Finds the nested lists in the header's array. One that is absent becomes an empty array.
+static void find_lists(const struct value *list, struct value *decimals, struct value *times,
+                       struct arena *a)
+{
+    static struct value_array empty;
+    struct value_iter it;
+    struct value item;
+    struct bytes none;
+
+    *decimals = *times = (struct value){.type = VALUE_ARRAY, .array = &empty};
+    value_iter_init(&it, list, a);
+    while (value_iter_next(&it, &none, &item, NULL) == 1) {
+        struct value inner;
+
+        if (value_is_array(&item))
+            *decimals = item;
+        else if (value_is_object(&item) &&
+                 value_member(&item, BYTES_LIT("times"), a, &inner, NULL) == 0 &&
+                 value_is_array(&inner))
+            *times = inner;
+    }
+}
+
 void binary_fields_mark(struct bytes names, struct value *object, struct arena *a)
 {
-    struct value list, decimals, old = *object;
+    struct value list, decimals, times, old = *object;
     struct value_iter it;
 
     if (bytes_is_null(names) || value_decode(FORMAT_JSON, names, a, &list, NULL) != 0)
@@ -147,9 +225,7 @@ void binary_fields_mark(struct bytes names, struct value *object, struct arena *
         return;
     }
 
-    bool has_decimals =
-        value_element(&list, (int64_t)value_count(&list), a, &decimals, NULL) == 0 &&
-        value_is_array(&decimals);
+    find_lists(&list, &decimals, &times, a);
     size_t n = value_count(object);
     struct value_object *o = arena_zalloc(a, sizeof *o);
     o->names = arena_alloc(a, (n + 1) * sizeof *o->names);
@@ -158,8 +234,10 @@ void binary_fields_mark(struct bytes names, struct value *object, struct arena *
     for (; value_iter_token(&it, &o->names[o->n], &o->values[o->n], NULL) == 1; o->n++)
         if (is_listed(&list, o->names[o->n], a))
             mark(&o->values[o->n], a);
-        else if (has_decimals && is_listed(&decimals, o->names[o->n], a))
+        else if (is_listed(&decimals, o->names[o->n], a))
             mark_decimal(&o->values[o->n], a);
+        else if (is_listed(&times, o->names[o->n], a))
+            mark_time(&o->values[o->n], a);
     *object = (struct value){.type = VALUE_OBJECT, .object = o};
 }
 

@@ -13,7 +13,8 @@
 #include "runtime/record/event.h"
 
 // The value is a JSON array of field names. The empty name stands for a key of a single column.
-// Its last item may be an array of further names: those fields are decimals that arrive as strings.
+// An item may be an array of further names: those fields are decimals that arrive as strings. An
+// item {"times": [NAME, ...]} lists such times.
 #define BINARY_FIELDS_HEADER "leat.binary"
 
 bool binary_is_marked(const struct value *v);
@@ -21,12 +22,19 @@ bool binary_is_marked(const struct value *v);
 // values and for a string that is not base64.
 bool binary_unwrap(struct value *v, struct arena *a);
 // Like value_cmp, but a marked value is ordered by its bytes. A string that is compared with one is
-// taken for base64 too.
+// taken for base64 too. A captured time is ordered by its value.
 int binary_cmp(const struct value *a, const struct value *b, int *cmp, struct err *e) LEAT_CHECKED;
 
-// Replaces a decimal that has arrived as a string with that string, for a destination that takes
-// the original form. Returns false, and changes nothing, for other values.
-bool numeric_unwrap(struct value *v);
+bool captured_is_time(const struct value *v);
+// Returns `v` for a comparison with the time `other`, in milliseconds: as a number too, if it is a
+// string such as "2026-01-31" or "infinity". Both values must be decoded.
+struct value captured_time_operand(struct value v, const struct value *other);
+// Replaces a decimal or a time that has arrived as a string with that string, for a destination
+// that takes the original form. Returns false, and changes nothing, for other values.
+bool captured_unwrap(struct value *v);
+// Does the same only for a time, and gives one in UTC six fractional digits, so that the strings
+// sort by value.
+bool captured_time_as_sorted_text(struct value *v, struct arena *a);
 
 // Removes BINARY_FIELDS_HEADER from the event, and stores its value in ev->binary_fields.
 void binary_fields_take_header(struct event *ev);

@@ -198,7 +198,7 @@ static int check_text(const struct check *c, const struct type *t, struct value 
     if (token_decoded(v).type == VALUE_TEXT || is_escaped_text(v))
         return 0;
     digits = *v;
-    if (!numeric_unwrap(&digits) && !value_digits(v, c->arena, &digits))
+    if (!captured_unwrap(&digits) && !value_digits(v, c->arena, &digits))
         return refuse(c, t, v, at);
     *v = digits;
     *changed = true;

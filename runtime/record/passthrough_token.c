@@ -9,6 +9,7 @@
 
 #include "runtime/base/endian.h"
 #include "runtime/base/number.h"
+#include "runtime/record/binary_fields.h"
 #include "runtime/record/fieldplan.h"
 #include "runtime/record/timestamp.h"
 
@@ -245,8 +246,8 @@ int token_force_key(struct value *v, struct arena *a, struct err *e)
     struct value token = *v, digits;
     struct timestamp t;
 
-    if (v->type != VALUE_LAZY)
-        return 0;
+    if (v->type != VALUE_LAZY || (captured_is_time(v) && captured_unwrap(v)))
+        return 0; // a captured time has one spelling, which is also that of its table's keys
     if (v->format != FORMAT_JSON && timestamp_lost_nanos(v) != 0 && timestamp_of(v, &t)) {
         *v = timestamp_key(t, a);
         return 0;

@@ -184,6 +184,8 @@ static enum evidence evidence_for(const struct search *s, const struct origin *x
         return BY_NOTHING;
     if (same_table && x->key == s->key)
         return BY_PLACE;
+    if (s->code.moved && x->key == 0 && x->canonical) // such as a call's result, which is no field
+        return BY_NOTHING;
     if (s->code.moved && assigned_to(s->of, s->key, x->key).moved)
         return x->table == NULL ? BY_CODE : BY_NAME;
     if (s->code.moved || s->code.computed)

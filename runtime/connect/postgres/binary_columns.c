@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Lists a table's bytea columns for the job, to which they arrive as base64 strings
-// (record/binary_fields.h). Under RULE_CAPTURED_DECIMALS, numeric and money columns are listed too.
+// (record/binary_fields.h). Under RULE_CAPTURED_DECIMALS, numeric and money columns are listed too,
+// and under RULE_CAPTURED_TIMES the timestamps.
 //
 // Releases with spool format 1 had no such list, so blob columns got the letters of the base64. A
 // job version with such rows must keep getting them: bytes would give a blob key a second row, and
@@ -26,13 +27,21 @@
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 
+static bool belongs_in(enum field_list list, uint32_t type)
+{
+    return list == FIELDS_BINARY    ? pg_type_is_binary(type)
+           : list == FIELDS_DECIMAL ? pg_type_is_decimal(type)
+                                    : pg_type_is_timestamp(type);
+}
+
 // The list is kept in every edition, since a later version may read the same records.
-static int note_decimals(struct pg_table *t, const struct pg_column *columns, int n, struct err *e)
+static int note_list(struct pg_table *t, enum field_list list, const struct pg_column *columns,
+                     int n, struct err *e)
 {
     struct buf names = BUF_EMPTY;
 
     for (int i = 0; i < n; i++) {
-        if (!pg_type_is_decimal(columns[i].type))
+        if (!belongs_in(list, columns[i].type))
             continue;
         buf_append_byte(&names, names.n > 0 ? ',' : '[');
         json_write_text(bytes_str(columns[i].name), &names);
@@ -40,7 +49,7 @@ static int note_decimals(struct pg_table *t, const struct pg_column *columns, in
     if (names.n > 0)
         buf_append_byte(&names, ']');
 
-    int rc = spool_set_fields(&t->stream, FIELDS_DECIMAL, buf_cstr(&names), t->arena, e);
+    int rc = spool_set_fields(&t->stream, list, buf_cstr(&names), t->arena, e);
     buf_deinit(&names);
     return rc;
 }
@@ -66,7 +75,9 @@ int binary_columns_note(struct pg_table *t, const struct pg_column *columns, int
 
     int rc = spool_set_fields(&t->stream, FIELDS_BINARY, buf_cstr(&names), t->arena, e);
     buf_deinit(&names);
-    return rc == 0 && t->kind->keyed ? note_decimals(t, columns, n, e) : rc;
+    for (enum field_list k = FIELDS_DECIMAL; k < FIELD_LISTS && rc == 0 && t->kind->keyed; k++)
+        rc = note_list(t, k, columns, n, e);
+    return rc;
 }
 
 static bool appends_blobs(const struct postgres_target *target, struct arena *a)
@@ -144,18 +155,21 @@ static int open_binary(struct pg_session *v, struct err *e)
     return rc;
 }
 
-// The stored rows of an earlier release are withheld until their decimal columns are known.
+// The stored rows of an earlier release are withheld until the types of their columns are known.
 int binary_columns_open(struct pg_session *v, struct err *e)
 {
-    bool follows = plan_follows(v->receiver->plan, RULE_CAPTURED_DECIMALS);
+    const struct plan *p = v->receiver->plan;
     int rc = open_binary(v, e);
 
     for (struct pg_session_table *t = v->tables; t < v->tables + v->n_tables && rc == 0; t++) {
         struct spool_stream *l = &t->table.stream;
         struct bytes names;
+        bool is_untyped = plan_postgres_is_untyped_table(t->table.plan);
 
-        l->as_decimals = follows && plan_postgres_is_untyped_table(t->table.plan);
-        rc = spool_fields(l, FIELDS_DECIMAL, INT64_MAX, &v->scratch, &names, e);
+        l->as_decimals = is_untyped && plan_follows(p, RULE_CAPTURED_DECIMALS);
+        l->as_times = is_untyped && plan_follows(p, RULE_CAPTURED_TIMES);
+        rc = spool_fields(l, l->as_times ? FIELDS_TIME : FIELDS_DECIMAL, INT64_MAX, &v->scratch,
+                          &names, e);
         t->withheld = t->withheld || (l->as_decimals && bytes_is_null(names) && l->end > 1);
     }
     return rc;
@@ -186,10 +200,8 @@ static int list_changed(struct pg_table *t, enum field_list list, int64_t offset
         if (names.n > 0)
             json_write_text(bytes_str(t->columns[i].name), &name);
 
-        uint32_t type = t->columns[i].type;
         bool was_listed = names.n > 0 && memmem(names.p, names.n, name.p, name.n) != NULL;
-        rc = was_listed !=
-             (list == FIELDS_BINARY ? pg_type_is_binary(type) : pg_type_is_decimal(type));
+        rc = was_listed != belongs_in(list, t->columns[i].type);
     }
     buf_deinit(&name);
     return rc;
@@ -199,5 +211,7 @@ int binary_columns_changed(struct pg_table *t, int64_t offset, struct err *e)
 {
     int rc = list_changed(t, FIELDS_BINARY, offset, e);
 
-    return rc == 0 && t->stream.as_decimals ? list_changed(t, FIELDS_DECIMAL, offset, e) : rc;
+    for (enum field_list k = FIELDS_DECIMAL; k < FIELD_LISTS && rc == 0; k++)
+        rc = spool_delivers(&t->stream, k) ? list_changed(t, k, offset, e) : 0;
+    return rc;
 }

@@ -22,8 +22,8 @@
 //
 // Headers are stored as name, value, name, value; each is a 32-bit length (-1: null) and the bytes.
 // The header that lists a table's binary columns is not stored with each record. The note "binary
-// fields N" has a line "OFFSET VALUE" for each change of that list in stream N. The note "decimal
-// fields N" has the same for numeric and money columns.
+// fields N" has a line "OFFSET VALUE" for each change of that list in stream N. The notes "decimal
+// fields N" and "time fields N" have the same for numeric and money columns, and for timestamps.
 #include "runtime/connect/postgres/change_spool.h"
 
 #include <stdlib.h>
@@ -35,6 +35,7 @@
 #include "runtime/db/db_housekeeping.h"
 #include "runtime/record/batch.h"
 #include "runtime/record/binary_fields.h"
+#include "runtime/record/json_put.h"
 
 enum {
     OFFSET_BITS = 48,
@@ -450,8 +451,9 @@ int spool_has_row(struct spool *s, const char *name, spool_match_cb *matches, vo
 
 static const char *fields_note(const struct spool_stream *l, enum field_list list, struct arena *a)
 {
-    return arena_printf(a, "%s fields %lld", list == FIELDS_BINARY ? "binary" : "decimal",
-                        (long long)l->number);
+    static const char *const names[FIELD_LISTS] = {"binary", "decimal", "time"};
+
+    return arena_printf(a, "%s fields %lld", names[list], (long long)l->number);
 }
 
 // Skips the lines of a note on fields that apply up to `offset`, and updates *names.
@@ -735,13 +737,27 @@ static int add_record(struct spool *s, struct db_stmt *row, struct bytes binary,
     return 0;
 }
 
-// Returns the JSON array `binary`, which may be absent, with `decimals` as its last item.
-static struct bytes join_lists(struct bytes binary, struct bytes decimals, struct arena *a)
+// Returns the value of BINARY_FIELDS_HEADER for these lists, any of which may be absent.
+static struct bytes join_lists(const struct bytes *lists, struct arena *a)
 {
-    if (binary.n == 0)
-        return bytes_str(arena_printf(a, "[%.*s]", BYTES_FMT(decimals)));
-    binary.n--;
-    return bytes_str(arena_printf(a, "%.*s,%.*s]", BYTES_FMT(binary), BYTES_FMT(decimals)));
+    struct bytes decimals = lists[FIELDS_DECIMAL], times = lists[FIELDS_TIME];
+    struct buf all = BUF_EMPTY;
+
+    if (decimals.n + times.n == 0)
+        return lists[FIELDS_BINARY];
+    if (lists[FIELDS_BINARY].n > 0) // the array is opened again
+        buf_append(&all, lists[FIELDS_BINARY].p, lists[FIELDS_BINARY].n - 1);
+    else
+        json_put_open(&all, NULL, '[');
+    if (decimals.n > 0)
+        json_put_raw(&all, NULL, decimals);
+    if (times.n > 0) {
+        json_put_open(&all, NULL, '{');
+        json_put_raw(&all, "times", times);
+        json_put_close(&all, '}');
+    }
+    json_put_close(&all, ']');
+    return arena_move(a, &all);
 }
 
 int spool_read(const struct spool_stream *l, int64_t *offset, size_t bytes_max, struct buf *out,
@@ -749,29 +765,26 @@ int spool_read(const struct spool_stream *l, int64_t *offset, size_t bytes_max, 
 {
     struct batch_builder *b = &l->spool->batch;
     struct db_stmt *s = ranged(l, READ, *offset, l->end);
-    struct bytes batch = BYTES_NULL, binary = BYTES_NULL, decimals = BYTES_NULL;
+    struct bytes batch = BYTES_NULL, lists[FIELD_LISTS] = {0};
     int64_t next = l->end;
-    const char *lines, *decimal_lines = "";
+    const char *lines[FIELD_LISTS] = {"", "", ""};
     struct arena a;
+    int rc = 0;
 
     arena_init(&a);
-    int rc = spool_note(l->spool, fields_note(l, FIELDS_BINARY, &a), &a, &lines, e);
-    if (rc == 0 && l->as_decimals)
-        rc = spool_note(l->spool, fields_note(l, FIELDS_DECIMAL, &a), &a, &decimal_lines, e);
+    for (enum field_list k = 0; k < FIELD_LISTS && rc == 0; k++)
+        if (spool_delivers(l, k))
+            rc = spool_note(l->spool, fields_note(l, k, &a), &a, &lines[k], e);
     batch_builder_reset(b);
     while (rc == 0 && (rc = db_next(s, e)) == 1) {
         int64_t found = db_column_int(s, 0) - at(l, 0);
 
-        follow_fields_note(&lines, found, &binary);
-        if (l->as_decimals)
-            follow_fields_note(&decimal_lines, found, &decimals);
-        struct bytes header = l->as_base64 ? BYTES_NULL : binary;
-        if (decimals.n > 0)
-            header = join_lists(header, decimals, &a);
+        for (int k = 0; k < FIELD_LISTS; k++)
+            follow_fields_note(&lines[k], found, &lists[k]);
         if (b->buf.n >= bytes_max || !batch_builder_place(b, found, 0))
             next = found;
         else
-            rc = add_record(l->spool, s, header, e);
+            rc = add_record(l->spool, s, join_lists(lists, &a), e);
     }
     arena_deinit(&a);
     db_reset(s);

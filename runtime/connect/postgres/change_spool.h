@@ -30,6 +30,7 @@ struct spool_stream {
     int64_t bytes;           // the size of the records from `trimmed` on
     bool as_base64;          // spool_read leaves FIELDS_BINARY out of BINARY_FIELDS_HEADER
     bool as_decimals;        // spool_read adds FIELDS_DECIMAL to that header
+    bool as_times;           // spool_read adds FIELDS_TIME to that header
     int64_t identified_from; // see source_partition_ops; the session stores it in a note
     bool has_lost_rows;      // likewise
     int64_t snapshot_end;    // the job applies its unread records below this offset together
@@ -39,7 +40,15 @@ struct spool_stream {
 };
 
 // The lists of columns whose type the JSON of a record does not show.
-enum field_list { FIELDS_BINARY, FIELDS_DECIMAL };
+enum field_list { FIELDS_BINARY, FIELDS_DECIMAL, FIELDS_TIME, FIELD_LISTS };
+
+// Tests whether spool_read adds the list to the stream's records.
+static inline bool spool_delivers(const struct spool_stream *l, enum field_list list)
+{
+    return list == FIELDS_BINARY    ? !l->as_base64
+           : list == FIELDS_DECIMAL ? l->as_decimals
+                                    : l->as_times;
+}
 
 struct spool_row {
     int64_t offset;

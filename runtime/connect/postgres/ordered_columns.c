@@ -23,6 +23,15 @@ static bool lists(const struct name_list *list, const struct pg_table *t, const 
            (t->kind->keyed && c->key > 0 && name_list_has(list, COPIED_KEY));
 }
 
+// Tests whether the job gets the column as a time. In $key it remains a string.
+static bool is_time(const struct pg_table *t, const struct pg_column *c,
+                    const struct compared_columns *of)
+{
+    return t->stream.as_times && pg_type_is_timestamp(c->type) &&
+           !(c->key > 0 &&
+             (name_list_has(of->compared, COPIED_KEY) || name_list_has(of->with_text, COPIED_KEY)));
+}
+
 // Returns an example of the wrong order and the remedy, or NULL if the job's order is right.
 static const char *misorder(const struct plan *p, const struct pg_table *t,
                             const struct pg_column *c, const struct compared_columns *of,
@@ -64,17 +73,19 @@ static const char *warning_of(const struct plan *p, const struct pg_table *t,
                               const struct pg_column *c, const struct compared_columns *of,
                               struct arena *a)
 {
-    const char *how = misorder(p, t, c, of, a);
+    const char *how = is_time(t, c, of) ? NULL : misorder(p, t, c, of, a);
+    bool as_times = t->stream.as_times;
 
     if (how != NULL)
         return arena_printf(a, "the job orders '%s' of %s as text %s", c->name, t->name, how);
-    if (pg_type_text_order(c->type) != PG_ORDER_TIMESTAMPTZ || !lists(of->stored_as_text, t, c))
+    if (pg_type_text_order(c->type) != PG_ORDER_TIMESTAMPTZ ||
+        !lists(as_times ? of->stored_verbatim : of->stored_as_text, t, c))
         return NULL;
     return arena_printf(a,
                         "the job stores '%s' of %s as text, which SQL orders wrongly "
                         "(\"10:00:00Z\" above \"10:00:00.5Z\"): declare the table's column as "
-                        "time(6), or store text(%s) if its order does not matter",
-                        c->name, t->name, c->name);
+                        "time(6), or store %s(%s) if its order does not matter",
+                        c->name, t->name, as_times ? "iso" : "text", c->name);
 }
 
 // Tests whether the job sees the column as a string under its own name.
@@ -108,7 +119,7 @@ void ordered_columns_check(struct pg_session *v, struct pg_session_table *s)
         const char *warning = warning_of(f->plan, t, c, of, a);
         if (warning != NULL) {
             warn_in(CODE("ordered-as-text"), &found, "%s", warning);
-        } else if (order >= PG_ORDER_DATE && order <= PG_ORDER_TIMESTAMPTZ &&
+        } else if (order >= PG_ORDER_DATE && order <= PG_ORDER_TIMESTAMPTZ && !is_time(t, c, of) &&
                    (lists(of->compared, t, c) || lists(of->with_text, t, c) ||
                     lists(of->with_time_bound, t, c))) {
             name_list_add(&t->ordered_dates, name, &v->arena);

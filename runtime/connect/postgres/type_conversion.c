@@ -233,6 +233,11 @@ bool pg_type_is_decimal(uint32_t type)
     return type == OID_NUMERIC || type == OID_MONEY;
 }
 
+bool pg_type_is_timestamp(uint32_t type)
+{
+    return type == OID_TIMESTAMP || type == OID_TIMESTAMPTZ;
+}
+
 enum pg_text_order pg_type_text_order(uint32_t type)
 {
     // "char", name, macaddr8, macaddr, char, varchar, time, bit, varbit and uuid

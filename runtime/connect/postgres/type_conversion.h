@@ -24,6 +24,9 @@ const char *pg_value_type_sql(struct arena *a, const char *oid);
 // Tests for numeric and money, but not for arrays of them.
 bool pg_type_is_decimal(uint32_t type);
 
+// Tests for timestamp and timestamptz, but not for arrays of them.
+bool pg_type_is_timestamp(uint32_t type);
+
 // How the order of a type's values in a record relates to PostgreSQL's, apart from collations.
 enum pg_text_order {
     PG_ORDER_BY_VALUE, // it is the same, or the values cannot be ordered at all

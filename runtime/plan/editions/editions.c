@@ -269,13 +269,22 @@ static int line_of_revived_tombstone(const struct plan *p, enum language_rule ru
     return 0;
 }
 
-// The plan does not know which columns are numeric. One that is only copied keeps its form.
+static bool is_untyped_column(const struct plan *p, const struct field_use *use)
+{
+    const struct type *row =
+        use->role == ROLE_COLUMN && use->table >= 0 ? p->tables[use->table].row : NULL;
+    const struct type *column = row != NULL ? type_member(row, use->name) : NULL;
+
+    return column != NULL && column->kind == TYPE_ANY;
+}
+
+// The plan does not know the columns' types. One that is only copied keeps its form, except that a
+// time gets a fixed width in a column of type `any`.
 static int line_of_computed_column(const struct plan *p, enum language_rule rule)
 {
     struct arena a = {0};
     int line = 0;
 
-    (void)rule;
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes && line == 0; n++) {
         bool computes = false;
 
@@ -283,7 +292,8 @@ static int line_of_computed_column(const struct plan *p, enum language_rule rule
             continue;
         for (const struct lineage_used *x = lineage_used_fields(p, n, &computes, &a); x != NULL;
              x = x->next)
-            computes = computes || x->use == NULL;
+            computes = computes || x->use == NULL ||
+                       (rule == RULE_CAPTURED_TIMES && is_untyped_column(p, x->use));
         line = computes ? n->line : 0;
     }
     arena_deinit(&a);
@@ -567,6 +577,10 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
     [RULE_CHECKED_RESULTS] = {"checked-results", 5,
                               "a possible wrong result is only listed in the status",
                               "it also fails `leat status --check`", false, line_unknown},
+    [RULE_CAPTURED_TIMES] =
+        {"captured-times", 5,
+         "a timestamp column of a from.table without a schema is a string, ordered as text",
+         "it is a time", false, line_of_computed_column},
 };
 
 bool edition_has(int edition, enum language_rule rule)

@@ -58,6 +58,7 @@ enum language_rule {
     RULE_FILELESS_JOBS,
     RULE_LOST_STATE,
     RULE_CHECKED_RESULTS,
+    RULE_CAPTURED_TIMES,
     EDITION_RULES
 };
 

@@ -6,6 +6,7 @@
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/effects/fn_flows.h"
 #include "runtime/plan/operator_definition.h"
+#include "runtime/plan/plan_columns.h"
 
 struct comparing {
     const struct plan *plan;
@@ -15,6 +16,7 @@ struct comparing {
     enum comparison how;
     bool in_aggregate;                // an aggregate function compares the expression's result
     bool in_function;                 // a Lua function compares the field
+    bool is_verbatim;                 // the table's column keeps the form of every string
     struct compared_columns *columns; // for each node
 };
 
@@ -90,16 +92,23 @@ static void note_stored(void *arg, const struct plan_node *source, struct bytes 
     struct comparing *c = arg;
 
     name_list_add(&c->columns[source - c->plan->nodes].stored_as_text, column, c->arena);
+    if (c->is_verbatim)
+        name_list_add(&c->columns[source - c->plan->nodes].stored_verbatim, column, c->arena);
 }
 
 static void search_table(struct comparing *c, int table)
 {
     const struct type *row = c->plan->tables[table].row;
 
-    for (size_t i = 0; row != NULL && i < row->n_fields; i++)
-        if (row->fields[i].type->kind == TYPE_TEXT || row->fields[i].type->kind == TYPE_ANY)
+    for (size_t i = 0; row != NULL && i < row->n_fields; i++) {
+        enum type_kind kind = row->fields[i].type->kind;
+
+        c->is_verbatim = kind == TYPE_TEXT ||
+                         plan_column_is_key(&c->plan->tables[table], row->fields[i].name, c->arena);
+        if (kind == TYPE_TEXT || kind == TYPE_ANY)
             copied_columns_of_table((struct copy_search){c->plan, c->arena, note_stored, c, NULL},
                                     table, row->fields[i].name);
+    }
 }
 
 const struct compared_columns *plan_compared_columns(const struct plan *p, bool only_expressions,

@@ -17,6 +17,7 @@ struct compared_columns {
     const struct name_list *in_expressions;  // compared by an operator, `least` or `greatest`
     const struct name_list *in_functions;    // ordered by a Lua function
     const struct name_list *stored_as_text;  // stored in a column of type text or any
+    const struct name_list *stored_verbatim; // of those, in a text column or in a key
 };
 
 // Returns an entry for each node, in `a`. The plan is not changed, so any thread may call this.

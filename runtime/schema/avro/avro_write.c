@@ -697,7 +697,7 @@ static int force(struct writer *w, const struct avro *t, struct value *v, const 
         return 0; // put() decodes the value later, for the non-null branch
     if (avro_is_decimal(t) && value_written(v, true, w->how->arena, v) && !value_is_fault(v))
         return 0;
-    if (numeric_unwrap(v))
+    if (captured_unwrap(v))
         return 0;
 
     if ((t->kind == AVRO_BYTES || t->kind == AVRO_FIXED || t->kind == AVRO_UNION) &&

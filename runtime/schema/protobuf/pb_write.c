@@ -272,7 +272,7 @@ static bool raw_of(struct writer *w, const struct pb_message *m, const struct pb
         return x.type == VALUE_BOOL;
     case PB_STRING:
     case PB_BYTES:
-        if (x.type == VALUE_LAZY && !numeric_unwrap(&x) && f->type == PB_BYTES)
+        if (x.type == VALUE_LAZY && !captured_unwrap(&x) && f->type == PB_BYTES)
             binary_unwrap(&x, a);
         if ((x.type == VALUE_LAZY && value_force(&x, a, NULL) != 0) ||
             (x.type != VALUE_TEXT && x.type != VALUE_BYTES))

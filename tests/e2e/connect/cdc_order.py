@@ -3,6 +3,7 @@
 """Tests that a job orders random values of each type as PostgreSQL does, or warns of the column."""
 import os
 import random
+import re
 import sys
 import unittest
 from pathlib import Path
@@ -86,7 +87,8 @@ class Order(unittest.TestCase):
     def setUpClass(cls) -> None:
         cls.pg = cls.enterClassContext(Postgres())
 
-    def start(self, source: str, columns: dict[str, str], body: str, settings: str = "") -> None:
+    def start(self, source: str, columns: dict[str, str], body: str, settings: str = "",
+              edition: int = 4) -> None:
         """Starts a job over a table with the random columns a_NAME and b_NAME."""
         self.app = self.pg.database()
         cells = ", ".join(f"{sql} as {x}_{name}" for name, sql in columns.items() for x in "ab")
@@ -100,7 +102,8 @@ class Order(unittest.TestCase):
         self.server = Server("--verbose", command="run", env={"APP": self.app.url})
         self.addCleanup(self.server.close)
         rows = SOURCES[source] % (self.app.one("select current_database()"), settings)
-        self.server.args.append(self.server.file("j.lua", f"""job "j" {{ version = 1, edition = 4 }}
+        self.server.args.append(self.server.file("j.lua", f"""
+            job "j" {{ version = 1, edition = {edition} }}
             local t = {rows}
             {body}
             t :into(table "seen" "n integer primary key")"""))
@@ -204,6 +207,24 @@ class Order(unittest.TestCase):
                                         self.warns(f"a_{i}"))
                     if "pairs(s)" not in code:  # a computed name may be any
                         self.assertFalse(self.warns(f"b_{i}"))
+
+    def test_a_captured_time_is_right_after_any_chain_of_operators(self) -> None:
+        """The rule is captured-times. In a text column and in a key, a time is a string."""
+        rng = random.Random(int(os.environ.get("SEED", "1")))
+        last = [ABOVE[0] % BOUNDS["zoned"], *(x.replace("'%s'", f"time'{BOUNDS['zoned']}'")
+                                              for x in ABOVE)]
+        steps = [x for x in STEPS if not re.search(r'#|:lag|:by( |\("n", )"x"', x)]
+        for part in (steps[::2], steps[1::2]):
+            chains = [chain(str(i), [step, *rng.choices(steps, k=rng.randrange(2)),
+                                     rng.choice(last)])
+                      for i, step in enumerate(part)]
+            self.start("table", {str(i): OTHERS["zoned"] for i in range(len(part))},
+                       "".join(chains), edition=5)
+            self.assertEqual(self.one("select count(*) from _leat_parked"), 0, self.server.trace())
+            for i, code in enumerate(chains):
+                with self.subTest(code=code):
+                    self.assertTrue(self.selects(f"t{i}", f"a_{i} > '{BOUNDS['zoned']}'"))
+                    self.assertFalse(self.warns(f"a_{i}"))
 
     def test_a_timestamptz_that_is_stored_after_an_aggregate_or_state_warns(self) -> None:
         warned, quiet = ["last", "key", "state", "sql"], ["counted", "meant", "typed", "beside"]

@@ -169,6 +169,50 @@ class Types(unittest.TestCase):
         self.expect("select most from m", ("19.90",))
         self.assertEqual(self.server.job("j")["parked"], 0)
 
+    def test_timestamps_are_times_from_edition_5_on(self) -> None:
+        def write(settings: str) -> str:
+            head = HEAD % self.app.one("select current_database()")
+            return self.server.file("j.lua", head.replace("version = 1", settings) + """
+                local t = rows "t"
+                t :by "k" :aggregate { last = max "at", first = min "wall" } :into "m"
+                t :into(table "t" "id integer primary key, wall text, day text, at time(6)")
+                t :select { "at", "wall" } :to("out", { schema = "out-value" })""")
+
+        def times(kind: str) -> dict[str, str]:
+            return {"type": "long", "logicalType": kind}
+
+        (Path(self.server.folder) / "schemas").mkdir()
+        self.server.file("schemas/out-value.avsc", json.dumps({
+            "type": "record", "name": "Visit", "fields": [
+                {"name": "at", "type": times("timestamp-micros")},
+                {"name": "wall", "type": "string"}]}))
+        self.app.sql("""create table t (id int primary key, k int default 1, at timestamptz,
+                wall timestamp default '2026-01-01 09:00', day date default '2026-01-01');
+            insert into t (id, at) values (1, '2026-01-01 10:00Z'),
+                                          (2, '2026-01-01 10:00:00.5Z')""")
+        self.server.args.append(write("version = 1, edition = 4"))
+        self.server.start()
+        self.expect("select last from m", ("2026-01-01T10:00:00Z",))
+        self.assertIn("[ordered-as-text]", self.server.trace())
+        self.server.terminate()
+        refused = leat("run", write("version = 1, edition = 5"), "--until", "end",
+                       "--data", self.server.data, code=None)
+        self.assertIn("captured-times; state may mix", " ".join(refused.err.split()))
+        write("version = 2, edition = 5")
+        self.server.start()
+        until(self.server.trace, lambda: "[switch-waits]" in self.server.trace())
+        leat("switch", "j", "--accept", "--data", self.server.data)
+        self.expect("select last, first from m",
+                    ("2026-01-01T10:00:00.500000Z", "2026-01-01T09:00:00"))
+        self.app.sql("update t set at = at + interval '0.500001s' where id = 1")
+        self.expect("select last from m", ("2026-01-01T10:00:00.500001Z",))
+        self.expect("select distinct wall, day from t", ("2026-01-01T09:00:00", "2026-01-01"))
+        until("it is published", lambda: len(self.records("out")) == 3)
+        self.assertIn("10:00:00.500001", str(self.records("out")[-1]["value"]["at"]))
+        self.assertEqual(self.records("out")[-1]["value"]["wall"], "2026-01-01T09:00:00")
+        job = self.server.job("j")
+        self.assertEqual((job["parked"], job.get("schema_why", "")), (0, ""))
+
     def test_columns_that_never_come_are_named(self) -> None:
         self.app.sql("""create table t (id int primary key, qty int,
             twice int generated always as (qty * 2) stored); insert into t values (1, 3)""")

@@ -153,6 +153,7 @@ CASES = [
 # The other rules, and the scripts that test them.
 ELSEWHERE = {"captured-decimals": "tests/e2e/connect/cdc_types.py",
              "captured-keys": "tests/e2e/connect/cdc_options.py",
+             "captured-times": "tests/e2e/connect/cdc_types.py",
              "change-checks": "tests/e2e/upgrade/output_rules.py",
              "output-corrections": "tests/e2e/upgrade/output_rules.py",
              "sink-errors": "tests/e2e/upgrade/output_rules.py",
