@@ -211,6 +211,8 @@ int kept_records_enter(struct job *j, struct plan_input entry, struct parked_row
 
     if (rc == 1 && (k->is_retry || j->plan->nodes[entry.node].kind != NODE_SOURCE)) {
         k->method = KEEP_AFTER_PROBE; // it has to lock its keys until the review
+        if (!k->is_deferred && !class_is_timeless(k->class))
+            k->class = 0;
         j->kept.needs_review = true;
     }
     j->run.has_passed_trial = false;
