@@ -172,13 +172,15 @@ static void keeps(struct job *j, struct plan_input entry, const struct parked_ro
                   struct keep *k)
 {
     const struct step_replay *t = j->mode.arg;
-    const char *name = arena_printf(j->run.arena, "%s%.*s", k->is_retry ? " " : "",
-                                    BYTES_FMT(primary_subject(r, &j->kept.name)));
-    const struct keep *recorded = hashmap_get(t->span->kept, bytes_str(name));
+    struct step_replay_keeps *x = hashmap_get(t->span->kept, primary_subject(r, &j->kept.name));
 
     (void)entry;
-    if (recorded != NULL)
-        *k = *recorded;
+    if (x != NULL && !k->is_retry)
+        *k = x->at_entry;
+    if (x != NULL && k->is_retry && x->n_retries > 0) {
+        *k = *x->retries++;
+        x->n_retries--;
+    }
 }
 
 // Skips or edits the record that has just been parked, if the original run has.

@@ -50,6 +50,13 @@ struct step_replay_outcome {
     struct bytes skipped, edited; // the reason and the new value, or BYTES_NULL
 };
 
+// How one commit has kept a record. It may have retried the record several times.
+struct step_replay_keeps {
+    struct keep at_entry;
+    struct keep *retries; // those that the replay has yet to repeat, oldest first
+    size_t n_retries;
+};
+
 // An action on a parked record that a shadow version has repeated inside its step.
 struct step_replay_action {
     struct decision decision;
@@ -66,8 +73,7 @@ struct step_replay_span {
     struct bytes silence; // a single step's recorded idleness (partition_idleness.h)
     const struct step_replay_position *merged; // end offsets of a multi-batch replay, or NULL
     const struct hashmap *outcomes;            // keyed by "ENTRY PARTITION@OFFSET TIMESTAMP"
-    // The struct keep of each kept record, by its subject, which a space precedes for a retry; or NULL.
-    const struct hashmap *kept;
+    const struct hashmap *kept;                // struct step_replay_keeps by subject, or NULL
     bool is_corrections;                       // the step has only published corrections
     const struct step_replay_action *actions;  // applied in the first step, before its retries
     size_t n_actions;

@@ -9,6 +9,7 @@
 #include "runtime/engine/errors/kept_records.h"
 #include "runtime/jobs/rebuild/shadow_host.h"
 #include "runtime/plan/entities/plan_entities.h"
+#include "runtime/plan/plan_lookup_joins.h"
 
 static bool leads_to_output(const struct lineage *l, int node)
 {
@@ -103,6 +104,25 @@ static struct primary_parked *find_twin(struct parked_match *m, const struct par
     return found;
 }
 
+// Tests whether the row is a table's change that reaches an output under another key. The switchover
+// corrects such an output from the table, so a retry would publish the change a second time.
+static bool is_rekeyed_change(const struct lineage *l, const struct parked_row *r)
+{
+    const struct plan *p = l->plan;
+    int entry = lineage_owner(l, arena_printf(l->arena, "%.*s", BYTES_FMT(r->entry)));
+    bool found = false;
+
+    if (entry < 0 || p->nodes[entry].kind != NODE_CHANGES)
+        return false;
+    for (int i = entry + 1; i < p->n_nodes && !found; i++) {
+        const struct plan_node *n = &p->nodes[i];
+
+        found = (n->kind == NODE_BY || (n->kind == NODE_TO && n->to.has_key)) &&
+                plan_reaches(p, entry, i) && leads_to_output(l, i);
+    }
+    return found;
+}
+
 // Describes the record whose name is in x->of->name.
 static void describe_parked(struct matching *x, const struct parked_row *r)
 {
@@ -130,7 +150,8 @@ static int match_row(void *arg, const struct parked_row *r)
         p->is_met = true;
     else if (x->report->newly_parked++ == 0)
         describe_parked(x, r);
-    if (p == NULL && has_others) // which of them the old version has processed is not known
+    // With others at its position, it is not known which of them the old version has processed.
+    if (p == NULL ? has_others : is_rekeyed_change(x->of->lineage, r))
         primary_name_format(buf_bytes(&x->of->name), x->report->partly_run,
                             sizeof x->report->partly_run);
     x->report->accepted_parked += parked_is_kept(r) && bytes_is_null(r->message);

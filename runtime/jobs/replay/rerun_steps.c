@@ -152,12 +152,24 @@ static int note_decision(struct replayer *m, enum decision_kind kind, const stru
 
 static void note_kept(struct replayer *m, const struct replay_entry *n)
 {
-    struct keep *k = arena_alloc(&m->arena, sizeof *k);
+    struct keep k = keep_decode(arena_copy(&m->arena, n->content));
+    struct step_replay_keeps *x = hashmap_get(&m->kept, bytes_str(n->subject));
 
-    *k = keep_decode(arena_copy(&m->arena, n->content));
-    (void)hashmap_put(
-        &m->kept, bytes_str(arena_printf(&m->arena, "%s%s", k->is_retry ? " " : "", n->subject)), k);
-    if (k->is_timeless)
+    if (x == NULL) {
+        x = arena_zalloc(&m->arena, sizeof *x);
+        (void)hashmap_put(&m->kept, bytes_str(n->subject), x);
+    }
+    if (k.is_retry) {
+        struct keep *all = arena_alloc(&m->arena, (x->n_retries + 1) * sizeof *all);
+
+        for (size_t i = 0; i < x->n_retries; i++)
+            all[i] = x->retries[i];
+        all[x->n_retries++] = k;
+        x->retries = all;
+    } else {
+        x->at_entry = k;
+    }
+    if (k.is_timeless)
         verdict_of(m, n)->is_timeless = true;
 }
 

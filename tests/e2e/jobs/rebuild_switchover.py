@@ -583,7 +583,7 @@ class ActionsWithTwoSources(Case):
         self.server.wait_job("j", lambda j: j["parked"] == 0)
         with contextlib.closing(sqlite3.connect(self.db(2))) as db, db:  # the hour has passed
             db.execute("UPDATE _leat_parked SET next_at = 1 WHERE state = 'retry'")
-        self.run_leat("rollback", "j")
+        self.run_leat("rollback", "j", "--accept")
         self.assertIn("while it catches up, starting with in:0@1", self.server.trace())
 
     def test_an_automatic_retry_does_not_precede_a_skip(self) -> None:

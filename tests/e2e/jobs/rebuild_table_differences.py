@@ -110,10 +110,11 @@ class Tables(Case):
         self.assertIn("in place", self.tables()["totals"]["explanation"])
 
     def test_a_record_that_no_longer_fails_explains_its_row(self):
-        picky = 'input :map(function(v) assert(v.i ~= %d) return v end) :into(table "p" "i integer")'
-        self.start(PLAIN + picky % 2)
+        picky = 'input :map(function(v) assert(v.i ~= %d) return v end) :to "out"'
+        runs_in_place = 'errors = { park = "record" }'
+        self.start(PLAIN + picky % 2, runs_in_place)
         self.send(1, 2)
-        self.save(2, PLAIN + picky % 0)
+        self.save(2, PLAIN + picky % 0, runs_in_place)
         self.assertIn("parked", self.tables()["rows"]["explanation"])
 
     def test_a_changed_output_that_the_job_reads_blocks_the_switch(self):

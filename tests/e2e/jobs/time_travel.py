@@ -325,13 +325,11 @@ from "in" :by "k" :process { on = function(v) assert(v.good, "bad") return v end
         self.server = s = Server("--topic", "in=1")
         s.args.append(s.file("j.lua", self.JOB % 1))
         self.enterContext(s)
-        if rolls_back:
-            s.produce("in", {"k": "b", "n": 0, "good": True})
-            s.settled("j")
-            s.file("j.lua", self.JOB % 2)
-            leat("switch", "j", "--data", s.data)
         s.produce("in", *({"k": "a", "n": n, "good": n % 2 == 0} for n in range(1, 11)))
         s.settled("j")
+        if rolls_back:
+            s.file("j.lua", self.JOB % 2)
+            leat("switch", "j", "--data", s.data)
         for verb, n, *more in map(str.split, f"skip 9; {actions}".split(";")):
             value = s.file("v.json", json.dumps({"k": "a", "n": int(n), "good": verb == "cure"}))
             words = ("skip", "j", n, "-r", "bad") if verb == "skip" else ("edit", "j", n, value)

@@ -13,6 +13,7 @@ from unittest import mock
 import edit_oracles
 import edited_runs
 import generate_random_jobs
+import parked_runs
 import receiver_runs
 import rejected_runs
 import respelled_runs
