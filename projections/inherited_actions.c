@@ -57,9 +57,10 @@ static int load_actions(struct db *db, struct actions *all, struct err *e)
         "SELECT " JOURNAL_PARKED_NAME ", state = 'skipped', iif(state = 'skipped', reason, edited),"
         " class IN ('time', 'ahead'), parked_at FROM _leat_parked WHERE " JF_IS_RECORD
         " AND iif(state = 'skipped', NOT " IS_OWN_REASON("reason") ", edited NOT NULL)",
-        "SELECT " ACTION_COLUMNS ", at FROM _leat_journal WHERE kind IN ('skip', 'edit', 'undo', "
-        JOURNAL_INHERITED ") AND subject NOT NULL AND NOT (kind = 'skip' AND "
-        IS_OWN_REASON("content") ") ORDER BY id"};
+        "SELECT " ACTION_COLUMNS
+        ", at FROM _leat_journal WHERE kind IN ('skip', 'edit', 'undo', " JOURNAL_INHERITED
+        ") AND subject NOT NULL AND NOT (kind = 'skip' AND " IS_OWN_REASON(
+            "content") ") ORDER BY id"};
     int rc = 0;
 
     hashmap_init(&all->by_subject, random_entropy_u64());
@@ -97,12 +98,11 @@ static int store_action(struct db *db, struct bytes subject, const struct action
     int flags = FLAG_ALWAYS | (a->is.is_timeless ? FLAG_TIMELESS : 0), rc = 0;
 
     for (size_t i = 0; i < ARRAY_LEN(statements) && rc == 0; i++)
-        rc = db_query_run(db, statements[i],
-                          DB_ARGS(db_text(subject),
-                                  db_str(a->is.is_skip ? "inherited-skip" : "inherited-edit"),
-                                  db_int(a->at), db_int(flags), db_int(FLAG_LATE),
-                                  db_blob(a->is.text)),
-                          e);
+        rc = db_query_run(
+            db, statements[i],
+            DB_ARGS(db_text(subject), db_str(a->is.is_skip ? "inherited-skip" : "inherited-edit"),
+                    db_int(a->at), db_int(flags), db_int(FLAG_LATE), db_blob(a->is.text)),
+            e);
     return rc;
 }
 

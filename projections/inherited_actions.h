@@ -6,8 +6,9 @@
 //
 //   kind                             means
 //   skip, edit, undo                 this database has applied the action
-//   inherited-skip, inherited-edit   it has yet to (engine/errors/kept_records.h), and then replaces
-//                                    the row with one of the above. An edit without a value undoes
+//   inherited-skip, inherited-edit   it has yet to (engine/errors/kept_records.h), and then
+//                                    replaces the row with one of the above. An edit without a
+//                                    value undoes
 //
 // The database that is copied from always wins, so no clocks are compared.
 #ifndef LEAT_PROJECTIONS_INHERITED_ACTIONS_H

@@ -9,7 +9,7 @@
 #include "runtime/base/random.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/db/db_query.h"
-#include "runtime/engine/errors/parking.h"
+#include "runtime/engine/errors/parked_record_locks.h"
 #include "runtime/engine/run/stored_watermarks.h"
 
 struct primary_file {
@@ -124,17 +124,17 @@ static void add_parked(struct primary_file *f, struct db_stmt *s)
     bool is_skipped = r.state == PARKED_SKIPPED;
     bool has_letter = r.state == PARKED_OVERTAKEN || (r.state == PARKED_FINAL && r.tries > 0);
 
-    *p = (struct primary_parked){
-        .id = r.id,
-        .class = r.class,
-        .entry = copy(l, r.entry),
-        .holds = copy(l, r.holds),
-        .value_hash = bytes_hash(r.value, 0),
-        .skipped = is_skipped ? copy(l, r.reason) : BYTES_NULL,
-        .message = is_skipped ? copy(l, r.message) : BYTES_NULL,
-        .is_holding = parking_is_holding(&l->errors, &r),
-        .already_published = (int)db_column_int(s, db_column_count(s) - 1) |
-                             (has_letter ? PUBLISHED_DEAD_LETTER : 0)};
+    *p =
+        (struct primary_parked){.id = r.id,
+                                .class = r.class,
+                                .entry = copy(l, r.entry),
+                                .holds = copy(l, r.holds),
+                                .value_hash = bytes_hash(r.value, 0),
+                                .skipped = is_skipped ? copy(l, r.reason) : BYTES_NULL,
+                                .message = is_skipped ? copy(l, r.message) : BYTES_NULL,
+                                .is_holding = record_locks_apply(&l->errors, &r),
+                                .already_published = (int)db_column_int(s, db_column_count(s) - 1) |
+                                                     (has_letter ? PUBLISHED_DEAD_LETTER : 0)};
     p->next = hashmap_put(&l->parked, primary_name(&r, &f->name), p);
     l->n_parked += !is_skipped;
 }
@@ -236,8 +236,9 @@ static int read_commit(struct primary_file *f, int64_t id, struct err *e)
     static const char clock[] =
         "SELECT coalesce((SELECT wall FROM _leat_commits WHERE micros > 0 ORDER BY id DESC"
         " LIMIT 1), (SELECT min(wall) FROM _leat_commits), 0)";
-    static const char errors[] = "SELECT value ->> '$.errors.park' IS NOT 'record',"
-                                 " value ->> '$.errors.park_all' FROM _leat_meta WHERE name = 'plan'";
+    static const char errors[] =
+        "SELECT value ->> '$.errors.park' IS NOT 'record',"
+        " value ->> '$.errors.park_all' FROM _leat_meta WHERE name = 'plan'";
     static const char parked[] =
         "SELECT *, (SELECT n.value FROM _leat_numbers n WHERE name = '" PUBLISHED_PREFIX "' || id)"
         " FROM _leat_parked WHERE " JF_IS_RECORD;

@@ -17,7 +17,8 @@
 
 enum { COPY_PAGES = 1024 };
 
-#define PARKED_STATE "state, class, message, place, tries, next_at, parked_at, edited, reason, waits_for"
+#define PARKED_STATE                                                                               \
+    "state, class, message, place, tries, next_at, parked_at, edited, reason, waits_for"
 
 int copy_unchanged_copy_file(const char *path, const char *copy, const atomic_bool *cancelled,
                              struct err *e)

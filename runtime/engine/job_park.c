@@ -134,8 +134,8 @@ int job_keep_source(struct job *j, struct input_part *p, struct err *e)
 {
     struct parked_row row = job_source_row(j, p);
     struct keep *k = &j->parking.keep;
-    int rc =
-        kept_records_enter(j, (struct plan_input){j->in.sources[p->source].node, OUT_MAIN}, &row, e);
+    struct plan_input entry = {j->in.sources[p->source].node, OUT_MAIN};
+    int rc = kept_records_enter(j, entry, &row, e);
 
     p->record.timestamp = row.timestamp;
     k->is_timeless = !p->timed;

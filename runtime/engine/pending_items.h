@@ -70,7 +70,6 @@ const uint8_t *pending_mode(const struct operator *o);
 struct pending_item pending_timer(const struct value *key, struct bytes name, bool deadline,
                                   int64_t at, struct buf *scratch);
 struct pending_item pending_record(const struct event *ev, struct buf *scratch);
-struct bytes pending_record_key(const struct pending_item *x); // the key of such an item's record
 struct pending_item pending_window(const struct value *key, int64_t start, int64_t end,
                                    struct buf *scratch);
 struct pending_item pending_unmatched(const struct value *key, bool is_right, int64_t time,

@@ -73,8 +73,8 @@ static struct verdict_finding of_note(const struct evidence *ev, int node, const
         return found(ev, "parked", node, "fails: %s", x->name);
     case DRY_LATE:
         return found(ev, "late", node,
-                     "%s it as late: its event time is %s, and the watermark is at %s",
-                     x->name, time_text(ev, x->time), time_text(ev, x->watermark));
+                     "%s it as late: its event time is %s, and the watermark is at %s", x->name,
+                     time_text(ev, x->time), time_text(ev, x->watermark));
     case DRY_EXPIRED:
         return found(
             ev, "expired", node,
@@ -257,14 +257,13 @@ static struct verdict_finding find_past(const struct evidence *ev)
     if (t->parked_id != 0)
         return find_parked(ev);
     if (t->late_at != NULL)
-        return found(ev, "late", late_at,
-                     "It was late: its event time is %s, and %s had advanced the watermark to %s. "
-                     "It was %s.",
-                     time_text(ev, t->time),
-                     t->clock_at == INT64_MIN ? "earlier records"
-                                              : "the clock, while the input was idle,",
-                     time_text(ev, t->watermark),
-                     t->late_processed ? "still processed" : "dropped");
+        return found(
+            ev, "late", late_at,
+            "It was late: its event time is %s, and %s had advanced the watermark to %s. "
+            "It was %s.",
+            time_text(ev, t->time),
+            t->clock_at == INT64_MIN ? "earlier records" : "the clock, while the input was idle,",
+            time_text(ev, t->watermark), t->late_processed ? "still processed" : "dropped");
     if (!was_read(ev))
         return find_waiting(ev);
     return found(

@@ -144,12 +144,11 @@ static void append_each(const struct parked_set *l, struct buf *out)
 
 static void append_totals(const char *job, const int64_t n[DLQ_OUTCOMES], struct buf *out)
 {
-    static const char *const rare[DLQ_OUTCOMES] = {
-        [DLQ_LATE] = "reprocessed, but too late",
-        [DLQ_WAITING] = "not retried yet",
-        [DLQ_SKIPPED] = "already skipped",
-        [DLQ_OVERTAKEN] = "overtaken and not applied",
-        [DLQ_GONE] = "already reprocessed"};
+    static const char *const rare[DLQ_OUTCOMES] = {[DLQ_LATE] = "reprocessed, but too late",
+                                                   [DLQ_WAITING] = "not retried yet",
+                                                   [DLQ_SKIPPED] = "already skipped",
+                                                   [DLQ_OVERTAKEN] = "overtaken and not applied",
+                                                   [DLQ_GONE] = "already reprocessed"};
 
     buf_printf(out, " %lld reprocessed, %lld failed again", (long long)n[DLQ_REPROCESSED],
                (long long)n[DLQ_FAILED]);

@@ -127,10 +127,10 @@ struct pg_session {
     const char *needed_waivers; // the part of NOTE_WAIVED that waivers_require has used
     const char *unwaived;       // the condition for which waivers_require has failed, or NULL
     struct spool *spool;
-    struct pg_connection *conn;   // the connection for ordinary SQL
-    struct pg_connection *stream; // the replication connection
+    struct pg_connection *conn;     // the connection for ordinary SQL
+    struct pg_connection *stream;   // the replication connection
     struct pg_connection *snapshot; // the connection that has a snapshot open, or NULL
-    struct err refusal;           // why the sessions of previous owners could not be ended
+    struct err refusal;             // why the sessions of previous owners could not be ended
     struct pg_session_table *tables;
     int n_tables, n_keyed;
     bool by_partition; // changes are published under the names of partitions (table_members.c)

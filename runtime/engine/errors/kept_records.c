@@ -114,7 +114,8 @@ int kept_records_check_time(struct job *j, struct input_part *p, struct err *e)
 {
     struct parked_row r = job_source_row(j, p);
     struct inherited_action a = {0};
-    int rc = find_action(j, (struct plan_input){j->in.sources[p->source].node, OUT_MAIN}, &r, &a, e);
+    int rc =
+        find_action(j, (struct plan_input){j->in.sources[p->source].node, OUT_MAIN}, &r, &a, e);
 
     if (rc == 1 && p->timed)
         p->timed = a.is_skip ? !a.is_timeless : keeps_time(j, p, a.text);
@@ -231,7 +232,7 @@ bool kept_records_fill(const struct parking *p, struct parked_row *row, int clas
 {
     const struct keep *k = &p->keep;
     struct parked_row failed = {.entry = row->entry, .state = PARKED_FINAL, .class = class};
-    bool locks_less = k->class == 0 && !parking_is_holding(&p->plan->errors, &failed);
+    bool locks_less = k->class == 0 && !record_locks_apply(&p->plan->errors, &failed);
 
     if (k->method == KEEP_NOT || !(parking_keeps(p) || locks_less))
         return false;
@@ -321,8 +322,9 @@ static int review_row(void *arg, const struct parked_row *r)
 int kept_records_review(struct job *j, struct err *e)
 {
     struct review x = {.job = j, .err = e};
-    int rc = j->parking.count > 0 ? j->store->ops->park_scan(j->store, NULL, NULL, review_row, &x, e)
-                                  : 0;
+    int rc = j->parking.count > 0
+                 ? j->store->ops->park_scan(j->store, NULL, NULL, review_row, &x, e)
+                 : 0;
 
     j->kept.needs_review = false;
     rc = store_decisions(j, rc, &x.decisions, e);
@@ -361,10 +363,10 @@ struct keep keep_decode(struct bytes content)
 
     if (end == NULL)
         return (struct keep){.method = KEEP_AFTER_PROBE};
-    return (struct keep){
-        .method = (enum keep_method)(content.p[0] & METHOD_BITS),
-        .class = class_named(bytes_of(content.p + 1, (size_t)(end - content.p) - 1)),
-        .locks = bytes_of(end + 1, content.n - (size_t)(end + 1 - content.p)),
-        .is_retry = (content.p[0] & IS_RETRY) != 0,
-        .is_timeless = (content.p[0] & IS_TIMELESS) != 0};
+    return (struct keep){.method = (enum keep_method)(content.p[0] & METHOD_BITS),
+                         .class =
+                             class_named(bytes_of(content.p + 1, (size_t)(end - content.p) - 1)),
+                         .locks = bytes_of(end + 1, content.n - (size_t)(end + 1 - content.p)),
+                         .is_retry = (content.p[0] & IS_RETRY) != 0,
+                         .is_timeless = (content.p[0] & IS_TIMELESS) != 0};
 }

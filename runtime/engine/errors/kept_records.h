@@ -14,7 +14,8 @@
 // it has in the running version, so that the two postpone the same timers and windows.
 //
 // A record that the job makes itself is kept in the middle of an operator's work, and a rollback
-// repeats actions at their original offsets. Those records wait for a *review*, which begins a step.
+// repeats actions at their original offsets. Those records wait for a *review*, which begins a
+// step.
 //
 // Each kept record and each action is in the journal, so a replay needs neither the other version
 // nor a review.
@@ -92,8 +93,8 @@ int kept_records_apply(struct job *j, struct plan_input entry, const struct park
 // Applies inherited actions to all parked records, and retries those that need no longer be kept.
 int kept_records_review(struct job *j, struct err *e) LEAT_CHECKED;
 
-// Reads the content of a row `keep` in the journal. A row that a purge has cleared reads as a record
-// that locks its keys.
+// Reads the content of a row `keep` in the journal. A row that a purge has cleared reads as a
+// record that locks its keys.
 struct keep keep_decode(struct bytes content);
 
 #endif

@@ -28,6 +28,8 @@
 #include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/engine/class.h"
+#include "runtime/plan/entities/plan_entities.h"
 #include "runtime/base/random.h"
 
 enum queue_kind {
@@ -49,7 +51,7 @@ struct queue {
 struct entity {
     uint64_t name;
     struct queue queues[QUEUES];
-    size_t n; // the number of locks in all queues of the entity
+    size_t n;          // the number of locks in all queues of the entity
     bool is_unordered; // the watermarks in a queue may not ascend
 };
 
@@ -527,4 +529,12 @@ bool record_locks_defer(const struct holds *h, uint64_t entity, int64_t due, int
                 break;
         }
     return false;
+}
+
+bool record_locks_apply(const struct plan_errors *s, const struct parked_row *row)
+{
+    if (bytes_eq_str(row->entry, COMMANDS_ENTRY)) // a retry is a new decision
+        return row->state == PARKED_SEQUENCE;
+    return row->class == 0 || bytes_eq_str(row->entry, EVENTS_ENTRY) ||
+           (s->park == PARK_KEY && (s->park_all || !class_is_unreadable(row->class)));
 }

@@ -109,7 +109,7 @@ struct holds {
     struct holder *first, *last;
     struct holder *recent;    // where the search for a place inside the list starts, or NULL
     struct ordered_set awake; // the skipped records, and the blocked ones that may be free now
-    size_t n_complete; // the holders with is_complete
+    size_t n_complete;        // the holders with is_complete
 };
 
 void record_locks_init(struct holds *h);
@@ -172,5 +172,7 @@ struct holder *record_locks_next_failed(const struct holds *h, uint64_t own, int
 // Tests whether a failed record delays the key's timer or window: the record arrived before the
 // watermark reached `due`, and its event time is before `end`.
 bool record_locks_defer(const struct holds *h, uint64_t entity, int64_t due, int64_t end);
+// Tests whether later records wait for the row, under this error policy.
+bool record_locks_apply(const struct plan_errors *s, const struct parked_row *row);
 
 #endif

@@ -103,17 +103,9 @@ static void wait_for_row(const struct parking *p, const struct parked_row *row, 
     v->state = left > 0 ? PARKED_RETRY : PARKED_FINAL;
 }
 
-bool parking_is_holding(const struct plan_errors *s, const struct parked_row *row)
-{
-    if (bytes_eq_str(row->entry, COMMANDS_ENTRY)) // a retry is a new decision
-        return row->state == PARKED_SEQUENCE;
-    return row->class == 0 || bytes_eq_str(row->entry, EVENTS_ENTRY) ||
-           (s->park == PARK_KEY && (s->park_all || !class_is_unreadable(row->class)));
-}
-
 static bool is_holding(const struct parking *p, const struct parked_row *row)
 {
-    return parking_is_holding(&p->plan->errors, row);
+    return record_locks_apply(&p->plan->errors, row);
 }
 
 // Every parked row has a holder and is counted in one state, and tracing follows the holders.

@@ -68,8 +68,6 @@ int parking_reload_row(struct parking *p, int64_t id, struct err *e) LEAT_CHECKE
 // Reads which entities are held. Needs no step.
 int parking_load(struct parking *p, struct err *e) LEAT_CHECKED;
 
-// Tests whether later records wait for the row, under this error policy.
-bool parking_is_holding(const struct plan_errors *s, const struct parked_row *row);
 // Tests whether the running record is parked although it has not failed.
 static inline bool parking_keeps(const struct parking *p)
 {

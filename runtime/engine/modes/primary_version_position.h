@@ -63,17 +63,17 @@ struct primary {
     int64_t now;                  // the wall-clock time of the primary's last step
     struct store_offset *offsets; // the committed offsets, ordered by topic and partition
     size_t n_offsets;
-    struct hashmap parked;    // the primary's parked records, keyed by primary_name()
-    int64_t n_parked;         // how many of them are not skipped
+    struct hashmap parked;     // the primary's parked records, keyed by primary_name()
+    int64_t n_parked;          // how many of them are not skipped
     struct plan_errors errors; // its `park` and `park_all`
-    struct hashmap disorders; // each source's disorder in ms, as an int64_t, keyed by topic
+    struct hashmap disorders;  // each source's disorder in ms, as an int64_t, keyed by topic
     // The watermarks that do not follow from those of the sources, keyed by primary_meeting().
     struct hashmap meetings;
     struct primary_actions *actions; // ordered by commit
     size_t n_actions;
-    struct hashmap resolved;  // the commit of each skip or retry among them, by primary_subject()
-    int64_t last_amendment;   // the journal's newest skip, edit or undo, or 0
-    bool is_continued;        // set by the host: the shadow began with state
+    struct hashmap resolved; // the commit of each skip or retry among them, by primary_subject()
+    int64_t last_amendment;  // the journal's newest skip, edit or undo, or 0
+    bool is_continued;       // set by the host: the shadow began with state
     // The first commit whose actions the shadow has yet to repeat: now, and as of its last step.
     int64_t next_actions, committed_next_actions;
     bool unpublished; // the output topics do not match the primary's database (republish.h)
@@ -122,7 +122,7 @@ static inline struct bytes primary_subject(const struct parked_row *r, struct bu
     return buf_bytes(out);
 }
 
-// Reads all but the key of a primary_subject(). It begins at the end, since an entry may have spaces.
+// Reads all but the key of a primary_subject(). It begins at the end: an entry may have spaces.
 static inline bool primary_subject_parse(struct bytes subject, struct parked_row *out)
 {
     const uint8_t *space = subject.p + subject.n;

@@ -276,15 +276,16 @@ int shadow_reload_parked(struct job *j, struct err *e)
     return parking_load(&j->parking, e);
 }
 
-// Skips a record that has failed if the primary has skipped it by itself, as a superseded version of
-// a row for example. Such a skip is not inherited.
+// Skips a record that has failed if the primary has skipped it by itself, as a superseded version
+// of a row for example. Such a skip is not inherited.
 static int parked(struct job *j, const struct parking_again *again, struct err *e)
 {
     const struct primary *l = j->in.lead;
     struct buf name = BUF_EMPTY;
     struct parked_row row;
     int rc = j->store->ops->park_get(j->store, j->parking.last_id, j->run.arena, &row, e);
-    const struct primary_parked *p = rc == 1 ? hashmap_get(&l->parked, primary_name(&row, &name)) : NULL;
+    const struct primary_parked *p =
+        rc == 1 ? hashmap_get(&l->parked, primary_name(&row, &name)) : NULL;
     bool skips = p != NULL && !bytes_is_null(p->skipped) && bytes_eq(p->entry, row.entry);
 
     buf_deinit(&name);
@@ -539,8 +540,8 @@ static int act(struct job *j, const struct parking_again *again, struct err *e)
 
 // --- kept records ---
 
-// Tests whether a derived record with another value than the primary's may still be that record, and
-// not another with its name. A timer's value is part of its name, and a window has one result.
+// Tests whether a derived record with another value than the primary's may still be that record,
+// and not another with its name. A timer's value is part of its name, and a window has one result.
 static bool may_have_other_value(const struct job *j, struct plan_input entry,
                                  const struct parked_row *r)
 {

@@ -398,7 +398,8 @@ void step_replay_begin(struct step_replay *t, const struct step_replay_span *spa
     t->span = span;
     t->repeated = 0;
     t->job->mode.keeps = span->kept != NULL && span->kept->n > 0 ? keeps : NULL;
-    if (t->job->mode.keeps != NULL) // the records of the version that ran then did not count for the limit
+    if (t->job->mode.keeps !=
+        NULL) // the records of the version that ran then did not count for the limit
         t->job->mode.extra_parked = INT64_MAX;
     t->first = true;
     t->arriving = t->saw_older = false;

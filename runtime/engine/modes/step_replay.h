@@ -43,8 +43,8 @@ struct step_replay_observer {
 struct step_replay_outcome {
     int class; // if not 0, the record is parked with this error class instead of running
     char *message;
-    bool decided;    // a shadow version skipped or edited the record right after parking it
-    bool is_retried; // the shadow version has also retried the record that it edited
+    bool decided;     // a shadow version skipped or edited the record right after parking it
+    bool is_retried;  // the shadow version has also retried the record that it edited
     bool is_repeated; // the replay has done the same
     bool is_timeless; // the record was kept, and has not moved the watermark
     struct bytes skipped, edited; // the reason and the new value, or BYTES_NULL
@@ -98,8 +98,8 @@ struct step_replay {
 
     struct job *job;
     const struct step_replay_span *span;
-    bool first, arriving;   // whether this is the first, or the final, step of `span`
-    int64_t now;            // the recorded clock of the current step
+    bool first, arriving; // whether this is the first, or the final, step of `span`
+    int64_t now;          // the recorded clock of the current step
     struct clock_fake clock;
     struct publisher null_publisher;
     struct err failed; // an error in a hook that cannot return one

@@ -110,14 +110,6 @@ struct pending_item pending_record(const struct event *ev, struct buf *scratch)
                                  .at = ev->time};
 }
 
-struct bytes pending_record_key(const struct pending_item *x)
-{
-    const uint8_t *space = memchr(x->name.p, ' ', x->name.n);
-
-    return space != NULL ? bytes_of(space + 1, x->name.n - (size_t)(space + 1 - x->name.p))
-                         : BYTES_NULL;
-}
-
 // Returns an item of the key, whose name is a prefix and a time.
 static struct pending_item named_by_time(const struct value *key, const char *prefix, int64_t time,
                                          struct buf *scratch)

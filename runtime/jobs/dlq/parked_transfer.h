@@ -24,9 +24,9 @@ struct parked_transfer {
     struct parked_record *rows;
     size_t n;
     struct value late;
-    int edition;    // that of the job
+    int edition;         // that of the job
     const char *sources; // as in parked_set
-    int64_t n_late; // as from parked_file_count_late
+    int64_t n_late;      // as from parked_file_count_late
 };
 
 // Fetches the page of page->shard that starts at page->first, into the arena.

@@ -106,7 +106,7 @@ static int omit_unlocked(void *arg, const struct parked_row *r)
     struct record_place at = {entry_of(b, r), r->partition, r->offset};
 
     if (at.node >= 0 && b->lineage->plan->nodes[at.node].kind == NODE_SOURCE &&
-        (r->state == PARKED_SKIPPED || !parking_is_holding(&b->shadow.primary.errors, r)))
+        (r->state == PARKED_SKIPPED || !record_locks_apply(&b->shadow.primary.errors, r)))
         (void)hashmap_put(&b->omitted, bytes_of(&at, sizeof at), b);
     return 0;
 }
@@ -240,13 +240,14 @@ int backfill_run(const struct backfill_config *c, struct err *e)
     struct backfill b = {.config = c, .lineage = c->lineage, .err = e};
     struct primary_file *old = NULL;
 
-    b.shadow = (struct shadow_hooks){.poll = on_look,
-                                     .take_outputs = on_outputs,
-                                     .ended = on_ended,
-                                     .caught_up = on_caught_up,
-                                     .omits = is_omitted,
-                                     .keeps_at = fail_switch("carry_runs_parked") ? NULL : c->lineage->needed,
-                                     .may_differ = c->lineage->changed};
+    b.shadow = (struct shadow_hooks){
+        .poll = on_look,
+        .take_outputs = on_outputs,
+        .ended = on_ended,
+        .caught_up = on_caught_up,
+        .omits = is_omitted,
+        .keeps_at = fail_switch("carry_runs_parked") ? NULL : c->lineage->needed,
+        .may_differ = c->lineage->changed};
     hashmap_init(&b.omitted, random_entropy_u64());
     int rc = primary_file_open(&old, c->old_path, &b.shadow.primary, e);
     if (rc == 0)

@@ -135,11 +135,12 @@ static void add_unamended(const struct handover *h, const struct handover_findin
                           struct diagnostics *out)
 {
     if (f->report->unamended > 0)
-        warn_in(CODE("switch-over-parked"), out,
-                "it has processed %lld record%s that a user has since skipped or edited in version "
-                "%d, and its results keep the originals (to apply those actions, save its code as a "
-                "new version instead)",
-                COUNTED(f->report->unamended), h->from);
+        warn_in(
+            CODE("switch-over-parked"), out,
+            "it has processed %lld record%s that a user has since skipped or edited in version "
+            "%d, and its results keep the originals (to apply those actions, save its code as a "
+            "new version instead)",
+            COUNTED(f->report->unamended), h->from);
     if (f->report->is_outdated)
         warn_in(CODE("switch-over-parked"), out,
                 "it has run records that version %d has parked, under an earlier release of leat, "
@@ -256,7 +257,8 @@ static void inherit(const struct handover *h, int from)
     int n_actions = rc == 0 ? inherited_actions_take(s, path, &e) : rc;
 
     rc = n_actions < 0 ? n_actions : missing_state_inherit(h->plan, s, path, &e);
-    if (rc < 0 || rc + n_actions == 0 || (rc = s->ops->commit(s, &(struct store_commit){.now = h->now_ms}, NULL, &e)) < 0)
+    if (rc < 0 || rc + n_actions == 0 ||
+        (rc = s->ops->commit(s, &(struct store_commit){.now = h->now_ms}, NULL, &e)) < 0)
         s->ops->abort(s);
     if (rc < 0)
         warn_job(CODE("operation-failed"), plan_instance(h->plan),

@@ -104,8 +104,8 @@ static struct primary_parked *find_twin(struct parked_match *m, const struct par
     return found;
 }
 
-// Tests whether the row is a table's change that reaches an output under another key. The switchover
-// corrects such an output from the table, so a retry would publish the change a second time.
+// Tests whether the row is a table's change that reaches an output under another key. The
+// switchover corrects such an output from the table, so a retry would publish the change again.
 static bool is_rekeyed_change(const struct lineage *l, const struct parked_row *r)
 {
     const struct plan *p = l->plan;

@@ -4,7 +4,7 @@
 // those parked (engine/errors/kept_records.h), so the two sets are normally equal:
 //
 //   parked in the old version   in the new version    at the switchover
-//   at any entry                at the same entry     it stays parked, and is retried if it was kept
+//   at any entry                at the same entry     it stays parked; a kept one is retried
 //   at its source               not, or further on    its outputs so far are owed
 //   inside the job              not at that entry     an objection, if it leads to an output
 //   not                         at any entry          an objection

@@ -597,7 +597,8 @@ enum rebuild_do rebuild_tick(struct rebuild *r, struct hosted_job *old, struct h
         what = prepare(r, old, now);
     } else {
         struct switchover_facts f = gather(r, old, http, now);
-        bool is_stale = f.has_report && !r->back && (r->report.unamended > 0 || r->report.is_outdated);
+        bool is_stale =
+            f.has_report && !r->back && (r->report.unamended > 0 || r->report.is_outdated);
 
         what = is_stale && version_files_is_draft(r->host.data_dir, plan_of(r))
                    ? start_over(r, old)

@@ -156,8 +156,9 @@ static int migrate_state(const struct driver_handover *d, const struct handover 
     struct arena a = {0};
     struct lineage l;
     int idle = 0;
-    struct backfill_config c = {&l,         h->old_path,  NULL,             d->job.source, d->job.publisher,
-                                h->catalog, d->job.clock, count_idle_turns, &idle};
+    struct backfill_config c = {
+        &l,           h->old_path,      NULL, d->job.source, d->job.publisher, h->catalog,
+        d->job.clock, count_idle_turns, &idle};
     int rc = missing_state_lineage(&l, h->plan, h->old_path, &a, e);
 
     if (rc == 0)

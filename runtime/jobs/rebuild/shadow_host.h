@@ -3,8 +3,8 @@
 // Runs a new job version in shadow mode (engine/modes/shadow_job_version.h): it reads up to the old
 // version's offsets, compares its outputs instead of publishing them, and reports the differences.
 //
-// The new version drops its outputs, since the old version has published them. It also keeps the old
-// version's parked records parked, and retries them after the switchover. The exceptions are:
+// The new version drops its outputs, since the old version has published them. It also keeps the
+// old version's parked records parked, and retries them after the switchover. The exceptions are:
 //
 //   in the old version        in the new version  at the switchover
 //   a source record failed,   it succeeded        its outputs are published first
@@ -30,15 +30,15 @@ struct shadow_host;
 // The differences between two job versions that have read up to the same offsets.
 struct switch_report {
     struct comparison_result compared;
-    int64_t owed;           // outputs that only the new version has, to publish at the switchover
-    int64_t newly_parked;   // records that have failed only in the new version
-    char first_parked[240]; // position and error of the first newly failed record
-    char partly_run[160];   // a parked record of which it is unknown what has run, or ""
+    int64_t owed;            // outputs that only the new version has, to publish at the switchover
+    int64_t newly_parked;    // records that have failed only in the new version
+    char first_parked[240];  // position and error of the first newly failed record
+    char partly_run[160];    // a parked record of which it is unknown what has run, or ""
     int64_t accepted_parked; // parked records that the new code accepts, and will retry
-    int64_t unamended;      // records that it had processed before a user skipped or edited them
-    bool is_outdated;       // an earlier release has begun the build, and has run parked records
-    bool unpublished;       // the old version has outputs that are not in their topics yet
-    bool lacks_deadlines;   // the old version has lost its journal of deadlines with its database
+    int64_t unamended;       // records that it had processed before a user skipped or edited them
+    bool is_outdated;        // an earlier release has begun the build, and has run parked records
+    bool unpublished;        // the old version has outputs that are not in their topics yet
+    bool lacks_deadlines;    // the old version has lost its journal of deadlines with its database
     struct pending_report pending;
     struct overtaken_report overtaken;
     int64_t outdated;          // the owed rows of timers, which may have changed again since

@@ -222,7 +222,8 @@ static bool writes(const struct plan_node *output, bool is_topic, const char *na
            (is_topic && output->to.has_route && topic_pattern_matches(output->to.topic, name));
 }
 
-bool plan_node_has_destination(const struct plan_node *n, bool is_topic, const char *name)
+// Tests whether the node is an output that writes the topic or the sink of this name.
+static bool has_destination(const struct plan_node *n, bool is_topic, const char *name)
 {
     return (is_output(n) || plan_node_sink(n) != NULL) && writes(n, is_topic, name);
 }
@@ -233,7 +234,7 @@ bool plan_corrects_destination(const struct plan *p, bool is_topic, const char *
     bool all = true;
 
     for (int i = 0; i < p->n_nodes; i++)
-        if (plan_node_has_destination(&p->nodes[i], is_topic, name))
+        if (has_destination(&p->nodes[i], is_topic, name))
             all = all && is_keyed_output(&s, i) && s.flows[i].unlisted == NULL;
     heap_free(s.flows);
     return all && plan_keys_destination(p, is_topic, name); // a mirror has no such node

@@ -33,8 +33,6 @@ bool plan_has_keyed_outputs(const struct plan *p);
 bool plan_corrects_outputs(const struct plan *p, int from_edition);
 // Tests whether the node is an `http` with the option `id`.
 bool plan_node_has_business_id(const struct plan_node *n);
-// Tests whether the node is an output that writes the topic or the sink of this name.
-bool plan_node_has_destination(const struct plan_node *n, bool is_topic, const char *name);
 // Tests whether an output that writes the topic or the sink of this name is keyed.
 bool plan_keys_destination(const struct plan *p, bool is_topic, const char *name);
 // Returns flags by node, which are set for the outputs that are not keyed. The caller frees them.

@@ -114,7 +114,7 @@ RETAINERS = [
 
 class Edit(NamedTuple):
     kind: str
-    way: str  # "switch", "carry" (a switch that migrates state), "reload", or "rollback" of a switch
+    way: str  # "switch", "carry" (which migrates state), "reload", or "rollback" of a switch
     job: object  # the generated job, with the output of the added branch
     old: list  # the lines of each version
     new: list

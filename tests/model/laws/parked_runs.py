@@ -143,14 +143,15 @@ def draw(seed):
     actions = ['t:advance "1m"'] * (cut == len(records))
     actions += [x.act() for x in records[:cut] if x.action in ("skip", "edit")]
     carry = ", rebuild = { carry = true }"
-    files = {"new.lua": job(1 if way == "reload" else 2, way == "rollback", carry * (way == "carry")),
+    version = 1 if way == "reload" else 2
+    files = {"new.lua": job(version, way == "rollback", carry * (way == "carry")),
              "last.lua": job(3, False, r.choice(("", carry)))}
     switch = 'deployed(t:switch("%s", { accept = true }))'
     deploy = {"reload": 't:upgrade("new.lua", { from_now = true }) '
                         + "t:retry()" * any(x.action == "leave" for x in records[:cut]),
               "rollback": "deployed(t:rollback { accept = true })"}.get(way, switch % "new.lua")
-    script = [steps[0], *[switch % "new.lua"] * (way == "rollback"), *steps[1:cut], *actions, deploy,
-              *steps[cut:], *[switch % "last.lua"] * (r.random() < 0.4)]
+    script = [steps[0], *[switch % "new.lua"] * (way == "rollback"), *steps[1:cut], *actions,
+              deploy, *steps[cut:], *[switch % "last.lua"] * (r.random() < 0.4)]
     text = job(1, way != "rollback")
     sent = 't:raw_records "out"' if '"out"' in text else "{}"
     tables = " || ' ' || ".join(

@@ -476,7 +476,8 @@ class Parked(unittest.TestCase):
         if not engine.has_raw_records:
             self.skipTest("needs a test build")
         cases = map(parked_runs.draw, range(1, 23))
-        return [x for c in cases if (x := parked_runs.judge(*engine.run_files([c.edited, c.live], ())))]
+        verdicts = (parked_runs.judge(*engine.run_files([c.edited, c.live], ())) for c in cases)
+        return [x for x in verdicts if x]
 
     def test_a_version_that_runs_parked_records_in_place_is_caught(self):
         self.assertTrue(self.failures("shadow_runs_parked"))
