@@ -21,13 +21,13 @@
     " FROM json_each(?3)) "
 // By how many offsets a partition starts after the position `p`, aggregated by `f`. An unreported
 // partition counts as retained, and one of a recreated topic as deleted.
-#define DISTANCE(f, where)                                                                         \
+#define DISTANCE(f, least, where)                                                                  \
     "(SELECT " f "(CASE WHEN start IS NULL THEN -1 WHEN input_id <> o.value ->> 6 AND"             \
     " trim(input_id, '0') <> '' AND trim(o.value ->> 6, '0') <> '' THEN 1"                         \
-    " ELSE start - (o.value ->> 2) END) FROM json_each(p.content) o"                               \
+    " ELSE start - max(o.value ->> 2, " least ") END) FROM json_each(p.content) o"                 \
     " LEFT JOIN starts ON input = o.value ->> 0 AND part = o.value ->> 1" where ")"
-#define HAS_GAP DISTANCE("max", "") " > 0"
-#define IS_GONE DISTANCE("min", "") " >= 0"
+#define HAS_GAP DISTANCE("max", "0", "") " > 0"
+#define IS_GONE DISTANCE("min", "0", "") " >= 0"
 #define HORIZON(column)                                                                            \
     "(SELECT coalesce(max(" column "), 0) FROM _leat_journal WHERE kind = 'trimmed')"
 #define NEXT_POSITIONS(n)                                                                          \
@@ -42,10 +42,15 @@
 #define ALL_ACTIONS "_leat_journal WHERE kind IN (" ACTIONS ")"
 #define OF_COMMAND "subject GLOB '" COMMANDS_ENTRY " *'"
 #define OWN_PARTITION " WHERE instr(a.subject, node || ' ' || part || '@') = 1"
+#define OWN_END "CAST(substr(a.subject, length(node || ' ' || part) + 2) AS INTEGER) + 1"
+// Whether the partition of the action's record starts after it; NULL if it is from no partition.
+#define OWN_IS_GONE "(SELECT coalesce(start, 0) >= " OWN_END " FROM starts" OWN_PARTITION ")"
 // The action `a` precedes a position that is gone: in its record's partition, or in all of them if
-// an operator emitted the record. A failure's row precedes its own commit.
+// an operator emitted the record. A failure's row precedes its own commit, and an inherited action
+// is applied in the step that reads its record, so the record's own offset counts too.
 #define ACTION_IS_GONE                                                                             \
-    "(SELECT coalesce(" DISTANCE("min", OWN_PARTITION) " >= 0, " IS_GONE ")"                       \
+    "(SELECT coalesce(" DISTANCE("min", OWN_END, OWN_PARTITION) " >= 0, " OWN_IS_GONE ", " IS_GONE \
+    ")"                                                                                            \
     " FROM _leat_journal p WHERE kind = 'position' AND commit_id >="                               \
     " a.commit_id + (a.kind IN ('crash', 'budget', 'keep')) ORDER BY commit_id LIMIT 1)"
 #define ACTION_IS_OLD "at < ?2 AND (commit_id < " HORIZON("commit_id") " OR " OF_COMMAND ")"
@@ -98,8 +103,7 @@ static const char *const by_starts[] = {
     ")",
 
     STARTS "DELETE FROM _leat_journal AS a WHERE kind IN (" JOURNAL_INHERITED ") AND "
-    ACTION_IS_OLD " AND NOT EXISTS (SELECT 1 FROM starts" OWN_PARTITION " AND coalesce(start, 0) <="
-    " CAST(substr(a.subject, length(node || ' ' || part) + 2) AS INTEGER))",
+    ACTION_IS_OLD " AND " OWN_IS_GONE " IS NOT 0",
 
     "DELETE FROM _leat_journal AS p WHERE kind = 'position' AND commit_id < " HORIZON("commit_id")
     " AND commit_id > (SELECT min(commit_id) FROM _leat_journal WHERE kind = 'position')"
