@@ -58,6 +58,7 @@
 #include "runtime/engine/entities/request_admission.h"
 #include "runtime/engine/errors/dead_letter.h"
 #include "runtime/engine/modes/primary_version_position.h"
+#include "runtime/engine/output/republish.h"
 #include "runtime/engine/run/pending_log.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/entities/plan_entities.h"
@@ -444,7 +445,7 @@ int parking_add(struct parking *p, const struct parking_record *rec, int class, 
     DEBUG_ASSERT(parking_is_sound(p));
     p->last_id = row.id;
     if (row.tries == 0)
-        return row.state == PARKED_SEQUENCE;
+        return row.state == PARKED_SEQUENCE ? 1 : republish_excuse_letter(p->run, &row, e);
     p->added[LEAT_EDECODE - class]++;
     return row.state == PARKED_FINAL ? dead_letter_add(p->run, &row, e) : 0;
 }

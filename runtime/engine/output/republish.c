@@ -11,6 +11,7 @@
 #include "runtime/base/minmax.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/trace.h"
+#include "runtime/engine/errors/dead_letter.h"
 #include "runtime/engine/errors/restore_decision.h"
 #include "runtime/engine/sinks/delivery_reply.h"
 #include "runtime/plan/entities/plan_entities.h"
@@ -392,6 +393,27 @@ int republish_withhold(struct outputs *o, struct store *s, const struct plan *p,
     if (rc == 0 && (rc = failpoint("after_withholding")) != 0)
         err_set(e, rc, "failpoint after_withholding");
     return rc == 0 ? s->ops->number_put(s, REPEATS_LEFT, w.left, e) : rc;
+}
+
+int republish_excuse_letter(struct run *r, const struct parked_row *row, struct err *e)
+{
+    struct outputs_mark before = outputs_mark(&r->out);
+    struct withholding w = {.store = r->store};
+    int rc = r->store->ops->number_get(r->store, REPEATS_LEFT, &w.left, e);
+
+    if (rc == 1 && w.left > 0 && (rc = dead_letter_add(r, row, e)) == 0 && r->out.n > before.n) {
+        const struct output_row *added = &r->out.rows[before.n];
+        struct outbox_row letter = outputs_row(&r->out, added);
+        int32_t partition = outputs_partition(&letter, r->out.dests[added->dest].n_partitions);
+        struct repeat repeat =
+            repeat_of(r->plan, r->plan->errors.dead, partition, letter.key, letter.value);
+
+        rc = strike(&w, repeat, letter.time, e);
+        outputs_undo(&r->out, before);
+        if (rc == 1)
+            rc = r->store->ops->number_put(r->store, REPEATS_LEFT, w.left - 1, e);
+    }
+    return rc < 0 && rc != LEAT_EFORK ? rc : 0;
 }
 
 void republish_warning(struct store *s, const char *job, char *out, size_t size)

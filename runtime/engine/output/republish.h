@@ -34,6 +34,8 @@
 
 #include "runtime/engine/output/outputs.h"
 
+struct run;
+
 // The row of _leat_numbers with readback.newest of the last matching.
 #define REPEATS_NEWEST "repeats-newest"
 // The row with how many of REPEATS_LEFT are commands for the job's own entities.
@@ -88,6 +90,10 @@ void readback_deinit(struct readback *r);
 // records that the job had yet to reproduce before this step.
 int republish_withhold(struct outputs *o, struct store *s, const struct plan *p, int64_t *left,
                        struct err *e) LEAT_CHECKED;
+// Stops waiting for the dead letter of a kept record, if one was published before the restore. The
+// record has since been skipped or edited, so it does not fail again.
+int republish_excuse_letter(struct run *r, const struct parked_row *row,
+                            struct err *e) LEAT_CHECKED;
 // Formats a warning if a restored job has read all input without reproducing all published records.
 void republish_warning(struct store *s, const char *job, char *out, size_t size);
 
