@@ -4,14 +4,18 @@
 #include "projections/jobfile_internal.h"
 #include "projections/upgrade/version_pair_databases.h"
 #include "runtime/base/hashmap.h"
+#include "runtime/base/hex.h"
 #include "runtime/base/random.h"
 #include "runtime/db/db_query.h"
+#include "runtime/engine/errors/parked_record_locks.h"
+#include "runtime/engine/modes/primary_version_position.h"
 #include "runtime/plan/entities/plan_entities.h"
 
 // The `number` of an inherited row has these flags, and is negated, so that it is no record's id.
 enum { FLAG_ALWAYS = 1, FLAG_TIMELESS = 2, FLAG_LATE = 4 };
 
 #define ACTION_COLUMNS "subject, kind GLOB '*skip', content, number < 0 AND -number & 2"
+#define INHERITED_IDS "1000000000000"
 // leat skips some records by itself, with a reason of its own.
 #define IS_OWN_REASON(x) "(CAST(" x " AS TEXT) GLOB 'overtaken: *' OR CAST(" x " AS TEXT) = ?1)"
 
@@ -23,11 +27,86 @@ static struct inherited_action read_action(struct db_stmt *s)
                                      .is_timeless = db_column_int(s, 3) != 0};
 }
 
+// --- undoing ---
+
+int inherited_actions_check_undo(const struct parked_row *r, struct err *e)
+{
+    const char *why = NULL;
+
+    if (r->state != PARKED_SKIPPED)
+        return 0;
+    if (r->class == LEAT_ESINK)
+        why = "it is a delivery, which has left its sink's queue";
+    else if (bytes_eq_str(r->entry, COMMANDS_ENTRY))
+        why = "it is a command; send it again instead";
+    else if (bytes_eq_str(r->message, CLEARED_TEXT))
+        why = "a purge has removed its value";
+    else if (bytes_starts(r->reason, BYTES_LIT("overtaken: ")))
+        why = "leat has skipped it, because a newer version of its row has arrived";
+    else if (bytes_eq_str(r->reason, PAIR_COUNTED))
+        why = "leat has skipped it, because " PAIR_COUNTED;
+    return why != NULL ? err_set(e, LEAT_EINVAL, "the skip cannot be undone: %s", why) : 0;
+}
+
+static int check_row(void *e, struct db_stmt *s)
+{
+    struct parked_row r = parked_read(s);
+
+    return inherited_actions_check_undo(&r, e);
+}
+
+// Returns 1 if that has parked a record, and otherwise 0. A skipped row that still has its locks
+// has missed no writes. It gets a try, since a row without one is retried unasked (kept_records.h).
+static int undo(struct db *db, int64_t id, int64_t now, struct err *e)
+{
+    static const char *const statements[] = {
+        "CREATE INDEX IF NOT EXISTS _leat_journal_amended ON _leat_journal (number)"
+        " WHERE kind IN ('skip', 'edit')",
+        JOURNAL_INSERT "SELECT 'undo', " JOURNAL_LAST_COMMIT ", ?2, ?1, NULL, * FROM (SELECT "
+        JOURNAL_PARKED_NAME " FROM _leat_parked WHERE id = ?1 UNION ALL SELECT subject FROM"
+        " _leat_journal INDEXED BY _leat_journal_amended WHERE kind IN ('skip', 'edit') AND number"
+        " = ?1 UNION ALL SELECT subject FROM _leat_journal WHERE id = ?1 - " INHERITED_IDS
+        " AND kind IN (" JOURNAL_INHERITED ")) LIMIT 1",
+        JOURNAL_FORGET_INHERITED
+        "(SELECT subject FROM _leat_journal WHERE id = last_insert_rowid())",
+        "UPDATE _leat_parked SET edited = NULL WHERE id = ?1",
+        "UPDATE _leat_parked SET state = 'final', reason = NULL, waits_for = NULL, next_at = 0,"
+        " tries = max(tries, 1), message = coalesce(nullif(message, ''), 'its skip was undone'),"
+        " holds = coalesce(holds, ?3) WHERE id = ?1 AND state = 'skipped'"};
+    struct buf holds = BUF_EMPTY;
+    int rc = db_each(db, "SELECT * FROM _leat_parked WHERE id = ?1", DB_ARGS(db_int(id)), check_row,
+                     e, e);
+
+    record_locks_encode(0, &(struct touches){&UNTRACKED_MARK, 1, 1}, &holds);
+    for (size_t i = 0; i < ARRAY_LEN(statements) && rc == 0; i++) {
+        rc = db_query_run(db, statements[i],
+                          DB_ARGS(db_int(id), db_int(now), db_blob(buf_bytes(&holds))), e);
+        if (rc == 0 && i == 1 && db_changes(db) == 0)
+            rc = err_set(e, LEAT_ENOTFOUND, "no skip or edit has the id %lld", (long long)id);
+    }
+    buf_deinit(&holds);
+    return rc < 0 ? rc : db_changes(db) > 0;
+}
+
+int inherited_actions_undo(struct store *s, int64_t id, struct err *e)
+{
+    struct jobfile *jf = jobfile_of(s);
+    int rc = jf_run(jf, JF_JOURNAL_POSITION, DB_ARGS(db_int(jf->journal.records)), e);
+
+    if (rc == 0)
+        rc = undo(jf->db, id, jf->now, e);
+    jf->counts.parked += rc == 1;
+    return rc < 0 ? jf_error(jf, rc, e) : 0;
+}
+
 // --- copying ---
 
 struct action {
     struct inherited_action is;
     int64_t at;
+    int64_t id;                   // the id by which it is undone
+    bool has_row;                 // that is a row of _leat_parked
+    const struct action *applied; // the last one, up to this, that is not merely inherited; or NULL
 };
 
 // The actions in force in one database.
@@ -41,12 +120,20 @@ static int add_action(void *arg, struct db_stmt *s)
     struct actions *all = arg;
     struct action *a = arena_alloc(&all->arena, sizeof *a);
 
-    *a = (struct action){read_action(s), db_column_int(s, 4)};
+    if (bytes_starts(db_column_text(s, 0), BYTES_LIT(COMMANDS_ENTRY " ")))
+        return 0; // no version decides a command again
+    *a = (struct action){read_action(s), db_column_int(s, 4), db_column_int(s, 5),
+                         db_column_int(s, 6) != 0, db_column_int(s, 7) != 0 ? NULL : a};
     if (!bytes_is_null(a->is.text))
         a->is.text = arena_copy(&all->arena, a->is.text);
     const struct action *earlier = hashmap_put(&all->by_subject, a->is.subject, a);
 
-    a->is.is_timeless = a->is.is_timeless || (earlier != NULL && earlier->is.is_timeless);
+    if (earlier == NULL)
+        return 0;
+    a->is.is_timeless = a->is.is_timeless || earlier->is.is_timeless;
+    a->id = earlier->has_row ? earlier->id : a->id;
+    a->has_row = a->has_row || earlier->has_row;
+    a->applied = a->applied != NULL ? a : earlier->applied;
     return 0;
 }
 
@@ -55,9 +142,11 @@ static int load_actions(struct db *db, struct actions *all, struct err *e)
 {
     static const char *const statements[] = {
         "SELECT " JOURNAL_PARKED_NAME ", state = 'skipped', iif(state = 'skipped', reason, edited),"
-        " class IN ('time', 'ahead'), parked_at FROM _leat_parked WHERE " JF_IS_RECORD
+        " class IN ('time', 'ahead'), parked_at, id, 1, 0 FROM _leat_parked WHERE " JF_IS_RECORD
         " AND iif(state = 'skipped', NOT " IS_OWN_REASON("reason") ", edited NOT NULL)",
-        "SELECT " ACTION_COLUMNS ", at FROM _leat_journal WHERE kind IN ('skip', 'edit', 'undo', "
+        "SELECT " ACTION_COLUMNS ", at, iif(number < 0, " INHERITED_IDS " + id, number),"
+        " number IN (SELECT id FROM _leat_parked), number < 0"
+        " FROM _leat_journal WHERE kind IN ('skip', 'edit', 'undo', "
         JOURNAL_INHERITED ") AND subject NOT NULL AND NOT (kind = 'skip' AND "
         IS_OWN_REASON("content") ") ORDER BY id"};
     int rc = 0;
@@ -106,7 +195,25 @@ static int store_action(struct db *db, struct bytes subject, const struct action
     return rc;
 }
 
-int inherited_actions_copy(struct db *to, struct db *from, struct err *e)
+// Puts `theirs` in force instead of `ours`, which may be NULL.
+static int replace_action(struct db *db, struct bytes subject, const struct action *ours,
+                          const struct action *theirs, bool undoes, struct err *e)
+{
+    const struct action *applied = ours != NULL ? ours->applied : NULL;
+
+    if (undoes && applied != NULL && ours->has_row && !theirs->is.is_skip) {
+        int rc = undo(db, ours->id, theirs->at, e);
+
+        if (rc < 0 && rc != LEAT_EINVAL)
+            return rc;
+        applied = rc >= 0 ? NULL : applied;
+    }
+    if (have_same_effect(theirs, applied))
+        return db_query_run(db, JOURNAL_FORGET_INHERITED "?1", DB_ARGS(db_text(subject)), e);
+    return store_action(db, subject, theirs, e);
+}
+
+static int copy(struct db *to, struct db *from, bool undoes, struct err *e)
 {
     struct actions theirs = {0}, ours = {0};
     struct bytes subject;
@@ -116,16 +223,21 @@ int inherited_actions_copy(struct db *to, struct db *from, struct err *e)
     if (rc == 0 && theirs.by_subject.n > 0)
         rc = load_actions(to, &ours, e);
     for (size_t i = 0; rc == 0 && hashmap_next(&theirs.by_subject, &i, &subject, &a);) {
-        // No version decides a command again.
-        if (bytes_starts(subject, BYTES_LIT(COMMANDS_ENTRY " ")) ||
-            have_same_effect(a, hashmap_get(&ours.by_subject, subject)))
+        const struct action *own = hashmap_get(&ours.by_subject, subject);
+
+        if (have_same_effect(a, own))
             continue;
-        rc = store_action(to, subject, a, e);
+        rc = replace_action(to, subject, own, a, undoes, e);
         n++;
     }
     actions_deinit(&theirs);
     actions_deinit(&ours);
     return rc < 0 ? rc : n;
+}
+
+int inherited_actions_copy(struct db *to, struct db *from, struct err *e)
+{
+    return copy(to, from, false, e);
 }
 
 int inherited_actions_take(struct store *s, const char *path, struct err *e)
@@ -154,7 +266,7 @@ int inherited_actions_restore(const char *to, const char *from, bool *has_failed
     if (n == 0)
         n = db_begin(target, e);
     if (n == 0)
-        n = inherited_actions_copy(target, source, e);
+        n = copy(target, source, true, e);
     int rc = n < 0 ? n : db_commit(target, e);
 
     db_close(target);
@@ -164,6 +276,67 @@ int inherited_actions_restore(const char *to, const char *from, bool *has_failed
     *has_failed = true;
     err_clear(e);
     return 0;
+}
+
+// --- listing ---
+
+static int add_topic(void *arg, struct db_stmt *s)
+{
+    struct actions *all = arg;
+
+    (void)hashmap_put(&all->by_subject, db_column_text(s, 0),
+                      arena_printf(&all->arena, "%.*s", BYTES_FMT(db_column_text(s, 1))));
+    return 0;
+}
+
+static struct parked_row row_of(struct bytes subject, const struct action *a,
+                                struct actions *topics)
+{
+    struct parked_row r = {
+        .id = a->id, .state = a->is.is_skip ? PARKED_SKIPPED : PARKED_EDITED, .parked_at = a->at};
+    char *key = strrchr(arena_printf(&topics->arena, "%.*s", BYTES_FMT(subject)), ' ');
+
+    *(a->is.is_skip ? &r.reason : &r.edited) = a->is.text;
+    if (!primary_subject_parse(subject, &r))
+        return r;
+    for (char *c = ++key; *c != 0; c++)
+        *c |= 0x20; // lower case
+    if (*key != 0)
+        (void)hex_decode(bytes_str(key), &topics->arena, &r.key);
+    const char *topic = hashmap_get(&topics->by_subject, r.entry);
+
+    r.topic = bytes_str(topic != NULL ? topic : "");
+    r.time = r.timestamp;
+    return r;
+}
+
+int inherited_actions_list(const char *path, int (*each)(void *arg, const struct parked_row *r),
+                           void *arg, struct err *e)
+{
+    static const char sources[] = "SELECT n.value ->> 'id', n.value ->> 'topic' FROM _leat_meta m,"
+                                  " json_each(m.value, '$.nodes') n WHERE m.name = 'plan'";
+    struct actions all = {0}, topics = {0};
+    struct bytes subject;
+    struct db *db;
+    void *found;
+    int rc = file_open_made(path, &db, e);
+
+    if (rc != 0)
+        return err_wrap(e, rc, "%s", path);
+    hashmap_init(&topics.by_subject, 0);
+    rc = load_actions(db, &all, e);
+    if (rc == 0)
+        rc = db_each(db, sources, NULL, add_topic, &topics, e);
+    for (size_t i = 0; rc == 0 && hashmap_next(&all.by_subject, &i, &subject, &found);) {
+        const struct action *a = found;
+        struct parked_row r = row_of(subject, a, &topics);
+
+        rc = a->has_row || have_same_effect(a, NULL) ? 0 : each(arg, &r);
+    }
+    actions_deinit(&all);
+    actions_deinit(&topics);
+    db_close(db);
+    return rc == LEAT_ESQL ? 0 : rc; // it is older than the journal
 }
 
 // --- reading ---

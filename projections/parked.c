@@ -15,7 +15,7 @@
 
 static const char *const state_names[] = {
     [PARKED_RETRY] = "retry",     [PARKED_FINAL] = "final",         [PARKED_SEQUENCE] = "sequence",
-    [PARKED_SKIPPED] = "skipped", [PARKED_OVERTAKEN] = "overtaken",
+    [PARKED_SKIPPED] = "skipped", [PARKED_OVERTAKEN] = "overtaken", [PARKED_EDITED] = "edited",
 };
 
 const char *parked_state_name(enum parked_state state)

@@ -406,6 +406,7 @@ const struct store_ops jobfile_store_ops = {
     .writes_clear = park_writes_clear,
     .writes_count = park_writes_count,
     .decided = journal_decided,
+    .undo = inherited_actions_undo,
     .inherited = inherited_actions_each,
     .late_add = late_add,
     .schema_keep = schema_keep,

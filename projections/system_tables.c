@@ -367,15 +367,18 @@ static const struct system_column journal[] = {
     {"kind", "TEXT", "NOT NULL",
      "`code` (the job was started with different code), `rules` (it was started by a leat whose "
      "steps may compute differently), `position` (its input offsets), `silence` (partitions became "
-     "idle or active), `retry`, `overwrite`, `skip` or `edit` (an operator action on a parked "
-     "record), `crash` or `budget` (a record was parked with that class), `deadlines` (the "
+     "idle or active), `retry`, `overwrite`, `skip`, `edit` or `undo` (an operator action on a "
+     "parked record), `inherited-skip` or `inherited-edit` (such an action of another version, "
+     "which this one has not applied), `keep` (a record was parked as in another version), "
+     "`crash` or `budget` (a record was parked with that class), `deadlines` (the "
      "deadlines up to `at` were fired at these input offsets, or the job's time was set back "
      "there; a row may be a block of such rounds), `commits` (a block of rows from "
      "`_leat_commits`), `trimmed` (earlier rows were deleted with their input)."},
     {"commit_id", "INTEGER", "NOT NULL", "The last commit before it happened."},
     {"at", "INTEGER", "NOT NULL", "When it happened, in milliseconds since 1970."},
     {"number", "INTEGER", "",
-     "The `id` of the parked record. For a position, the records processed since the first row. "
+     "The `id` of the parked record, or a negative number for an inherited action. For a position, "
+     "the records processed since the first row. "
      "For rules, their version. For deadlines, a number that ascends from row to row. For silence, "
      "1 if the next commit was full and left due work to later ones, and 2 if it only published "
      "corrections."},
@@ -645,7 +648,8 @@ static const struct system_table tables[] = {
            "The rows that a rebuild or replay can need, a day of commits, and each reload's code. "
            "Compaction frees none: if no input has a retention, a position stays for each hour "
            "with commits and two for each start.",
-           "What `leat why`, `leat replay` and `leat query --at` need to replay the job."),
+           "What `leat why`, `leat replay` and `leat query --at` need to replay the job, and the "
+           "skips and edits that every version applies."),
      .indexes = "CREATE INDEX IF NOT EXISTS _leat_journal_kind ON _leat_journal (kind, commit_id);"
                 "CREATE INDEX IF NOT EXISTS _leat_journal_deadlines ON _leat_journal (kind, number)"
                 " WHERE kind = 'deadlines';",

@@ -15,9 +15,11 @@
 //              has advanced the watermark, or a step pauses
 //   deadlines  a round of deadlines begins, with `at` as clock the round's offsets
 //   retry, skip, edit   a user acts on a parked record        the reason, or the new value
+//   undo       a user takes back a record's skip or edit
 //   crash, budget       a record is parked with that class    the error message
-//   keep       a record is parked for another version         (engine/errors/kept_records.h)
-//   inherited-skip, inherited-edit                            (inherited_actions.h)
+//   keep       a record is parked for another version         how (engine/errors/kept_records.h)
+//   inherited-skip, inherited-edit   another database of the  the reason, or the new value
+//              job has an action that this one lacks          (inherited_actions.h)
 //   commits    rows of _leat_commits are packed               a block (journal_blocks.h)
 //   trimmed    rows before `commit_id` are deleted            (journal_retention.h)
 #ifndef LEAT_PROJECTIONS_TIME_TRAVEL_JOURNAL_H

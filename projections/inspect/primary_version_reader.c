@@ -197,11 +197,14 @@ static int read_position(struct primary_file *f, struct primary_actions *a, stru
 }
 
 // Reads each record's last edit, and its last other action unless that was a retry which failed.
+// An undo cancels those before it.
 static int read_actions(struct primary_file *f, struct err *e)
 {
     static const char sql[] =
         "SELECT subject, commit_id, kind, content FROM (SELECT max(id) AS last, * FROM"
-        " _leat_journal WHERE kind IN ('retry', 'skip', 'edit', 'overwrite') AND commit_id >= ?1"
+        " _leat_journal LEFT JOIN (SELECT subject, max(id) AS undo FROM _leat_journal WHERE kind ="
+        " 'undo' GROUP BY 1) USING (subject) WHERE id > coalesce(undo, 0)"
+        " AND kind IN ('retry', 'skip', 'edit', 'overwrite') AND commit_id >= ?1"
         " AND subject NOT NULL GROUP BY subject, number, kind = 'edit') WHERE kind = 'edit' OR"
         " NOT EXISTS (SELECT 1 FROM _leat_parked p WHERE p.id = number AND state IN ('final',"
         " 'overtaken') AND subject = " JOURNAL_PARKED_NAME ") ORDER BY commit_id, last";

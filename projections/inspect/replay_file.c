@@ -149,8 +149,8 @@ int replay_file_span(struct replay_file *f, const struct commit_span *before, st
 static const char entries_sql[] =
     "SELECT kind, subject, at, iif(kind = 'code', " EDITION_SQL ", number), content"
     " FROM _leat_journal INDEXED BY _leat_journal_kind"
-    " WHERE kind IN ('code', 'retry', 'overwrite', 'skip', 'edit', 'crash', 'budget', 'keep')"
-    " AND commit_id >= ?1 AND commit_id < ?2 ORDER BY id";
+    " WHERE kind IN ('code', 'retry', 'overwrite', 'skip', 'edit', 'crash', 'budget', 'keep',"
+    " 'undo') AND commit_id >= ?1 AND commit_id < ?2 ORDER BY id";
 
 int replay_file_entries(struct replay_file *f, int64_t from, int64_t to,
                         int (*each)(void *arg, const struct replay_entry *n, struct err *e),
@@ -402,9 +402,12 @@ int scratch_jump(struct store *s, const struct commit_span *to, struct err *e)
 
 int scratch_parked(struct store *s, const struct replay_entry *n, int64_t *id, struct err *e)
 {
-#define NAMED "SELECT id FROM _leat_parked WHERE state <> 'skipped' AND ?2 = " JOURNAL_PARKED_NAME
-    int rc = db_query_number(jobfile_of(s)->db, NAMED " AND id = ?1 UNION ALL " NAMED,
-                             DB_ARGS(db_int(n->number), db_str(n->subject)), id, e);
+#define NAMED                                                                                      \
+    "SELECT id FROM _leat_parked WHERE (state <> 'skipped' OR ?3 = 'undo')"                        \
+    " AND ?2 = " JOURNAL_PARKED_NAME
+    int rc =
+        db_query_number(jobfile_of(s)->db, NAMED " AND id = ?1 UNION ALL " NAMED,
+                        DB_ARGS(db_int(n->number), db_str(n->subject), db_str(n->kind)), id, e);
 
     return rc < 0 ? rc : 0;
 }

@@ -74,6 +74,8 @@ static const char *validate_request(struct http_call *c)
         return "value is for one id; use find and replace to edit many records";
     if (has(c, "retry") && !does(c, "edit") && !does(c, "undo"))
         return "the field retry applies only to edit and undo";
+    if (has(c, "resolved") && !does(c, "undo"))
+        return "the field resolved applies only to undo";
     if (http_bool(c, "overwrite") && !retries(c))
         return "overwrite requires an action that retries the records";
     if (has(c, "render") &&
@@ -169,7 +171,7 @@ static int choose_where(struct http_call *c, struct parked_set *l, struct err *e
                            "a filter cannot contain a NUL; select the records by id");
     }
     parked_set_choose(l, &f);
-    if (does(c, "undo"))
+    if (does(c, "undo") && !http_bool(c, "resolved"))
         dlq_edit_choose_edited(l);
     return parked_filter_check(&f, e);
 }
@@ -190,8 +192,10 @@ static int apply_edit(struct http_call *c, struct parked_set *l, struct err *e)
 static int prepare(struct http_call *c, struct bulk_job *s, struct ids *ids, struct err *e)
 {
     struct parked_set *l = &s->parked;
-    int rc = has(c, "where") ? choose_where(c, l, e) : read_ids(c, ids, e);
+    int rc = http_bool(c, "resolved") ? parked_set_load_actions(l, e) : 0;
 
+    if (rc == 0)
+        rc = has(c, "where") ? choose_where(c, l, e) : read_ids(c, ids, e);
     s->bulk.pace.rate = http_int(c, "rate", 0);
     s->bulk.edit = does(c, "edit") || does(c, "undo");
     s->bulk.retry = retries(c);
@@ -201,6 +205,8 @@ static int prepare(struct http_call *c, struct bulk_job *s, struct ids *ids, str
         s->bulk.reason = (const char *)text_in(&c->body, "reason", &l->arena).p;
     if (rc == 0 && ids->n > 0)
         rc = choose_ids(l, ids, e);
+    if (rc == 0 && http_bool(c, "resolved"))
+        rc = dlq_edit_choose_undone(l, ids->n > 0, e);
     if (rc == 0 && does(c, "retry"))
         rc = parked_set_check_unblocked(l, e);
     if (rc == 0 && does(c, "edit"))
@@ -350,6 +356,10 @@ const struct http_route route_decide = {
                 {"find", HTTP_TEXT, "edit: a string to find in the original values", HTTP_OPTIONAL},
                 {"replace", HTTP_TEXT, "edit: the replacement for that string", HTTP_OPTIONAL},
                 {"force", HTTP_BOOL, "edit: allow another type, key or format", HTTP_OPTIONAL},
+                {"resolved", HTTP_BOOL,
+                 "undo: also park skipped records again, and undo the edits of reprocessed ones "
+                 "for later versions",
+                 HTTP_OPTIONAL},
                 {"overwrite", HTTP_BOOL, "apply records even if they are overtaken", HTTP_OPTIONAL},
                 {"render", HTTP_TEXT,
                  "build HTTP requests with the current code: parked, or behind for those that they "

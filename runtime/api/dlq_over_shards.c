@@ -234,8 +234,9 @@ struct decision_call {
 static struct bytes body_for_shard(struct http_call *c, const struct decision_call *d, int shard,
                                    bool dry_run)
 {
-    static const char *const copied[] = {"do",      "job",   "where",     "reason", "value", "find",
-                                         "replace", "force", "overwrite", "retry",  "render"};
+    static const char *const copied[] = {"do",        "job",   "where",   "reason",
+                                         "value",     "find",  "replace", "force",
+                                         "overwrite", "retry", "render",  "resolved"};
     int64_t rate = http_int(c, "rate", 0);
     struct buf out = BUF_EMPTY;
 

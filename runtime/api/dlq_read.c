@@ -18,7 +18,7 @@ enum { CAUSES_MAX = 100, BLOCKED_MAX = 100 };
     {"key", HTTP_TEXT, "the key of the records", HTTP_OPTIONAL}, \
     {"cause", HTTP_TEXT, "a cause id from /v1/parked/causes", HTTP_OPTIONAL}, \
     {"state", HTTP_TEXT, \
-     "retry, final (or failed), overtaken (default), sequence (or blocked) or skipped", \
+     "retry, final (or failed), overtaken (default), sequence (or blocked), skipped or edited", \
      HTTP_OPTIONAL}
 // clang-format on
 
@@ -125,9 +125,9 @@ static void put_summary(const struct parked_set *l, const struct parked_record *
 static int put_item(const struct parked_set *l, const struct parked_record *r,
                     struct parked_file *f, struct buf *out, struct err *e)
 {
-    struct parked_row row;
+    struct parked_row row = r->row;
     struct arena a = {0};
-    int rc = parked_file_get(f, parked_id_number(r->row.id), &row, e);
+    int rc = r->is_action ? 1 : parked_file_get(f, parked_id_number(r->row.id), &row, e);
 
     if (rc != 1)
         return rc;
@@ -170,6 +170,8 @@ static int list_job(struct http_call *c, struct hosted_job *j, void *arg, struct
         rc = parked_file_sources(f, &l.arena, &l.sources, e);
     if (rc == 0)
         rc = parked_set_load_page(&l, f, page, e);
+    if (rc == 0 && parked_filter_has_actions(&filter))
+        rc = parked_set_load_actions(&l, e);
     parked_set_choose(&l, &filter);
     for (size_t i = 0; i < l.n && rc == 0; i++) {
         const struct parked_record *r = &l.rows[i];

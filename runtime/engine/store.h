@@ -98,7 +98,11 @@ enum parked_state {
     PARKED_SEQUENCE, // waits for an earlier parked record of one of its entities
     PARKED_SKIPPED,  // given up by a person: kept, and no longer parked
     PARKED_OVERTAKEN, // waits for a person, because it would overwrite newer data
+    PARKED_EDITED,    // never stored: it is listed for its edit, and is no longer parked
 };
+
+// What a purge leaves in place of a text.
+#define CLEARED_TEXT "removed by a purge"
 
 struct parked_row {
     int64_t id;
@@ -296,6 +300,8 @@ struct store_ops {
     int (*writes_count)(struct store *s, int max, struct err *e); // returns at most `max`
     // Keeps what a person has decided about a parked row, for running the job again. May be NULL.
     int (*decided)(struct store *s, const char *verb, int64_t id, struct bytes text, struct err *e);
+    // Undoes the skip or edit of a record, which need not have a row, and journals that.
+    int (*undo)(struct store *s, int64_t id, struct err *e);
     // Calls `each` for the inherited actions that have yet to be applied, or for the one about
     // `subject`, and passes on a result other than 0. May be NULL.
     int (*inherited)(struct store *s, struct bytes subject,

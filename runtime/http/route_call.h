@@ -23,7 +23,7 @@
 #include "runtime/http/caller.h"
 #include "runtime/record/value.h"
 
-enum { HTTP_FIELDS_MAX = 17, HTTP_PARAMS_MAX = HTTP_FIELDS_MAX + 3, HTTP_ARGS_MAX = 64 };
+enum { HTTP_FIELDS_MAX = 18, HTTP_PARAMS_MAX = HTTP_FIELDS_MAX + 3, HTTP_ARGS_MAX = 64 };
 
 enum http_type { HTTP_TEXT, HTTP_INT, HTTP_NUMBER, HTTP_BOOL, HTTP_OBJECT, HTTP_ARRAY, HTTP_ANY };
 enum http_need { HTTP_OPTIONAL, HTTP_REQUIRED };

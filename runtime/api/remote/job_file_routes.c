@@ -16,7 +16,9 @@ static void parked_rows(struct http_call *c)
     }
     struct parked_set l = parked_set_of_job(j, api_deserializer(c, j));
     l.whole = http_bool(c, "values");
-    if (parked_transfer_write(&l, http_int(c, "first", 0), &c->answer.body, &e) != 0) {
+    int64_t first = http_int(c, "first", 0);
+    if ((http_bool(c, "actions") ? parked_transfer_write_actions(&l, first, &c->answer.body, &e)
+                                 : parked_transfer_write(&l, first, &c->answer.body, &e)) != 0) {
         http_answer_failed(&c->answer, &e);
     }
     parked_set_deinit(&l);
@@ -34,6 +36,8 @@ const struct http_route route_job_parked_rows = {
     .params = {{"first", HTTP_INT, "the id at which the page starts, without a shard",
                 HTTP_OPTIONAL},
                {"values", HTTP_BOOL, "include values and headers, and leave `late` empty",
+                HTTP_OPTIONAL},
+               {"actions", HTTP_BOOL, "instead, the skips and edits of records without a row",
                 HTTP_OPTIONAL}},
     .confirmed = true,
     .handle = parked_rows,

@@ -179,7 +179,9 @@ const struct command command_dlq = {
                "in order\n"
                "  edit     stores a new value, from FILE or standard input, to be used instead of "
                "the original; without an ID, FILE is an export with changed values\n"
-               "  undo     restores the original values\n"
+               "  undo     takes back edits and skips: a skipped record is parked again; if an "
+               "edited record was reprocessed, the results stay and later versions read the "
+               "original\n"
                "  skip     gives up on records and stores the reason; the records that they "
                "blocked continue\n"
                "  export   writes one JSON object per record to FILE or standard output\n"
@@ -196,6 +198,8 @@ const struct command command_dlq = {
                 "  leat dlq edit bookings 118 edited.json --retry\n"
                 "  leat dlq edit bookings parked.ndjson --retry\n"
                 "  leat dlq skip bookings 118 --reason \"a test order\"\n"
+                "  leat dlq list bookings --edited\n"
+                "  leat dlq undo bookings 118\n"
                 "  leat dlq export bookings parked.ndjson\n"
                 "  leat dlq list bookings --http https://leat-1:8080 --token-file token",
     .exits = COMMAND_EXITS ", 4 a retried record has failed again or is overtaken",
@@ -213,7 +217,8 @@ const struct command command_dlq = {
          {"--state", 0, "STATE",
           "select by state: retry, final (or failed), overtaken, sequence (or blocked), skipped"},
          {"--all", 'a', NULL, "select all failed (not blocked) records"},
-         {"--skipped", 0, NULL, "list, export: select the skipped records"},
+         {"--skipped", 0, NULL, "list, export, undo: select the skipped records"},
+         {"--edited", 0, NULL, "list, undo: select the edited records, also reprocessed ones"},
          {"--reason", 'r', "TEXT", "skip: the reason, which is stored"},
          {"--dry-run", 0, NULL, "only count the records that would be affected"},
          {"--rate", 0, "N", "process at most N records per second"},

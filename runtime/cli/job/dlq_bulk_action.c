@@ -52,6 +52,17 @@ static void append_count(const struct action *x, struct buf *out)
     buf_append_str(out, "}\n");
 }
 
+static void put_undone(const struct parked_set *l, bool is_action, const char *name,
+                       struct buf *out)
+{
+    json_put_open(out, name, '[');
+    for (size_t i = 0; i < l->n; i++)
+        if (l->rows[i].undoes && l->rows[i].is_action == is_action &&
+            l->rows[i].outcome != DLQ_LEFT)
+            parked_id_put(out, NULL, l->rows[i].row.id);
+    json_put_close(out, ']');
+}
+
 static void append_json(const struct action *x, struct buf *out)
 {
     const struct parked_set *l = &x->dlq->all;
@@ -62,6 +73,10 @@ static void append_json(const struct action *x, struct buf *out)
         if (l->rows[i].outcome != DLQ_LEFT)
             parked_id_put(out, NULL, l->rows[i].row.id);
     json_put_close(out, ']');
+    if (x->kind == DLQ_UNDO) {
+        put_undone(l, false, "parked", out);
+        put_undone(l, true, "for_later_versions", out);
+    }
     if (x->count.left_out > 0)
         json_put_int(out, "left_out", x->count.left_out);
     json_put_text(out, "by", x->dlq->by_server ? "server" : "file");
@@ -75,13 +90,45 @@ static void append_json(const struct action *x, struct buf *out)
     buf_append_str(out, "}\n");
 }
 
+// Describes the undone actions on records that were not parked, and returns their number.
+static long long append_undone(const struct action *x, struct buf *out)
+{
+    const struct parked_set *l = &x->dlq->all;
+    long long parked = 0, unparked = 0;
+    int64_t id = 0;
+
+    for (const struct parked_record *r = l->rows; r < l->rows + l->n; r++) {
+        if (!r->undoes || r->outcome == DLQ_LEFT || r->outcome == DLQ_GONE)
+            continue;
+        ++*(r->is_action ? &unparked : &parked);
+        id = r->is_action ? id : r->row.id;
+    }
+    if (unparked > 0)
+        buf_printf(out,
+                   "undid the edit or skip of %lld record%s that %s not parked: the current "
+                   "results stay as they are, and later versions of %s read the original%s\n",
+                   COUNTED(unparked), unparked == 1 ? "is" : "are", l->job, plural(unparked));
+    if (parked > 0)
+        buf_printf(out, "%lld skipped %s parked again", parked,
+                   plural_of(parked, "record is", "records are"));
+    if (parked > 0 && x->bulk.retry)
+        buf_append_str(out, x->dlq->by_server ? " and retried by the running job\n"
+                                              : " and will be retried when the job runs\n");
+    else if (parked > 0)
+        buf_printf(out, "; use leat dlq retry %s %s to retry\n", l->job,
+                   parked == 1 ? parked_id_format(id).text : "--all");
+    return parked + unparked;
+}
+
 static void append_edited(const struct action *x, struct buf *out)
 {
     const struct parked_record *r = x->dlq->all.rows;
-    long long n = x->bulk.counters.done;
+    long long n = x->bulk.counters.done - append_undone(x, out);
     bool undo = x->kind == DLQ_UNDO;
 
-    while (r->outcome == DLQ_LEFT)
+    if (n == 0)
+        return;
+    while (r->outcome == DLQ_LEFT || (r->undoes && r->outcome != DLQ_GONE))
         r++;
     if (n == 1)
         buf_printf(out, "record %s %s", parked_id_format(r->row.id).text,
@@ -102,7 +149,9 @@ static void append_headline(const struct action *x, struct buf *out)
     long long n = x->bulk.counters.done;
     bool by_server = x->dlq->by_server;
 
-    if (n == 0 && x->bulk.edit && x->count.left_out == 0)
+    if (n == 0 && x->kind == DLQ_UNDO && args_has(x->dlq->args, "--skipped"))
+        buf_append_str(out, "no skip that can be undone is selected\n");
+    else if (n == 0 && x->bulk.edit && x->count.left_out == 0)
         buf_append_str(out, "no value differs from the parked one\n");
     else if (n == 0)
         buf_printf(out, "%s: no parked record is selected\n", x->dlq->job);
@@ -265,7 +314,7 @@ static int check_none_skipped(const struct parked_set *l, struct err *e)
     for (size_t i = 0; i < l->n; i++) {
         const struct parked_row *row = &l->rows[i].row;
 
-        if (l->rows[i].chosen && row->state == PARKED_SKIPPED)
+        if (l->rows[i].chosen && row->state == PARKED_SKIPPED && !l->rows[i].undoes)
             return err_set(e, LEAT_ENOTFOUND, "record %s cannot be retried: skipped, %.*s",
                            parked_id_format(row->id).text, BYTES_FMT(row->reason));
     }

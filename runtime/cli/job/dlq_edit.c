@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // leat dlq edit: replaces the values of dead-letter records, selected by id, by a string that they
-// contain, or by a file from `leat dlq export`. The original value is kept, and `undo` can restore
-// it until the record is reprocessed.
+// contain, or by a file from `leat dlq export`. leat dlq undo takes back an edit or a skip.
 #include <stdio.h>
 
 #include "runtime/base/edited_text.h"
@@ -178,7 +177,7 @@ int dlq_undo(struct dlq *d, struct err *e)
 {
     int rc = dlq_require_selection(d, e);
 
-    if (!dlq_by_id(d))
-        dlq_edit_choose_edited(&d->all);
+    if (rc == 0)
+        rc = dlq_edit_choose_undone(&d->all, dlq_by_id(d), e);
     return rc == 0 ? dlq_apply(d, DLQ_UNDO, e) : rc;
 }

@@ -28,8 +28,8 @@ static const char *state_text(struct dlq *d, const struct parked_row *r)
     int64_t ms = r->next_at - d->now;
     char text[32];
 
-    if (r->state == PARKED_SKIPPED)
-        return "skipped";
+    if (r->state == PARKED_SKIPPED || r->state == PARKED_EDITED)
+        return parked_state_name(r->state);
     if (r->state == PARKED_SEQUENCE)
         return "blocked";
     if (r->state == PARKED_OVERTAKEN)
@@ -99,6 +99,8 @@ static void text_cell(struct table_print *t, const char *text)
 
 static struct bytes reason_of(const struct parked_record *r)
 {
+    if (r->row.state == PARKED_EDITED && bytes_is_utf8(r->row.edited))
+        return r->row.edited;
     return r->row.state == PARKED_SKIPPED ? r->row.reason : r->row.message;
 }
 
@@ -171,6 +173,7 @@ void dlq_print_list(struct dlq *d)
         printf("%s: nothing %s\n", d->job,
                dlq_has_filter(d)                ? "matches"
                : args_has(d->args, "--skipped") ? "has been skipped"
+               : args_has(d->args, "--edited")  ? "has been edited"
                                                 : "is parked");
     else if (n_blocked > 0)
         printf("\n%zu %s blocked by these\n", n_blocked,

@@ -33,14 +33,38 @@ static int select_id(struct dlq *d, const char *text, struct err *e)
     return 0;
 }
 
-static int select_records(struct dlq *d, struct err *e)
+static struct parked_filter filter_of(const struct args *a)
 {
-    const struct args *a = d->args;
-    struct parked_filter f = {
+    const char *state = args_has(a, "--edited") ? "edited" : NULL;
+
+    return (struct parked_filter){
         .class = args_get(a, "--class", NULL),
         .key = args_get(a, "--key", NULL),
         .cause = args_get(a, "--cause", NULL),
-        .state = args_get(a, "--state", args_has(a, "--skipped") ? "skipped" : NULL)};
+        .state = args_get(a, "--state", args_has(a, "--skipped") ? "skipped" : state)};
+}
+
+// Adds the skips and edits of records without a row, if the command is about those. An older server
+// rejects that request, which matters only if they are what the user has asked for.
+static int load_actions(struct dlq *d, struct err *e)
+{
+    struct parked_filter f = filter_of(d->args);
+    const char *verb = d->args->verb->name;
+    bool undoes = strcmp(verb, "undo") == 0 || args_has(d->args, "--undo");
+    bool is_needed = parked_filter_has_actions(&f) ? undoes || strcmp(verb, "list") == 0
+                                                   : undoes && dlq_by_id(d);
+    int rc = is_needed ? parked_set_load_actions(&d->all, e) : 0;
+
+    if (rc != LEAT_EINVAL || (f.state != NULL && strcmp(f.state, "edited") == 0))
+        return rc;
+    err_clear(e);
+    return 0;
+}
+
+static int select_records(struct dlq *d, struct err *e)
+{
+    const struct args *a = d->args;
+    struct parked_filter f = filter_of(a);
     const char *text;
     int rc = parked_filter_check(&f, e);
 
@@ -106,8 +130,8 @@ static int fetch_page(struct parked_remote *r, int shard, int64_t first, bool wh
     int rc = shard_range_connect(&d->shards, &q, e);
     const char *path = shard_range_route(&d->shards, shard < 0 ? 0 : shard, &q, "parked");
 
-    path = arena_printf(&q.arena, "%s&first=%lld%s", path, (long long)first,
-                        whole ? "&values=true" : "");
+    path = arena_printf(&q.arena, "%s&first=%lld%s%s", path, (long long)first,
+                        whole ? "&values=true" : "", r->of_actions ? "&actions=true" : "");
     if (rc == 0)
         rc = api_client_send(&q, "GET", path, BYTES_NULL, json, e);
     api_client_close(&q);
@@ -124,6 +148,8 @@ static int load_from_server(struct dlq *d, struct err *e)
     for (int i = d->shards.first; i < d->shards.end && rc == 0; i++) {
         parked_set_use(&d->all, d->shards.count > 1 ? i : PARKED_NO_SHARD, "");
         rc = parked_set_load(&d->all, e);
+        if (rc == 0)
+            rc = load_actions(d, e);
     }
     return rc;
 }
@@ -145,6 +171,8 @@ static int load_from_files(struct dlq *d, struct err *e)
         rc = parked_set_load(&d->all, e);
         if (rc == 0)
             rc = parked_set_count_queued(&d->all, e);
+        if (rc == 0)
+            rc = load_actions(d, e);
     }
     return rc == 0 ? dlq_await_confirmation(d, e) : read_guard_check(&d->guard, rc, e);
 }

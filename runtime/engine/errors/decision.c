@@ -8,6 +8,7 @@
 //   overwrite   the same, and the record is applied even if it has been overtaken
 //   skip        the row stays, with the reason, and is no longer parked; the job releases its holds
 //   edit        the amended value stands beside the original, and is what runs from now on
+//   undo        a skipped row is parked again; other versions see the record as it was sent
 #include "runtime/engine/errors/decision.h"
 
 #include "runtime/engine/errors/restore_decision.h"
@@ -97,6 +98,7 @@ static int apply(struct store *s, const struct decision *d, int64_t now, struct 
         return s->ops->park_update(s, &row, e);
     case DECISION_SKIP:
         return skip(s, &row, d, e);
+    case DECISION_UNDO:
     case DECISION_RULING:
         break;
     }
@@ -131,6 +133,8 @@ int decision_apply(struct store *s, const struct decision *d, int64_t now, struc
 
     if (d->kind == DECISION_RULING)
         return rule(s, &d->ruling, e);
+    if (d->kind == DECISION_UNDO)
+        return s->ops->undo(s, d->id, e);
     arena_init(&a);
     rc = apply(s, d, now, &a, e);
     arena_deinit(&a);

@@ -12,11 +12,12 @@ enum decision_kind {
     DECISION_SKIP,      // give it up; the records that wait for it go on
     DECISION_EDIT,      // put another value in the place of its own
     DECISION_OVERWRITE, // try it again now, and let it overwrite what later records have written
+    DECISION_UNDO,      // take back its skip and its edit
     DECISION_RULING,
 };
 
 // The names of the first kinds, in their order.
-#define DECISION_WORDS "retry", "skip", "edit", "overwrite"
+#define DECISION_WORDS "retry", "skip", "edit", "overwrite", "undo"
 
 // What a retry of an HTTP delivery renders again with the job's current code.
 enum render_scope {

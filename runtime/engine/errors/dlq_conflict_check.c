@@ -16,6 +16,7 @@
 // Most retries use only what their record holds. While that is expected of every parked record
 // (COMPLETE_MARK), and NOTES_MAX notes exist, the writes to all other entities are pooled in one
 // note. It stands for each entity that a retried record has not held from the start.
+// A record whose skip was undone (UNTRACKED_MARK) may have been overtaken at any entity.
 #include "runtime/engine/errors/parking.h"
 
 #include "runtime/base/diagnostic.h"
@@ -73,11 +74,21 @@ static bool has_always_held(const struct holder *x, const struct entity_write *w
     return false;
 }
 
+static bool is_untracked(const struct holder *x)
+{
+    for (size_t i = 0; i < x->touches.n; i++)
+        if (x->touches.items[i].entity == UNTRACKED_MARK.entity)
+            return !fail_switch("undone_skip_overwrites");
+    return false;
+}
+
 int parking_find_write(struct tracer *t, struct entity_write w, struct err *e)
 {
     struct store *s = t->run->store;
     int rc = s->ops->write_find(s, &w, e);
 
+    if (rc == LATER_NONE && is_untracked(t->past))
+        return LATER_POSSIBLE;
     if (rc != LATER_NONE || has_always_held(t->past, &w))
         return rc;
     w.entity = POOL;
@@ -134,8 +145,9 @@ int parking_admit(struct tracer *t, struct err *e)
     return err_set(e, LEAT_EKEY,
                    "overtaken: it %s overwrite what a later record has written; skip it, or "
                    "apply it with leat dlq retry %s ID --overwrite",
-                   rc == LATER_FOUND ? "would"
-                                     : "writes a key that is not tracked alone, so it may",
+                   rc == LATER_FOUND       ? "would"
+                   : is_untracked(t->past) ? "was skipped for a while, so it may"
+                                           : "writes a key that is not tracked alone, so it may",
                    p->plan->job);
 }
 

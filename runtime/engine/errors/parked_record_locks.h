@@ -102,6 +102,8 @@ static inline bool holder_is_bypassed(const struct holder *x)
 // A special lock that blocks nothing. The locks before it are all that the record's first run would
 // have used, and it has held them ever since (dlq_conflict_check.c).
 #define COMPLETE_MARK ((struct touch){.entity = 1, .modes = TOUCH_ABSENT})
+// Another one: the record was skipped for a while, and the writes of that time were not noted.
+#define UNTRACKED_MARK ((struct touch){.entity = 3, .modes = TOUCH_ABSENT})
 
 struct holds {
     struct hashmap entities; // the lock queues, by entity hash

@@ -330,13 +330,14 @@ DIRECT_WRITE(ruling_done, (id, result, e), int64_t id, const char *result, struc
 DIRECT_WRITE(outbox_readdress, (to, e), const struct outbox_address *to, struct err *e)
 DIRECT_WRITE(outbox_align, (to, e), const struct outbox_alignment *to, struct err *e)
 DIRECT_WRITE(repeat_strike, (r, e), struct repeat r, struct err *e)
+DIRECT_WRITE(undo, (id, e), int64_t id, struct err *e)
 DIRECT_WRITE(repeat_forget, (key, e), const int64_t *key, struct err *e)
 
 #define WRAP(name) PIPELINE_WRAP(&p->store_ops, p->inner->ops, name, wrap_##name)
 
 void pipeline_wrap_store(struct pipeline *p)
 {
-    _Static_assert(sizeof(struct store_ops) == 45 * sizeof(void *), "wrap every function");
+    _Static_assert(sizeof(struct store_ops) == 46 * sizeof(void *), "wrap every function");
     WRAP(begin);
     WRAP(savepoint);
     WRAP(release);
@@ -366,6 +367,7 @@ void pipeline_wrap_store(struct pipeline *p)
     WRAP(writes_clear);
     WRAP(writes_count);
     WRAP(decided);
+    WRAP(undo);
     WRAP(inherited);
     WRAP(late_add);
     WRAP(schema_keep);

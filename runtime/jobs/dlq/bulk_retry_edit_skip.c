@@ -34,7 +34,8 @@
 static const char *const outcome_names[DLQ_OUTCOMES] = {
     [DLQ_LEFT] = "left",     [DLQ_REPROCESSED] = "cured", [DLQ_LATE] = "late",
     [DLQ_FAILED] = "failed", [DLQ_WAITING] = "waiting",   [DLQ_SKIPPED] = "skipped",
-    [DLQ_EDITED] = "edited", [DLQ_GONE] = "gone",         [DLQ_OVERTAKEN] = "overtaken"};
+    [DLQ_EDITED] = "edited", [DLQ_GONE] = "gone",         [DLQ_OVERTAKEN] = "overtaken",
+    [DLQ_UNDONE] = "undone"};
 
 typedef int visit_cb(struct bulk *s, struct parked_record *r, struct parked_reader *f,
                      struct err *e);
@@ -67,14 +68,14 @@ static int refresh_one(struct parked_record *r, struct parked_reader *f, struct 
     struct parked_row now;
     int rc = parked_reader_get(f, r->row.id, &now, e);
 
-    if (rc < 0)
-        return rc;
-    if (rc == 0 || now.state == PARKED_SKIPPED) {
+    if (rc < 0 || r->is_action)
+        return rc < 0 ? rc : 1;
+    if (rc == 0 || (now.state == PARKED_SKIPPED && !r->undoes)) {
         r->outcome = rc == 0 ? DLQ_GONE : DLQ_SKIPPED;
         return 0;
     }
     r->row.state = now.state;
-    r->row.tries = now.tries;
+    r->row.tries = now.tries + (r->undoes && now.tries == 0); // as the undo leaves it
     rc = parked_reader_count_late(f, r->row.id, &r->n_late_before, e);
     return rc < 0 ? rc : 1;
 }
@@ -136,16 +137,20 @@ static int submit(struct bulk *s, size_t n_records, struct err *e)
             d[n++] = (struct decision){
                 .kind = DECISION_SKIP, .id = r->row.id, .reason = bytes_str(s->reason)};
         if (s->edit)
-            d[n++] =
-                (struct decision){.kind = DECISION_EDIT, .id = r->row.id, .value = r->new_value};
-        if (s->retry && r->row.state != PARKED_SEQUENCE)
+            d[n++] = (struct decision){.kind = r->undoes ? DECISION_UNDO : DECISION_EDIT,
+                                       .id = r->row.id,
+                                       .value = r->new_value};
+        if (s->retry && r->row.state != PARKED_SEQUENCE && !r->is_action)
             d[n++] = (struct decision){.kind = s->overwrite ? DECISION_OVERWRITE : DECISION_RETRY,
                                        .render = s->render,
                                        .id = r->row.id};
     }
     int rc = s->submit(s, d, n, e);
     for (size_t i = 0; i < n_records && rc >= 0; i++)
-        line[i]->outcome = s->retry ? DLQ_WAITING : s->edit ? DLQ_EDITED : DLQ_SKIPPED;
+        line[i]->outcome = s->retry && !line[i]->is_action ? DLQ_WAITING
+                           : line[i]->undoes               ? DLQ_UNDONE
+                           : s->edit                       ? DLQ_EDITED
+                                                           : DLQ_SKIPPED;
     heap_free(line);
     heap_free(d);
     return rc;
@@ -321,7 +326,8 @@ void bulk_counters_json(const struct bulk_counters *t, struct buf *out)
 {
     json_put_int(out, "done", t->done);
     for (int i = DLQ_LEFT + 1; i < DLQ_OUTCOMES; i++)
-        json_put_int(out, outcome_names[i], t->outcomes[i]);
+        if (i != DLQ_UNDONE || t->outcomes[i] > 0)
+            json_put_int(out, outcome_names[i], t->outcomes[i]);
     if (t->may_be_late > 0)
         json_put_int(out, "may_be_late", t->may_be_late);
     json_put_int(out, "behind_ran", t->blocked_ran);

@@ -4,6 +4,7 @@
 //
 //   {"decisions":[{"retry":118},
 //                 {"skip":119,"reason":"a test order"},
+//                 {"undo":117},
 //                 {"edit":120,"value":"{\\"total\\":5}"}]}
 //
 // The same list carries rulings about inputs and outputs, named by their topics:

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/jobs/dlq/edit_parked_records.h"
 
+#include "projections/inherited_actions.h"
 #include "runtime/base/limits.h"
 #include "runtime/record/value.h"
 
@@ -147,6 +148,19 @@ int dlq_edit_chosen(struct parked_set *l, const struct dlq_edit *m, struct err *
     }
     parked_reader_close(&reader);
     return rc;
+}
+
+int dlq_edit_choose_undone(struct parked_set *l, bool by_id, struct err *e)
+{
+    for (struct parked_record *r = l->rows; r != NULL && r < l->rows + l->n; r++) {
+        int rc = r->chosen ? inherited_actions_check_undo(&r->row, by_id ? e : NULL) : 0;
+
+        if (rc != 0 && by_id)
+            return err_wrap(e, rc, "record %s", parked_id_format(r->row.id).text);
+        r->undoes = r->is_action || r->row.state == PARKED_SKIPPED;
+        r->chosen = r->chosen && rc == 0 && (by_id || r->undoes || !bytes_is_null(r->row.edited));
+    }
+    return 0;
 }
 
 void dlq_edit_choose_edited(struct parked_set *l)

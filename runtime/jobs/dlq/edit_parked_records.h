@@ -24,5 +24,8 @@ struct dlq_edit {
 // Computes the new values of the selected records. Deselects those that do not contain m->find.
 int dlq_edit_chosen(struct parked_set *l, const struct dlq_edit *m, struct err *e) LEAT_CHECKED;
 void dlq_edit_choose_edited(struct parked_set *l);
+// Prepares an undo that includes skipped and reprocessed records. A record that cannot be undone is
+// deselected, or with `by_id` is an error.
+int dlq_edit_choose_undone(struct parked_set *l, bool by_id, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "projections/inherited_actions.h"
 #include "projections/jobfile.h"
 #include "projections/upgrade/file_provenance.h"
 #include "runtime/engine/entities/failed_requests.h"
@@ -165,7 +166,7 @@ static int take_remote(struct parked_set *l, struct err *e)
 static bool may_head(const struct parked_row *row)
 {
     return row->state != PARKED_SEQUENCE && row->state != PARKED_SKIPPED &&
-           !bytes_is_null(row->key);
+           row->state != PARKED_EDITED && !bytes_is_null(row->key);
 }
 
 static struct bytes sequence_of(const struct parked_row *row, struct buf *b)
@@ -278,6 +279,32 @@ int parked_set_load(struct parked_set *l, struct err *e)
 
     if (rc == 0)
         link_sequences(l);
+    return rc;
+}
+
+static int compare_records(const void *a, const void *b)
+{
+    int64_t x = ((const struct parked_record *)a)->row.id;
+    int64_t y = ((const struct parked_record *)b)->row.id;
+
+    return (x > y) - (x < y);
+}
+
+int parked_set_load_actions(struct parked_set *l, struct err *e)
+{
+    size_t first = l->n;
+
+    if (l->remote != NULL)
+        l->remote->of_actions = true;
+    int rc = l->remote != NULL ? take_remote(l, e) : inherited_actions_list(l->path, take, l, e);
+
+    if (l->remote != NULL)
+        l->remote->of_actions = false;
+    for (size_t i = first; i < l->n; i++)
+        l->rows[i].is_action = true;
+    if (l->n > first)
+        qsort(l->rows, l->n, sizeof *l->rows, compare_records);
+    link_sequences(l);
     return rc;
 }
 
@@ -440,20 +467,35 @@ static bool names_state(const char *name, enum parked_state state)
 
 int parked_filter_check(const struct parked_filter *f, struct err *e)
 {
-    for (enum parked_state state = PARKED_RETRY; state <= PARKED_OVERTAKEN; state++)
+    for (enum parked_state state = PARKED_RETRY; state <= PARKED_EDITED; state++)
         if (f->state == NULL || names_state(f->state, state))
             return f->class != NULL ? check_class(f->class, e) : 0;
     return err_set(e, LEAT_EUSAGE,
                    "unknown state \"%s\"; valid states: retry, final (or failed), sequence (or "
-                   "blocked), skipped, overtaken",
+                   "blocked), skipped, overtaken, edited",
                    f->state);
+}
+
+bool parked_filter_has_actions(const struct parked_filter *f)
+{
+    return f->state != NULL &&
+           (names_state(f->state, PARKED_SKIPPED) || names_state(f->state, PARKED_EDITED));
+}
+
+static bool is_in_state(const struct parked_row *row, const char *name)
+{
+    if (name == NULL)
+        return row->state != PARKED_SEQUENCE && row->state != PARKED_SKIPPED &&
+               row->state != PARKED_EDITED;
+    if (names_state(name, PARKED_EDITED))
+        return row->state != PARKED_SKIPPED && !bytes_is_null(row->edited);
+    return names_state(name, row->state);
 }
 
 static bool matches(struct parked_set *l, const struct parked_row *row,
                     const struct parked_filter *f)
 {
-    if (f->state != NULL ? !names_state(f->state, row->state)
-                         : row->state == PARKED_SEQUENCE || row->state == PARKED_SKIPPED)
+    if (!is_in_state(row, f->state))
         return false;
     if (f->key != NULL &&
         (bytes_is_null(row->key) || (!bytes_eq_str(row->key, f->key) &&

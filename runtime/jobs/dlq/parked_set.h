@@ -21,6 +21,7 @@ enum dlq_outcome {
     DLQ_EDITED,
     DLQ_GONE,      // already reprocessed before the action
     DLQ_OVERTAKEN, // not applied, because it would overwrite newer data
+    DLQ_UNDONE,    // its skip, or the edit with which it was reprocessed, is no longer in force
     DLQ_OUTCOMES
 };
 
@@ -35,7 +36,9 @@ struct parked_record {
     size_t n_blocked;           // how many records this one blocks
     size_t n_queued;            // how many deliveries it blocks; set by parked_set_count_queued
     struct bytes request;       // the JSON of an HTTP delivery, or BYTES_NULL; set with n_queued
+    bool is_action;             // it stands for a skip or edit of a record without a stored row
     bool chosen;
+    bool undoes; // the bulk action is to undo its skip, or that edit
     struct bytes new_value; // the edited value to store; BYTES_NULL: restore the original
     enum dlq_outcome outcome;
     int64_t ran;     // how many records that were blocked by this record have since run
@@ -49,6 +52,7 @@ struct parked_remote {
     // Gets the JSON of a page. `shard` may be PARKED_NO_SHARD.
     int (*fetch)(struct parked_remote *r, int shard, int64_t first, bool whole, struct buf *json,
                  struct err *e);
+    bool of_actions; // the page is to have the rows of parked_set_load_actions instead
 };
 
 struct parked_set {
@@ -78,6 +82,8 @@ void parked_set_use(struct parked_set *l, int shard, const char *path);
 int parked_set_shard(const struct parked_set *l);
 // Adds the failed records of that database.
 int parked_set_load(struct parked_set *l, struct err *e) LEAT_CHECKED;
+// Adds the skips and edits of that database whose records have no row (inherited_actions_list).
+int parked_set_load_actions(struct parked_set *l, struct err *e) LEAT_CHECKED;
 // Sets l->edition and l->sources from that database.
 int parked_set_read_edition(struct parked_set *l, struct err *e) LEAT_CHECKED;
 // Adds a copy of one row of that database, without linking it to others. Ids must ascend.
@@ -110,7 +116,7 @@ int parked_reader_count_late(struct parked_reader *r, int64_t id, int64_t *n,
 void parked_reader_close(struct parked_reader *r);
 
 // A filter on dead-letter records. A record must match every field that is not NULL. If `state` is
-// NULL, blocked and skipped records do not match.
+// NULL, blocked and skipped records do not match. "edited" matches all with an edit in force.
 struct parked_filter {
     const char *class, *key, *cause, *state;
 };
@@ -129,6 +135,8 @@ int parked_set_load_page(struct parked_set *l, struct parked_file *f, struct par
 
 // Returns LEAT_EUSAGE if the filter names an unknown error class or state.
 int parked_filter_check(const struct parked_filter *f, struct err *e) LEAT_CHECKED;
+// Tests whether the filter's state can match the rows of parked_set_load_actions.
+bool parked_filter_has_actions(const struct parked_filter *f);
 void parked_set_choose(struct parked_set *l, const struct parked_filter *f);
 // Deselects the commands whose callers have their failure, which only a retry by id may run.
 void parked_set_leave_out_requests(struct parked_set *l);

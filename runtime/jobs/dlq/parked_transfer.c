@@ -174,6 +174,32 @@ int parked_transfer_write(struct parked_set *l, int64_t first, struct buf *out, 
     return rc;
 }
 
+int parked_transfer_write_actions(struct parked_set *l, int64_t first, struct buf *out,
+                                  struct err *e)
+{
+    int rc = parked_set_load_actions(l, e);
+    size_t i = 0, n = 0;
+
+    if (rc == 0) {
+        rc = parked_set_read_edition(l, e);
+    }
+    json_put_open(out, NULL, '{');
+    json_put_int(out, "edition", l->edition);
+    json_put_text(out, "sources", l->sources);
+    json_put_raw(out, "late", BYTES_LIT("[]"));
+    json_put_open(out, "rows", '[');
+    for (; i < l->n && n < PARKED_TRANSFER_ROWS_MAX && out->n < PARKED_TRANSFER_BYTES; i++) {
+        if (parked_id_number(l->rows[i].row.id) >= first) {
+            put_record(l, &l->rows[i], out);
+            n++;
+        }
+    }
+    json_put_close(out, ']');
+    json_put_count(out, "next", i < l->n ? parked_id_number(l->rows[i].row.id) : -1);
+    buf_append_str(out, "}\n");
+    return rc;
+}
+
 // --- reading ---
 
 // Returns a copy of the field, or BYTES_NULL.
@@ -200,7 +226,7 @@ static bool read_names(const struct value *v, struct arena *tmp, struct parked_r
     for (int code = LEAT_ENOMEM; code >= LEAT_ECRASH; code--) {
         row->class = strcmp(class, err_name(code)) == 0 ? code : row->class;
     }
-    for (row->state = PARKED_RETRY; row->state <= PARKED_OVERTAKEN; row->state++) {
+    for (row->state = PARKED_RETRY; row->state <= PARKED_EDITED; row->state++) {
         if (strcmp(state, parked_state_name(row->state)) == 0) {
             return true;
         }

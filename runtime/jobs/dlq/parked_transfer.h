@@ -16,6 +16,9 @@ enum { PARKED_TRANSFER_ROWS_MAX = 1000, PARKED_TRANSFER_BYTES = 4 << 20 };
 // their values and headers; otherwise the page lists the positions of late records.
 int parked_transfer_write(struct parked_set *l, int64_t first, struct buf *out,
                           struct err *e) LEAT_CHECKED;
+// Does the same for the rows of parked_set_load_actions.
+int parked_transfer_write_actions(struct parked_set *l, int64_t first, struct buf *out,
+                                  struct err *e) LEAT_CHECKED;
 
 struct parked_transfer {
     struct parked_transfer *older; // for the reader's list of pages

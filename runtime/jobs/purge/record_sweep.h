@@ -11,8 +11,6 @@
 #include "runtime/jobs/purge/purge.h"
 #include "runtime/log/read_committed_scan.h"
 
-#define CLEARED_TEXT "removed by a purge"
-
 struct erasure_link {
     const struct erasure *erasure;
     const struct erasure_link *next;

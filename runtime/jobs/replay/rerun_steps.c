@@ -26,6 +26,7 @@ struct replayer {
     struct decision *decisions;
     size_t n_decisions, cap_decisions;
     int64_t decided_at;
+    int64_t undone_number, undone_id; // the record of an undo, in the original and in the replay
     bool has_step;                      // the group is more than a commit of actions
     struct step_replay_action *actions; // the decisions that have to wait for that step
     size_t n_actions, cap_actions;
@@ -139,8 +140,14 @@ static int note_decision(struct replayer *m, enum decision_kind kind, const stru
     if (rc != 0 || fail_switch("rerun_without_decisions"))
         return rc;
     m->decided_at = n->at;
+    if (d.id == 0 && n->number == m->undone_number) // the undo before it has yet to park it
+        d.id = m->undone_id;
+    m->undone_number = kind == DECISION_UNDO ? n->number : 0;
+    m->undone_id = d.id;
     if (d.id != 0)
         return add_decision(m, d, n, e);
+    if (kind == DECISION_UNDO) // it concerns only other versions
+        return 0;
     struct step_replay_outcome *v = verdict_of(m, n); // the record has not failed yet
     m->r->undecided += !v->decided;
     v->decided = true;
