@@ -62,8 +62,9 @@ static int undo(struct db *db, int64_t id, int64_t now, struct err *e)
     static const char *const statements[] = {
         "CREATE INDEX IF NOT EXISTS _leat_journal_amended ON _leat_journal (number)"
         " WHERE kind IN ('skip', 'edit')",
-        JOURNAL_INSERT "SELECT 'undo', " JOURNAL_LAST_COMMIT ", ?2, ?1, NULL, * FROM (SELECT "
-        JOURNAL_PARKED_NAME " FROM _leat_parked WHERE id = ?1 UNION ALL SELECT subject FROM"
+        JOURNAL_INSERT
+        "SELECT 'undo', " JOURNAL_LAST_COMMIT ", ?2, ?1, NULL, * FROM (SELECT " JOURNAL_PARKED_NAME
+        " FROM _leat_parked WHERE id = ?1 UNION ALL SELECT subject FROM"
         " _leat_journal INDEXED BY _leat_journal_amended WHERE kind IN ('skip', 'edit') AND number"
         " = ?1 UNION ALL SELECT subject FROM _leat_journal WHERE id = ?1 - " INHERITED_IDS
         " AND kind IN (" JOURNAL_INHERITED ")) LIMIT 1",
@@ -146,9 +147,9 @@ static int load_actions(struct db *db, struct actions *all, struct err *e)
         " AND iif(state = 'skipped', NOT " IS_OWN_REASON("reason") ", edited NOT NULL)",
         "SELECT " ACTION_COLUMNS ", at, iif(number < 0, " INHERITED_IDS " + id, number),"
         " number IN (SELECT id FROM _leat_parked), number < 0"
-        " FROM _leat_journal WHERE kind IN ('skip', 'edit', 'undo', "
-        JOURNAL_INHERITED ") AND subject NOT NULL AND NOT (kind = 'skip' AND "
-        IS_OWN_REASON("content") ") ORDER BY id"};
+        " FROM _leat_journal WHERE kind IN ('skip', 'edit', 'undo', " JOURNAL_INHERITED
+        ") AND subject NOT NULL AND NOT (kind = 'skip' AND " IS_OWN_REASON(
+            "content") ") ORDER BY id"};
     int rc = 0;
 
     hashmap_init(&all->by_subject, random_entropy_u64());

@@ -559,8 +559,8 @@ static const struct system_table tables[] = {
            "The keys of the mirrored rows that have changed since they were last written."),
      .key = "mirror, key", .created = CREATED_IF_MISSING},
     {TABLE("_leat_owed", owed, BOUND_BACKLOG, "No rows outside a shadow version.",
-           "Outputs of a shadow version for records that the primary version has parked or "
-           "buffered, and for its pending timers. They are published at the switchover."),
+           "Outputs of a shadow version for the primary version's pending timers, its buffered "
+           "records, and parked ones that lock nothing. They are published at the switchover."),
      .created = CREATED_IF_MISSING},
     {TABLE("_leat_pending", pending, BOUND_BACKLOG, "No rows outside a shadow version.",
            "The timers and buffered records that a shadow version matches with those of the "

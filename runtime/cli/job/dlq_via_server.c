@@ -272,8 +272,7 @@ bool dlq_is_for_server(const struct dlq *d)
         is_filtered = is_filtered || args_has(d->args, filters[i]);
     }
     if (args_has(d->args, "--dry-run") || args_has(d->args, "--rate") ||
-        args_has(d->args, "--edited") ||
-        (dlq_by_id(d) && (lists || is_filtered))) {
+        args_has(d->args, "--edited") || (dlq_by_id(d) && (lists || is_filtered))) {
         return false;
     }
     return (decides || lists) && d->shards.remote == NULL && shard_range_is_forwarded(&d->shards);

@@ -38,7 +38,7 @@ struct parked_record {
     struct bytes request;       // the JSON of an HTTP delivery, or BYTES_NULL; set with n_queued
     bool is_action;             // it stands for a skip or edit of a record without a stored row
     bool chosen;
-    bool undoes; // the bulk action is to undo its skip, or that edit
+    bool undoes;            // the bulk action is to undo its skip, or that edit
     struct bytes new_value; // the edited value to store; BYTES_NULL: restore the original
     enum dlq_outcome outcome;
     int64_t ran;     // how many records that were blocked by this record have since run

@@ -26,7 +26,7 @@ struct replayer {
     struct decision *decisions;
     size_t n_decisions, cap_decisions;
     int64_t decided_at;
-    int64_t undone_number, undone_id; // the record of an undo, in the original and in the replay
+    int64_t undone_number, undone_id;   // the record of an undo, in the original and in the replay
     bool has_step;                      // the group is more than a commit of actions
     struct step_replay_action *actions; // the decisions that have to wait for that step
     size_t n_actions, cap_actions;
