@@ -107,30 +107,38 @@ static int find_generated(const struct pg_table *t, struct arena *a, const char 
     return rc < 0 ? rc : 0;
 }
 
-// Picks the cells in their order, if their columns are in the set `read` and are not generated.
-static int pick_sent(struct pg_relation *r, const struct pg_table *t, const char *read,
-                     const struct pgoutput_relation *sent, struct err *e)
-{
-    const char *generated;
-    int rc = find_generated(t, &r->arena, &generated, e);
-
-    if (rc != 0 || (read == NULL && *generated == 0))
-        return rc;
-    r->cells = arena_alloc(&r->arena, ((size_t)r->n_sent + 1) * sizeof *r->cells);
-    r->n_columns = 0;
-    for (int k = 0; k < r->n_sent; k++)
-        if (column_set_has(read, bytes_str(sent->columns[k].name)) &&
-            !column_set_has(generated, bytes_str(sent->columns[k].name)))
-            r->cells[r->n_columns++] = k;
-    return 0;
-}
-
 static bool has_column(const struct pg_column *columns, int n, const char *name)
 {
     for (int i = 0; i < n; i++)
         if (strcmp(columns[i].name, name) == 0)
             return true;
     return false;
+}
+
+// Picks the cells whose columns are in the set `read` and are not generated. Those that pick_cells
+// has picked stay in front, and the others follow in their order.
+static int pick_sent(struct pg_relation *r, const struct pg_table *t, const char *read,
+                     const struct pgoutput_relation *sent, struct err *e)
+{
+    const char *generated;
+    int rc = find_generated(t, &r->arena, &generated, e);
+    const int *picked = r->cells;
+
+    if (rc != 0 || (picked == NULL && read == NULL && *generated == 0))
+        return rc;
+    r->cells = arena_alloc(&r->arena, ((size_t)r->n_sent + 1) * sizeof *r->cells);
+    if (picked != NULL)
+        memcpy(r->cells, picked, (size_t)r->n_columns * sizeof *picked);
+    else
+        r->n_columns = 0;
+    for (int k = 0; k < r->n_sent; k++) {
+        const char *name = sent->columns[k].name;
+
+        if (column_set_has(read, bytes_str(name)) && !column_set_has(generated, bytes_str(name)) &&
+            (picked == NULL || !has_column(t->columns, t->n_columns, name)))
+            r->cells[r->n_columns++] = k;
+    }
+    return 0;
 }
 
 static int resolve_type(const struct pg_table *t, uint32_t *type, struct arena *a, struct err *e)
@@ -217,7 +225,9 @@ int relation_describe(const struct pg_relations *rs, struct pg_relation *r,
         for (int i = 0; i < t->n_columns; i++)
             read = arena_printf(&r->arena, "%s%s" COLUMN_SET_END, read, t->columns[i].name);
     }
-    if (!t->catch_up.is_on && (r->oid != t->oid || t->kind->keyed))
+    // A member always takes the table's order, or a composite key would get a second spelling.
+    if (t->catch_up.is_on ? r->oid != t->oid && r->oid != rs->root
+                          : r->oid != t->oid || t->kind->keyed)
         pick_cells(r, t, sent);
     if (rc == 0 && (t->catch_up.is_on || (r->cells == NULL && !t->kind->keyed)))
         rc = pick_sent(r, t, read, sent, e);

@@ -105,6 +105,15 @@ class Migrations(CaptureCase):
         self.while_stopped("insert into c values (2, 1, 7)", "update c set n = 2", "drop table c")
         self.expect_records(("2", {"id": 2, "n": 1}), ("2", {"id": 2, "n": 2}), ("2", None))
 
+    def test_a_child_with_another_order_of_columns_keeps_its_keys(self) -> None:
+        self.begin("""create table t (a int, b int, n int, x int, primary key (a, b));
+                      create table c (x int, n int, b int, a int, primary key (a, b));
+                      alter table c inherit t; insert into c values (7, 0, 2, 1)""",
+                   'rows("t", { children = "include" }) :to "out"')
+        self.while_stopped("update c set n = 1", "alter table t drop x")
+        key, row = '{"a":1,"b":2}', {"a": 1, "b": 2, "n": 1}
+        self.expect_records((key, row | {"x": 7}), (key, row))
+
     def test_a_replaced_table_has_the_changes_under_its_name(self) -> None:
         self.begin()
         self.while_stopped("update t set n = 1", "alter table t rename to old",
