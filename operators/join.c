@@ -265,8 +265,10 @@ static int table_process(struct join *j, struct event *ev, struct err *e)
     int rc;
 
     if (value_is_nil(&ev->view.root) &&
-        (x->kind == JOIN_LEFT || ev->old != NULL || j->op.node->on_changelog))
+        (x->kind == JOIN_LEFT || ev->old != NULL || j->op.node->on_changelog)) {
+        j->op.late = ON_TIME; // it needs no row
         return operator_emit(&j->op, OUT_MAIN, ev, e);
+    }
     rc = table_row(j, ev, &row, e);
     if (rc < 0)
         return rc;
