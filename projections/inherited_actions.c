@@ -12,12 +12,14 @@
 #include "runtime/plan/entities/plan_entities.h"
 
 // The `number` of an inherited row has these flags, and is negated, so that it is no record's id.
-enum { FLAG_ALWAYS = 1, FLAG_TIMELESS = 2, FLAG_LATE = 4 };
+enum { FLAG_ALWAYS = 1, FLAG_TIMELESS = 2, FLAG_LATE = 4, FLAG_EXPECTED = 8 };
 
 #define ACTION_COLUMNS "subject, kind GLOB '*skip', content, number < 0 AND -number & 2"
 #define INHERITED_IDS "1000000000000"
 // leat skips some records by itself, with a reason of its own.
-#define IS_OWN_REASON(x) "(CAST(" x " AS TEXT) GLOB 'overtaken: *' OR CAST(" x " AS TEXT) = ?1)"
+#define NEWER_ROW " is a newer version of its row"
+#define IS_OWN_REASON(x)                                                                           \
+    "(CAST(" x " AS TEXT) GLOB 'overtaken: *" NEWER_ROW "' OR CAST(" x " AS TEXT) = ?1)"
 
 static struct inherited_action read_action(struct db_stmt *s)
 {
@@ -41,7 +43,8 @@ int inherited_actions_check_undo(const struct parked_row *r, struct err *e)
         why = "it is a command; send it again instead";
     else if (bytes_eq_str(r->message, CLEARED_TEXT))
         why = "a purge has removed its value";
-    else if (bytes_starts(r->reason, BYTES_LIT("overtaken: ")))
+    else if (bytes_starts(r->reason, BYTES_LIT("overtaken: ")) &&
+             memmem(r->reason.p, r->reason.n, NEWER_ROW, strlen(NEWER_ROW)) != NULL)
         why = "leat has skipped it, because a newer version of its row has arrived";
     else if (bytes_eq_str(r->reason, PAIR_COUNTED))
         why = "leat has skipped it, because " PAIR_COUNTED;
@@ -107,14 +110,26 @@ struct action {
     int64_t at;
     int64_t id;                   // the id by which it is undone
     bool has_row;                 // that is a row of _leat_parked
+    bool is_derived;              // the record does not come from a source
     const struct action *applied; // the last one, up to this, that is not merely inherited; or NULL
 };
 
 // The actions in force in one database.
 struct actions {
     struct hashmap by_subject;
+    struct hashmap topics, sources; // each source's topic by its id, and the reverse
     struct arena arena;
 };
+
+static int add_source(void *arg, struct db_stmt *s)
+{
+    struct actions *all = arg;
+    struct bytes id = db_column_text(s, 0), topic = db_column_text(s, 1);
+
+    (void)hashmap_put(&all->topics, id, arena_printf(&all->arena, "%.*s", BYTES_FMT(topic)));
+    (void)hashmap_put(&all->sources, topic, arena_printf(&all->arena, "%.*s", BYTES_FMT(id)));
+    return 0;
+}
 
 static int add_action(void *arg, struct db_stmt *s)
 {
@@ -124,7 +139,7 @@ static int add_action(void *arg, struct db_stmt *s)
     if (bytes_starts(db_column_text(s, 0), BYTES_LIT(COMMANDS_ENTRY " ")))
         return 0; // no version decides a command again
     *a = (struct action){read_action(s), db_column_int(s, 4), db_column_int(s, 5),
-                         db_column_int(s, 6) != 0, db_column_int(s, 7) != 0 ? NULL : a};
+                         db_column_int(s, 6) != 0, .applied = db_column_int(s, 7) != 0 ? NULL : a};
     if (!bytes_is_null(a->is.text))
         a->is.text = arena_copy(&all->arena, a->is.text);
     const struct action *earlier = hashmap_put(&all->by_subject, a->is.subject, a);
@@ -150,9 +165,15 @@ static int load_actions(struct db *db, struct actions *all, struct err *e)
         " FROM _leat_journal WHERE kind IN ('skip', 'edit', 'undo', " JOURNAL_INHERITED
         ") AND subject NOT NULL AND NOT (kind = 'skip' AND " IS_OWN_REASON(
             "content") ") ORDER BY id"};
-    int rc = 0;
+    static const char sources[] =
+        "SELECT n.value ->> 'id', n.value ->> 'topic' FROM _leat_meta m,"
+        " json_each(m.value, '$.nodes') n WHERE m.name = 'plan' AND n.value ->> 'kind' = 'from'";
 
     hashmap_init(&all->by_subject, random_entropy_u64());
+    hashmap_init(&all->topics, 0);
+    hashmap_init(&all->sources, 0);
+    int rc = db_each(db, sources, NULL, add_source, all, e);
+
     for (size_t i = 0; i < ARRAY_LEN(statements) && rc == 0; i++)
         rc = db_each(db, statements[i], DB_ARGS(db_str(PAIR_COUNTED)), add_action, all, e);
     return rc;
@@ -161,7 +182,28 @@ static int load_actions(struct db *db, struct actions *all, struct err *e)
 static void actions_deinit(struct actions *all)
 {
     hashmap_deinit(&all->by_subject);
+    hashmap_deinit(&all->topics);
+    hashmap_deinit(&all->sources);
     arena_deinit(&all->arena);
+}
+
+// Returns the subject of an action of `theirs` in `ours`, whose source may have another id.
+static struct bytes translate(struct bytes subject, struct action *a, const struct actions *theirs,
+                              struct actions *ours)
+{
+    struct parked_row r = {0};
+
+    if (!primary_subject_parse(subject, &r))
+        return subject;
+    const char *topic = hashmap_get(&theirs->topics, r.entry);
+    const char *own_topic = hashmap_get(&ours->topics, r.entry);
+    const char *id = topic != NULL ? hashmap_get(&ours->sources, bytes_str(topic)) : NULL;
+
+    a->is_derived = topic == NULL && own_topic == NULL;
+    if (id == NULL || (own_topic != NULL && strcmp(topic, own_topic) == 0))
+        return subject;
+    return bytes_str(arena_printf(&ours->arena, "%s%.*s", id, (int)(subject.n - r.entry.n),
+                                  (const char *)subject.p + r.entry.n));
 }
 
 // Two skips have the same effect whatever their reasons. NULL stands for no action.
@@ -184,7 +226,10 @@ static int store_action(struct db *db, struct bytes subject, const struct action
         JOURNAL_INSERT "SELECT ?2, " JOURNAL_LAST_COMMIT ", ?3, -?4 - ?5 * EXISTS (SELECT 1 FROM"
                        " _leat_commits WHERE records > 0 UNION ALL SELECT 1 FROM _leat_offsets"
                        " WHERE last_time NOT NULL), ?6, ?1"};
-    int flags = FLAG_ALWAYS | (a->is.is_timeless ? FLAG_TIMELESS : 0), rc = 0;
+    bool is_expected = a->is_derived && a->applied == a && !bytes_is_null(a->is.text);
+    int flags =
+        FLAG_ALWAYS | (a->is.is_timeless ? FLAG_TIMELESS : 0) | (is_expected ? FLAG_EXPECTED : 0);
+    int rc = 0;
 
     for (size_t i = 0; i < ARRAY_LEN(statements) && rc == 0; i++)
         rc = db_query_run(
@@ -223,6 +268,7 @@ static int copy(struct db *to, struct db *from, bool undoes, struct err *e)
     if (rc == 0 && theirs.by_subject.n > 0)
         rc = load_actions(to, &ours, e);
     for (size_t i = 0; rc == 0 && hashmap_next(&theirs.by_subject, &i, &subject, &a);) {
+        subject = translate(subject, a, &theirs, &ours);
         const struct action *own = hashmap_get(&ours.by_subject, subject);
 
         if (have_same_effect(a, own))
@@ -280,21 +326,11 @@ int inherited_actions_restore(const char *to, const char *from, bool *has_failed
 
 // --- listing ---
 
-static int add_topic(void *arg, struct db_stmt *s)
-{
-    struct actions *all = arg;
-
-    (void)hashmap_put(&all->by_subject, db_column_text(s, 0),
-                      arena_printf(&all->arena, "%.*s", BYTES_FMT(db_column_text(s, 1))));
-    return 0;
-}
-
-static struct parked_row row_of(struct bytes subject, const struct action *a,
-                                struct actions *topics)
+static struct parked_row row_of(struct bytes subject, const struct action *a, struct actions *all)
 {
     struct parked_row r = {
         .id = a->id, .state = a->is.is_skip ? PARKED_SKIPPED : PARKED_EDITED, .parked_at = a->at};
-    char *key = strrchr(arena_printf(&topics->arena, "%.*s", BYTES_FMT(subject)), ' ');
+    char *key = strrchr(arena_printf(&all->arena, "%.*s", BYTES_FMT(subject)), ' ');
 
     *(a->is.is_skip ? &r.reason : &r.edited) = a->is.text;
     if (!primary_subject_parse(subject, &r))
@@ -302,8 +338,8 @@ static struct parked_row row_of(struct bytes subject, const struct action *a,
     for (char *c = ++key; *c != 0; c++)
         *c |= 0x20; // lower case
     if (*key != 0)
-        (void)hex_decode(bytes_str(key), &topics->arena, &r.key);
-    const char *topic = hashmap_get(&topics->by_subject, r.entry);
+        (void)hex_decode(bytes_str(key), &all->arena, &r.key);
+    const char *topic = hashmap_get(&all->topics, r.entry);
 
     r.topic = bytes_str(topic != NULL ? topic : "");
     r.time = r.timestamp;
@@ -313,9 +349,7 @@ static struct parked_row row_of(struct bytes subject, const struct action *a,
 int inherited_actions_list(const char *path, int (*each)(void *arg, const struct parked_row *r),
                            void *arg, struct err *e)
 {
-    static const char sources[] = "SELECT n.value ->> 'id', n.value ->> 'topic' FROM _leat_meta m,"
-                                  " json_each(m.value, '$.nodes') n WHERE m.name = 'plan'";
-    struct actions all = {0}, topics = {0};
+    struct actions all = {0};
     struct bytes subject;
     struct db *db;
     void *found;
@@ -323,18 +357,14 @@ int inherited_actions_list(const char *path, int (*each)(void *arg, const struct
 
     if (rc != 0)
         return err_wrap(e, rc, "%s", path);
-    hashmap_init(&topics.by_subject, 0);
     rc = load_actions(db, &all, e);
-    if (rc == 0)
-        rc = db_each(db, sources, NULL, add_topic, &topics, e);
     for (size_t i = 0; rc == 0 && hashmap_next(&all.by_subject, &i, &subject, &found);) {
         const struct action *a = found;
-        struct parked_row r = row_of(subject, a, &topics);
+        struct parked_row r = row_of(subject, a, &all);
 
         rc = a->has_row || have_same_effect(a, NULL) ? 0 : each(arg, &r);
     }
     actions_deinit(&all);
-    actions_deinit(&topics);
     db_close(db);
     return rc == LEAT_ESQL ? 0 : rc; // it is older than the journal
 }
@@ -351,19 +381,13 @@ static int visit(void *arg, struct db_stmt *s)
     const struct visitor *v = arg;
     struct inherited_action a = read_action(s);
 
+    a.is_late = (db_column_int(s, 4) & FLAG_LATE) != 0;
+    a.is_expected = (db_column_int(s, 4) & FLAG_EXPECTED) != 0;
     return v->each(v->arg, &a);
 }
 
 #define INHERITED_SQL                                                                              \
-    "SELECT " ACTION_COLUMNS " FROM _leat_journal WHERE kind IN (" JOURNAL_INHERITED ")"
-
-int inherited_actions_missed(struct store *s,
-                             int (*each)(void *arg, const struct inherited_action *a), void *arg,
-                             struct err *e)
-{
-    return db_each(jobfile_of(s)->db, INHERITED_SQL " AND -number & ?1", DB_ARGS(db_int(FLAG_LATE)),
-                   visit, &(struct visitor){each, arg}, e);
-}
+    "SELECT " ACTION_COLUMNS ", -number FROM _leat_journal WHERE kind IN (" JOURNAL_INHERITED ")"
 
 int inherited_actions_each(struct store *s, struct bytes subject,
                            int (*each)(void *arg, const struct inherited_action *a), void *arg,

@@ -29,11 +29,6 @@ int inherited_actions_take(struct store *s, const char *path, struct err *e) LEA
 // one is damaged, missing or older than the journal, it copies nothing and sets *has_failed.
 int inherited_actions_restore(const char *to, const char *from, bool *has_failed,
                               struct err *e) LEAT_CHECKED;
-// Calls `each` for the actions that arrived after the job had begun to read, and that it has not
-// applied. Once it has caught up, those are about records that it has processed without them.
-int inherited_actions_missed(struct store *s,
-                             int (*each)(void *arg, const struct inherited_action *a), void *arg,
-                             struct err *e) LEAT_CHECKED;
 // Implements store_ops.inherited.
 int inherited_actions_each(struct store *s, struct bytes subject,
                            int (*each)(void *arg, const struct inherited_action *a), void *arg,

@@ -127,6 +127,8 @@ static void add_parked(struct primary_file *f, struct db_stmt *s)
     *p =
         (struct primary_parked){.id = r.id,
                                 .class = r.class,
+                                .timestamp = r.timestamp,
+                                .edited = copy(l, r.edited),
                                 .entry = copy(l, r.entry),
                                 .holds = copy(l, r.holds),
                                 .value_hash = bytes_hash(r.value, 0),

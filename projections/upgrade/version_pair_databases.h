@@ -6,15 +6,12 @@
 #ifndef LEAT_PROJECTIONS_UPGRADE_VERSION_PAIR_DATABASES_H
 #define LEAT_PROJECTIONS_UPGRADE_VERSION_PAIR_DATABASES_H
 
+#include "runtime/engine/modes/primary_version_position.h"
 #include "runtime/base/arena.h"
 #include "runtime/db/db.h"
 
 // The name of the _leat_meta entry that says from which job version the tables were migrated.
 #define PAIR_MIGRATED "carried"
-// The skip reason for a record that failed during a rebuild, but whose effect is in the migrated
-// state. The text is stored and compared, so it must not change.
-#define PAIR_COUNTED "the previous version has counted it in what was carried over"
-
 struct pair {
     struct db *db;
     struct arena *arena; // holds the strings that pair_text and pair_columns return

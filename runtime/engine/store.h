@@ -133,6 +133,8 @@ struct inherited_action {
     struct bytes text;    // the reason or the new value; BYTES_NULL: an action has been undone
     bool is_skip;
     bool is_timeless; // the record has failed for its event time
+    bool is_late;     // it was inherited after the job had begun to read
+    bool is_expected; // the other database has applied it, to a record that is not from a source
 };
 
 // A write to some columns of an entity, at a position in the order of arrival

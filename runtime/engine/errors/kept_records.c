@@ -2,12 +2,14 @@
 #include "runtime/engine/errors/kept_records.h"
 
 #include "runtime/base/array.h"
+#include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/modes/primary_version_position.h"
+#include "runtime/plan/effects/fan_out.h"
 #include "runtime/plan/plan_lookup_joins.h"
 
 // --- inherited actions ---
@@ -90,6 +92,37 @@ static int find_action(struct job *j, struct plan_input entry, struct parked_row
         r->timestamp = *timestamp;
     return j->store->ops->inherited(j->store, primary_subject(r, &k->name), copy_action,
                                     &(struct action_copy){out, j->run.arena}, e);
+}
+
+// Tests whether no two records at the entry have the same position, timestamp and key.
+static bool has_unique_subjects(const struct plan *p, struct plan_input entry)
+{
+    for (;;) {
+        struct plan_node *n = &p->nodes[entry.node];
+
+        if (n->n_inputs == 0 || entry.port == OUT_FINAL)
+            return true;
+        if (n->n_inputs > 1 || plan_node_has(n, TRAIT_TIMERS | TRAIT_DEADLINES) ||
+            plan_node_fans_out(p, n))
+            return false;
+        entry = n->inputs[0];
+    }
+}
+
+// Does the same as find_action, but tells apart records with one subject, such as those of a
+// :flatmap. Without the running version's row to compare, the action is for one that is parked.
+static int find_own_action(struct job *j, struct plan_input entry, struct parked_row *r,
+                           struct inherited_action *out, struct err *e)
+{
+    int rc = find_action(j, entry, r, out, e);
+
+    if (rc < 0 || hashmap_get(&j->kept.inherited, position_of(&j->kept, r)) == NULL ||
+        has_unique_subjects(j->plan, entry) || fail_switch("actions_hit_siblings"))
+        return rc;
+    j->kept.needs_review = true;
+    if (j->mode.action_of != NULL && j->mode.action_of(j, r, out))
+        return !bytes_is_null(out->text);
+    return rc == 1 && r->id != 0 && r->state != PARKED_SEQUENCE;
 }
 
 // Tests whether the record has the same event time with another value.
@@ -179,7 +212,7 @@ int kept_records_catch_up(struct job *j, const struct input_part *p, struct err 
 static int decide(struct job *j, struct plan_input entry, struct parked_row *r,
                   struct inherited_action *a, struct keep *k, struct err *e)
 {
-    int rc = find_action(j, entry, r, a, e);
+    int rc = find_own_action(j, entry, r, a, e);
 
     if (rc == 1 && !a->is_skip && !bytes_is_null(r->edited) && bytes_eq(r->edited, a->text))
         rc = 0; // a state migration has copied the row with its edit
@@ -216,6 +249,8 @@ int kept_records_enter(struct job *j, struct plan_input entry, struct parked_row
             k->class = 0;
         j->kept.needs_review = true;
     }
+    if (k->method != KEEP_NOT && !has_unique_subjects(j->plan, entry))
+        k->value_hash = bytes_hash(r->value, 0);
     j->run.has_passed_trial = false;
     j->run.is_trial = k->method == KEEP_AFTER_TRIAL;
     j->run.refusal = k->method == KEEP_NOT ? 0 : k->method == KEEP_UNSEEN ? LEAT_ECRASH : LEAT_ELUA;
@@ -333,8 +368,9 @@ int kept_records_review(struct job *j, struct err *e)
 
 // --- the journal ---
 
-// The content is the method and the flags in one byte, the name of the class, a NUL, and the locks.
-enum { METHOD_BITS = 3, IS_RETRY = 4, IS_TIMELESS = 8 };
+// The content is the method and the flags in one byte, the name of the class, a NUL, the value's
+// hash if that is flagged, and the locks.
+enum { METHOD_BITS = 3, IS_RETRY = 4, IS_TIMELESS = 8, HAS_HASH = 16 };
 
 int kept_records_journal(struct parking *p, int64_t id, struct err *e)
 {
@@ -345,9 +381,11 @@ int kept_records_journal(struct parking *p, int64_t id, struct err *e)
     if (k->method == KEEP_NOT)
         return 0;
     buf_append_byte(&content, (uint8_t)((int)k->method | (k->is_retry ? IS_RETRY : 0) |
-                                        (k->is_timeless ? IS_TIMELESS : 0)));
+                                        (k->is_timeless ? IS_TIMELESS : 0) | (k->value_hash != 0 ? HAS_HASH : 0)));
     buf_append_str(&content, k->class != 0 ? err_name(k->class) : "");
     buf_append_byte(&content, 0);
+    if (k->value_hash != 0)
+        buf_append_be64(&content, k->value_hash);
     if (k->locks.n > 0)
         buf_append_bytes(&content, k->locks);
     k->method = KEEP_NOT;
@@ -366,7 +404,8 @@ struct keep keep_decode(struct bytes content)
     return (struct keep){.method = (enum keep_method)(content.p[0] & METHOD_BITS),
                          .class =
                              class_named(bytes_of(content.p + 1, (size_t)(end - content.p) - 1)),
-                         .locks = bytes_of(end + 1, content.n - (size_t)(end + 1 - content.p)),
+                         .locks = bytes_of(rest.p + n_hash, rest.n - n_hash),
+        .value_hash = n_hash > 0 ? load_be64(rest.p) : 0,
                          .is_retry = (content.p[0] & IS_RETRY) != 0,
                          .is_timeless = (content.p[0] & IS_TIMELESS) != 0};
 }

@@ -46,6 +46,7 @@ struct keep {
     struct bytes message; // BYTES_NULL: none
     struct bytes locks;   // those in the running version (parked_record_locks.h)
     int64_t id;           // its id there, or 0
+    uint64_t value_hash;  // tells it from other derived records with its subject; or 0
     bool is_retry;        // it is parked already
     bool is_timeless;     // it must not move the watermark
     bool is_deferred;     // an inherited action on it has to wait

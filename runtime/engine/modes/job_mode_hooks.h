@@ -11,7 +11,7 @@
 //   set_time
 //     begin
 //       act
-//       choose_head, omits, keeps, parked, must_act     for each record
+//       choose_head, omits, action_of, keeps, parked, must_act     for each record
 //       after_records
 //       take_outputs
 //     commit or abort
@@ -25,6 +25,7 @@
 #include <stdint.h>
 
 struct err;
+struct inherited_action;
 struct input_part;
 struct job;
 struct keep;
@@ -69,6 +70,9 @@ struct job_mode {
     // method if the record has an inherited action. A derived record may lack its value.
     void (*keeps)(struct job *j, struct plan_input entry, const struct parked_row *r,
                   struct keep *k);
+    // If another version has a row for this derived record with the same value, returns true and
+    // fills `out` with the skip or edit of that row. Its text is null if there is neither.
+    bool (*action_of)(struct job *j, const struct parked_row *r, struct inherited_action *out);
     // Reports that a source record has been parked, as row `j->parking.last_id`.
     int (*parked)(struct job *j, const struct parking_again *again, struct err *e);
     // Called after the step's last record, before the commit.

@@ -26,6 +26,9 @@
 enum { OWED_DELETE = 1, OWED_STOP };
 // A failed record's enum already_published flags are stored under this prefix plus the record's id.
 #define PUBLISHED_PREFIX "spent:"
+// The skip reason for a record that failed during a rebuild, but whose effect is in the migrated
+// state. The text is stored and compared, so it must not change.
+#define PAIR_COUNTED "the previous version has counted it in what was carried over"
 
 // What has already been published for a failed record.
 enum already_published { PUBLISHED_OUTPUTS = 1, PUBLISHED_DEAD_LETTER = 2 };
@@ -34,7 +37,8 @@ enum already_published { PUBLISHED_OUTPUTS = 1, PUBLISHED_DEAD_LETTER = 2 };
 struct primary_parked {
     int64_t id;
     int class;
-    struct bytes entry, holds;
+    int64_t timestamp;
+    struct bytes entry, holds, edited;
     uint64_t value_hash;
     struct bytes skipped, message; // the reason and the error; BYTES_NULL: it is still parked
     bool is_holding;               // it locks its keys

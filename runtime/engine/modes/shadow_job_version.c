@@ -276,6 +276,19 @@ int shadow_reload_parked(struct job *j, struct err *e)
     return parking_load(&j->parking, e);
 }
 
+// Tests whether two records with one name have the same entry, and are not from two topics of which
+// one has replaced the other. A row from a database has no timestamp of its own.
+static bool is_same_input(const struct job *j, struct plan_input entry,
+                          const struct primary_parked *p, const struct parked_row *r)
+{
+    if (!bytes_eq(p->entry, r->entry))
+        return false;
+    const struct plan_node *n = &j->plan->nodes[entry.node];
+
+    return p->timestamp == r->timestamp || n->kind != NODE_SOURCE ||
+           n->source.outbox.table != NULL || n->source.postgres.address != NULL;
+}
+
 // Skips a record that has failed if the primary has skipped it by itself, as a superseded version
 // of a row for example. Such a skip is not inherited.
 static int parked(struct job *j, const struct parking_again *again, struct err *e)
@@ -286,7 +299,8 @@ static int parked(struct job *j, const struct parking_again *again, struct err *
     int rc = j->store->ops->park_get(j->store, j->parking.last_id, j->run.arena, &row, e);
     const struct primary_parked *p =
         rc == 1 ? hashmap_get(&l->parked, primary_name(&row, &name)) : NULL;
-    bool skips = p != NULL && !bytes_is_null(p->skipped) && bytes_eq(p->entry, row.entry);
+    bool skips = p != NULL && !bytes_is_null(p->skipped) &&
+                 is_same_input(j, job_entry_of(j->plan, row.entry), p, &row);
 
     buf_deinit(&name);
     if (!skips)
@@ -552,19 +566,45 @@ static bool may_have_other_value(const struct job *j, struct plan_input entry,
     return entry.port == OUT_FINAL || hooks_of(j)->may_differ[entry.node];
 }
 
-// Finds the record in the primary. A parked one is preferred to a skipped one.
-static const struct primary_parked *find_in_primary(struct job *j, struct plan_input entry,
-                                                    const struct parked_row *r)
+// Finds the primary's row with the entry and the value of a derived record. A parked one is
+// preferred to a skipped one.
+static const struct primary_parked *find_equal(struct job *j, const struct parked_row *r)
 {
     const struct primary_parked *found = NULL;
-    bool is_named = j->plan->nodes[entry.node].kind == NODE_SOURCE || bytes_is_null(r->value) ||
-                    may_have_other_value(j, entry, r);
 
     for (const struct primary_parked *p =
              hashmap_get(&j->in.lead->parked, primary_name(r, &j->kept.name));
          p != NULL; p = p->next)
-        if (bytes_eq(p->entry, r->entry) && (found == NULL || !bytes_is_null(found->skipped)) &&
-            (is_named || p->value_hash == bytes_hash(r->value, 0)))
+        if (bytes_eq(p->entry, r->entry) && p->value_hash == bytes_hash(r->value, 0) &&
+            (found == NULL || !bytes_is_null(found->skipped)))
+            found = p;
+    return found;
+}
+
+static bool action_of(struct job *j, const struct parked_row *r, struct inherited_action *out)
+{
+    const struct primary_parked *p = find_equal(j, r);
+
+    if (p == NULL)
+        return false;
+    out->is_skip = !bytes_is_null(p->skipped) && !bytes_eq_str(p->skipped, PAIR_COUNTED);
+    out->text = out->is_skip ? p->skipped : p->edited;
+    return true;
+}
+
+// Finds the record in the primary, if necessary by its name alone.
+static const struct primary_parked *find_in_primary(struct job *j, struct plan_input entry,
+                                                    const struct parked_row *r)
+{
+    bool has_value = j->plan->nodes[entry.node].kind != NODE_SOURCE && !bytes_is_null(r->value);
+    const struct primary_parked *found = has_value ? find_equal(j, r) : NULL;
+
+    if (found != NULL || (has_value && !may_have_other_value(j, entry, r)))
+        return found;
+    for (const struct primary_parked *p =
+             hashmap_get(&j->in.lead->parked, primary_name(r, &j->kept.name));
+         p != NULL; p = p->next)
+        if (is_same_input(j, entry, p, r) && (found == NULL || !bytes_is_null(found->skipped)))
             found = p;
     return found;
 }
@@ -669,6 +709,7 @@ struct job_mode shadow_mode(struct shadow_hooks *hooks)
     return (struct job_mode){.arg = hooks,
                              .now = &hooks->primary.now,
                              .keeps = hooks->keeps_at != NULL ? keeps : NULL,
+                             .action_of = action_of,
                              .poll_ms = SHADOW_POLL_MS,
                              .muted = true,
                              .init_inputs = init_inputs,

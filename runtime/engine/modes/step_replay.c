@@ -175,6 +175,9 @@ static void keeps(struct job *j, struct plan_input entry, const struct parked_ro
     struct step_replay_keeps *x = hashmap_get(t->span->kept, primary_subject(r, &j->kept.name));
 
     (void)entry;
+    while (x != NULL && x->value_hash != 0 && !bytes_is_null(r->value) &&
+           x->value_hash != bytes_hash(r->value, 0))
+        x = x->next;
     if (x != NULL && !k->is_retry)
         *k = x->at_entry;
     if (x != NULL && k->is_retry && x->n_retries > 0) {

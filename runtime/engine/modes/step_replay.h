@@ -55,6 +55,8 @@ struct step_replay_keeps {
     struct keep at_entry;
     struct keep *retries; // those that the replay has yet to repeat, oldest first
     size_t n_retries;
+    uint64_t value_hash;            // as in struct keep
+    struct step_replay_keeps *next; // those of another record with the same subject
 };
 
 // An action on a parked record that a shadow version has repeated inside its step.

@@ -141,6 +141,12 @@ static void add_unamended(const struct handover *h, const struct handover_findin
             "%d, and its results keep the originals (to apply those actions, save its code as a "
             "new version instead)",
             COUNTED(f->report->unamended), h->from);
+    if (f->report->unmet_actions > 0)
+        warn_in(CODE("switch-parked-in-part"), out,
+                "it does not recognize %lld record%s that a user has skipped or edited after an "
+                "operator of version %d, so it may have processed the originals (compare its "
+                "results with `leat dlq list %s --skipped` and `--edited`)",
+                COUNTED(f->report->unmet_actions), h->from, h->plan->job);
     if (f->report->is_outdated)
         warn_in(CODE("switch-over-parked"), out,
                 "it has run records that version %d has parked, under an earlier release of leat, "

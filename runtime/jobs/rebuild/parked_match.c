@@ -194,16 +194,19 @@ static void find_unmet(struct parked_match *m, struct switch_report *out)
         primary_name_format(least, out->partly_run, sizeof out->partly_run);
 }
 
-// Counts a missed action, unless the new version lacks the operator of its record.
+// Counts an action that the new version has not applied, although it has read up to its record.
 static int count_missed(void *arg, const struct inherited_action *a)
 {
     struct matching *x = arg;
     const struct lineage *l = x->of->lineage;
     struct parked_row r = {0};
 
-    x->report->unamended +=
-        primary_subject_parse(a->subject, &r) &&
-        lineage_owner(l, arena_printf(l->arena, "%.*s", BYTES_FMT(r.entry))) >= 0;
+    if (!primary_subject_parse(a->subject, &r))
+        return 0;
+    if (a->is_late && lineage_owner(l, arena_printf(l->arena, "%.*s", BYTES_FMT(r.entry))) >= 0)
+        x->report->unamended++;
+    else if (a->is_expected && (a->is_late || !x->of->old->is_continued))
+        x->report->unmet_actions++;
     return 0;
 }
 
@@ -214,5 +217,5 @@ int parked_match_report(struct parked_match *m, struct store *s, struct switch_r
     int rc = s->ops->park_scan(s, NULL, NULL, match_row, &x, e);
 
     find_unmet(m, out);
-    return rc < 0 ? rc : inherited_actions_missed(s, count_missed, &x, e);
+    return rc < 0 ? rc : inherited_actions_each(s, BYTES_NULL, count_missed, &x, e);
 }

@@ -569,6 +569,14 @@ static void check_old_space(struct rebuild *r, struct hosted_job *old)
         (void)err_set(&r->old_no_space, LEAT_ENOSPC, "version %d waits: %s", r->from, s.why);
 }
 
+static void forget_report(struct rebuild *r)
+{
+    pthread_mutex_lock(&r->lock);
+    r->has_report = false;
+    buf_clear(&r->tables);
+    pthread_mutex_unlock(&r->lock);
+}
+
 // Deletes a build whose results no longer follow from the amended input, so that it starts again.
 static enum rebuild_do start_over(struct rebuild *r, struct hosted_job *old)
 {
@@ -580,6 +588,7 @@ static enum rebuild_do start_over(struct rebuild *r, struct hosted_job *old)
     set_quiesced(old, false);
     r->status = (struct job_status){0};
     diagnostics_clear(&r->objections);
+    forget_report(r);
     r->failure.code = version_files_drop_draft(r->host.data_dir, plan_of(r), &r->failure);
     return REBUILD_DO_NOTHING;
 }
@@ -660,10 +669,7 @@ void rebuild_await_purge(struct rebuild *r, struct hosted_job *old)
     r->status = (struct job_status){0};
     err_clear(&r->obstacle);
     (void)err_set(&r->failure, LEAT_EAGAIN, "it starts again when the purge has ended");
-    pthread_mutex_lock(&r->lock);
-    r->has_report = false; // its examples may have erased values
-    buf_clear(&r->tables);
-    pthread_mutex_unlock(&r->lock);
+    forget_report(r); // its examples may have erased values
     update_status(r);
 }
 

@@ -36,6 +36,7 @@ struct switch_report {
     char partly_run[160];    // a parked record of which it is unknown what has run, or ""
     int64_t accepted_parked; // parked records that the new code accepts, and will retry
     int64_t unamended;       // records that it had processed before a user skipped or edited them
+    int64_t unmet_actions;   // skips and edits of derived records that it has not recognized
     bool is_outdated;        // an earlier release has begun the build, and has run parked records
     bool unpublished;        // the old version has outputs that are not in their topics yet
     bool lacks_deadlines;    // the old version has lost its journal of deadlines with its database

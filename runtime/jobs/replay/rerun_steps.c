@@ -162,9 +162,12 @@ static void note_kept(struct replayer *m, const struct replay_entry *n)
     struct keep k = keep_decode(arena_copy(&m->arena, n->content));
     struct step_replay_keeps *x = hashmap_get(&m->kept, bytes_str(n->subject));
 
+    while (x != NULL && x->value_hash != k.value_hash)
+        x = x->next;
     if (x == NULL) {
         x = arena_zalloc(&m->arena, sizeof *x);
-        (void)hashmap_put(&m->kept, bytes_str(n->subject), x);
+        x->value_hash = k.value_hash;
+        x->next = hashmap_put(&m->kept, bytes_str(n->subject), x);
     }
     if (k.is_retry) {
         struct keep *all = arena_alloc(&m->arena, (x->n_retries + 1) * sizeof *all);
