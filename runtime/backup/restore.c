@@ -323,6 +323,8 @@ static int check_job(const struct restore *r, struct err *e)
     return err_set(e, LEAT_ENOTFOUND, "backup %lld has no job %s", (long long)m->number, r->job);
 }
 
+#define LOSES_ACTIONS ". That loses the skips and edits made with `leat dlq` since the backup"
+
 // Refuses to restore a job that has switched to another version since the backup, because that
 // version's output would be published again.
 static int check_versions(const struct restore *r, const char *instance, const char *extracted,
@@ -340,7 +342,7 @@ static int check_versions(const struct restore *r, const char *instance, const c
         return 0;
     return err_set(e, LEAT_ESTOPPED,
                    "another version of job %s has run since the backup, and its output would be "
-                   "published again. To restore anyway, move %s/jobs/%s away first",
+                   "published again. To restore anyway, move %s/jobs/%s away first" LOSES_ACTIONS,
                    r->job, r->data_dir, r->job);
 }
 
@@ -377,7 +379,7 @@ static int check_shards(const struct restore *r, const char *extracted, struct e
             *job_databases(r->data_dir, *here, a) != 0)
             return err_set(e, LEAT_ESTOPPED,
                            "backup %lld does not have %s: it has other shards of the job. To "
-                           "restore anyway, move %s/jobs/%s away first",
+                           "restore anyway, move %s/jobs/%s away first" LOSES_ACTIONS,
                            (long long)r->manifest->number, *here, r->data_dir, r->job);
     }
     for (; *restored != NULL && rc == 0; restored++)

@@ -154,11 +154,14 @@ static void print_diagnosis(struct api_client *r)
 }
 
 // Parses TOPIC:PARTITION@OFFSET into fields of the JSON body. Returns false if it is malformed.
+// Also accepts TOPIC/PARTITION@OFFSET, which `leat dlq list` prints.
 static bool put_position(const char *position, struct buf *body)
 {
     const char *colon = strrchr(position, ':'), *at = strrchr(position, '@');
     int64_t partition, offset;
 
+    if (colon == NULL)
+        colon = strrchr(position, '/');
     if (colon == NULL || at == NULL || at < colon ||
         number_parse_int(bytes_of(colon + 1, (size_t)(at - colon - 1)), &partition) != 0 ||
         number_parse_int(bytes_str(at + 1), &offset) != 0)

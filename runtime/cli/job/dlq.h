@@ -51,6 +51,8 @@ int dlq_require_selection(const struct dlq *d, struct err *e) LEAT_CHECKED;
 void dlq_print_list(struct dlq *d);
 void dlq_print_causes(struct dlq *d);
 void dlq_print_one(struct dlq *d, const struct parked_record *r);
+// Appends the record's position and its key, if it has one: "rides/0@7, key e".
+void dlq_append_position_and_key(struct dlq *d, const struct parked_row *r, struct buf *out);
 void dlq_row_json(struct dlq *d, const struct parked_record *r, struct buf *out);
 
 // --- dlq_decide.c ---

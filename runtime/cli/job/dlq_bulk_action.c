@@ -120,15 +120,30 @@ static long long append_undone(const struct action *x, struct buf *out)
     return parked + unparked;
 }
 
+// Tests whether an undo has reached a record that is neither skipped nor edited.
+static bool has_nothing_to_undo(const struct action *x, const struct parked_record *r)
+{
+    return x->kind == DLQ_UNDO && r->outcome != DLQ_LEFT && !r->undoes &&
+           bytes_is_null(r->row.edited);
+}
+
 static void append_edited(const struct action *x, struct buf *out)
 {
     const struct parked_record *r = x->dlq->all.rows;
     long long n = x->bulk.counters.done - append_undone(x, out);
     bool undo = x->kind == DLQ_UNDO;
 
-    if (n == 0)
+    for (size_t i = 0; i < x->dlq->all.n; i++) {
+        if (!has_nothing_to_undo(x, &r[i]))
+            continue;
+        buf_printf(out, "record %s is neither skipped nor edited, so there was nothing to undo\n",
+                   parked_id_format(r[i].row.id).text);
+        n--;
+    }
+    if (n <= 0)
         return;
-    while (r->outcome == DLQ_LEFT || (r->undoes && r->outcome != DLQ_GONE))
+    while (r->outcome == DLQ_LEFT || (r->undoes && r->outcome != DLQ_GONE) ||
+           has_nothing_to_undo(x, r))
         r++;
     if (n == 1)
         buf_printf(out, "record %s %s", parked_id_format(r->row.id).text,
@@ -142,6 +157,24 @@ static void append_edited(const struct action *x, struct buf *out)
     else
         buf_printf(out, "; use leat dlq retry %s %s to retry\n", x->dlq->job,
                    n == 1 ? parked_id_format(r->row.id).text : "--all");
+}
+
+// Names a single skipped record, so that the user notices a wrong id.
+static void append_skipped(const struct action *x, struct buf *out)
+{
+    const struct parked_set *l = &x->dlq->all;
+    long long n = x->bulk.counters.done;
+
+    buf_printf(out, "skipped %lld record%s", n, plural(n));
+    for (size_t i = 0; i < l->n && n == 1; i++) {
+        if (l->rows[i].outcome == DLQ_LEFT)
+            continue;
+        buf_append_str(out, " (");
+        dlq_append_position_and_key(x->dlq, &l->rows[i].row, out);
+        buf_append_byte(out, ')');
+    }
+    buf_printf(out, "; records blocked by %s continue%s\n", n == 1 ? "it" : "them",
+               x->dlq->by_server ? "" : " when the job runs again");
 }
 
 static void append_headline(const struct action *x, struct buf *out)
@@ -158,8 +191,7 @@ static void append_headline(const struct action *x, struct buf *out)
     else if (x->bulk.edit)
         append_edited(x, out);
     else if (x->kind == DLQ_SKIP)
-        buf_printf(out, "skipped %lld record%s; records blocked by %s continue%s\n", n, plural(n),
-                   n == 1 ? "it" : "them", by_server ? "" : " when the job runs again");
+        append_skipped(x, out);
     else
         buf_printf(out, "%lld %s retried %s\n", n, n == 1 ? "record is" : "records are",
                    by_server ? "by the running job" : "when the job runs again");
@@ -169,7 +201,7 @@ static void append_each(const struct parked_set *l, struct buf *out)
 {
     static const char *const words[DLQ_OUTCOMES] = {
         [DLQ_REPROCESSED] = "reprocessed",
-        [DLQ_LATE] = "reprocessed, but too late: `leat job --late` shows if it was dropped",
+        [DLQ_LATE] = "reprocessed, but too late",
         [DLQ_FAILED] = "failed again",
         [DLQ_WAITING] = "not retried yet: `leat status` shows what the job is doing",
         [DLQ_SKIPPED] = "already skipped",
@@ -183,6 +215,8 @@ static void append_each(const struct parked_set *l, struct buf *out)
         if (words[r->outcome] == NULL)
             continue;
         buf_printf(out, " %s  %s", parked_id_format(r->row.id).text, words[r->outcome]);
+        if (r->outcome == DLQ_LATE)
+            buf_printf(out, ": `leat job %s --late` shows if it was dropped", l->job);
         if (r->outcome == DLQ_FAILED) {
             buf_printf(out, ", %s: ", err_name(r->row.class));
             escape_append(out, r->row.message, ESCAPE_LINE);

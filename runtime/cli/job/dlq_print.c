@@ -23,6 +23,17 @@ static const char *origin(struct dlq *d, const struct parked_row *r)
                         (long long)r->offset);
 }
 
+void dlq_append_position_and_key(struct dlq *d, const struct parked_row *r, struct buf *out)
+{
+    struct bytes key = parked_row_key(&d->all, r, &d->arena);
+
+    escape_append(out, bytes_str(origin(d, r)), ESCAPE_LINE);
+    if (key.n > 0) {
+        buf_append_str(out, ", key ");
+        escape_append(out, key, ESCAPE_LINE);
+    }
+}
+
 static const char *state_text(struct dlq *d, const struct parked_row *r)
 {
     int64_t ms = r->next_at - d->now;

@@ -19,6 +19,8 @@
 // A record whose skip was undone (UNTRACKED_MARK) may have been overtaken at any entity.
 #include "runtime/engine/errors/parking.h"
 
+#include <stdio.h>
+
 #include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
@@ -120,6 +122,23 @@ static bool has_lost_a_row(const struct tracer *t)
     return false;
 }
 
+struct retry_command {
+    char text[192];
+};
+
+// Formats the command that applies the retried record although it is overtaken.
+static struct retry_command overwrite_command(const struct parking *p)
+{
+    struct retry_command out;
+    char shard[16] = "";
+
+    if (p->plan->shard.count > 1)
+        snprintf(shard, sizeof shard, "%d/", p->plan->shard.index);
+    snprintf(out.text, sizeof out.text, "leat dlq retry %s %s%lld --overwrite", p->plan->job, shard,
+             (long long)p->tracer.past->rank.id);
+    return out;
+}
+
 // Returns an error if the current record conflicts with a failed record or a later write. The error
 // only makes the engine roll the record back; parking.c decides what happens next.
 int parking_admit(struct tracer *t, struct err *e)
@@ -136,19 +155,19 @@ int parking_admit(struct tracer *t, struct err *e)
     if (p->overtaken)
         return err_set(e, LEAT_EKEY,
                        "overtaken: a row that it uses has expired since it arrived; skip it, or "
-                       "apply it without that row with leat dlq retry %s ID --overwrite",
-                       p->plan->job);
+                       "apply it without that row with %s",
+                       overwrite_command(p).text);
     rc = is_overtaken(p, q.rank.major, e);
     if (rc <= 0)
         return rc;
     p->overtaken = true;
     return err_set(e, LEAT_EKEY,
                    "overtaken: it %s overwrite what a later record has written; skip it, or "
-                   "apply it with leat dlq retry %s ID --overwrite",
+                   "apply it with %s",
                    rc == LATER_FOUND       ? "would"
                    : is_untracked(t->past) ? "was skipped for a while, so it may"
                                            : "writes a key that is not tracked alone, so it may",
-                   p->plan->job);
+                   overwrite_command(p).text);
 }
 
 int parking_is_outdated(struct parking *p, const struct holder *x, struct err *e)

@@ -117,7 +117,8 @@ void pending_report_objections(const struct pending_report *r, int from, struct 
         warn_in(CODE("switch-over-parked"), out,
                 "the timers, windows or buffered records on line %d depend on parked records, and "
                 "an earlier version may have published their results, so some may be lost or "
-                "repeated (fix the job, or first retry or skip those of `leat dlq`)",
+                "repeated (retry or skip those that `leat dlq list` shows; if only this version "
+                "has parked one, switch to code that accepts it, or use --accept)",
                 r->spent_line);
     if (r->unowned_line != 0)
         warn_in(CODE("switch-change-events"), out,

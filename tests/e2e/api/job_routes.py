@@ -144,6 +144,7 @@ class Diagnosis(unittest.TestCase):
         self.assertIn("filtered (with the current state): `where` in line 12 drops it.",
                       said("try", "shop", "orders:0@1"))
         self.assertIn("Next: leat dlq show shop 1", said("try", "shop", "orders:0@3"))
+        self.assertIn("Next: leat dlq show shop 1", said("try", "shop", "orders/0@3"))
         self.assertIn("publishes to paying", said("try", "visits", "visits", "-H", "a=b",
                                                   json.dumps(visit("new", "05T12:40", "pay"))))
         self.assertRegex(said("job", "shop"), r"where cents > 0 +6 +1 ")

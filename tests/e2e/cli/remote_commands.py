@@ -232,7 +232,7 @@ class Records(unittest.TestCase):
             self.assertEqual(leat("dlq", *words, *login).out,
                              leat("dlq", *words, "--data", s.data).out)
         edited = leat("dlq", "edit", "typed", 1, "--retry", *login, stdin='{"n": 1}')
-        self.assertIn("too late", edited.out)
+        self.assertIn("too late: `leat job typed --late`", edited.out)
         self.assertIn("1101 failed again", leat("dlq", "retry", "shop", "--all", *login).out)
         s.terminate()
         leat("dlq", "list", "shop", *login, code=3)

@@ -242,7 +242,8 @@ class OneDataDirectory(unittest.TestCase):
         for command in ("switch", "j", "--accept"), ("rollback", "j"):
             leat(*command, "--data", server.data)
             server.terminate()
-            self.assertIn("another version", vault.restore(server, "--job", "j", code=4).err)
+            self.assertRegex(vault.restore(server, "--job", "j", code=4).err,
+                             "(?s)another version.*loses the skips and edits")
             server.start()
 
     def test_pending_rows_are_published_to_an_older_topic(self) -> None:

@@ -222,6 +222,10 @@ class Deciding(Parked):
         self.assertIn("edited: ", self.dlq("show", 1).out)
         self.assertIn("record 1 has its original value again", self.dlq("edit", 1, "--undo").out)
         self.assertNotIn("edited", self.dlq("show", 1).out)
+        self.assertEqual(self.dlq("undo", 1).out,
+                         "record 1 is neither skipped nor edited, so there was nothing to undo\n")
+        self.assertRegex(self.dlq("skip", 3, "--reason", "x").out,
+                         r"skipped 1 record \(\S+/\d+@\d+, key m2\);")
 
     def test_edit_takes_what_export_wrote(self):
         self.given_a_sequence()
@@ -462,6 +466,7 @@ class Entities(unittest.TestCase):
         self.assertEqual(self.place(), ["van"])
         listed = json.loads(self.run_leat("dlq", "list", "parcels", "--json"))
         self.assertEqual([r["state"] for r in listed], ["overtaken"])
+        self.assertIn("leat dlq retry parcels 1 --overwrite", listed[0]["message"])
         retry = {"do": "retry", "job": "parcels", "id": 1}
         answer = self.server.request("POST", "/v1/parked/decisions", retry)
         self.assertEqual(answer.json["results"][0]["outcome"], "overtaken")
