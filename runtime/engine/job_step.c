@@ -363,12 +363,13 @@ static int work(struct job *j, struct err *e)
     rc = first && j->just_promoted ? owed_outputs_release_rest(j, e) : 0;
     if (rc == 0 && first)
         rc = corrections_publish(&j->run, e);
+    // A replay can repeat an action on a derived record only if an earlier commit has parked that.
+    if (rc == 0 && first && j->kept.needs_review)
+        rc = kept_records_review(j, e);
     if (rc == 0)
         rc = run_time_begin(j->time, e);
     if (rc == 0 && !run_time_is_held(j->time) && j->mode.act != NULL)
         rc = j->mode.act(j, &again, e);
-    if (rc == 0 && j->kept.needs_review)
-        rc = kept_records_review(j, e);
     if (rc == 0 && !run_time_is_held(j->time))
         rc = parking_retry(&j->parking, &again, e);
     if (rc == 0 && j->entities != NULL)

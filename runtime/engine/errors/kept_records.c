@@ -381,7 +381,8 @@ int kept_records_journal(struct parking *p, int64_t id, struct err *e)
     if (k->method == KEEP_NOT)
         return 0;
     buf_append_byte(&content, (uint8_t)((int)k->method | (k->is_retry ? IS_RETRY : 0) |
-                                        (k->is_timeless ? IS_TIMELESS : 0) | (k->value_hash != 0 ? HAS_HASH : 0)));
+                                        (k->is_timeless ? IS_TIMELESS : 0) |
+                                        (k->value_hash != 0 ? HAS_HASH : 0)));
     buf_append_str(&content, k->class != 0 ? err_name(k->class) : "");
     buf_append_byte(&content, 0);
     if (k->value_hash != 0)
@@ -401,11 +402,14 @@ struct keep keep_decode(struct bytes content)
 
     if (end == NULL)
         return (struct keep){.method = KEEP_AFTER_PROBE};
+    struct bytes rest = bytes_of(end + 1, content.n - (size_t)(end + 1 - content.p));
+    size_t n_hash = (content.p[0] & HAS_HASH) != 0 && rest.n >= 8 ? 8 : 0;
+
     return (struct keep){.method = (enum keep_method)(content.p[0] & METHOD_BITS),
                          .class =
                              class_named(bytes_of(content.p + 1, (size_t)(end - content.p) - 1)),
                          .locks = bytes_of(rest.p + n_hash, rest.n - n_hash),
-        .value_hash = n_hash > 0 ? load_be64(rest.p) : 0,
+                         .value_hash = n_hash > 0 ? load_be64(rest.p) : 0,
                          .is_retry = (content.p[0] & IS_RETRY) != 0,
                          .is_timeless = (content.p[0] & IS_TIMELESS) != 0};
 }
