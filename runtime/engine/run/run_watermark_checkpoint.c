@@ -53,7 +53,7 @@ static int load_marks(struct run_time *rt, int node, struct err *e)
     int rc = 0;
 
     for (int m = 0; m < HORIZON_MARKS && rc >= 0; m++) {
-        o->marks[m] = horizon_mark_unset(m);
+        o->marks[m] = horizon_mark_unset((enum horizon_mark)m);
         if (m == MARK_ROWS ? rt->expires : o->type->horizon != NULL)
             rc = r->store->ops->number_get(r->store, name_of(r, mark_prefixes[m], node, name),
                                            &o->marks[m], e);

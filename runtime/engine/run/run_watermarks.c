@@ -89,7 +89,9 @@ static int64_t pending(const struct run_time *rt, const struct plan_input *in)
 
     if (run_keeps_time(rt, in->node))
         return rows_due(rt, INT64_MAX);
-    return run_emits_by_time(o->node, in->port) ? o->type->due(o) : INT64_MAX;
+    // A state migration replaces the operators that it does not need by ones that hold nothing.
+    return run_emits_by_time(o->node, in->port) && o->type->due != NULL ? o->type->due(o)
+                                                                        : INT64_MAX;
 }
 
 // How far the sources before this input let the operator that reads it go.

@@ -486,6 +486,10 @@ static enum pending_fate fate_of(const struct pending_handover *h, const struct 
 {
     if (!r->in_new && r->has_fired && (r->has_debt || r->in_old == ITEM_PENDING))
         return r->item.kind == PENDING_RECORD && r->in_old != ITEM_PENDING ? FATES : FATE_PUBLISHED;
+    // The backfill may have closed such a window.
+    if (!r->in_new && r->in_old == ITEM_PENDING && r->item.kind == PENDING_WINDOW &&
+        h->config.is_migrated && s->has_changed && !r->has_debt)
+        return FATE_LOST;
     // A window that only the old version has is one for which the new code has had no record yet.
     if (!r->in_new && s->node >= 0 &&
         (r->item.kind == PENDING_WINDOW || horizons_is_delayed(&s->horizons)))

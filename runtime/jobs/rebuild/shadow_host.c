@@ -594,6 +594,7 @@ static int open_pending(struct shadow_host *u, struct err *e)
                                         .arg = u};
 
     c.is_checked = plan_change_follows(u->plan, u->changes.lineage.was.edition, RULE_CHANGE_CHECKS);
+    c.is_migrated = !u->is_from_start && u->plan->version > u->changes.lineage.was.version;
     int rc = pending_handover_open(u->pending, &c, e);
 
     u->shadow.watched = pending_handover_watched(u->pending);

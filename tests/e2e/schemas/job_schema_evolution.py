@@ -234,7 +234,7 @@ class AlteredValues(Case):
         self.server.file("job.lua", job % '""')
         self.reload()
         leat("dlq", "retry", "scale", "--all", "--data", self.server.data)
-        self.server.wait_job("scale", lambda j: j["parked"] == 0)
+        until("the retry is committed", self.altered)
         self.assertEqual(self.altered(), 1)
 
     def test_a_switch_shows_the_avro_outputs_that_differ(self) -> None:

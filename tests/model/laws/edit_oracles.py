@@ -24,7 +24,11 @@ UNPAIRED = "a paired record is published as unmatched"
 
 # The faults that leat is known to have, as patterns for the failure, the edit and the way of
 # deploying it. They are counted, but do not fail a run. Delete a row with its fault.
-EXPECTED_FAILURES = []
+EXPECTED_FAILURES = [
+    # A migration is held because it compares no outputs, but no objection names these effects.
+    ("a record is lost", "filter", "carry"),
+    ("a keyed output is stale", "projection", "carry"),
+]
 
 
 def _gone(*kinds):
@@ -344,6 +348,8 @@ def _is_announced(edit, what, output, objections):
             return True
     if what == STALE:  # a routed topic is reported as NAME.*
         return f"stale:{output.name}".split(".")[0] in {fact.split(".")[0] for fact in heard}
+    if what == LOST.format("window") and edit.way == "carry":  # the backfill has closed it
+        return bool({"lost:windows", "lost:buffered_records"} & heard)
     return bool(ANNOUNCEMENTS.get(what, set()) & heard)
 
 

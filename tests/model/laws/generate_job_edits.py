@@ -294,6 +294,8 @@ def draw(job, kind=None, way=None):
     if kind not in ("source", "retention") and _random(job, "direction").random() < 0.5:
         old, new = new, old
     ways = WAYS | {"reload": 10} if kind in ("source", "retention") else WAYS
+    if kind == "retention":  # a migration keeps the rows whatever their ttl, as a reload does
+        ways = ways | {"carry": 0}
     way = way or _random(job, "way").choices(list(ways), list(ways.values()))[0]
     is_timed = edited is not job and kind in ("timer", "deadline")
     inputs = deadline_runs.find_source(job)[1] if is_timed else None
