@@ -45,14 +45,14 @@ class Reordered(unittest.TestCase):
     def setUp(self):
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
 
-    def check(self, job, sends, warning, retries=True):
+    def check(self, job, sends, warning, retries=True, expects=""):
         """Checks for the warning, or for none."""
         path = self.directory / "j.lua"
         retry = "t:retry()" if retries and "fails" in sends else ""
         path.write_text(f"""{HEAD}{job}
           test("it", function(t)
             {sends} t:advance "15s" {retry} t:advance "10m"
-            t:parked {{}}
+            t:parked {{}} {expects}
           end)""")
         with self.subTest(job=job, sends=sends):
             done = leat("test", path)
@@ -170,9 +170,10 @@ class Reordered(unittest.TestCase):
         first = send("a", -300000) + send("a", 0) + 't:advance "1s" '
         for fails in ("v.fails", "false"):  # the new version parks the record again, or cures it
             (self.directory / "new.lua").write_text(new.replace("v.fails", fails))
-            for ms, warning in ((-200000, "1 parked record arrived behind"), (0, None)):
-                self.check(job, first + send("b", ms, "fails = true") + switch, warning,
-                           retries=fails != "false")
+            for ms, b in (-200000, ""), (0, '{ key = "b" }'):  # as without the switch
+                self.check(job, first + send("b", ms, "fails = true") + switch, None,
+                           retries=fails != "false",
+                           expects=f't:expect("out", {{ {{ key = "a" }}, {{ key = "a" }}, {b} }})')
 
     def test_adds_to_a_row_with_a_ttl_commute(self):
         job = """local stock = table "stock" "g text primary key, n integer, at time"
