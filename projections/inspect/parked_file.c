@@ -6,6 +6,7 @@
 #include "projections/jobfile_internal.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/db/db_query.h"
 #include "runtime/engine/http_delivery.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/record/json_put.h"

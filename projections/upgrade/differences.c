@@ -9,6 +9,7 @@
 #include "projections/upgrade/new_results.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/plan/editions/edition_notes.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/job_language_declarations.h"
 #include "runtime/record/json_get.h"

@@ -451,7 +451,9 @@ class Deploying(Deployments, ClusterJobCase):
         follower = self.cluster.followers()[0]
         self.expect(follower)
         follower.file("sums.lua", code + COUNT)
-        self.command(follower, "reload", "sums")
+        # The schema cannot be read during a further election.
+        self.cluster.until("the follower reloads the job",
+                           lambda: self.command(follower, "reload", "sums", code=None).code == 0)
         self.assertEqual(self.query(follower, "/count"), [{"n": 1}])
 
     def test_an_sqlite_outbox_is_refused(self):

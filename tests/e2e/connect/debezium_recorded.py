@@ -8,12 +8,13 @@ the source. They have every built-in type, placeholders, key changes, truncates,
 
 import sys
 import unittest
+from functools import partial
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.interop.debezium import recording
-from tests.support.server import Server, main
+from tests.support.server import Server, main, until
 
 
 class Recorded(unittest.TestCase):
@@ -34,7 +35,9 @@ class Recorded(unittest.TestCase):
                 server.settled(job)
             for topic in fixture["topics"]:
                 with self.subTest(topic):
-                    self.assertEqual(differences(topic.split(".")[0], topic), [])
+                    # A job may report no lag before it has seen the last records.
+                    found = partial(differences, topic.split(".")[0], topic)
+                    until(lambda f=found: f"no differences: {f()}"[:4000], lambda f=found: not f())
             self.assertNotIn("the key is not unique", server.trace())
             # The negative control is a job that expects another placeholder.
             self.assertIn("__debezium_unavailable_value",
