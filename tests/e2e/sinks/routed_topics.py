@@ -55,9 +55,14 @@ class Routing(unittest.TestCase):
         job = self.settle()
         self.assertEqual(job["state"], "running", job["why"])
         with self.broker.connect() as c:
+            def values(topic):
+                if self.broker is self.server:
+                    return [json.loads(r.value) for r in c.records(topic, 0)]
+                # A kill can abort a transaction there, which only this reader leaves out.
+                return self.broker.consume(topic) if c.records(topic, 0) else []
+
             def published():
-                return {kind: [json.loads(r.value)["n"] for r in c.records(f"out.{kind}", 0)]
-                        for kind in self.sent}
+                return {kind: [v["n"] for v in values(f"out.{kind}")] for kind in self.sent}
 
             # On an external cluster, the job may report no lag before it has seen the last records.
             until(lambda: f"{published()} has all of {self.sent}",
