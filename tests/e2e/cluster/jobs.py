@@ -366,6 +366,12 @@ class QueryCommand(ClusterJobCase):
         self.old = self.create(settings="return { sql = true }").start().leader()
         self.send(self.old, 1)
         self.query(self.old)
+        # The command must find frames in the WAL, so a reader keeps some from being checkpointed.
+        db = sqlite3.connect(f"file:{self.old.data}/jobs/sums/1.db?mode=ro", uri=True)
+        self.addCleanup(db.close)
+        db.executescript("begin; select * from sums")
+        self.send(self.old, 0)
+        self.query(self.old)
         partition, _, offset = self.position.partition("@")
         command = self.enterContext(subprocess.Popen(
             [binary(), "query", "sums", query, "--format", "ndjson", "--data", self.old.data,
@@ -376,6 +382,9 @@ class QueryCommand(ClusterJobCase):
         self.addCleanup(command.kill)
         self.until("the command has opened the job's file",
                    lambda: "1.db-shm" in Path(f"/proc/{command.pid}/maps").read_text())
+        if fail:
+            await_stop(command)
+        db.close()
         return command
 
     def move_and_add_two(self):
@@ -417,8 +426,13 @@ class QueryCommand(ClusterJobCase):
 
     @needs_test_build
     def test_control_a_new_wal_is_taken_for_a_damaged_one(self):
-        command = self.begin("total", 2, BETWEEN_CONNECTIONS + ",wal_without_generation")
-        self.assertIn("the WAL's frame", self.resume_after_a_return(command)[1])
+        # The harm needs both WALs to use the same frames, which the test cannot arrange.
+        for _ in range(6):
+            command = self.begin("total", 2, BETWEEN_CONNECTIONS + ",wal_without_generation")
+            if "the WAL's frame" in (out := self.resume_after_a_return(command)[1]):
+                break
+            self.doCleanups()
+        self.assertIn("the WAL's frame", out)
 
     def resume_after_a_return(self, command):
         await_stop(command)
