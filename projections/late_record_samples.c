@@ -5,6 +5,7 @@
 // record that was processed, since a new column would keep earlier releases from writing samples.
 #include "projections/jobfile_internal.h"
 #include "runtime/base/limits.h"
+#include "runtime/db/db_query.h"
 
 static int last_n(struct jobfile *jf, struct bytes op, int64_t *n, struct err *e)
 {
@@ -22,14 +23,7 @@ static int last_n(struct jobfile *jf, struct bytes op, int64_t *n, struct err *e
 
 static int drop_slot(struct jobfile *jf, struct bytes op, int64_t slot, struct err *e)
 {
-    struct db_stmt *s;
-    int rc = jf_own(jf, JF_LATE_DROP, &s, e);
-
-    if (rc < 0)
-        return rc;
-    db_bind_text(s, 1, op);
-    db_bind_int(s, 2, slot);
-    return db_run(s, e);
+    return jf_run(jf, JF_LATE_DROP, DB_ARGS(db_text(op), db_int(slot)), e);
 }
 
 int late_add(struct store *store, const struct late_row *r, struct err *e)

@@ -101,7 +101,7 @@ enum parked_state {
     PARKED_EDITED,    // never stored: it is listed for its edit, and is no longer parked
 };
 
-// What a purge leaves in place of a text.
+// The string with which a purge replaces a message or a reason.
 #define CLEARED_TEXT "removed by a purge"
 
 struct parked_row {
