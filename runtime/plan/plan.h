@@ -454,6 +454,17 @@ struct plan_rebuild {
     int64_t keep_ms; // how long the old version's database is kept
 };
 
+// How the server has decided to deploy a job whose versions it numbers. The names are stored.
+enum deployment_method {
+    METHOD_UNDECIDED,
+    METHOD_IN_PLACE,
+    METHOD_FROM_NOW,  // in place, although stored results differ or are removed
+    METHOD_CARRY,     // a new version, which recomputes what has changed and copies the rest
+    METHOD_RECOMPUTE, // a new version, which recomputes everything
+    METHOD_BACK,      // an earlier version catches up in its own database
+    METHODS,
+};
+
 // A shard of a job (plan_shard.h). A job without shards is shard 0 of 1.
 struct plan_shard {
     int index, count;
@@ -465,6 +476,9 @@ struct plan {
     const char *job;    // the job's name: [a-z0-9._-], not starting with a dot
     int line;           // the line of the job's declaration
     int version;
+    bool is_automatic; // the job declares no version, and the server numbers it
+    enum deployment_method method;
+    struct bytes inherited_ids; // the ids that operators take over from the running plan
     int edition; // 0 until it is declared or chosen
     enum edition_origin edition_origin;
     struct plan_shard shard;

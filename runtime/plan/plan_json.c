@@ -154,7 +154,7 @@ void plan_write_json(const struct plan *p, struct buf *out)
     json_put_open(out, "rebuild", '{');
     json_put_bool(out, "mute", p->rebuild.mute);
     json_put_int(out, "keep_ms", p->rebuild.keep_ms);
-    if (p->rebuild.carry)
+    if (p->rebuild.carry && !p->is_automatic) // there it is no setting of the job
         json_put_bool(out, "carry", true);
     json_put_close(out, '}');
     json_put_newline(out, 0);

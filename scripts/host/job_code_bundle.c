@@ -13,6 +13,9 @@
 //   "import"   its path   ""         a file that the preceding .proto file needs
 //   "values"   a topic    a "proto"  the message with which a source reads its values
 //   "keys"     a topic    a "proto"  the same for its keys
+//   "version"  ""         ""         this and the next two are the server's stamp (code_items.h)
+//   "ids"      ""         ""
+//   "earlier"  ""         ""
 //
 // In a "subject" item, `path` holds 32-bit numbers: the enum schema_kind, the schema id, the
 // version, and the ids of all the subject's versions.
@@ -20,6 +23,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/schema/message_choice.h"
+#include "scripts/code_items.h"
 #include "scripts/code_size.h"
 #include "scripts/host/script_host.h"
 
@@ -89,6 +93,8 @@ struct bytes packed_write(struct script *s, const struct plan *p)
     for (const struct script_subject *x = s->subjects; x != NULL; x = x->next)
         put_subject(&out, x);
     put_protos(&out, s, p);
+    if (p->is_automatic)
+        buf_append_bytes(&out, s->stamp);
     return arena_move(&s->arena, &out);
 }
 
@@ -117,6 +123,43 @@ static bool is_schema_kind(struct bytes kind)
     return bytes_eq_str(kind, "subject") || bytes_eq_str(kind, "part");
 }
 
+static bool is_stamp_kind(struct bytes kind)
+{
+    return bytes_eq_str(kind, CODE_VERSION) || bytes_eq_str(kind, CODE_IDS) ||
+           bytes_eq_str(kind, CODE_EARLIER);
+}
+
+struct bytes script_code_item(struct bytes code, const char *kind)
+{
+    struct bytes t[TEXTS];
+
+    while (view_item(&code, t))
+        if (bytes_eq_str(t[KIND], kind))
+            return t[CONTENT];
+    return BYTES_NULL;
+}
+
+void script_code_with_item(struct bytes code, const char *kind, struct bytes content,
+                           struct buf *out)
+{
+    struct bytes t[TEXTS];
+
+    for (const uint8_t *at = code.p; view_item(&code, t); at = code.p)
+        if (!bytes_eq_str(t[KIND], kind))
+            buf_append(out, at, (size_t)(code.p - at));
+    if (content.n > 0)
+        put_item(out, kind, BYTES_NULL, BYTES_NULL, content);
+}
+
+void script_code_select(struct bytes code, bool stamp, struct buf *out)
+{
+    struct bytes t[TEXTS];
+
+    for (const uint8_t *at = code.p; view_item(&code, t); at = code.p)
+        if (is_stamp_kind(t[KIND]) == stamp)
+            buf_append(out, at, (size_t)(code.p - at));
+}
+
 uint64_t script_code_digest(struct bytes code, bool with_schemas)
 {
     struct bytes t[TEXTS];
@@ -126,7 +169,7 @@ uint64_t script_code_digest(struct bytes code, bool with_schemas)
         bool is_schema = is_schema_kind(t[KIND]);
         uint64_t seed = bytes_hash(t[NAME], bytes_hash(t[KIND], 0));
 
-        if (!is_schema || with_schemas)
+        if (!is_stamp_kind(t[KIND]) && (!is_schema || with_schemas))
             sum += bytes_hash(t[CONTENT], is_schema ? bytes_hash(t[PATH], seed) : seed);
     }
     return sum | 1;
@@ -140,7 +183,7 @@ static bool is_known_kind(struct bytes kind)
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
         if (bytes_eq_str(kind, kinds[i]))
             return true;
-    return is_schema_kind(kind);
+    return is_schema_kind(kind) || is_stamp_kind(kind);
 }
 
 size_t script_code_size(struct bytes code)
@@ -151,7 +194,8 @@ size_t script_code_size(struct bytes code)
     while (code.n > 0) {
         if (!view_item(&code, t) || !is_known_kind(t[KIND]))
             return 0;
-        size += is_schema_kind(t[KIND]) ? 0 : t[KIND].n + t[NAME].n + t[CONTENT].n;
+        if (!is_schema_kind(t[KIND]) && !is_stamp_kind(t[KIND]))
+            size += t[KIND].n + t[NAME].n + t[CONTENT].n;
     }
     return size;
 }
@@ -275,8 +319,11 @@ int packed_read(struct script *s, struct bytes code, struct err *e)
     size_t n = 0, items_max = code.n / (TEXTS * sizeof(uint32_t));
     const char **params = arena_zalloc(&s->arena, (items_max + 1) * sizeof *params);
     struct script_module **last = &s->modules;
+    struct buf stamp = BUF_EMPTY;
     struct bytes t[TEXTS];
 
+    script_code_select(code, true, &stamp);
+    s->stamp = arena_move(&s->arena, &stamp);
     s->host.params = params;
     s->subjects = packed_subjects(code, &s->arena);
     s->protos = packed_protos(code, &s->arena);

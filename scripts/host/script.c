@@ -16,6 +16,8 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/time_limit.h"
+#include "runtime/plan/editions/editions.h"
+#include "scripts/code_items.h"
 #include "scripts/host/context.h"
 #include "scripts/sandbox/equality_bytecode_patch.h"
 #include "runtime/plan/job_permissions.h"
@@ -221,6 +223,26 @@ static void choose_edition(struct plan *p, const struct script_editions *from)
     }
 }
 
+// Gives a job that declares no version its number, which in edition 5 is in the code's stamp.
+static int choose_version(const struct script *s, struct plan *p, struct err *e)
+{
+    p->is_automatic = p->version == 0 && plan_follows(p, RULE_AUTOMATIC_VERSIONS);
+    if (p->version == 0)
+        p->version = 1;
+    if (!p->is_automatic)
+        return 0;
+    if (p->rebuild.carry || !p->rebuild.mute)
+        return plan_reject(p, p->line, e,
+                           "rebuild: `%s` needs a `version` in the job. Without one, leat decides "
+                           "what to recompute and to publish: remove the setting",
+                           p->rebuild.carry ? "carry" : "outputs");
+    if (!script_code_version(s->stamp, &p->version, &p->method))
+        return err_set(e, LEAT_ECORRUPT, "the version in the stored code of the job is malformed");
+    p->rebuild.carry = p->method == METHOD_CARRY;
+    p->inherited_ids = script_code_item(s->stamp, CODE_IDS);
+    return 0;
+}
+
 static int load_other(const struct plan *p, struct bytes code, int edition, struct plan **out,
                       struct err *e)
 {
@@ -248,13 +270,16 @@ int script_load(struct plan **out, const struct script_options *o, struct err *e
     p->owner = s;
     p->owner_free = script_free;
     p->load_other = load_other;
+    p->version = 0; // until it is declared or chosen
     rc = script_run_file(s, e);
     if (rc == 0)
         rc = plan_read(s, p, e);
     if (rc == 0)
         rc = choose_shard(p, o, e);
-    if (rc == 0)
+    if (rc == 0) {
         choose_edition(p, &o->editions);
+        rc = choose_version(s, p, e);
+    }
     if (rc == 0 && (!o->outline || o->gathers_schemas))
         rc = subjects_find(s, o, p, e);
     if (rc == 0 && !o->outline) {

@@ -36,6 +36,7 @@ struct script {
     void (*type_views)(struct plan *p); // see script_options.type_views
     struct arena arena; // holds file name, source and parameters, for running the file again
     struct bytes source;
+    struct bytes stamp;   // the items that a server has added to the loaded code (code_items.h)
     int64_t time_ms;      // the time limit of one call
     const char *tests_of; // see script_options.tests_of
     bool is_untrusted;    // see script_options.is_untrusted

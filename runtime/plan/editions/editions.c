@@ -596,6 +596,10 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
         {"captured-times", 5,
          "a timestamp column of a from.table without a schema is a string, ordered as text",
          "it is a time", false, line_of_computed_column},
+    // The rule changes how a job is deployed, and none of its results.
+    [RULE_AUTOMATIC_VERSIONS] = {"automatic-versions", 5, "a job without `version` has version 1",
+                                 "the server numbers it, and decides how to deploy each edit",
+                                 false, line_unknown},
 };
 
 bool edition_has(int edition, enum language_rule rule)
