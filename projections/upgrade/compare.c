@@ -56,7 +56,7 @@ static bool is_sketch_of(const struct sketch *o, const struct plan *p)
 
 // Gives exactly the operators that behave as in `p` the hashes that they have there. If the file's
 // code is missing, or no longer gives the stored plan, the stored hashes decide.
-static void align_hashes(struct db *db, struct sketch *o, const struct plan *p)
+static void align_hashes(struct db *db, struct sketch *o, const struct plan *p, struct arena *a)
 {
     static const char sql[] =
         "SELECT coalesce((SELECT content FROM _leat_journal WHERE kind = 'code' ORDER BY id DESC),"
@@ -74,6 +74,7 @@ static void align_hashes(struct db *db, struct sketch *o, const struct plan *p)
             o->nodes[i].own = old->nodes[i].own;
             o->nodes[i].fingerprint = old->nodes[i].fingerprint;
         }
+        sketch_hash_meanings(o, a);
     }
     plan_free(old);
     buf_deinit(&code);
@@ -104,7 +105,7 @@ int sketch_of_file(struct db *db, const struct plan *p, struct arena *a, struct 
         rc = provenance_read(db, &provenance, e);
     o->edition = provenance.edition;
     if (rc == 0)
-        align_hashes(db, o, p);
+        align_hashes(db, o, p, a);
     return err_wrap(e, rc, "the plan stored in the job database");
 }
 

@@ -4,8 +4,9 @@
 // one difference. Its class is that of its worst effect: on the rows that it keeps, or on the rows
 // of anything that it feeds. An operator without state that only feeds new or removed operators
 // leaves that effect to their differences.
+// Nor is it a difference that branches begin or cease to share such an operator.
 //
-// The fingerprints have the last word: an operator that keeps rows and whose inputs mean something
+// The hashes have the last word: an operator that keeps rows and whose inputs mean something
 // else is a rebuild, whether or not a cause was found (streams that were joined up another way).
 #include "projections/upgrade/differences_parts.h"
 #include "projections/upgrade/new_results.h"
@@ -34,6 +35,8 @@ static bool means_the_same(struct finding *f, const struct sketch_node *was,
 static bool reads_the_same(struct finding *f, const struct sketch_node *was,
                            const struct sketch_node *is)
 {
+    if (f->was->format == f->is->format && was->input == is->input)
+        return true;
     if (was->n_inputs != is->n_inputs)
         return false;
     for (int i = 0; i < is->n_inputs; i++)
@@ -49,7 +52,7 @@ static bool reads_the_same(struct finding *f, const struct sketch_node *was,
 static const struct sketch_node *keeper_behind(struct finding *f, const struct sketch *o,
                                                const struct sketch *other, int from)
 {
-    bool *reached = sketch_downstream(o, from, f->arena);
+    bool *reached = sketch_dependents(o, from, f->arena);
 
     for (int i = from + 1; i < o->n_nodes; i++)
         if (reached[i] && o->nodes[i].stateful && sketch_find_node(other, o->nodes[i].id) >= 0)
@@ -60,7 +63,7 @@ static const struct sketch_node *keeper_behind(struct finding *f, const struct s
 static bool feeds_any_of(struct finding *f, const struct sketch *o, const struct sketch *other,
                          int from)
 {
-    bool *reached = sketch_downstream(o, from, f->arena);
+    bool *reached = sketch_dependents(o, from, f->arena);
 
     for (int i = from + 1; i < o->n_nodes; i++)
         if (reached[i] && sketch_find_node(other, o->nodes[i].id) >= 0)
@@ -387,39 +390,50 @@ static void gone_node(struct finding *f, int i)
 
 // --- all ---
 
-static bool is_covered(struct finding *f, const char *id, int from)
+// Tests whether the node, or one that it depends on, has a difference of at least that class.
+static bool is_covered(struct finding *f, const char *id, int from, enum upgrade_class class)
 {
-    int at = sketch_find_node(f->is, id);
-
     for (int i = from; i < f->out->n; i++) {
         const struct difference *d = &f->out->items[i];
         const struct sketch *o = d->sign == '-' ? f->was : f->is;
         int cause = sketch_find_node(o, d->name), here = sketch_find_node(o, id);
-        if (d->class == UPGRADE_REBUILD && cause >= 0 && here >= 0 &&
-            sketch_downstream(o, cause, f->arena)[here])
+
+        if (d->class >= class && cause >= 0 && here >= 0 &&
+            sketch_dependents(o, cause, f->arena)[here])
             return true;
     }
-    return at < 0;
+    return false;
+}
+
+// An inherited id stays with an operator that moves to another stream, or gets another key.
+static void check_input(struct finding *f, const struct sketch_node *was,
+                        const struct sketch_node *is, int from)
+{
+    bool inherits = f->is->plan != NULL && f->is->plan->is_automatic;
+    struct difference d = {.class = UPGRADE_REBUILD, .sign = '~', .text = "its input has changed"};
+
+    if (inherits && was->own == is->own && was->shape != is->shape) {
+        d.why = "its state has the old key";
+    } else if (is->stateful && !is_covered(f, is->id, from, UPGRADE_REBUILD)) {
+        d.from_now = true;
+        d.why = "its state comes from the old logic";
+    } else if (inherits && sketch_is_output(is, f->arena) &&
+               !is_covered(f, is->id, from, UPGRADE_IN_PLACE)) {
+        d.class = UPGRADE_FROM_NOW;
+        d.why = "earlier results are not recomputed";
+    } else {
+        return;
+    }
+    node_differs(f, is, d);
 }
 
 static void check_inputs(struct finding *f, int from)
 {
-    for (int i = 0; i < f->is->n_nodes; i++) {
-        const struct sketch_node *n = &f->is->nodes[i];
-        int old = sketch_find_node(f->was, n->id);
-        bool own = old >= 0 && f->was->nodes[old].own == n->own;
-        if (old < 0 || !n->stateful || f->was->nodes[old].fingerprint == n->fingerprint ||
-            f->was->format != f->is->format)
-            continue;
-        if (!own && reads_the_same(f, &f->was->nodes[old], n))
-            continue; // by itself, and that is said
-        if (!is_covered(f, n->id, from))
-            node_differs(f, n,
-                         (struct difference){.class = UPGRADE_REBUILD,
-                                             .from_now = true,
-                                             .sign = '~',
-                                             .text = "its input has changed",
-                                             .why = "its state comes from the old logic"});
+    for (int i = 0; i < f->is->n_nodes && f->was->format == f->is->format; i++) {
+        int old = sketch_find_node(f->was, f->is->nodes[i].id);
+
+        if (old >= 0 && f->was->nodes[old].input != f->is->nodes[i].input)
+            check_input(f, &f->was->nodes[old], &f->is->nodes[i], from);
     }
 }
 
@@ -430,7 +444,8 @@ void find_nodes(struct finding *f)
     for (int i = 0; i < f->is->n_nodes; i++) {
         int old = sketch_find_node(f->was, f->is->nodes[i].id);
         if (old < 0) {
-            new_node(f, i);
+            if (!sketch_has_equivalent(f->is, i, f->was))
+                new_node(f, i);
         } else {
             if (!means_the_same(f, &f->was->nodes[old], &f->is->nodes[i]))
                 changed_node(f, &f->was->nodes[old], i);
@@ -441,7 +456,8 @@ void find_nodes(struct finding *f)
         }
     }
     for (int i = 0; i < f->was->n_nodes; i++)
-        if (sketch_find_node(f->is, f->was->nodes[i].id) < 0)
+        if (sketch_find_node(f->is, f->was->nodes[i].id) < 0 &&
+            !sketch_has_equivalent(f->was, i, f->is))
             gone_node(f, i);
     check_inputs(f, from);
 }

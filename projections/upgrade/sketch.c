@@ -33,7 +33,7 @@ static int read_inputs(struct sketch_node *n, int before, struct arena *a, struc
             port.type != VALUE_TEXT || node.i < 0 || node.i >= before)
             return err_set(e, LEAT_ECORRUPT, "operator %s has no readable inputs", n->id);
         n->inputs[n->n_inputs++] =
-            (struct sketch_input){(int)node.i, (const char *)arena_copy(a, port.s).p};
+            (struct sketch_input){.node = (int)node.i, .port = (const char *)arena_copy(a, port.s).p};
     }
     return rc;
 }
@@ -106,6 +106,54 @@ bool sketch_is_output(const struct sketch_node *n, struct arena *a)
     return strcmp(n->kind, "to") == 0 || json_get_text(&n->config, "sink", NULL, a) != NULL;
 }
 
+bool sketch_is_table_changes(const struct sketch_node *n, struct arena *a)
+{
+    return (strcmp(n->kind, "changes") == 0 || strcmp(n->kind, "changelog") == 0) &&
+           json_get_text(&n->config, "table", "", a)[0] != 0;
+}
+
+static bool has_action_on(const struct sketch_node *n, const char *table, struct arena *a)
+{
+    struct value cases = json_get(&n->config, "cases", a), one, action;
+    struct value_iter each_case, each_action;
+    struct bytes none;
+
+    value_iter_init(&each_case, &cases, a);
+    while (value_iter_next(&each_case, &none, &one, NULL) == 1) {
+        struct value actions = json_get(&one, "actions", a);
+
+        value_iter_init(&each_action, &actions, a);
+        while (value_iter_next(&each_action, &none, &action, NULL) == 1)
+            if (strcmp(json_get_text(&action, "table", "", a), table) == 0)
+                return true;
+    }
+    return false;
+}
+
+bool sketch_writes(const struct sketch_node *n, const char *table, struct arena *a)
+{
+    return strcmp(n->kind, "into") == 0
+               ? strcmp(json_get_text(&n->config, "table", "", a), table) == 0
+               : has_action_on(n, table, a);
+}
+
+// Only the current plan has the traits of its operators.
+bool sketch_has_equivalent(const struct sketch *own, int node, const struct sketch *other)
+{
+    const struct sketch_node *n = &own->nodes[node];
+
+    for (int i = 0; i < other->n_nodes && !n->stateful && own->format == other->format; i++) {
+        const struct plan_node *current = own->plan != NULL     ? &own->plan->nodes[node]
+                                          : other->plan != NULL ? &other->plan->nodes[i]
+                                                                : NULL;
+
+        if (other->nodes[i].meaning == n->meaning && !other->nodes[i].stateful && current != NULL)
+            return (plan_node_has(current, TRAIT_STATELESS) || current->kind == NODE_BY) &&
+                   !sketch_retracts(n) && !sketch_retracts(&other->nodes[i]);
+    }
+    return false;
+}
+
 int sketch_find_node(const struct sketch *o, const char *id)
 {
     for (int i = 0; i < o->n_nodes; i++)
@@ -114,15 +162,26 @@ int sketch_find_node(const struct sketch *o, const char *id)
     return -1;
 }
 
-bool *sketch_downstream(const struct sketch *o, int from, struct arena *a)
+static bool *reach_nodes(const struct sketch *o, int from, bool by_order_too, struct arena *a)
 {
     bool *reached = arena_zalloc(a, (size_t)o->n_nodes * sizeof *reached);
 
     reached[from] = true;
     for (int i = from + 1; i < o->n_nodes; i++)
         for (int k = 0; k < o->nodes[i].n_inputs; k++)
-            reached[i] = reached[i] || reached[o->nodes[i].inputs[k].node];
+            if (by_order_too || !o->nodes[i].inputs[k].only_orders)
+                reached[i] = reached[i] || reached[o->nodes[i].inputs[k].node];
     return reached;
+}
+
+bool *sketch_downstream(const struct sketch *o, int from, struct arena *a)
+{
+    return reach_nodes(o, from, true, a);
+}
+
+bool *sketch_dependents(const struct sketch *o, int from, struct arena *a)
+{
+    return reach_nodes(o, from, false, a);
 }
 
 // --- tables ---
@@ -201,6 +260,41 @@ void sketch_statement(struct sketch_table *t, const char *create, struct arena *
 
 // --- the whole ---
 
+// Every function is an input of a table's changes() (runtime/plan/plan_writers.c).
+static void mark_ordering_inputs(const struct sketch *o, struct sketch_node *n, struct arena *a)
+{
+    const struct sketch_table *t = sketch_find_table(o, json_get_text(&n->config, "table", "", a));
+    const bool *reads = t != NULL && t->select != NULL ? sketch_view_reads(o, t, a) : NULL;
+
+    for (int k = 0; k < n->n_inputs && t != NULL; k++) {
+        const struct sketch_node *from = &o->nodes[n->inputs[k].node];
+        bool writes = json_get_flag(&from->config, "writes", a) || sketch_writes(from, t->name, a);
+
+        for (int i = 0; reads != NULL && i < o->n_tables; i++)
+            writes = writes || (reads[i] && sketch_writes(from, o->tables[i].name, a));
+        n->inputs[k].only_orders = !writes;
+    }
+}
+
+void sketch_hash_meanings(struct sketch *o, struct arena *a)
+{
+    for (struct sketch_node *n = o->nodes; n < o->nodes + o->n_nodes; n++) {
+        bool is_union = strcmp(n->kind, "merge") == 0 || sketch_is_table_changes(n, a);
+
+        n->input = 0;
+        for (int k = 0; k < n->n_inputs; k++) {
+            const struct sketch_input *in = &n->inputs[k];
+            uint64_t terms[] = {o->nodes[in->node].meaning, bytes_hash(bytes_str(in->port), 0),
+                                is_union ? 0 : (uint64_t)k};
+
+            n->input += in->only_orders ? 0 : bytes_hash(bytes_of(terms, sizeof terms), 0);
+        }
+        uint64_t both[] = {n->own, n->input};
+
+        n->meaning = bytes_hash(bytes_of(both, sizeof both), 0);
+    }
+}
+
 int sketch_read(struct sketch *o, struct bytes json, struct arena *a, struct err *e)
 {
     int rc;
@@ -215,7 +309,15 @@ int sketch_read(struct sketch *o, struct bytes json, struct arena *a, struct err
     if (o->job == NULL)
         return err_set(e, LEAT_ECORRUPT, "the plan has no job");
     rc = read_tables(o, a, e);
-    return rc < 0 ? rc : read_nodes(o, a, e);
+    if (rc >= 0)
+        rc = read_nodes(o, a, e);
+    if (rc < 0)
+        return rc;
+    for (int i = 0; i < o->n_nodes; i++)
+        if (sketch_is_table_changes(&o->nodes[i], a))
+            mark_ordering_inputs(o, &o->nodes[i], a);
+    sketch_hash_meanings(o, a);
+    return 0;
 }
 
 bool sketch_has_final_reader(const struct sketch *o, int node)

@@ -13,12 +13,17 @@
 struct sketch_input {
     int node;
     const char *port;
+    // The input is a function that runs before a table's changes(), but cannot write the table.
+    bool only_orders;
 };
 
 struct sketch_node {
     const char *id, *kind;
     int line;
     uint64_t own, fingerprint, shape; // these three hashes are copied from struct plan_node
+    // Hashes of what reaches the node, and of that with `own`. Unlike `fingerprint`, they ignore
+    // inputs that only order, and the order of the inputs of a merge or of a table's changes().
+    uint64_t input, meaning;
     struct sketch_input *inputs;
     int n_inputs;
     bool stateful;       // the node stores results of earlier records, in its state or in a table
@@ -60,6 +65,9 @@ struct sketch {
 // Parses a copy of the plan's JSON into the arena. LEAT_ECORRUPT if the JSON is not a plan.
 int sketch_read(struct sketch *o, struct bytes json, struct arena *a, struct err *e) LEAT_CHECKED;
 
+// Computes `input` and `meaning` of all nodes from their `own`.
+void sketch_hash_meanings(struct sketch *o, struct arena *a);
+
 // Splits a CREATE TABLE statement in the layout of ddl.c: one line per column (beginning with a
 // quoted name) and per constraint.
 void sketch_statement(struct sketch_table *t, const char *create, struct arena *a);
@@ -70,11 +78,21 @@ bool sketch_retracts(const struct sketch_node *n);
 // Returns whether the operator writes to a topic or a sink.
 bool sketch_is_output(const struct sketch_node *n, struct arena *a);
 
+// Returns whether a node is the changes() or changelog() of a table or a materialized view.
+bool sketch_is_table_changes(const struct sketch_node *n, struct arena *a);
+// Returns whether the operator writes the table by :into or an action.
+bool sketch_writes(const struct sketch_node *n, const char *table, struct arena *a);
+// Tests whether a node keeps nothing, and `other` has one that computes the same records. It then
+// does not matter how many such nodes each plan has, or which branches share them.
+bool sketch_has_equivalent(const struct sketch *own, int node, const struct sketch *other);
+
 int sketch_find_node(const struct sketch *o, const char *id); // -1 if there is no such node
 struct sketch_table *sketch_find_table(const struct sketch *o, const char *name);
 struct sketch_column *sketch_find_column(const struct sketch_table *t, const char *name);
 // Flags node `from` and all nodes downstream of it.
 bool *sketch_downstream(const struct sketch *o, int from, struct arena *a);
+// Flags node `from` and those of the nodes downstream whose records depend on it.
+bool *sketch_dependents(const struct sketch *o, int from, struct arena *a);
 // Tests whether anything reads the closed windows of an aggregate.
 bool sketch_has_final_reader(const struct sketch *o, int node);
 // Hashes the outputs downstream of a node that `other` has too. Returns 0 if there are none.

@@ -491,7 +491,7 @@ static bool writes_differently(const struct sketch *own, const struct sketch *ot
         int twin = sketch_find_node(other, n->id);
 
         if (to != NULL && strcmp(to, topic) == 0 &&
-            (twin < 0 || other->nodes[twin].fingerprint != n->fingerprint ||
+            (twin < 0 || other->nodes[twin].meaning != n->meaning ||
              (reasons != NULL && reasons[i] != NULL)))
             return true;
     }

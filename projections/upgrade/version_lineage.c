@@ -63,6 +63,8 @@ static bool is_equal(const struct side *s, int part)
 {
     int other = counterpart(s, part);
 
+    if (part < s->own->n_nodes && sketch_has_equivalent(s->own, part, s->other))
+        return true;
     if (other < 0 || s->own->format != s->other->format)
         return false;
     if (part >= s->own->n_nodes && s->own->tables[part - s->own->n_nodes].select != NULL)
@@ -72,7 +74,7 @@ static bool is_equal(const struct side *s, int part)
         return tables_equal(&s->own->tables[part - s->own->n_nodes],
                             &s->other->tables[other - s->other->n_nodes], s->arena);
     const struct sketch_node *x = &s->own->nodes[part], *y = &s->other->nodes[other];
-    return x->fingerprint == y->fingerprint && x->shape == y->shape &&
+    return x->meaning == y->meaning && x->shape == y->shape &&
            sketch_retracts(x) == sketch_retracts(y) && !is_retyped(s, part, other) &&
            protobuf_name_lost(s->is_old ? x : y, s->is_old ? y : x, s->arena) == NULL;
 }
@@ -84,24 +86,6 @@ static bool uses_db(const struct sketch_node *n, struct arena *a)
     struct value writes = json_get(&n->config, "writes", a);
 
     return value_truthy(&writes);
-}
-
-static bool has_action_on(const struct sketch_node *n, const char *table, struct arena *a)
-{
-    struct value cases = json_get(&n->config, "cases", a), one, action;
-    struct value_iter each_case, each_action;
-    struct bytes none;
-
-    value_iter_init(&each_case, &cases, a);
-    while (value_iter_next(&each_case, &none, &one, NULL) == 1) {
-        struct value actions = json_get(&one, "actions", a);
-
-        value_iter_init(&each_action, &actions, a);
-        while (value_iter_next(&each_action, &none, &action, NULL) == 1)
-            if (texts_equal(json_get_text(&action, "table", NULL, a), table))
-                return true;
-    }
-    return false;
 }
 
 // Adds the dependency edges between an operator and a table. An unchanged Lua function is assumed
@@ -116,8 +100,7 @@ static void link_table(struct side *s, int node, int part)
         n->n_inputs > 0 && texts_equal(json_get_text(&n->config, "table", NULL, s->arena), t->name);
     bool via_db =
         uses_db(n, s->arena) && aggregate < 0 && (s->changed[node] || counterpart(s, part) >= 0);
-    bool writes = aggregate == node || (named && strcmp(n->kind, "into") == 0) ||
-                  has_action_on(n, t->name, s->arena);
+    bool writes = aggregate == node || sketch_writes(n, t->name, s->arena);
 
     s->feeds[node * s->n + part] = t->select == NULL && (via_db || writes);
     s->feeds[part * s->n + node] = via_db || (writes ? n->shape != 0 : named);
@@ -144,7 +127,8 @@ static struct side side_of(const struct lineage *l, bool is_old)
         s.changed[i] = !is_equal(&s, i);
     for (int i = 0; i < own->n_nodes; i++) {
         for (int k = 0; k < own->nodes[i].n_inputs; k++)
-            s.feeds[own->nodes[i].inputs[k].node * s.n + i] = true;
+            if (!own->nodes[i].inputs[k].only_orders)
+                s.feeds[own->nodes[i].inputs[k].node * s.n + i] = true;
         for (int part = own->n_nodes; part < s.n; part++)
             link_table(&s, i, part);
     }
@@ -163,6 +147,14 @@ static void link_foreign_keys(struct lineage *l)
                 if (strcasecmp(lineage_name(l, parent), t->fks[k].parent) == 0)
                     l->feeds[parent * l->n + child] = true;
     }
+}
+
+// An input that only orders passes on no change, but its watermark is needed.
+static void link_ordering_inputs(struct lineage *l)
+{
+    for (int i = 0; i < l->is.n_nodes; i++)
+        for (int k = 0; k < l->is.nodes[i].n_inputs; k++)
+            l->feeds[l->is.nodes[i].inputs[k].node * l->n + i] = true;
 }
 
 // --- transitive closure ---
@@ -201,9 +193,13 @@ void lineage_trace(struct lineage *l)
     l->changed = is.changed;
     link_foreign_keys(l);
     propagate(was.feeds, was.n, was.changed, DOWNSTREAM);
-    for (int i = 0; i < l->n; i++)
-        l->changed[i] = l->changed[i] || was.changed[counterpart(&is, i)];
+    for (int i = 0; i < l->n; i++) {
+        int old = counterpart(&is, i);
+
+        l->changed[i] = l->changed[i] || (old >= 0 && was.changed[old]);
+    }
     propagate(l->feeds, l->n, l->changed, DOWNSTREAM);
+    link_ordering_inputs(l);
     l->needed = arena_zalloc(l->arena, (size_t)l->n * sizeof *l->needed);
     for (int i = 0; i < l->n; i++)
         l->needed[i] = l->changed[i] && lineage_has_state(l, i);

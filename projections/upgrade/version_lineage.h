@@ -9,7 +9,8 @@
 // is fed by them.
 //
 // An operator or table counts as changed if it is new, has a different fingerprint or layout, or
-// depends, in either version, on one that has changed or been removed.
+// depends, in either version, on one that has changed or been removed. A stateless operator
+// that computes the same records as one of the other version is not new.
 #ifndef LEAT_PROJECTIONS_UPGRADE_VERSION_LINEAGE_H
 #define LEAT_PROJECTIONS_UPGRADE_VERSION_LINEAGE_H
 

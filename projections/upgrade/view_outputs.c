@@ -19,8 +19,7 @@ static bool is_to(const struct sketch_node *n)
 
 static bool is_changes_of(const struct sketch_node *n, const char *view, struct arena *a)
 {
-    return (strcmp(n->kind, "changes") == 0 || strcmp(n->kind, "changelog") == 0) &&
-           strcmp(setting(n, "table", a), view) == 0;
+    return sketch_is_table_changes(n, a) && strcmp(setting(n, "table", a), view) == 0;
 }
 
 bool view_outputs_exist(const struct sketch *o, const char *view, struct arena *a)

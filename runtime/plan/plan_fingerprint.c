@@ -129,11 +129,29 @@ static enum fact behaves_alike(const struct plan *p, struct plan_node *n, const 
     return d.is_unknown ? FACT_UNKNOWN : alike;
 }
 
+// Gives `n` the hash of a node of `now` that behaves alike, unless one has its hash already. The
+// matching of operators needs this, since it comes before their ids agree.
+static void align_with_any(struct plan *old, struct plan_node *n, const struct plan *now)
+{
+    struct plan_node *end = now->nodes + now->n_nodes;
+
+    for (struct plan_node *m = now->nodes; m < end; m++)
+        if (m->own == n->own)
+            return;
+    for (struct plan_node *m = now->nodes; m < end; m++)
+        if (m->word == n->word && behaves_alike(old, n, now, m) == FACT_YES) {
+            n->own = m->own;
+            return;
+        }
+}
+
 static void align(struct plan *old, const struct plan *now)
 {
     struct buf b = BUF_EMPTY;
 
     for (struct plan_node *n = old->nodes; n < old->nodes + old->n_nodes; n++) {
+        if (now->is_automatic && !n->word->state_has_own_hash)
+            align_with_any(old, n, now);
         for (struct plan_node *m = now->nodes; m < now->nodes + now->n_nodes; m++) {
             enum fact alike =
                 strcmp(n->id, m->id) == 0 ? behaves_alike(old, n, now, m) : FACT_UNKNOWN;

@@ -12,6 +12,8 @@
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/schemas/plan_protobuf_names.h"
 
+#include <string.h>
+
 static void node_json(const struct plan *p, int i, struct buf *out)
 {
     const struct plan_node *n = &p->nodes[i];
@@ -20,6 +22,8 @@ static void node_json(const struct plan *p, int i, struct buf *out)
     json_put_int(out, "node", i);
     json_put_text(out, "kind", plan_node_word(n));
     json_put_text(out, "id", n->id);
+    if (n->name != NULL && strcmp(n->name, n->id) != 0) // it has inherited another id
+        json_put_text(out, "given_name", n->name);
     json_put_int(out, "line", n->line);
     json_put_bool(out, "native", n->native);
     json_put_bool(out, "writes", plan_node_names_db(p, i));

@@ -6,13 +6,18 @@
 // An id is the path of words from the source: from[telemetry]/by/window/aggregate. where, select
 // and the like are left out of the paths of those after them, so that adding one renames no state;
 // the second operator with the same path gets "#2". A name pinned by :name replaces the path.
+//
+// These are the positional ids. In a job with automatic versions, plan.inherited_ids then replaces
+// some of them, so that each operator has the id that it has in the running job.
 #include "runtime/plan/plan_names.h"
 
 #include "runtime/base/hashmap.h"
 #include "runtime/expr/expr.h"
+#include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_schema_subjects.h"
 
+#include <string.h>
 #include <strings.h>
 
 static bool part_taken(const struct plan_node *n, int upto, struct bytes name)
@@ -210,6 +215,47 @@ static int give_id(struct plan *p, struct plan_node *n, struct hashmap *used, co
     return 0;
 }
 
+void plan_inherited_id_append(struct buf *ids, const char *positional, const char *inherited)
+{
+    buf_append(ids, positional, strlen(positional) + 1);
+    buf_append(ids, inherited, strlen(inherited) + 1);
+}
+
+// Removes the first id from `rest`. Returns BYTES_NULL if the id is empty or has no end.
+static struct bytes take_id(struct bytes *rest)
+{
+    const uint8_t *end = rest->n > 0 ? memchr(rest->p, 0, rest->n) : NULL;
+
+    if (end == NULL || end == rest->p)
+        return BYTES_NULL;
+    struct bytes id = bytes_of(rest->p, (size_t)(end - rest->p));
+
+    *rest = bytes_of(end + 1, rest->n - id.n - 1);
+    return id;
+}
+
+// Applies plan.inherited_ids, and returns whether they are valid. `used` maps the positional ids
+// to their nodes. The engine finds the sources of entities by their ids, so those cannot change.
+static bool inherit_ids(struct plan *p, struct hashmap *used)
+{
+    struct plan_node **heirs = arena_alloc(&p->arena, (size_t)p->n_nodes * sizeof *heirs);
+    int n_heirs = 0;
+
+    for (struct bytes rest = p->inherited_ids; rest.n > 0;) {
+        struct bytes positional = take_id(&rest), inherited = take_id(&rest);
+        struct plan_node *n = bytes_is_null(inherited) ? NULL : hashmap_remove(used, positional);
+
+        if (n == NULL || plan_is_entity_source(n))
+            return false;
+        n->id = (const char *)arena_copy(&p->arena, inherited).p;
+        heirs[n_heirs++] = n;
+    }
+    for (int i = 0; i < n_heirs; i++)
+        if (hashmap_put(used, bytes_str(heirs[i]->id), heirs[i]) != NULL)
+            return false;
+    return true;
+}
+
 int plan_pass_names(struct plan *p, struct err *e)
 {
     const char **paths = arena_alloc(&p->arena, (size_t)p->n_nodes * sizeof *paths);
@@ -220,6 +266,10 @@ int plan_pass_names(struct plan *p, struct err *e)
     for (int i = 0; i < p->n_nodes && rc == 0; i++) {
         rc = give_id(p, &p->nodes[i], &used, paths, e);
     }
+    if (rc == 0 && !inherit_ids(p, &used))
+        rc = plan_reject(p, p->line, e,
+                         "the operator ids that are stored with this code are damaged, or belong "
+                         "to other code: deploy the job file again");
     hashmap_deinit(&used);
     return rc;
 }
