@@ -118,11 +118,10 @@ int change_refuse_removal(const struct plan *p, const struct jobfile_options *o,
     struct arena a = {0};
     const char *problems[] = {arena_printf(&a, "%s was removed from the job", subject_of(d, &a)),
                               NULL};
-    // `leat reload` and `leat deploy` have no such option: the server's applies to them.
     const char *advice = o->is_test
                              ? "Put it back, or pass drop = true (--drop-removed) to drop its data"
-                             : "Put it back, or restart the server with --drop-removed, which "
-                               "allows this change to drop its data";
+                             : "Put it back, or start, reload or deploy it with --drop-removed to "
+                               "drop its data";
     int rc = set_refusal(place_of(p, d->line, &a), problems, advice, e);
 
     arena_deinit(&a);

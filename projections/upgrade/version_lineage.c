@@ -218,6 +218,11 @@ const char *lineage_name(const struct lineage *l, int part)
     return part < l->is.n_nodes ? l->is.nodes[part].id : l->is.tables[part - l->is.n_nodes].name;
 }
 
+bool lineage_is_new(const struct lineage *l, int part)
+{
+    return counterpart(&(struct side){.own = &l->is, .other = &l->was}, part) < 0;
+}
+
 bool lineage_has_state(const struct lineage *l, int part)
 {
     if (part >= l->is.n_nodes)

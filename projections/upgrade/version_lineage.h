@@ -41,6 +41,8 @@ struct lineage {
 void lineage_trace(struct lineage *l);
 
 const char *lineage_name(const struct lineage *l, int part);
+// Returns whether the old version lacks the operator or table.
+bool lineage_is_new(const struct lineage *l, int part);
 // Returns whether index `part` is a table, or an operator that keeps state outside of a table.
 // A materialized view has no state of its own.
 bool lineage_has_state(const struct lineage *l, int part);

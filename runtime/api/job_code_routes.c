@@ -6,7 +6,7 @@
 #include "runtime/server/failover/code_submission.h"
 #include "scripts/script.h"
 
-static void run(struct http_call *c, struct submission how)
+void api_submit_code(struct http_call *c, struct submission how)
 {
     struct buf fields = BUF_EMPTY, *out = &c->answer.body;
     struct err e = {0};
@@ -28,18 +28,24 @@ static void run(struct http_call *c, struct submission how)
 static void deploy(struct http_call *c)
 {
     const struct server_config *config = server_settings(api_server(c));
+    struct submission how = {.action = SUBMISSION_RELOAD,
+                             .code = c->raw,
+                             .from_now = config->from_now || http_bool(c, "from_now"),
+                             .drop = config->drop || http_bool(c, "drop_removed"),
+                             .accept = http_bool(c, "accept"),
+                             .recompute = http_bool(c, "recompute"),
+                             .undoes = http_bool(c, "rollback")};
 
-    c->audit_detail = arena_printf(&c->arena, "code %016llx",
-                                   (unsigned long long)script_code_digest(c->raw, false));
-    run(c, (struct submission){.action = SUBMISSION_RELOAD,
-                               .code = c->raw,
-                               .from_now = config->from_now || http_bool(c, "from_now"),
-                               .drop = config->drop});
+    c->audit_detail = how.undoes
+                          ? "rollback"
+                          : arena_printf(&c->arena, "code %016llx",
+                                         (unsigned long long)script_code_digest(c->raw, false));
+    api_submit_code(c, how);
 }
 
 static void retire(struct http_call *c)
 {
-    run(c, (struct submission){.action = SUBMISSION_RETIRE});
+    api_submit_code(c, (struct submission){.action = SUBMISSION_RETIRE});
 }
 
 static void vet(struct http_call *c)
@@ -62,9 +68,12 @@ const struct http_route route_job_deploy = {
     .permission = PERMIT_DEPLOY_JOB,
     .shards = HTTP_SHARDS_JOB,
     .summary = "Deploys the code that `leat deploy` has packed into the body, to a job that may be "
-               "new. If that is not possible, the response is 409 with the reason.",
-    .params = {{"from_now", HTTP_BOOL,
-                "keep the rows that the changed job would compute differently", HTTP_OPTIONAL}},
+               "new. If that is not possible, the response is 409 with the reason, or with the "
+               "`questions` that `accept` answers. It does not wait for a build.",
+    .params = {DEPLOY_FIELDS,
+               {"rollback", HTTP_BOOL,
+                "undo the last deployment of a job without `version`; the body is ignored",
+                HTTP_OPTIONAL}},
     .raw_body = true,
     .handle = deploy,
 };

@@ -12,7 +12,9 @@ static int submit_file(struct http_call *c, struct hosted_job *j, enum submissio
     const struct server_config *config = server_settings(api_server(c));
     struct submission how = {.action = action,
                              .from_now = config->from_now || http_bool(c, "from_now"),
-                             .drop = config->drop};
+                             .drop = config->drop || http_bool(c, "drop_removed"),
+                             .accept = http_bool(c, "accept"),
+                             .recompute = http_bool(c, "recompute")};
     int rc = api_submit_file(c, j, &how, e);
 
     return rc < 0 ? rc : 0;
@@ -49,8 +51,7 @@ const struct http_route route_job_reload = {
     .permission = PERMIT_READ_JOB,
     .shards = HTTP_SHARDS_JOB,
     .summary = "Reloads the saved job file. If that is not possible, the response is 409 with the "
-               "differences, and the job continues unchanged.",
-    .members = {{"from_now", HTTP_BOOL,
-                 "keep the rows that the changed job would compute differently", HTTP_OPTIONAL}},
+               "differences or questions, and the job continues unchanged.",
+    .members = {DEPLOY_FIELDS},
     JOB_HANDLER(reload_job),
 };

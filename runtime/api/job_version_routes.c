@@ -16,7 +16,8 @@ static bool sees_examples(const struct http_call *c, const struct hosted_job *j)
     return caller_may_read_plan(c->caller, hosted_job_name(j), rebuild_wanted(j->rebuild)->plan);
 }
 
-static void put_versions(struct http_call *c, const struct hosted_job *asked)
+// With `is_brief`, the response has no rows of the job, and says which code is live.
+static void put_versions(struct http_call *c, const struct hosted_job *asked, bool is_brief)
 {
     struct server *s = api_server(c);
     struct buf *out = &c->answer.body;
@@ -25,8 +26,13 @@ static void put_versions(struct http_call *c, const struct hosted_job *asked)
     (void)server_jobs_lock(s, &jobs);
     struct hosted_job *j = jobs[server_slot(s, asked->file, asked->shard)];
     json_put_open(out, NULL, '{');
-    deploy_report_versions(j, server_settings(s)->data_dir,
-                           j->rebuild != NULL && sees_examples(c, j), out);
+    enum rebuild_detail detail = is_brief ? REBUILD_WITH_OUTCOME : REBUILD_UNFINISHED;
+    if (!is_brief && j->rebuild != NULL && sees_examples(c, j))
+        detail = REBUILD_WITH_EXAMPLES;
+    deploy_report_versions(j, server_settings(s)->data_dir, detail, out);
+    server_put_abandoned(s, j, out);
+    if (is_brief)
+        deploy_report_live(j, out);
     json_put_close(out, '}');
     server_jobs_unlock(s);
     // A shard that has just been closed has no rebuild, which would pass for the end of one.
@@ -43,7 +49,16 @@ static void get_versions(struct http_call *c)
     struct hosted_job *j = api_job(c);
 
     if (j != NULL)
-        put_versions(c, j);
+        put_versions(c, j, false);
+    hosted_job_release(j);
+}
+
+static void get_deployment(struct http_call *c)
+{
+    struct hosted_job *j = api_job(c);
+
+    if (j != NULL)
+        put_versions(c, j, true);
     hosted_job_release(j);
 }
 
@@ -79,7 +94,7 @@ static void run_command(struct http_call *c, struct version_command o)
     o.accept = http_bool(c, "accept");
     int rc = server_on_main(api_server(c), command_on_main, &o, &e);
     if (rc == 0)
-        put_versions(c, j);
+        put_versions(c, j, false);
     else
         http_answer_problem(&c->answer, rc == LEAT_ECLOSED || hosted_job_passing(rc) ? 503 : 409,
                             NULL, "%s", e.text);
@@ -94,6 +109,8 @@ static bool switch_elsewhere(struct http_call *c, struct hosted_job *j)
                              .accept = http_bool(c, "accept"),
                              .hold = http_bool(c, "hold")};
 
+    if (!http_is_forwarded(c) && server_file_has_question(api_server(c), j))
+        how.action = SUBMISSION_RELOAD; // it asks again, unless it has the answer
     if (!http_is_forwarded(c) && api_submit_file(c, j, &how, &(struct err){0}) != 0)
         return true;
     return j->plan != NULL && http_forward(c, hosted_job_name(j), j->shard);
@@ -111,9 +128,31 @@ static void switch_job(struct http_call *c)
                 (struct version_command){.act = server_go_forward, .hold = http_bool(c, "hold")});
 }
 
+static bool is_automatic(struct http_call *c, const struct hosted_job *asked)
+{
+    struct hosted_job **jobs;
+
+    (void)server_jobs_lock(api_server(c), &jobs);
+    const struct hosted_job *j = jobs[server_slot(api_server(c), asked->file, asked->shard)];
+    const struct plan *p = (rebuild_is_active(j->rebuild) ? rebuild_wanted(j->rebuild) : j)->plan;
+    bool is = p != NULL && p->is_automatic;
+    server_jobs_unlock(api_server(c));
+    return is;
+}
+
 static void roll_back_job(struct http_call *c)
 {
-    run_command(c, (struct version_command){.act = server_go_back});
+    struct hosted_job *j = api_job(c);
+
+    if (j != NULL && !is_automatic(c, j))
+        run_command(c, (struct version_command){.act = server_go_back});
+    else if (j != NULL && j->shard > 0)
+        http_answer_problem(&c->answer, 409, NULL,
+                            "job %s is rolled back in all shards at once: ask shard 0",
+                            hosted_job_name(j));
+    else if (j != NULL)
+        api_submit_code(c, (struct submission){.accept = http_bool(c, "accept"), .undoes = true});
+    hosted_job_release(j);
 }
 
 #define ACCEPT_FIELD {"accept", HTTP_BOOL, "switch although the versions differ", HTTP_OPTIONAL}
@@ -127,6 +166,18 @@ const struct http_route route_job_versions = {
     .summary = "The running version, the retained versions, and the one that is being built, with "
                "its progress and examples of outputs and rows that would differ.",
     .handle = get_versions,
+};
+
+const struct http_route route_job_deploy_state = {
+    .verb = "GET",
+    .path = "/v1/jobs/*job/deploy",
+    .name = "get_job_deployment",
+    .scope = SCOPE_DEPLOY,
+    .permission = PERMIT_DEPLOY_JOB,
+    .summary =
+        "The job's versions without examples, and the digest of the code that is live. `leat "
+        "deploy` polls it.",
+    .handle = get_deployment,
 };
 
 const struct http_route route_job_switch = {
@@ -149,8 +200,10 @@ const struct http_route route_job_rollback = {
     .name = "roll_back_job",
     .scope = SCOPE_ADMIN,
     .permission = PERMIT_READ_JOB,
-    .summary = "Cancels the version that is being built, or else lets the previous version catch "
-               "up and take over. Returns the job's versions at once.",
+    .summary =
+        "Cancels the version that is being built, or else lets the previous version catch "
+        "up and take over. Returns the job's versions at once. For a job without `version`, it "
+        "undoes the last deployment, and responds like a deployment.",
     .members = {ACCEPT_FIELD},
     .handle = roll_back_job,
 };

@@ -47,6 +47,21 @@ struct submission;
 // Calls server_deploy_file and returns its result. Writes the response unless that is 0.
 int api_submit_file(struct http_call *c, const struct hosted_job *j, const struct submission *how,
                     struct err *e) LEAT_CHECKED;
+// Calls server_deploy_code for the job that the path names, and writes the response.
+void api_submit_code(struct http_call *c, struct submission how);
+
+// The options of the routes that deploy code.
+#define DEPLOY_FIELDS                                                                              \
+    {"from_now", HTTP_BOOL, "keep the rows that the changed job would compute differently",        \
+     HTTP_OPTIONAL},                                                                               \
+        {"drop_removed", HTTP_BOOL, "delete the data of removed tables and operators",             \
+         HTTP_OPTIONAL},                                                                           \
+        {"accept", HTTP_BOOL, "for a job without `version`: do what the questions state",          \
+         HTTP_OPTIONAL},                                                                           \
+    {                                                                                              \
+        "recompute", HTTP_BOOL, "for a job without `version`: compute everything again",           \
+            HTTP_OPTIONAL                                                                          \
+    }
 
 // The handler of a route for one job. api_serve_job looks up the job and calls `work`. If `work`
 // fails without writing an error response, api_serve_job writes one.

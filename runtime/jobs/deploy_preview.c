@@ -81,12 +81,34 @@ void preview_log_warnings(const struct plan *p, const char *path)
     arena_deinit(&a);
 }
 
+static int decide(struct preview *o, const char *data_dir, struct err *e)
+{
+    struct deployment_request request = {.plan = o->plan,
+                                         .data_dir = data_dir,
+                                         .external =
+                                             o->external != NULL ? o->external : o->cluster};
+    struct plan *stamped;
+    int rc = deployment_decide(&o->deployment, &request, e);
+
+    if (rc == 0)
+        rc = o->plan->load_other(o->plan, buf_bytes(&o->deployment.code), o->plan->edition,
+                                 &stamped, e);
+    if (rc == 0) {
+        o->file = arena_strdup(&o->arena, o->file);
+        plan_free(o->plan);
+        o->plan = stamped;
+    }
+    return rc;
+}
+
 int preview_compare(struct preview *o, const char *data_dir, struct err *e)
 {
     char *path;
     struct diagnostics warnings = {0}; // their analysis also completes the edition notes
-    int rc = jobfile_check(o->plan, &warnings, e);
+    int rc = o->plan->is_automatic ? decide(o, data_dir, e) : 0;
 
+    if (rc == 0)
+        rc = jobfile_check(o->plan, &warnings, e);
     diagnostics_deinit(&warnings);
     if (rc == 0)
         rc = job_versions_look(data_dir, o->plan, &o->versions, e);
@@ -196,6 +218,7 @@ void preview_deinit(struct preview *o)
 {
     arena_deinit(&o->arena);
     retained_input_deinit(&o->left);
+    deployment_deinit(&o->deployment);
     plan_free(o->plan);
 }
 
@@ -248,6 +271,8 @@ void preview_json(const struct preview *o, struct buf *out)
         json_put_int(out, "records", preview_is_rebuild(o) ? o->left.there : o->c.records);
         json_put_int(out, "rebuild_ms", preview_rebuild_ms(o));
     }
+    if (o->plan->is_automatic)
+        deployment_json(&o->deployment, out);
     json_put_int(out, "edition", o->plan->edition);
     edition_notes_json(o->plan, out);
     upgrade_report_json(&o->upgrade, out);

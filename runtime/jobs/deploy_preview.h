@@ -6,6 +6,7 @@
 #define LEAT_JOBS_DEPLOY_PREVIEW_H
 
 #include "projections/jobfile.h"
+#include "runtime/jobs/deploy/deployment.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
 #include "runtime/jobs/retained_input_ranges.h"
 #include "runtime/jobs/job_versions.h"
@@ -29,6 +30,8 @@ struct preview {
     struct input_gaps gaps;         // tables and state that a rebuild would leave incomplete
     struct partial_results partial; // results that lack records, apart from those in `gaps`
     const struct external_config *external; // NULL unless the job would run on an external cluster
+    const struct external_config *cluster;  // like `external`, but only for `deployment`
+    struct deployment deployment;           // the decision, for a job with automatic versions
     struct cluster_check found;             // the preflight checks of the external cluster
 };
 
@@ -36,6 +39,7 @@ struct preview {
 // it has any. Returns NULL on failure.
 struct plan *preview_load(const char *file, const struct script_options *like, struct err *e);
 // Validates o->plan, and compares it with the job version that ran last. Initialise o->arena first.
+// A plan with automatic versions is replaced by one with its stamp.
 int preview_compare(struct preview *o, const char *data_dir, struct err *e) LEAT_CHECKED;
 // Finds the deleted input records that the job would miss. With an external cluster, the caller
 // must set o->found first.

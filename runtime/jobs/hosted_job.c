@@ -48,6 +48,7 @@
 #include "runtime/jobs/job_shards.h"
 #include "runtime/base/limits.h"
 #include "runtime/db/db.h"
+#include "runtime/jobs/deploy/parked_retry.h"
 #include "runtime/jobs/deploy_preview.h"
 #include "runtime/record/diagnostic_json.h"
 
@@ -268,9 +269,11 @@ static size_t page_cache_bytes(const struct plan *p)
 
 static struct jobfile_options options_of(const struct hosted_job *j, const struct job_host *host)
 {
+    bool is_accepted = j->plan->method == METHOD_FROM_NOW;
+
     return (struct jobfile_options){.path = j->db,
-                                    .from_now = host->from_now,
-                                    .drop = host->drop,
+                                    .from_now = host->from_now || is_accepted,
+                                    .drop = host->drop || is_accepted,
                                     .cache_bytes = page_cache_bytes(j->plan)};
 }
 
@@ -462,8 +465,11 @@ static int open_to_serve(const struct hosted_job *j, const struct job_host *host
 
     if (v->there)
         preview_log_warnings(j->plan, options->path);
+    bool retries = v->used && parked_retry_is_due(j->plan, options->path);
     int rc = output_handover_open(store, j->plan, options, host->catalog, e);
 
+    if (rc == 0 && retries)
+        parked_retry_all(j->plan, *store, h.now_ms);
     h.store = *store;
     return rc == 0 ? handover_at_once(&h, v, e) : rc;
 }
@@ -756,7 +762,7 @@ void hosted_job_members(struct hosted_job *j, const struct job_status *s, struct
     if (j->standin != NULL)
         json_put_int(out, "answers", j->standin->version);
     if (j->rebuild != NULL)
-        rebuild_write(j->rebuild, false, out);
+        rebuild_write(j->rebuild, REBUILD_UNFINISHED, out);
     json_put_text(out, "file", j->file);
     json_put_text(out, "state", states[s->state]);
     json_put_text(out, "why", s->why);

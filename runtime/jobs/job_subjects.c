@@ -27,6 +27,9 @@ struct last_run {
 static bool last_code(const struct script_earlier *self, const struct plan *p, struct buf *out)
 {
     const struct last_run *last = container_of(self, const struct last_run, earlier);
+
+    if (p->is_automatic)
+        return running_code_load(last->data_dir, plan_instance(p), out, &(struct err){0}) == 0;
     char *path = job_version_path(last->data_dir, plan_instance(p), p->version);
     int rc = primary_file_code(path, out, &(struct err){0});
 
@@ -41,7 +44,7 @@ static int try_load(const struct hosted_job *like, const struct script_options *
     struct hosted_job *j = hosted_job_new_like(like);
     int rc = hosted_job_load(j, o, e);
 
-    if (rc == 0) {
+    if (rc == 0 && !j->plan->is_automatic) { // that one's deployment compares it
         char *path = job_version_path(host->data_dir, plan_instance(j->plan), j->plan->version);
         struct jobfile_options as = {.path = path, .from_now = host->from_now, .drop = host->drop};
         bool used = false;

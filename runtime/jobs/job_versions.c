@@ -191,7 +191,8 @@ enum version_start job_versions_decide(const struct plan *p, const struct job_ve
         return VERSION_REFUSED;
     }
     // A shard without records must wait like the others, whose switch may be held or abandoned.
-    if (plan_is_sharded(p) && !v->lost && v->runs != 0 && v->runs != p->version)
+    // An automatic version never publishes its history.
+    if ((plan_is_sharded(p) || p->is_automatic) && !v->lost && v->runs != 0 && v->runs != p->version)
         return VERSION_BESIDE;
     if (v->lost || v->runs == p->version || v->other == 0)
         return at_once;

@@ -479,7 +479,7 @@ struct plan {
     bool is_automatic; // the job declares no version, and the server numbers it
     enum deployment_method method;
     struct bytes inherited_ids; // the ids that operators take over from the running plan
-    int edition; // 0 until it is declared or chosen
+    int edition;                // 0 until it is declared or chosen
     enum edition_origin edition_origin;
     struct plan_shard shard;
     const char *instance; // the result of plan_instance for a sharded job

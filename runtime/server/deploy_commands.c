@@ -8,6 +8,7 @@
 #include "projections/views/view_row_types.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/trace.h"
+#include "runtime/jobs/deploy_preview.h"
 #include "runtime/record/json_put.h"
 #include "runtime/schema/schema_lookup_blocking.h"
 #include "runtime/server/deploy_report.h"
@@ -32,7 +33,7 @@ static int reload_on_main(struct server *s, void *arg, struct err *e)
     }
     int rc = deployment_record_check_params(s, r->job->shards[0].slot, r->how, e);
     if (rc == 0) {
-        rc = server_roll_out(r->job, r->how, e);
+        rc = server_roll_out(r->job, r->how, r->json, e);
     }
     if (rc == 0) {
         const struct hosted_job *j = s->jobs[r->job->shards[0].slot];
@@ -45,6 +46,26 @@ static int reload_on_main(struct server *s, void *arg, struct err *e)
     return rc;
 }
 
+static int refuse_numbered(const char *job, struct err *e)
+{
+    return err_set(e, LEAT_EINVAL,
+                   "--accept and --recompute need a job of edition 5 without `version`: raise the "
+                   "version of job %s to recompute it, and accept with `leat switch %s --accept`",
+                   job, job);
+}
+
+static int check_file_options(struct server *s, const struct hosted_job *j,
+                              const struct submission *how, struct err *e)
+{
+    if (how->action != SUBMISSION_RELOAD || (!how->accept && !how->recompute)) {
+        return 0;
+    }
+    struct plan *p = preview_load(j->file, &s->config.script, &(struct err){0});
+    int rc = p != NULL && !p->is_automatic ? refuse_numbered(p->job, e) : 0;
+    plan_free(p);
+    return rc;
+}
+
 static int reload_here(struct server *s, const struct hosted_job *j, const struct submission *how,
                        struct buf *json, struct err *e)
 {
@@ -52,7 +73,7 @@ static int reload_here(struct server *s, const struct hosted_job *j, const struc
     struct buf changes = BUF_EMPTY;
 
     // The changes are described first, since afterwards there are none.
-    if (how->action == SUBMISSION_RELOAD) {
+    if (how->action == SUBMISSION_RELOAD && !how->decides) {
         deploy_report_changes(j, &s->config, how->code, &changes);
     }
     int rc = server_on_main(s, reload_on_main, &r, e);
@@ -65,8 +86,11 @@ int server_deploy_file(struct server *s, const struct hosted_job *j, const struc
                        struct buf *json, struct err *e)
 {
     struct replicated_shard *replica = failover_find(s, hosted_job_name(j), j->shard);
-    int rc;
+    int rc = check_file_options(s, j, how, e);
 
+    if (rc != 0) {
+        return rc;
+    }
     if (replica != NULL) {
         return submission_run_command(replica, j, how, json, e);
     }
@@ -82,7 +106,23 @@ int server_deploy_file(struct server *s, const struct hosted_job *j, const struc
     return rc != 0 ? rc : 1;
 }
 
-// --- leat deploy and leat retire ---
+bool server_file_has_question(struct server *s, const struct hosted_job *j)
+{
+    return deployed_job_of_file(s, j->file)->file_has_question;
+}
+
+void server_put_abandoned(struct server *s, const struct hosted_job *j, struct buf *json)
+{
+    struct bytes outcome = buf_bytes(&deployed_job_of_file(s, j->file)->shards[j->shard].abandoned);
+
+    if (outcome.n > 0 && j->rebuild == NULL) {
+        json_put_open(json, "abandoned", '{');
+        buf_append_bytes(json, outcome);
+        json_put_close(json, '}');
+    }
+}
+
+// --- leat deploy, leat rollback and leat retire ---
 
 struct job_search {
     const struct submission *how;
@@ -96,7 +136,7 @@ static int find_on_main(struct server *s, void *arg, struct err *e)
 
     f->job = job_roster_find(s, f->how->job);
     f->is_new = f->job == NULL;
-    if (f->is_new && f->how->action == SUBMISSION_RETIRE) {
+    if (f->is_new && (f->how->action == SUBMISSION_RETIRE || f->how->undoes)) {
         return err_set(e, LEAT_ENOTFOUND, "no job %s runs here", f->how->job);
     }
     return f->is_new ? job_roster_add(s, f->how->job, &f->job, e) : 0;
@@ -137,7 +177,11 @@ static int check_code(struct server *s, struct submission *how, struct buf *code
     }
     buf_append_bytes(code, p->code);
     how->code = buf_bytes(code);
-    how->version = p->version;
+    how->version = p->is_automatic ? 0 : p->version;
+    how->decides = p->is_automatic;
+    if (rc == 0 && !p->is_automatic && (how->accept || how->recompute)) {
+        rc = refuse_numbered(p->job, e);
+    }
     plan_free(p);
     return rc == 0 && replication_options_include(&s->config.replication, how->job)
                ? code_vetting_run(s, how, e)
@@ -216,8 +260,9 @@ int server_deploy_code(struct server *s, const struct submission *how, struct bu
                        LEVEL_OF(DEPLOYMENT_RECORD), feature_level());
     }
     checked.is_remote = true;
-    if (how->action == SUBMISSION_RETIRE) {
+    if (how->action == SUBMISSION_RETIRE || how->undoes) {
         checked.code = bytes_str(how->job);
+        checked.decides = how->undoes;
     } else {
         rc = check_code(s, &checked, &code, e);
     }

@@ -11,6 +11,8 @@
 //   any other version       the stored code, and builds the new version beside it (see
 //                           job_versions.h for the cases in which it starts at once)
 //
+// A job with automatic versions gets its number first (deploy/automatic.h).
+//
 // A job database from an earlier leat release does not store the job's code. Such a job version
 // cannot run, and only serves queries during the rebuild.
 #include <poll.h>
@@ -18,6 +20,7 @@
 
 #include "runtime/jobs/job_versions.h"
 #include "runtime/jobs/purge/purge_run.h"
+#include "runtime/server/deploy/automatic.h"
 #include "runtime/server/deployment_record.h"
 #include "runtime/server/failover/failover.h"
 #include "runtime/server/purge/purge_task.h"
@@ -97,6 +100,15 @@ static bool escapes_purge(const char *data_dir, const struct plan *p, const stru
     return is_stored;
 }
 
+// Tests whether another version has taken over since the plan got its automatic number.
+static bool is_overtaken(const struct plan *p, const struct job_versions *v)
+{
+    if (!p->is_automatic || v->runs == 0 || v->runs == p->version || v->lost)
+        return false;
+    return p->method == METHOD_IN_PLACE || p->method == METHOD_FROM_NOW ||
+           (p->method != METHOD_BACK && p->version < v->runs);
+}
+
 static int decide_start(const struct server *s, const struct hosted_job *j,
                         const struct job_host *host, struct start_decision *out, struct err *e)
 {
@@ -107,6 +119,9 @@ static int decide_start(const struct server *s, const struct hosted_job *j,
 
     *out = (struct start_decision){0};
     job_roles_read(host->data_dir, plan_instance(p), &roles);
+    if (rc == 0 && is_overtaken(p, &v))
+        return err_set(e, LEAT_EBUSY,
+                       "job %s has switched to other code meanwhile: deploy it again", p->job);
     if (rc == 0 && roles.declined == p->version && v.runs != p->version && !v.lost)
         (void)err_set(&out->declined, LEAT_EINVAL,
                       "version %d was rolled back, and version %d is running: set another version, "
@@ -183,7 +198,7 @@ int deploy_open(struct server *s, size_t i, struct err *e)
     snprintf(old->note, sizeof old->note, "%s", p.declined.text);
     if (p.declined.code == 0) {
         old->rests = rebuild_needs_pause(j->plan);
-        old->rebuild = rebuild_new(j, p.beside, false, &host);
+        old->rebuild = rebuild_new(j, p.beside, j->plan->method == METHOD_BACK, &host);
     }
     pthread_rwlock_wrlock(&s->lock);
     s->jobs[i] = old;
@@ -235,6 +250,16 @@ static bool is_running(struct hosted_job *j, const char *name, int version)
            j->plan->version == version && strcmp(j->plan->job, name) == 0;
 }
 
+// Tests whether `p` is an automatic version that is being built already.
+static bool continues_build(const struct rebuild *r, const struct plan *p)
+{
+    const struct plan *wanted = rebuild_is_active(r) ? rebuild_wanted(r)->plan : NULL;
+
+    return wanted != NULL && p->is_automatic && wanted->version == p->version &&
+           !rebuild_has_stopped(r) &&
+           script_code_digest(wanted->code, true) == script_code_digest(p->code, true);
+}
+
 int deploy_reload(struct server *s, size_t i, struct hosted_job *j, const struct job_host *host,
                   struct err *e)
 {
@@ -260,7 +285,15 @@ int deploy_reload(struct server *s, size_t i, struct hosted_job *j, const struct
         *e = p.declined;
         return e->code;
     }
-    set_rebuild(s, i, rebuild_new(j, p.beside, false, host));
+    if (continues_build(s->jobs[i]->rebuild, j->plan)) {
+        pthread_rwlock_wrlock(&s->lock);
+        s->jobs[i]->note[0] = 0;
+        s->jobs[i]->loaded = j->loaded;
+        pthread_rwlock_unlock(&s->lock);
+        server_discard(j);
+        return 1;
+    }
+    set_rebuild(s, i, rebuild_new(j, p.beside, j->plan->method == METHOD_BACK, host));
     return 1;
 }
 
@@ -281,6 +314,8 @@ void deploy_tick(struct server *s, size_t i)
         rebuild_await_purge(j->rebuild, j);
         return;
     }
+    if (automatic_abandon(s, i))
+        return;
     while ((what = rebuild_tick(j->rebuild, j, s->http)) == REBUILD_DO_HURRY &&
            hurries++ < HURRIES_PER_TICK)
         (void)poll(NULL, 0, HURRY_MS);
@@ -347,7 +382,7 @@ static bool names_version(struct server *s, const char *file, int version)
 {
     struct hosted_job *saved = hosted_job_new(file);
     bool names = hosted_job_load(saved, &s->config.script, &(struct err){0}) == 0 &&
-                 saved->plan->version == version;
+                 !saved->plan->is_automatic && saved->plan->version == version;
 
     server_discard(saved);
     return names;
@@ -376,6 +411,8 @@ int server_go_forward(struct server *s, size_t i, struct err *e)
         return err_set(e, LEAT_EINVAL, JOB_IS_RETIRED);
     if (j->placeholder)
         return failover_reload_deployed(s, i, e);
+    if (server_newest_plan(j)->is_automatic) // only a deployment begins its builds
+        return 0;
     job_roles_read(s->config.data_dir, plan_instance(j->plan), &roles);
     bool replicated = failover_hosts(s, i); // the deployed code then stands for the job file
     bool saved = !replicated && j->loaded != watch_state(j->file);

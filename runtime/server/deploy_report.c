@@ -47,11 +47,14 @@ static void put_load_error(const char *file, const struct err *e, struct buf *ou
     json_put_close(out, '}');
 }
 
-// Returns "now" if a reload would succeed, "from-now" if it needs --from-now, and else "no".
+// Returns "now" if a reload would succeed, "from-now" or "accept" if it needs that option, and
+// else "no".
 static const char *reload_mode(const struct preview *o, const struct server_config *c)
 {
     if (o->start == VERSION_REFUSED)
         return "no";
+    if (o->plan->is_automatic)
+        return o->deployment.verdict.questions.n > 0 ? "accept" : "now";
     if (!preview_same_version(o) || o->c.unused)
         return "now";
     if (preview_has_class(o, UPGRADE_REMOVED) && !c->drop)
@@ -83,8 +86,9 @@ void deploy_report_changes(const struct hosted_job *j, const struct server_confi
     options.code = code;
     options.shard_index = j->shard;
     struct preview o = {.file = j->file, .plan = preview_load(j->file, &options, &e)};
+    o.cluster = c->cluster;
     if (o.plan != NULL) {
-        o.file = o.plan->file;
+        o.file = arena_strdup(&o.arena, o.plan->file);
     }
     json_put_text(out, "file", o.file);
     if (o.plan != NULL && preview_compare(&o, c->data_dir, &e) == 0) {
@@ -107,19 +111,48 @@ int deploy_report_upgrades(const struct hosted_job *j, struct buf *out, struct e
     return rc;
 }
 
+static void put_digest(struct buf *out, const char *name, const struct plan *p)
+{
+    char text[sizeof(uint64_t) * 2 + 1];
+
+    (void)snprintf(text, sizeof text, "%016llx",
+                   (unsigned long long)script_code_digest(p->code, false));
+    json_put_text(out, name, text);
+}
+
+void deploy_report_live(const struct hosted_job *j, struct buf *out)
+{
+    struct job_status s;
+
+    if (j->plan == NULL) {
+        return;
+    }
+    hosted_job_read((struct hosted_job *)j, &s);
+    put_digest(out, "code", j->plan);
+    if (rebuild_is_active(j->rebuild)) {
+        put_digest(out, "wanted", rebuild_wanted(j->rebuild)->plan);
+    }
+    json_put_bool(out, "settled", s.state != JOB_RUNNING || (s.looked && !s.is_promoted));
+    json_put_text(out, "stopped", s.state == JOB_STOPPED ? s.why : NULL);
+}
+
 void deploy_report_reloaded(const struct hosted_job *j, struct buf *out)
 {
     bool builds = rebuild_is_active(j->rebuild);
+    const struct plan *p = (builds ? rebuild_wanted(j->rebuild) : j)->plan;
 
     json_put_text(out, "job", j->plan->job);
-    json_put_int(out, "version", (builds ? rebuild_wanted(j->rebuild) : j)->plan->version);
+    json_put_int(out, "version", p->version);
+    if (p->is_automatic) {
+        put_digest(out, "code", p);
+    }
     if (builds) {
-        rebuild_write(j->rebuild, false, out);
+        rebuild_write(j->rebuild, REBUILD_UNFINISHED, out);
     }
 }
 
-void deploy_report_versions(const struct hosted_job *j, const char *data_dir, bool examples,
-                            struct buf *out)
+void deploy_report_versions(const struct hosted_job *j, const char *data_dir,
+                            enum rebuild_detail detail, struct buf *out)
 {
     struct job_roles roles = {0};
 
@@ -130,6 +163,10 @@ void deploy_report_versions(const struct hosted_job *j, const char *data_dir, bo
     if (j->plan != NULL && plan_is_sharded(j->plan)) {
         json_put_int(out, "shard", j->shard);
         json_put_int(out, "shards", j->plan->shard.count);
+    }
+    if (j->plan != NULL &&
+        (rebuild_is_active(j->rebuild) ? rebuild_wanted(j->rebuild) : j)->plan->is_automatic) {
+        json_put_bool(out, "automatic", true);
     }
     json_put_int(out, "revision", roles.revision);
     json_put_int(out, "runs", roles.of[JOB_RUNS]);
@@ -148,6 +185,6 @@ void deploy_report_versions(const struct hosted_job *j, const char *data_dir, bo
 
         hosted_job_read((struct hosted_job *)j, &s);
         json_put_bool(out, "starting", s.state == JOB_RUNNING && (!s.looked || s.is_promoted));
-        rebuild_write(j->rebuild, examples, out);
+        rebuild_write(j->rebuild, detail, out);
     }
 }

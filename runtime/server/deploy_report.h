@@ -5,6 +5,7 @@
 #ifndef LEAT_SERVER_DEPLOY_REPORT_H
 #define LEAT_SERVER_DEPLOY_REPORT_H
 
+#include "runtime/jobs/rebuild/rebuild.h"
 #include "runtime/server/server.h"
 
 // Appends what reloading the job would change, or why that code cannot load. `code` is a plan's
@@ -13,12 +14,14 @@ void deploy_report_changes(const struct hosted_job *j, const struct server_confi
                            struct bytes code, struct buf *out);
 // Appends the changes that were applied to the job's database earlier.
 int deploy_report_upgrades(const struct hosted_job *j, struct buf *out, struct err *e) LEAT_CHECKED;
-// The next two are for the main thread, or need the lock of the server's jobs.
+// The next three are for the main thread, or need the lock of the server's jobs.
 
 // Appends the job's name, and the version that a reload has started or is building.
 void deploy_report_reloaded(const struct hosted_job *j, struct buf *out);
-// Appends the job's versions, and its rebuild, optionally with examples of differences.
-void deploy_report_versions(const struct hosted_job *j, const char *data_dir, bool examples,
-                            struct buf *out);
+// Appends the digests of the running and the wanted code, and whether the job has stopped.
+void deploy_report_live(const struct hosted_job *j, struct buf *out);
+// Appends the job's versions, and its rebuild.
+void deploy_report_versions(const struct hosted_job *j, const char *data_dir,
+                            enum rebuild_detail detail, struct buf *out);
 
 #endif

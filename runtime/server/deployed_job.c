@@ -2,9 +2,11 @@
 #include "runtime/server/deployed_job.h"
 
 #include "runtime/base/diagnostic.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
+#include "runtime/server/deploy/automatic.h"
 #include "runtime/server/failover/failover_internal.h"
 #include "runtime/server/server_hardening.h"
 
@@ -90,6 +92,9 @@ void deployed_jobs_free(struct server *s)
 
         s->deployed = job->next;
         buf_deinit(&job->wanted_code);
+        for (int i = 0; i < job->n_shards; i++) {
+            buf_deinit(&job->shards[i].abandoned);
+        }
         heap_free(job->label);
         heap_free(job);
     }
@@ -229,14 +234,37 @@ static int apply_all(struct deployed_job *job, const struct submission *how, con
                               ahead, failed);
 }
 
-int deployed_job_roll_out(struct deployed_job *job, const struct submission *how, struct buf *json,
-                          struct err *e)
+static int check_and_apply(struct deployed_job *job, const struct submission *how, struct buf *json,
+                           struct err *e)
 {
     int shards[SHARDS_MAX];
     int n = choose_shards(job, how, shards);
     int rc = check_all(job, how, shards, n, json, e);
 
     return rc == 0 ? apply_all(job, how, shards, n, json, e) : rc;
+}
+
+int deployed_job_roll_out(struct deployed_job *job, const struct submission *how, struct buf *json,
+                          struct err *e)
+{
+    struct buf code = BUF_EMPTY, decision = BUF_EMPTY;
+    struct submission decided = *how;
+
+    if (!how->decides) {
+        return check_and_apply(job, how, json, e);
+    }
+    int rc = automatic_decide(job, how, &code, &decision, e);
+    if (rc == 0) {
+        (void)failpoint("deploy_decided");
+        decided.code = buf_bytes(&code);
+        rc = check_and_apply(job, &decided, json, e);
+    } else if (!how->is_remote && !deployed_job_is_replicated(job)) {
+        server_note_refusal(job, e);
+    }
+    buf_printf(json, "%s%s", json->n > 0 && decision.n > 0 ? "," : "", buf_cstr(&decision));
+    buf_deinit(&code);
+    buf_deinit(&decision);
+    return rc;
 }
 
 // Returns the digest of the code that the shard is to run, or 0 if its owner does not respond.

@@ -4,6 +4,7 @@
 // shard has an owner, which is this process unless the job is replicated.
 //
 //   stage   each shard's owner           if it fails
+//   decide  for automatic versions only  see deploy/automatic.h; nothing has changed
 //   check   tests the code               the rollout is refused, and nothing has changed
 //   apply   reloads the shard            the shard continues with its code, and is behind
 //   retry   of a shard that is behind    the same, with a delay that doubles up to a minute
@@ -28,6 +29,7 @@ struct deployed_shard {
     atomic_bool is_remote; // whether `leat deploy` or `leat retire` has changed it last
     atomic_bool is_behind; // whether it has yet to take the wanted code
     int base; // if it is replicated: its submission_stamp from before that code was wanted
+    struct buf abandoned; // the JSON field "rebuild" of an abandoned build; under the jobs' lock
 };
 
 // Whether a process needs the job's file in order to run it (job_roster.c).
@@ -36,11 +38,12 @@ enum file_need { FILE_NEED_UNKNOWN, FILE_NEEDED, FILE_NOT_NEEDED };
 // Jobs and their shards are only added, so any thread may follow them without a lock.
 struct deployed_job {
     struct server *server;
-    char *label;                // the file with which the job was added, or else "deployed:NAME"
-    _Atomic(const char *) file; // NULL while this process has none for the job
-    atomic_bool is_merged;      // its file has turned out to be that of another job
-    atomic_bool is_refused;     // it was added for `leat deploy`, which has only failed so far
-    bool is_hidden;             // its slots come after those of server_jobs; for the main thread
+    char *label;                   // the file with which the job was added, or else "deployed:NAME"
+    _Atomic(const char *) file;    // NULL while this process has none for the job
+    atomic_bool is_merged;         // its file has turned out to be that of another job
+    atomic_bool is_refused;        // it was added for `leat deploy`, which has only failed so far
+    atomic_bool file_has_question; // `leat switch --accept` is to deploy the file
+    bool is_hidden;                // its slots come after those of server_jobs; for the main thread
     _Atomic enum file_need file_need; // as last determined
     _Atomic(struct deployed_job *) next;
     atomic_int n_shards;

@@ -13,6 +13,7 @@
 #include "runtime/jobs/stored_edition.h"
 #include "runtime/server/certificates.h"
 #include "runtime/datadir/datadir.h"
+#include "runtime/server/deploy/automatic.h"
 #include "runtime/server/deployment_record.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/io/privileges.h"
@@ -282,12 +283,18 @@ int server_start_jobs(struct server *s, const char *only, struct err *e)
         if (job_roster_start_overridden(s, i))
             continue;
         server_audit_job(s, i, "StartJob");
-        int rc = deploy_open(s, i, &why);
+        struct err question = {0};
+        int rc = automatic_open(s, i, &question, &why);
+        rc = rc == 0 ? deploy_open(s, i, &why) : rc;
         struct hosted_job *j = s->jobs[i];
+        if (rc == 0 && question.code != 0) {
+            trace_job(TRACE_ERROR, hosted_job_instance(j), "not reloaded: %s", question.text);
+            server_note_shard(s, i, &question);
+        }
         if (rc != 0)
             hosted_job_failed(j, &why);
         if (rc == 0 && deployed_shard_start_or_fail(j, &host)) {
-            deployment_record_try(s, i, &(struct submission){.action = SUBMISSION_RELOAD});
+            deployment_record_try(s, i, &(struct submission){.is_stored = question.code != 0});
             continue;
         }
         if (s->config.all_or_none)
@@ -601,6 +608,8 @@ int server_reload_with(struct server *s, size_t i, const struct script_options *
 
     if (rc == 0 && failover_wants(s, i, j))
         return failover_add(s, i, j, e);
+    if (rc == 0)
+        rc = automatic_stamp(s, i, j, e);
     if (rc == 0)
         rc = failover_check_level(s, i, j->plan, e);
     if (rc == 0)

@@ -96,8 +96,9 @@ void server_install_placeholder(struct server *s, size_t i, struct hosted_job *j
 void server_end_shard(struct server *s, size_t i);
 // Reloads the i-th job, which is not replicated, from its file or from the code that overrides it.
 int server_reload(struct server *s, size_t i, struct err *e) LEAT_CHECKED;
-// Rolls `how->code`, or else the file, out to the shards of a job that is not replicated.
-int server_roll_out(struct deployed_job *job, const struct submission *how,
+// Rolls `how->code`, or else the file, out to the shards of a job that is not replicated. `json`
+// gets the fields of a decision, and may be NULL.
+int server_roll_out(struct deployed_job *job, const struct submission *how, struct buf *json,
                     struct err *e) LEAT_CHECKED;
 // Show why a reload has failed, in the status of one shard or of all.
 void server_note_shard(struct server *s, size_t i, const struct err *why);

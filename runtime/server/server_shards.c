@@ -7,11 +7,14 @@
 
 #include <stdio.h>
 
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/suggest.h"
 #include "runtime/base/trace.h"
+#include "runtime/jobs/deploy_preview.h"
 #include "runtime/jobs/job_shards.h"
 #include "runtime/jobs/job_subjects.h"
+#include "runtime/server/deploy/automatic.h"
 #include "runtime/server/deployment_record.h"
 #include "runtime/server/failover/failover.h"
 #include "runtime/server/purge/purge_task.h"
@@ -155,13 +158,18 @@ static int check_in_place(const struct hosted_job *running, const struct script_
 
 static int record_reload(struct server *s, size_t i, const struct submission *how, struct err *e)
 {
-    if (!how->is_remote) {
+    const struct plan *p = server_newest_plan(s->jobs[i]);
+
+    if (!how->is_remote && !how->is_stored && !p->is_automatic) {
         deployment_record_try(s, i, how);
         return 0;
     }
-    const struct plan *p = server_newest_plan(s->jobs[i]);
-    int rc = deployed_code_store(s->config.data_dir, plan_instance(p), p->version, how->code, e);
-    return rc == 0 ? deployment_record_write(s, i, how, e) : rc;
+    (void)failpoint("deploy_applied");
+    int rc = deployed_code_store(s->config.data_dir, plan_instance(p), p->version,
+                                 p->is_automatic ? p->code : how->code, e);
+    (void)failpoint("deploy_stored");
+    rc = rc == 0 ? deployment_record_write(s, i, how, e) : rc;
+    return rc == 0 ? automatic_accept(s, i, how, e) : rc;
 }
 
 int server_ask_shard(struct server *s, size_t i, const struct submission *how, struct err *e)
@@ -174,6 +182,7 @@ int server_ask_shard(struct server *s, size_t i, const struct submission *how, s
         return LEAT_EINVAL;
     options.code = how->code;
     host.from_now = host.from_now || how->from_now;
+    host.drop = host.drop || how->drop;
     if (how->action == SUBMISSION_CHECK)
         return check_in_place(s->jobs[i], &options, &host, e);
     if (how->action == SUBMISSION_RETIRE)
@@ -235,22 +244,37 @@ void server_note_refusal(const struct deployed_job *job, const struct err *why)
         server_note_shard(job->server, job->shards[i].slot, why);
 }
 
-int server_roll_out(struct deployed_job *job, const struct submission *how, struct err *e)
+// Tests whether the job's file loads, and has automatic versions.
+static bool file_is_automatic(const struct deployed_job *job)
+{
+    struct script_options options = job->server->config.script;
+    struct plan *p = job->file != NULL ? preview_load(job->file, &options, &(struct err){0}) : NULL;
+    bool is_automatic = p != NULL && p->is_automatic;
+
+    plan_free(p);
+    return is_automatic;
+}
+
+int server_roll_out(struct deployed_job *job, const struct submission *how, struct buf *json,
+                    struct err *e)
 {
     struct server *s = job->server;
     struct hosted_job *saved = deployed_job_new_shard(job, 0);
     struct submission same = *how;
     struct buf unused = BUF_EMPTY;
     // The file is read once, so that all shards get the same code.
-    int rc =
-        job->n_shards > 1 && how->code.n == 0 ? hosted_job_load(saved, &s->config.script, e) : 0;
+    int rc = how->code.n == 0 && (job->n_shards > 1 || file_is_automatic(job))
+                 ? hosted_job_load(saved, &s->config.script, e)
+                 : 0;
 
     if (job->file == NULL && how->code.n == 0)
         rc = err_set(e, LEAT_EINVAL, "this server has no file for the job: use `leat deploy`");
-    if (saved->plan != NULL)
+    if (saved->plan != NULL) {
         same.code = saved->plan->code;
+        same.decides = saved->plan->is_automatic;
+    }
     if (rc == 0)
-        rc = deployed_job_roll_out(job, &same, &unused, e);
+        rc = deployed_job_roll_out(job, &same, json != NULL ? json : &unused, e);
     else if (job->file != NULL)
         server_note_refusal(job, e);
     server_complete_shards(job);
@@ -271,7 +295,7 @@ int server_reload_file(struct server *s, const char *file, struct err *e)
     int rc = deployment_record_override(job, &code, e);
     if (rc == 0 || (rc == 1 && !job->is_hidden))
         rc = server_roll_out(job, &(struct submission){.code = buf_bytes(&code), .is_remote = rc},
-                             e);
+                             NULL, e);
     buf_deinit(&code);
     return rc != 0 ? rc : deployed_job_is_replicated(job);
 }

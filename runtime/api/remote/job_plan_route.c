@@ -79,7 +79,7 @@ static void put_preview(const struct preview *o, struct buf *out)
 static int compare(struct http_call *c, struct err *e)
 {
     const char *data_dir = server_settings(api_server(c))->data_dir;
-    struct preview o = {0};
+    struct preview o = {.cluster = server_settings(api_server(c))->cluster};
     int rc = load(c, &o.plan, e);
 
     if (rc != 0) {

@@ -4,6 +4,7 @@
 // response.
 #include "runtime/cli/output.h"
 #include "runtime/cli/api_client.h"
+#include "runtime/cli/server/deploy_outcome.h"
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/base/number.h"
 #include "runtime/cli/term/terminal.h"
@@ -17,20 +18,24 @@ static int call_route(const struct args *a, const char *rest, struct buf body,
 {
     struct api_client r;
     struct err e = {0};
-    int rc = api_client_open(&r, a, &e);
+    int rc = api_client_open(&r, a, &e), code = EXIT_OK;
 
     if (rc == 0 && args_has(a, "--shard"))
         rest = api_client_path(&r, arena_printf(&r.arena, "%s?shard=", rest),
                                bytes_str(args_get(a, "--shard", "")), "");
     if (rc == 0)
         rc = api_client_request_job(&r, rest, buf_bytes(&body), &e);
-    if (rc == 0 && args_has(a, "--json"))
+    if (a->command == &command_reload && deploy_outcome_is_due(&r))
+        code = deploy_outcome_await(&r, a->positional[0], "reloaded", rc != 0 ? &e : NULL);
+    else if (rc != 0)
+        code = command_failed(a, &e);
+    else if (args_has(a, "--json"))
         terminal_printf(stdout, "%.*s\n", BYTES_FMT(r.json));
-    else if (rc == 0)
+    else
         print(&r);
     api_client_close(&r);
     buf_deinit(&body);
-    return rc == 0 ? EXIT_OK : command_failed(a, &e);
+    return code;
 }
 
 // --- leat job ---
@@ -267,9 +272,18 @@ static void print_reloaded(struct api_client *r)
 static int reload_run(struct args *a)
 {
     struct buf body = BUF_EMPTY;
+    struct err e = {0};
 
+    if (deploy_options_check(a, &e) != 0)
+        return command_failed(a, &e);
     json_put_open(&body, NULL, '{');
     json_put_bool(&body, "from_now", args_has(a, "--from-now"));
+    if (args_has(a, "--drop-removed")) // an older server refuses the fields that it lacks
+        json_put_bool(&body, "drop_removed", true);
+    if (args_has(a, "--accept"))
+        json_put_bool(&body, "accept", true);
+    if (args_has(a, "--recompute"))
+        json_put_bool(&body, "recompute", true);
     json_put_close(&body, '}');
     return call_route(a, "/reload", body, print_reloaded);
 }
@@ -280,14 +294,14 @@ const struct command command_reload = {
     .summary = "reload a job file in a running server",
     .details = "The job switches after its current step. If the change cannot be applied, the job "
                "continues unchanged and the command reports why; `leat plan` shows that in "
-               "advance. For a job that failed to load, give its file name. SIGHUP reloads all "
+               "advance. A job of edition 5 without `version` is deployed and awaited as by `leat "
+               "deploy`. For a job that failed to load, give its file name. SIGHUP reloads all "
                "changed jobs, and starts new job files that match the patterns in leat.lua.",
     .examples = "  leat reload orders\n"
                 "  leat reload orders --from-now",
     .min_positional = 1,
     .max_positional = 1,
-    .options = {{"--from-now", 0, NULL,
-                 "keep the rows that the changed job would compute differently"},
-                SERVER_OPTIONS},
+    .exits = DEPLOY_EXITS,
+    .options = {DEPLOY_OPTIONS, SERVER_OPTIONS},
     .run = reload_run,
 };

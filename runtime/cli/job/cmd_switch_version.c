@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "runtime/cli/api_client.h"
+#include "runtime/cli/server/deploy_outcome.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/plan/plan_shard.h"
 
@@ -180,7 +181,7 @@ static void print_versions(struct api_client *r, struct value rebuild)
         terminal_printf(stdout, "  version %lld is kept until %s\n",
                         number(r, kept.items[i], "version"),
                         api_client_text(r, &kept.items[i], "until"));
-    if (number(r, r->root, "declined") != 0)
+    if (number(r, r->root, "declined") != 0 && !json_get_flag(&r->root, "automatic", &r->arena))
         terminal_printf(stdout, "  version %lld will not start again until `leat switch %s`\n",
                         number(r, r->root, "declined"), job);
 }
@@ -263,6 +264,8 @@ static int command_shards(struct api_client *r, struct shards *s, struct err *e)
             continue;
         rc = request(r, forward ? "/switch" : "/rollback", s->count > 1 ? i : -1, bytes_str(body),
                      e);
+        if (deploy_outcome_is_due(r)) // the server has deployed the file to all shards
+            return rc;
         if (rc != 0 && s->count > 1)
             return err_wrap(e, rc, "shard %d of %d", i, s->count);
         s->wanted[i] = number(r, json_get(&r->root, "rebuild", &r->arena), "to");
@@ -329,14 +332,37 @@ static int report(struct api_client *r, struct value rebuild)
     return strcmp(state, "held") == 0 ? EXIT_DECIDE : EXIT_FAILED;
 }
 
+// Undoes the last deployment of a job with automatic versions, which a deploy token may do. Returns
+// 1 for any other job.
+static int undo_deployment(struct api_client *r, struct err *e)
+{
+    if (r->args->command != &command_rollback ||
+        request(r, "/deploy", 0, BYTES_NULL, &(struct err){0}) != 0 ||
+        !json_get_flag(&r->root, "automatic", &r->arena))
+        return 1;
+    return request(r,
+                   args_has(r->args, "--accept") ? "/deploy?rollback=true&accept=true"
+                                                 : "/deploy?rollback=true",
+                   -1, bytes_str("{}"), e);
+}
+
 static int run(struct args *a)
 {
     int status = 0;
     struct api_client r = {.args = a, .status = &status};
     struct shards shards = {0};
     struct err e = {0};
-    int rc = command_shards(&r, &shards, &e), code = EXIT_OK;
+    int rc = undo_deployment(&r, &e), code = EXIT_OK;
 
+    if (rc == 1)
+        rc = command_shards(&r, &shards, &e);
+    if (deploy_outcome_is_due(&r)) {
+        code = deploy_outcome_await(&r, a->positional[0],
+                                    a->command == &command_rollback ? "rolled back" : "deployed",
+                                    rc != 0 ? &e : NULL);
+        api_client_close(&r);
+        return code;
+    }
     for (int i = 0; i < shards.count && rc == 0; i++) {
         struct value rebuild = VALUE_OF_MISSING;
 
@@ -379,8 +405,12 @@ const struct command command_switch = {
 const struct command command_rollback = {
     .name = "rollback",
     .arguments = "JOB",
-    .summary = "go back to the previous version of a job",
-    .details = "The previous version catches up in shadow mode and takes over again. Published "
+    .summary = "undo a job's last deployment",
+    .details = "A job of edition 5 without `version` gets the code that it had before its last "
+               "deployment, as by `leat deploy`, and each further rollback undoes one more. A "
+               "deploy token may do that.\n\n"
+               "For a job with `version`, the previous version catches up in shadow mode and takes "
+               "over again. Published "
                "records are not withdrawn. Its code is stored in its job database, which is kept "
                "for the duration of rebuild.keep. If a new version is still being built, the "
                "command abandons that build instead. Both persist across restarts, until `leat "

@@ -8,6 +8,7 @@
 #include "runtime/cli/job_params.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/schema/registry_endpoint.h"
+#include "runtime/cli/server/deploy_outcome.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/jobs/unused_param_check.h"
 #include "runtime/record/json_put.h"
@@ -31,22 +32,44 @@ static void print_result(struct api_client *q, const char *done)
             job);
 }
 
-// Posts the body to /v1/jobs/JOB plus `rest`, and prints the response.
+// Posts the body to /v1/jobs/JOB plus `rest`, prints the outcome, and returns the exit code.
 static int post(const struct args *a, const char *job, const char *rest, struct bytes body,
-                const char *done, struct err *e)
+                const char *done)
 {
     struct api_client q;
-    int rc = api_client_open(&q, a, e);
+    struct err e = {0};
+    int rc = api_client_open(&q, a, &e), code = EXIT_OK;
 
     if (rc == 0)
-        rc =
-            api_client_request(&q, api_client_path(&q, "/v1/jobs/", bytes_str(job), rest), body, e);
-    if (rc == 0 && args_has(a, "--json"))
+        rc = api_client_request(&q, api_client_path(&q, "/v1/jobs/", bytes_str(job), rest), body,
+                                &e);
+    if (deploy_outcome_is_due(&q))
+        code = deploy_outcome_await(&q, job, done, rc != 0 ? &e : NULL);
+    else if (rc != 0)
+        code = command_failed(a, &e);
+    else if (args_has(a, "--json"))
         terminal_printf(stdout, "%.*s\n", BYTES_FMT(q.json));
-    else if (rc == 0)
+    else
         print_result(&q, done);
     api_client_close(&q);
-    return rc;
+    return code;
+}
+
+// Names only the options that are given, since an older server refuses those that it lacks.
+static void append_options(const struct args *a, struct buf *path)
+{
+    static const char *const options[][2] = {{"--from-now", "from_now"},
+                                             {"--drop-removed", "drop_removed"},
+                                             {"--accept", "accept"},
+                                             {"--recompute", "recompute"}};
+    char separator = '?';
+
+    for (size_t i = 0; i < ARRAY_LEN(options); i++) {
+        if (args_has(a, options[i][0])) {
+            buf_printf(path, "%c%s=true", separator, options[i][1]);
+            separator = '&';
+        }
+    }
 }
 
 static int load(struct args *a, struct catalog *registry, struct plan **out, struct err *e)
@@ -73,18 +96,23 @@ static int deploy_run(struct args *a)
     struct registry_endpoint registry = {0};
     struct plan *p = NULL;
     struct err e = {0};
-    int rc = registry_endpoint_open(&registry, a, &e);
+    struct buf path = BUF_EMPTY;
 
+    if (deploy_options_check(a, &e) != 0)
+        return command_failed(a, &e);
+    int rc = registry_endpoint_open(&registry, a, &e);
     if (rc == 0 || rc == LEAT_ENOTFOUND) { // without one, subjects are in the project's files
         err_clear(&e);
         rc = load(a, registry.catalog, &p, &e);
     }
-    if (rc == 0)
-        rc = post(a, p->job, args_has(a, "--from-now") ? "/deploy?from_now=true" : "/deploy",
-                  p->code, "deployed", &e);
+    buf_append_str(&path, "/deploy");
+    append_options(a, &path);
+    int code =
+        rc == 0 ? post(a, p->job, buf_cstr(&path), p->code, "deployed") : command_failed(a, &e);
+    buf_deinit(&path);
     plan_free(p);
     registry_endpoint_close(&registry);
-    return rc == 0 ? EXIT_OK : command_failed(a, &e);
+    return code;
 }
 
 const struct command command_deploy = {
@@ -92,16 +120,22 @@ const struct command command_deploy = {
     .arguments = "JOB.lua",
     .summary = "send a new or changed job to a running server",
     .details = "Sends the file with its modules, schemas and parameters, so the server needs no "
-               "copy. The parameters are those of this command, and not the server's. The change "
-               "is checked and applied as by `leat reload`. The code stays deployed after a "
-               "restart, until the job is deployed again or a server's file for it changes.",
+               "copy. The parameters are those of this command, and not the server's. The code "
+               "stays deployed after a restart, until the job is deployed again or a server's file "
+               "for it is edited.\n\n"
+               "For a job of edition 5 without `version`, the server applies the edit in place, or "
+               "recomputes what the edit reaches while the old code keeps running. The command "
+               "waits until the new code is live. If something would be lost or repeated, it asks "
+               "first. Interrupting it does not stop the build.\n\n"
+               "For a job with `version`, the command returns at once, and `leat switch` waits.",
+    .exits = DEPLOY_EXITS,
     .examples = "  leat deploy jobs/orders.lua\n"
+                "  leat deploy jobs/orders.lua --accept\n"
                 "  leat deploy jobs/orders.lua --http leat-1:8080 --token-file ci.token",
     .min_positional = 1,
     .max_positional = 1,
     .options = {{"--param", 'p', "NAME=VALUE", "a job parameter; repeatable"},
-                {"--from-now", 0, NULL,
-                 "keep the rows that the changed job would compute differently"},
+                DEPLOY_OPTIONS,
                 {"--edition", 0, "N", "the server's edition for a job that declares none"},
                 REGISTRY_OPTION,
                 SERVER_OPTIONS},
@@ -111,14 +145,13 @@ const struct command command_deploy = {
 static int retire_run(struct args *a)
 {
     struct buf body = BUF_EMPTY;
-    struct err e = {0};
 
     json_put_open(&body, NULL, '{');
     json_put_text(&body, "reason", args_get(a, "--reason", NULL));
     json_put_close(&body, '}');
-    int rc = post(a, a->positional[0], "/retire", buf_bytes(&body), "retired", &e);
+    int code = post(a, a->positional[0], "/retire", buf_bytes(&body), "retired");
     buf_deinit(&body);
-    return rc == 0 ? EXIT_OK : command_failed(a, &e);
+    return code;
 }
 
 const struct command command_retire = {

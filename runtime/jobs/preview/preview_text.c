@@ -161,6 +161,12 @@ static void put_text(struct buf *out, const struct preview *o)
         buf_printf(out, "\n");
         return;
     }
+    if (p->is_automatic) {
+        deployment_text(&o->deployment, name, out);
+        if (method_builds(o->deployment.verdict.method))
+            put_cost(out, o);
+        return;
+    }
     if (preview_same_version(o) && o->c.differences.n == 0 && !preview_is_rebuild(o)) {
         buf_printf(out, " %s %d: %s\n", name, p->version,
                    o->upgrade.n > 0 ? "the job file is the same" : "nothing has changed");
@@ -184,10 +190,11 @@ static void put_sinks(struct buf *out, const struct preview *o)
 
     if (o->sink_removed.code != 0)
         buf_printf(out, " Refused for now: %s.\n", o->sink_removed.text);
-    if (o->start == VERSION_BESIDE && plan_has_sinks(o->plan))
+    bool takes_over = o->start == VERSION_BESIDE && !o->plan->is_automatic;
+    if (takes_over && plan_has_sinks(o->plan))
         buf_printf(out, " Its sinks take over the queues, and get no history.\n");
     for (const struct plan_node *n = NULL; (n = plan_next_sink(o->plan, n)) != NULL;)
-        if (o->start == VERSION_BESIDE && plan_corrects_outputs(o->plan, o->plan->edition) &&
+        if (takes_over && plan_corrects_outputs(o->plan, o->plan->edition) &&
             plan_keys_destination(o->plan, false, plan_node_sink(n)->name))
             buf_printf(out,
                        " The switch sends sink %s the stored rows that differ, or all of them if "

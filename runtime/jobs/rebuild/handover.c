@@ -10,8 +10,10 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/datadir/job_path.h"
+#include "runtime/jobs/deploy/edit_reach.h"
 #include "runtime/jobs/hosted_job.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
+#include "runtime/jobs/stored_plan.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_shard.h"
@@ -63,8 +65,7 @@ static bool has_ticks(const struct plan *p)
     return false;
 }
 
-static void add_differing_outputs(const struct handover *h, const struct handover_findings *f,
-                                  struct diagnostics *out)
+static void add_differing_outputs(const struct handover_findings *f, struct diagnostics *out)
 {
     const struct comparison_result *c = &f->report->compared;
     long long differ = c->changed + c->only_old + c->only_new, all = c->outputs + c->only_old;
@@ -82,12 +83,59 @@ static void add_differing_outputs(const struct handover *h, const struct handove
     else if (c->differs)
         warn_in(CODE("switch-outputs-differ"), out, "%s%lld of %lld output%s would differ%s",
                 c->estimated ? "about " : "", differ < all ? differ : all, COUNTED(all), cause);
+}
+
+static void add_own_input(const struct handover *h, const struct handover_findings *f,
+                          struct diagnostics *out)
+{
+    const struct comparison_result *c = &f->report->compared;
+
     if (f->own_input != NULL && (c->differs || c->not_compared > 0 || c->outputs == 0))
         warn_in(CODE("switch-reads-own-output"), out,
                 "it is built from what version %d wrote to topic %s, not from its own output "
-                "(connect the two parts without the topic, or use a new topic and rebuild = { "
-                "outputs = \"publish\" })",
-                h->from, f->own_input);
+                "(connect the two parts without the topic%s)",
+                h->from, f->own_input,
+                h->plan->is_automatic
+                    ? ""
+                    : ", or use a new topic and rebuild = { outputs = \"publish\" }");
+}
+
+// Names the outputs of the operators whose pending items are at risk, as far as `p` has them.
+static void name_pending_outputs(const struct plan *p, const struct pending_report *r,
+                                 struct buf *names)
+{
+    static const enum pending_fate risks[] = {FATE_MUTED, FATE_LOST, FATE_UNCERTAIN};
+
+    for (size_t i = 0; p != NULL && i < ARRAY_LEN(risks); i++)
+        for (int k = 0; k < r->n_examples[risks[i]]; k++)
+            for (int node = 0; node < p->n_nodes; node++)
+                if (strcmp(p->nodes[node].id, r->examples[risks[i]][k].op) == 0)
+                    plan_name_outputs(p, node, names);
+}
+
+// The author of a job with automatic versions knows its topics and sinks, but no operator ids.
+static void add_pending(const struct handover *h, const struct pending_report *r,
+                        struct diagnostics *out)
+{
+    struct buf names = BUF_EMPTY;
+    struct plan *old = NULL;
+    size_t first = out->n;
+
+    pending_report_objections(r, h->from, out);
+    if (!h->plan->is_automatic || out->n == first)
+        return;
+    if (h->old_plan == NULL)
+        (void)!stored_plan_load_like(&old, h->plan, h->old_path, false, &(struct err){0});
+    name_pending_outputs(h->plan, r, &names);
+    name_pending_outputs(old != NULL ? old : h->old_plan, r, &names);
+    for (int node = 0; names.n == 0 && node < h->plan->n_nodes; node++)
+        if (h->plan->nodes[node].traits.waits != NULL)
+            plan_name_outputs(h->plan, node, &names);
+    for (size_t i = first; i < out->n && names.n > 0; i++)
+        out->items[i].message =
+            arena_printf(&out->arena, "for %s, %s", buf_cstr(&names), out->items[i].message);
+    plan_free(old);
+    buf_deinit(&names);
 }
 
 // Appends the findings that hold a switch only under RULE_CHANGE_CHECKS.
@@ -99,7 +147,7 @@ static void add_risks(const struct handover *h, const struct handover_findings *
                 "it has missed ticks of `every` on line %lld while version %d ran, and they are "
                 "missing from its tables and state",
                 (long long)f->report->missed_ticks_line, h->from);
-    if (!h->back && f->report->uncompared_line != 0)
+    if (!h->back && !h->plan->is_automatic && f->report->uncompared_line != 0)
         warn_in(CODE("switch-not-compared"), out,
                 "the output on line %d is affected by the change, and %s not compared",
                 f->report->uncompared_line,
@@ -108,7 +156,7 @@ static void add_risks(const struct handover *h, const struct handover_findings *
         warn_in(CODE("switch-input-lost"), out,
                 "it has no entity \"%s\", so it skips the events that version %d has applied",
                 f->report->skipped_entity, h->from);
-    pending_report_objections(&f->report->pending, h->from, out);
+    add_pending(h, &f->report->pending, out);
     if (f->report->outdated > 0)
         warn_in(CODE("switch-outputs-stale"), out,
                 "its overdue timers publish %lld row%s to an output that cannot be corrected, "
@@ -205,7 +253,10 @@ void handover_objections(const struct handover *h, const struct handover_finding
         job_versions_check_sink_keys(h->old_path, h->old_plan, h->plan, &why) == LEAT_EINVAL)
         warn_in(CODE("switch-outputs-stale"), risks, "%s", why.text);
     add_risks(h, f, risks);
-    add_differing_outputs(h, f, out);
+    // Past outputs are not published again, and a change in place is not compared either.
+    if (!h->plan->is_automatic)
+        add_differing_outputs(f, out);
+    add_own_input(h, f, out);
     if (f->tables != NULL)
         warn_in(f->tables_uncompared ? CODE("switch-not-compared") : CODE("switch-tables-differ"),
                 out, "%s", f->tables);

@@ -70,8 +70,10 @@ static int classify_parts(struct input_gaps *s, const struct files *f, const str
     for (int k = 0; k < l.n; k++) {
         int i = (k + p->n_nodes) % l.n; // visits the tables before the operators
         enum fate fate = fate_of(lacking[i], l.changed[i], carries);
+        // Nobody loses anything by an automatic version's new part, and its deployment says so.
+        bool is_exempt = p->is_automatic && f->built != NULL && lineage_is_new(&l, i);
 
-        if (fate != FATE_WHOLE && lineage_has_state(&l, i))
+        if (fate != FATE_WHOLE && lineage_has_state(&l, i) && !is_exempt)
             s->parts[s->n++] = (struct input_gaps_part){lineage_name(&l, i),
                                                         i >= p->n_nodes,
                                                         fate,
@@ -221,7 +223,7 @@ static void append_causes(const struct input_gaps *s, struct buf *out)
     buf_deinit(&earlier);
 }
 
-static int refuse(const struct input_gaps *s, struct err *why)
+static int refuse(const struct input_gaps *s, const struct plan *p, struct err *why)
 {
     struct buf text = BUF_EMPTY;
     int rc = 0;
@@ -233,7 +235,7 @@ static int refuse(const struct input_gaps *s, struct err *why)
     }
     if (text.n > 0)
         rc = err_set(why, LEAT_ESTOPPED, "%s (see `leat plan`)%s", buf_cstr(&text),
-                     has_fate(s, FATE_CAN_CARRY) || s->lacks.parked > 0
+                     !p->is_automatic && (has_fate(s, FATE_CAN_CARRY) || s->lacks.parked > 0)
                          ? ". " CARRY_SETTING " migrates what is unchanged"
                          : "");
     buf_deinit(&text);
@@ -260,7 +262,7 @@ int input_gaps_of_build(const char *data_dir, const struct plan *p, int from, bo
     if (only_deleted != NULL)
         *only_deleted = rc == 0 && lacks_only_deleted(&s);
     if (rc == 0)
-        rc = refuse(&s, why);
+        rc = refuse(&s, p, why);
     arena_deinit(&a);
     heap_free(f.old);
     heap_free(f.built);

@@ -57,6 +57,7 @@ struct rebuild {
     struct switch_report report;
     struct buf tables;          // the last comparison of the tables, as a JSON array
     struct buf corrected;       // a copy of corrections.json
+    size_t corrected_bytes;     // the length of corrections.text in `sentence`
     struct buf warning;         // a copy of `warnings`
     struct diagnostics reasons; // a copy of `objections` while the switch waits for them
 };
@@ -123,7 +124,7 @@ static const char *describe(struct rebuild *r, struct buf *out)
     }
     if (r->switchover.state == SWITCHOVER_HELD) {
         buf_printf(out, "is ready and waits for `leat %s %s --accept`: ",
-                   r->back ? "rollback" : "switch", plan_of(r)->job);
+                   r->back && !plan_of(r)->is_automatic ? "rollback" : "switch", plan_of(r)->job);
         diagnostics_join(&r->objections, out);
         return "held";
     }
@@ -162,13 +163,15 @@ static void update_status(struct rebuild *r)
     buf_clear(&r->corrected);
     if (r->corrections.text.n > 0 && (r->switched || strcmp(r->state, "held") == 0)) {
         buf_printf(&r->sentence, " (%s)", buf_cstr(&r->corrections.text));
+        r->corrected_bytes = r->corrections.text.n;
         buf_printf(&r->corrected, "[%s]", buf_cstr(&r->corrections.json));
     }
     buf_clear(&r->warning);
     if (r->switched || strcmp(r->state, "held") == 0)
         diagnostics_join(&r->warnings, &r->warning);
     diagnostics_clear(&r->reasons);
-    for (size_t i = 0; strcmp(r->state, "held") == 0 && i < r->objections.n; i++)
+    bool has_reasons = strcmp(r->state, "held") == 0 || (r->switched && plan_of(r)->is_automatic);
+    for (size_t i = 0; has_reasons && i < r->objections.n; i++)
         (void)diagnostics_add(&r->reasons, &r->objections.items[i]);
     r->resumable = r->status.awaits_resume && !r->old_paused ? r->next : NULL;
     if (r->old_paused && !r->switched && strcmp(r->state, "building") != 0)
@@ -214,6 +217,11 @@ bool rebuild_has_stopped(const struct rebuild *r)
     return r != NULL && strcmp(r->state, "stopped") == 0;
 }
 
+bool rebuild_is_held(const struct rebuild *r)
+{
+    return r != NULL && strcmp(r->state, "held") == 0 && !r->hold;
+}
+
 static void write_report(const struct rebuild *r, bool whole, struct buf *json)
 {
     const struct switch_report *b = &r->report;
@@ -237,10 +245,12 @@ static void write_report(const struct rebuild *r, bool whole, struct buf *json)
     buf_append_byte(json, '}');
 }
 
-void rebuild_write(struct rebuild *r, bool whole, struct buf *json)
+void rebuild_write(struct rebuild *r, enum rebuild_detail detail, struct buf *json)
 {
+    bool whole = detail == REBUILD_WITH_EXAMPLES;
+
     pthread_mutex_lock(&r->lock);
-    if (whole || strcmp(r->state, "switched") != 0) {
+    if (detail != REBUILD_UNFINISHED || strcmp(r->state, "switched") != 0) {
         json_put_open(json, "rebuild", '{');
         json_put_int(json, "from", r->from);
         json_put_int(json, "to", plan_of(r)->version);
@@ -251,6 +261,9 @@ void rebuild_write(struct rebuild *r, bool whole, struct buf *json)
         json_put_int(json, "lag", r->lag);
         if (r->corrected.n > 0)
             json_put_raw(json, "corrections", buf_bytes(&r->corrected));
+        if (r->corrected.n > 0 && plan_of(r)->is_automatic) // the sentence ends with it in brackets
+            json_put_bytes(json, "corrected",
+                           bytes_of(r->sentence.p + r->remark_at + 2, r->corrected_bytes));
         if (r->warning.n > 0)
             json_put_bytes(json, "warning", buf_bytes(&r->warning));
         diagnostics_put(&r->reasons, json);
@@ -439,10 +452,12 @@ static void drop_check(struct rebuild *r)
 }
 
 // Starts or polls the comparison of the two versions' tables, and returns true until it has ended.
-// Tables are not compared in a rollback, whose purpose is to get different rows back.
+// Tables are not compared in a rollback, whose purpose is to get different rows back. Nor are they
+// for an automatic version that has copied all unchanged ones.
 static bool check_tables(struct rebuild *r)
 {
-    if (r->back || r->accepted || r->obstacle.code != 0 || plan_of(r)->n_tables == 0) {
+    if (r->back || r->accepted || r->obstacle.code != 0 || plan_of(r)->n_tables == 0 ||
+        plan_of(r)->method == METHOD_CARRY) {
         drop_check(r);
         return false;
     }
@@ -484,7 +499,8 @@ static struct switchover_facts gather(struct rebuild *r, struct hosted_job *old,
     if (f.has_report && r->switchover.state == SWITCHOVER_CATCHING_UP) {
         find_obstacle(r, old, http);
         f.comparing = check_tables(r);
-        if (!f.comparing && !r->accepted) // it lists all keyed outputs, while the job pauses
+        // It lists all keyed outputs, while the job pauses. `leat deploy` prints what it accepts.
+        if (!f.comparing && (!r->accepted || (plan_of(r)->is_automatic && r->objections.n == 0)))
             find_objections(r);
         r->parked_then = r->status.parked;
     }

@@ -51,18 +51,25 @@ int rebuild_request_switch(struct rebuild *r, bool accept, bool hold, struct err
 // Creates a job with the new version's plan, but does not start it.
 struct hosted_job *rebuild_successor(struct rebuild *r);
 
-// These three functions return false for a NULL rebuild.
+// These four functions return false for a NULL rebuild.
 bool rebuild_is_active(const struct rebuild *r);
 bool rebuild_is_rollback(const struct rebuild *r);
 bool rebuild_has_stopped(const struct rebuild *r);
+bool rebuild_is_held(const struct rebuild *r); // by objections, and not on request
 const struct hosted_job *rebuild_wanted(const struct rebuild *r);
 // Returns whether the switchover requires intervention, and why. Thread-safe; `r` may be NULL.
 bool rebuild_is_stuck(struct rebuild *r, struct err *why);
 // Returns the new version if it has stopped at an input, and holds it until hosted_job_release.
 // Otherwise returns NULL. Thread-safe; `r` may be NULL.
 struct hosted_job *rebuild_hold_resumable(struct rebuild *r);
-// Appends the rebuild's progress as the JSON field "rebuild". Thread-safe. If `whole` is false,
-// examples of differences are left out, and a finished rebuild appends nothing.
-void rebuild_write(struct rebuild *r, bool whole, struct buf *json);
+
+enum rebuild_detail {
+    REBUILD_UNFINISHED,   // without examples of differences, and nothing for a finished rebuild
+    REBUILD_WITH_OUTCOME, // without examples
+    REBUILD_WITH_EXAMPLES,
+};
+
+// Appends the rebuild's progress as the JSON field "rebuild". Thread-safe.
+void rebuild_write(struct rebuild *r, enum rebuild_detail detail, struct buf *json);
 
 #endif

@@ -141,6 +141,14 @@ int version_files_end_build(const char *data_dir, const char *job, int declined,
     return rc != 0 ? rc : job_roles_write(data_dir, job, &roles, e);
 }
 
+static bool has_later(const struct job_roles *roles, const struct job_kept *kept)
+{
+    for (const struct job_kept *x = roles->kept; x < roles->kept + roles->n_kept; x++)
+        if (x->since > kept->since && !job_roles_name(roles, x->version))
+            return true;
+    return false;
+}
+
 int version_files_prune(const char *data_dir, const struct plan *p, int64_t now, struct err *e)
 {
     struct clock_jump *jump = clock_jump_of_process();
@@ -149,10 +157,13 @@ int version_files_prune(const char *data_dir, const struct plan *p, int64_t now,
     job_roles_read(data_dir, plan_instance(p), &roles);
     for (int i = 0; i < roles.n_kept; i++) {
         int version = roles.kept[i].version;
+        bool is_spare = p->is_automatic && has_later(&roles, &roles.kept[i]);
 
-        if (now - roles.kept[i].since < p->rebuild.keep_ms || job_roles_name(&roles, version))
+        if ((!is_spare && now - roles.kept[i].since < p->rebuild.keep_ms) ||
+            job_roles_name(&roles, version))
             continue;
-        if (clock_jump_expiry_time(jump, now) - roles.kept[i].since < p->rebuild.keep_ms) {
+        if (!is_spare &&
+            clock_jump_expiry_time(jump, now) - roles.kept[i].since < p->rebuild.keep_ms) {
             clock_jump_note_held(jump, HELD_VERSIONS);
             continue;
         }

@@ -9,15 +9,18 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/trace.h"
 #include "runtime/db/commit_gate.h"
+#include "runtime/server/deploy/automatic.h"
 #include "runtime/server/deploy_report.h"
 #include "runtime/server/peers.h"
 #include "runtime/server/purge/purge_task.h"
 #include "runtime/server/server_hardening.h"
+#include "scripts/code_items.h"
 
 #define REQUEST_FORMAT VERSION_OF(DEPLOY_REQUEST)
 enum { REQUEST_WITHOUT_REVISION = 1, REQUEST_HEAD_BYTES = 8 };
 enum { FLAG_FROM_NOW = 1, FLAG_DROP = 2, FLAG_ACCEPT = 4, FLAG_HOLD = 8, FLAG_REMOTE = 16 };
 enum { FLAG_BASE = 32 }; // the field of the version has `base`
+enum { FLAG_RECOMPUTE = 64, FLAG_UNDO = 128 };
 
 // A submission in progress.
 struct acceptance {
@@ -27,6 +30,7 @@ struct acceptance {
     struct commit_gate *gate; // a reference to the gate of the term that applied it, or NULL
     int64_t ticket;
     bool may_have_effect; // the owner has begun to apply it
+    bool may_decide;      // the code of SUBMISSION_DECIDE meets its condition
 };
 
 bool submission_may_retry(int rc)
@@ -95,7 +99,7 @@ int submission_check_condition(const struct replicated_shard *shard, const struc
     if (fail_switch("submit_any_version")) {
         return 1;
     }
-    if (how->version >= lowest) {
+    if (how->version >= lowest || (how->version == 0 && how->condition == DEPLOY_UNLESS_LOWER)) {
         return how->condition == DEPLOY_UNLESS_LOWER ? check_seen(shard, how, e) : 1;
     }
     if (how->condition == DEPLOY_IF_NEWEST) {
@@ -117,7 +121,9 @@ static bool is_redundant(const struct replicated_shard *shard, struct bytes code
     hosted_job_read(j, &status);
     return !j->placeholder && status.state != JOB_STOPPED && j->note[0] == 0 &&
            !rebuild_has_stopped(j->rebuild) &&
-           script_code_digest(code, true) == script_code_digest(buf_bytes(&shard->wanted), true);
+           script_code_digest(code, true) == script_code_digest(buf_bytes(&shard->wanted), true) &&
+           bytes_eq(script_code_item(code, CODE_VERSION),
+                    script_code_item(buf_bytes(&shard->wanted), CODE_VERSION));
 }
 
 static int reload(struct replicated_shard *shard, const struct submission *how, struct err *e)
@@ -128,15 +134,17 @@ static int reload(struct replicated_shard *shard, const struct submission *how, 
         return deployment_record_retire(s, shard->slot, e);
     }
     if (is_redundant(shard, how->code)) {
-        return how->condition == DEPLOY_ALWAYS ? deployment_record_write(s, shard->slot, how, e)
-                                               : 0;
+        int rc =
+            how->condition == DEPLOY_ALWAYS ? deployment_record_write(s, shard->slot, how, e) : 0;
+
+        return rc == 0 ? automatic_accept(s, shard->slot, how, e) : rc;
     }
     int rc = takeover_apply(shard, how, e);
     if (rc == 0) {
         trace_job(TRACE_INFO, shard->instance, "%s", submission_outcome_word(how));
         server_audit_job(s, shard->slot, "ReloadJob");
     }
-    return rc;
+    return rc == 0 ? automatic_accept(s, shard->slot, how, e) : rc;
 }
 
 // Loads the code into `j`, and returns whether it declares the version that runs.
@@ -229,13 +237,17 @@ static int apply_on_main(struct server *s, void *arg, struct err *e)
     if (rc <= 0) {
         return rc;
     }
-    rc = deployment_record_check_params(s, shard->slot, a->how, e);
+    rc = a->how->undoes ? 0 : deployment_record_check_params(s, shard->slot, a->how, e);
     if (rc == 0) {
         rc = purge_check_deployment(s, s->jobs[shard->slot],
                                     !switches && a->how->action != SUBMISSION_RETIRE, e);
     }
     if (rc != 0) {
         return rc;
+    }
+    if (a->how->action == SUBMISSION_DECIDE) {
+        a->may_decide = true;
+        return 0;
     }
     if (a->how->action == SUBMISSION_CHECK) {
         return check(shard, a->how, e);
@@ -246,7 +258,8 @@ static int apply_on_main(struct server *s, void *arg, struct err *e)
         return rc;
     }
     if (switches) {
-        deploy_report_versions(s->jobs[shard->slot], s->config.data_dir, false, a->out);
+        deploy_report_versions(s->jobs[shard->slot], s->config.data_dir, REBUILD_UNFINISHED,
+                               a->out);
     } else {
         deploy_report_reloaded(s->jobs[shard->slot], a->out);
     }
@@ -292,11 +305,14 @@ static int apply(struct replicated_shard *shard, const struct hosted_job *j,
     struct buf changes = BUF_EMPTY;
 
     // The changes are described first, since afterwards there are none.
-    if (how->action != SUBMISSION_SWITCH && how->action != SUBMISSION_RETIRE &&
-        how->condition == DEPLOY_ALWAYS) {
+    if ((how->action == SUBMISSION_RELOAD || how->action == SUBMISSION_CHECK) &&
+        how->condition == DEPLOY_ALWAYS && script_code_item(how->code, CODE_VERSION).n == 0) {
         deploy_report_changes(j, &shard->server->config, how->code, &changes);
     }
     int rc = server_on_main(shard->server, apply_on_main, &a, e);
+    if (rc == 0 && how->action == SUBMISSION_DECIDE) {
+        return a.may_decide ? automatic_answer(shard->server, j, how, out, e) : 0;
+    }
     if (rc == 0) {
         rc = await_confirmation(&a, e);
     }
@@ -344,10 +360,11 @@ void submission_encode(const struct submission *how, bool has_revisions, struct 
 
     buf_append_byte(out, has_revisions ? REQUEST_FORMAT : REQUEST_WITHOUT_REVISION);
     buf_append_byte(out, (uint8_t)how->action);
-    buf_append_byte(out,
-                    (uint8_t)((how->from_now ? FLAG_FROM_NOW : 0) | (how->drop ? FLAG_DROP : 0) |
-                              (how->accept ? FLAG_ACCEPT : 0) | (how->hold ? FLAG_HOLD : 0) |
-                              (how->is_remote ? FLAG_REMOTE : 0) | (has_base ? FLAG_BASE : 0)));
+    buf_append_byte(
+        out, (uint8_t)((how->from_now ? FLAG_FROM_NOW : 0) | (how->drop ? FLAG_DROP : 0) |
+                       (how->accept ? FLAG_ACCEPT : 0) | (how->hold ? FLAG_HOLD : 0) |
+                       (how->is_remote ? FLAG_REMOTE : 0) | (has_base ? FLAG_BASE : 0) |
+                       (how->recompute ? FLAG_RECOMPUTE : 0) | (how->undoes ? FLAG_UNDO : 0)));
     buf_append_byte(out, (uint8_t)how->condition);
     buf_append_be32(out, (uint32_t)(has_base ? how->base : how->version));
     if (has_revisions) {
@@ -384,6 +401,8 @@ static int decode_request(struct bytes request, struct submission *how, struct e
                                .drop = (flags & FLAG_DROP) != 0,
                                .accept = (flags & FLAG_ACCEPT) != 0,
                                .is_remote = (flags & FLAG_REMOTE) != 0,
+                               .recompute = (flags & FLAG_RECOMPUTE) != 0,
+                               .undoes = (flags & FLAG_UNDO) != 0,
                                .hold = (flags & FLAG_HOLD) != 0};
     how->base = (flags & FLAG_BASE) != 0 ? how->version : 0;
     return 0;

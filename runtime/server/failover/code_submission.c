@@ -37,7 +37,7 @@ static void set_file(struct replicated_shard *shard, const struct hosted_job *j)
     pthread_mutex_lock(&shard->server->failover->code_lock);
     buf_clear(&shard->file_code);
     buf_append_bytes(&shard->file_code, j->plan->code);
-    shard->file_version = j->plan->version;
+    shard->file_version = j->plan->is_automatic ? 0 : j->plan->version;
     shard->file_digest = script_code_digest(j->plan->code, false);
     pthread_mutex_unlock(&shard->server->failover->code_lock);
     shard->saved_digest = shard->file_digest;
@@ -477,7 +477,7 @@ static int send_to_next_owner(struct replicated_shard *shard, const struct submi
 
 static bool is_failed_by_test(const struct replicated_shard *shard, const struct submission *how)
 {
-    if (how->action == SUBMISSION_CHECK) {
+    if (how->action == SUBMISSION_CHECK || how->action == SUBMISSION_DECIDE) {
         return false;
     }
     if (how->occasion == SUBMISSION_ON_RETRY) {
@@ -504,7 +504,7 @@ int submission_ask(struct replicated_shard *shard, const struct submission *how,
     }
     int rc = how->occasion == SUBMISSION_BY_COMMAND ? send_to_next_owner(shard, &sent, out, e)
                                                     : submission_send(shard, &sent, out, e);
-    if (rc != 0 || how->action == SUBMISSION_CHECK || how->action == SUBMISSION_RETIRE) {
+    if (rc != 0 || (how->action != SUBMISSION_RELOAD && how->action != SUBMISSION_SWITCH)) {
         return rc;
     }
     if (sent.condition != DEPLOY_IF_NEWEST) { // else it may have been ignored
@@ -624,6 +624,7 @@ static void send_pending(struct replicated_shard *first, bool changed)
     }
     how.version = copy_file(first, &code);
     how.code = buf_bytes(&code);
+    how.decides = how.version == 0;
     (void)submission_poll(first);
     bool lacked_revision = failover_deployed(first)->revision == 0 && first->deployed_digest != 0;
     int rc = vet_file(first, how, &e);
@@ -683,6 +684,11 @@ static int submit_loaded(struct replicated_shard *first, struct replicated_shard
     }
     how.version = copy_file(own, &code);
     how.code = buf_bytes(&code);
+    how.decides = how.version == 0;
+    if (how.decides && switches) { // the switch is for a build that a rollout has begun
+        buf_deinit(&code);
+        return 0;
+    }
     if (first->deployed_digest == 0) {
         (void)submission_poll(first);
     }

@@ -14,6 +14,8 @@
 // file. Otherwise the file may be older than the deployed code, and is refused unless it meets
 // DEPLOY_IF_NEWEST. It then counts as submitted, so that a later start does not deploy it either.
 //
+// A file with automatic versions has no number to compare. It never meets DEPLOY_IF_NEWEST.
+//
 // A retry keeps its condition. A command's is also a compare-and-set: in place of the version,
 // which it does not need, it has the shard's stamp from before the command. An owner of release
 // 0.2.0 ignores that, so the sender compares the stamps too.
@@ -41,6 +43,7 @@ enum submission_action {
     SUBMISSION_SWITCH,   // builds the code's version, even if that was rolled back
     SUBMISSION_DESCRIBE, // asks for the owner's code; `code` is the hash of the asker's copy
     SUBMISSION_RETIRE,   // stops the job until its next deployment; `code` is only its name
+    SUBMISSION_DECIDE,   // asks how code with automatic versions is to be deployed
     SUBMISSION_ACTIONS,
 };
 
@@ -57,12 +60,16 @@ enum submission_occasion {
 struct submission {
     enum submission_action action;
     struct bytes code; // a plan's `code`
-    int version;       // the job version that the code declares, for the condition
+    int version;       // the version that the code declares, for the condition; 0: automatic
     enum deploy_condition condition;
     int seen; // for DEPLOY_UNLESS_LOWER: the revision that the sender has seen, or SUBMISSION_BLIND
     bool from_now, drop; // as in struct jobfile_options
-    bool accept, hold;   // for SUBMISSION_SWITCH, as in rebuild_request_switch
+    bool recompute;      // with automatic versions: everything is to be computed again
+    bool undoes;         // with automatic versions: it is a rollback, whose code the owners choose
+    bool decides;        // the code has automatic versions, and gets its stamp; it is not sent
+    bool accept, hold;   // as in rebuild_request_switch; a reload has only `accept`
     bool is_remote; // whether it comes from `leat deploy` or `leat retire`, and not from a job file
+    bool is_stored; // whether it is the deployed code again, which keeps its origin; it is not sent
     int base;       // for a retry: the submission_stamp that it may replace; else 0
     const char *job;                   // the name, for vetting; it is not sent
     enum submission_occasion occasion; // it is not sent
@@ -70,6 +77,11 @@ struct submission {
 
 // Returns whether a submission that has failed with `rc` may succeed when it is repeated.
 bool submission_may_retry(int rc);
+
+// Tests whether the job's file, which has automatic versions, waits for an answer to a question.
+bool server_file_has_question(struct server *s, const struct hosted_job *j);
+// Appends the field "abandoned" if the shard's last build was. It needs the lock of the jobs.
+void server_put_abandoned(struct server *s, const struct hosted_job *j, struct buf *json);
 
 // The next functions block, and are not for the server's main thread.
 
@@ -79,7 +91,8 @@ bool submission_may_retry(int rc);
 // owner's server_go_forward.
 int server_deploy_file(struct server *s, const struct hosted_job *j, const struct submission *how,
                        struct buf *json, struct err *e) LEAT_CHECKED;
-// Deploys `how->code` to `how->job`, which may be new, or retires that job. Appends JSON fields.
+// Deploys `how->code` to `how->job`, which may be new, or rolls that job back, or retires it.
+// Appends JSON fields.
 int server_deploy_code(struct server *s, const struct submission *how, struct buf *json,
                        struct err *e) LEAT_CHECKED;
 // Checks that this process could run the code, if it is one of those that may own the job.

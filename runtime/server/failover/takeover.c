@@ -51,12 +51,16 @@ int takeover_apply(struct replicated_shard *shard, const struct submission *how,
 {
     int rc = reload_from(shard, how, e);
 
-    if (rc == 0) {
-        rc = deployed_code_store(shard->server->config.data_dir, shard->instance,
-                                 server_newest_plan(job_of(shard))->version, how->code, e);
+    if (rc != 0) {
+        return deployment_record_enforce(shard->server, shard->slot, rc, e);
     }
+    const struct plan *p = server_newest_plan(job_of(shard));
+    struct bytes code = p->is_automatic ? p->code : how->code; // it may have got its stamp only now
+    (void)failpoint("deploy_applied");
+    rc = deployed_code_store(shard->server->config.data_dir, shard->instance, p->version, code, e);
+    (void)failpoint("deploy_stored");
     if (rc == 0) {
-        set_wanted(shard, how->code);
+        set_wanted(shard, code);
         shard->is_unfit = false;
         err_clear(&shard->failure);
         rc = deployment_record_write(shard->server, shard->slot, how, e);
@@ -181,7 +185,9 @@ void takeover_open(struct replicated_shard *shard)
     }
     submission_settle_as_owner(shard);
     bool has_changed = shard->pending && submission_file_has_changed(shard);
-    bool prefers_file = !shard->outlined &&
+    // An edit with automatic versions needs a decision of all shards, so it waits for a rollout.
+    bool needs_rollout = shard->file_version == 0 && shard->shard.count > 1 && !shard->seed;
+    bool prefers_file = !shard->outlined && !needs_rollout &&
                         (has_changed || (shard->seed && roles.overrides != shard->file_digest) ||
                          fail_switch("takeover_runs_file"));
     struct err refused = {0};

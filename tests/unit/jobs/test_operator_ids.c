@@ -230,8 +230,8 @@ static void damaged_ids_are_refused(void **state)
         assert_int_equal(load_with_ids(p, damaged[i], &other, &e), LEAT_ELOAD);
         assert_non_null(strstr(e.text, "operator ids"));
     }
-    assert_int_equal(load_with_ids(p, BYTES_LIT("from[a]\0from[b]\0from[b]\0from[a]\0"), &other, &e),
-                     0);
+    assert_int_equal(
+        load_with_ids(p, BYTES_LIT("from[a]\0from[b]\0from[b]\0from[a]\0"), &other, &e), 0);
     assert_string_equal(other->nodes[0].id, "from[b]");
     plan_free(other);
     plan_free(p);
@@ -299,8 +299,8 @@ static const char *branch_text(const struct random_branch *b, struct arena *a)
         ":process(step(0)):process(step(%d)):to 'o%d'",
         ":sort():where 'n > %d':to 'o%d'",
     };
-    const char *head = b->shares_by && b->head == 0 ? "shared"
-                                                    : arena_printf(a, "%s:by 'k'", heads[b->head]);
+    const char *head =
+        b->shares_by && b->head == 0 ? "shared" : arena_printf(a, "%s:by 'k'", heads[b->head]);
     const char *body = bodies[b->body], *first = strstr(body, "%d"), *last = strrchr(body, '%');
 
     return arena_printf(a, "%s%.*s%d%.*s%d'", head, (int)(first - body), body, b->constant,

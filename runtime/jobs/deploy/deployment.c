@@ -1,0 +1,472 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/jobs/deploy/deployment.h"
+
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include "projections/inspect/primary_version_reader.h"
+#include "runtime/base/failpoint.h"
+#include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
+#include "runtime/connect/kafka/cluster_check.h"
+#include "runtime/datadir/job_path.h"
+#include "runtime/jobs/deployed_code.h"
+#include "runtime/jobs/rebuild/operator_ids.h"
+#include "runtime/jobs/rebuild/position_file.h"
+#include "runtime/jobs/rebuild/rebuild.h"
+#include "runtime/jobs/stored_plan.h"
+#include "runtime/plan/entities/plan_entities.h"
+#include "runtime/plan/plan_shard.h"
+#include "runtime/record/diagnostic_json.h"
+#include "runtime/record/json_put.h"
+#include "scripts/code_items.h"
+#include "scripts/script.h"
+
+// The number of deployments that `leat rollback` can undo, and the room for all but the last.
+enum { HISTORY_MAX = 10, HISTORY_BYTES_MAX = 256 * 1024 };
+enum { CARRY_COPIES = 3, MIB = 1024 * 1024 };
+
+// What the shard's directory has.
+struct shard_state {
+    const struct deployment_request *request;
+    struct arena arena;
+    struct job_roles roles;
+    const char *path;     // the running version's database
+    struct bytes running; // its code; empty if it has none
+    struct bytes wanted;  // the code of the version that is being built; empty if there is none
+};
+
+static bool is_same_code(struct bytes a, struct bytes b, bool with_schemas)
+{
+    return a.n > 0 && b.n > 0 &&
+           script_code_digest(a, with_schemas) == script_code_digest(b, with_schemas);
+}
+
+static bool is_stamped(struct bytes code)
+{
+    return script_code_item(code, CODE_VERSION).n > 0;
+}
+
+static struct bytes without_stamp(struct bytes code, struct arena *a)
+{
+    struct buf out = BUF_EMPTY;
+
+    script_code_select(code, false, &out);
+    return arena_move(a, &out);
+}
+
+static struct bytes with_item(struct bytes code, const char *kind, struct bytes content,
+                              struct arena *a)
+{
+    struct buf out = BUF_EMPTY;
+
+    script_code_with_item(code, kind, content, &out);
+    return arena_move(a, &out);
+}
+
+// Returns stamped code without the oldest part of its history.
+static struct bytes trim_history(struct bytes code, struct arena *a)
+{
+    struct bytes codes[HISTORY_MAX], trimmed = BYTES_NULL;
+    size_t n = 0, size = 0;
+
+    for (; code.n > 0 && n < HISTORY_MAX; code = script_code_item(code, CODE_EARLIER)) {
+        size += code.n - script_code_item(code, CODE_EARLIER).n;
+        if (n > 0 && size > HISTORY_BYTES_MAX) {
+            break;
+        }
+        codes[n++] = code;
+    }
+    while (n > 0) {
+        trimmed = with_item(codes[--n], CODE_EARLIER, trimmed, a);
+    }
+    return trimmed;
+}
+
+static const char *path_of(struct shard_state *s, int version)
+{
+    char *path = job_version_path(s->request->data_dir, plan_instance(s->request->plan), version);
+    const char *copy = arena_strdup(&s->arena, path);
+
+    heap_free(path);
+    return copy;
+}
+
+static int read_shard(struct shard_state *s, struct deployment *out, struct err *e)
+{
+    const char *data_dir = s->request->data_dir, *instance = plan_instance(s->request->plan);
+    struct buf running = BUF_EMPTY, wanted = BUF_EMPTY;
+
+    job_roles_read(data_dir, instance, &s->roles);
+    int highest = deployed_code_load(data_dir, instance, &wanted, e);
+    bool is_wanted = highest > 0 && highest != s->roles.declined;
+    s->wanted = arena_move(&s->arena, &wanted);
+    s->wanted.n = is_wanted ? s->wanted.n : 0;
+    if (highest < 0) {
+        return highest;
+    }
+    out->runs = s->roles.of[JOB_RUNS];
+    highest = (int)max_i64(max_i64(highest, out->runs), s->roles.declined);
+    for (const int *v = job_databases(data_dir, instance, &s->arena); *v != 0; v++) {
+        highest = (int)max_i64(highest, *v);
+        if (s->roles.of[JOB_RUNS] == 0) { // without the file `versions`, the highest one runs
+            out->runs = (int)max_i64(out->runs, *v);
+        }
+    }
+    out->free = highest < INT32_MAX ? highest + 1 : highest;
+    s->path = path_of(s, out->runs);
+    int rc = out->runs != 0 ? primary_file_code(s->path, &running, e) : 0;
+    s->running = arena_move(&s->arena, &running);
+    return rc == LEAT_ENOTFOUND ? 0 : rc;
+}
+
+// --- results ---
+
+static void take_stamped(struct deployment *out, struct bytes code, const char *effect)
+{
+    buf_clear(&out->code);
+    buf_append_bytes(&out->code, code);
+    edit_verdict_deinit(&out->verdict);
+    out->verdict = (struct edit_verdict){.method = METHOD_IN_PLACE};
+    out->version = out->runs;
+    (void)script_code_version(code, &out->version, &out->verdict.method);
+    if (out->version == out->runs) { // whatever has brought it there is over
+        out->verdict.method = METHOD_IN_PLACE;
+    }
+    out->is_known = true;
+    buf_printf(&out->verdict.effects, "%s\n", effect);
+}
+
+// Gives the code the stamp of one that equals it. The paths in the two may differ.
+static void take_stamp_of(struct shard_state *s, struct deployment *out, struct bytes code,
+                          struct bytes stamped, const char *effect)
+{
+    struct buf all = BUF_EMPTY;
+
+    buf_append_bytes(&all, code);
+    script_code_select(stamped, true, &all);
+    take_stamped(out, arena_move(&s->arena, &all), effect);
+}
+
+// --- an edit ---
+
+static int load_like(const struct shard_state *s, struct bytes code, struct plan **out,
+                     struct err *e)
+{
+    const struct plan *like = s->request->plan;
+
+    return like->load_other(like, code, like->edition, out, e);
+}
+
+// Loads the code with the running version's number, and with the ids of its operators.
+static int load_matched(struct shard_state *s, int runs, struct bytes *code, struct plan **out,
+                        struct err *e)
+{
+    struct buf ids = BUF_EMPTY, numbered = BUF_EMPTY;
+    struct plan *p = NULL;
+    int rc = load_like(s, *code, &p, e);
+
+    if (rc == 0 && !fail_switch("positional_ids")) {
+        rc = operator_ids_inherit(p, s->path, &ids, e);
+    }
+    *code = with_item(*code, CODE_IDS, buf_bytes(&ids), &s->arena);
+    script_code_with_version(*code, runs, METHOD_IN_PLACE, &numbered);
+    if (rc == 0) {
+        rc = load_like(s, buf_bytes(&numbered), out, e);
+    }
+    plan_free(p);
+    buf_deinit(&ids);
+    buf_deinit(&numbered);
+    return rc;
+}
+
+static void add_inputs(struct cluster_check *x, const struct plan *p)
+{
+    for (int i = 0; p != NULL && i < p->n_nodes; i++) {
+        const struct plan_source *source = &p->nodes[i].source;
+
+        if (p->nodes[i].kind == NODE_SOURCE && source->outbox.table == NULL &&
+            source->postgres.address == NULL && !plan_is_command_source(&p->nodes[i]) &&
+            cluster_check_find(x, source->topic, USE_INPUT) == NULL) {
+            cluster_check_add(x, source->topic, USE_INPUT);
+        }
+    }
+}
+
+static int find_losses(struct shard_state *s, struct edit_reach *r, int runs, struct err *e)
+{
+    const struct external_config *external = s->request->external;
+    size_t n_nodes = (size_t)r->plan->n_nodes + (r->old_plan ? (size_t)r->old_plan->n_nodes : 0);
+    struct cluster_check inputs;
+    int rc = 0;
+
+    if (external != NULL) {
+        cluster_check_init(&inputs, &s->arena, n_nodes + 1);
+        add_inputs(&inputs, r->plan);
+        add_inputs(&inputs, r->old_plan);
+        rc = err_wrap(e, cluster_check_run(&inputs, external, r->plan->job, runs, e),
+                      "cannot find out which records the inputs still have");
+    }
+    return rc != 0 ? rc
+                   : edit_reach_find_losses(r, s->request->data_dir, runs,
+                                            external != NULL ? &inputs : NULL, e);
+}
+
+// Refuses a build that would fill the disk on which the running version writes. The shards build at
+// the same time, and each process has a copy of all.
+static int check_space(const struct shard_state *s, enum deployment_method method, struct err *e)
+{
+    int64_t copies = (method == METHOD_CARRY ? CARRY_COPIES : 1) * s->request->plan->shard.count;
+    struct statvfs disk;
+    struct stat file;
+
+    if (stat(s->path, &file) != 0 || statvfs(s->path, &disk) != 0) {
+        return 0;
+    }
+    int64_t needed = copies * file.st_size;
+    int64_t available =
+        fail_switch("deploy_disk_full") ? 0 : (int64_t)(disk.f_bavail * disk.f_frsize);
+    return available >= needed
+               ? 0
+               : err_set(e, LEAT_EINVAL,
+                         "recomputing job %s needs %lld MiB in %s, and %lld MiB are free: make "
+                         "room, or keep the old results with --from-now",
+                         s->request->plan->job, (long long)(needed / MIB + 1), s->request->data_dir,
+                         (long long)(available / MIB));
+}
+
+static int judge(struct shard_state *s, const struct plan *p, struct deployment *out, struct err *e)
+{
+    const struct deploy_wish *wish = &s->request->wish;
+    struct edit_reach reach;
+    struct plan *old = NULL;
+
+    // Code that no longer loads must still be replaceable.
+    (void)!stored_plan_load_like(&old, p, s->path, false, &(struct err){0});
+    int rc = edit_reach_find(&reach, p, old, s->path, e);
+    if (rc == 0 && edit_verdict_needs_losses(&reach, wish) &&
+        !fail_switch("deploy_ignores_losses")) {
+        rc = find_losses(s, &reach, out->runs, e);
+    }
+    if (rc == 0) {
+        rc = edit_verdict_find(&out->verdict, &reach, wish, e);
+    }
+    if (rc == 0 && method_builds(out->verdict.method)) {
+        rc = check_space(s, out->verdict.method, e);
+    }
+    edit_reach_deinit(&reach);
+    plan_free(old);
+    return rc;
+}
+
+// `code` has no stamp. `history` is the code that a later rollback is to bring back.
+static int decide_edit(struct shard_state *s, struct bytes code, struct bytes history,
+                       struct deployment *out, struct err *e)
+{
+    struct plan *p = NULL;
+    bool is_used = false;
+    int rc = out->runs != 0 ? jobfile_used(s->path, &is_used, e) : 0;
+
+    if (rc == 0 && (is_used || s->running.n > 0)) {
+        rc = load_matched(s, out->runs, &code, &p, e);
+        rc = rc == 0 ? judge(s, p, out, e) : rc;
+    } else if (rc == 0) {
+        out->verdict.method = METHOD_IN_PLACE;
+        buf_append_str(&out->verdict.effects, "the job has no stored results yet\n");
+    }
+    plan_free(p);
+    if (rc != 0) {
+        return rc;
+    }
+    // A job that has lost its directory may continue from the position that its version has stored.
+    int first = out->runs == 0 ? position_file_version(s->request->data_dir, s->request->plan) : 0;
+    out->version =
+        method_builds(out->verdict.method) ? out->free : (int)max_i64(max_i64(out->runs, first), 1);
+    code = with_item(code, CODE_EARLIER, trim_history(history, &s->arena), &s->arena);
+    script_code_with_version(code, out->version, out->verdict.method, &out->code);
+    return 0;
+}
+
+static bool is_build_of(const struct shard_state *s, struct bytes code)
+{
+    const struct deployment_request *r = s->request;
+    enum deployment_method method = METHOD_UNDECIDED;
+
+    (void)script_code_version(s->wanted, &(int){0}, &method);
+    return method != METHOD_UNDECIDED && is_same_code(code, s->wanted, !r->is_unattended) &&
+           !r->wish.from_now && (!r->wish.recompute || method == METHOD_RECOMPUTE);
+}
+
+static int decide_code(struct shard_state *s, struct deployment *out, struct err *e)
+{
+    const struct deployment_request *r = s->request;
+    struct bytes code = without_stamp(r->plan->code, &s->arena);
+    bool is_same_source = is_stamped(s->running) && is_same_code(code, s->running, false);
+
+    if (is_build_of(s, code)) {
+        take_stamp_of(s, out,
+                      is_same_code(code, s->wanted, true) ? code
+                                                          : without_stamp(s->wanted, &s->arena),
+                      s->wanted, "the build of this code continues");
+        return 0;
+    }
+    if (is_same_source && !r->wish.recompute && is_same_code(code, s->running, true)) {
+        take_stamp_of(s, out, code, s->running,
+                      s->wanted.n > 0 ? "this code runs, and the build of other code is abandoned"
+                                      : "nothing has changed");
+        return 0;
+    }
+    int rc = decide_edit(
+        s, code, is_same_source ? script_code_item(s->running, CODE_EARLIER) : s->running, out, e);
+    if (rc == 0 && is_same_source && r->is_unattended && out->verdict.method != METHOD_IN_PLACE) {
+        warn_job(CODE("not-reloaded"), plan_instance(r->plan),
+                 "continuing with the schemas of the last run, since the newest ones change stored "
+                 "results: `leat reload %s` deploys them",
+                 r->plan->job);
+        take_stamped(out, s->running, "nothing has changed");
+    }
+    return rc;
+}
+
+// --- a rollback ---
+
+// Tests whether the earlier code can continue in the database that it has left.
+static bool can_catch_up(struct shard_state *s, struct bytes earlier, int version, int runs)
+{
+    struct buf stored = BUF_EMPTY;
+    struct plan *running = NULL;
+    struct err ignored = {0};
+    bool can = version != runs && version != s->roles.draft &&
+               primary_file_code(path_of(s, version), &stored, &ignored) == 0 &&
+               is_same_code(buf_bytes(&stored), earlier, true) &&
+               load_like(s, s->running, &running, &ignored) == 0 &&
+               rebuild_check_rollback(running, version, &ignored) == 0;
+
+    plan_free(running);
+    buf_deinit(&stored);
+    return can;
+}
+
+static int decide_rollback(struct shard_state *s, struct deployment *out, struct err *e)
+{
+    struct bytes earlier = script_code_item(s->running, CODE_EARLIER);
+    enum deployment_method method = METHOD_UNDECIDED;
+    int version = 0;
+
+    if (s->wanted.n > 0) {
+        bool continues = is_same_code(s->wanted, earlier, false);
+
+        take_stamped(out, continues ? s->wanted : s->running,
+                     continues ? "the rollback continues" : "the build is abandoned");
+        return 0;
+    }
+    if (earlier.n == 0) {
+        return err_set(e, LEAT_ENOTFOUND,
+                       "job %s has no earlier deployment to go back to: deploy the code that it is "
+                       "to run",
+                       s->request->plan->job);
+    }
+    if (!script_code_version(earlier, &version, &method) || method == METHOD_UNDECIDED) {
+        struct plan *p = NULL;
+        int rc = load_like(s, earlier, &p, e);
+
+        take_stamped(out, earlier, "the earlier code declares its version, and runs as that");
+        out->version = rc == 0 ? p->version : 0;
+        plan_free(p);
+        return rc;
+    }
+    if (!can_catch_up(s, earlier, version, out->runs)) {
+        return decide_edit(s, without_stamp(earlier, &s->arena),
+                           script_code_item(earlier, CODE_EARLIER), out, e);
+    }
+    script_code_with_version(earlier, version, METHOD_BACK, &out->code);
+    out->version = version;
+    out->verdict.method = METHOD_BACK;
+    buf_append_str(&out->verdict.effects, "the earlier code catches up, with its own tables\n");
+    return 0;
+}
+
+int deployment_decide(struct deployment *out, const struct deployment_request *request,
+                      struct err *e)
+{
+    struct shard_state *s = heap_zalloc(sizeof *s);
+
+    ASSERT(out->code.n == 0 && (request->plan->is_automatic || request->is_rollback));
+    s->request = request;
+    int rc = read_shard(s, out, e);
+    if (rc == 0) {
+        rc = request->is_rollback ? decide_rollback(s, out, e) : decide_code(s, out, e);
+    }
+    ASSERT(rc != 0 || (out->version > 0 && out->code.n > 0));
+    arena_deinit(&s->arena);
+    heap_free(s);
+    return rc;
+}
+
+void deployment_deinit(struct deployment *d)
+{
+    buf_deinit(&d->code);
+    edit_verdict_deinit(&d->verdict);
+}
+
+// A shard that has the stamp already must not get another. A method that suits a shard which has
+// lost input suits the others too. One that has read nothing accepts anything, and so ranks lowest.
+int deployment_rank(const struct deployment *d)
+{
+    int rank = d->is_known ? 1 : 0;
+
+    rank = 2 * rank + (d->verdict.questions.n > 0);
+    rank = 2 * rank + d->verdict.has_lost_input;
+    return METHODS * rank + (d->verdict.method == METHOD_BACK ? 0 : (int)d->verdict.method);
+}
+
+// --- reports ---
+
+static bool take_line(struct bytes *rest, struct bytes *line)
+{
+    const uint8_t *end = rest->n > 0 ? memchr(rest->p, '\n', rest->n) : NULL;
+
+    if (end == NULL) {
+        return false;
+    }
+    *line = bytes_of(rest->p, (size_t)(end - rest->p));
+    *rest = bytes_of(end + 1, rest->n - line->n - 1);
+    return true;
+}
+
+void deployment_json(const struct deployment *d, struct buf *out)
+{
+    struct bytes rest = buf_bytes(&d->verdict.effects), line;
+
+    json_put_open(out, "decision", '{');
+    json_put_text(out, "method", deployment_method_name(d->verdict.method));
+    json_put_open(out, "effects", '[');
+    while (take_line(&rest, &line)) {
+        json_put_string(out, NULL, line);
+    }
+    json_put_close(out, ']');
+    json_put_close(out, '}');
+    json_put_open(out, "questions", '[');
+    for (size_t i = 0; i < d->verdict.questions.n; i++) {
+        json_put_open(out, NULL, '{');
+        json_put_text(out, "code", d->verdict.questions.items[i].kind->code);
+        json_put_text(out, "message", d->verdict.questions.items[i].message);
+        json_put_close(out, '}');
+    }
+    json_put_close(out, ']');
+}
+
+void deployment_text(const struct deployment *d, const char *job, struct buf *out)
+{
+    struct bytes rest = buf_bytes(&d->verdict.effects), line;
+
+    for (bool is_first = true; take_line(&rest, &line); is_first = false) {
+        buf_printf(out, " %s%s %.*s\n", is_first ? job : "", is_first ? ":" : " ", BYTES_FMT(line));
+    }
+    for (size_t i = 0; i < d->verdict.questions.n; i++) {
+        buf_append_str(out, i == 0 ? " `leat deploy` asks first:\n   " : "   ");
+        diagnostic_write(&d->verdict.questions.items[i], out);
+        buf_append_byte(out, '\n');
+    }
+}

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Impact analysis of an edit: which parts of a job it reaches, and whether their input is complete.
+// A "part" is a table, or the state of an operator. The running version's database is only read.
+#ifndef LEAT_JOBS_DEPLOY_EDIT_REACH_H
+#define LEAT_JOBS_DEPLOY_EDIT_REACH_H
+
+#include "projections/jobfile.h"
+#include "projections/upgrade/version_lineage.h"
+
+struct cluster_check;
+
+enum part_change { PART_KEPT, PART_NEW, PART_CHANGED, PART_REMOVED };
+
+struct edit_part {
+    const char *table;   // NULL for an operator's state
+    const char *subject; // for the user: "table totals", or "the state of `dedupe` on line 7"
+    enum part_change change;
+    bool is_lost; // its input no longer has all records that the running version has read
+};
+
+// A topic or sink that either plan writes.
+struct edit_output {
+    const char *subject; // "topic totals"
+    enum part_change change;
+    bool is_keyed; // it holds rows by key, which a change corrects
+};
+
+struct edit_reach {
+    struct arena arena; // owns everything below, apart from the plans
+    const struct plan *plan, *old_plan;
+    struct jobfile_comparison compared;
+    struct lineage lineage;
+    struct edit_part *parts; // the tables come first
+    int n_parts;
+    struct edit_output *outputs;
+    int n_outputs;
+    bool needs_version; // in place, a stored result would differ from that of a new job
+    bool adds_column;   // a table gains a column, which in place is empty in the existing rows
+};
+
+// Compares `p` with the database at `path`, which has run `old`. `old` is NULL if its code is not
+// stored. Call edit_reach_deinit after a failure too.
+int edit_reach_find(struct edit_reach *out, const struct plan *p, const struct plan *old,
+                    const char *path, struct err *e) LEAT_CHECKED;
+// Sets `is_lost` of the parts. `external` describes the inputs on an external cluster, or is NULL.
+int edit_reach_find_losses(struct edit_reach *r, const char *data_dir, int runs,
+                           const struct cluster_check *external, struct err *e) LEAT_CHECKED;
+void edit_reach_deinit(struct edit_reach *r);
+
+// Appends the topics and sinks that the operator feeds, as in "topic a, sink b", unless `out`
+// names them already.
+void plan_name_outputs(const struct plan *p, int node, struct buf *out);
+
+#endif
