@@ -83,8 +83,7 @@ static void note(struct following *f, enum outcome outcome, const char *prefix, 
     }
 }
 
-static void note_build(struct following *f, struct api_client *q, struct value build,
-                       bool is_abandoned)
+static void note_build(struct following *f, struct api_client *q, struct value build)
 {
     const char *state = api_client_text(q, &build, "state");
     const char *sentence = api_client_text(q, &build, "sentence");
@@ -93,10 +92,7 @@ static void note_build(struct following *f, struct api_client *q, struct value b
         add_questions(f, q, api_client_array(q, &build, "diagnostics"));
         note(f, OUTCOME_QUESTION, "", sentence);
     } else if (strcmp(state, "stopped") == 0) {
-        note(f, OUTCOME_FAILED,
-             is_abandoned ? "the build is abandoned, and the old code runs: "
-                          : "the old code runs: ",
-             sentence);
+        note(f, OUTCOME_FAILED, "not deployed, and the old code keeps running: ", sentence);
     } else {
         note(f, OUTCOME_BUILDING, "", sentence);
     }
@@ -139,9 +135,9 @@ static void note_shard(struct following *f, struct api_client *q)
         note_live(f, q, build);
     } else if (json_get_int(&build, "to", 0, &q->arena) == f->version &&
                (is_ours(f, q, "wanted") || is_ours(f, q, "code"))) {
-        note_build(f, q, build, false);
+        note_build(f, q, build);
     } else if (json_get_int(&abandoned, "to", 0, &q->arena) == f->version) {
-        note_build(f, q, abandoned, true);
+        note_build(f, q, abandoned);
     } else {
         note(f, OUTCOME_FAILED, "",
              "this code is no longer being deployed: another deployment or a rollback has replaced "

@@ -1,0 +1,356 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the deployment of a job without `version` on one server, with and without shards."""
+
+import dataclasses
+import json
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.edited_shop import OrdinaryEdits, Shop, ShopCase, topics
+from tests.support.runner import needs_test_build
+from tests.support.server import Server, await_stop, binary, leat, main
+
+FINAL = ('sales :by "shop" :window { size = "%dm" } :aggregate { n = count() }'
+         ' :final() :to "TAG.peaks"')
+FAILING = ('sales :map(function(s) assert(s.id ~= 7, "seven") return s end)'
+           ' :by "shop" :aggregate { n = count() } :into "checked"')
+LOWER = 'sales :map(function(s) return { id = s.id, note = %s } end) :to "TAG.refunds"'
+
+
+class Case(ShopCase):
+    tag = "t"
+    options = ()
+
+    def start(self, *args, fail="", command="serve", file=None):
+        declared = [f"--topic={name}={n}" for name, n in topics(self.tag).items()]
+        self.one = Server(*declared, *self.options, *args, command=command,
+                          env={"LEAT_FAIL": fail} if fail else {})
+        self.addCleanup(self.one.close)
+        if file is not None:
+            self.one.args.append(self.one.file("shop.lua", file))
+        self.servers, self.brokers = [self.one.start()], self.one.address
+
+    def restart(self, fail=""):
+        self.one.kill()
+        self.one.env = {"LEAT_FAIL": fail} if fail else {}
+        self.one.start()
+
+    def command(self, *args, code=0):
+        done = leat(*args, "--data", self.one.data, code=code)
+        return done.out + done.err
+
+    def versions(self, shard=0):
+        return self.one.request("GET", f"/v1/jobs/shop/versions?shard={shard}").json
+
+    def problems(self):
+        return " ".join(p["sentence"] for p in self.one.get("/v1/status").json["problems"])
+
+    def files(self):
+        return sorted(p.name for p in Path(self.one.data, "jobs", "shop").glob("[0-9]*.db"))
+
+
+class OneServer(OrdinaryEdits, Case):
+    def setUp(self):
+        super().setUp()
+        self.start()
+
+
+class Shards(OneServer):
+    options = ("--shards", "shop=2")
+
+
+class Commands(Case):
+    def test_json_has_the_outcome_and_the_decision(self):
+        self.start()
+        self.begin()
+        result = json.loads(self.deploy("--json", least=30))
+        self.assertEqual((result["outcome"], result["version"], result["revision"]), ("live", 2, 2))
+        self.assertEqual(result["decision"]["method"], "carry")
+        self.expire()
+        result = json.loads(self.deploy("--json", least=40, code=4))
+        self.assertEqual([result["outcome"], result["questions"][0]["code"]],
+                         ["question", "deploy-from-now"])
+
+    def test_a_correct_deployment_warns_of_nothing_and_counts_the_corrections(self):
+        self.start()
+        self.begin()
+        self.assertRegex(self.deploy(least=30), r"topic t\.totals: \d+ keys? to update")
+        self.assertIn("nothing has changed", self.deploy())
+        self.assertEqual(self.versions()["revision"], 2)
+        self.assertNotRegex(self.one.trace(), r" (warn|error) +shop: (?!.*sent\.lua:)")
+
+    def test_plan_prints_the_decision_and_changes_nothing(self):
+        self.start()
+        self.begin()
+        self.assertIn("table shops is recomputed",
+                      self.command("plan", self.save(Shop(least=30)), code=2))
+        self.assertIn("applied in place", self.command("plan", self.save(Shop(reversed=True))))
+        self.expire()
+        self.assertIn("[deploy-from-now]", self.command("plan", self.save(Shop(least=30)), code=2))
+        self.assertEqual(self.files(), ["1.db"])
+
+    def test_from_now_avoids_the_build_and_recompute_makes_up_for_it(self):
+        self.start()
+        self.begin()
+        for sale in self.sales:
+            sale["least"] = 0
+        self.deploy("--from-now", least=50)
+        self.feed()
+        self.expect()
+        self.assertIn("cannot change from now on", self.deploy("--from-now", minutes=5, code=1))
+        self.deploy("--from-now", "--recompute", code=2)
+        for sale in self.sales:
+            sale.pop("least", None)
+        self.assertIn("are recomputed", self.deploy("--recompute"))
+        self.expect()
+
+    def test_only_the_previous_version_is_kept(self):
+        self.start()
+        self.begin()
+        for least in (10, 20, 30):
+            self.deploy(least=least)
+        self.until(self.files, lambda: self.files() == ["3.db", "4.db"])
+
+    def test_a_question_after_the_build_leaves_the_old_code_running(self):
+        self.shop = Shop(extra=FINAL % 2)
+        self.start()
+        self.begin()
+        self.assertRegex(self.deploy(extra=FINAL % 5, code=4),
+                         r"for topic t\.peaks, .*\[switch-pending-lost\]")
+        self.assertIn("--accept", self.problems() or self.until("a problem", self.problems))
+        self.feed()
+        self.expect()
+        self.restart()
+        self.assertIn("build of this code continues", self.deploy(extra=FINAL % 5, code=4))
+        self.assertIn("abandoned", self.roll_back(self.shop))
+        self.assertEqual(self.files(), ["1.db"])
+        self.assertIn("accepted: for topic t.peaks", self.deploy("--accept", extra=FINAL % 5))
+        self.feed()
+        self.expect()
+
+    def test_new_code_that_fails_on_old_records_is_a_question(self):
+        self.start()
+        self.begin()
+        self.deploy(extra=FAILING, code=4)
+        self.feed()
+        self.expect()
+
+    @needs_test_build
+    def test_a_build_that_stops_is_abandoned(self):
+        self.start(fail="carry_stage=eio@3")
+        self.begin()
+        self.assertIn("the old code keeps running", self.deploy(least=30, code=1))
+        self.until("the status says so", lambda: "abandoned" in self.problems())
+        self.feed()
+        self.expect()
+        self.restart()
+        self.assertNotIn("rebuild", self.versions())
+        self.deploy(least=30)
+        self.expect()
+
+    @needs_test_build
+    def test_a_build_needs_room(self):
+        self.start(fail="deploy_disk_full")
+        self.begin()
+        self.assertIn("MiB are free", self.deploy(least=30, code=1))
+        self.deploy(reversed=True)
+
+    def test_a_change_in_place_retries_failed_records(self):
+        self.shop = Shop(extra=LOWER % "s.id == 7 and s.note:lower() or 'ok'")
+        self.start()
+        self.deploy()
+        self.feed(8)
+        self.one.wait_job("shop", lambda j: j["parked"] == 1)
+        self.assertIn("applied in place", self.deploy(extra=LOWER % "'ok'"))
+        self.expect()
+        self.until("each is published once",
+                   lambda: sorted(r["id"] for r in self.consume("refunds")) == list(range(8)))
+
+    def test_a_numbered_job_keeps_its_number_and_its_refusals(self):
+        numbered = self.shop.code(self.tag).replace("edition = 5", "edition = 4, version = 3")
+        self.start(file=numbered)
+        self.feed()
+        self.expect()
+        changed = self.one.file("sent.lua", numbered.replace(">= 0", ">= 30"))
+        self.assertIn("version = 4", self.command("deploy", changed, code=1))
+        self.assertIn("without `version`", self.command("deploy", changed, "--accept", code=1))
+        self.assertIn("applied in place", self.deploy())
+        self.assertEqual(self.files(), ["3.db"])
+        self.deploy(least=30)
+        self.expect()
+        self.roll_back(Shop())
+        self.roll_back(Shop())
+        self.feed()
+        self.expect()
+        self.assertNotIn("automatic", self.versions())
+
+    @needs_test_build
+    def test_control_without_inherited_ids_a_moved_branch_is_recomputed(self):
+        self.shop = Shop(peaks=True)
+        self.start(fail="positional_ids")
+        self.begin()
+        self.assertNotIn("applied in place", self.deploy(reversed=True))
+
+    @needs_test_build
+    def test_control_unnoticed_losses_are_no_question_before_the_build(self):
+        self.start(fail="deploy_ignores_losses")
+        self.begin()
+        self.expire()
+        self.assertNotIn("deploy-from-now", self.deploy(least=30, code=4))
+
+
+class Files(Case):
+    def edit_file(self, **changes):
+        self.shop = dataclasses.replace(self.shop, **changes)
+        self.one.file("shop.lua", self.shop.code(self.tag))
+
+    def begin_with_file(self, command="serve"):
+        self.start(command=command, file=self.shop.code(self.tag))
+        self.feed(30)
+        self.expect()
+
+    def test_saving_under_leat_run(self):
+        self.begin_with_file("run")
+        self.edit_file(least=30, peaks=True)
+        self.expect()
+
+    def test_a_reload_a_signal_and_a_start_decide_alike(self):
+        self.begin_with_file()
+        self.edit_file(least=10)
+        self.assertIn("table shops is recomputed", self.command("reload", "shop"))
+        self.expect()
+        self.edit_file(least=20)
+        self.one.process.send_signal(signal.SIGHUP)
+        self.expect()
+        self.edit_file(least=30, peaks=True)
+        self.restart()
+        self.expect()
+        self.restart()
+        self.assertEqual(self.versions()["runs"], 4)
+
+    def test_a_question_about_the_file_is_in_the_status(self):
+        self.begin_with_file()
+        self.expire()
+        running = self.shop
+        self.edit_file(minutes=0)
+        edited, self.shop = self.shop, running
+        self.command("reload", "shop", code=4)
+        for _ in range(2):
+            self.until("the status has it", lambda: "leat switch shop --accept" in self.problems())
+            self.feed()
+            self.expect()
+            self.restart()
+        self.assertIn("[deploy-removes-data]", self.command("switch", "shop", code=4))
+        self.command("switch", "shop", "--accept")
+        self.shop = edited
+        self.expect()
+        self.until("the problem ends", lambda: "switch" not in self.problems())
+
+    def test_a_rollback_outlasts_the_file(self):
+        self.begin_with_file()
+        self.edit_file(least=30)
+        self.command("reload", "shop")
+        self.roll_back(Shop())
+        self.restart()
+        self.feed()
+        self.expect()
+        self.assertNotIn("rebuild", self.versions())
+
+
+class FilesOfShards(Files):
+    options = ("--shards", "shop=2")
+
+
+@needs_test_build
+class Kills(Case):
+    """After a kill at each step, either code runs, and the status says which."""
+
+    BUILD = ("deploy_decided", "deploy_applied", "deploy_stored",
+             *(f"carry_stage@{n}" for n in range(1, 8)), "switch_resting", "switch_at_rest",
+             "switch_level", "switch_copied", "switch_stored", "switch_ended", "switch_started")
+    IN_PLACE = ("deploy_decided", "reload_start", "upgrade_stage@1", "upgrade_stage@7",
+                "deploy_applied", "deploy_stored")
+    AT_START = ("reload_start", "deploy_applied", "deploy_stored")  # passed once for each shard
+
+    def code_that_runs(self, candidates):
+        """Waits for the end of any build, and returns the code that the server shows."""
+        def has_settled():
+            shards = [self.versions(i) for i in range(self.versions().get("shards", 1))]
+            return all(v.get("rebuild", {"state": "switched"})["state"] == "switched"
+                       and v["runs"] == shards[0]["runs"] for v in shards)
+
+        self.until("no build is left", has_settled)
+        text = self.one.request("GET", "/v1/jobs/shop/source?shard=0").json["text"]
+        return next(shop for shop in candidates if shop.code(self.tag) == text)
+
+    def kill_at(self, point, verb, **changes):
+        name, _, passage = point.partition("@")
+        shards = self.versions().get("shards", 1)
+        passage = shards + 1 if name in self.AT_START else int(passage or 1)
+        self.restart(f"{name}=kill@{passage}")
+        old, new = self.shop, dataclasses.replace(self.shop, **changes)
+        target = ("rollback", "shop") if verb == "rollback" else ("deploy", self.save(new))
+        self.assertNotEqual(leat(*target, "--data", self.one.data, code=None).code, 0, point)
+        self.one.process.wait(60)
+        self.restart()
+        self.shop = self.code_that_runs([old, new])
+        self.feed(4)
+        self.expect()
+        if self.shop == old:
+            leat(*target, "--data", self.one.data)
+            self.shop = new
+
+    def test_a_kill_of_the_server_during_a_build(self):
+        self.start()
+        self.begin()
+        for i, point in enumerate(self.BUILD):
+            self.kill_at(point, "deploy", least=i + 1)
+        self.expect()
+
+    def test_a_kill_of_the_server_during_a_change_in_place(self):
+        self.start()
+        self.begin()
+        for i, point in enumerate(self.IN_PLACE):
+            self.kill_at(point, "deploy", reversed=i % 2 == 0,
+                         extra=f"view 'v{i}' 'select 1 as n'")
+        self.expect()
+
+    def test_a_kill_of_the_server_during_a_rollback(self):
+        self.start()
+        self.begin()
+        for point in self.BUILD:
+            if not point.startswith("carry_stage"):
+                self.deploy(least=30)
+                self.kill_at(point, "rollback", least=0)
+        self.expect()
+
+    def test_a_kill_of_the_command_changes_nothing(self):
+        self.start()
+        self.begin()
+        for i, point in enumerate(("deploy_decided", "carry_stage", "switch_resting",
+                                   "switch_stored", "switch_started")):
+            self.restart(f"report,{point}=stop@1")
+            new = dataclasses.replace(self.shop, least=i + 1)
+            with subprocess.Popen([binary(), "deploy", self.save(new), "--data", self.one.data],
+                                  stdout=subprocess.DEVNULL) as command:
+                self.one.await_failpoint(point)
+                command.kill()
+            await_stop(self.one.process)
+            self.one.process.send_signal(signal.SIGCONT)
+            self.shop = new
+            self.feed(4)
+            self.expect()
+            self.assertEqual(self.code_that_runs([new]), new)
+
+
+class KillsOfShards(Kills):
+    options = ("--shards", "shop=2")
+
+
+if __name__ == "__main__":
+    main()
