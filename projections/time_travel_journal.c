@@ -79,6 +79,23 @@ int journal_start(struct jobfile *jf, struct err *e)
                e);
 }
 
+int journal_put_code(const char *path, struct bytes code, int edition, struct err *e)
+{
+    struct db *db;
+    int rc = db_open(&db, path, &(struct db_options){.mode = DB_WRITER, .throwaway = true}, e);
+
+    if (rc != 0)
+        return rc;
+    rc = add(db, ADD_AFTER_LAST, (struct journal_row){"code", 0, edition, code}, e);
+    db_close(db);
+    return rc;
+}
+
+int journal_forget_code(struct store *s, struct err *e)
+{
+    return db_exec(jobfile_of(s)->db, "DELETE FROM _leat_journal WHERE kind = 'code'", e);
+}
+
 // Returns whether the commit moves offsets without processing records, as an offset reset does.
 static bool is_jump(const struct store_commit *c)
 {

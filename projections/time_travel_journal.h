@@ -70,6 +70,9 @@ int64_t journal_period_start(int64_t wall, size_t n_partitions);
 
 // Journals the current offsets, rules and code. Call it in the transaction that opens the database.
 int journal_start(struct jobfile *jf, struct err *e) LEAT_CHECKED;
+// For the copies of in-memory stores: journals code in a closed database, or deletes all code.
+int journal_put_code(const char *path, struct bytes code, int edition, struct err *e) LEAT_CHECKED;
+int journal_forget_code(struct store *s, struct err *e) LEAT_CHECKED;
 // A commit calls these in order: before writing its offsets, after writing them, and on success.
 int journal_before(struct jobfile *jf, const struct store_commit *c, struct err *e) LEAT_CHECKED;
 int journal_after(struct jobfile *jf, const struct store_commit *c, struct err *e) LEAT_CHECKED;

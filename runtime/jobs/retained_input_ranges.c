@@ -98,7 +98,8 @@ static enum input_loss inspect_input(struct retained_input *l, const char *data_
                                      const struct cluster_check *external)
 {
     struct input i = {.name = s->topic,
-                      .external = datadir_check(fs_posix(), data_dir, NULL) == DATADIR_EXTERNAL};
+                      .external = external != NULL ||
+                                  datadir_check(fs_posix(), data_dir, NULL) == DATADIR_EXTERNAL};
     const struct checked_topic *t =
         external != NULL ? cluster_check_find(external, s->topic, USE_INPUT) : NULL;
     bool may_be_kept = s->outbox.path != NULL && s->outbox.after == OUTBOX_BACKUP;

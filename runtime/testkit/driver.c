@@ -488,6 +488,8 @@ static int upgrade_shard(struct driver *d, const struct driver_version *v, struc
     rc = reopen_store(d, v, e);
     if (rc == 0) {
         d->config.plan = v->plan;
+        if (v->retries)
+            d->config.stores.retry_failed(v->plan, d->store, driver_now(d));
         crash_points_verify(&d->points, d->store);
         if (d == d->first)
             name_sources(d, v->plan);
@@ -542,6 +544,11 @@ static const struct plan *previous_version(const struct driver *d)
     return best;
 }
 
+static struct driver_versions versions_of(const struct driver *d)
+{
+    return (struct driver_versions){{d->config.plan, d->store}, d->kept, d->n_kept};
+}
+
 static int bring_to_rest(struct driver *d, struct err *e)
 {
     int64_t until = driver_now(d) + REST_MS_MAX;
@@ -562,20 +569,21 @@ static int bring_to_rest(struct driver *d, struct err *e)
     return rc;
 }
 
-// Keeps the running version, and continues with the one that has taken over.
+// Keeps the running version, and continues with the one that has taken over. An automatic version
+// keeps only its predecessor, as in a server.
 static int replace_version(struct driver *d, const struct driver_handover *h, struct err *e)
 {
     job_close(d->job);
     d->job = NULL;
     crash_points_leave(&d->points, d->store);
     for (size_t i = d->n_kept; i-- > 0;)
-        if (d->kept[i].plan->version == h->job.plan->version) {
+        if (d->kept[i].plan->version == h->job.plan->version || h->job.plan->is_automatic) {
             d->config.stores.close(d->config.stores.arg, d->kept[i].store);
             memmove(&d->kept[i], &d->kept[i + 1], (--d->n_kept - i) * sizeof *d->kept);
         }
-    ARRAY_PUSH(d->kept, d->n_kept, d->cap_kept, h->running);
+    ARRAY_PUSH(d->kept, d->n_kept, d->cap_kept, h->versions.running);
     d->config.plan = h->job.plan;
-    d->config.primary = h->at_once ? h->running.store : NULL;
+    d->config.primary = h->at_once ? h->versions.running.store : NULL;
     d->store = h->store;
     d->n_drained = 0;
     crash_points_store(&d->points, d->store);
@@ -592,21 +600,19 @@ void driver_objections_deinit(struct driver_objections *o)
 int driver_switch(struct driver *d, const struct plan *to, enum driver_approval approval,
                   struct driver_objections *objections, struct err *e)
 {
-    struct driver_handover h = {.back = to == NULL,
+    struct driver_handover h = {.back = to == NULL || to->method == METHOD_BACK,
                                 .approval = approval,
-                                .kept = d->kept,
-                                .n_kept = d->n_kept,
                                 .objections = objections};
 
     ASSERT(d->next == NULL && d->config.stores.hand_over != NULL);
-    if (h.back && (to = previous_version(d)) == NULL)
+    if (to == NULL && (to = previous_version(d)) == NULL)
         return err_set(e, LEAT_EINVAL, "no version has run before version %d: call t:switch first",
                        d->config.plan->version);
 
     int rc = bring_to_rest(d, e);
     if (rc == 0) {
         name_sources(d, to);
-        h.running = (struct driver_stored_version){d->config.plan, d->store};
+        h.versions = versions_of(d);
         h.job = config_of_job(d);
         h.job.plan = to;
         h.job.n_drained = 0;
@@ -617,6 +623,28 @@ int driver_switch(struct driver *d, const struct plan *to, enum driver_approval 
     if (d->job != NULL)
         job_rest(d->job, false);
     return rc == 0 ? 1 : rc;
+}
+
+int driver_decide(struct driver *d, struct driver_deployment *x, struct err *e)
+{
+    int rc = 0;
+
+    for (struct driver *s = d; s != NULL && rc == 0; s = s->next) {
+        struct driver_versions v = versions_of(s);
+        const struct plan *p = x->is_rollback      ? s->config.plan
+                               : x->shards != NULL ? x->shards[s->config.plan->shard.index]
+                                                   : x->plan;
+
+        rc = d->config.stores.decide(x, p, &v, e);
+    }
+    return rc;
+}
+
+void driver_deployment_deinit(struct driver_deployment *x)
+{
+    buf_deinit(&x->code);
+    buf_deinit(&x->effects);
+    diagnostics_deinit(&x->questions);
 }
 
 struct driver *driver_next_shard(struct driver *d)

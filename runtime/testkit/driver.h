@@ -19,6 +19,7 @@ struct driver_version {
     const struct plan *const *shards; // as in driver_config
     bool from_now; // what is there keeps the old meaning
     bool drop;     // state that nobody has any more goes
+    bool retries;  // the failed records are retried once
 };
 
 // What a switch to another version does about objections.
@@ -32,6 +33,13 @@ enum driver_approval {
 struct driver_stored_version {
     const struct plan *plan;
     struct store *store;
+};
+
+// The versions of one shard.
+struct driver_versions {
+    struct driver_stored_version running;
+    const struct driver_stored_version *kept;
+    size_t n_kept;
 };
 
 // Why a switch needs a user's approval. A zeroed struct has no objections.
@@ -51,14 +59,28 @@ struct driver_handover {
     struct job_config job; // for the version that takes over; it lacks only a store
     bool back;             // this is a rollback
     enum driver_approval approval;
-    struct driver_stored_version running; // its job is at rest
-    const struct driver_stored_version *kept;
-    size_t n_kept;
+    struct driver_versions versions; // the running one's job is at rest
     // The results:
     struct store *store;    // that of the version that has taken over; NULL: the switch is held
     bool at_once;           // that version has read nothing yet, and will publish all its outputs
     struct driver_objections *objections;
 };
+
+// The decision on an edit of a job with automatic versions, which driver_decide asks of its factory.
+struct driver_deployment {
+    const struct plan *plan;          // the new code, or the running one in a rollback
+    const struct plan *const *shards; // as in driver_config
+    bool is_rollback, recompute, from_now;
+    // The results, which driver_deployment_deinit frees:
+    struct buf code;    // the code to run, with its stamp
+    struct buf effects; // in lines
+    const char *method;
+    struct diagnostics questions;
+    bool retries; // as in driver_version
+    int rank;     // the shard with the highest decides for all
+};
+
+void driver_deployment_deinit(struct driver_deployment *x);
 
 struct crash_points;
 struct driver;
@@ -87,6 +109,11 @@ struct driver_store_factory {
     int (*hand_over)(struct driver_handover *h, struct err *e);
     // Asks the running version to come to rest before that.
     void (*ask_to_rest)(struct job *j, const struct plan *p);
+    // Decides for one shard, whose plan is `p`, and replaces the results in `x` unless they have a
+    // higher rank. It changes no store. It is set if hand_over is, and so is retry_failed.
+    int (*decide)(struct driver_deployment *x, const struct plan *p,
+                  const struct driver_versions *v, struct err *e);
+    void (*retry_failed)(const struct plan *p, struct store *s, int64_t now);
     void *arg;
 };
 
@@ -155,6 +182,10 @@ int driver_upgrade(struct driver *d, const struct driver_version *v, struct err 
 // handover, the job goes on as it was.
 int driver_switch(struct driver *d, const struct plan *to, enum driver_approval approval,
                   struct driver_objections *objections, struct err *e) LEAT_CHECKED;
+
+// Decides how to deploy automatic versions, without doing so. The code that it gives is for
+// driver_upgrade if it has the running version's number, and otherwise for driver_switch.
+int driver_decide(struct driver *d, struct driver_deployment *x, struct err *e) LEAT_CHECKED;
 
 // For callers that handle crashes themselves: one turn, after which the job may be dead.
 int driver_turn(struct driver *d, bool *worked, struct err *e) LEAT_CHECKED;

@@ -347,6 +347,25 @@ static const struct reference_entry test_terms[] = {
               "`ctx:erase()` also without the erased values. Without a "
               "file, the job's own is used. The test continues with the running version.",
      .example = ACCOUNT(OPENS, "t:command(\"open\", { id = \"a1\" })\n  t:rebuild()")},
+    {"t:deploy",
+     "fun(file: string, options?: { accept?: boolean, asks?: string, recompute?: boolean, "
+     "from_now?: boolean }): table",
+     .about =
+         "Deploys an edit of a job without `version`, as `leat deploy` does, and continues the "
+         "test with it. A `file` with a line break is the code itself. A question fails the test, "
+         "unless `accept` is true. With `asks`, there must be a question that matches that "
+         "pattern, and the old code keeps running. The result has the `method`, the lines of the "
+         "`effects`, and the `questions`, each with a `code` and a `message`. Its `pending` and "
+         "`stale_outputs` are those of `t:switch`.",
+     .example = "from \"orders\" :into(totals)\n"
+                "test(\"rows are recomputed\", function(t)\n"
+                "  t:send(\"orders\", { customer = \"ann\", amount = 30 })\n"
+                "  local done = t:deploy [=[job \"example\" { edition = 5 }\n"
+                "    local totals = table \"totals\" [[ customer text primary key, amount integer ]]\n"
+                "    from \"orders\" :set { amount = \"2 * amount\" } :into(totals)]=]\n"
+                "  assert(done.method == \"carry\")\n"
+                "  t:rows(\"select amount from totals\", { { amount = 60 } })\n"
+                "end)"},
     {"t:upgrade",
      "fun(file: string, options?: { from_now?: boolean, drop?: boolean, refused?: string })",
      .about = "Applies another job file to the running job. `from_now` corresponds to `--from-now` "
@@ -375,9 +394,11 @@ static const struct reference_entry test_terms[] = {
                 "  t:switch \"v2.lua\"\n"
                 "  t:rows(\"select amount from totals\", { { amount = 30 } })\n"
                 "end)"},
-    {"t:rollback", "fun(options?: { accept?: boolean, held?: string }): string?, string[], table",
+    {"t:rollback",
+     "fun(options?: { accept?: boolean, held?: string, asks?: string }): any, string[], table",
      .about = "Returns to the version that ran before `t:switch`, as `leat rollback` does. The "
-              "options and the results are those of `t:switch`.",
+              "options and the results are those of `t:switch`. In a job without `version`, it undoes "
+              "the last `t:deploy`, and has the result and the options `accept` and `asks` of that.",
      .example = "from \"orders\" :into(totals)\n"
                 "test(\"the old version catches up\", function(t)\n"
                 "  t:switch \"v2.lua\"\n"

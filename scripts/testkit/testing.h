@@ -50,6 +50,10 @@ void test_keep_plan(struct testing *t, struct plan *p);
 int test_upgrade(lua_State *L); // trial_upgrade.c
 int test_switch(lua_State *L);  // trial_switch.c
 int test_rollback(lua_State *L);
+// Pushes a table with the fields `pending` and `stale_outputs`.
+void test_push_details(lua_State *L, const struct driver_objections *o);
+int test_deploy(lua_State *L);          // trial_deploy.c
+int test_undo_deployment(lua_State *L); // t:rollback, for a job with automatic versions
 // Describes parked records, view errors and the first timer or window that waits for the watermark,
 // with a line break before each (trial_hint.c).
 const char *test_hint(struct testing *t);

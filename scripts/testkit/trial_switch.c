@@ -51,7 +51,7 @@ static void set_count(lua_State *L, const char *field, int64_t n)
     lua_setfield(L, -2, field);
 }
 
-static void push_details(lua_State *L, const struct driver_objections *o)
+void test_push_details(lua_State *L, const struct driver_objections *o)
 {
     const char *names = (const char *)o->stale_outputs.p;
     lua_Integer n = 0;
@@ -83,7 +83,7 @@ static int push_results(lua_State *L)
     const struct driver_objections *o = lua_touserdata(L, 1);
 
     push_codes(L, &o->list);
-    push_details(L, o);
+    test_push_details(L, o);
     return 2;
 }
 
@@ -134,7 +134,7 @@ int test_switch(lua_State *L)
 
     lua_settop(L, 3);
 
-    const struct plan *p = test_load_version(L, t, "t:switch", name, &o);
+    const struct plan *p = test_load_numbered(L, t, "t:switch", name, &o);
     if (p->version == t->plan->version)
         test_fails(L, t, "t:switch",
                    arena_printf(&t->arena,
@@ -147,5 +147,7 @@ int test_switch(lua_State *L)
 int test_rollback(lua_State *L)
 {
     lua_settop(L, 2);
+    if (test_of(L)->plan->is_automatic)
+        return test_undo_deployment(L);
     return switch_to(L, ready_test(L, "t:rollback"), "t:rollback", NULL);
 }

@@ -11,7 +11,8 @@
 //
 // The file is looked for beside the test's, one folder up, and where leat was started. A file with
 // another version number is another database, made from the start of its topics beside this one:
-// that is no upgrade of what is stored, and is done by t:switch.
+// that is no upgrade of what is stored, and is done by t:switch. A file without a version is for
+// t:deploy.
 #include <stdio.h>
 
 #include "runtime/base/suggest.h"
@@ -61,9 +62,15 @@ struct plan *test_load_version(lua_State *L, struct testing *t, const char *word
     *o = t->options->script;
     o->text = BYTES_NULL;
     o->editions.fallback = t->plan->edition;
-    for (int i = 0; rc == LEAT_ENOTFOUND && (o->file = place(L, t, i, name)) != NULL; i++)
+    if (strchr(name, '\n') != NULL) { // it is the code itself
+        o->text = arena_copy(&t->arena, bytes_str(name));
+        o->file = arena_printf(&t->arena, "%s (%s)", o->file, word);
+        name = "the code";
         rc = script_load(&p, o, &e);
-    if (rc == LEAT_ENOTFOUND)
+    }
+    for (int i = 0; rc == LEAT_ENOTFOUND && bytes_is_null(o->text) && (o->file = place(L, t, i, name)) != NULL; i++)
+        rc = script_load(&p, o, &e);
+    if (rc == LEAT_ENOTFOUND && bytes_is_null(o->text))
         test_fails(L, t, word, arena_printf(&t->arena, "there is no file %s", name));
     if (rc != 0)
         test_fails(L, t, word, e.text);
@@ -74,10 +81,20 @@ struct plan *test_load_version(lua_State *L, struct testing *t, const char *word
     return p;
 }
 
+struct plan *test_load_numbered(lua_State *L, struct testing *t, const char *word, const char *name,
+                                struct script_options *o)
+{
+    struct plan *p = test_load_version(L, t, word, name, o);
+
+    if (p->is_automatic)
+        test_fails(L, t, word, "leat decides how this job is deployed: call t:deploy instead");
+    return p;
+}
+
 static void load(lua_State *L, struct testing *t, const char *name, struct driver_version *to)
 {
     struct script_options o;
-    struct plan *p = test_load_version(L, t, "t:upgrade", name, &o);
+    struct plan *p = test_load_numbered(L, t, "t:upgrade", name, &o);
     struct err e = {0};
 
     if (p->version != t->plan->version)

@@ -529,6 +529,7 @@ static int test_skip(lua_State *L)
 static const luaL_Reg test_methods[] = {
     {"given", test_given},     {"command", test_command},
     {"rebuild", test_rebuild},
+    {"deploy", test_deploy},
     {"switch", test_switch},
     {"rollback", test_rollback},
     {"send", test_send},       {"batch", test_batch},

@@ -12,6 +12,7 @@
 #include "runtime/cli/output.h"
 #include "runtime/cli/command.h"
 #include "runtime/cli/job_params.h"
+#include "runtime/jobs/deploy/parked_retry.h"
 #include "runtime/jobs/rebuild/rehearsed_switch.h"
 #include "runtime/jobs/rehearsal.h"
 #include "runtime/cli/term/terminal.h"
@@ -216,6 +217,8 @@ static int test_run(struct args *a)
     o.stores.verify = view_oracle_check;
     o.stores.ask_to_rest = rehearsed_switch_ask_to_rest;
     o.stores.hand_over = rehearsed_switch;
+    o.stores.decide = rehearsed_switch_decide;
+    o.stores.retry_failed = parked_retry_all;
     if (job_params(a, params, &e) != 0 || shard_option_apply(a, &o.script, &e) != 0 ||
         edition_option_apply(a, edition_of_project(), &o.script, &e) != 0)
         return command_failed(a, &e);

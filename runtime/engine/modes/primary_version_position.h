@@ -78,6 +78,9 @@ struct primary {
     struct hashmap resolved; // the commit of each skip or retry among them, by primary_subject()
     int64_t last_amendment;  // the journal's newest skip, edit or undo, or 0
     bool is_continued;       // set by the host: the shadow began with state
+    // Set by a backfill, by node: any other source takes the primary's watermarks, even in a job
+    // without outputs.
+    const bool *keeps_own_time;
     // The first commit whose actions the shadow has yet to repeat: now, and as of its last step.
     int64_t next_actions, committed_next_actions;
     bool unpublished; // the output topics do not match the primary's database (republish.h)

@@ -155,6 +155,8 @@ static bool align(const struct inputs *in, const struct input_part *p,
     const struct store_offset *o = primary_offset(in, p);
     const struct watermark_part was = *w;
     bool publishes = plan_has_outputs(in->plan) || plan_has_sinks(in->plan);
+    const bool *own_time = in->lead->keeps_own_time;
+    bool adopts = own_time != NULL && !own_time[in->sources[p->source].node];
 
     w->idle = in->sources[p->source].plan->idle_ms >= 0 && has_arrived(p) && (o == NULL || o->idle);
     w->ceiling = o != NULL && publishes ? o->watermark : INT64_MAX;
@@ -165,6 +167,7 @@ static bool align(const struct inputs *in, const struct input_part *p,
         int64_t own = max_i64(b->w, min_i64(with_own_disorder(in, p, o->watermark), b->most));
 
         w->w = max_i64(w->w, publishes ? o->watermark : own);
+        w->w = adopts ? max_i64(w->w, o->watermark) : w->w;
     }
     return w->idle != was.idle || w->w != was.w || w->read_at != was.read_at;
 }

@@ -77,8 +77,13 @@ int job_sinks_open(struct job *j, struct err *e)
         n_sinks++;
     if (n_sinks == 0)
         return 0;
-    j->run.deliveries = delivery_buffer_new(j->plan, j->config.sinks != NULL ? &j->in : NULL);
+    // A backfill has no sinks, but may keep deliveries for the switchover.
+    bool needs_ids = j->config.sinks != NULL || (j->config.mode.muted && j->plan->is_automatic);
+
+    j->run.deliveries = delivery_buffer_new(j->plan, needs_ids ? &j->in : NULL);
     int rc = load_reused_offsets(j, e);
+    if (rc == 0 && needs_ids)
+        rc = delivery_id_load(e);
     if (rc != 0 || j->config.sinks == NULL)
         return rc;
     ASSERT(j->store->deliveries != NULL && j->pipeline == NULL);
@@ -89,7 +94,6 @@ int job_sinks_open(struct job *j, struct err *e)
                                    .store_at = INT64_MAX,
                                    .rest_at = INT64_MAX};
 
-    rc = delivery_id_load(e);
     for (const struct plan_node *n = NULL; rc == 0 && (n = plan_next_sink(j->plan, n)) != NULL;)
         rc = open_queue(j, n, e);
     return rc;

@@ -210,7 +210,7 @@ static int find_losses(struct shard_state *s, struct edit_reach *r, int runs, st
     }
     return rc != 0 ? rc
                    : edit_reach_find_losses(r, s->request->data_dir, runs,
-                                            external != NULL ? &inputs : NULL, e);
+                                            external != NULL ? &inputs : s->request->inputs, e);
 }
 
 // Refuses a build that would fill the disk on which the running version writes. The shards build at

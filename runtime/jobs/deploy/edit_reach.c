@@ -123,10 +123,11 @@ static void list_parts(struct edit_reach *r, const struct lineage *old, const bo
     }
 }
 
+// The old plan is compared with its own database, so that its past ticks count as lost.
 static int trace_old(struct edit_reach *r, struct lineage *out, struct err *e)
 {
     *out = (struct lineage){0};
-    return r->old_plan != NULL ? missing_state_lineage(out, r->old_plan, NULL, &r->arena, e) : 0;
+    return r->old_plan != NULL ? missing_state_lineage(out, r->old_plan, r->path, &r->arena, e) : 0;
 }
 
 static const bool *find_lost(const struct lineage *l, const char *data_dir, int runs,
@@ -251,6 +252,7 @@ int edit_reach_find(struct edit_reach *out, const struct plan *p, const struct p
     struct lineage old_lineage;
 
     *out = (struct edit_reach){.plan = p, .old_plan = old};
+    out->path = arena_strdup(&out->arena, path);
     int rc = jobfile_compare(p, path, &out->arena, &out->compared, e);
     if (rc == 0) {
         rc = missing_state_lineage(&out->lineage, p, path, &out->arena, e);

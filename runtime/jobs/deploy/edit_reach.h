@@ -29,6 +29,7 @@ struct edit_output {
 struct edit_reach {
     struct arena arena; // owns everything below, apart from the plans
     const struct plan *plan, *old_plan;
+    const char *path; // the running version's database
     struct jobfile_comparison compared;
     struct lineage lineage;
     struct edit_part *parts; // the tables come first

@@ -11,6 +11,7 @@
 #include "runtime/base/random.h"
 #include "runtime/engine/errors/parking.h"
 #include "runtime/engine/modes/shadow_job_version.h"
+#include "runtime/jobs/rebuild/backfill_firings.h"
 
 struct backfill {
     struct shadow_hooks shadow;
@@ -18,6 +19,8 @@ struct backfill {
     const struct lineage *lineage;
     struct hashmap omitted; // positions (struct record_place) of the records to leave out
     struct deadline_journal *deadlines; // the old version's
+    const bool *runs;                   // as from backfill_parts
+    struct backfill_firings *firings;
     struct job *job;
     bool caught_up; // the job has reached the old version's offsets
     struct decision *retries;
@@ -34,14 +37,17 @@ struct record_place {
 
 static int on_look(struct shadow_hooks *f, struct err *e)
 {
-    (void)f, (void)e;
-    return 0;
+    return backfill_firings_prune(container_of(f, struct backfill, shadow)->firings, e);
 }
 
 static int on_outputs(struct shadow_hooks *f, const struct outputs *o, struct err *e)
 {
-    (void)f, (void)o, (void)e;
-    return 0;
+    return backfill_firings_take_outputs(container_of(f, struct backfill, shadow)->firings, o, e);
+}
+
+static int on_backfill_delivery(struct shadow_hooks *f, const struct outbox_row *r, struct err *e)
+{
+    return backfill_firings_take_delivery(container_of(f, struct backfill, shadow)->firings, r, e);
 }
 
 static void on_ended(struct shadow_hooks *f, bool committed)
@@ -74,7 +80,7 @@ static int drop_event(struct operator *o, struct event *ev, int input, struct er
 }
 
 // Returns each node's operator type. Operators that the backfill does not need discard their input.
-static const struct operator_type **operators_of(const struct lineage *l)
+static const struct operator_type **operators_of(const struct lineage *l, const bool *runs)
 {
     size_t n = (size_t)l->plan->n_nodes;
     struct operator_type *idle = arena_alloc(l->arena, n * sizeof *idle);
@@ -85,7 +91,7 @@ static const struct operator_type **operators_of(const struct lineage *l)
 
         idle[i] = (struct operator_type){
             .size = t->size, .open = t->open, .process = drop_event, .close = t->close};
-        types[i] = l->needed[i] ? t : &idle[i];
+        types[i] = runs[i] ? t : &idle[i];
     }
     return types;
 }
@@ -96,7 +102,7 @@ static int entry_of(const struct backfill *b, const struct parked_row *r)
     const struct lineage *l = b->lineage;
     int node = lineage_owner(l, (const char *)arena_copy(l->arena, r->entry).p);
 
-    return node < 0 || !l->needed[node] || bytes_eq_str(r->reason, PAIR_COUNTED) ? -1 : node;
+    return node < 0 || !b->runs[node] || bytes_eq_str(r->reason, PAIR_COUNTED) ? -1 : node;
 }
 
 // Excludes a source record that is skipped, or that is parked without locks.
@@ -207,7 +213,7 @@ static int run_job(struct backfill *b, struct err *e)
                            .catalog = b->config->catalog,
                            .deadline_history = &b->deadlines->history,
                            .mode = shadow_mode(&b->shadow),
-                           .operators = operators_of(b->lineage),
+                           .operators = operators_of(b->lineage, b->runs),
                            .clock = b->config->clock,
                            .gap_ms = -1};
 
@@ -240,18 +246,21 @@ int backfill_run(const struct backfill_config *c, struct err *e)
     struct backfill b = {.config = c, .lineage = c->lineage, .err = e};
     struct primary_file *old = NULL;
 
+    b.runs = backfill_parts(c->lineage, c->lineage->arena);
     b.shadow = (struct shadow_hooks){
         .poll = on_look,
         .take_outputs = on_outputs,
+        .take_delivery = on_backfill_delivery,
         .ended = on_ended,
         .caught_up = on_caught_up,
         .omits = is_omitted,
-        .keeps_at = fail_switch("carry_runs_parked") ? NULL : c->lineage->needed,
+        .keeps_at = fail_switch("carry_runs_parked") ? NULL : b.runs,
         .may_differ = c->lineage->changed};
     hashmap_init(&b.omitted, random_entropy_u64());
     int rc = primary_file_open(&old, c->old_path, &b.shadow.primary, e);
     if (rc == 0)
         rc = primary_file_read(old, e);
+    b.shadow.primary.keeps_own_time = c->lineage->changed;
     if (rc == 0)
         rc = open_deadlines(&b, old, e);
     if (rc == 0)
@@ -262,9 +271,15 @@ int backfill_run(const struct backfill_config *c, struct err *e)
         if (p->nodes[i].kind == NODE_SOURCE)
             rc = place_input(&b, i, e);
     if (rc == 0)
+        rc = backfill_firings_open(&b.firings,
+                                   &(struct backfill_firings_config){
+                                       p, c->store, c->old_path, primary_file_db(old), &b.shadow},
+                                   e);
+    if (rc == 0)
         rc = run_job(&b, e);
     if (rc == 0)
         rc = jobfile_parked(c->old_path, check_kept, &b, e);
+    backfill_firings_free(b.firings);
     primary_file_close(old);
     hashmap_deinit(&b.omitted);
     heap_free(b.retries);

@@ -9,6 +9,8 @@
 //   - the old version's parked records are kept parked under their ids, so that the changed
 //     operators postpone their timers and windows. One that locks nothing is left out, and so is a
 //     skipped one. A retry later runs each of them through the whole job
+//   - an unchanged source takes the old version's watermarks, with which the new one will resume
+//   - outputs are dropped, except those of backfill_firings.h
 //   - no record is blocked, and one that fails does not stop the job
 //   - records that wait for a retry are retried once at the end
 #ifndef LEAT_JOBS_REBUILD_BACKFILL_H

@@ -8,6 +8,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
 #include "runtime/db/db.h"
+#include "runtime/jobs/rebuild/backfill_firings.h"
 #include "runtime/jobs/rebuild/operator_successors.h"
 #include "runtime/jobs/rebuild/old_timers.h"
 #include "runtime/jobs/rebuild/pending_horizons.h"
@@ -34,6 +35,7 @@ struct subject {
     bool gains_muted; // a timer or record of it is muted that was not before
     bool is_ahead;    // the new code has emitted an item of it that the old version still has
     bool had_muted;   // the old version has muted items of it
+    bool may_drop_firings; // a backfill has run it without keeping its outputs
     int64_t n_muted;
 };
 
@@ -161,6 +163,8 @@ static void add_subject(struct pending_handover *h, struct horizons z)
     s.is_certain = s.node >= 0 && plan_node_sorts(&l->plan->nodes[s.node]) &&
                    !waits_upstream(h, s.node, &h->arena) &&
                    horizons_mute_exactly(l, s.node, &h->arena);
+    s.may_drop_firings =
+        h->config.is_migrated && (s.node < 0 || !backfill_keeps_firings(l, s.node));
     examine_timers(h, &s);
     ARRAY_PUSH(h->subjects, h->n_subjects, h->cap_subjects, s);
 }
@@ -488,7 +492,7 @@ static enum pending_fate fate_of(const struct pending_handover *h, const struct 
         return r->item.kind == PENDING_RECORD && r->in_old != ITEM_PENDING ? FATES : FATE_PUBLISHED;
     // The backfill may have closed such a window.
     if (!r->in_new && r->in_old == ITEM_PENDING && r->item.kind == PENDING_WINDOW &&
-        h->config.is_migrated && s->has_changed && !r->has_debt)
+        s->may_drop_firings && s->has_changed && !r->has_debt)
         return FATE_LOST;
     // A window that only the old version has is one for which the new code has had no record yet.
     if (!r->in_new && s->node >= 0 &&

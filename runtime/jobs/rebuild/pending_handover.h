@@ -72,7 +72,7 @@ struct pending_handover_config {
     struct db *old_db;
     const int64_t *old_now; // the wall-clock time of the old version's last step
     bool is_checked;        // whether RULE_CHANGE_CHECKS applies
-    bool is_migrated;       // a backfill has run the changed operators, and dropped their outputs
+    bool is_migrated;       // a backfill has run the changed operators (backfill_firings.h)
     // Tests whether the old version has yet to run the input record at this position.
     bool (*is_unprocessed)(void *arg, struct bytes position);
     void *arg;

@@ -2,13 +2,17 @@
 #include "runtime/jobs/rebuild/rehearsed_switch.h"
 
 #include "projections/jobfile.h"
+#include "projections/time_travel_journal.h"
 #include "projections/upgrade/copy_unchanged_state.h"
 #include "projections/upgrade/missing_state.h"
 #include "projections/upgrade/table_diff.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/tmpdir.h"
+#include "runtime/connect/kafka/cluster_check.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
+#include "runtime/jobs/deploy/deployment.h"
+#include "runtime/jobs/deploy/parked_retry.h"
 #include "runtime/jobs/rebuild/backfill.h"
 #include "runtime/jobs/rebuild/handover.h"
 #include "runtime/jobs/rebuild/rebuild.h"
@@ -16,6 +20,7 @@
 #include "runtime/jobs/rebuild/table_comparison.h"
 #include "runtime/jobs/rebuild/version_files.h"
 #include "runtime/plan/plan_shard.h"
+#include "scripts/code_items.h"
 
 enum { TURNS_MAX = 1000000, IDLE_TURNS_MAX = 100 };
 
@@ -28,24 +33,45 @@ void rehearsed_switch_ask_to_rest(struct job *j, const struct plan *p)
     job_rest(j, true);
 }
 
-static int save_version(const char *dir, const struct driver_stored_version *v, struct err *e)
+// Journals the code, as a server does. The job with which a test begins has no stamp yet.
+static int save_code(const char *path, const struct plan *p, struct err *e)
+{
+    struct buf stamped = BUF_EMPTY;
+
+    if (p->is_automatic && p->method == METHOD_UNDECIDED)
+        script_code_with_version(p->code, p->version, METHOD_IN_PLACE, &stamped);
+    int rc = journal_put_code(path, stamped.n > 0 ? buf_bytes(&stamped) : p->code, p->edition, e);
+
+    buf_deinit(&stamped);
+    return rc;
+}
+
+static int save_version(const char *dir, const struct driver_stored_version *v, bool with_code,
+                        struct err *e)
 {
     char *path = job_version_path(dir, plan_instance(v->plan), v->plan->version);
     int rc = jobfile_save(v->store, path, e);
 
+    if (rc == 0 && with_code)
+        rc = save_code(path, v->plan, e);
     heap_free(path);
     return rc;
 }
 
-static int save_versions(const struct driver_handover *d, const struct handover *h, struct err *e)
+// Creates the directory that a server would have before it deploys `p`.
+static int save_versions(const char *dir, const struct driver_versions *v, const struct plan *p,
+                         struct err *e)
 {
-    struct job_roles roles = {.of = {[JOB_ANSWERS] = h->from, [JOB_RUNS] = h->from}};
-    int rc = save_version(h->data_dir, &d->running, e);
+    int runs = v->running.plan->version;
+    struct job_roles roles = {.of = {[JOB_ANSWERS] = runs, [JOB_RUNS] = runs}};
+    int rc = save_version(dir, &v->running, p->is_automatic, e);
 
-    for (size_t i = 0; i < d->n_kept && rc == 0; i++)
-        rc = save_version(h->data_dir, &d->kept[i], e);
-    return rc != 0 ? rc : job_roles_write(h->data_dir, plan_instance(h->plan), &roles, e);
+    for (size_t i = 0; i < v->n_kept && rc == 0; i++)
+        rc = save_version(dir, &v->kept[i], p->is_automatic, e);
+    return rc != 0 ? rc : job_roles_write(dir, plan_instance(p), &roles, e);
 }
+
+// --- the switchover ---
 
 // Turns the new version until it has halted at the old version's offsets.
 static int catch_up(const struct handover *h, struct job *job, struct switch_report *report,
@@ -80,7 +106,7 @@ static void find_objections(const struct handover *h, struct job *job, struct ha
 
     job_status(job, &status);
     f.status = &status;
-    if (!h->back && h->plan->n_tables > 0) {
+    if (!h->back && h->plan->n_tables > 0 && h->plan->method != METHOD_CARRY) {
         tables = table_comparison_start(h->data_dir, h->plan, h->from, NULL);
         table_comparison_wait(tables);
         f.tables = table_comparison_objection(tables);
@@ -128,7 +154,7 @@ static int run_in_shadow(struct driver_handover *d, struct handover *h, struct e
 
     c.store = h->store;
     h->shadow = shadow_host_new(h->old_path, own_input.n > 0);
-    shadow_host_read_old_code(h->shadow, d->running.plan);
+    shadow_host_read_old_code(h->shadow, d->versions.running.plan);
     if (rc == 0)
         rc = shadow_host_open(h->shadow, &c, c.source, e);
     if (rc == 0)
@@ -178,7 +204,7 @@ static int deploy(struct driver_handover *d, struct handover *h, struct err *e)
 {
     struct jobfile_options file = {.path = h->new_path, .throwaway = true};
     struct job_versions v;
-    int rc = save_versions(d, h, e);
+    int rc = save_versions(h->data_dir, &d->versions, h->plan, e);
 
     if (rc == 0)
         rc = job_versions_look(h->data_dir, h->plan, &v, e);
@@ -210,14 +236,14 @@ int rehearsed_switch(struct driver_handover *d, struct err *e)
     struct handover h = {.plan = p,
                          .warnings = &warnings,
                          .stale_outputs = &d->objections->stale_outputs,
-                         .from = d->running.plan->version,
-                         .old_plan = d->running.plan,
+                         .from = d->versions.running.plan->version,
+                         .old_plan = d->versions.running.plan,
                          .back = d->back,
                          .catalog = d->job.catalog,
                          .now_ms = clock_wall_ms(d->job.clock)};
     struct arena a = {0};
 
-    int rc = d->back ? rebuild_check_rollback(d->running.plan, p->version, e) : 0;
+    int rc = d->back ? rebuild_check_rollback(d->versions.running.plan, p->version, e) : 0;
     if (rc == 0)
         rc = tmpdir_create(&a, &h.data_dir, e);
     if (rc == 0) {
@@ -226,6 +252,8 @@ int rehearsed_switch(struct driver_handover *d, struct err *e)
         h.new_path = new_path;
         h.old_path = job_version_path(h.data_dir, plan_instance(p), h.from);
         rc = deploy(d, &h, e);
+        if (rc == 0 && p->is_automatic) // a change in place of a store in memory journals no code
+            rc = journal_forget_code(h.store, e);
         if (rc == 0)
             rc = jobfile_load(&d->store, h.store, e);
         jobfile_close(h.store);
@@ -236,4 +264,60 @@ int rehearsed_switch(struct driver_handover *d, struct err *e)
     diagnostics_deinit(&warnings);
     arena_deinit(&a);
     return rc < 0 ? rc : 0;
+}
+
+// --- the decision ---
+
+// Makes the checks with which a server applies the decided code in place.
+static int check_in_place(const char *dir, const struct plan *p, const struct deployment *found,
+                          bool *retries, struct err *e)
+{
+    struct plan *decided = NULL;
+    char *path = job_version_path(dir, plan_instance(p), found->runs);
+    int rc = p->load_other(p, buf_bytes(&found->code), p->edition, &decided, e);
+
+    if (rc == 0)
+        rc = job_versions_check_sinks(dir, decided, &(struct job_versions){.runs = found->runs}, e);
+    *retries = *retries || (rc == 0 && parked_retry_is_due(decided, path));
+    plan_free(decided);
+    heap_free(path);
+    return rc;
+}
+
+static void take_results(struct driver_deployment *x, struct deployment *found)
+{
+    driver_deployment_deinit(x);
+    x->rank = deployment_rank(found);
+    x->method = deployment_method_name(found->verdict.method);
+    x->code = found->code;
+    x->effects = found->verdict.effects;
+    x->questions = found->verdict.questions;
+    *found = (struct deployment){0};
+}
+
+int rehearsed_switch_decide(struct driver_deployment *x, const struct plan *p,
+                            const struct driver_versions *v, struct err *e)
+{
+    static const struct cluster_check whole_topics = {0}; // those of a test keep all records
+    struct deployment_request request = {.plan = p,
+                                         .inputs = &whole_topics,
+                                         .wish = {x->recompute, x->from_now},
+                                         .is_rollback = x->is_rollback};
+    struct deployment found = {0};
+    struct arena a = {0};
+    int rc = tmpdir_create(&a, &request.data_dir, e);
+
+    if (rc == 0) {
+        rc = save_versions(request.data_dir, v, p, e);
+        if (rc == 0)
+            rc = deployment_decide(&found, &request, e);
+        if (rc == 0 && found.version == found.runs)
+            rc = check_in_place(request.data_dir, p, &found, &x->retries, e);
+        tmpdir_remove(request.data_dir);
+    }
+    if (rc == 0 && (x->code.n == 0 || deployment_rank(&found) > x->rank))
+        take_results(x, &found);
+    deployment_deinit(&found);
+    arena_deinit(&a);
+    return rc;
 }

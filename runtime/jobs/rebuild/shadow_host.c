@@ -85,12 +85,16 @@ static struct shadow_host *of(struct shadow_hooks *f)
 
 // --- owed outputs: not published by the primary, so published at the switchover ---
 
-// Returns the bits of enum output_kind for an output to `dest`, or for a delivery.
-static int kinds_of(const struct shadow_host *u, int dest, const struct outbox_row *r)
+int shadow_output_kinds(const struct outputs *o, int dest, const struct outbox_row *r)
 {
     if (topic_is_sink(r->topic))
         return r->n_headers != 0 ? OUTPUT_ROWS : 0;
-    return dest >= 0 ? u->outputs.dests[dest].kinds : 0;
+    return dest >= 0 ? o->dests[dest].kinds : 0;
+}
+
+static int kinds_of(const struct shadow_host *u, int dest, const struct outbox_row *r)
+{
+    return shadow_output_kinds(&u->outputs, dest, r);
 }
 
 static bool is_unprocessed(void *arg, struct bytes position)
@@ -116,14 +120,25 @@ static struct bytes row_name(struct shadow_host *u, const struct outbox_row *r)
     return buf_bytes(&u->name);
 }
 
-static bool test_destination(struct shadow_host *u, const struct outbox_row *r,
+static bool test_destination(const struct plan *plan, const struct outbox_row *r,
                              bool (*test)(const struct plan *p, bool is_topic, const char *name))
 {
     bool is_sink = topic_is_sink(r->topic);
+    char *name = heap_printf("%.*s", BYTES_FMT(r->topic));
+    bool result = test(plan, !is_sink, name + (is_sink ? strlen(SINK_PREFIX) : 0));
 
-    buf_clear(&u->name);
-    buf_append_bytes(&u->name, r->topic);
-    return test(u->plan, !is_sink, buf_cstr(&u->name) + (is_sink ? strlen(SINK_PREFIX) : 0));
+    heap_free(name);
+    return result;
+}
+
+// A row that an item has changed may change again before the switchover, which corrects it.
+// Without corrections, that change is left out, so that it cannot overwrite a later one.
+bool shadow_output_waits_for_item(const struct plan *p, bool corrects, const struct outbox_row *r,
+                                  int kinds)
+{
+    return !(kinds & OUTPUT_LETTERS) &&
+           !((kinds & OUTPUT_ROWS) &&
+             test_destination(p, r, corrects ? plan_corrects_destination : plan_keys_destination));
 }
 
 static int note_owed(void *arg, const struct outbox_row *r)
@@ -132,7 +147,7 @@ static int note_owed(void *arg, const struct outbox_row *r)
     int dest = routed_topics_dest(&u->outputs, (const char *)r->topic.p);
 
     if ((kinds_of(u, dest, r) & OUTPUT_ROWS) && (r->id == 0 || is_owed(u, dest, r)) &&
-        test_destination(u, r, plan_keys_destination))
+        test_destination(u->plan, r, plan_keys_destination))
         (void)hashmap_put(&u->owed_rows, row_name(u, r), u);
     return 0;
 }
@@ -168,7 +183,7 @@ static int recheck_owed(void *arg, const struct outbox_row *r)
         u->owes_parked = u->owes_parked || rc == 1;
         if (rc == 0 && r->id != 0 && (rc = is_firing_owed(u, dest, r)) == 1)
             u->draft.outdated += u->match == MATCH_HALTED && (kinds_of(u, dest, r) & OUTPUT_ROWS) &&
-                                 test_destination(u, r, plan_keys_destination);
+                                 test_destination(u->plan, r, plan_keys_destination);
     }
     u->draft.owed += rc == 1;
     if (rc != 0)
@@ -183,13 +198,8 @@ static int keep_if_owed(struct shadow_host *u, int dest, const struct outbox_row
 {
     const struct pending_event *owner =
         pending_log_owner(u->shadow.log, topic_is_sink(r->topic), i);
-    int kinds = kinds_of(u, dest, r);
-    // A row that an item has changed may change again before the switchover, which corrects it.
-    // Without corrections, that change is left out, so that it cannot overwrite a later one.
-    bool is_of_item =
-        owner != NULL && !(kinds & OUTPUT_LETTERS) &&
-        !((kinds & OUTPUT_ROWS) &&
-          test_destination(u, r, u->corrects ? plan_corrects_destination : plan_keys_destination));
+    bool is_of_item = owner != NULL &&
+                      shadow_output_waits_for_item(u->plan, u->corrects, r, kinds_of(u, dest, r));
 
     if (is_owed(u, dest, r)) {
         u->owes_parked = true;

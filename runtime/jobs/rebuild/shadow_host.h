@@ -62,6 +62,13 @@ int shadow_host_open(struct shadow_host *u, struct job_config *c, struct source 
 // moment of the switchover. Call it on the thread of the new version, which must have halted.
 int shadow_host_take_commands(struct shadow_host *u, struct job *j, struct err *e) LEAT_CHECKED;
 
+// Returns the bits of enum output_kind for an output to `dest`, or for a delivery.
+int shadow_output_kinds(const struct outputs *o, int dest, const struct outbox_row *r);
+// Tests whether such an output is kept until the switchover if a pending item has caused it.
+// `corrects` is as from plan_corrects_outputs.
+bool shadow_output_waits_for_item(const struct plan *p, bool corrects, const struct outbox_row *r,
+                                  int kinds);
+
 // --- for the main thread ---
 
 // Returns how many times the new version has caught up with the old version's offsets.

@@ -1,0 +1,142 @@
+-- SPDX-License-Identifier: Apache-2.0
+-- t:deploy and t:rollback, for a job with automatic versions.
+job "sales" { edition = 5 }
+
+local sales = from "sales"
+sales :by "shop" :aggregate { total = sum "amount" } :into "totals"
+sales :where "amount > 100" :to "large"
+
+local HEAD = 'job "sales" { edition = 5 }\nlocal sales = from "sales"\n'
+local TOTALS = 'sales :by "shop" :aggregate { total = sum "amount" } :into "totals"\n'
+local LARGE = 'sales :where "amount > 100" :to "large"\n'
+local COUNTS = 'sales :by "shop" :aggregate { n = count() } :into "counts"\n'
+-- No version gets past ticks, so what counts them has lost its input.
+local TICKS = 'every "1m" :set { k = "1" } :by "k" :aggregate { n = count() } :into "ticks"\n'
+
+local function edited(code, old, new) return (string.gsub(code, old, new)) end
+local function sell(t, ...)
+  for _, amount in ipairs { ... } do t:send("sales", { shop = "a", amount = amount }) end
+end
+
+test("code that feeds only an output changes in place", function(t)
+  sell(t, 50, 300)
+  local done = t:deploy(HEAD .. TOTALS .. edited(LARGE, "100", "10"))
+  assert(done.method == "in-place" and #done.questions == 0, done.method)
+  assert(done.effects[2] == "topic large follows the new code from now on", done.effects[2])
+  sell(t, 20)
+  t:expect("large", { { amount = 300 }, { amount = 20 } })
+  t:rows("select total from totals", { { total = 370 } })
+end)
+
+test("a changed table is recomputed, and a rollback brings its rows back", function(t)
+  sell(t, 50, 300)
+  local done = t:deploy(HEAD .. edited(TOTALS, "sum", "max") .. LARGE)
+  assert(done.method == "carry" and done.effects[1] == "table totals is recomputed")
+  sell(t, 200)
+  t:rows("select total from totals", { { total = 300 } })
+  assert(t:rollback().method == "back")
+  t:rows("select total from totals", { { total = 550 } })
+  t:expect("large", { { amount = 300 }, { amount = 200 } })
+end)
+
+test("each rollback undoes one deployment", function(t)
+  sell(t, 50, 300)
+  t:deploy(HEAD .. edited(TOTALS, "sum", "max") .. LARGE)
+  t:deploy(HEAD .. edited(TOTALS, "sum", "min") .. LARGE)
+  t:deploy(HEAD .. edited(TOTALS, "sum", "min") .. edited(LARGE, "100", "10"))
+  assert(t:rollback().method == "in-place")
+  assert(t:rollback().method == "back")
+  t:rows("select total from totals", { { total = 300 } })
+  assert(t:rollback().method == "carry") -- only one earlier database is kept
+  sell(t, 20)
+  t:rows("select total from totals", { { total = 370 } })
+  t:expect("large", { { amount = 300 } })
+end)
+
+test("a branch above the others leaves their tables alone", function(t)
+  sell(t, 50, 300)
+  local done = t:deploy(HEAD .. COUNTS .. LARGE .. TOTALS)
+  assert(string.find(done.effects[1], "1 table is kept"), done.effects[1])
+  assert(t:deploy(HEAD .. TOTALS .. COUNTS .. LARGE).method == "in-place")
+  sell(t, 1)
+  t:rows("select n, total from counts join totals using (shop)", { { n = 3, total = 351 } })
+end)
+
+test("from_now keeps the old rows, and recompute replaces them", function(t)
+  local doubled = HEAD .. edited(TOTALS, ":by", ':set { amount = "2 * amount" } :by') .. LARGE
+  sell(t, 50)
+  assert(t:deploy(doubled, { from_now = true }).method == "from-now")
+  sell(t, 1)
+  t:rows("select total from totals", { { total = 52 } })
+  assert(t:deploy(doubled, { recompute = true }).method == "recompute")
+  t:rows("select total from totals", { { total = 102 } })
+end)
+
+test("a question about lost input leaves the old code running", function(t)
+  local without = HEAD .. TOTALS .. edited(LARGE, "100", "10")
+  t:deploy(HEAD .. TOTALS .. LARGE .. TICKS)
+  t:advance "3m"
+  local asked = t:deploy(without, { asks = "no longer has table ticks" })
+  assert(#asked.questions == 1 and asked.questions[1].code == "deploy-removes-data")
+  sell(t, 20)
+  t:expect("large", {})
+  assert(#t:deploy(without, { accept = true }).questions == 1)
+  sell(t, 30)
+  t:expect("large", { { amount = 30 } })
+end)
+
+test("a question of the handover leaves the old code running", function(t)
+  local strict = edited(TOTALS, ":by", ":map(function(v) assert(v.amount < 99) return v end) :by")
+  sell(t, 50, 300)
+  t:deploy(HEAD .. strict .. LARGE, { asks = "failed" })
+  t:rows("select total from totals", { { total = 350 } })
+end)
+
+test("a change in place retries the failed records", function(t)
+  local strict = edited(LARGE, ":to", ":map(function(v) assert(v.amount < 999) return v end) :to")
+  t:deploy(HEAD .. TOTALS .. strict)
+  sell(t, 1000)
+  t:expect("large", {})
+  assert(t:deploy(HEAD .. TOTALS .. LARGE).method == "in-place")
+  t:parked {}
+  t:expect("large", { { amount = 1000 } })
+end)
+
+local SESSIONS = 'sales :by "shop" :window { gap = "1h" } :aggregate { n = count() } :final()'
+
+for sink, expect in pairs { [':to "visits"'] = "expect", [':http "visits"'] = "requests" } do
+  test("windows that close during the recomputation are sent once by " .. sink, function(t)
+    t:deploy(HEAD .. SESSIONS .. ' :set { seen = "n" } ' .. sink)
+    for _ = 1, 60 do -- so many firings are pruned on the way
+      sell(t, 1)
+      t:advance "2h"
+    end
+    sell(t, 1, 1)
+    t:advance "30m"
+    sell(t, 1)
+    local done = t:deploy(HEAD .. edited(SESSIONS, "1h", "10m") .. ' :set { seen = "n" } ' .. sink)
+    assert(done.method == "carry", done.method)
+    t:advance "2h"
+    local all = {}
+    for i = 1, 62 do
+      local body = { seen = i == 61 and 2 or 1 }
+      all[i] = expect == "requests" and { body = body } or body
+    end
+    t[expect](t, "visits", all)
+  end)
+end
+
+test("a new sort releases what the old watermark has passed", function(t)
+  local code = 'job "sales" { edition = 5 }\nfrom("visits", { time = "t", idle = false }) %s '
+    .. ':window { gap = "10s" } :aggregate { n = count() } :into "sessions"'
+  t:deploy(string.format(code, ""))
+  t:send("visits", { t = "2026-01-01T00:00:00Z" }, { key = "a" })
+  t:advance "5m"
+  t:send("visits", { t = "2026-01-01T00:05:00Z" }, { key = "a" })
+  t:send("visits", { t = "2026-01-01T00:05:00Z" }, { key = "b", partition = 2 }) -- 1 stays empty
+  assert(t:deploy(string.format(code, ":sort()")).method == "carry")
+  t:advance "5m"
+  for i = 0, 2 do t:send("visits", { t = "2026-01-01T00:10:00Z" }, { key = "c", partition = i }) end
+  t:rows("select key, n from sessions where key <> 'c' order by key",
+    { { key = "a", n = 1 }, { key = "a", n = 1 }, { key = "b", n = 1 } })
+end)
