@@ -12,11 +12,14 @@ from typing import NamedTuple
 
 import generate_job_edits
 import property_test_oracles
+from property_test_leat_runner import Objections
 from property_test_oracles import Failure, line
 from random_record_value_forms import canonical
 
 HELD = "an unchanged job is held"
 TABLE = "a table is not that of the running version"
+TOUCHED = "a table that the edit does not reach has changed"
+NOT_LIVE = "the result is not that of the live run"
 STALE = "a keyed output is stale"
 LOST = "a {} is lost"
 REPEATED = "a {} is repeated"
@@ -70,12 +73,19 @@ UNOWNED_EVENTS = "switch-change-events"
 NO_REPLAY = "switch-replay-incomplete"
 # A reload that lengthens a retention is not refused, but stores this remark, which has no code.
 EXPIRED = "what has already expired stays missing"
+# A fact of a deployment with automatic versions begins so, and ends with its method.
+METHOD = "method:"
+# The questions of the decision, which are all about input that cannot be read again.
+LOSES_RESULTS, REMOVES_DATA = "deploy-loses-results", "deploy-removes-data"
+ABOUT_LOST_INPUT = {"deploy-from-now", LOSES_RESULTS, REMOVES_DATA}
+# The effect that a deployment reports for a new table whose input has lost records.
+FROM_THE_REST = "computed from the records that remain"
 # The operators that treat each version of a row as an event, and those that store what they get.
 MAKES_EVENTS = r":(process|match|changes|join|merge)\("
 STORES = r":(process|match|lag|sort|into|aggregate|dedupe|join)\("
 # The operators that hold no record back.
-IMMEDIATE = {"by", "dedupe", "explode", "flatmap", "http", "lag", "map", "name", "select", "set",
-             "split", "time", "to", "where"}
+IMMEDIATE = {"by", "dedupe", "explode", "flatmap", "http", "lag", "map", "merge", "name", "select",
+             "set", "split", "time", "to", "where"}
 
 
 class Runs(NamedTuple):
@@ -92,6 +102,15 @@ class Runs(NamedTuple):
 def is_expected(failure):
     what, _, kind = failure.what.partition(" after an edit of the ")
     return any(all(map(fnmatch, (what, kind, failure.pace), row)) for row in EXPECTED_FAILURES)
+
+
+def method(objections):
+    return next((x[len(METHOD) :] for x in objections.facts if x.startswith(METHOD)), None)
+
+
+def questions(objections):
+    """Returns the codes of a deployment's questions. Its other facts have a colon."""
+    return {x for x in objections.facts if ":" not in x}
 
 
 def _is_keyed(edit, output):
@@ -293,12 +312,54 @@ def cause_of_hold(edit, objections):
     return "earlier versions of captured rows" if _needs_row_versions(edit.old) else None
 
 
+def _has_lost_input(edit):
+    return edit.job.has_ticks or any(re.search(r"from\.(outbox|table)", x) for x in edit.old)
+
+
 def _unchanged(edit, runs):
     for objections in runs.got.objections:
-        if objections.text and not cause_of_hold(edit, objections):
+        if edit.job.is_automatic:
+            allowed = {REMOVES_DATA} if edit.kind == "remove" and _has_lost_input(edit) else set()
+            is_held = bool(questions(objections) - allowed)
+        else:
+            is_held = objections.text and not cause_of_hold(edit, objections)
+        if is_held:
             yield HELD, None, ""
-    for f in property_test_oracles.against_itself(edit.job, 2, "", runs.old[-1], runs.got):
-        yield "the result is not that of the live run", f.output, f.detail
+    live = runs.new if edit.job.is_automatic else runs.old
+    for f in property_test_oracles.against_itself(edit.job, 2, "", live[-1], runs.got):
+        yield NOT_LIVE, f.output, f.detail
+
+
+def _is_reached(edit, output):
+    """Tests whether an output is downstream of the edited line, in either version."""
+    name = output.name.split(".")[0]
+    if edit.place is None:
+        return output is generate_job_edits.EXTRA_OUTPUT and edit.extra[0] is None
+    if output is generate_job_edits.EXTRA_OUTPUT:
+        lines = edit.lines(True)
+        after = generate_job_edits.downstream(lines, lines.index(edit.new[edit.place]))
+        return edit.extra[0] is None or edit.extra_lines[-1] in after
+    return any(name in line for lines in (edit.old, edit.new)
+               for line in generate_job_edits.downstream(lines, edit.place))
+
+
+def _untouched(edit, runs):
+    """A table that the edit does not reach is as in the live run, whatever has been accepted."""
+    for o in edit.job.outputs:
+        if o.format == "table" and not _is_reached(edit, o):
+            for _, _, detail in _rows(o, runs.new[-1], runs.got):
+                yield TOUCHED, o, detail
+
+
+def _as_numbered(edit, runs):
+    """Returns the edit and the runs with the way that a deployment's method corresponds to."""
+    heard = runs.got.objections[0] if runs.got.objections else Objections(frozenset())
+    way = {"carry": "carry", "recompute": "switch"}.get(method(heard), "reload")
+    if REMOVES_DATA in heard.facts and way == "reload":
+        heard = heard._replace(facts=heard.facts | {DROPPED})
+    runs = runs._replace(got=runs.got._replace(objections=[heard]),
+                         from_now="deploy-from-now" in heard.facts)
+    return edit._replace(way=way, job=edit.job_of(True)), runs
 
 
 def _follows(edit, output, pattern):
@@ -325,6 +386,12 @@ def _is_announced(edit, what, output, objections):
     if not output:
         return False
     heard = {fact for x in objections for fact in x.facts}
+    if what == TOUCHED:
+        return False
+    if LOSES_RESULTS in heard and _has_lost_input(edit) and _is_reached(edit, output):
+        return True
+    if output is generate_job_edits.EXTRA_OUTPUT and edit.extra[0] is None:
+        return _has_lost_input(edit) and any(FROM_THE_REST in x.text for x in objections)
     if NO_REPLAY in heard and _follows(edit, output, r"= every\b"):
         return True
     if output.name.endswith(".appended"):
@@ -355,6 +422,9 @@ def _is_announced(edit, what, output, objections):
 
 def judge(edit, exempt, runs):
     """Returns the failures, and the differences that an objection has announced."""
+    way = edit.way
+    if edit.job.is_automatic:
+        edit, runs = _as_numbered(edit, runs)
     got = runs.got
     if got.error and "have the same id" in got.error:
         found = [(REPEATED.format("delivery"), None, got.error)]
@@ -362,10 +432,11 @@ def judge(edit, exempt, runs):
         found = [("the job does not run", None, got.error)]
     elif 2 in exempt:  # there is no single result to compare with
         found = []
-    elif edit.kind == "version":
+    elif edit.kind in generate_job_edits.HARMLESS:
         found = list(_unchanged(edit, runs))
     else:
         found = list(_differences(edit, exempt, runs))
+        found += _untouched(edit, runs) if edit.job.is_automatic else []
     if got.parked and not (runs.old[-1].parked or runs.new[-1].parked or 2 in exempt):
         found.append(("records stay parked", None, got.parked[0]))
     heard = "\n".join(" ".join([x.text, *sorted(x.facts)]) for x in got.objections)
@@ -375,7 +446,7 @@ def judge(edit, exempt, runs):
             announced.append(what)
             continue
         want = (runs.old if edit.way == "rollback" else runs.new)[-1].outputs
-        failures.append(Failure(6, f"{what} after an edit of the {edit.kind}", edit.way, output,
+        failures.append(Failure(6, f"{what} after an edit of the {edit.kind}", way, output,
                                 want.get(output and output.name, []),
                                 got.outputs.get(output and output.name, []),
                                 f"{detail}\nobjections: {heard.strip() or 'none'}"))

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Test of law 6: a generated job is edited while it runs, by a switch, a rollback or a reload."""
+"""Test of law 6: a generated job is edited while it runs, by a deployment with automatic
+versions, a switch, a rollback or a reload."""
 
 import copy
 from collections import Counter
@@ -16,6 +17,13 @@ BEFORE_IDLE = "before idle"  # a live run up to the last input before its versio
 DRAINED = "drained"  # a live run without the inputs that come after its version takes over
 # `heard` collects the objections, which the runner returns with the results.
 DEPLOYMENTS = {
+    # The result gets the form of t:switch's. Its text has the effects too.
+    "deploy": [f'local d = t:deploy("{NEW}", {{ accept = true }}) '
+               f'local text, codes = "", {{ "{edit_oracles.METHOD}" .. d.method }} '
+               'for i, q in ipairs(d.questions) do '
+               'text, codes[i + 1] = text .. q.message .. "; ", q.code end '
+               'for _, x in ipairs(d.effects) do text = text .. x .. "; " end '
+               "local heard = { { text, codes, d } }"],
     "switch": [f'local heard = {{ {{ t:switch("{NEW}", {{ accept = true }}) }} }}'],
     "reload": [f'local heard = {{}} t:upgrade("{NEW}")'],
     "from now": [f'local heard = {{}} t:upgrade("{NEW}", {{ from_now = true }})'],
@@ -26,9 +34,10 @@ DEPLOYMENTS["rollback"] = [*DEPLOYMENTS["switch"], "heard[2] = { t:rollback { ac
 
 
 def _texts(edit):
-    old, new = edit.job.text(edit.old), "-- Every line has moved.\n" + edit.job.text(edit.new)
+    old, new = (edit.job.text(edit.lines(is_new)) for is_new in (False, True))
+    new = "-- Every line has moved.\n" + new
     version = "version = 2" + ", rebuild = { carry = true }" * (edit.way == "carry")
-    return old, new if edit.way == "reload" else new.replace("version = 1", version, 1)
+    return old, new if edit.way in ("deploy", "reload") else new.replace("version = 1", version, 1)
 
 
 def _parts(edit, is_new):
@@ -44,7 +53,7 @@ def _parts(edit, is_new):
 def _live_run(edit, is_new):
     """Returns a version's live run. The oracle for changed records also needs its beginnings."""
     parts = _parts(edit, is_new)
-    is_cut = edit.kind not in ("version", *generate_job_edits.MOVES_TIME)
+    is_cut = edit.kind not in (*generate_job_edits.HARMLESS, *generate_job_edits.MOVES_TIME)
     if is_cut and edit.way == "rollback":  # the switch, too, starts the idle timeouts over
         parts[1].insert(0, "t:restart()")
     ends = range(1, len(parts) + 1) if is_cut else [len(parts)]
@@ -55,14 +64,14 @@ def _live_run(edit, is_new):
             scripts[BEFORE_IDLE].pop()
         if edit.kind == "filter":
             scripts[DRAINED] = [*sum(parts[: 1 if is_new else 2], []), parts[-1][-1]]
-    return Run(edit.job.without_copies(), _texts(edit)[is_new], scripts)
+    return Run(edit.job_of(is_new).without_copies(), _texts(edit)[is_new], scripts)
 
 
 def _edited_run(edit, deployment):
     (old, new), (script, *parts) = _texts(edit), _parts(edit, True)
     for step, part in zip(DEPLOYMENTS[deployment], parts):
         script += [step, *part]
-    return Run(edit.job, old, {edit.way: script}, {NEW: new},
+    return Run(edit.job_of(True), old, {edit.way: script}, {NEW: new},
                None if edit.way == "rollback" else new)
 
 
@@ -71,7 +80,8 @@ def _with_appends(engine, edit):
     append is judged as an output of its own, which only a test build can read."""
     job = copy.copy(edit.job)
     appends = [c for c in job.copies
-               if not c.key and edit.kind != "version" and edit_oracles.is_corrected(edit, c.of)]
+               if not c.key and edit.kind not in generate_job_edits.HARMLESS
+               and edit_oracles.is_corrected(edit, c.of)]
     job.copies = [c for c in job.copies if c not in appends]
     if engine.has_raw_records:
         job.outputs = job.outputs + [Output(f"{c.table}.appended", "json", None) for c in appends]
@@ -113,11 +123,12 @@ def _judge_edit(engine, edit, exempt, old, new, run, got):
     return verdict
 
 
-def judge(engine, jobs, kind=None, way=None):
+def judge(engine, jobs, kind=None, way=None, may_deploy=True):
     """Returns a Verdict for each job that has a place for an edit. Without `kind` and `way`, the
     job's seed chooses them."""
+    may_deploy = may_deploy and engine.has_edition_5
     edits = [_with_appends(engine, x) for job in jobs
-             if (x := generate_job_edits.draw(job, kind, way))]
+             if (x := generate_job_edits.draw(job, kind, way, may_deploy))]
     olds, news = ([_live_run(x, is_new) for x in edits] for is_new in (False, True))
     edited = [_edited_run(x, x.way) for x in edits]
     if not edits:
@@ -145,7 +156,10 @@ class Totals:
         self.counts.update(jobs=1, failed=bool(verdict.failures))
         if outcome != "compared":
             return
-        for objections in verdict.results[edit.way].objections if edit.way != "reload" else []:
+        heard = verdict.results[edit.way].objections
+        if edit.way == "deploy" and heard:
+            self._add_deployment(edit, heard[0], bool(verdict.notes["announced"]))
+        for objections in heard if edit.way not in ("deploy", "reload") else []:
             is_held = bool(objections.text)
             self.counts.update([("switches", edit.kind), *[("held", edit.kind)] * is_held])
             if is_held and edit.kind == "version":
@@ -155,6 +169,28 @@ class Totals:
             self.pairs |= {(edit.kind, word) for line in after
                            for word in generate_job_edits.operators(line)
                            if edit.job.language.has(word)}
+
+    def _add_deployment(self, edit, heard, differs):
+        questions = edit_oracles.questions(heard)
+        self.counts.update(("question", code) for code in questions)
+        self.counts.update([("method", edit_oracles.method(heard)), ("deployed", edit.kind)])
+        self.counts["asked", edit.kind] += bool(questions)
+        # A question about lost input is needed, even if no oracle compares what it concerns.
+        is_needless = questions and not differs and not questions & edit_oracles.ABOUT_LOST_INPUT
+        self.counts["needless", edit.kind] += bool(is_needless)
+
+    def _report_deployments(self):
+        deployed, asked, needless = map(self._group, ("deployed", "asked", "needless"))
+        for title, group in (("methods of automatic versions", "method"), ("questions", "question")):
+            print(f"{title}:", ", ".join(f"{n} {x}" for x, n in self._group(group).most_common()))
+        harmless = generate_job_edits.HARMLESS
+        for title, n, total in (
+                ("asked", asked.total(), deployed.total()),
+                ("asked, and accepting did no harm", needless.total(), deployed.total()),
+                ("changed no operator of a kept result, and asked needlessly",
+                 sum(needless[x] for x in harmless), sum(deployed[x] for x in harmless))):
+            print(f"deployments that {title}: {n} of {total} ({n / max(total, 1):.1%})")
+        print("asked, by edit:", ", ".join(f"{x} {asked[x]}/{n}" for x, n in deployed.items()))
 
     def merge(self, other):
         self.counts.update(other.counts)
@@ -175,6 +211,7 @@ class Totals:
             print(f"{title}:", ", ".join(f"{n} {x}" for x, n in self._group(group).most_common()))
         for what, count in sorted(self._group("expected").items()):
             print(f"expected failure, {what}: {count}")
+        self._report_deployments()
         held, switches = self._group("held"), self._group("switches")
         print(f"switches and rollbacks that were held: {held.total()} of {switches.total()} "
               f"({held.total() / max(switches.total(), 1):.1%})")

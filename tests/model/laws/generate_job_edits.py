@@ -2,7 +2,8 @@
 """Chooses an edit of a generated job, the way to deploy it, and the moments at which to do so.
 
 An edit changes one line, in either direction. That is a line of the job, or of a branch that is
-added to both versions. Each choice is drawn under its own name, so it survives shrinking.
+added to both versions. With automatic versions, an extra branch may also be added, removed or moved
+above the others. Each choice is drawn under its own name, so it survives shrinking.
 """
 
 import copy
@@ -16,12 +17,18 @@ from random_job_builder import SECOND, START, Output
 # How often each kind of edit is chosen, if the job has a place for it.
 WEIGHTS = {"version": 2, "filter": 2, "projection": 2, "key": 1, "view": 8, "timer": 1,
            "deadline": 1, "grace": 2, "sort": 1.5, "source": 0.5, "gap": 1, "size": 0.5,
-           "timeout": 1.5, "partners": 1.5, "retention": 0.7}
+           "timeout": 1.5, "partners": 1.5, "retention": 0.7,
+           "move": 1.5, "add": 2, "remove": 1.5, "columns": 4}
+# These edits concern only the extra branch.
+REARRANGES = ("move", "add", "remove")
+ONLY_AUTOMATIC = (*REARRANGES, "columns")
+# These edits change no table or output that both versions have.
+HARMLESS = ("version", *REARRANGES)
 # These edits change which inputs share a result. They always get a branch that adds its inputs up.
 REGROUPS = ("gap", "size", "timeout")
 # These edits change when a result is due. The others change what it is.
 MOVES_TIME = ("timer", "deadline", "grace", "sort", "source", "partners", *REGROUPS)
-WAYS = {"switch": 4, "carry": 2, "rollback": 3, "reload": 2}
+WAYS = {"deploy": 22, "switch": 4, "carry": 2, "rollback": 3, "reload": 2}
 
 # For each kind of edit, the patterns that it finds in a line, with their replacements.
 REWRITES = {
@@ -111,20 +118,51 @@ RETAINERS = [
      'local _ = counted:select({ "k", n = "p" }):into(recent)'],
 ]
 
+# The extra branch has the kinds of operators that a job has too, so it takes their positional ids.
+EXTRA_OUTPUT = Output("extra", "table", None, {"k": "key", "n": "int"})
+EXTRA = ['local extra = table "extra" [[ k text primary key, n integer ]]',
+         KEYED.replace("local keyed", "local extras")]
+EXTRA_STEPS = [
+    ':where("n % 2 == 0")',
+    ":aggregate({ n = count() })",
+    ':window({ size = "10s" }):aggregate({ n = count() }):final():select({ "k", "n" })',
+    ':window({ gap = "5s" }):aggregate({ n = count() }):final():select({ "k", "n" })',
+    ':sort():lag({ p = "n" }):select({ "k", n = "p" })',
+    ":process({ state = { n = 0 }, on = function(v, ctx) ctx.state.n = ctx.state.n + 1 "
+    "return { k = v.k, n = ctx.state.n } end })",
+]
+DECLARED_TABLE = r'(local \w+ = table "\w+" \[\[ )(.*?)((?:, (?:primary|foreign) key ?\(.*)? \]\].*)'
+
 
 class Edit(NamedTuple):
     kind: str
-    way: str  # "switch", "carry" (which migrates state), "reload", or "rollback" of a switch
+    # "deploy" (automatic versions), "switch", "carry" (which migrates state), "reload", or
+    # "rollback" of a switch
+    way: str
     job: object  # the generated job, with the output of the added branch
     old: list  # the lines of each version
     new: list
     place: int | None  # the index of the line that differs
     times: list  # the clock at each deployment
     timed_inputs: list | None  # the inputs of the added branch, if that sets timers or deadlines
+    extra: tuple = (None, None)  # the index of the extra branch in each version, if it has one
+    extra_lines: tuple = ()
 
     @property
     def is_switch(self):
-        return self.way in ("switch", "carry")
+        return self.way in ("deploy", "switch", "carry")
+
+    def lines(self, is_new):
+        """Returns the lines of a version, with the extra branch."""
+        lines, at = self.new if is_new else self.old, self.extra[is_new]
+        return lines if at is None else [*lines[:at], *self.extra_lines, *lines[at:]]
+
+    def job_of(self, is_new):
+        """Returns the job with the outputs that a version has."""
+        job = copy.copy(self.job)
+        job.outputs = [o for o in job.outputs
+                       if o is not EXTRA_OUTPUT or self.extra[is_new] is not None]
+        return job
 
 
 def _random(job, *names):
@@ -211,7 +249,7 @@ def _pairs(var, r):
 def _branch(job, kind):
     """Returns the lines and the output of a branch that has a place for the edit, or None."""
     source, r = deadline_runs.find_source(job), _random(job, "branch")
-    if not source or job.has_stragglers or kind in ("version", "view", "sort"):
+    if not source or job.has_stragglers or kind in ("version", "view", "sort", "columns"):
         return None
     var, by_key = source[0], kind not in MOVES_TIME
     is_disordered = "disorder" in next(x for x in job.lines if var in _declared(x))
@@ -237,6 +275,16 @@ def _branch(job, kind):
     return [*lines, line], output
 
 
+def _with_other_columns(job, line):
+    """Returns the declaration of a table with its columns reversed, or with one more in front."""
+    if not (found := re.fullmatch(DECLARED_TABLE, line)):
+        return line
+    columns = re.split(r", (?![^(]*\))", found[2])
+    if _random(job, "columns").random() < 0.6:
+        return found[1] + ", ".join(reversed(columns)) + found[3]
+    return found[1] + ", ".join(["unused integer", *columns]) + found[3]
+
+
 def _rewritten(job, kind, lines):
     """Yields the index and the new text of each line that an edit of this kind can change."""
     sortable = {s.var for s in job.streams
@@ -246,6 +294,8 @@ def _rewritten(job, kind, lines):
         for pattern, replacement in REWRITES.get(kind, []):
             if re.search(pattern, line):
                 yield i, re.sub(pattern, replacement, line, count=1)
+        if kind == "columns" and (other := _with_other_columns(job, line)) != line:
+            yield i, other
         names = _declared(line)
         is_read = any(names & _mentioned(x) for x in lines[i + 1 :])
         if kind == "sort" and len(names) == 1 and names <= sortable and is_read:
@@ -255,10 +305,32 @@ def _rewritten(job, kind, lines):
                 yield i, line.replace(call, f"{call} key = \"'x' .. k\",")
 
 
+def _extra_source(job):
+    source = deadline_runs.find_source(job)
+    return source[0] if source and not job.has_stragglers else None
+
+
+def _with_extra_branch(edit):
+    """Adds, removes or moves the extra branch, which comes first or last among a source's readers."""
+    job, r = copy.copy(edit.job), _random(edit.job, "extra")
+    action = r.choice([*REARRANGES, *[None] * 6])
+    action = edit.kind if edit.kind in HARMLESS else action
+    if action not in REARRANGES or not (var := _extra_source(job)):
+        return edit
+    first = 1 + next(i for i, x in enumerate(edit.old) if var in _declared(x))
+    places = {"add": (None, first), "remove": (first, None),
+              "move": r.choice(((first, len(edit.old)), (len(edit.old), first)))}
+    job.outputs = [*job.outputs, EXTRA_OUTPUT]
+    lines = (EXTRA[0], EXTRA[1] % var, f"local _ = extras{r.choice(EXTRA_STEPS)}:into(extra)")
+    return edit._replace(job=job, extra=places[action], extra_lines=lines)
+
+
 def _edit_of_kind(job, kind):
     """Returns the job, its lines, and the index and new text of one line; or None."""
-    if kind == "version":
-        return job, job.lines, None, None
+    if kind in ONLY_AUTOMATIC and not job.is_automatic:
+        return None
+    if kind in HARMLESS:
+        return (job, job.lines, None, None) if kind == "version" or _extra_source(job) else None
     places, lines = list(_rewritten(job, kind, job.lines)), job.lines
     if (not places or _random(job, "own").random() < 0.2) and (branch := _branch(job, kind)):
         own, job = len(lines), copy.copy(job)
@@ -280,10 +352,15 @@ def _times(job, count):
     return sorted(times)
 
 
-def draw(job, kind=None, way=None):
+def draw(job, kind=None, way=None, may_deploy=True):
     """Returns the Edit of a job. If the job has no place for the given kind, it returns None."""
     job = copy.copy(job)
-    job.options = job.options | {"edition": 4}  # law 6 holds in full only there
+    if not way and may_deploy and _random(job, "deploy").random() < WAYS["deploy"] / sum(
+            WAYS.values()):
+        way = "deploy"
+    job.is_automatic = way == "deploy"
+    # Law 6 holds in full only from edition 4 on.
+    job.options = job.options | {"edition": 5 if job.is_automatic else 4}
     kinds = [kind] if kind else sorted(
         WEIGHTS, key=lambda k: _random(job, k).expovariate(WEIGHTS[k]))
     kind, found = next(((k, x) for k in kinds if (x := _edit_of_kind(job, k))), (None, None))
@@ -293,10 +370,11 @@ def draw(job, kind=None, way=None):
     new = old if place is None else [*old[:place], line, *old[place + 1 :]]
     if kind not in ("source", "retention") and _random(job, "direction").random() < 0.5:
         old, new = new, old
-    ways = WAYS | {"reload": 10} if kind in ("source", "retention") else WAYS
+    ways = WAYS | {"deploy": 0} | ({"reload": 10} if kind in ("source", "retention") else {})
     if kind == "retention":  # a migration keeps the rows whatever their ttl, as a reload does
         ways = ways | {"carry": 0}
     way = way or _random(job, "way").choices(list(ways), list(ways.values()))[0]
     is_timed = edited is not job and kind in ("timer", "deadline")
     inputs = deadline_runs.find_source(job)[1] if is_timed else None
-    return Edit(kind, way, edited, old, new, place, _times(job, 1 + (way == "rollback")), inputs)
+    edit = Edit(kind, way, edited, old, new, place, _times(job, 1 + (way == "rollback")), inputs)
+    return _with_extra_branch(edit) if job.is_automatic else edit

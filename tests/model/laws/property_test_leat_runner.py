@@ -175,6 +175,8 @@ def _write(directory, run, page, has_raw_records):
         (directory / "end.lua").write_text(rerouted + CAPTURE + "".join(readers))
         drops = ", drop = true" if rerouted != last else ""
         ending = f't:upgrade("end.lua", {{ from_now = true{drops} }})'
+        if job.is_automatic:
+            ending = 't:deploy("end.lua", { from_now = true, accept = true })'
     row = "{ " + ", ".join(f'{c} = "?"' for c in COLUMNS) + " }"
     text = run.text + random_job_input_schedules.sends(job)
     text += f"local row = {row}\n{WITH_TOPICS * has_raw_records}"

@@ -155,6 +155,7 @@ class Job:
         self.rejected = []  # Lua lines with which `rejects` sends records that always fail
         self.mixes_keys = self.has_stragglers = self.has_ticks = self.needs_disorder = False
         self.ends_by_record = self.needs_idle = self.reads_changelog = False
+        self.is_automatic = False  # it declares no version
         self.options = {}
 
     def name(self, letter):
@@ -212,7 +213,8 @@ class Job:
         return other
 
     def text(self, lines=None, **options):
-        head = f'job "generated" {to_lua(self.options | options | {"version": 1})}'
+        version = {} if self.is_automatic else {"version": 1}
+        head = f'job "generated" {to_lua(self.options | options | version)}'
         return "\n".join([head, *(lines or self.lines)]) + "\n"
 
 

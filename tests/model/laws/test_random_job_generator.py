@@ -45,7 +45,7 @@ class Regressions(unittest.TestCase):
 
     def test_timers_that_only_read_their_sum(self):
         some = [generate_random_jobs.draw(LANGUAGE, seed, PAIRS) for seed in (333, 1881, 2357)]
-        for verdict in edited_runs.judge(Engine(LEAT, DIRECTORY), some):
+        for verdict in edited_runs.judge(Engine(LEAT, DIRECTORY), some, may_deploy=False):
             self.assertEqual((bool(verdict.notes["announced"]), verdict.failures), (True, []))
 
     def test_spellings_that_are_retracted(self):
