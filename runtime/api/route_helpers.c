@@ -23,7 +23,9 @@ struct hosted_job *api_job(struct http_call *c)
     struct hosted_job **jobs;
 
     // While another version is being built, the job's inputs may differ from those being served.
-    if (j != NULL && !http_require_plan(c, near.name, j->plan)) {
+    // Whoever may deploy the job can make it read any input.
+    if (j != NULL && c->route->permission != PERMIT_DEPLOY_JOB &&
+        !http_require_plan(c, near.name, j->plan)) {
         hosted_job_release(j);
         return NULL;
     }

@@ -192,3 +192,43 @@ bool retained_input_has_loss(const char *data_dir, const struct plan *p, int bef
     retained_input_deinit(&l);
     return lacks;
 }
+
+struct resumption {
+    const char *data_dir;
+    const struct cluster_check *external;
+    bool has_gap;
+};
+
+static int64_t start_of_partition(const struct resumption *r, const struct jobfile_input *in)
+{
+    const struct checked_topic *t =
+        r->external != NULL ? cluster_check_find(r->external, in->topic, USE_INPUT) : NULL;
+    char text[UUID_TEXT_SIZE];
+    struct input i = {0};
+    struct arena a = {0};
+
+    if (r->external != NULL)
+        return t != NULL && t->records >= 0 && in->partition < t->n_partitions
+                   ? t->start[in->partition]
+                   : 0;
+    uuid_text(in->topic_id, text);
+    inspect_partition(&i, arena_printf(&a, PATH_TOPIC "/%d", r->data_dir, text, in->partition));
+    arena_deinit(&a);
+    return i.first;
+}
+
+static int find_gap(void *arg, const struct jobfile_input *in)
+{
+    struct resumption *r = arg;
+
+    r->has_gap = r->has_gap || start_of_partition(r, in) > in->next;
+    return 0;
+}
+
+bool retained_input_can_resume(const char *data_dir, const char *path,
+                               const struct cluster_check *external)
+{
+    struct resumption r = {data_dir, external, false};
+
+    return jobfile_inputs(path, find_gap, &r, NULL) == 0 && !r.has_gap;
+}

@@ -31,5 +31,8 @@ void retained_input_of_new_sources(const char *data_dir, const struct plan *p, i
                                    const struct cluster_check *external, struct missing_input *out);
 // Returns whether an input has lost records that job version `before` has read (local topics only).
 bool retained_input_has_loss(const char *data_dir, const struct plan *p, int before);
+// Returns whether the inputs still have all records after the offsets in the database at `path`.
+bool retained_input_can_resume(const char *data_dir, const char *path,
+                               const struct cluster_check *external);
 
 #endif

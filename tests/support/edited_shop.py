@@ -277,3 +277,15 @@ class OrdinaryEdits:
         self.expect()
         self.roll_back(before)  # the earlier version still has the table
         self.expect()
+
+    def test_a_version_that_cannot_catch_up_is_rolled_back_like_an_edit(self):
+        self.begin()
+        self.deploy(least=30)
+        self.feed()
+        self.expire()
+        self.assertIn("[deploy-from-now]", self.roll_back(Shop(), code=4))
+        for sale in self.sales:
+            sale["least"] = 30
+        self.roll_back(Shop(), "--accept")
+        self.feed()
+        self.expect()

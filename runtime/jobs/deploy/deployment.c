@@ -15,6 +15,7 @@
 #include "runtime/jobs/rebuild/operator_ids.h"
 #include "runtime/jobs/rebuild/position_file.h"
 #include "runtime/jobs/rebuild/rebuild.h"
+#include "runtime/jobs/retained_input_ranges.h"
 #include "runtime/jobs/stored_plan.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_shard.h"
@@ -194,23 +195,30 @@ static void add_inputs(struct cluster_check *x, const struct plan *p)
     }
 }
 
+// Sets *out to the inputs of both plans on the external cluster, or to NULL. `old` may be NULL.
+static int inspect_cluster(struct shard_state *s, const struct plan *p, const struct plan *old,
+                           struct cluster_check **out, struct err *e)
+{
+    size_t n_nodes = (size_t)p->n_nodes + (old != NULL ? (size_t)old->n_nodes : 0);
+
+    *out = NULL;
+    if (s->request->external == NULL) {
+        return 0;
+    }
+    *out = arena_zalloc(&s->arena, sizeof **out);
+    cluster_check_init(*out, &s->arena, n_nodes + 1);
+    add_inputs(*out, p);
+    add_inputs(*out, old);
+    return err_wrap(e, cluster_check_run(*out, s->request->external, p->job, p->version, e),
+                    "cannot find out which records the inputs still have");
+}
+
 static int find_losses(struct shard_state *s, struct edit_reach *r, int runs, struct err *e)
 {
-    const struct external_config *external = s->request->external;
-    size_t n_nodes = (size_t)r->plan->n_nodes + (r->old_plan ? (size_t)r->old_plan->n_nodes : 0);
-    struct cluster_check inputs;
-    int rc = 0;
+    struct cluster_check *inputs;
+    int rc = inspect_cluster(s, r->plan, r->old_plan, &inputs, e);
 
-    if (external != NULL) {
-        cluster_check_init(&inputs, &s->arena, n_nodes + 1);
-        add_inputs(&inputs, r->plan);
-        add_inputs(&inputs, r->old_plan);
-        rc = err_wrap(e, cluster_check_run(&inputs, external, r->plan->job, runs, e),
-                      "cannot find out which records the inputs still have");
-    }
-    return rc != 0 ? rc
-                   : edit_reach_find_losses(r, s->request->data_dir, runs,
-                                            external != NULL ? &inputs : NULL, e);
+    return rc != 0 ? rc : edit_reach_find_losses(r, s->request->data_dir, runs, inputs, e);
 }
 
 // Refuses a build that would fill the disk on which the running version writes. The shards build at
@@ -331,21 +339,28 @@ static int decide_code(struct shard_state *s, struct deployment *out, struct err
 
 // --- a rollback ---
 
-// Tests whether the earlier code can continue in the database that it has left.
-static bool can_catch_up(struct shard_state *s, struct bytes earlier, int version, int runs)
+// Returns 1 if the earlier code can continue in the database that it has left, or 0, or an error.
+static int can_catch_up(struct shard_state *s, struct bytes earlier, int version, int runs,
+                        struct err *e)
 {
+    const char *path = path_of(s, version);
+    struct plan *running = NULL, *p = NULL;
+    struct cluster_check *inputs = NULL;
     struct buf stored = BUF_EMPTY;
-    struct plan *running = NULL;
     struct err ignored = {0};
     bool can = version != runs && version != s->roles.draft &&
-               primary_file_code(path_of(s, version), &stored, &ignored) == 0 &&
+               primary_file_code(path, &stored, &ignored) == 0 &&
                is_same_code(buf_bytes(&stored), earlier, true) &&
                load_like(s, s->running, &running, &ignored) == 0 &&
-               rebuild_check_rollback(running, version, &ignored) == 0;
+               rebuild_check_rollback(running, version, &ignored) == 0 &&
+               load_like(s, earlier, &p, &ignored) == 0;
+    int rc = can ? inspect_cluster(s, p, NULL, &inputs, e) : 0;
 
+    can = can && rc == 0 && retained_input_can_resume(s->request->data_dir, path, inputs);
+    plan_free(p);
     plan_free(running);
     buf_deinit(&stored);
-    return can;
+    return rc != 0 ? rc : can;
 }
 
 static int decide_rollback(struct shard_state *s, struct deployment *out, struct err *e)
@@ -376,7 +391,11 @@ static int decide_rollback(struct shard_state *s, struct deployment *out, struct
         plan_free(p);
         return rc;
     }
-    if (!can_catch_up(s, earlier, version, out->runs)) {
+    int can = can_catch_up(s, earlier, version, out->runs, e);
+    if (can < 0) {
+        return can;
+    }
+    if (can == 0) {
         return decide_edit(s, without_stamp(earlier, &s->arena),
                            script_code_item(earlier, CODE_EARLIER), out, e);
     }
@@ -411,7 +430,8 @@ void deployment_deinit(struct deployment *d)
 }
 
 // A shard that has the stamp already must not get another. A method that suits a shard which has
-// lost input suits the others too. One that has read nothing accepts anything, and so ranks lowest.
+// lost input suits the others too. One that has read nothing accepts anything, and so ranks lowest,
+// apart from a rollback to a kept database, which needs that of every shard.
 int deployment_rank(const struct deployment *d)
 {
     int rank = d->is_known ? 1 : 0;
