@@ -6,7 +6,6 @@
 
 #include "projections/tables/table_ttl.h"
 #include "projections/upgrade/differences_parts.h"
-#include "projections/upgrade/new_results.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/plan/editions/edition_notes.h"
 #include "runtime/plan/editions/editions.h"
@@ -58,7 +57,6 @@ static struct difference *table_differs(struct finding *f, const struct sketch_t
 }
 
 static const char no_default[] = "no default";
-static const char not_last[] = "it comes before existing columns: add it after them";
 
 // What keeps SQLite from adding the column to a table that has rows, or its rows from meaning
 // something there; NULL: nothing.
@@ -137,70 +135,49 @@ static void column_is_new(struct finding *f, const struct sketch_table *t,
     if (why == no_default) {
         d->short_why = "existing rows would have no value for it";
         d->remedy = "Give it a default";
-    } else if (why == not_last) {
-        d->short_why = "it comes before existing columns";
-        d->remedy = "Move it after them";
     }
 }
 
 static void compare_columns(struct finding *f, const struct sketch_table *was,
                             const struct sketch_table *is)
 {
-    int seen = 0; // old columns so far
-
     for (int i = 0; i < is->n_columns; i++) {
         const struct sketch_column *c = &is->columns[i], *old = sketch_find_column(was, c->name);
-        const char *why;
-        if (old != NULL) {
+
+        if (old != NULL)
             compare_column(f, is, old, c);
-            seen++;
-            continue;
-        }
-        why = not_addable(c->line, f->arena);
-        if (why == NULL && seen < was->n_columns &&
-            !new_results_may_insert(f->was, f->is, is, c->name, f->arena))
-            why = not_last;
-        column_is_new(f, is, c, why);
+        else
+            column_is_new(f, is, c, not_addable(c->line, f->arena));
     }
     for (int i = 0; i < was->n_columns; i++)
         if (sketch_find_column(is, was->columns[i].name) == NULL)
             table_differs(f, is, '-', column_text(f, &was->columns[i]), "its values would be lost");
 }
 
-static bool has_line(const struct bytes *lines, int n, struct bytes line)
-{
-    for (int i = 0; i < n; i++)
-        if (bytes_eq(lines[i], line))
-            return true;
-    return false;
-}
-
 static void compare_constraints(struct finding *f, const struct sketch_table *was,
                                 const struct sketch_table *is)
 {
     for (int i = 0; i < is->n_constraints; i++)
-        if (!has_line(was->constraints, was->n_constraints, is->constraints[i]))
+        if (!sketch_has_constraint(was, is->constraints[i]))
             table_differs(f, is, '+', arena_printf(f->arena, "%.*s", BYTES_FMT(is->constraints[i])),
                           "existing rows may violate it");
     for (int i = 0; i < was->n_constraints; i++)
-        if (!has_line(is->constraints, is->n_constraints, was->constraints[i]))
+        if (!sketch_has_constraint(is, was->constraints[i]))
             table_differs(f, is, '-',
                           arena_printf(f->arena, "%.*s", BYTES_FMT(was->constraints[i])),
                           "a constraint cannot be dropped from a table");
 }
 
-// Old columns keep their order, or what is written by position would go elsewhere.
 static bool same_order(const struct sketch_table *was, const struct sketch_table *is)
 {
-    int at = -1;
+    const struct sketch_column *before = NULL;
 
     for (int i = 0; i < is->n_columns; i++) {
-        struct sketch_column *old = sketch_find_column(was, is->columns[i].name);
-        if (old == NULL)
-            continue;
-        if ((int)(old - was->columns) < at)
+        const struct sketch_column *old = sketch_find_column(was, is->columns[i].name);
+
+        if (old != NULL && before != NULL && old < before)
             return false;
-        at = (int)(old - was->columns);
+        before = old != NULL ? old : before;
     }
     return true;
 }
@@ -215,8 +192,8 @@ static void compare_statements(struct finding *f, const struct sketch_table *was
     compare_columns(f, was, is);
     compare_constraints(f, was, is);
     if (!same_order(was, is))
-        table_differs(f, is, '~', "the order of its columns", "they are stored in the old order");
-    if (strcmp(was->end, is->end) != 0 || f->out->n == before)
+        table_differs(f, is, '~', "the order of its columns", NULL);
+    if (strcmp(was->end, is->end) != 0 || (f->out->n == before && !sketch_tables_alike(was, is)))
         table_differs(f, is, '~', "how its rows are stored", "they are stored the old way");
 }
 

@@ -6,6 +6,7 @@
 //
 //   in place    query, view, index, ttl, errors, commit and other settings that say when and not
 //               what; a new column that old rows can be given (nullable, or a constant default);
+//               the order of columns;
 //               the code of process, while the shape of its state stays or it has `upgrade`
 //   from now    a change that feeds no state and no table: earlier output keeps the old meaning
 //   removed     an operator or a table is gone: its rows go too, if --yes is given

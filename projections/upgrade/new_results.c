@@ -3,10 +3,8 @@
 
 #include <sqlite3.h>
 #include <string.h>
-#include <strings.h>
 
 #include "projections/state/state_rows.h"
-#include "runtime/base/sql_text.h"
 #include "runtime/db/db_query.h"
 #include "runtime/plan/plan_fingerprint.h"
 #include "runtime/record/json_get.h"
@@ -65,42 +63,6 @@ struct new_results new_results_find(const struct sketch *was, const struct sketc
     else if (found.has_other_changes && n->aggregate.window.kind == WINDOW_LAST)
         found.refusal = "a sliding window cannot gain a result while its other results change";
     return found;
-}
-
-// Dropping a table would reset its AUTOINCREMENT, and run the actions of foreign keys to it.
-static bool may_drop(const struct sketch *o, const struct sketch_table *t, struct arena *a)
-{
-    for (const struct sketch_table *x = o->tables; x < o->tables + o->n_tables; x++) {
-        struct sql_token token, before = {0};
-        struct sql_lexer l;
-
-        sql_lexer_init(&l, bytes_str(x->create != NULL ? x->create : ""));
-        for (; (token = sql_next(&l)).kind != SQL_END; before = token)
-            if (token.kind == SQL_BAD ||
-                (sql_is(token, "autoincrement") && strcmp(x->name, t->name) == 0) ||
-                (sql_is(before, "references") && strcasecmp(sql_name(token, a), t->name) == 0))
-                return false;
-    }
-    return true;
-}
-
-bool new_results_may_insert(const struct sketch *was, const struct sketch *is,
-                            const struct sketch_table *t, const char *column, struct arena *a)
-{
-    if (json_get_text(&t->config, "history", NULL, a) != NULL || !may_drop(was, t, a) ||
-        !may_drop(is, t, a))
-        return false;
-    for (int i = 0; i < is->n_nodes; i++) {
-        if (new_results_find(was, is, i, a).is_new == NULL ||
-            !has_result(&is->nodes[i], bytes_str(column), a))
-            continue;
-        const bool *reached = sketch_downstream(is, i, a);
-
-        for (int k = i; k < is->n_nodes; k++)
-            if (reached[k] && strcmp(table_of(&is->nodes[k], a), t->name) == 0)
-                return true;
-    }
-    return false;
 }
 
 // --- rows ---
@@ -236,8 +198,7 @@ static int move_rows(struct db *db, const struct move *m, struct arena *a, struc
     return rc == 0 ? db_exec(db, arena_printf(a, "DROP TABLE %s", m->from), e) : rc;
 }
 
-int new_results_recreate_table(struct db *db, const struct sketch_table *is, struct arena *a,
-                               struct err *e)
+static int recreate(struct db *db, const struct sketch_table *is, struct arena *a, struct err *e)
 {
     static const char stored_columns[] =
         "SELECT group_concat(printf('\"%w\"', name)) FROM pragma_table_xinfo(?1) WHERE hidden = 0";
@@ -267,5 +228,16 @@ int new_results_recreate_table(struct db *db, const struct sketch_table *is, str
         rc = db_exec(db, arena_printf(a, "%s;%s", is->create, added), e);
     if (rc == 0)
         rc = move_rows(db, &(struct move){PARKING_TABLE, table, columns, "_rowid_"}, a, e);
+    return rc;
+}
+
+// Foreign keys are off meanwhile, or moving a row out would run their actions. The same rows come
+// back, and a new column refers to nothing. Unlike the pragma, the option works in a transaction.
+int new_results_recreate_table(struct db *db, const struct sketch_table *is, struct arena *a,
+                               struct err *e)
+{
+    (void)sqlite3_db_config(db_handle(db), SQLITE_DBCONFIG_ENABLE_FKEY, 0, NULL);
+    int rc = recreate(db, is, a, e);
+    (void)sqlite3_db_config(db_handle(db), SQLITE_DBCONFIG_ENABLE_FKEY, 1, NULL);
     return rc;
 }

@@ -6,7 +6,7 @@
 // The database then looks as if the job had always had these results, so a crash leaves the old job
 // or the new one, and any release can read the state. Existing table rows have NULL or the default
 // in a new column. SQLite adds columns only at the end, so a table is recreated to put one
-// elsewhere.
+// elsewhere. The same serves any table whose columns get another order.
 //
 // SQLite keeps the undo log of a statement in memory, so no statement changes more than a few rows.
 #ifndef LEAT_PROJECTIONS_UPGRADE_NEW_RESULTS_H
@@ -26,14 +26,12 @@ struct new_results {
 // Finds the results that node `i` of `is` has gained.
 struct new_results new_results_find(const struct sketch *was, const struct sketch *is, int i,
                                     struct arena *a);
-// Tests whether a new column holds a new result, and its table can be recreated.
-bool new_results_may_insert(const struct sketch *was, const struct sketch *is,
-                            const struct sketch_table *t, const char *column, struct arena *a);
 
 // Rewrites the state of all aggregates that have gained results.
 int new_results_widen_states(struct db *db, const struct sketch *was, const struct sketch *is,
                              struct arena *a, struct err *e) LEAT_CHECKED;
 // Recreates a table with the columns of `is`, and keeps its rows, indexes and hidden columns.
+// Values are copied by the names of their columns.
 int new_results_recreate_table(struct db *db, const struct sketch_table *is, struct arena *a,
                                struct err *e) LEAT_CHECKED;
 

@@ -32,8 +32,8 @@ static int read_inputs(struct sketch_node *n, int before, struct arena *a, struc
             value_element(&pair, 2, a, &port, e) != 0 || node.type != VALUE_INT ||
             port.type != VALUE_TEXT || node.i < 0 || node.i >= before)
             return err_set(e, LEAT_ECORRUPT, "operator %s has no readable inputs", n->id);
-        n->inputs[n->n_inputs++] =
-            (struct sketch_input){.node = (int)node.i, .port = (const char *)arena_copy(a, port.s).p};
+        n->inputs[n->n_inputs++] = (struct sketch_input){
+            .node = (int)node.i, .port = (const char *)arena_copy(a, port.s).p};
     }
     return rc;
 }
@@ -219,6 +219,35 @@ struct sketch_column *sketch_find_column(const struct sketch_table *t, const cha
         if (strcmp(t->columns[i].name, name) == 0)
             return &t->columns[i];
     return NULL;
+}
+
+bool sketch_has_constraint(const struct sketch_table *t, struct bytes line)
+{
+    for (int i = 0; i < t->n_constraints; i++)
+        if (bytes_eq(t->constraints[i], line))
+            return true;
+    return false;
+}
+
+static bool is_within(const struct sketch_table *x, const struct sketch_table *y)
+{
+    for (const struct sketch_column *c = x->columns; c < x->columns + x->n_columns; c++) {
+        const struct sketch_column *twin = sketch_find_column(y, c->name);
+
+        if (twin == NULL || !bytes_eq(c->line, twin->line) ||
+            strcmp(c->type != NULL ? c->type : "", twin->type != NULL ? twin->type : "") != 0)
+            return false;
+    }
+    for (int i = 0; i < x->n_constraints; i++)
+        if (!sketch_has_constraint(y, x->constraints[i]))
+            return false;
+    return true;
+}
+
+bool sketch_tables_alike(const struct sketch_table *x, const struct sketch_table *y)
+{
+    return x->create != NULL && y->create != NULL && strcmp(x->end, y->end) == 0 &&
+           is_within(x, y) && is_within(y, x);
 }
 
 static struct bytes line_at(const char *p)

@@ -89,6 +89,9 @@ bool sketch_has_equivalent(const struct sketch *own, int node, const struct sket
 int sketch_find_node(const struct sketch *o, const char *id); // -1 if there is no such node
 struct sketch_table *sketch_find_table(const struct sketch *o, const char *name);
 struct sketch_column *sketch_find_column(const struct sketch_table *t, const char *name);
+bool sketch_has_constraint(const struct sketch_table *t, struct bytes line);
+// Tests whether two tables have the same columns, constraints and storage, in any order.
+bool sketch_tables_alike(const struct sketch_table *x, const struct sketch_table *y);
 // Flags node `from` and all nodes downstream of it.
 bool *sketch_downstream(const struct sketch *o, int from, struct arena *a);
 // Flags node `from` and those of the nodes downstream whose records depend on it.

@@ -23,6 +23,7 @@
 #include "projections/tables/history.h"
 #include "projections/jobfile_internal.h"
 #include "projections/upgrade/change_refusal.h"
+#include "projections/upgrade/debezium_backfill.h"
 #include "projections/upgrade/new_results.h"
 #include "projections/upgrade/view_upgrade.h"
 #include "projections/upgrade/watermark_floors.h"
@@ -132,27 +133,33 @@ static int add_column(struct jobfile *jf, const char *table, struct bytes line, 
     buf_append_bytes(&sql, line);
     rc = db_exec(jf->db, buf_cstr(&sql), e);
     buf_deinit(&sql);
-    if (rc < 0 && e != NULL && strstr(e->text, "CHECK constraint failed") != NULL)
-        return err_set_tagged(e, rc, ERR_TAG_CHANGE_REFUSED,
-                              "%s: in table %s, existing rows fail the check of the new column "
-                              "%.*s: give it a default that passes, or give the job a new version",
-                              jf->plan->file, table, BYTES_FMT(line));
     return rc;
 }
 
+// Gives a table the columns of `is`, in their order, which the preupdate hook relies on.
 static int add_columns(struct jobfile *jf, const struct sketch_table *was,
                        const struct sketch_table *is, struct err *e)
 {
-    bool are_last = true;
+    const char *added = "";
+    bool appends = true;
     int rc = 0;
 
     for (int i = 0; i < was->n_columns && i < is->n_columns; i++)
-        are_last = are_last && sketch_find_column(was, is->columns[i].name) != NULL;
-    if (!are_last)
+        appends = appends && strcmp(was->columns[i].name, is->columns[i].name) == 0;
+    for (const struct sketch_column *c = is->columns; c < is->columns + is->n_columns; c++) {
+        if (rc != 0 || sketch_find_column(was, c->name) != NULL)
+            continue;
+        added = arena_printf(&jf->arena, "%s%s%.*s", appends ? "" : added,
+                             !appends && added[0] ? " or " : "", BYTES_FMT(c->line));
+        rc = appends ? add_column(jf, is->name, c->line, e) : 0;
+    }
+    if (!appends)
         rc = new_results_recreate_table(jf->db, is, &jf->arena, e);
-    for (int i = 0; i < is->n_columns && rc == 0 && are_last; i++)
-        if (sketch_find_column(was, is->columns[i].name) == NULL)
-            rc = add_column(jf, is->name, is->columns[i].line, e);
+    if (rc < 0 && added[0] && e != NULL && strstr(e->text, "CHECK constraint failed") != NULL)
+        rc = err_set_tagged(e, rc, ERR_TAG_CHANGE_REFUSED,
+                            "%s: in table %s, existing rows fail the check of the new column "
+                            "%s: give it a default that passes, or give the job a new version",
+                            jf->plan->file, is->name, added);
     return err_wrap(e, rc, "table %s", is->name);
 }
 
@@ -442,7 +449,9 @@ static int stage_tables(struct upgrading *u, struct err *e)
 
 static int stage_history(struct upgrading *u, struct err *e)
 {
-    return history_upgrade(u->jf, &u->was, e);
+    int rc = history_upgrade(u->jf, &u->was, e);
+
+    return rc == 0 ? debezium_backfill(u->jf, &u->differences, e) : rc;
 }
 
 // The indexes that an unchanged plan lacks were deferred, and open_file creates them afterwards.

@@ -38,13 +38,8 @@ static int counterpart(const struct side *s, int part)
 static bool tables_equal(const struct sketch_table *x, const struct sketch_table *y,
                          struct arena *a)
 {
-    bool equal = texts_equal(x->create, y->create) &&
-                 texts_equal(json_get_text(&x->config, "history", NULL, a),
-                             json_get_text(&y->config, "history", NULL, a));
-
-    for (int i = 0; equal && i < x->n_columns; i++)
-        equal = texts_equal(x->columns[i].type, y->columns[i].type);
-    return equal;
+    return sketch_tables_alike(x, y) && texts_equal(json_get_text(&x->config, "history", NULL, a),
+                                                    json_get_text(&y->config, "history", NULL, a));
 }
 
 // State that was computed from a captured table's strings cannot continue with its typed values.

@@ -12,7 +12,7 @@
 enum likeness {
     LIKE_NAME = 1 << 0,
     LIKE_SOURCE = 1 << 1,  // both read the same topic or outbox
-    LIKE_MEANING = 1 << 2, // the same code, applied to the same records
+    LIKE_MEANING = 1 << 2, // both apply the same code to the same records
     LIKE_CODE = 1 << 3,
     LIKE_READERS = 1 << 4,
     LIKE_ENDS = 1 << 5,
@@ -43,8 +43,8 @@ static const unsigned match_rules[] = {
 
 struct candidate {
     const struct sketch_node *node;
-    const char *target; // the kind, with the topic, table or sink that the operator names
-    int shared;         // the first old operator with this target, if both plans have it; or -1
+    const char *target;   // the kind, with the topic, table or sink that the operator names
+    int shared;           // the first old operator with this target, if both plans have it; or -1
     bool *ends, *origins; // the targets downstream and the sources upstream, indexed by `shared`
     bool has_target;      // the operator or one downstream has a target, shared or not
     uint64_t readers;     // a hash of the code and the targets downstream
@@ -277,7 +277,8 @@ void operator_ids_match(const struct sketch *was, const struct sketch *is, struc
     trace_origins(&m, m.new, is->n_nodes);
     trace_ends(&m, m.old, was->n_nodes);
     trace_ends(&m, m.new, is->n_nodes);
-    m.likeness = arena_alloc(a, ((size_t)was->n_nodes + 1) * (size_t)is->n_nodes * sizeof(unsigned));
+    m.likeness =
+        arena_alloc(a, ((size_t)was->n_nodes + 1) * (size_t)is->n_nodes * sizeof(unsigned));
     for (int old = 0; old < was->n_nodes; old++)
         for (int new = 0; new < is->n_nodes; new++)
             m.likeness[old * is->n_nodes + new] = likeness_of(&m, old, new);

@@ -4,7 +4,9 @@
 #include <stdio.h>
 
 #include "projections/shadow_version_outputs.h"
+#include "projections/upgrade/sketch.h"
 #include "runtime/plan/entities/plan_entities.h"
+#include "runtime/plan/sinks/topic_pattern.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/hex.h"
 #include "runtime/base/limits.h"
@@ -12,6 +14,7 @@
 #include "runtime/engine/class.h"
 #include "runtime/engine/input/input.h"
 #include "runtime/engine/output/routed_topics.h"
+#include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 
 enum {
@@ -47,6 +50,7 @@ struct compared_topic {
     struct part_cursor **cursors;
     int32_t n_cursors;
     bool unseen; // it is a computed topic that has not been looked up yet
+    bool is_new; // only the new version writes it, so there is nothing to compare
 };
 
 // A group of identical, still unmatched output records of the current transaction.
@@ -57,6 +61,8 @@ struct pending {
 };
 
 struct comparison {
+    const struct plan *plan;
+    const struct sketch *was;
     struct store *store;
     struct source *source;
     struct outputs names;          // the job's output topics
@@ -80,20 +86,41 @@ static bool is_entity_topic(const struct plan *p, struct bytes name)
            (bytes_eq_str(name, all->events_topic) || bytes_eq_str(name, all->commands_topic));
 }
 
-struct comparison *comparison_new(const struct plan *p, struct store *s, struct source *topics,
-                                  bool wanted, bool own_inputs)
+// A topic that the job also reads does not count: the new version is built without those records.
+static bool is_new_topic(const struct comparison *c, const char *topic)
+{
+    struct arena a = {0};
+    bool is_new = !plan_reads(c->plan, bytes_str(topic));
+
+    for (const struct sketch_node *n = c->was->nodes; n < c->was->nodes + c->was->n_nodes; n++)
+        is_new =
+            is_new && !(strcmp(n->kind, "to") == 0 &&
+                        topic_pattern_matches(json_get_text(&n->config, "topic", "", &a), topic));
+    arena_deinit(&a);
+    return is_new;
+}
+
+struct comparison *comparison_new(const struct plan *p, const struct sketch *was, struct store *s,
+                                  struct source *topics, bool wanted, bool own_inputs)
 {
     struct comparison *c = heap_alloc(sizeof *c);
     struct outputs o;
 
     outputs_init(&o, p);
-    *c = (struct comparison){
-        .store = s, .source = topics, .names = o, .n_topics = o.n_dests, .wanted = wanted};
+    *c = (struct comparison){.plan = p,
+                             .was = was,
+                             .store = s,
+                             .source = topics,
+                             .names = o,
+                             .n_topics = o.n_dests,
+                             .wanted = wanted};
     c->topics = heap_zalloc(((size_t)o.n_dests + 1) * sizeof *c->topics);
     for (int i = 0; i < o.n_dests; i++) {
         struct bytes name = bytes_str(o.dests[i].topic);
 
-        if (wanted && !(o.dests[i].kinds & (OUTPUT_PACED | OUTPUT_LETTERS)) &&
+        c->topics[i].is_new = is_new_topic(c, o.dests[i].topic);
+        if (wanted && !c->topics[i].is_new &&
+            !(o.dests[i].kinds & (OUTPUT_PACED | OUTPUT_LETTERS)) &&
             (!plan_reads(p, name) || (own_inputs && !is_entity_topic(p, name))))
             c->topics[i] = (struct compared_topic){o.dests[i].topic, .seed = bytes_hash(name, 0)};
     }
@@ -113,11 +140,13 @@ void comparison_add_topic(void *comparison, const char *topic)
         return;
 
     const struct output_dest *d = &c->names.dests[c->n_topics];
-    bool compared = c->wanted && !(d->kinds & OUTPUT_PACED);
+    bool is_new = is_new_topic(c, topic);
+    bool compared = c->wanted && !is_new && !(d->kinds & OUTPUT_PACED);
     c->topics = heap_realloc(c->topics, ((size_t)c->n_topics + 1) * sizeof *c->topics);
     c->topics[c->n_topics++] = (struct compared_topic){.name = compared ? d->topic : NULL,
                                                        .seed = bytes_hash(bytes_str(topic), 0),
-                                                       .unseen = compared};
+                                                       .unseen = compared,
+                                                       .is_new = is_new};
 }
 
 // Finds the topic of an output. Only for the topics that the plan names is `dest` the same in every
@@ -427,6 +456,8 @@ int comparison_add_output(struct comparison *c, int dest, const struct outbox_ro
     struct part_cursor *l =
         t->n_cursors > 0 ? t->cursors[outputs_partition(r, t->n_cursors)] : NULL;
 
+    if (t->is_new)
+        return 0;
     if (t->name == NULL || c->unread.code != 0 || (l != NULL && r->time <= l->counters[FLOOR])) {
         c->totals[NOT_COMPARED]++;
         return 0;
@@ -526,12 +557,12 @@ static bool covers_topic(const struct compared_topic *t)
     for (int32_t k = 0; k < t->n_cursors; k++)
         if (t->cursors[k]->counters[FLOOR] != INT64_MIN)
             return false;
-    return t->name != NULL;
+    return t->name != NULL || t->is_new;
 }
 
 bool comparison_covers(const struct comparison *c, const struct plan_node *n)
 {
-    if (n->kind != NODE_TO || !c->wanted)
+    if (n->kind != NODE_TO || (n->to.has_route && !c->wanted))
         return false;
     if (!n->to.has_route)
         return covers_topic(&c->topics[outputs_dest(&c->names, n->to.topic)]);

@@ -13,6 +13,7 @@
 //
 // Two things are not compared: outputs older than the first record that retention or compaction has
 // left in a partition, and topics whose records depend on the clock or on commit boundaries.
+// A topic that the old version does not write has no differences, and its outputs are not counted.
 #ifndef LEAT_JOBS_REBUILD_OUTPUT_COMPARISON_H
 #define LEAT_JOBS_REBUILD_OUTPUT_COMPARISON_H
 
@@ -20,6 +21,7 @@
 
 struct catalog;
 struct comparison;
+struct sketch;
 
 struct comparison_result {
     int64_t outputs;      // output records that were compared
@@ -32,9 +34,9 @@ struct comparison_result {
 
 // Creates a comparison of a new job version's outputs with the records in `topics`. If `wanted` is
 // false, nothing is compared. A topic that the job also reads may have other producers, so it is
-// compared only if `own_inputs` is true.
-struct comparison *comparison_new(const struct plan *p, struct store *s, struct source *topics,
-                                  bool wanted, bool own_inputs);
+// compared only if `own_inputs` is true. `was` is the old plan, and must outlive the comparison.
+struct comparison *comparison_new(const struct plan *p, const struct sketch *was, struct store *s,
+                                  struct source *topics, bool wanted, bool own_inputs);
 void comparison_free(struct comparison *c); // accepts NULL
 // For a version with unchanged code: if the topics have all of its outputs, their further records
 // are no difference, provided that others than the producer `old_id` may have written them.

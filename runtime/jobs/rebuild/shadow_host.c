@@ -630,7 +630,8 @@ int shadow_host_open(struct shadow_host *u, struct job_config *c, struct source 
     u->shadow.keeps_at = u->parked.keeps_at;
     u->shadow.may_differ = u->changes.may_differ;
     u->overtaken = overtaken_new(&u->changes.lineage, &u->shadow.primary, c->store);
-    u->comparison = comparison_new(c->plan, c->store, topics, compares, u->own_inputs);
+    u->comparison =
+        comparison_new(c->plan, &u->changes.lineage.was, c->store, topics, compares, u->own_inputs);
     if (u->is_unchanged)
         comparison_excuse_others(u->comparison, primary_file_producer_id(u->file));
     u->shadow.primary.is_continued = from == FROM_THE_MIDDLE;

@@ -21,6 +21,7 @@ struct flow {
     const char *unlisted; // why the rows cannot be listed, or NULL
     uint64_t path;        // a hash of the operators from where the rows begin
     uint64_t layout;      // a hash of the declarations of their tables
+    uint64_t columns;     // a hash of the names of their columns, in any order
     uint64_t logic;       // a hash of all that computes them
 };
 
@@ -55,6 +56,9 @@ static struct flow flow_of_changes(const struct side *s, const struct plan_node 
     f.path = bytes_hash(bytes_str(t->name), 0);
     if (t->select == NULL && t->body != NULL)
         f.layout = bytes_hash(bytes_str(t->body), 0);
+    for (size_t i = 0; t->select == NULL && t->row != NULL && i < t->row->n_fields; i++)
+        f.columns += bytes_hash(t->row->fields[i].name, 0);
+    f.columns = f.columns != 0 ? f.columns : f.layout;
     for (int i = 0; i < p->n_tables && t->select != NULL; i++) // it may read any other view
         if (p->tables[i].select != NULL)
             f.logic += bytes_hash(bytes_str(p->tables[i].select), 0);
@@ -89,6 +93,7 @@ static struct flow flow_of(const struct side *s, int node)
         f.unlisted = f.unlisted != NULL ? f.unlisted : in->unlisted;
         f.path += mix(in->path, n->inputs[i].port);
         f.layout += in->layout;
+        f.columns += in->columns;
         f.logic += in->logic;
     }
     f.path = mix(f.path, s->hashed[node].own);
@@ -279,6 +284,7 @@ static struct writers writers_of(const struct side *s, const struct plan_node *o
         w.flow.unlisted = w.flow.unlisted != NULL ? w.flow.unlisted : f->unlisted;
         w.flow.path += f->path;
         w.flow.layout += f->layout;
+        w.flow.columns += f->columns;
         w.flow.logic += mix(f->logic, s->hashed[i].fingerprint);
         w.retract = w.retract || n->retracts;
         w.store_records = w.store_records || plan_node_lists_state(s->plan, n);
@@ -324,7 +330,7 @@ static void decide(struct keyed_change *c, const struct side sides[2], int node,
 
     if (in_place && !was.flow.keyed)
         c->gaps[node] = GAP_MISSING_ROWS;
-    if (in_place && (!was.flow.keyed || (!changed && was.flow.layout == is.flow.layout)))
+    if (in_place && (!was.flow.keyed || (!changed && was.flow.columns == is.flow.columns)))
         return;
     if (in_place && why == NULL && (changed ? is.retract : is.store_records))
         why = "only a new version of the job can recompute what it remembers of each row";

@@ -56,6 +56,7 @@ class Refusals(Case):
         self.run_leat("rollback", "j")
         path = self.save(1, NEW)
         self.assertIn(ADVICE % 3, self.refused("reload", "j"))
+        self.assertIn(ADVICE % 3, self.refused("deploy", path))
         self.assertIn("Set version = 3 ", self.run_leat("plan", path, code=2))
         self.save(3, NEW)
         self.switch()
@@ -82,10 +83,16 @@ class Refusals(Case):
     def test_a_table_is_named_with_its_line(self) -> None:
         rows = 'local rows = table "rows" "i integer primary key, %s t integer"\n'
         self.begin(rows % "" + 'from "in" :into(rows)')
-        self.save(1, rows % "k text," + 'from "in" :into(rows)')
-        self.assertIn("j.lua:2: cannot add column k text to table rows in place: it comes before "
-                      "existing columns. Move it after them, or set version = 2 to rebuild the job "
-                      "(", self.refused("reload", "j"))
+        self.save(1, rows % "k text not null," + 'from "in" :into(rows)')
+        self.assertIn("j.lua:2: cannot add column k text not null to table rows in place: existing "
+                      "rows would have no value for it. Give it a default, or set version = 2 to "
+                      "rebuild the job (", self.refused("reload", "j"))
+
+    def test_a_renamed_result_is_not_refused_for_its_column(self) -> None:
+        self.begin(COUNT % ", a = count()")
+        path = self.save(1, COUNT % ", b = count()")
+        self.assertIn("cannot change `aggregate` in place (b none → count(); and 1 more): its "
+                      "state has the old layout. Set version = 2", self.refused("deploy", path))
 
     def test_only_the_first_difference_is_shown(self) -> None:
         self.begin()

@@ -144,6 +144,11 @@ static const char *const id_edits[][3] = {
      "a:process(step(1)):to 'y' a:process(step(2)):to 'x'", "in place, from now on;"},
     {"a:process(step(1)):to 'x' a:process(step(2)):to 'y'",
      "a:process(step(3)):to 'y' a:process(step(1)):to 'x'", "in place; from[a]/process#2"},
+    {"a:process(step(1)):to 'x' a:process(step(2)):to 'y'",
+     "a:process(step(2)):to 'x' a:process(step(3)):to 'y'",
+     "in place; from[a]/process from[a]/process#2"},
+    {"a:process(step(1)):to 'x'", "a:process(step(1)):to 'y' a:process(step(2)):to 'x'",
+     "rebuild; +from[a]/process#3 from[a]/process"},
     // An unrelated operator, or one of two candidates, inherits nothing.
     {"a:process(step(1)):to 'x'", "a:process(step(2)):to 'y'",
      "rebuild; -from[a]/process +from[a]/process#2"},
@@ -230,8 +235,8 @@ static void damaged_ids_are_refused(void **state)
         assert_int_equal(load_with_ids(p, damaged[i], &other, &e), LEAT_ELOAD);
         assert_non_null(strstr(e.text, "operator ids"));
     }
-    assert_int_equal(load_with_ids(p, BYTES_LIT("from[a]\0from[b]\0from[b]\0from[a]\0"), &other, &e),
-                     0);
+    assert_int_equal(
+        load_with_ids(p, BYTES_LIT("from[a]\0from[b]\0from[b]\0from[a]\0"), &other, &e), 0);
     assert_string_equal(other->nodes[0].id, "from[b]");
     plan_free(other);
     plan_free(p);
@@ -299,8 +304,8 @@ static const char *branch_text(const struct random_branch *b, struct arena *a)
         ":process(step(0)):process(step(%d)):to 'o%d'",
         ":sort():where 'n > %d':to 'o%d'",
     };
-    const char *head = b->shares_by && b->head == 0 ? "shared"
-                                                    : arena_printf(a, "%s:by 'k'", heads[b->head]);
+    const char *head =
+        b->shares_by && b->head == 0 ? "shared" : arena_printf(a, "%s:by 'k'", heads[b->head]);
     const char *body = bodies[b->body], *first = strstr(body, "%d"), *last = strrchr(body, '%');
 
     return arena_printf(a, "%s%.*s%d%.*s%d'", head, (int)(first - body), body, b->constant,

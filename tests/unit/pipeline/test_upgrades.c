@@ -507,7 +507,7 @@ static void rewired(void **state)
             "from the old logic");
 }
 
-// A column's type, a constraint, a key, the order: only a new file can have them.
+// A column's type, a constraint, a key: only a new file can have them.
 static void columns_and_constraints(void **state)
 {
     static const char *const changed[][2] = {
@@ -520,9 +520,6 @@ static void columns_and_constraints(void **state)
          "add check(total> 0) to table orders in place: existing rows may violate it"},
         {"id text primary key",
          "remove column total integer from table orders in place: its values would be lost"},
-        {"id text primary key, note text, total integer",
-         "cannot add column note text to table orders in place: it comes before "
-         "existing columns. Move it after them, or set version = 2"},
         {"id text primary key, total integer, tax integer not null",
          "would have no value for it. Give it a default, or set version = 2"},
         {"id text primary key, total integer, tax integer not null default (1 + 1)",
@@ -533,7 +530,6 @@ static void columns_and_constraints(void **state)
          "a key cannot be added to existing rows"},
         {"id text primary key, total integer, twice integer as (total * 2)",
          "a computed column cannot be added to existing rows"},
-        {"total integer, id text primary key", "the order of its columns"},
         {"id text, total integer, primary key (id, total)", "its constraints have changed"},
     };
     struct rig *r = *state;
