@@ -62,7 +62,8 @@ static bool take_cell(struct column_fill *f, struct view *row, const struct colu
         return false;
     bool is_guess = c->type == LOGICAL_BLOB || (c->type == LOGICAL_TIME && v.type != VALUE_TEXT);
 
-    if ((is_guess && v.type != VALUE_NULL) || cell_convert(c, &token, &f->row, out, &ignored) != 0) {
+    if ((is_guess && v.type != VALUE_NULL) ||
+        cell_convert(c, &token, &f->row, out, &ignored) != 0) {
         f->is_unfit = true;
         return false;
     }

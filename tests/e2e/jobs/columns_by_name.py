@@ -146,7 +146,8 @@ class DebeziumCopies(Tables):
         self.change(self.JOB % "town text default 'none', id integer primary key, "
                                "price decimal(9,2), born time, doc json, seen time")
         want = [(1, "Oslo", 1250, None, '{"a": 1}'), (2, None, 300, None, None)]
-        for name in ("copy", "copy__history"):  # the unit of `born` is not known
+        # The unit of `born` is not known. The history has an empty version of the filtered row.
+        for name in ("copy", "copy__history where valid_to > valid_from"):
             self.assertEqual(self.sql(f"select id, town, price, born, doc from {name}"), want)
         self.assertEqual(self.sql("select seen from copy"), [(1767225600000,), (None,)])
         until(lambda: f"a correction in {self.values('out')}",
