@@ -144,6 +144,11 @@ static const char *const id_edits[][3] = {
      "a:process(step(1)):to 'y' a:process(step(2)):to 'x'", "in place, from now on;"},
     {"a:process(step(1)):to 'x' a:process(step(2)):to 'y'",
      "a:process(step(3)):to 'y' a:process(step(1)):to 'x'", "in place; from[a]/process#2"},
+    {"a:process(step(1)):to 'x' a:process(step(2)):to 'y'",
+     "a:process(step(2)):to 'x' a:process(step(3)):to 'y'",
+     "in place; from[a]/process from[a]/process#2"},
+    {"a:process(step(1)):to 'x'", "a:process(step(1)):to 'y' a:process(step(2)):to 'x'",
+     "rebuild; +from[a]/process#3 from[a]/process"},
     // An unrelated operator, or one of two candidates, inherits nothing.
     {"a:process(step(1)):to 'x'", "a:process(step(2)):to 'y'",
      "rebuild; -from[a]/process +from[a]/process#2"},
