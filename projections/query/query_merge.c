@@ -96,6 +96,7 @@ static int choose_parts(struct merge *m, struct query_part *parts, struct arena 
     for (size_t i = 0; i < m->n; i++) {
         if (m->inputs[i].missing != NULL)
             continue;
+        m->is_mixed = m->is_mixed || !is_same_query(&model, &parts[i]);
         if (is_same_query(&model, &parts[i]))
             parts[n++] = parts[i];
         else if (parts[i].version != model.version)

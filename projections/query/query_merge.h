@@ -23,6 +23,7 @@ struct merge {
     bool partial;    // whether a result without some of the shards is acceptable
     int version;     // set by query_merge: the version of the job that the result is from
     bool one;        // set by query_merge: plan_query.one in that version
+    bool is_mixed;   // set by query_merge: the parts are from different versions or reloads
 };
 
 // Merges the parts of the version that most shards run, and sets `missing` for the others. Of `q`

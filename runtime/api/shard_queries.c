@@ -3,6 +3,9 @@
 
 #include "projections/query/query_merge.h"
 #include "runtime/api/shard_fanout.h"
+#include "runtime/base/clock.h"
+#include "runtime/base/failpoint.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/time_limit.h"
 #include "runtime/http/export/query_export.h"
 #include "runtime/http/query_route.h"
@@ -10,6 +13,8 @@
 
 // Room for what a part has besides its rows: mostly its position and the merge statement.
 enum { PART_HEAD_BYTES = 128 << 10 };
+// How long a query without a `timeout` waits for a switch, and the delays between its attempts.
+enum { SWITCH_WAIT_MS = 10 * 1000, DELAY_MS_MIN = 40, DELAY_MS_MAX = 500 };
 
 struct merge_call {
     struct scatter scatter;
@@ -18,6 +23,7 @@ struct merge_call {
     struct export_source source;
     struct merge merge;
     struct http_call *call;
+    int64_t until_ms; // the end of the wait for a switch
 };
 
 // Returns whether a failed leg fails the request with its own status. Other failures only make the
@@ -67,6 +73,40 @@ static int run_merge(struct export_source *source, const struct query_request *q
     return 0;
 }
 
+static int64_t switch_wait_ms(const struct query_request *q)
+{
+    bool has_timeout = q->deadline_ms != 0 || (q->named != NULL && q->named->timeout_ms != 0);
+
+    return has_timeout ? query_time_limit_ms(q)
+                       : time_limit_or("LEAT_SWITCH_WAIT_MS", SWITCH_WAIT_MS);
+}
+
+// Tests whether the shards run different code: their parts differ, or only some have the query.
+static bool is_switching(const struct merge_call *x)
+{
+    bool has_query = false, lacks_query = false;
+
+    for (size_t i = 0; i < x->scatter.n_legs; i++) {
+        has_query = has_query || x->scatter.legs[i].status / 100 == 2;
+        lacks_query = lacks_query || x->scatter.legs[i].status == 404;
+    }
+    return x->merge.is_mixed || (has_query && lacks_query);
+}
+
+// Asks all shards again after a delay, and returns false instead if the wait is over.
+static bool await_switch(struct http_call *c, struct merge_call *x)
+{
+    int64_t left_ms = x->until_ms - clock_mono_ms(clock_system());
+
+    if (!is_switching(x) || left_ms <= 0 || http_abandoned(c) || fail_switch("merge_does_not_wait"))
+        return false;
+    x->merge.is_mixed = false;
+    x->scatter.delay_ms =
+        min_i64(max_i64(2 * x->scatter.delay_ms, DELAY_MS_MIN), min_i64(DELAY_MS_MAX, left_ms));
+    http_scatter(c, &x->scatter);
+    return true;
+}
+
 static void gather(struct http_call *c, struct scatter *s)
 {
     struct merge_call *x = container_of(s, struct merge_call, scatter);
@@ -83,6 +123,8 @@ static void gather(struct http_call *c, struct scatter *s)
     }
     int rc = s->too_large ? query_merge_too_large(&x->request, &e)
                           : export_respond(c, &x->source, &x->request, &e);
+    if (rc == LEAT_EAGAIN && await_switch(c, x))
+        return;
     if (rc == LEAT_EAGAIN)
         respond_unavailable(c, m->job, m, &e);
     else if (rc != 0)
@@ -120,6 +162,7 @@ void shard_queries_merge(struct http_call *c, const char *job, const struct quer
             .one = q->named->one};
         x->request.named = &x->named;
     }
+    x->until_ms = clock_mono_ms(clock_system()) + switch_wait_ms(q);
     x->scatter.is_cancellable = query_time_limit_ms(q) > time_limit_query_ms();
     if (x->scatter.is_cancellable)
         x->scatter.timeout_ms = query_time_limit_ms(q) + SCATTER_TIMEOUT_MS;

@@ -2,6 +2,9 @@
 //
 // Scatter-gather queries over HTTP: every shard sends its part (projections/query/query_part.h),
 // and the process that has received the request merges them.
+//
+// While the shards switch to another version, some answer from the old one and some from the new.
+// Such parts are never merged. The request waits without a thread, and asks all shards again.
 #ifndef LEAT_API_SHARD_QUERIES_H
 #define LEAT_API_SHARD_QUERIES_H
 

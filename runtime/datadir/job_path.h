@@ -19,7 +19,8 @@
 //
 //     revision 7             the number of the last deployment
 //     code 5be0cd19137e2179      the digest of its code
-//     accepted 1f83d9abfb41bd6b  a person has accepted the switch to the code with this digest
+//     accepted 1f83d9abfb41bd6b  a person has accepted the switch to the code with this digest; or
+//                            all shards, the switch with this id (rebuild/shard_agreement.h)
 //     overrides 6a09e667f3bcc909 `leat deploy` or `leat retire` has overridden the job file
 //     retired 1              the job does not run
 //

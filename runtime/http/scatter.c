@@ -2,7 +2,7 @@
 //
 // The states of a leg:
 //
-//   unsent   its shard is located, and the request is sent        sent
+//   unsent   any delay is over, and its shard is located          sent
 //   unsent   the time to find an owner is up                      done, without a response
 //   sent     the request reached no owner, and so had no effect   unsent
 //   sent     a response or an error arrives                       done
@@ -196,7 +196,8 @@ static bool fanout_step(struct fanout *f, bool stopping)
     pthread_mutex_unlock(&f->lock);
     if (!waits)
         return false;
-    for (size_t i = 0; i < f->n_legs && !stopping && !f->is_abandoned; i++)
+    bool is_due = http_now_ms(f->server) >= f->began_ms;
+    for (size_t i = 0; i < f->n_legs && is_due && !stopping && !f->is_abandoned; i++)
         send_leg(f, i);
     if (!stopping)
         cancel_if_abandoned(f);
@@ -251,7 +252,7 @@ static struct fanout *fanout_new(struct http_call *c, struct scatter *s)
 
     f->server = c->server;
     f->refs = 2; // for `gather`, and for fanout_advance
-    f->began_ms = http_now_ms(c->server);
+    f->began_ms = http_now_ms(c->server) + s->delay_ms;
     f->timeout_ms = s->timeout_ms > 0 ? s->timeout_ms : SCATTER_TIMEOUT_MS;
     f->pending = f->n_legs = s->n_legs;
     f->bytes_max = s->bytes_max;

@@ -32,6 +32,7 @@ struct scatter {
     // The time for all responses; 0: SCATTER_TIMEOUT_MS. A wait for c->min_position is added. A
     // shard without an owner is tried again for at most SCATTER_TIMEOUT_MS.
     int64_t timeout_ms;
+    int64_t delay_ms; // the time before the requests are sent, which `timeout_ms` excludes
     size_t bytes_max; // the limit on all responses together
     bool changes;     // whether the requests change something, so that a lost response matters
     bool too_large;   // whether that limit was exceeded, so that responses were dropped

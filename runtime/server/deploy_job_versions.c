@@ -22,6 +22,7 @@
 #include "runtime/server/failover/failover.h"
 #include "runtime/server/purge/purge_task.h"
 #include "runtime/server/server_internal.h"
+#include "runtime/server/shard_votes.h"
 #include "runtime/jobs/watch.h"
 #include "projections/jobfile.h"
 #include "projections/upgrade/missing_state.h"
@@ -281,6 +282,7 @@ void deploy_tick(struct server *s, size_t i)
         rebuild_await_purge(j->rebuild, j);
         return;
     }
+    rebuild_set_verdict(j->rebuild, shard_votes_verdict(s, i));
     while ((what = rebuild_tick(j->rebuild, j, s->http)) == REBUILD_DO_HURRY &&
            hurries++ < HURRIES_PER_TICK)
         (void)poll(NULL, 0, HURRY_MS);

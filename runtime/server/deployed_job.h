@@ -19,6 +19,7 @@
 #define LEAT_SERVER_DEPLOYED_JOB_H
 
 #include "runtime/server/failover/code_submission.h"
+#include "runtime/server/shard_votes.h"
 
 struct deployed_shard {
     size_t slot;                                // the index in the server's list of hosted jobs
@@ -28,6 +29,7 @@ struct deployed_shard {
     atomic_bool is_remote; // whether `leat deploy` or `leat retire` has changed it last
     atomic_bool is_behind; // whether it has yet to take the wanted code
     int base; // if it is replicated: its submission_stamp from before that code was wanted
+    struct shard_ballot ballot; // for the main thread
 };
 
 // Whether a process needs the job's file in order to run it (job_roster.c).

@@ -24,9 +24,11 @@
 #include "runtime/server/failover/partition_state_log.h"
 #include "runtime/server/job_coverage.h"
 #include "runtime/server/server_internal.h"
+#include "runtime/server/shard_votes.h"
 
 enum {
     POLL_MS = 1000,
+    HURRIED_POLL_MS = 150, // while a shard waits for the votes of others
     POLL_TIMEOUT_MS = 5000,
     FORGET_MS = 10 * 1000,
     REPORT_STUCK_MS = 3000,
@@ -43,7 +45,7 @@ struct peer {
     bool is_asked;    // a call is running, and points to this struct
     int n_failures;   // the failed polls in a row
     struct err failure;
-    struct buf status, redactions;
+    struct buf status, redactions, votes;
     bool lacks_lease;
     int64_t stuck_epoch;
 };
@@ -51,6 +53,7 @@ struct peer {
 struct peers {
     struct peer_port *port;
     void (*write_status)(struct server *s, struct buf *json); // for the main thread; may be NULL
+    bool is_hurried;                   // the result of shard_votes_are_awaited
     bool is_named;                     // the port has the name of its cluster
     int64_t idle_epoch, idle_since_ms; // the epoch in which this node leads without serving, or 0
 
@@ -81,12 +84,16 @@ static int read_report(struct peer *p, const struct peer_response *response, str
     if (rc == 0) {
         struct value status = json_get(&report, "status", &a);
         struct value redactions = json_get(&report, "redactions", &a);
+        struct value votes = json_get(&report, "votes", &a);
 
         p->lacks_lease = json_get_flag(&report, "lacks_lease", &a);
         p->stuck_epoch = json_get_int(&report, "stuck_epoch", 0, &a);
         buf_clear(&p->redactions);
         if (redactions.type == VALUE_DOC_OBJECT)
             buf_append_bytes(&p->redactions, redactions.s);
+        buf_clear(&p->votes);
+        if (votes.type == VALUE_DOC_ARRAY)
+            buf_append_bytes(&p->votes, votes.s);
         buf_clear(&p->status);
         if (value_is_object(&status) && (rc = value_write_json(&status, &p->status, e)) != 0)
             buf_clear(&p->status);
@@ -122,6 +129,7 @@ static void peer_free(struct peer *p)
 {
     buf_deinit(&p->status);
     buf_deinit(&p->redactions);
+    buf_deinit(&p->votes);
     heap_free(p);
 }
 
@@ -155,7 +163,8 @@ static void poll_peer(struct peers *all, const char *address, int64_t now)
     if (p == NULL)
         return;
     p->listed_ms = now;
-    if (p->is_asked || (p->asked_ms != 0 && now - p->asked_ms < POLL_MS))
+    int64_t every_ms = all->is_hurried && p->n_failures == 0 ? HURRIED_POLL_MS : POLL_MS;
+    if (p->is_asked || (p->asked_ms != 0 && now - p->asked_ms < every_ms))
         return;
     p->is_asked = true;
     p->asked_ms = now;
@@ -217,6 +226,7 @@ static void write_report(struct server *s, struct buf *report)
     if (redactions.n > 0)
         json_put_raw(report, "redactions", buf_bytes(&redactions));
     buf_deinit(&redactions);
+    shard_votes_report(s, report);
     if (s->peers->write_status != NULL) {
         struct buf status = BUF_EMPTY;
 
@@ -249,6 +259,7 @@ void server_peers_tick(struct server *s)
         return;
     name_cluster(s);
     write_report(s, &report);
+    all->is_hurried = shard_votes_are_awaited(s);
     if (s->backend->ops->list_peers != NULL)
         (void)s->backend->ops->list_peers(s->backend, &listed);
     pthread_mutex_lock(&all->lock);
@@ -471,6 +482,7 @@ void server_peers_visit(struct server *s, void (*visit)(void *arg, const struct 
                                          .age_ms = p->heard_ms != 0 ? now_ms() - p->heard_ms : -1,
                                          .status = buf_bytes(&p->status),
                                          .redactions = buf_bytes(&p->redactions),
+                                         .votes = buf_bytes(&p->votes),
                                          .lacks_lease = p->lacks_lease,
                                          .stuck_epoch = p->stuck_epoch,
                                          .error = p->n_failures > 0 ? p->failure.text : NULL});

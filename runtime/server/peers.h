@@ -28,6 +28,7 @@ struct peer_report {
     int64_t age_ms;          // the time since its last report; -1: there has been none
     struct bytes status;     // the JSON object of that report; empty without one
     struct bytes redactions; // likewise, its redaction_report
+    struct bytes votes;      // likewise, the array of its shard_votes_report
     const char *error;       // the reason why the last attempt to reach it failed, or NULL
     bool lacks_lease;        // whether its lease had lapsed or expired at that report
     int64_t stuck_epoch; // the epoch in which it leads a cluster but cannot begin to serve, or 0

@@ -30,6 +30,7 @@
 #include "runtime/server/failover/failover.h"
 #include "runtime/server/listeners.h"
 #include "runtime/server/peers.h"
+#include "runtime/server/shard_votes.h"
 #include "runtime/server/audit_writer.h"
 #include "runtime/server/server_hardening.h"
 #include "runtime/server/server_internal.h"
@@ -679,6 +680,7 @@ void server_tick(struct server *s)
     for (size_t i = 0; i < s->n_jobs; i++)
         if (s->jobs[i]->standin != NULL && hosted_job_caught_up(s->jobs[i]))
             change_answers(s, s->jobs[i]);
+    shard_votes_tick(s);
     for (size_t i = 0; i < s->n_jobs; i++)
         deploy_tick(s, i);
     deploy_name_jobs(s);

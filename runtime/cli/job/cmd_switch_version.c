@@ -2,15 +2,17 @@
 //
 // leat switch and leat rollback: each asks the server to change a job's version, then polls until
 // the switchover is done or requires intervention. The shards of a job are all asked first, so
-// that they build at the same time, and are then polled in turn.
+// that they build at the same time, and are then polled in turn until none can go further.
 #include <poll.h>
 #include <unistd.h>
 
+#include "runtime/base/clock.h"
 #include "runtime/cli/api_client.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/plan/plan_shard.h"
 
 enum { POLL_MS = 100, POLLS_PER_LINE = 20, STATUS_UNAVAILABLE = 503 };
+enum { LACKING_MS = 15 * 1000 }; // how long a shard may lack the code that others have built
 
 static long long number(struct api_client *r, struct value of, const char *name)
 {
@@ -293,7 +295,15 @@ static bool is_about_to_retry(struct api_client *r, struct value rebuild)
            number(r, json_get(&rebuild, "comparison", &r->arena), "accepted_parked") > 0;
 }
 
-// Polls a shard until it no longer builds.
+// Returns the state of the shard for which a ready one waits, or "" unless it is ready.
+static const char *awaited_state(struct api_client *r, struct value rebuild)
+{
+    struct value other = json_get(&rebuild, "waits_for", &r->arena);
+
+    return json_get_text(&other, "state", "", &r->arena);
+}
+
+// Polls a shard until it no longer builds, or waits only for the other shards.
 static int watch(struct api_client *r, const struct shards *s, int shard, struct value *rebuild,
                  struct err *e)
 {
@@ -305,8 +315,9 @@ static int watch(struct api_client *r, const struct shards *s, int shard, struct
         if (!s->skipped[shard] && number(r, *rebuild, "to") != to &&
             number(r, r->root, "runs") != to)
             return err_set(e, LEAT_ESTOPPED, "version %lld is no longer being built", to);
-        if (strcmp(api_client_text(r, rebuild, "state"), "building") != 0 &&
-            !is_about_to_retry(r, *rebuild))
+        if ((strcmp(api_client_text(r, rebuild, "state"), "building") != 0 &&
+             !is_about_to_retry(r, *rebuild)) ||
+            awaited_state(r, *rebuild)[0] != 0)
             break;
         if (polls % POLLS_PER_LINE == 0 && isatty(STDERR_FILENO))
             terminal_printf(stderr, "%s\n", api_client_text(r, rebuild, "sentence"));
@@ -316,17 +327,61 @@ static int watch(struct api_client *r, const struct shards *s, int shard, struct
     return rc;
 }
 
-static int report(struct api_client *r, struct value rebuild)
+// Returns the exit code for one shard. One that waits for others leaves the code to them.
+static int outcome_of(struct api_client *r, struct value rebuild)
 {
     const char *state = api_client_text(r, &rebuild, "state");
 
+    if (state[0] == 0 || strcmp(state, "switched") == 0 || awaited_state(r, rebuild)[0] != 0)
+        return EXIT_OK;
+    return strcmp(state, "held") == 0 ? EXIT_DECIDE : EXIT_FAILED;
+}
+
+static int worse(int code, int outcome)
+{
+    return code == EXIT_FAILED || outcome == EXIT_OK ? code : outcome;
+}
+
+// Polls the shards until all have switched, or one keeps the ready ones waiting. It asks each shard
+// itself, since what one knows of another may be older than the command. Sets the exit code.
+static int settle(struct api_client *r, const struct shards *s, int *code, struct err *e)
+{
+    int64_t complete_ms = clock_mono_ms(clock_system());
+
+    for (int polls = 1;; polls++) {
+        bool waits = false, is_lacking = false;
+
+        *code = EXIT_OK;
+        for (int i = 0; i < s->count; i++) {
+            struct value rebuild = VALUE_OF_MISSING;
+            int rc = watch(r, s, i, &rebuild, e);
+
+            if (rc != 0)
+                return rc;
+            *code = worse(*code, outcome_of(r, rebuild));
+            if (awaited_state(r, rebuild)[0] == 0)
+                continue;
+            if (!waits && polls % POLLS_PER_LINE == 0 && isatty(STDERR_FILENO))
+                terminal_printf(stderr, "%s\n", api_client_text(r, &rebuild, "sentence"));
+            waits = true;
+            is_lacking = is_lacking || strcmp(awaited_state(r, rebuild), "lacking") == 0;
+        }
+        if (!is_lacking)
+            complete_ms = clock_mono_ms(clock_system());
+        else if (clock_mono_ms(clock_system()) - complete_ms >= LACKING_MS)
+            *code = EXIT_FAILED;
+        if (!waits || *code != EXIT_OK)
+            return 0;
+        (void)poll(NULL, 0, POLL_MS);
+    }
+}
+
+static void report(struct api_client *r, struct value rebuild)
+{
     if (args_has(r->args, "--json"))
         terminal_printf(stdout, "%.*s\n", BYTES_FMT(r->json));
     else
         print_versions(r, rebuild);
-    if (state[0] == 0 || strcmp(state, "switched") == 0)
-        return EXIT_OK;
-    return strcmp(state, "held") == 0 ? EXIT_DECIDE : EXIT_FAILED;
 }
 
 static int run(struct args *a)
@@ -337,12 +392,16 @@ static int run(struct args *a)
     struct err e = {0};
     int rc = command_shards(&r, &shards, &e), code = EXIT_OK;
 
+    if (rc == 0 && shards.count > 1)
+        rc = settle(&r, &shards, &code, &e);
     for (int i = 0; i < shards.count && rc == 0; i++) {
         struct value rebuild = VALUE_OF_MISSING;
 
         rc = watch(&r, &shards, i, &rebuild, &e);
-        int outcome = rc == 0 ? report(&r, rebuild) : EXIT_OK;
-        code = code == EXIT_FAILED || outcome == EXIT_OK ? code : outcome;
+        if (rc == 0) {
+            report(&r, rebuild);
+            code = worse(code, outcome_of(&r, rebuild));
+        }
     }
     if (rc != 0)
         code = command_failed(a, &e);
@@ -361,7 +420,7 @@ const struct command command_switch = {
                "queries, and nothing is published twice. If the outputs differ, or tables that the "
                "change does not affect, the command shows examples, and the old version stays "
                "until --accept is given. Interrupting the command does not stop the build. "
-               "The shards of a job switch one by one. The command also shows what becomes of "
+               "The shards of a job switch together. The command also shows what becomes of "
                "pending timers, deadlines and sorted records.",
     .examples = "  leat switch orders\n"
                 "  leat switch orders --hold\n"

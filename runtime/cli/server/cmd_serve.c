@@ -115,8 +115,7 @@ static bool all_ended(struct until_end *u, struct server *s)
             seen_ms = status.seen_ms;
         absent = absent || status.absent;
         looked_since = looked_since && (!status.absent || status.missed_ms > u->since_ms);
-        bool builds =
-            rebuild_is_active(jobs[i]->rebuild) && !rebuild_is_stuck(jobs[i]->rebuild, NULL);
+        bool builds = rebuild_is_advancing(jobs[i]->rebuild);
         if (builds || (!status.absent && !status.done && status.state != JOB_STOPPED &&
                        status.reason != JOB_REASON_QUERIES_ONLY &&
                        !has_stuck_sink(jobs[i], true, NULL))) {

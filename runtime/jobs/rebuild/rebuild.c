@@ -37,6 +37,8 @@ struct rebuild {
     bool awaits_purge;  // rebuild_await_purge has run since the last tick
     int64_t start_ms;   // when to try again to start the new version
     struct switchover switchover;
+    uint64_t id;                    // the shard_switch_id, or 0 for a job without shards
+    struct shard_verdict verdict;   // what the other shards allow
     struct job_status status;       // the new version's status
     int64_t parked_then;            // the new version's failed records at the last comparison
     struct err obstacle;            // why the last switchover attempt was abandoned
@@ -50,6 +52,8 @@ struct rebuild {
     pthread_mutex_t lock; // held while the fields below are written, or read by another thread
     const char *state;
     struct hosted_job *resumable; // `next` while it awaits `leat inputs resume`, or NULL
+    bool is_ready;                // it waits only for the other shards
+    struct shard_verdict awaited; // a copy of `verdict`
     struct buf sentence;
     size_t remark_at; // where it continues after the state and the objections
     int64_t records, lag;
@@ -136,6 +140,10 @@ static const char *describe(struct rebuild *r, struct buf *out)
         buf_printf(out, "cannot take over yet: %s", r->old_no_space.text);
         return "blocked";
     }
+    if (r->switchover.is_ready) {
+        shard_verdict_describe(r->verdict, out);
+        return "building";
+    }
     buf_printf(out, "is catching up with version %d: ", r->from);
     if (why[0] != 0)
         buf_append_str(out, why);
@@ -158,6 +166,8 @@ static void update_status(struct rebuild *r)
     r->lag = r->status.lag;
     buf_clear(&r->sentence);
     r->state = describe(r, &r->sentence);
+    r->is_ready = r->switchover.is_ready && strcmp(r->state, "building") == 0;
+    r->awaited = r->verdict;
     r->remark_at = r->sentence.n;
     buf_clear(&r->corrected);
     if (r->corrections.text.n > 0 && (r->switched || strcmp(r->state, "held") == 0)) {
@@ -214,6 +224,23 @@ bool rebuild_has_stopped(const struct rebuild *r)
     return r != NULL && strcmp(r->state, "stopped") == 0;
 }
 
+bool rebuild_is_advancing(const struct rebuild *r)
+{
+    return rebuild_is_active(r) && strcmp(r->state, "building") == 0 &&
+           !(r->is_ready && shard_verdict_is_stuck(r->verdict));
+}
+
+struct shard_vote rebuild_vote(const struct rebuild *r)
+{
+    return (struct shard_vote){r->switched ? VOTE_RUNS : VOTE_BUILDS, plan_of(r)->version, r->id,
+                               r->is_ready ? STANCE_READY : shard_stance_parse(r->state)};
+}
+
+void rebuild_set_verdict(struct rebuild *r, struct shard_verdict verdict)
+{
+    r->verdict = verdict;
+}
+
 static void write_report(const struct rebuild *r, bool whole, struct buf *json)
 {
     const struct switch_report *b = &r->report;
@@ -249,6 +276,8 @@ void rebuild_write(struct rebuild *r, bool whole, struct buf *json)
         json_put_bytes(json, "sentence", buf_bytes(&r->sentence));
         json_put_int(json, "records_in", r->records);
         json_put_int(json, "lag", r->lag);
+        if (r->is_ready)
+            shard_verdict_put(r->awaited, json);
         if (r->corrected.n > 0)
             json_put_raw(json, "corrections", buf_bytes(&r->corrected));
         if (r->warning.n > 0)
@@ -298,7 +327,9 @@ static void find_objections(struct rebuild *r)
         .tables_uncompared = r->check != NULL && table_comparison_has_failed(r->check)};
 
     handover_objections(&h, &found, &r->objections);
-    if (r->objections.n > 0 && r->obstacle.code == 0)
+    for (size_t i = 0; r->verdict.stance == STANCE_SWITCHED && i < r->objections.n; i++)
+        (void)diagnostics_add(&r->warnings, &r->objections.items[i]);
+    if (r->objections.n > 0 && r->obstacle.code == 0 && r->verdict.stance != STANCE_SWITCHED)
         handover_preview(&h);
     heap_free(h.old_path);
 }
@@ -438,11 +469,16 @@ static void drop_check(struct rebuild *r)
     r->check = NULL;
 }
 
+static bool is_past_tables(const struct rebuild *r)
+{
+    return r->accepted || r->switchover.is_ready || r->verdict.stance == STANCE_SWITCHED;
+}
+
 // Starts or polls the comparison of the two versions' tables, and returns true until it has ended.
 // Tables are not compared in a rollback, whose purpose is to get different rows back.
 static bool check_tables(struct rebuild *r)
 {
-    if (r->back || r->accepted || r->obstacle.code != 0 || plan_of(r)->n_tables == 0) {
+    if (r->back || is_past_tables(r) || r->obstacle.code != 0 || plan_of(r)->n_tables == 0) {
         drop_check(r);
         return false;
     }
@@ -478,7 +514,7 @@ static struct switchover_facts gather(struct rebuild *r, struct hosted_job *old,
     r->has_report = r->has_report || f.has_report;
     pthread_mutex_unlock(&r->lock);
     worker_status(&r->next->instance->worker, &r->status);
-    if (r->switchover.state == SWITCHOVER_HELD || r->accepted)
+    if (r->switchover.state == SWITCHOVER_HELD || is_past_tables(r))
         drop_check(r);
     f.comparing = table_comparison_is_running(r->check);
     if (f.has_report && r->switchover.state == SWITCHOVER_CATCHING_UP) {
@@ -490,6 +526,9 @@ static struct switchover_facts gather(struct rebuild *r, struct hosted_job *old,
     }
     f.needs_approval = r->objections.n > 0;
     f.blocked = r->obstacle.code != 0;
+    f.has_new_errors = r->status.parked > r->parked_then;
+    f.follows = r->verdict.stance == STANCE_SWITCHED;
+    f.awaits_shards = shard_verdict_waits(r->verdict);
     f.recheck =
         r->report.newly_parked > 0 && r->status.parked <= r->parked_then - r->report.newly_parked;
     return f;
@@ -511,6 +550,7 @@ static void write_switch(struct rebuild *r, struct hosted_job *old,
 {
     const struct plan *p = plan_of(r);
     struct job_roles roles;
+    uint64_t id = r->verdict.stance != STANCE_ABSTAINS ? r->id : 0;
     int rc = failpoint("switch_level");
 
     if (rc != 0)
@@ -518,8 +558,9 @@ static void write_switch(struct rebuild *r, struct hosted_job *old,
     else
         rc = hosted_job_ask(r->next, take_over, r, &r->obstacle);
     if (rc == 0)
-        rc = version_files_switch(r->host.data_dir, p, r->from, r->back, &r->obstacle);
+        rc = version_files_switch(r->host.data_dir, p, r->from, r->back, id, &r->obstacle);
     r->switched = rc == 0;
+    r->id = r->switched ? id : r->id;
     job_roles_read(r->host.data_dir, plan_instance(p), &roles);
     if (rc == 0 || roles.of[JOB_RUNS] != r->from)
         return;
@@ -630,6 +671,9 @@ struct rebuild *rebuild_new(struct hosted_job *next, int from, bool back,
     job_roles_read(host->data_dir, plan_instance(next->plan), &roles);
     r->hold = roles.held == next->plan->version;
     r->accepted = roles.accepted == script_code_digest(next->plan->code, true);
+    if (plan_is_sharded(next->plan)) // each shard of a rollback has its own copy of the code
+        r->id = shard_switch_id(next->plan->version,
+                                back ? 0 : script_code_digest(next->plan->code, false));
     r->host.committed = ignore_commit;
     pthread_mutex_init(&r->lock, NULL);
     trace_job(TRACE_INFO, plan_instance(next->plan), "version %d is being built beside version %d",
@@ -651,7 +695,7 @@ void rebuild_suspend(struct rebuild *r)
     state_migration_free(r->migration);
     r->migration = NULL;
     r->switchover = (struct switchover){0};
-    if (r->switched)
+    if (r->switched || r->is_ready)
         update_status(r);
 }
 
@@ -704,7 +748,9 @@ int rebuild_request_switch(struct rebuild *r, bool accept, bool hold, struct err
     r->hold = hold;
     if (r->switchover.state == SWITCHOVER_HELD)
         drop_check(r);
-    if (r->switchover.state == SWITCHOVER_HELD || r->switchover.state == SWITCHOVER_BUILDING) {
+    r->switchover.is_ready = r->switchover.is_ready && !hold;
+    if (r->switchover.state == SWITCHOVER_HELD || r->switchover.state == SWITCHOVER_BUILDING ||
+        (r->switchover.state == SWITCHOVER_WAITING && hold)) {
         r->switchover = (struct switchover){0};
         err_clear(&r->obstacle);
     }

@@ -17,6 +17,7 @@
 #define LEAT_JOBS_REBUILD_REBUILD_H
 
 #include "runtime/jobs/hosted_job.h"
+#include "runtime/jobs/rebuild/shard_agreement.h"
 
 struct rebuild;
 
@@ -41,6 +42,12 @@ void rebuild_free(struct rebuild *r); // accepts NULL
 
 // Advances the rebuild. `old` is the job in the server's list; it need not be running.
 enum rebuild_do rebuild_tick(struct rebuild *r, struct hosted_job *old, struct http_server *http);
+// Tells the next rebuild_tick what the job's other shards allow.
+void rebuild_set_verdict(struct rebuild *r, struct shard_verdict verdict);
+// Returns the shard's vote: that of its build or, after the switchover, of the version that runs.
+struct shard_vote rebuild_vote(const struct rebuild *r);
+// Tests whether the switchover can come without intervention, in any shard. `r` may be NULL.
+bool rebuild_is_advancing(const struct rebuild *r);
 // Stops the new version and closes its database, until the next rebuild_tick.
 void rebuild_suspend(struct rebuild *r);
 // Takes the place of rebuild_tick while `old` is purged: suspends the rebuild, and lets `old` run.

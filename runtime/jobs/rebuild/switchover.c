@@ -15,6 +15,7 @@ static int64_t timeout_ms(const struct switchover *h)
 void switchover_give_up(struct switchover *h, const struct switchover_facts *f)
 {
     h->state = SWITCHOVER_BUILDING;
+    h->is_ready = false;
     h->catch_ups = f->catch_ups;
     h->until_ms = f->now_ms + timeout_ms(h);
     h->failures += timeout_ms(h) < SWITCHOVER_TIMEOUT_MS_MAX;
@@ -26,6 +27,26 @@ static enum switchover_do await_tables(struct switchover *h, const struct switch
     if (f->now_ms < h->until_ms)
         return SWITCHOVER_DO_NOTHING;
     *h = (struct switchover){.catch_ups = f->catch_ups, .failures = h->failures};
+    return SWITCHOVER_DO_RESUME;
+}
+
+static enum switchover_do begin_attempt(struct switchover *h, const struct switchover_facts *f)
+{
+    h->state = SWITCHOVER_QUIESCING;
+    h->until_ms = f->now_ms + timeout_ms(h);
+    return SWITCHOVER_DO_QUIESCE;
+}
+
+static enum switchover_do conclude(struct switchover *h, const struct switchover_facts *f)
+{
+    ASSERT(!f->awaits_shards || !f->follows);
+    h->is_ready = !f->needs_approval || f->accepted || f->follows;
+    if (h->is_ready && !f->awaits_shards) {
+        h->state = SWITCHOVER_SWITCHING;
+        return SWITCHOVER_DO_SWITCH;
+    }
+    h->state = h->is_ready ? SWITCHOVER_WAITING : SWITCHOVER_HELD;
+    h->until_ms = f->now_ms + SWITCHOVER_RECHECK_MS;
     return SWITCHOVER_DO_RESUME;
 }
 
@@ -42,10 +63,7 @@ static enum switchover_do attempt(struct switchover *h, const struct switchover_
     }
     if (!f->has_report)
         return SWITCHOVER_DO_NOTHING;
-    if (f->comparing)
-        return await_tables(h, f);
-    h->state = f->needs_approval && !f->accepted ? SWITCHOVER_HELD : SWITCHOVER_SWITCHING;
-    return h->state == SWITCHOVER_HELD ? SWITCHOVER_DO_RESUME : SWITCHOVER_DO_SWITCH;
+    return f->comparing ? await_tables(h, f) : conclude(h, f);
 }
 
 enum switchover_do switchover_step(struct switchover *h, const struct switchover_facts *f)
@@ -54,13 +72,18 @@ enum switchover_do switchover_step(struct switchover *h, const struct switchover
     case SWITCHOVER_BUILDING:
         if (f->catch_ups < h->catch_ups + CATCH_UPS_MIN || f->now_ms < h->until_ms || f->comparing)
             return SWITCHOVER_DO_NOTHING;
-        h->state = SWITCHOVER_QUIESCING;
-        h->until_ms = f->now_ms + timeout_ms(h);
-        return SWITCHOVER_DO_QUIESCE;
+        return begin_attempt(h, f);
     case SWITCHOVER_QUIESCING:
     case SWITCHOVER_CATCHING_UP:
         return attempt(h, f);
+    case SWITCHOVER_WAITING:
+        ASSERT(h->is_ready);
+        if (!f->awaits_shards || (f->has_new_errors && !f->accepted && f->now_ms >= h->until_ms))
+            return begin_attempt(h, f);
+        return SWITCHOVER_DO_NOTHING;
     case SWITCHOVER_HELD:
+        if (f->follows)
+            return begin_attempt(h, f);
         if (f->accepted || f->recheck)
             *h = (struct switchover){.catch_ups = f->catch_ups};
         return SWITCHOVER_DO_NOTHING;

@@ -7,7 +7,12 @@
 //   QUIESCING    drains its outbox  shadow mode      the old one is quiesced       CATCHING_UP
 //   CATCHING_UP  is halted          catches up       the versions agree            SWITCHING
 //                                                    the versions differ           HELD
+//                                                    another shard is not ready    WAITING
 //   HELD         runs               shadow mode      a user accepts or retries     BUILDING
+//                                                    another shard has switched    QUIESCING
+//   WAITING      runs               shadow mode      the other shards are ready    QUIESCING
+//                                                    more records have failed      QUIESCING
+//                                                    a user holds the switch       BUILDING
 //   SWITCHING    is halted          is halted        the switch is on disk
 //
 // The old version is paused only briefly. It resumes after a timeout, or if it has outputs that
@@ -17,6 +22,11 @@
 //
 // Before a switchover, snapshots of both versions' tables are compared. If that does not finish at
 // once, both versions resume, and the next attempt begins when the comparison has ended.
+//
+// The shards of a job switch together (shard_agreement.h). A shard is ready from WAITING until an
+// attempt is held or abandoned. Its further attempts do not compare the tables again, so that the
+// shards run different versions only briefly. Once another shard has switched, no difference holds
+// this one.
 //
 // The switchover state is kept in memory only. After a crash before the switch is on disk, the old
 // version still runs, and the new version resumes shadow mode from its own last commit.
@@ -29,7 +39,8 @@
 enum {
     SWITCHOVER_TIMEOUT_MS = 3000,
     SWITCHOVER_TIMEOUT_MS_MAX = 48000,
-    SWITCHOVER_COMPARE_MS = 250
+    SWITCHOVER_COMPARE_MS = 250,
+    SWITCHOVER_RECHECK_MS = 5000 // the least time between the attempts of a shard that waits
 };
 
 enum switchover_state {
@@ -37,6 +48,7 @@ enum switchover_state {
     SWITCHOVER_QUIESCING,
     SWITCHOVER_CATCHING_UP,
     SWITCHOVER_HELD,
+    SWITCHOVER_WAITING,
     SWITCHOVER_SWITCHING,
 };
 
@@ -44,8 +56,9 @@ enum switchover_state {
 struct switchover {
     enum switchover_state state;
     int64_t catch_ups; // how often the new version had caught up when BUILDING began
-    int64_t until_ms;  // in BUILDING, the next attempt's start; else this attempt's deadline
+    int64_t until_ms;  // during an attempt, its deadline; else the next attempt's earliest start
     int failures;      // how many switchover attempts were abandoned
+    bool is_ready;     // the other shards may count on this one
 };
 
 struct switchover_facts {
@@ -59,6 +72,9 @@ struct switchover_facts {
     bool needs_approval; // the versions differ, so a user must approve the switchover
     bool accepted;       // a user has approved the switchover
     bool recheck;        // the versions may now agree, so compare them again
+    bool has_new_errors; // the new version has parked records since the last comparison
+    bool awaits_shards;  // another shard is not ready
+    bool follows;        // another shard has switched
 };
 
 enum switchover_do {

@@ -113,7 +113,7 @@ int version_files_hold(const char *data_dir, const struct plan *p, int from, boo
 
 // If a version older than `from` still serves the job's queries, the switchover leaves it in place.
 int version_files_switch(const char *data_dir, const struct plan *p, int from, bool back,
-                         struct err *e)
+                         uint64_t id, struct err *e)
 {
     struct job_roles roles;
 
@@ -122,6 +122,8 @@ int version_files_switch(const char *data_dir, const struct plan *p, int from, b
         return err_set(e, LEAT_EIO, PATH_JOB_ROLES " cannot be read", data_dir, plan_instance(p));
     int answers = roles.of[JOB_ANSWERS] == from ? p->version : roles.of[JOB_ANSWERS];
     job_roles_cast(&roles, answers, p->version, clock_wall_ms(clock_system()));
+    if (feature_level() >= LEVEL_OF(DEPLOYMENT_RECORD))
+        roles.accepted = id;
     if (!back || roles.declined == 0)
         roles.declined = back ? from : 0;
     return job_roles_write(data_dir, plan_instance(p), &roles, e);

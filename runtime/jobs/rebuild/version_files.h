@@ -21,9 +21,10 @@ int version_files_drop_draft(const char *data_dir, const struct plan *p,
 // With `accept`, it also records that a person has accepted the switch to exactly this code.
 int version_files_hold(const char *data_dir, const struct plan *p, int from, bool hold, bool accept,
                        struct err *e) LEAT_CHECKED;
-// Records that p->version is now the running version. May be called again after a failure.
+// Records that p->version is now the running version. May be called again after a failure. `id`
+// is the shard_switch_id on which the job's shards have agreed, or 0.
 int version_files_switch(const char *data_dir, const struct plan *p, int from, bool back,
-                         struct err *e) LEAT_CHECKED;
+                         uint64_t id, struct err *e) LEAT_CHECKED;
 // Records that no version is being built, and deletes the files of an unfinished build. `declined`
 // is a version that the user has rolled back, or 0.
 int version_files_end_build(const char *data_dir, const char *job, int declined,

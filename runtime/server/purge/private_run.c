@@ -56,7 +56,7 @@ static int await_job(struct private_run *r, const char *instance, struct err *e)
                            "it is retired, or its file is missing or does not load");
         hosted_job_read(j, &s);
         purge_problem(r->server, j, problem);
-        if (!j->purging && rebuild_is_active(j->rebuild) && !rebuild_is_stuck(j->rebuild, NULL))
+        if (!j->purging && rebuild_is_advancing(j->rebuild))
             continue;
         if (s.state == JOB_RUNNING && s.looked && s.lag == 0 && s.outbox_waiting == 0 &&
             !j->purging && j->standin == NULL)

@@ -12,7 +12,7 @@ leat_outside_tests(cluster postgres_sessions.py)
 leat_outside_tests(cluster elections.py jobs.py VARIANT long WITH ENV LEAT_LONG=1 TIER soak)
 leat_outside_tests(cluster lease.py commit_pacing.py)
 leat_outside_test(cluster_complete_results complete_results.py TIER optimised)
-leat_outside_tests(cluster read_repair.py revisions.py)
+leat_outside_tests(cluster read_repair.py revisions.py shard_switch.py)
 leat_outside_test(cluster_purge purge.py TIER campaigns RANDOM_FAULTS)
 leat_outside_test(cluster_purge@long purge.py ENV LEAT_LONG=1 TIER faults RANDOM_FAULTS)
 leat_outside_test(cluster_clients clients.py --failovers 4 TIER clients

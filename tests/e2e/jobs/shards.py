@@ -51,9 +51,10 @@ class Fixture(unittest.TestCase):
         """Returns the server's options for its topics."""
         return []
 
-    def serve(self, text=None, partitions=6):
+    def serve(self, text=None, partitions=6, env=None):
         self.server = server = Server(*self.backend(), "--topic", f"in={partitions}", "--topic",
-                                      "names=2", "--topic", "out=2", "--shards", "sums=3")
+                                      "names=2", "--topic", "out=2", "--shards", "sums=3",
+                                      env=env)
         self.addCleanup(server.close)
         server.args.insert(0, self.save(text or job()))
         return server.start()
@@ -260,7 +261,7 @@ class Deploying(Fixture):
         self.assertEqual([j["queries"] for j in self.shards()], [["/q/sums/all"]] * 3)
 
     def test_a_rollback_after_a_partial_switch_ends_at_one_version(self):
-        server = self.serve()
+        server = self.serve(env={"LEAT_FAIL": "shards_switch_alone"})
         self.wait_for_totals(totals(self.send(records(0, 12))))
         self.save(job(2))
         self.command("switch", "sums", "--accept")

@@ -2,6 +2,7 @@
 //
 // Tests the state machine that switches a job to a new version. A switch happens only if the
 // comparison of the two versions allows it, and the old version is never paused for long.
+#include "runtime/jobs/rebuild/shard_agreement.h"
 #include "runtime/jobs/rebuild/switchover.h"
 #include "tests/support/unit.h"
 
@@ -28,6 +29,11 @@ static void test_each_report_leads_to_its_state(void **state)
         {{.needs_approval = true}, SWITCHOVER_HELD},
         {{.needs_approval = true, .accepted = true}, SWITCHOVER_SWITCHING},
         {{.blocked = true, .accepted = true}, SWITCHOVER_BUILDING},
+        {{.awaits_shards = true}, SWITCHOVER_WAITING},
+        {{.awaits_shards = true, .needs_approval = true}, SWITCHOVER_HELD},
+        {{.awaits_shards = true, .needs_approval = true, .accepted = true}, SWITCHOVER_WAITING},
+        {{.follows = true, .needs_approval = true}, SWITCHOVER_SWITCHING},
+        {{.follows = true, .blocked = true}, SWITCHOVER_BUILDING},
     };
 
     (void)state;
@@ -41,6 +47,7 @@ static void test_each_report_leads_to_its_state(void **state)
                                                       ? SWITCHOVER_DO_SWITCH
                                                       : SWITCHOVER_DO_RESUME);
         assert_int_equal(h.state, cases[i].end);
+        assert_int_equal(h.is_ready, h.state == SWITCHOVER_WAITING || h.state == SWITCHOVER_SWITCHING);
     }
 }
 
@@ -109,6 +116,71 @@ static void test_the_timeout_doubles_up_to_its_limit(void **state)
     }
 }
 
+// Runs an attempt that begins at once, and returns its last effect.
+static enum switchover_do when_attempted(struct switchover *h, struct switchover_facts f)
+{
+    assert_int_equal(switchover_step(h, &f), SWITCHOVER_DO_QUIESCE);
+    f.quiesced = true;
+    assert_int_equal(switchover_step(h, &f), SWITCHOVER_DO_HALT);
+    f.has_report = true;
+    return switchover_step(h, &f);
+}
+
+static void test_a_waiting_shard_is_compared_again_and_follows_when_held(void **state)
+{
+    struct switchover h = {.state = SWITCHOVER_WAITING, .is_ready = true, .until_ms = 1};
+    struct switchover_facts f = {.awaits_shards = true, .has_new_errors = true};
+
+    (void)state;
+    assert_int_equal(switchover_step(&h, &f), SWITCHOVER_DO_NOTHING);
+    f.now_ms++;
+    assert_int_equal(when_attempted(&h, f), SWITCHOVER_DO_RESUME);
+    assert_true(h.is_ready);
+    assert_int_equal(switchover_step(&h, &f), SWITCHOVER_DO_NOTHING);
+    f = (struct switchover_facts){.needs_approval = true};
+    assert_int_equal(when_attempted(&h, f), SWITCHOVER_DO_RESUME);
+    assert_false(h.is_ready);
+    assert_int_equal(switchover_step(&h, &f), SWITCHOVER_DO_NOTHING);
+    f.follows = true;
+    assert_int_equal(when_attempted(&h, f), SWITCHOVER_DO_SWITCH);
+}
+
+static void test_each_vote_leads_to_its_stance(void **state)
+{
+    uint64_t id = shard_switch_id(2, 7);
+    const struct {
+        struct shard_vote other;
+        enum shard_stance stance;
+        bool waits;
+    } cases[] = {
+        {{VOTE_UNKNOWN, 0, 0, 0}, STANCE_UNKNOWN, true},
+        {{VOTE_ABSTAINS, 0, 0, 0}, STANCE_ABSTAINS, false},
+        {{VOTE_RUNS, 1, shard_switch_id(1, 7), 0}, STANCE_LACKING, true},
+        {{VOTE_RUNS, 2, 0, 0}, STANCE_READY, false},
+        {{VOTE_RUNS, 2, shard_switch_id(2, 9), 0}, STANCE_READY, false},
+        {{VOTE_RUNS, 2, id, 0}, STANCE_SWITCHED, false},
+        {{VOTE_BUILDS, 2, id, STANCE_READY}, STANCE_READY, false},
+        {{VOTE_BUILDS, 2, id, STANCE_HELD}, STANCE_HELD, true},
+        {{VOTE_BUILDS, 2, shard_switch_id(2, 9), STANCE_READY}, STANCE_LACKING, true},
+        {{VOTE_BUILDS, 3, shard_switch_id(3, 7), STANCE_READY}, STANCE_LACKING, true},
+    };
+    struct shard_vote own = {VOTE_BUILDS, 2, id, STANCE_READY};
+    struct shard_verdict all = {0};
+
+    (void)state;
+    for (int i = 0; i < (int)(sizeof cases / sizeof *cases); i++) {
+        struct shard_verdict one = {0};
+
+        shard_verdict_add(&one, i, shard_stance_of(&own, &cases[i].other));
+        shard_verdict_add(&all, i, one.stance);
+        assert_int_equal(one.stance, cases[i].stance);
+        assert_int_equal(shard_verdict_waits(one), cases[i].waits);
+        assert_int_equal(shard_stance_parse(shard_stance_name(one.stance)), one.stance);
+    }
+    assert_int_equal(all.stance, STANCE_SWITCHED);
+    assert_true(id == UINT64_C(0x3c6ef372fe94f82b)); // it is stored
+}
+
 int suite_jobs_switchover(void)
 {
     const struct CMUnitTest tests[] = {
@@ -117,6 +189,8 @@ int suite_jobs_switchover(void)
         cmocka_unit_test(test_an_accepted_switch_needs_a_new_report),
         cmocka_unit_test(test_the_old_version_runs_while_large_tables_are_compared),
         cmocka_unit_test(test_the_timeout_doubles_up_to_its_limit),
+        cmocka_unit_test(test_a_waiting_shard_is_compared_again_and_follows_when_held),
+        cmocka_unit_test(test_each_vote_leads_to_its_stance),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
