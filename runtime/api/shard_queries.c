@@ -13,8 +13,9 @@
 
 // Room for what a part has besides its rows: mostly its position and the merge statement.
 enum { PART_HEAD_BYTES = 128 << 10 };
-// How long a query without a `timeout` waits for a switch, and the delays between its attempts.
-enum { SWITCH_WAIT_MS = 10 * 1000, DELAY_MS_MIN = 40, DELAY_MS_MAX = 500 };
+// How long a query without a `timeout` waits for a switch. A process switches its shards in turn.
+enum { SWITCH_WAIT_MS_MIN = 10 * 1000, SWITCH_WAIT_MS_PER_SHARD = 500 };
+enum { DELAY_MS_MIN = 40, DELAY_MS_MAX = 500 }; // between the attempts of a query that waits
 
 struct merge_call {
     struct scatter scatter;
@@ -73,12 +74,13 @@ static int run_merge(struct export_source *source, const struct query_request *q
     return 0;
 }
 
-static int64_t switch_wait_ms(const struct query_request *q)
+static int64_t switch_wait_ms(const struct query_request *q, int64_t n_shards)
 {
     bool has_timeout = q->deadline_ms != 0 || (q->named != NULL && q->named->timeout_ms != 0);
+    int64_t default_ms = max_i64(SWITCH_WAIT_MS_MIN, n_shards * SWITCH_WAIT_MS_PER_SHARD);
 
     return has_timeout ? query_time_limit_ms(q)
-                       : time_limit_or("LEAT_SWITCH_WAIT_MS", SWITCH_WAIT_MS);
+                       : time_limit_or("LEAT_SWITCH_WAIT_MS", default_ms);
 }
 
 // Tests whether the shards run different code: their parts differ, or only some have the query.
@@ -162,7 +164,7 @@ void shard_queries_merge(struct http_call *c, const char *job, const struct quer
             .one = q->named->one};
         x->request.named = &x->named;
     }
-    x->until_ms = clock_mono_ms(clock_system()) + switch_wait_ms(q);
+    x->until_ms = clock_mono_ms(clock_system()) + switch_wait_ms(q, c->n_shards);
     x->scatter.is_cancellable = query_time_limit_ms(q) > time_limit_query_ms();
     if (x->scatter.is_cancellable)
         x->scatter.timeout_ms = query_time_limit_ms(q) + SCATTER_TIMEOUT_MS;

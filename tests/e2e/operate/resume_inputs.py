@@ -353,9 +353,18 @@ class Shards(Case):
                                          "--from", "2", code=1).err)
 
     def test_an_offset_does_not_move_a_shard_that_has_switched(self) -> None:
+        self.server.terminate()
+        self.server.env["LEAT_FAIL"] = "shards_switch_alone"
+        self.server.start()
         self.save(2)
         self.run_leat("switch", "j", code=1)
         self.await_builds("stopped", "switched")
+        self.expect_only_the_stopped_version_moves()
+
+    def test_nor_one_that_waits_for_the_stopped_shard(self) -> None:
+        self.save(2)
+        self.assertIn("shard 0 has stopped its build", self.run_leat("switch", "j", code=1).out)
+        self.await_builds("stopped", "building")
         self.expect_only_the_stopped_version_moves()
 
     def test_an_offset_moves_a_running_version_only_in_a_named_shard(self) -> None:
