@@ -9,7 +9,8 @@
 // is fed by them.
 //
 // An operator or table counts as changed if it is new, has a different fingerprint or layout, or
-// depends, in either version, on one that has changed or been removed.
+// depends, in either version, on one that has changed or been removed. A stateless operator
+// that computes the same records as one of the other version is not new.
 #ifndef LEAT_PROJECTIONS_UPGRADE_VERSION_LINEAGE_H
 #define LEAT_PROJECTIONS_UPGRADE_VERSION_LINEAGE_H
 
@@ -40,6 +41,8 @@ struct lineage {
 void lineage_trace(struct lineage *l);
 
 const char *lineage_name(const struct lineage *l, int part);
+// Returns whether the old version lacks the operator or table.
+bool lineage_is_new(const struct lineage *l, int part);
 // Returns whether index `part` is a table, or an operator that keeps state outside of a table.
 // A materialized view has no state of its own.
 bool lineage_has_state(const struct lineage *l, int part);

@@ -79,8 +79,7 @@ static int64_t switch_wait_ms(const struct query_request *q, int64_t n_shards)
     bool has_timeout = q->deadline_ms != 0 || (q->named != NULL && q->named->timeout_ms != 0);
     int64_t default_ms = max_i64(SWITCH_WAIT_MS_MIN, n_shards * SWITCH_WAIT_MS_PER_SHARD);
 
-    return has_timeout ? query_time_limit_ms(q)
-                       : time_limit_or("LEAT_SWITCH_WAIT_MS", default_ms);
+    return has_timeout ? query_time_limit_ms(q) : time_limit_or("LEAT_SWITCH_WAIT_MS", default_ms);
 }
 
 // Tests whether the shards run different code: their parts differ, or only some have the query.

@@ -24,7 +24,7 @@
 #include "runtime/server/failover/partition_state_log.h"
 #include "runtime/server/job_coverage.h"
 #include "runtime/server/server_internal.h"
-#include "runtime/server/shard_votes.h"
+#include "runtime/server/deploy/shard_votes.h"
 
 enum {
     POLL_MS = 1000,

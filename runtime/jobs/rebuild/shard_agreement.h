@@ -48,7 +48,7 @@ enum vote_kind {
 struct shard_vote {
     enum vote_kind kind;
     int version; // the version that runs, or that is being built
-    // The shard_switch_id of that build, or of the switch that has led to the running version; or 0.
+    // The shard_switch_id of that build, or of the switch to the running version; or 0.
     uint64_t id;
     enum shard_stance stance; // the state of the build
 };

@@ -47,7 +47,8 @@ static void test_each_report_leads_to_its_state(void **state)
                                                       ? SWITCHOVER_DO_SWITCH
                                                       : SWITCHOVER_DO_RESUME);
         assert_int_equal(h.state, cases[i].end);
-        assert_int_equal(h.is_ready, h.state == SWITCHOVER_WAITING || h.state == SWITCHOVER_SWITCHING);
+        assert_int_equal(h.is_ready,
+                         h.state == SWITCHOVER_WAITING || h.state == SWITCHOVER_SWITCHING);
     }
 }
 

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Gathers the votes with which the shards of a job switch together (jobs/rebuild/shard_agreement.h).
+// Gathers the votes with which the shards of a job switch together (shard_agreement.h).
 // Those of this process's shards come from their slots. The others come from the field "votes" of
 // their owners' reports (peers.h), which release 0.3.0 lacks:
 //
 //   [{"job": "sums", "shard": 2, "version": 3, "id": "9e3779b97f4a7c17", "build": "ready"}, …]
 //
 // A shard that builds nothing has no "build". The functions are for the server's main thread.
-#ifndef LEAT_SERVER_SHARD_VOTES_H
-#define LEAT_SERVER_SHARD_VOTES_H
+#ifndef LEAT_SERVER_DEPLOY_SHARD_VOTES_H
+#define LEAT_SERVER_DEPLOY_SHARD_VOTES_H
 
 #include "runtime/jobs/rebuild/shard_agreement.h"
 

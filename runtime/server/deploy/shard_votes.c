@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/server/shard_votes.h"
+#include "runtime/server/deploy/shard_votes.h"
 
 #include <stdlib.h>
 
@@ -198,8 +198,7 @@ static void read_votes(void *arg, const struct peer_report *report)
     while (value_iter_next(&each, &none, &entry, NULL) == 1) {
         int64_t shard = json_get_int(&entry, "shard", -1, a);
 
-        if (is_owner(r, shard, report) &&
-            bytes_eq_str(json_get_bytes(&entry, "job", a), r->name))
+        if (is_owner(r, shard, report) && bytes_eq_str(json_get_bytes(&entry, "job", a), r->name))
             r->job->shards[shard].ballot.remote = decode_vote(&entry, a);
     }
 }
