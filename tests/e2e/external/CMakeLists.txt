@@ -17,6 +17,7 @@ leat_outside_tests(external ${need_test_build} WITH ${shell} TIER optimised sani
 leat_outside_tests(external ${scripts} ${need_test_build} VARIANT kafka WITH ${on_kafka} ${shell})
 leat_outside_tests(external lease.py rollouts.py)
 leat_outside_test(external_automatic_versions automatic_versions.py TIER optimised)
+leat_outside_tests(external lease.py rollouts.py shard_switch.py)
 leat_outside_tests(external tls_sasl_acls.py replication_acls.py WITH --cluster kafka TIER kafka
                    NEEDS kafka)
 
