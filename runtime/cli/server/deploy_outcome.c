@@ -83,7 +83,8 @@ static void note(struct following *f, enum outcome outcome, const char *prefix, 
     }
 }
 
-static void note_build(struct following *f, struct api_client *q, struct value build)
+static void note_build(struct following *f, struct api_client *q, struct value build,
+                       bool is_abandoned)
 {
     const char *state = api_client_text(q, &build, "state");
     const char *sentence = api_client_text(q, &build, "sentence");
@@ -91,7 +92,7 @@ static void note_build(struct following *f, struct api_client *q, struct value b
     if (strcmp(state, "held") == 0) {
         add_questions(f, q, api_client_array(q, &build, "diagnostics"));
         note(f, OUTCOME_QUESTION, "", sentence);
-    } else if (strcmp(state, "stopped") == 0) {
+    } else if (is_abandoned || strcmp(state, "stopped") == 0) {
         note(f, OUTCOME_FAILED, "not deployed, and the old code keeps running: ", sentence);
     } else {
         note(f, OUTCOME_BUILDING, "", sentence);
@@ -135,9 +136,9 @@ static void note_shard(struct following *f, struct api_client *q)
         note_live(f, q, build);
     } else if (json_get_int(&build, "to", 0, &q->arena) == f->version &&
                (is_ours(f, q, "wanted") || is_ours(f, q, "code"))) {
-        note_build(f, q, build);
+        note_build(f, q, build, false);
     } else if (json_get_int(&abandoned, "to", 0, &q->arena) == f->version) {
-        note_build(f, q, abandoned);
+        note_build(f, q, abandoned, true);
     } else {
         note(f, OUTCOME_FAILED, "",
              "this code is no longer being deployed: another deployment or a rollback has replaced "

@@ -7,8 +7,12 @@
 #include "runtime/jobs/deploy/deployment.h"
 #include "runtime/jobs/deploy_preview.h"
 #include "runtime/plan/entities/plan_entities.h"
+#include "runtime/server/deploy/shard_votes.h"
 #include "runtime/server/failover/failover_internal.h"
 #include "scripts/code_items.h"
+
+// How long a build waits for a shard that lacks it. A rollout reaches the shards one by one.
+enum { DESERTED_MS = 15 * 1000 };
 
 // A shard's answer to SUBMISSION_DECIDE has these numbers of 32 bits, and then these strings, each
 // after its length.
@@ -372,10 +376,9 @@ int automatic_accept(struct server *s, size_t i, const struct submission *how, s
                : 0;
 }
 
-static bool must_abandon(struct hosted_job *j, struct err *why)
+static bool cannot_go_on(struct hosted_job *j, struct err *why)
 {
-    if (!rebuild_is_active(j->rebuild) || !rebuild_wanted(j->rebuild)->plan->is_automatic ||
-        !rebuild_is_stuck(j->rebuild, why)) {
+    if (!rebuild_is_stuck(j->rebuild, why)) {
         return false;
     }
     if (rebuild_has_stopped(j->rebuild)) {
@@ -387,6 +390,24 @@ static bool must_abandon(struct hosted_job *j, struct err *why)
     return rebuild_is_held(j->rebuild) && j->state == HOSTED_QUERIES_ONLY && j->instance != NULL;
 }
 
+static bool must_abandon(struct server *s, size_t i, struct err *why)
+{
+    struct hosted_job *j = s->jobs[i];
+
+    if (!rebuild_is_active(j->rebuild) || !rebuild_wanted(j->rebuild)->plan->is_automatic) {
+        return false;
+    }
+    struct shard_survey others = shard_votes_survey(s, i);
+    if (others.has_switched || others.is_unknown) { // the decision to switch may have been made
+        return false;
+    }
+    if (others.is_lacking && others.deserted_ms >= DESERTED_MS) {
+        (void)err_set(why, LEAT_ESTOPPED, "shard %d is not building this code", others.shard);
+        return true;
+    }
+    return cannot_go_on(j, why);
+}
+
 bool automatic_abandon(struct server *s, size_t i)
 {
     struct deployed_job *job = deployed_job_of_slot(s, i);
@@ -395,7 +416,7 @@ bool automatic_abandon(struct server *s, size_t i)
     struct err why = {0}, e = {0};
     int shard = j->shard;
 
-    if (!must_abandon(j, &why) ||
+    if (!must_abandon(s, i, &why) ||
         running_code_load(s->config.data_dir, plan_instance(j->plan), &code, &e) != 0) {
         buf_deinit(&code);
         return false;

@@ -9,6 +9,7 @@
 //   building   the old code   all shards are ready               live
 //                             the handover has objections        held
 //                             the new version stops              abandoned
+//                             another shard lacks the build      abandoned
 //   held       the old code   the user accepts                   building
 //                             the old version is paused          abandoned
 //   abandoned  the old code   the user deploys                   asked, building, or live

@@ -46,7 +46,7 @@ class Files(Case):
         self.assertIn("table shops is recomputed",
                       leat("reload", "shop", "--data", edited.data).out)
         stale.terminate()
-        stale.erase()
+        Path(stale.data, "jobs", "shop", "submitted").unlink()  # the age of its file is unknown
         self.cluster.start()
         self.cluster.hand_over(stale)
         self.feed()

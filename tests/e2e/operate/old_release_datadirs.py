@@ -20,6 +20,7 @@ from tests.golden.data import (
     schemas,
     shards,
     sinks,
+    stamps,
     view_layouts,
     view_repairs,
     views,
@@ -109,6 +110,13 @@ class Golden(unittest.TestCase):
         for path in kept:
             with self.subTest(path.name):
                 waiting.check_and_go_on(path)
+
+    def test_automatic_versions_keep_their_ids_and_their_history(self) -> None:
+        kept = sorted(folders.HERE.glob("stamps-*.tar.gz"))
+        self.assertGreater(len(kept), 0)
+        for path in kept:
+            with self.subTest(path.name):
+                stamps.check_and_go_on(path)
 
     def test_shards_and_their_backup(self) -> None:
         kept = sorted(folders.HERE.glob("shards-*.tar.gz"))

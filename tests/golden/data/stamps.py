@@ -9,6 +9,7 @@ The job has had three deployments. The last has added a branch above the first, 
 
 import os
 import sys
+import tarfile
 import tempfile
 from pathlib import Path
 
@@ -40,6 +41,13 @@ def leave(folder: str) -> None:
         for code in CODES:
             leat("deploy", s.file("job.lua", code), "--data", s.data)
             total(s, 1, 2)
+
+
+def check_and_go_on(archive: Path) -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        with tarfile.open(archive) as tar:
+            tar.extractall(folder)
+        check(folder)
 
 
 def check(folder: str) -> None:
