@@ -38,13 +38,8 @@ static int counterpart(const struct side *s, int part)
 static bool tables_equal(const struct sketch_table *x, const struct sketch_table *y,
                          struct arena *a)
 {
-    bool equal = texts_equal(x->create, y->create) &&
-                 texts_equal(json_get_text(&x->config, "history", NULL, a),
-                             json_get_text(&y->config, "history", NULL, a));
-
-    for (int i = 0; equal && i < x->n_columns; i++)
-        equal = texts_equal(x->columns[i].type, y->columns[i].type);
-    return equal;
+    return sketch_tables_alike(x, y) && texts_equal(json_get_text(&x->config, "history", NULL, a),
+                                                    json_get_text(&y->config, "history", NULL, a));
 }
 
 // State that was computed from a captured table's strings cannot continue with its typed values.
@@ -184,6 +179,12 @@ static bool need_written_tables(struct lineage *l)
     return moved;
 }
 
+// A switchover corrects such an output from what it remembers, so a backfill must run it.
+static bool remembers_rows(const struct lineage *l, int part)
+{
+    return part < l->is.n_nodes && l->plan->nodes[part].tracks_rows;
+}
+
 void lineage_trace(struct lineage *l)
 {
     struct side was = side_of(l, true), is = side_of(l, false);
@@ -202,7 +203,7 @@ void lineage_trace(struct lineage *l)
     link_ordering_inputs(l);
     l->needed = arena_zalloc(l->arena, (size_t)l->n * sizeof *l->needed);
     for (int i = 0; i < l->n; i++)
-        l->needed[i] = l->changed[i] && lineage_has_state(l, i);
+        l->needed[i] = l->changed[i] && (lineage_has_state(l, i) || remembers_rows(l, i));
     do
         propagate(l->feeds, l->n, l->needed, UPSTREAM);
     while (need_written_tables(l));
@@ -229,7 +230,8 @@ bool lineage_has_state(const struct lineage *l, int part)
         return l->is.tables[part - l->is.n_nodes].select == NULL;
     const struct plan_node *n = &l->plan->nodes[part];
     if (n->kind == NODE_TO) // a table that is only copied would tell it none of its rows
-        return n->tracks_rows && plan_table_changelog_of(l->plan, n) != NULL;
+        return n->tracks_rows &&
+               (l->plan->is_automatic || plan_table_changelog_of(l->plan, n) != NULL);
     if (sketch_is_output(&l->is.nodes[part], l->arena)) // a switch deletes the rows that it lacks
         return n->tracks_rows;
     return n->shape != 0 && (n->kind != NODE_AGGREGATE || n->aggregate.table < 0);

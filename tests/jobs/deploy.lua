@@ -140,3 +140,12 @@ test("a new sort releases what the old watermark has passed", function(t)
   t:rows("select key, n from sessions where key <> 'c' order by key",
     { { key = "a", n = 1 }, { key = "a", n = 1 }, { key = "b", n = 1 } })
 end)
+
+test("a topic that remembers the rows of a changelog is corrected", function(t)
+  local code = 'job "sales" { edition = 5 }\nfrom("prices", { changelog = true }) '
+    .. ':map(function(v) return { price = v.price * %d } end) :to "gross"'
+  t:deploy(string.format(code, 2))
+  t:send("prices", { price = 5 }, { key = "tea" })
+  t:deploy(string.format(code, 3))
+  t:expect("gross", { { price = 10 }, { price = 15 } })
+end)

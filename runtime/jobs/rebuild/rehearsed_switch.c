@@ -298,7 +298,7 @@ static void take_results(struct driver_deployment *x, struct deployment *found)
 int rehearsed_switch_decide(struct driver_deployment *x, const struct plan *p,
                             const struct driver_versions *v, struct err *e)
 {
-    static const struct cluster_check whole_topics = {0}; // those of a test keep all records
+    struct cluster_check whole_topics = {0}; // those of a test keep all records
     struct deployment_request request = {.plan = p,
                                          .inputs = &whole_topics,
                                          .wish = {x->recompute, x->from_now},
