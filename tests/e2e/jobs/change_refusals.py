@@ -12,6 +12,7 @@ from tests.support.server import leat, main
 COUNT = 'from "in" :by "k" :aggregate { n = count()%s } :into "totals"'
 OLD, NEW = COUNT % "", COUNT % ', total = sum "i"'
 DEDUPE = 'from "in" :dedupe { by = "i", within = "1h" } :to "out"'
+TICKS = 'every "1m" :set { k = "1" } :by "k" :aggregate { n = count() } :into "ticks"'
 PROBLEM = ('j.lua:2: cannot change `aggregate` in place (total none → sum "i"): a new result '
            "would lack the earlier records. ")
 ADVICE = ("Set version = %d to rebuild the job, or start, reload or deploy it with --from-now to "
@@ -113,6 +114,21 @@ class Refusals(Case):
             test("upgrade", function(t) t:send("in", {{ k = "a" }}) t:upgrade "j.lua" end)''')
         self.assertIn(PROBLEM + "Set version = 2 and deploy it with t:switch, or pass from_now = "
                       "true", " ".join(leat("test", path, code=1).out.split()))
+
+    def test_a_test_of_automatic_versions_is_advised_to_deploy(self) -> None:
+        self.begin()
+        self.server.file("new.lua", f'job "j" {{ edition = 5 }}\n{NEW}')
+        for call, said in (
+                ('t:upgrade "new.lua"', "call t:deploy instead"),
+                ('t:switch "new.lua"', "call t:deploy instead"),
+                ('t:deploy "j.lua"', "call t:upgrade or t:switch"),
+                ('t:deploy("new.lua", { asks = "" })', "expected a question, but there is none"),
+                ('t:advance "2m" t:deploy "new.lua"', "t:deploy asks first: the new code no longer"),
+                ("t:rollback()", "has no earlier deployment")):
+            path = self.server.file("old.lua", f'''job "j" {{ edition = 5 }}\n{OLD}
+                {TICKS * ("advance" in call)}
+                test("edit", function(t) t:send("in", {{ k = "a", i = 1 }}) {call} end)''')
+            self.assertIn(said, " ".join(leat("test", path, code=1).out.split()))
 
 
 if __name__ == "__main__":

@@ -27,11 +27,7 @@ UNPAIRED = "a paired record is published as unmatched"
 
 # The faults that leat is known to have, as patterns for the failure, the edit and the way of
 # deploying it. They are counted, but do not fail a run. Delete a row with its fault.
-EXPECTED_FAILURES = [
-    # A migration is held because it compares no outputs, but no objection names these effects.
-    ("a record is lost", "filter", "carry"),
-    ("a keyed output is stale", "projection", "carry"),
-]
+EXPECTED_FAILURES = []
 
 
 def _gone(*kinds):
@@ -230,6 +226,9 @@ def _sorts_after_edit(edit, output):
     """Tests whether a sort, and no other wait, lies between the edit and an output."""
     later = generate_job_edits.downstream(edit.new, edit.place)[1:]
     path = set(generate_job_edits.path_to(later, output))
+    processes = [x for x in later if ":process(" in x]
+    if "process" in path and all("ordered = true" in x and "timer = " not in x for x in processes):
+        path = path - {"process"} | {"sort"}  # it waits only to sort its input
     return "sort" in path and path <= IMMEDIATE | {"sort"}
 
 
@@ -415,7 +414,7 @@ def _is_announced(edit, what, output, objections):
             return True
     if what == STALE:  # a routed topic is reported as NAME.*
         return f"stale:{output.name}".split(".")[0] in {fact.split(".")[0] for fact in heard}
-    if what == LOST.format("window") and edit.way == "carry":  # the backfill has closed it
+    if what == LOST.format("window") and edit.way == "carry":  # a backfill may not keep it
         return bool({"lost:windows", "lost:buffered_records"} & heard)
     return bool(ANNOUNCEMENTS.get(what, set()) & heard)
 

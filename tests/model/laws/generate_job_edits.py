@@ -361,8 +361,9 @@ def draw(job, kind=None, way=None, may_deploy=True):
     job.is_automatic = way == "deploy"
     # Law 6 holds in full only from edition 4 on.
     job.options = job.options | {"edition": 5 if job.is_automatic else 4}
+    weights = WEIGHTS | ({"version": 0.2} if job.is_automatic else {})  # that moves only lines
     kinds = [kind] if kind else sorted(
-        WEIGHTS, key=lambda k: _random(job, k).expovariate(WEIGHTS[k]))
+        weights, key=lambda k: _random(job, k).expovariate(weights[k]))
     kind, found = next(((k, x) for k in kinds if (x := _edit_of_kind(job, k))), (None, None))
     if not found:
         return None

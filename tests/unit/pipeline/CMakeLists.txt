@@ -57,6 +57,9 @@ foreach(job timers joins)
     leat_add_test(shared_ids_of_${job} ENV LEAT_FAIL=sink_no_occurrence COMMAND sh -c
         "'$<TARGET_FILE:leat>' test tests/jobs/sinks/http_ids_of_${job}.lua 2>&1 | grep 'the same id'")
 endforeach()
+# The negative control: a backfill that drops its firings loses the windows that it has closed.
+leat_add_test(carry_drops_firings ENV LEAT_FAIL=carry_drops_firings COMMAND sh -c
+    "'$<TARGET_FILE:leat>' test tests/jobs/deploy.lua -k windows 2>&1 | grep 'expected 62, got 61'")
 # The queries of NEXMark, which tests/bench measures.
 file(GLOB nexmark CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/bench/nexmark/jobs/*.lua)
 leat_add_test(nexmark COMMAND leat check ${nexmark})
