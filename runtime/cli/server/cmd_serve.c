@@ -141,6 +141,9 @@ static int judge_ends(struct server *s, struct err *e)
         if (rebuild_is_stuck(jobs[i]->rebuild, e))
             return err_wrap(e, LEAT_ESTOPPED, "job %s needs a run without --until",
                             hosted_job_instance(jobs[i]));
+        if (jobs[i]->plan != NULL && jobs[i]->plan->is_automatic && jobs[i]->note[0] != 0)
+            return err_set(e, LEAT_ESTOPPED, "job %s has run its earlier code: %s",
+                           hosted_job_instance(jobs[i]), jobs[i]->note);
         if (status.state == JOB_STOPPED)
             return err_set(e, LEAT_ESTOPPED,
                            "a job has stopped; see the line above for the reason");

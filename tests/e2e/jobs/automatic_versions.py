@@ -275,7 +275,9 @@ class Kills(Case):
              "switch_level", "switch_copied", "switch_stored", "switch_ended", "switch_started")
     IN_PLACE = ("deploy_decided", "reload_start", "upgrade_stage@1", "upgrade_stage@7",
                 "deploy_applied", "deploy_stored")
-    AT_START = ("reload_start", "deploy_applied", "deploy_stored")  # passed once for each shard
+    # How often a start passes these, for each shard.
+    AT_START = (("reload_start", 1), ("deploy_applied", 1), ("deploy_stored", 1),
+                ("upgrade_stage", 7))
 
     def code_that_runs(self, candidates):
         """Waits for the end of any build, and returns the code that the server shows."""
@@ -291,7 +293,7 @@ class Kills(Case):
     def kill_at(self, point, verb, **changes):
         name, _, passage = point.partition("@")
         shards = self.versions().get("shards", 1)
-        passage = shards + 1 if name in self.AT_START else int(passage or 1)
+        passage = shards * dict(self.AT_START).get(name, 0) + int(passage or 1)
         self.restart(f"{name}=kill@{passage}")
         old, new = self.shop, dataclasses.replace(self.shop, **changes)
         target = ("rollback", "shop") if verb == "rollback" else ("deploy", self.save(new))
