@@ -234,6 +234,8 @@ bool lineage_has_state(const struct lineage *l, int part)
                (l->plan->is_automatic || plan_table_changelog_of(l->plan, n) != NULL);
     if (sketch_is_output(&l->is.nodes[part], l->arena)) // a switch deletes the rows that it lacks
         return n->tracks_rows;
+    if (l->plan->is_automatic && plan_node_has(n, TRAIT_AS_OF) && n->traits.waits != NULL)
+        return true; // its queue has no shape
     return n->shape != 0 && (n->kind != NODE_AGGREGATE || n->aggregate.table < 0);
 }
 
@@ -294,16 +296,30 @@ static bool sees_versions(const struct lineage *l, int part)
            (!n->on_changelog && n->kind != NODE_INTO);
 }
 
+// Returns l->feeds without the inputs that only order, through which no record is lost.
+static const bool *feeds_of_records(const struct lineage *l)
+{
+    size_t size = (size_t)l->n * (size_t)l->n * sizeof *l->feeds;
+    bool *feeds = memcpy(arena_alloc(l->arena, size + 1), l->feeds, size);
+
+    for (int i = 0; i < l->is.n_nodes; i++)
+        for (int k = 0; k < l->is.nodes[i].n_inputs; k++)
+            if (l->is.nodes[i].inputs[k].only_orders)
+                feeds[l->is.nodes[i].inputs[k].node * l->n + i] = false;
+    return feeds;
+}
+
 bool *lineage_incomplete(const struct lineage *l, const enum input_loss *losses)
 {
+    const bool *feeds = feeds_of_records(l);
     bool *incomplete = arena_zalloc(l->arena, (size_t)l->n * sizeof *incomplete);
 
     for (int i = 0; i < l->is.n_nodes; i++)
         incomplete[i] = losses[i] == LOSS_VERSIONS;
-    propagate(l->feeds, l->n, incomplete, DOWNSTREAM);
+    propagate(feeds, l->n, incomplete, DOWNSTREAM);
     for (int i = 0; i < l->n; i++)
         incomplete[i] = (incomplete[i] && sees_versions(l, i)) ||
                         (i < l->is.n_nodes && (losses[i] == LOSS_RECORDS || has_ticked(l, i)));
-    propagate(l->feeds, l->n, incomplete, DOWNSTREAM);
+    propagate(feeds, l->n, incomplete, DOWNSTREAM);
     return incomplete;
 }

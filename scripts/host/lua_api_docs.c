@@ -357,15 +357,16 @@ static const struct reference_entry test_terms[] = {
          "pattern, and the old code keeps running. The result has the `method`, the lines of the "
          "`effects`, and the `questions`, each with a `code` and a `message`. Its `pending` and "
          "`stale_outputs` are those of `t:switch`.",
-     .example = "from \"orders\" :into(totals)\n"
-                "test(\"rows are recomputed\", function(t)\n"
-                "  t:send(\"orders\", { customer = \"ann\", amount = 30 })\n"
-                "  local done = t:deploy [=[job \"example\" { edition = 5 }\n"
-                "    local totals = table \"totals\" [[ customer text primary key, amount integer ]]\n"
-                "    from \"orders\" :set { amount = \"2 * amount\" } :into(totals)]=]\n"
-                "  assert(done.method == \"carry\")\n"
-                "  t:rows(\"select amount from totals\", { { amount = 60 } })\n"
-                "end)"},
+     .example =
+         "from \"orders\" :into(totals)\n"
+         "test(\"rows are recomputed\", function(t)\n"
+         "  t:send(\"orders\", { customer = \"ann\", amount = 30 })\n"
+         "  local done = t:deploy [=[job \"example\" { edition = 5 }\n"
+         "    local totals = table \"totals\" [[ customer text primary key, amount integer ]]\n"
+         "    from \"orders\" :set { amount = \"2 * amount\" } :into(totals)]=]\n"
+         "  assert(done.method == \"carry\")\n"
+         "  t:rows(\"select amount from totals\", { { amount = 60 } })\n"
+         "end)"},
     {"t:upgrade",
      "fun(file: string, options?: { from_now?: boolean, drop?: boolean, refused?: string })",
      .about = "Applies another job file to the running job. `from_now` corresponds to `--from-now` "
@@ -396,9 +397,10 @@ static const struct reference_entry test_terms[] = {
                 "end)"},
     {"t:rollback",
      "fun(options?: { accept?: boolean, held?: string, asks?: string }): any, string[], table",
-     .about = "Returns to the version that ran before `t:switch`, as `leat rollback` does. The "
-              "options and the results are those of `t:switch`. In a job without `version`, it undoes "
-              "the last `t:deploy`, and has the result and the options `accept` and `asks` of that.",
+     .about =
+         "Returns to the version that ran before `t:switch`, as `leat rollback` does. The "
+         "options and the results are those of `t:switch`. In a job without `version`, it undoes "
+         "the last `t:deploy`, and has the result and the options `accept` and `asks` of that.",
      .example = "from \"orders\" :into(totals)\n"
                 "test(\"the old version catches up\", function(t)\n"
                 "  t:switch \"v2.lua\"\n"

@@ -149,3 +149,43 @@ test("a topic that remembers the rows of a changelog is corrected", function(t)
   t:deploy(string.format(code, 3))
   t:expect("gross", { { price = 10 }, { price = 15 } })
 end)
+
+test("a temporal join keeps its waiting records when its `wait` changes", function(t)
+  local code = HEAD .. [=[
+    local known = table "known" [[ shop text primary key, city text ]] { history = "90d" }
+    from("shops", { idle = false }) :into(known)
+    sales :by "shop" :join(known, { as = "s", kind = "left", at = "$time", wait = "%s" }) :to "placed"
+  ]=]
+  t:deploy(string.format(code, "1h"))
+  t:send("shops", { shop = "a", city = "Oslo" })
+  sell(t, 5)
+  t:expect("placed", {})
+  assert(t:deploy(string.format(code, "2h") .. COUNTS).method == "carry")
+  t:advance "3h"
+  t:expect("placed", { { amount = 5 } })
+end)
+
+test("the lost input of another branch is no question", function(t)
+  local code = HEAD .. [=[
+    every "1m" :map(function() return { n = 1 } end) :to "beats"
+    local last = table "last" [[ shop text primary key, amount integer ]]
+    sales :into(last)
+    last:changelog() :where "amount > %d" :to "high"
+  ]=]
+  t:deploy(string.format(code, 100))
+  sell(t, 50)
+  t:advance "3m"
+  t:deploy(string.format(code, 10))
+  t:expect("high", { { amount = 50 } })
+end)
+
+test("a longer retention is reported beside a recomputation", function(t)
+  local code = HEAD .. [=[
+    local recent = table "recent" [[ shop text primary key, at time ]] { ttl = "%s after at" }
+    sales :set { at = "$time" } :into(recent)
+  ]=]
+  t:deploy(string.format(code, "1h"))
+  sell(t, 5)
+  local done = t:deploy(string.format(code, "2h") .. COUNTS)
+  assert(done.effects[2] == "table recent: what has already expired stays missing", done.effects[2])
+end)

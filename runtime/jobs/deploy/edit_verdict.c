@@ -263,6 +263,18 @@ static const char *effect_on_output(const struct edit_output *x, enum deployment
                                                 : "is new, and gets records from now on";
 }
 
+static bool is_recomputed(const struct deciding *d, const char *part)
+{
+    const struct lineage *l = &d->reach->lineage;
+
+    for (int i = 0; i < l->n && d->out->method == METHOD_CARRY; i++) {
+        if (l->changed[i] && strcmp(lineage_name(l, i), part) == 0) {
+            return true;
+        }
+    }
+    return d->out->method == METHOD_RECOMPUTE;
+}
+
 // Describes what is neither a part nor an output, such as a query, and what a change in place
 // leaves incomplete.
 static void describe_others(struct deciding *d)
@@ -280,8 +292,8 @@ static void describe_others(struct deciding *d)
             buf_printf(&d->out->effects,
                        "%s: the existing rows have no value in the new column %s\n", subject,
                        x->new_column->name);
-        } else if (is_in_place && x->lacks_expired) {
-            buf_printf(&d->out->effects, "%s: %s\n", subject, x->why);
+        } else if (x->lacks_expired && !is_recomputed(d, x->name)) {
+            buf_printf(&d->out->effects, "%s: what has already expired stays missing\n", subject);
         } else if (!is_part && x->scope == SCOPE_INDEX) {
             buf_printf(&d->out->effects, "%s: %s is %s\n", subject, x->text,
                        x->sign == '+' ? "new" : "removed");

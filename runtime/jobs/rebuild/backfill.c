@@ -247,15 +247,14 @@ int backfill_run(const struct backfill_config *c, struct err *e)
     struct primary_file *old = NULL;
 
     b.runs = backfill_parts(c->lineage, c->lineage->arena);
-    b.shadow = (struct shadow_hooks){
-        .poll = on_look,
-        .take_outputs = on_outputs,
-        .take_delivery = on_backfill_delivery,
-        .ended = on_ended,
-        .caught_up = on_caught_up,
-        .omits = is_omitted,
-        .keeps_at = fail_switch("carry_runs_parked") ? NULL : b.runs,
-        .may_differ = c->lineage->changed};
+    b.shadow = (struct shadow_hooks){.poll = on_look,
+                                     .take_outputs = on_outputs,
+                                     .take_delivery = on_backfill_delivery,
+                                     .ended = on_ended,
+                                     .caught_up = on_caught_up,
+                                     .omits = is_omitted,
+                                     .keeps_at = fail_switch("carry_runs_parked") ? NULL : b.runs,
+                                     .may_differ = c->lineage->changed};
     hashmap_init(&b.omitted, random_entropy_u64());
     int rc = primary_file_open(&old, c->old_path, &b.shadow.primary, e);
     if (rc == 0)

@@ -26,15 +26,15 @@ struct subject {
     const char *old_id, *id; // the second is its id in the new plan, if it is there
     struct horizons horizons;
     struct splits splits;
-    int node;         // in the new plan; -1: it is gone
-    bool has_changed; // so the versions may disagree even without parked records
-    bool is_certain;  // an item that only the new version has cannot be ahead of the old one
-    bool reads_clock; // it or an operator upstream of it may read the wall clock
-    bool may_repeat;  // in either version, a timer may set itself again
-    bool has_settled; // an item of it is published or muted
-    bool gains_muted; // a timer or record of it is muted that was not before
-    bool is_ahead;    // the new code has emitted an item of it that the old version still has
-    bool had_muted;   // the old version has muted items of it
+    int node;              // in the new plan; -1: it is gone
+    bool has_changed;      // so the versions may disagree even without parked records
+    bool is_certain;       // an item that only the new version has cannot be ahead of the old one
+    bool reads_clock;      // it or an operator upstream of it may read the wall clock
+    bool may_repeat;       // in either version, a timer may set itself again
+    bool has_settled;      // an item of it is published or muted
+    bool gains_muted;      // a timer or record of it is muted that was not before
+    bool is_ahead;         // the new code has emitted an item of it that the old version still has
+    bool had_muted;        // the old version has muted items of it
     bool may_drop_firings; // a backfill has run it without keeping its outputs
     int64_t n_muted;
 };

@@ -17,6 +17,7 @@ from property_test_oracles import Failure, line
 from random_record_value_forms import canonical
 
 HELD = "an unchanged job is held"
+HELD_FOR_FIELDS = "a job that reads other fields of a subject is held"
 TABLE = "a table is not that of the running version"
 TOUCHED = "a table that the edit does not reach has changed"
 NOT_LIVE = "the result is not that of the live run"
@@ -27,7 +28,12 @@ UNPAIRED = "a paired record is published as unmatched"
 
 # The faults that leat is known to have, as patterns for the failure, the edit and the way of
 # deploying it. They are counted, but do not fail a run. Delete a row with its fault.
-EXPECTED_FAILURES = []
+EXPECTED_FAILURES = [
+    # A source's fingerprint covers the fields of its subject that the job reads. So a branch that
+    # reads a further one changes the source, and all its other branches.
+    (HELD_FOR_FIELDS, "add", "deploy"),
+    (HELD_FOR_FIELDS, "remove", "deploy"),
+]
 
 
 def _gone(*kinds):
@@ -315,6 +321,13 @@ def _has_lost_input(edit):
     return edit.job.has_ticks or any(re.search(r"from\.(outbox|table)", x) for x in edit.old)
 
 
+def _extra_reads_subject(edit):
+    if not edit.extra_lines:
+        return False
+    source = edit.old[min(x for x in edit.extra if x is not None) - 1]
+    return bool(re.search(r'\bschema = "', source))
+
+
 def _unchanged(edit, runs):
     for objections in runs.got.objections:
         if edit.job.is_automatic:
@@ -323,7 +336,7 @@ def _unchanged(edit, runs):
         else:
             is_held = objections.text and not cause_of_hold(edit, objections)
         if is_held:
-            yield HELD, None, ""
+            yield HELD_FOR_FIELDS if _extra_reads_subject(edit) else HELD, None, ""
     live = runs.new if edit.job.is_automatic else runs.old
     for f in property_test_oracles.against_itself(edit.job, 2, "", live[-1], runs.got):
         yield NOT_LIVE, f.output, f.detail
