@@ -66,7 +66,7 @@ struct driver_handover {
     struct driver_objections *objections;
 };
 
-// The decision on an edit of a job with automatic versions, which driver_decide asks of its factory.
+// The decision on an edit with automatic versions, which driver_decide asks of its factory.
 struct driver_deployment {
     const struct plan *plan;          // the new code, or the running one in a rollback
     const struct plan *const *shards; // as in driver_config

@@ -154,7 +154,8 @@ test("a temporal join keeps its waiting records when its `wait` changes", functi
   local code = HEAD .. [=[
     local known = table "known" [[ shop text primary key, city text ]] { history = "90d" }
     from("shops", { idle = false }) :into(known)
-    sales :by "shop" :join(known, { as = "s", kind = "left", at = "$time", wait = "%s" }) :to "placed"
+    sales :by "shop" :join(known, { as = "s", kind = "left", at = "$time", wait = "%s" })
+      :to "placed"
   ]=]
   t:deploy(string.format(code, "1h"))
   t:send("shops", { shop = "a", city = "Oslo" })

@@ -11,7 +11,7 @@
 #include "runtime/base/random.h"
 #include "runtime/engine/errors/parking.h"
 #include "runtime/engine/modes/shadow_job_version.h"
-#include "runtime/jobs/rebuild/backfill_firings.h"
+#include "runtime/jobs/deploy/backfill_firings.h"
 
 struct backfill {
     struct shadow_hooks shadow;

@@ -8,7 +8,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
 #include "runtime/db/db.h"
-#include "runtime/jobs/rebuild/backfill_firings.h"
+#include "runtime/jobs/deploy/backfill_firings.h"
 #include "runtime/jobs/rebuild/operator_successors.h"
 #include "runtime/jobs/rebuild/old_timers.h"
 #include "runtime/jobs/rebuild/pending_horizons.h"

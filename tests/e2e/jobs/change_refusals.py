@@ -123,7 +123,7 @@ class Refusals(Case):
                 ('t:switch "new.lua"', "call t:deploy instead"),
                 ('t:deploy "j.lua"', "call t:upgrade or t:switch"),
                 ('t:deploy("new.lua", { asks = "" })', "expected a question, but there is none"),
-                ('t:advance "2m" t:deploy "new.lua"', "t:deploy asks first: the new code no longer"),
+                ('t:advance "2m" t:deploy "new.lua"', "t:deploy asks first: the new code"),
                 ("t:rollback()", "has no earlier deployment")):
             path = self.server.file("old.lua", f'''job "j" {{ edition = 5 }}\n{OLD}
                 {TICKS * ("advance" in call)}

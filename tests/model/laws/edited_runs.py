@@ -181,7 +181,7 @@ class Totals:
 
     def _report_deployments(self):
         deployed, asked, needless = map(self._group, ("deployed", "asked", "needless"))
-        for title, group in (("methods of automatic versions", "method"), ("questions", "question")):
+        for title, group in (("methods of deployments", "method"), ("questions", "question")):
             print(f"{title}:", ", ".join(f"{n} {x}" for x, n in self._group(group).most_common()))
         harmless = generate_job_edits.HARMLESS
         for title, n, total in (

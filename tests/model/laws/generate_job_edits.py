@@ -131,7 +131,8 @@ EXTRA_STEPS = [
     ":process({ state = { n = 0 }, on = function(v, ctx) ctx.state.n = ctx.state.n + 1 "
     "return { k = v.k, n = ctx.state.n } end })",
 ]
-DECLARED_TABLE = r'(local \w+ = table "\w+" \[\[ )(.*?)((?:, (?:primary|foreign) key ?\(.*)? \]\].*)'
+DECLARED_TABLE = (r'(local \w+ = table "\w+" \[\[ )(.*?)'
+                  r"((?:, (?:primary|foreign) key ?\(.*)? \]\].*)")
 
 
 class Edit(NamedTuple):
@@ -311,7 +312,7 @@ def _extra_source(job):
 
 
 def _with_extra_branch(edit):
-    """Adds, removes or moves the extra branch, which comes first or last among a source's readers."""
+    """Adds, removes or moves the extra branch, which is a source's first or last reader."""
     job, r = copy.copy(edit.job), _random(edit.job, "extra")
     action = r.choice([*REARRANGES, *[None] * 6])
     action = edit.kind if edit.kind in HARMLESS else action

@@ -424,16 +424,19 @@ class Edits(unittest.TestCase):
         for words, kind, what in ((["set", "into"], "projection", edit_oracles.TABLE),
                                   (["set", "into"], "gap", edit_oracles.TOUCHED),
                                   (["set", "into"], "move", edit_oracles.NOT_LIVE)):
-            self.assertIn(what, self.caught(":into(", ':where "false":into(', words, kind, "deploy"))
+            found = self.caught(":into(", ':where "false":into(', words, kind, "deploy")
+            self.assertIn(what, found)
 
     def test_automatic_versions_without_their_safeguards(self):
         engine = Engine(LEAT, DIRECTORY)
         if not engine.is_test_build:
             self.skipTest("a release build has no deliberate bugs")
         some = jobs("json", "from", "set", count=12)
-        for run, is_caught in ((engine, False), (engine.with_switch("carry_drops_firings"), True)):
-            found = {f.what for v in edited_runs.judge(run, some, "gap", "deploy") for f in v.failures}
-            self.assertEqual(found, {"a summand is lost after an edit of the gap"} if is_caught else set())
+        for run, want in ((engine, set()),
+                          (engine.with_switch("carry_drops_firings"),
+                           {"a summand is lost after an edit of the gap"})):
+            verdicts = edited_runs.judge(run, some, "gap", "deploy")
+            self.assertEqual({f.what for v in verdicts for f in v.failures}, want)
 
     def test_captured_table_may_be_held_only_for_what_needs_its_history(self):
         engine = WrongEdit("", "")

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/jobs/rebuild/backfill_firings.h"
+#include "runtime/jobs/deploy/backfill_firings.h"
 
 #include <string.h>
 

@@ -7,8 +7,8 @@
 // For that, the stateless operators between such an item and its outputs run too. They do not if
 // they need an input or a table that the backfill would otherwise leave alone, since that may have
 // lost records. The item then counts as lost, and the user is asked.
-#ifndef LEAT_JOBS_REBUILD_BACKFILL_FIRINGS_H
-#define LEAT_JOBS_REBUILD_BACKFILL_FIRINGS_H
+#ifndef LEAT_JOBS_DEPLOY_BACKFILL_FIRINGS_H
+#define LEAT_JOBS_DEPLOY_BACKFILL_FIRINGS_H
 
 #include "projections/upgrade/version_lineage.h"
 #include "runtime/engine/modes/shadow_job_version.h"
