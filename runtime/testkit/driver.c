@@ -340,6 +340,8 @@ static int reopen_store(struct driver *d, const struct driver_version *v, struct
     close_union(d);
     crash_points_leave(&d->points, d->store);
     rc = f->reopen(f->arg, v, &d->store, e);
+    if (rc == 0 && v->retries)
+        f->retry_failed(v->plan, d->store, driver_now(d));
     crash_points_store(&d->points, d->store);
     return rc;
 }
@@ -488,8 +490,6 @@ static int upgrade_shard(struct driver *d, const struct driver_version *v, struc
     rc = reopen_store(d, v, e);
     if (rc == 0) {
         d->config.plan = v->plan;
-        if (v->retries)
-            d->config.stores.retry_failed(v->plan, d->store, driver_now(d));
         crash_points_verify(&d->points, d->store);
         if (d == d->first)
             name_sources(d, v->plan);

@@ -2,11 +2,11 @@
 -- t:deploy and t:rollback, for a job with automatic versions.
 job "sales" { edition = 5 }
 
-local sales = from "sales"
+local sales = from("sales", { key = "shop" })
 sales :by "shop" :aggregate { total = sum "amount" } :into "totals"
 sales :where "amount > 100" :to "large"
 
-local HEAD = 'job "sales" { edition = 5 }\nlocal sales = from "sales"\n'
+local HEAD = 'job "sales" { edition = 5 }\nlocal sales = from("sales", { key = "shop" })\n'
 local TOTALS = 'sales :by "shop" :aggregate { total = sum "amount" } :into "totals"\n'
 local LARGE = 'sales :where "amount > 100" :to "large"\n'
 local COUNTS = 'sales :by "shop" :aggregate { n = count() } :into "counts"\n'
@@ -15,7 +15,7 @@ local TICKS = 'every "1m" :set { k = "1" } :by "k" :aggregate { n = count() } :i
 
 local function edited(code, old, new) return (string.gsub(code, old, new)) end
 local function sell(t, ...)
-  for _, amount in ipairs { ... } do t:send("sales", { shop = "a", amount = amount }) end
+  for _, n in ipairs { ... } do t:send("sales", { shop = "a", amount = n }, { key = "a" }) end
 end
 
 test("code that feeds only an output changes in place", function(t)

@@ -31,12 +31,15 @@ foreach(job IN LISTS jobs)
         leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER soak)
     elseif(NOT name MATCHES
            "debezium_order|view_(changes|pacing|images)|library_versions|semantics_.*latest|_random_"
-           AND NOT name MATCHES "^jobs_(waiting|indirect|spent|owed)_switch$") # switches take minutes
+           AND NOT name MATCHES "^jobs_((waiting|indirect|spent|owed)_switch|deploy)$") # minutes
         leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER chaos)
     endif()
 endforeach()
 leat_add_test(chaos_changelogs
               COMMAND leat test --chaos tests/jobs/random/changelog.lua -k short TIER optimised)
+leat_add_test(jobs_deploy@chaos COMMAND leat test --chaos tests/jobs/deploy.lua -k change
+              TIER chaos)
+leat_add_test(jobs_deploy_shards COMMAND leat test --shards 2 tests/jobs/deploy.lua -k "in place")
 # A sort whose records are in rows, as after a spill.
 leat_add_test(pipeline_sort_rows COMMAND leat test tests/jobs/semantics/sort_gains_source.lua
               ENV LEAT_FAIL=plain_sort_blocks)
