@@ -7,6 +7,8 @@
 //   kind       content
 //   "version"  the number and the method, as in "3 carry"
 //   "ids"      plan.inherited_ids
+//   "accepted" only after a question before a build: the objections that it has covered, as
+//              codes between spaces
 //   "earlier"  the stamped code that this deployment has replaced, for `leat rollback`
 #ifndef LEAT_SCRIPTS_CODE_ITEMS_H
 #define LEAT_SCRIPTS_CODE_ITEMS_H
@@ -16,6 +18,7 @@
 
 #define CODE_VERSION "version"
 #define CODE_IDS "ids"
+#define CODE_ACCEPTED "accepted"
 #define CODE_EARLIER "earlier"
 
 // Returns the content of the first item of that kind, or BYTES_NULL.

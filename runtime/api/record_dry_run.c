@@ -6,6 +6,7 @@
 #include "runtime/jobs/dlq/bulk_job_submit.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/jobs/deploy_preview.h"
+#include "runtime/server/failover/code_submission.h"
 #include "runtime/api/stored_record.h"
 #include "runtime/jobs/diagnose_record_effect.h"
 #include "runtime/base/datetime.h"
@@ -246,9 +247,13 @@ static int try_record(struct http_call *c, struct hosted_job *j, struct err *e)
         struct script_options like = server_settings(api_server(c))->script;
 
         like.shard_index = j->shard;
-        struct plan *saved = preview_load(j->file, &like, e);
-        ev.saved = saved;
+        bool has_file = server_job_has_file(api_server(c), j);
+        struct plan *saved = has_file ? preview_load(j->file, &like, e) : NULL, *matched = NULL;
+        if (saved != NULL && saved->is_automatic && j->db != NULL)
+            (void)!deployment_load_matched(saved, j->db, &matched, &(struct err){0});
+        ev.saved = !has_file ? j->plan : matched != NULL ? matched : saved;
         put_verdict(&ev, &c->answer.body);
+        plan_free(matched);
         plan_free(saved);
     }
     return rc;

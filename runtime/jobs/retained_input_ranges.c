@@ -232,3 +232,20 @@ bool retained_input_can_resume(const char *data_dir, const char *path,
 
     return jobfile_inputs(path, find_gap, &r, NULL) == 0 && !r.has_gap;
 }
+
+bool retained_input_is_missing(const char *data_dir, const char *topic,
+                               const struct cluster_check *external)
+{
+    const struct checked_topic *t =
+        external != NULL ? cluster_check_find(external, topic, USE_INPUT) : NULL;
+    struct arena a = {0};
+    struct uuid id;
+
+    if (external != NULL)
+        return t != NULL && t->presence == TOPIC_ABSENT;
+    bool is_missing =
+        datadir_check(fs_posix(), data_dir, NULL) != DATADIR_EXTERNAL &&
+        metadata_peek_topic(arena_printf(&a, PATH_META, data_dir), topic, &id, NULL) == 0;
+    arena_deinit(&a);
+    return is_missing;
+}

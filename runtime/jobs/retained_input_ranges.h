@@ -34,5 +34,8 @@ bool retained_input_has_loss(const char *data_dir, const struct plan *p, int bef
 // Returns whether the inputs still have all records after the offsets in the database at `path`.
 bool retained_input_can_resume(const char *data_dir, const char *path,
                                const struct cluster_check *external);
+// Returns whether the topic is known not to exist.
+bool retained_input_is_missing(const char *data_dir, const char *topic,
+                               const struct cluster_check *external);
 
 #endif

@@ -106,6 +106,11 @@ int server_deploy_file(struct server *s, const struct hosted_job *j, const struc
     return rc != 0 ? rc : 1;
 }
 
+bool server_job_has_file(struct server *s, const struct hosted_job *j)
+{
+    return deployed_job_of_file(s, j->file)->file != NULL;
+}
+
 bool server_file_has_question(struct server *s, const struct hosted_job *j)
 {
     return deployed_job_of_file(s, j->file)->file_has_question;

@@ -257,6 +257,9 @@ int deployed_job_roll_out(struct deployed_job *job, const struct submission *how
     if (rc == 0) {
         (void)failpoint("deploy_decided");
         decided.code = buf_bytes(&code);
+        if (how->undoes && how->accept) { // the earlier code may declare its version
+            decided.from_now = decided.drop = true;
+        }
         rc = check_and_apply(job, &decided, json, e);
     } else if (!how->is_remote && !deployed_job_is_replicated(job)) {
         server_note_refusal(job, e);

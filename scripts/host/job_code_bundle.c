@@ -13,8 +13,9 @@
 //   "import"   its path   ""         a file that the preceding .proto file needs
 //   "values"   a topic    a "proto"  the message with which a source reads its values
 //   "keys"     a topic    a "proto"  the same for its keys
-//   "version"  ""         ""         this and the next two are the server's stamp (code_items.h)
+//   "version"  ""         ""         this and the next three are the server's stamp (code_items.h)
 //   "ids"      ""         ""
+//   "accepted" ""         ""
 //   "earlier"  ""         ""
 //
 // In a "subject" item, `path` holds 32-bit numbers: the enum schema_kind, the schema id, the
@@ -126,7 +127,7 @@ static bool is_schema_kind(struct bytes kind)
 static bool is_stamp_kind(struct bytes kind)
 {
     return bytes_eq_str(kind, CODE_VERSION) || bytes_eq_str(kind, CODE_IDS) ||
-           bytes_eq_str(kind, CODE_EARLIER);
+           bytes_eq_str(kind, CODE_ACCEPTED) || bytes_eq_str(kind, CODE_EARLIER);
 }
 
 struct bytes script_code_item(struct bytes code, const char *kind)

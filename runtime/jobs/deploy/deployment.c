@@ -19,7 +19,7 @@
 #include "runtime/jobs/stored_plan.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_shard.h"
-#include "runtime/record/diagnostic_json.h"
+#include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/record/json_put.h"
 #include "scripts/code_items.h"
 #include "scripts/script.h"
@@ -218,7 +218,16 @@ static int find_losses(struct shard_state *s, struct edit_reach *r, int runs, st
     struct cluster_check *inputs;
     int rc = inspect_cluster(s, r->plan, r->old_plan, &inputs, e);
 
-    return rc != 0 ? rc : edit_reach_find_losses(r, s->request->data_dir, runs, inputs, e);
+    if (rc != 0) {
+        return rc;
+    }
+    edit_reach_find_losses(r, s->request->data_dir, runs, inputs);
+    for (struct edit_input *x = r->inputs; x < r->inputs + r->n_inputs; x++) {
+        x->is_missing = x->is_topic && !plan_is_reply_topic(r->plan, x->topic) &&
+                        !plan_is_event_topic(r->plan, x->topic) &&
+                        retained_input_is_missing(s->request->data_dir, x->topic, inputs);
+    }
+    return 0;
 }
 
 // Refuses a build that would fill the disk on which the running version writes. The shards build at
@@ -292,6 +301,11 @@ static int decide_edit(struct shard_state *s, struct bytes code, struct bytes hi
     out->version =
         method_builds(out->verdict.method) ? out->free : (int)max_i64(max_i64(out->runs, first), 1);
     code = with_item(code, CODE_EARLIER, trim_history(history, &s->arena), &s->arena);
+    if (method_builds(out->verdict.method) && out->verdict.questions.n > 0) {
+        const char *codes = arena_printf(&s->arena, "%s ", buf_cstr(&out->verdict.implied));
+
+        code = with_item(code, CODE_ACCEPTED, bytes_str(codes), &s->arena);
+    }
     script_code_with_version(code, out->version, out->verdict.method, &out->code);
     return 0;
 }
@@ -322,6 +336,7 @@ static int decide_code(struct shard_state *s, struct deployment *out, struct err
     if (is_same_source && !r->wish.recompute && is_same_code(code, s->running, true)) {
         take_stamp_of(s, out, code, s->running,
                       s->wanted.n > 0 ? "this code runs, and the build of other code is abandoned"
+                      : s->roles.retired != 0 ? "continues where it was retired"
                                       : "nothing has changed");
         return 0;
     }
@@ -334,6 +349,21 @@ static int decide_code(struct shard_state *s, struct deployment *out, struct err
                  r->plan->job);
         take_stamped(out, s->running, "nothing has changed");
     }
+    return rc;
+}
+
+int deployment_load_matched(const struct plan *p, const char *path, struct plan **out,
+                            struct err *e)
+{
+    struct deployment_request request = {.plan = p};
+    struct shard_state *s = heap_zalloc(sizeof *s);
+
+    s->request = &request;
+    s->path = path;
+    struct bytes code = without_stamp(p->code, &s->arena);
+    int rc = load_matched(s, 1, &code, out, e);
+    arena_deinit(&s->arena);
+    heap_free(s);
     return rc;
 }
 
@@ -363,6 +393,30 @@ static int can_catch_up(struct shard_state *s, struct bytes earlier, int version
     return rc != 0 ? rc : can;
 }
 
+// Code that declares the running version can only be applied in place.
+static int go_back_to_numbered(struct shard_state *s, struct bytes earlier, struct deployment *out,
+                               struct err *e)
+{
+    struct plan *p = NULL;
+    int rc = load_like(s, earlier, &p, e);
+
+    if (rc != 0) {
+        return rc;
+    }
+    take_stamped(out, earlier, "the earlier code declares its version, and runs as that");
+    out->version = p->version;
+    if (p->version == out->runs &&
+        jobfile_may_open(p, &(struct jobfile_options){.path = s->path}, &(struct err){0}) ==
+            LEAT_EINVAL) {
+        warn_in(CODE("deploy-from-now"), &out->verdict.questions,
+                "the earlier code declares the running version, so nothing is computed again. With "
+                "--accept, it applies only to records from now on, and tables that it lacks are "
+                "deleted");
+    }
+    plan_free(p);
+    return 0;
+}
+
 static int decide_rollback(struct shard_state *s, struct deployment *out, struct err *e)
 {
     struct bytes earlier = script_code_item(s->running, CODE_EARLIER);
@@ -383,13 +437,7 @@ static int decide_rollback(struct shard_state *s, struct deployment *out, struct
                        s->request->plan->job);
     }
     if (!script_code_version(earlier, &version, &method) || method == METHOD_UNDECIDED) {
-        struct plan *p = NULL;
-        int rc = load_like(s, earlier, &p, e);
-
-        take_stamped(out, earlier, "the earlier code declares its version, and runs as that");
-        out->version = rc == 0 ? p->version : 0;
-        plan_free(p);
-        return rc;
+        return go_back_to_numbered(s, earlier, out, e);
     }
     int can = can_catch_up(s, earlier, version, out->runs, e);
     if (can < 0) {
@@ -399,7 +447,8 @@ static int decide_rollback(struct shard_state *s, struct deployment *out, struct
         return decide_edit(s, without_stamp(earlier, &s->arena),
                            script_code_item(earlier, CODE_EARLIER), out, e);
     }
-    script_code_with_version(earlier, version, METHOD_BACK, &out->code);
+    script_code_with_version(with_item(earlier, CODE_ACCEPTED, BYTES_NULL, &s->arena), version,
+                             METHOD_BACK, &out->code);
     out->version = version;
     out->verdict.method = METHOD_BACK;
     buf_append_str(&out->verdict.effects, "the earlier code catches up, with its own tables\n");

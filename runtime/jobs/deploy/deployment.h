@@ -45,6 +45,9 @@ struct deployment {
 int deployment_decide(struct deployment *out, const struct deployment_request *request,
                       struct err *e) LEAT_CHECKED;
 void deployment_deinit(struct deployment *d);
+// Loads the code of `p` again with the operator ids of the database at `path`, for a comparison.
+int deployment_load_matched(const struct plan *p, const char *path, struct plan **out,
+                            struct err *e) LEAT_CHECKED;
 
 // Orders the deployments that the shards of a job have decided on. All take the highest.
 int deployment_rank(const struct deployment *d);

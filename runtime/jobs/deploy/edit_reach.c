@@ -9,6 +9,7 @@
 #include "runtime/jobs/retained_input_ranges.h"
 #include "runtime/jobs/warnings/unfilled_columns.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
+#include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
 // Returns the topic or sink that the node writes, or NULL.
@@ -40,7 +41,8 @@ static bool lists(struct buf *list, const char *name)
     return false;
 }
 
-void plan_name_outputs(const struct plan *p, int node, struct buf *out)
+// Names the outputs downstream of a node. Unless it is NULL, `only` flags those that count.
+static void name_outputs(const struct plan *p, int node, const bool *only, struct buf *out)
 {
     struct arena a = {0};
     bool *is_fed = arena_zalloc(&a, (size_t)p->n_nodes * sizeof *is_fed);
@@ -52,11 +54,17 @@ void plan_name_outputs(const struct plan *p, int node, struct buf *out)
         for (int k = 0; k < n->n_inputs; k++) {
             is_fed[i] = is_fed[i] || is_fed[n->inputs[k].node];
         }
-        if (is_fed[i] && destination_of(n) != NULL && !lists(out, output_subject(n, &a))) {
+        if (is_fed[i] && destination_of(n) != NULL && (only == NULL || only[i]) &&
+            !lists(out, output_subject(n, &a))) {
             buf_printf(out, "%s%s", out->n > 0 ? ", " : "", output_subject(n, &a));
         }
     }
     arena_deinit(&a);
+}
+
+void plan_name_outputs(const struct plan *p, int node, struct buf *out)
+{
+    name_outputs(p, node, NULL, out);
 }
 
 // --- parts ---
@@ -67,66 +75,112 @@ static int tables_first(const struct lineage *l, int k)
     return (k + l->is.n_nodes) % l->n;
 }
 
-static bool sketch_has_part(const struct sketch *other, const struct lineage *l, int part)
+// Returns the index in `other` of a part of `l`, or -1.
+static int find_part(const struct lineage *other, const struct lineage *l, int part)
 {
-    return part < l->is.n_nodes
-               ? sketch_find_node(other, l->is.nodes[part].id) >= 0
-               : sketch_find_like(other, &l->is.tables[part - l->is.n_nodes]) != NULL;
+    if (part < l->is.n_nodes) {
+        return sketch_find_node(&other->is, l->is.nodes[part].id);
+    }
+    const struct sketch_table *t = sketch_find_like(&other->is, &l->is.tables[part - l->is.n_nodes]);
+    return t != NULL ? other->is.n_nodes + (int)(t - other->is.tables) : -1;
 }
 
-static struct edit_part part_of(const struct lineage *l, int part, enum part_change change)
+static bool is_output(const struct lineage *l, int part)
+{
+    return part < l->is.n_nodes && destination_of(&l->plan->nodes[part]) != NULL;
+}
+
+// Tests whether the operator, or the aggregate whose table it is, may emit later what it has now.
+static bool has_pending(const struct lineage *l, int part)
+{
+    int node = part < l->is.n_nodes ? part : l->plan->tables[part - l->is.n_nodes].aggregate;
+    struct buf outputs = BUF_EMPTY;
+
+    if (node >= 0 && l->plan->nodes[node].traits.waits != NULL) {
+        plan_name_outputs(l->plan, node, &outputs);
+    }
+    bool has = outputs.n > 0;
+    buf_deinit(&outputs);
+    return has;
+}
+
+static const char *part_subject(const struct lineage *l, int part, bool is_removed)
 {
     if (part >= l->is.n_nodes) {
-        const char *name = lineage_name(l, part);
-
-        return (struct edit_part){name, arena_printf(l->arena, "table %s", name), change, false};
+        return arena_printf(l->arena, "table %s", lineage_name(l, part));
     }
     const struct plan_node *n = &l->plan->nodes[part];
     struct buf text = BUF_EMPTY, outputs = BUF_EMPTY;
 
     plan_name_outputs(l->plan, part, &outputs);
     buf_printf(&text, "the state of `%s` %son line %d", plan_node_word(n),
-               change == PART_REMOVED ? "formerly " : "", n->line);
+               is_removed ? "formerly " : "", n->line);
     if (outputs.n > 0) {
         buf_printf(&text, " (for %s)", buf_cstr(&outputs));
     }
     buf_deinit(&outputs);
-    return (struct edit_part){NULL, arena_move_str(l->arena, &text), change, false};
+    return arena_move_str(l->arena, &text);
+}
+
+static struct edit_part *add_part(struct edit_reach *r, const struct lineage *l, int part,
+                                  enum part_change change)
+{
+    r->parts[r->n_parts] =
+        (struct edit_part){.table = part >= l->is.n_nodes ? lineage_name(l, part) : NULL,
+                           .subject = part_subject(l, part, change == PART_REMOVED),
+                           .change = change,
+                           .is_output = is_output(l, part),
+                           .has_pending = has_pending(l, part)};
+    return &r->parts[r->n_parts++];
+}
+
+// A build computes even the kept parts from the remaining records, and copies them only afterwards.
+// An output gets the rows from that copy.
+static const char *find_unseen(const struct lineage *l, int part, const bool *lost)
+{
+    for (int k = 0; k < l->n && !is_output(l, part); k++) {
+        int i = tables_first(l, k);
+
+        if (lost[i] && !l->changed[i] && i >= l->is.n_nodes && lineage_has_state(l, i)) {
+            bool *is_fed = arena_zalloc(l->arena, (size_t)l->n * sizeof *is_fed);
+            int aggregate = l->plan->tables[i - l->is.n_nodes].aggregate;
+
+            is_fed[aggregate >= 0 ? aggregate : i] = true;
+            lineage_spread(l, is_fed);
+            if (is_fed[part]) {
+                return part_subject(l, i, false);
+            }
+        }
+    }
+    return NULL;
 }
 
 // Lists the parts of both plans. `lost` and `old_lost` may be NULL.
-static void list_parts(struct edit_reach *r, const struct lineage *old, const bool *lost,
-                       const bool *old_lost)
+static void list_parts(struct edit_reach *r, const bool *lost, const bool *old_lost)
 {
-    const struct lineage *l = &r->lineage;
+    const struct lineage *l = &r->lineage, *old = &r->old_lineage;
 
     r->parts = arena_alloc(&r->arena, (size_t)(l->n + old->n + 1) * sizeof *r->parts);
     r->n_parts = 0;
     for (int k = 0; k < l->n; k++) {
-        int i = tables_first(l, k);
+        int i = tables_first(l, k), before = old_lost != NULL ? find_part(old, l, i) : -1;
+        enum part_change change = l->changed[i] ? PART_CHANGED : PART_KEPT;
 
-        if (lineage_has_state(l, i)) {
-            enum part_change change = l->changed[i] ? PART_CHANGED : PART_KEPT;
-
-            r->parts[r->n_parts] = part_of(l, i, lineage_is_new(l, i) ? PART_NEW : change);
-            r->parts[r->n_parts++].is_lost = lost != NULL && lost[i];
+        if (!lineage_has_state(l, i)) {
+            continue;
         }
+        struct edit_part *x = add_part(r, l, i, lineage_is_new(l, i) ? PART_NEW : change);
+        // What an input that it no longer reads has contributed cannot be had back either.
+        x->is_lost = (lost != NULL && lost[i]) || (before >= 0 && old_lost[before]);
+        x->unseen = x->is_lost && x->change == PART_NEW ? find_unseen(l, i, lost) : NULL;
     }
     for (int k = 0; k < old->n; k++) {
         int i = tables_first(old, k);
-        bool is_output = i < old->is.n_nodes && destination_of(&old->plan->nodes[i]) != NULL;
 
-        if (lineage_has_state(old, i) && !is_output && !sketch_has_part(&l->is, old, i)) {
-            r->parts[r->n_parts] = part_of(old, i, PART_REMOVED);
-            r->parts[r->n_parts++].is_lost = old_lost != NULL && old_lost[i];
+        if (lineage_has_state(old, i) && !is_output(old, i) && find_part(l, old, i) < 0) {
+            add_part(r, old, i, PART_REMOVED)->is_lost = old_lost != NULL && old_lost[i];
         }
     }
-}
-
-static int trace_old(struct edit_reach *r, struct lineage *out, struct err *e)
-{
-    *out = (struct lineage){0};
-    return r->old_plan != NULL ? missing_state_lineage(out, r->old_plan, NULL, &r->arena, e) : 0;
 }
 
 static const bool *find_lost(const struct lineage *l, const char *data_dir, int runs,
@@ -143,17 +197,56 @@ static const bool *find_lost(const struct lineage *l, const char *data_dir, int 
     return lost;
 }
 
-int edit_reach_find_losses(struct edit_reach *r, const char *data_dir, int runs,
-                           const struct cluster_check *external, struct err *e)
+void edit_reach_find_losses(struct edit_reach *r, const char *data_dir, int runs,
+                            const struct cluster_check *external)
 {
-    struct lineage old;
-    int rc = trace_old(r, &old, e);
+    list_parts(r, find_lost(&r->lineage, data_dir, runs, external),
+               find_lost(&r->old_lineage, data_dir, runs, external));
+}
 
-    if (rc == 0) {
-        list_parts(r, &old, find_lost(&r->lineage, data_dir, runs, external),
-                   find_lost(&old, data_dir, runs, external));
+// --- inputs ---
+
+static bool is_input(const struct plan_node *n)
+{
+    return n->kind == NODE_SOURCE && !plan_is_command_source(n) && !plan_is_entity_source(n);
+}
+
+static bool reads(const struct plan *p, const char *topic)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        if (n->kind == NODE_SOURCE && strcmp(n->source.topic, topic) == 0) {
+            return true;
+        }
     }
-    return rc;
+    return false;
+}
+
+static void list_inputs(struct edit_reach *r)
+{
+    const struct plan *p = r->plan, *old = r->old_plan;
+    bool *is_event = plan_event_outputs(p);
+
+    r->inputs = arena_alloc(&r->arena, (size_t)p->n_nodes * sizeof *r->inputs);
+    for (int i = 0; i < p->n_nodes; i++) {
+        const struct plan_source *s = &p->nodes[i].source;
+        struct buf events = BUF_EMPTY;
+
+        if (!is_input(&p->nodes[i]) || reads(old, s->topic)) {
+            continue;
+        }
+        if (!s->from_latest) {
+            name_outputs(p, i, is_event, &events);
+        }
+        r->inputs[r->n_inputs++] = (struct edit_input){
+            .topic = s->topic,
+            .events = events.n > 0 ? arena_move_str(&r->arena, &events) : NULL,
+            .is_topic = s->outbox.table == NULL && s->postgres.address == NULL,
+            .is_queue = s->outbox.table != NULL && s->outbox.after != OUTBOX_KEEP};
+    }
+    for (const struct plan_node *n = old->nodes; n < old->nodes + old->n_nodes; n++) {
+        r->drops_input = r->drops_input || (is_input(n) && !reads(p, n->source.topic));
+    }
+    heap_free(is_event);
 }
 
 // --- outputs ---
@@ -232,13 +325,35 @@ static bool changes_table_writer(const struct lineage *l)
     return false;
 }
 
+// Tests whether an operator is gone, but not a table that it has written.
+static bool removes_table_writer(const struct edit_reach *r)
+{
+    const struct lineage *old = &r->old_lineage;
+
+    for (int i = 0; i < old->is.n_nodes; i++) {
+        for (int table = old->is.n_nodes; find_part(&r->lineage, old, i) < 0 && table < old->n;
+             table++) {
+            if (old->feeds[i * old->n + table] && find_part(&r->lineage, old, table) >= 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static void classify(struct edit_reach *r)
 {
     const struct differences *d = &r->compared.differences;
 
-    r->needs_version = d->class >= UPGRADE_REMOVED || changes_table_writer(&r->lineage);
+    r->needs_version = d->class >= UPGRADE_REMOVED || changes_table_writer(&r->lineage) ||
+                       removes_table_writer(r);
     for (int i = 0; i < r->n_outputs; i++) {
         r->needs_version |= r->outputs[i].change == PART_NEW && r->outputs[i].is_keyed;
+    }
+    // In place, a new input is read from its start, which would publish events of the past. The
+    // rows of a queue are no past: they wait to be published.
+    for (int i = 0; i < r->n_inputs; i++) {
+        r->needs_version |= r->inputs[i].events != NULL && !r->inputs[i].is_queue;
     }
     for (int i = 0; i < d->n; i++) {
         r->adds_column |= d->items[i].new_column != NULL;
@@ -248,23 +363,24 @@ static void classify(struct edit_reach *r)
 int edit_reach_find(struct edit_reach *out, const struct plan *p, const struct plan *old,
                     const char *path, struct err *e)
 {
-    struct lineage old_lineage;
-
     *out = (struct edit_reach){.plan = p, .old_plan = old};
     int rc = jobfile_compare(p, path, &out->arena, &out->compared, e);
     if (rc == 0) {
         rc = missing_state_lineage(&out->lineage, p, path, &out->arena, e);
     }
-    if (rc == 0) {
-        rc = trace_old(out, &old_lineage, e);
+    if (rc == 0 && old != NULL) {
+        rc = missing_state_lineage(&out->old_lineage, old, path, &out->arena, e);
     }
     if (rc != 0) {
         return rc;
     }
     (void)unfilled_columns_mark(p, path, &out->compared, &out->arena);
     stale_outputs_mark(p, path, &out->compared, &out->arena);
-    list_parts(out, &old_lineage, NULL, NULL);
+    list_parts(out, NULL, NULL);
     list_outputs(out);
+    if (old != NULL) {
+        list_inputs(out);
+    }
     classify(out);
     return 0;
 }

@@ -17,6 +17,19 @@ struct edit_part {
     const char *subject; // for the user: "table totals", or "the state of `dedupe` on line 7"
     enum part_change change;
     bool is_lost; // its input no longer has all records that the running version has read
+    // For a new part: a kept part that it reads, and whose older results it would not see; or NULL.
+    const char *unseen;
+    bool is_output;   // it is what a topic or sink remembers of its rows
+    bool has_pending; // it leads to an output, and may have timers, windows or buffered records
+};
+
+// A topic, outbox or captured table that only the new plan reads.
+struct edit_input {
+    const char *topic;
+    const char *events; // the outputs of events that its earlier records would reach, or NULL
+    bool is_topic;
+    bool is_queue;   // its rows are deleted once they are read
+    bool is_missing; // the topic does not exist; the caller sets that
 };
 
 // A topic or sink that either plan writes.
@@ -30,11 +43,14 @@ struct edit_reach {
     struct arena arena; // owns everything below, apart from the plans
     const struct plan *plan, *old_plan;
     struct jobfile_comparison compared;
-    struct lineage lineage;
+    struct lineage lineage, old_lineage; // the second is empty without `old_plan`
     struct edit_part *parts; // the tables come first
     int n_parts;
     struct edit_output *outputs;
     int n_outputs;
+    struct edit_input *inputs;
+    int n_inputs;
+    bool drops_input;   // the old plan has an input that the new one lacks
     bool needs_version; // in place, a stored result would differ from that of a new job
     bool adds_column;   // a table gains a column, which in place is empty in the existing rows
 };
@@ -44,8 +60,8 @@ struct edit_reach {
 int edit_reach_find(struct edit_reach *out, const struct plan *p, const struct plan *old,
                     const char *path, struct err *e) LEAT_CHECKED;
 // Sets `is_lost` of the parts. `external` describes the inputs on an external cluster, or is NULL.
-int edit_reach_find_losses(struct edit_reach *r, const char *data_dir, int runs,
-                           const struct cluster_check *external, struct err *e) LEAT_CHECKED;
+void edit_reach_find_losses(struct edit_reach *r, const char *data_dir, int runs,
+                            const struct cluster_check *external);
 void edit_reach_deinit(struct edit_reach *r);
 
 // Appends the topics and sinks that the operator feeds, as in "topic a, sink b", unless `out`

@@ -9,6 +9,8 @@
 #define CHANGE(change) (1U << (unsigned)(change))
 #define EXISTING (CHANGE(PART_KEPT) | CHANGE(PART_CHANGED))
 
+#define PENDING_TOO ". Its timers and open windows may be lost or published again"
+
 // Selects parts by their change, and optionally by their input.
 struct part_filter {
     unsigned changes;
@@ -101,7 +103,7 @@ static enum deployment_method choose_method(const struct edit_reach *r,
 
 bool edit_verdict_needs_losses(const struct edit_reach *r, const struct deploy_wish *wish)
 {
-    return !r->compared.unused && (r->needs_version || r->adds_column || wish->recompute);
+    return !r->compared.unused && (r->needs_version || r->adds_column || r->n_inputs > 0 || wish->recompute);
 }
 
 static int refuse_from_now(const struct edit_reach *r, struct err *e)
@@ -178,25 +180,90 @@ static void ask_about_removal(struct deciding *d)
     }
 }
 
+static void ask_about_inputs(struct deciding *d)
+{
+    const struct edit_reach *r = d->reach;
+
+    for (const struct edit_input *x = r->inputs; x < r->inputs + r->n_inputs; x++) {
+        if (x->is_missing && !d->wish->creates_topics) {
+            warn_in(CODE("deploy-topic-missing"), &d->out->questions,
+                    "the new code reads topic %s, which does not exist. With --accept, %s until "
+                    "it is created",
+                    x->topic,
+                    method_builds(d->out->method) ? "the build waits" : "the whole job waits");
+        } else if (x->events != NULL && method_builds(d->out->method) &&
+                   (x->is_queue || r->drops_input)) {
+            warn_in(CODE("deploy-skips-events"), &d->out->questions,
+                    "the new input %s may have records that nobody has published yet. With "
+                    "--accept, those from before the switch do not reach %s",
+                    x->topic, x->events);
+        }
+    }
+}
+
+static void ask_about_unseen(struct deciding *d)
+{
+    const struct edit_reach *r = d->reach;
+    bool has_asked = false;
+
+    // The tables come first, and say more to the user than the operators before them.
+    for (const struct edit_part *x = r->parts; x < r->parts + r->n_parts; x++) {
+        if (x->unseen != NULL && (x->table != NULL || !has_asked)) {
+            has_asked = true;
+            warn_in(CODE("deploy-misses-rows"), &d->out->questions,
+                    "%s depends on %s, whose older rows come from records that are gone. With "
+                    "--accept, it is computed as if those rows did not exist",
+                    x->subject, x->unseen);
+        }
+    }
+}
+
+static void ask_about_losses(struct deciding *d)
+{
+    struct part_filter recomputed = {recomputed_by(d->out->method), LOST_INPUT};
+    struct part_filter gone = {recomputed.changes | CHANGE(PART_REMOVED), LOST_INPUT};
+    const char *lost = names(d, recomputed, false);
+    const struct edit_reach *r = d->reach;
+    bool has_pending = false;
+
+    for (const struct edit_part *x = r->parts; x < r->parts + r->n_parts; x++) {
+        has_pending = has_pending || (x->has_pending && selects(gone, x));
+    }
+    if (lost != NULL) {
+        warn_in(CODE("deploy-loses-results"), &d->out->questions,
+                "%s must be computed again, but records that the job has read are gone. With "
+                "--accept, only the remaining records count there, and the results of the others "
+                "are lost%s",
+                lost, has_pending ? PENDING_TOO : "");
+        buf_append_str(&d->out->implied, " switch-input-lost switch-replay-incomplete");
+    }
+    if (has_pending && (lost != NULL || !d->wish->drop)) {
+        buf_append_str(&d->out->implied,
+                       " switch-pending-lost switch-pending-not-repeated switch-pending-uncertain");
+    }
+}
+
 static void ask(struct deciding *d)
 {
     enum deployment_method method = d->out->method;
-    const char *lost = names(d, (struct part_filter){recomputed_by(method), LOST_INPUT}, false);
 
+    if (d->reach->compared.unused) {
+        return;
+    }
     if (method == METHOD_FROM_NOW && !d->wish->from_now) {
         ask_about_from_now(d);
         ask_about_outputs(d);
     }
-    if (method_builds(method) && lost != NULL) {
-        warn_in(CODE("deploy-loses-results"), &d->out->questions,
-                "%s must be computed again, but records that the job has read are gone. With "
-                "--accept, only the remaining records count there, and the results of the others "
-                "are lost",
-                lost);
+    if (method_builds(method)) {
+        ask_about_losses(d);
+    }
+    if (method == METHOD_CARRY) {
+        ask_about_unseen(d);
     }
     if (method != METHOD_IN_PLACE && !d->wish->drop) {
         ask_about_removal(d);
     }
+    ask_about_inputs(d);
 }
 
 // --- effects ---
@@ -257,10 +324,33 @@ static const char *effect_on_output(const struct edit_output *x, enum deployment
         return "is no longer written, and keeps what it has";
     }
     if (x->change == PART_CHANGED) {
-        return x->is_keyed ? "gets the rows that differ" : "follows the new code from now on";
+        return x->is_keyed && method != METHOD_FROM_NOW ? "gets the rows that differ"
+                                                        : "follows the new code from now on";
     }
     return x->is_keyed && method_builds(method) ? "is new, and gets all rows"
                                                 : "is new, and gets records from now on";
+}
+
+// Describes the new inputs, and the new operators that lack records.
+static void describe_beginnings(struct deciding *d)
+{
+    const struct edit_reach *r = d->reach;
+    bool builds = method_builds(d->out->method);
+
+    for (const struct edit_input *x = r->inputs; x < r->inputs + r->n_inputs; x++) {
+        buf_printf(&d->out->effects, "input %s is new", x->topic);
+        if (x->events != NULL) {
+            buf_printf(&d->out->effects, "; the records that it already has %s %s",
+                       builds ? "do not reach" : "reach", x->events);
+        }
+        buf_append_byte(&d->out->effects, '\n');
+    }
+    for (const struct edit_part *x = r->parts; x < r->parts + r->n_parts; x++) {
+        if (x->table == NULL && x->change == PART_NEW && !x->is_output && (x->is_lost || !builds)) {
+            buf_printf(&d->out->effects, "%s %s\n", x->subject,
+                       builds ? "is computed from the records that remain" : "starts empty");
+        }
+    }
 }
 
 // Describes what is neither a part nor an output, such as a query, and what a change in place
@@ -278,7 +368,7 @@ static void describe_others(struct deciding *d)
 
         if (is_in_place && x->new_column != NULL) {
             buf_printf(&d->out->effects,
-                       "%s: the existing rows have no value in the new column %s\n", subject,
+                       "%s: in the existing rows, the new column %s is null or has its default\n", subject,
                        x->new_column->name);
         } else if (is_in_place && x->lacks_expired) {
             buf_printf(&d->out->effects, "%s: %s\n", subject, x->why);
@@ -303,6 +393,9 @@ static void describe(struct deciding *d)
             buf_printf(&d->out->effects, "%s %s\n", x->subject,
                        effect_on_output(x, d->out->method));
         }
+    }
+    if (!r->compared.unused) {
+        describe_beginnings(d);
     }
     describe_others(d);
 }
@@ -331,5 +424,6 @@ int edit_verdict_find(struct edit_verdict *out, const struct edit_reach *r,
 void edit_verdict_deinit(struct edit_verdict *v)
 {
     diagnostics_deinit(&v->questions);
+    buf_deinit(&v->implied);
     buf_deinit(&v->effects);
 }

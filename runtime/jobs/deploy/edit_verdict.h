@@ -17,6 +17,9 @@
 // "Carry" recomputes the parts that the edit reaches, and copies the others. A job with entities
 // cannot copy state, so it recomputes everything instead, and each part counts as changed. If one
 // part must change from now on, the whole edit does.
+//
+// No event of the past is published: a new input that feeds such an output is read by a build. That
+// is a question if it replaces another input, or is an outbox, whose events nobody has had yet.
 #ifndef LEAT_JOBS_DEPLOY_EDIT_VERDICT_H
 #define LEAT_JOBS_DEPLOY_EDIT_VERDICT_H
 
@@ -27,6 +30,7 @@
 struct deploy_wish {
     bool recompute, from_now;
     bool drop; // the server may delete the data of removed parts without a question
+    bool creates_topics; // the server creates topics on first use
 };
 
 // A zeroed struct is empty.
@@ -34,6 +38,7 @@ struct edit_verdict {
     enum deployment_method method;
     bool has_lost_input;          // lost records have influenced the method or a question
     struct diagnostics questions; // what the user must accept first
+    struct buf implied; // the codes of the switch's objections that they cover, each after a space
     struct buf effects; // the effect on each table and output, in lines; the first is a summary
 };
 

@@ -18,6 +18,7 @@
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/plan_views.h"
+#include "scripts/code_items.h"
 
 static struct output_handover outputs_of(const struct handover *h)
 {
@@ -232,6 +233,21 @@ static void add_uncompared_outputs(const struct handover *h, struct diagnostics 
                 output->line);
 }
 
+// Removes the objections that a question before the build has covered.
+static void drop_accepted(const struct plan *p, struct diagnostics *all)
+{
+    struct bytes accepted = script_code_item(p->code, CODE_ACCEPTED);
+    struct arena a = {0};
+    const char *codes = arena_printf(&a, "%.*s", BYTES_FMT(accepted));
+    size_t n = 0;
+
+    for (size_t i = 0; i < all->n; i++)
+        if (strstr(codes, arena_printf(&a, " %s ", all->items[i].kind->code)) == NULL)
+            all->items[n++] = all->items[i];
+    all->n = n;
+    arena_deinit(&a);
+}
+
 void handover_objections(const struct handover *h, const struct handover_findings *f,
                          struct diagnostics *out)
 {
@@ -271,6 +287,9 @@ void handover_objections(const struct handover *h, const struct handover_finding
         warn_in(CODE("switch-input-lost"), out,
                 "it gets nil for columns that are no longer delivered (%s)",
                 f->status->lost_columns);
+    if (!h->back && h->plan->method == METHOD_CARRY && input_gaps_of_failures(h->data_dir, h->plan, h->from, &why) != 0)
+        warn_in(CODE("switch-newly-parked"), out, "%s", why.text);
+    drop_accepted(h->plan, out);
 }
 
 void handover_preview(const struct handover *h)

@@ -259,10 +259,40 @@ int input_gaps_of_build(const char *data_dir, const struct plan *p, int from, bo
     struct arena a = {0};
 
     int rc = classify_parts(&s, &f, p, &a, why);
+    if (p->is_automatic) // input_gaps_of_failures reports them
+        s.lacks.failed = 0;
     if (only_deleted != NULL)
         *only_deleted = rc == 0 && lacks_only_deleted(&s);
     if (rc == 0)
         rc = refuse(&s, p, why);
+    arena_deinit(&a);
+    heap_free(f.old);
+    heap_free(f.built);
+    return rc;
+}
+
+int input_gaps_of_failures(const char *data_dir, const struct plan *p, int from, struct err *why)
+{
+    struct files f = {job_version_path(data_dir, plan_instance(p), from),
+                      job_version_path(data_dir, plan_instance(p), p->version)};
+    struct buf tables = BUF_EMPTY;
+    struct missing_state lacks = {0};
+    struct arena a = {0};
+    struct lineage l;
+    int rc = missing_state_lineage(&l, p, f.old, &a, why);
+
+    if (rc == 0)
+        rc = missing_state_find(&l, f.built, f.old, &lacks, why);
+    for (int i = p->n_nodes; rc == 0 && i < l.n; i++)
+        if (l.changed[i] && lineage_has_state(&l, i))
+            list_name(&(struct input_gaps_part){lineage_name(&l, i), .table = true}, &tables);
+    if (rc == 0 && lacks.failed > 0)
+        rc = err_set(why, LEAT_ESTOPPED,
+                     "the new code fails on %lld record%s that the old code has processed (%.160s). "
+                     "With --accept, they count as skipped, and are missing from %.150s",
+                     COUNTED(lacks.failed), lacks.first_failure,
+                     tables.n > 0 ? buf_cstr(&tables) : "the changed operators");
+    buf_deinit(&tables);
     arena_deinit(&a);
     heap_free(f.old);
     heap_free(f.built);

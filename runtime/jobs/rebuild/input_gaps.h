@@ -50,6 +50,11 @@ void input_gaps_json(const struct input_gaps *s, struct buf *out);
 int input_gaps_of_build(const char *data_dir, const struct plan *p, int from, bool is_lenient,
                         bool *only_deleted, struct err *why) LEAT_CHECKED;
 
+// Returns LEAT_ESTOPPED if records have failed in the migration of an automatic version that
+// version `from` has processed.
+int input_gaps_of_failures(const char *data_dir, const struct plan *p, int from,
+                           struct err *why) LEAT_CHECKED;
+
 // The tables and state of a job version that are computed from incomplete input.
 struct partial_results {
     const char *why; // a sentence that names the topics and the results; NULL: there are none

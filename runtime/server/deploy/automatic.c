@@ -109,7 +109,7 @@ static int answer_for(struct server *s, const struct plan *like, int shard,
             .plan = p,
             .data_dir = s->config.data_dir,
             .external = s->config.cluster,
-            .wish = {.recompute = how->recompute, .from_now = how->from_now, .drop = how->drop},
+            .wish = {.recompute = how->recompute, .from_now = how->from_now, .drop = how->drop, .creates_topics = s->config.options.auto_create},
             .is_rollback = how->undoes,
             .is_unattended = how->occasion == SUBMISSION_AT_START};
 
@@ -367,13 +367,16 @@ int automatic_open(struct server *s, size_t i, struct err *note, struct err *e)
 int automatic_accept(struct server *s, size_t i, const struct submission *how, struct err *e)
 {
     struct hosted_job *j = s->jobs[i];
+    struct buf *abandoned = &deployed_job_of_slot(s, i)->shards[j->shard].abandoned;
+    // An answer to a question before the build is none to those that the user has yet to see.
+    bool accepts = how->accept && rebuild_is_active(j->rebuild) &&
+                   (script_code_item(server_newest_plan(j)->code, CODE_ACCEPTED).n == 0 ||
+                    rebuild_is_held(j->rebuild) || abandoned->n > 0);
 
     pthread_rwlock_wrlock(&s->lock);
-    buf_clear(&deployed_job_of_slot(s, i)->shards[j->shard].abandoned);
+    buf_clear(abandoned);
     pthread_rwlock_unlock(&s->lock);
-    return how->accept && rebuild_is_active(j->rebuild)
-               ? rebuild_request_switch(j->rebuild, true, false, e)
-               : 0;
+    return accepts ? rebuild_request_switch(j->rebuild, true, false, e) : 0;
 }
 
 static bool cannot_go_on(struct hosted_job *j, struct err *why)

@@ -78,6 +78,8 @@ struct submission {
 // Returns whether a submission that has failed with `rc` may succeed when it is repeated.
 bool submission_may_retry(int rc);
 
+// Tests whether this process has a file for the job.
+bool server_job_has_file(struct server *s, const struct hosted_job *j);
 // Tests whether the job's file, which has automatic versions, waits for an answer to a question.
 bool server_file_has_question(struct server *s, const struct hosted_job *j);
 // Appends the field "abandoned" if the shard's last build was. It needs the lock of the jobs.

@@ -136,9 +136,21 @@ class Commands(Case):
     def test_new_code_that_fails_on_old_records_is_a_question(self):
         self.start()
         self.begin()
-        self.deploy(extra=FAILING, code=4)
+        self.assertRegex(self.deploy(extra=FAILING, code=4),
+                         r"fails on 1 record .*seven.* table checked \[switch-newly-parked\]")
         self.feed()
         self.expect()
+
+    def test_an_answer_does_not_cover_a_question_that_comes_later(self):
+        self.start()
+        self.deploy()
+        self.feed(6)
+        self.expire()
+        self.feed()
+        self.expect()
+        for options, code in (((), "deploy-removes-data"), (("--accept",), "switch-newly-parked")):
+            self.assertIn(code, self.deploy(*options, minutes=0, extra=FAILING, code=4))
+        self.deploy("--accept", minutes=0, extra=FAILING)
 
     @needs_test_build
     def test_a_build_that_stops_is_abandoned(self):
@@ -149,6 +161,7 @@ class Commands(Case):
         self.feed()
         self.expect()
         self.restart()
+        self.expect()
         self.assertNotIn("rebuild", self.versions())
         self.deploy(least=30)
         self.expect()
@@ -202,6 +215,76 @@ class Commands(Case):
         self.begin()
         self.expire()
         self.assertNotIn("deploy-from-now", self.deploy(least=30, code=4))
+
+
+class Reach(Case):
+    """Edits whose effect on stored results is easy to overlook."""
+
+    TABLE = "local t = table 't' 'id integer primary key, n integer'\n"
+
+    def given(self, body, **records):
+        self.start("--topic=a=1", "--topic=b=1", "--topic=out=1")
+        self.send(body)
+        for topic, ids in records.items():
+            self.read_at = self.one.produce(topic, *({"id": i, "n": i} for i in ids))
+            if f"from '{topic}'" in body:
+                self.ids()
+
+    def send(self, body, *options, code=0):
+        file = self.one.file("j.lua", "job 'j' { edition = 5 }\n" + self.TABLE + body)
+        return self.command("deploy", file, *options, code=code)
+
+    def ids(self, table="t"):
+        done = self.one.leat("query", "j", f"select id from {table} order by 1", "--csv",
+                             "--min-position", self.read_at)
+        return [int(word) for word in done.out.split()[1:]]
+
+    def lose(self, topic):
+        with self.one.connect() as c:
+            self.assertEqual(c.delete_records(topic, 0, -1), 0)
+
+    def test_a_table_forgets_a_writer_that_is_removed(self):
+        self.given("from 'b' :into(t) from 'a' :into(t)", b=[1], a=[2])
+        self.assertIn("table t is recomputed", self.send("from 'a' :into(t)"))
+        self.assertEqual(self.ids(), [2])
+
+    def test_the_rows_from_a_former_input_are_not_lost_unasked(self):
+        self.given("from 'a' :into(t)", a=[1])
+        self.lose("a")
+        self.assertIn("table t", self.send("from 'b' :into(t)", code=4))
+
+    def test_a_new_join_with_a_table_that_cannot_be_replayed_asks(self):
+        self.given("from 'a' :into(t)", b=[1], a=[1])
+        self.lose("a")
+        said = self.send("from 'a' :into(t) from 'b' :join(t, { on = 'id' })"
+                         " :into(table 'u' 'id integer primary key')", code=4)
+        self.assertRegex(said, r"table u depends on table t.*\[deploy-misses-rows\]")
+
+    def test_a_new_input_publishes_nothing_of_its_past(self):
+        self.given("from 'a' :into(t)", b=[1], a=[2])
+        self.assertIn("do not reach topic out", self.send("from 'a' :into(t) from 'b' :to 'out'"))
+        self.one.produce("b", {"id": 3})
+        self.assertEqual(self.until("it is published", lambda: self.one.consume("out")),
+                         [{"id": 3}])
+        self.assertIn("[deploy-skips-events]",
+                      self.send("from 'a' :into(t) from 't.sales' :to 'out'", code=4))
+
+    def test_a_misspelt_topic_does_not_stall_the_job(self):
+        self.given("from 'a' :into(t)", a=[1])
+        self.assertRegex(self.send("from 'a' :into(t) from 'bb' :to 'out'", code=4),
+                         r"topic bb, which does not exist.*\[deploy-topic-missing\]")
+
+    def test_a_rollback_to_a_numbered_job_asks_before_it_mixes_results(self):
+        self.start("--topic=a=1")
+        self.command("deploy", self.one.file(
+            "j.lua", f"job 'j' {{ edition = 4 }} {self.TABLE} from 'a' :into(t)"))
+        self.read_at = self.one.produce("a", {"id": 1})
+        self.assertEqual(self.ids(), [1])
+        self.send("from 'a' :where 'id > 5' :into(t)", "--from-now")
+        self.assertIn("[deploy-from-now]", self.command("rollback", "j", code=4))
+        self.command("rollback", "j", "--accept")
+        self.read_at = self.one.produce("a", {"id": 2})
+        self.assertEqual(self.ids(), [1, 2])
 
 
 class Files(Case):
