@@ -100,8 +100,8 @@ static int open_metadata(const struct restore *r, struct metadata *m, struct err
     return metadata_open(m, path_in(r, r->data_dir, DATADIR_META), &defaults, e);
 }
 
-// Marks the databases of the jobs that were extracted into the data directory `dir`, and pauses
-// their HTTP sinks. A damaged database is left for its job to report.
+// Marks the databases and the code of the jobs that were extracted into the data directory `dir`,
+// and pauses their HTTP sinks. A damaged database is left for its job to report.
 static int mark_jobs(struct restore *r, const char *dir, struct err *e)
 {
     struct arena *a = &r->repo->arena;
@@ -122,6 +122,9 @@ static int mark_jobs(struct restore *r, const char *dir, struct err *e)
                                     &r->paused_sinks, e);
             rc = rc == LEAT_ECORRUPT ? 0 : rc;
         }
+        roles.restored = JOB_RESTORED;
+        if (rc == 0 && roles.of[JOB_RUNS] != 0)
+            rc = job_roles_write(dir, *job, &roles, e);
     }
     return rc == 0 ? r->hold_jobs(r, dir, e) : rc;
 }

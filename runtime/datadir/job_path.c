@@ -26,15 +26,16 @@ static char *roles_path(const char *data_dir, const char *job)
 }
 
 static const char *const role_words[] = {
-    "answers", "runs", "builds", "draft", "declined", "held", "revision", "retired",
+    "answers", "runs", "builds", "draft", "declined", "held", "revision", "retired", "restored",
 };
-static const char *const digest_words[] = {"code", "accepted", "overrides"};
+static const char *const digest_words[] = {"code", "accepted", "overrides", "file"};
 
 static void read_role(char *line, struct job_roles *r)
 {
     int *fields[] = {&r->of[JOB_ANSWERS], &r->of[JOB_RUNS], &r->of[JOB_BUILDS],
-                     &r->draft,           &r->declined,     &r->held, &r->revision, &r->retired};
-    uint64_t *digests[] = {&r->code, &r->accepted, &r->overrides};
+                     &r->draft,           &r->declined,     &r->held,
+                     &r->revision,        &r->retired,      &r->restored};
+    uint64_t *digests[] = {&r->code, &r->accepted, &r->overrides, &r->file};
     char *rest = strchr(line, ' ');
 
     if (rest == NULL)
@@ -78,8 +79,9 @@ void job_roles_read(const char *data_dir, const char *job, struct job_roles *out
 static void put_roles(struct buf *text, const struct job_roles *r)
 {
     int fields[] = {r->of[JOB_ANSWERS], r->of[JOB_RUNS], r->of[JOB_BUILDS],
-                    r->draft,           r->declined,     r->held, r->revision, r->retired};
-    uint64_t digests[] = {r->code, r->accepted, r->overrides};
+                    r->draft,           r->declined,     r->held,
+                    r->revision,        r->retired,      r->restored};
+    uint64_t digests[] = {r->code, r->accepted, r->overrides, r->file};
 
     for (size_t i = 0; i < ARRAY_LEN(fields); i++)
         if (fields[i] != 0)

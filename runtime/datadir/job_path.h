@@ -22,6 +22,8 @@
 //     accepted 1f83d9abfb41bd6b  a person has accepted the switch to the code with this digest; or
 //                            all shards, the switch with this id (rebuild/shard_agreement.h)
 //     overrides 6a09e667f3bcc909 `leat deploy` or `leat retire` has overridden the job file
+//     file 3c6ef372fe94f82b      the job file's own tokens and parameters, as last known
+//     restored 1             the code is from a backup (enum job_restored)
 //     retired 1              the job does not run
 //
 // The first two lines are always there. Without the file, as in folders of older programs, both
@@ -41,12 +43,19 @@ enum job_role {
 
 enum { JOB_KEPT_MAX = 256 }; // the files of further versions stay until a person deletes them
 
+// The numbers are stored.
+enum job_restored {
+    JOB_NOT_RESTORED,
+    JOB_RESTORED,        // this machine's job file has not been compared with the code yet
+    JOB_RESTORED_BESIDE, // that file has other code, and `file` describes it
+};
+
 // A version of 0 means none.
 struct job_roles {
     int of[JOB_ROLES];
     int draft, declined, held;
-    int revision, retired;
-    uint64_t code, accepted, overrides;
+    int revision, retired, restored;
+    uint64_t code, accepted, overrides, file;
     int64_t purged;
     struct job_kept {
         int version;

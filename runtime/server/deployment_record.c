@@ -4,35 +4,82 @@
 #include "runtime/base/diagnostic.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/trace.h"
+#include "runtime/datadir/job_path.h"
 #include "runtime/jobs/deploy_preview.h"
+#include "runtime/jobs/deployed_code.h"
+#include "runtime/jobs/file_precedence.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/server/failover/failover_internal.h"
 #include "scripts/code_size.h"
+#include "scripts/job_file_digest.h"
 
-enum { NO_FILE = 2 }; // no digest is even
-
-static uint64_t file_digest(const struct deployed_job *job)
+static struct file_facts facts_of(struct bytes code)
 {
-    if (job->file == NULL) {
-        return NO_FILE;
-    }
-    if (deployed_job_is_replicated(job)) {
-        return job->shards[0].replica->file_digest;
-    }
-    struct plan *p = preview_load(job->file, &job->server->config.script, &(struct err){0});
-    uint64_t digest = p != NULL ? script_code_digest(p->code, false) : NO_FILE;
-    plan_free(p);
-    return digest;
+    return (struct file_facts){.digest = script_code_digest(code, false),
+                               .own = script_job_file_digest(code)};
 }
 
-// Returns whether the record has changed.
-static bool update(struct job_roles *roles, const struct plan *p, bool retired, uint64_t overrides)
+// --- writing the record ---
+
+// Notes that a command has overridden the job's file, or else the last one that was known.
+static void note_command(const struct deployed_job *job, struct job_roles *roles)
+{
+    if (roles->overrides == 0) { // the last deployment was that of the file
+        roles->overrides = roles->code != 0 ? roles->code : OVERRIDES_NO_FILE;
+    }
+    if (job->file == NULL) {
+        return;
+    }
+    if (deployed_job_is_replicated(job)) {
+        roles->overrides = job->shards[0].replica->file_digest;
+        return;
+    }
+    struct plan *p = preview_load(job->file, &job->server->config.script, &(struct err){0});
+    if (p != NULL) {
+        struct file_facts file = facts_of(p->code);
+
+        file_note_overridden(roles, &file);
+    }
+    plan_free(p);
+}
+
+static void note_file(const struct plan *p, struct job_roles *roles)
+{
+    if (file_may_be_overridden(roles) && roles->retired == 0 && p->shard.index == 0 &&
+        roles->code != 0 && roles->code != script_code_digest(p->code, false)) {
+        trace_job(TRACE_INFO, p->job, "%s replaces revision %d, which came from %s", p->file,
+                  roles->revision, roles->overrides != 0 ? "`leat deploy`" : "a backup");
+    }
+    roles->overrides = 0;
+    roles->restored = JOB_NOT_RESTORED;
+    roles->file = script_job_file_digest(p->code);
+}
+
+// Notes where the code of the deployment `how` has come from.
+static void note_origin(const struct deployed_job *job, const struct plan *p,
+                        const struct submission *how, struct job_roles *roles)
+{
+    if (how->is_stored && !deployed_job_is_replicated(job)) { // it is the code of shard 0
+        struct job_roles first;
+
+        job_roles_read(job->server->config.data_dir,
+                       plan_instance(job->server->jobs[job->shards[0].slot]->plan), &first);
+        roles->overrides = first.overrides;
+        roles->restored = first.restored;
+        roles->file = first.file;
+    } else if (!how->is_stored && how->is_remote) {
+        note_command(job, roles);
+    } else if (!how->is_stored) {
+        note_file(p, roles);
+    }
+}
+
+static void count_deployment(struct job_roles *roles, const struct plan *p, bool retired)
 {
     uint64_t code = script_code_digest(p->code, false);
-    bool has_new_origin = overrides != roles->overrides;
 
-    roles->overrides = overrides;
     if (code == roles->code && retired == (roles->retired != 0)) {
-        return has_new_origin;
+        return;
     }
     roles->revision = roles->revision < INT32_MAX ? roles->revision + 1 : 1;
     roles->code = code;
@@ -40,7 +87,17 @@ static bool update(struct job_roles *roles, const struct plan *p, bool retired, 
     if (retired || roles->accepted != script_code_digest(p->code, true)) {
         roles->accepted = 0;
     }
-    return true;
+}
+
+static int write_if_changed(const char *data_dir, const char *instance,
+                            const struct job_roles *before, const struct job_roles *roles,
+                            struct err *e)
+{
+    bool has_changed = roles->revision != before->revision || roles->code != before->code ||
+                       roles->overrides != before->overrides || roles->file != before->file ||
+                       roles->restored != before->restored;
+
+    return has_changed ? job_roles_write(data_dir, instance, roles, e) : 0;
 }
 
 void deployment_record_publish(struct deployed_job *job, int shard, const struct job_roles *roles)
@@ -57,7 +114,6 @@ int deployment_record_write(struct server *s, size_t i, const struct submission 
     const struct plan *p = server_newest_plan(j);
     bool retires = how != NULL && how->action == SUBMISSION_RETIRE;
     struct job_roles roles;
-    int rc = 0;
 
     // The version that ran last may be unable to start, and is then only the base of a rebuild.
     bool resumes = job->shards[j->shard].is_retired && rebuild_is_active(j->rebuild);
@@ -68,10 +124,15 @@ int deployment_record_write(struct server *s, size_t i, const struct submission 
     if (roles.of[JOB_RUNS] == 0) {
         return retires ? err_set(e, LEAT_EINVAL, "job %s has never started", p->job) : 0;
     }
-    uint64_t overrides = how == NULL ? roles.overrides : how->is_remote ? file_digest(job) : 0;
-    if (update(&roles, p, retires, overrides)) {
-        rc = job_roles_write(s->config.data_dir, plan_instance(p), &roles, e);
+    const struct job_roles before = roles;
+    if (how != NULL) {
+        note_origin(job, p, how, &roles);
     }
+    if (deployed_job_is_replicated(job)) {
+        roles.file = FILE_OF_REPLICATED_JOB;
+    }
+    count_deployment(&roles, p, retires);
+    int rc = write_if_changed(s->config.data_dir, plan_instance(p), &before, &roles, e);
     if (rc == 0) {
         deployment_record_publish(job, j->shard, &roles);
     }
@@ -173,23 +234,128 @@ int deployment_record_retire(struct server *s, size_t i, struct err *e)
     return rc;
 }
 
-int deployment_record_override(const struct deployed_job *job, struct buf *code, struct err *e)
+// --- stored code or the file ---
+
+static int load_deployed(const char *data_dir, const char *instance, struct buf *code,
+                         struct err *e)
 {
-    const char *data_dir = job->server->config.data_dir;
-    const struct plan *p = job->server->jobs[job->shards[0].slot]->plan;
+    struct job_roles roles;
+    int rc = deployed_code_load(data_dir, instance, code, e);
+
+    job_roles_read(data_dir, instance, &roles);
+    // The deployment of an unreplicated job's file leaves an earlier deployed.db as it is.
+    bool is_outdated = rc > 0 && roles.overrides == 0 && roles.file != FILE_OF_REPLICATED_JOB &&
+                       script_code_digest(buf_bytes(code), false) != roles.code;
+    if (rc == 0 || is_outdated) {
+        buf_clear(code);
+        rc = running_code_load(data_dir, instance, code, e);
+    }
+    return rc < 0 ? rc : 0;
+}
+
+// Applies file_takes_precedence. A restored job without readable code is left to its file.
+static bool prefers_file(const char *data_dir, const char *instance, const struct job_roles *roles,
+                         struct file_facts *file)
+{
+    struct buf code = BUF_EMPTY;
+    struct err ignored = {0};
+
+    if (!file_may_be_overridden(roles)) {
+        return true;
+    }
+    if (load_deployed(data_dir, instance, &code, &ignored) == 0) {
+        file->deployed = script_code_digest(buf_bytes(&code), false);
+    }
+    buf_deinit(&code);
+    int next = deployed_code_lowest_version(data_dir, instance, DEPLOY_IF_NEWEST, &ignored);
+    file->next_version = next > 0 ? next : INT32_MAX;
+    return (file->deployed == 0 && roles->overrides == 0) || file_takes_precedence(roles, file);
+}
+
+bool deployment_record_seed_prefers_file(const struct replicated_shard *shard,
+                                         const struct job_roles *roles)
+{
+    struct file_facts file = facts_of(buf_bytes(&shard->file_code));
+
+    file.version = shard->file_version;
+    file.keeps_restored = true;
+    return prefers_file(shard->server->config.data_dir, shard->instance, roles, &file);
+}
+
+bool deployment_record_prefers_file(const struct server *s, const char *instance,
+                                    const struct plan *p)
+{
+    struct file_facts file = facts_of(p->code);
+    struct job_roles roles;
+    struct err e = {0};
+
+    file.version = p->is_automatic ? 0 : p->version;
+    file.keeps_restored = plan_follows(p, RULE_RESTORED_CODE);
+    job_roles_read(s->config.data_dir, instance, &roles);
+    if (prefers_file(s->config.data_dir, instance, &roles, &file)) {
+        return true;
+    }
+    const struct job_roles before = roles;
+    file_note_overridden(&roles, &file);
+    if (write_if_changed(s->config.data_dir, instance, &before, &roles, &e) != 0) {
+        warn_job(CODE("operation-failed"), instance, "cannot record the job file: %s", e.text);
+    }
+    return false;
+}
+
+int deployment_record_override(const struct deployed_job *job, struct buf *code,
+                               struct err *unloadable, struct err *e)
+{
+    const struct server *s = job->server;
+    const struct plan *p = s->jobs[job->shards[0].slot]->plan;
     struct job_roles roles = {0};
+    struct plan *file = NULL;
 
     if (p != NULL) {
-        job_roles_read(data_dir, plan_instance(p), &roles);
+        job_roles_read(s->config.data_dir, plan_instance(p), &roles);
     }
-    if (job->file != NULL && (roles.overrides == 0 || roles.overrides != file_digest(job))) {
-        return 0;
+    if (job->file != NULL && (p == NULL || file_may_be_overridden(&roles))) {
+        struct err why = {0};
+
+        file = preview_load(job->file, &s->config.script, &why);
+        *unloadable = file == NULL ? why : (struct err){0};
     }
-    int rc = deployed_code_load(data_dir, plan_instance(p), code, e);
-    if (rc == 0) {
-        rc = running_code_load(data_dir, plan_instance(p), code, e);
+    const char *instance = p != NULL ? plan_instance(p) : file != NULL ? plan_instance(file) : NULL;
+    bool overrides = file != NULL ? !deployment_record_prefers_file(s, instance, file)
+                                  : job->file == NULL || file_may_be_overridden(&roles);
+    int rc = overrides ? load_deployed(s->config.data_dir, instance, code, e) : 0;
+    plan_free(file);
+    return rc != 0 ? rc : overrides;
+}
+
+void deployment_record_explain(struct deployed_job *job, bool was_saved)
+{
+    struct server *s = job->server;
+    const struct plan *p = server_newest_plan(s->jobs[job->shards[0].slot]);
+    struct job_roles roles;
+    struct err why = {0};
+
+    job_roles_read(s->config.data_dir, plan_instance(p), &roles);
+    if (job->file == NULL || !file_may_be_overridden(&roles) || roles.overrides == roles.code) {
+        return;
     }
-    return rc < 0 ? rc : 1;
+    if (roles.overrides != 0 && was_saved) {
+        warn_job(CODE("not-reloaded"), p->job,
+                 "runs the code from `leat deploy`, and not %s, whose own code has not changed: "
+                 "`leat reload %s` deploys that file",
+                 job->file, p->job);
+        return;
+    }
+    if (roles.overrides != 0) {
+        trace_job(TRACE_INFO, p->job, "runs the code from `leat deploy`, and not %s", job->file);
+        return;
+    }
+    (void)err_set(&why, LEAT_EINVAL,
+                  "it runs the code from its backup, since %s differs and may be older: deploy "
+                  "that file with `leat reload %s`, or replace it",
+                  job->file, p->job);
+    warn_job(CODE("not-reloaded"), p->job, "%s", why.text);
+    server_note_shard(s, job->shards[0].slot, &why);
 }
 
 void deployment_record_try(struct server *s, size_t i, const struct submission *how)

@@ -317,8 +317,8 @@ bool job_roster_start_overridden(struct server *s, size_t i)
     struct err e = {0};
 
     job_roles_read(s->config.data_dir, plan_instance(j->plan), &roles);
-    uint64_t of_file = job->file != NULL ? script_code_digest(j->plan->code, false) : 0;
-    bool has_changed = job->file != NULL && roles.overrides != of_file;
+    bool has_changed =
+        job->file != NULL && deployment_record_prefers_file(s, plan_instance(j->plan), j->plan);
     if (has_changed && (roles.retired == 0 || deploy_check_retired(s, j, &e) == 0)) {
         return false;
     }
@@ -337,12 +337,9 @@ bool job_roster_start_overridden(struct server *s, size_t i)
         trace_job(TRACE_ERROR, hosted_job_instance(s->jobs[i]), "the job is not running: %s",
                   e.text);
     } else {
-        const struct plan *runs = s->jobs[i]->plan;
-
-        if (job->file != NULL && runs->shard.index == 0 &&
-            script_code_digest(runs->code, false) != of_file)
-            trace_job(TRACE_INFO, runs->job, "runs the code from `leat deploy`, and not %s",
-                      job->file);
+        if (s->jobs[i]->shard == 0) {
+            deployment_record_explain(job, false);
+        }
         server_audit_job(s, i, "StartJob");
     }
     return true;

@@ -196,10 +196,10 @@ int server_ask_shard(struct server *s, size_t i, const struct submission *how, s
 int server_reload(struct server *s, size_t i, struct err *e)
 {
     struct buf code = BUF_EMPTY;
-    int rc = deployment_record_override(deployed_job_of_slot(s, i), &code, e);
+    int rc = deployment_record_override(deployed_job_of_slot(s, i), &code, &(struct err){0}, e);
 
     if (rc >= 0)
-        rc = server_ask_shard(s, i, &(struct submission){.code = buf_bytes(&code), .is_remote = rc},
+        rc = server_ask_shard(s, i, &(struct submission){.code = buf_bytes(&code), .is_stored = rc},
                               e);
     buf_deinit(&code);
     return rc;
@@ -287,15 +287,23 @@ int server_reload_file(struct server *s, const char *file, struct err *e)
 {
     struct deployed_job *job = job_roster_merge(deployed_job_of_file(s, file));
     struct buf code = BUF_EMPTY;
+    struct err unloadable = {0};
 
     if (deployed_job_is_replicated(job)) {
         int rc = failover_reload_file(s, job->shards[0].slot, e);
         return rc != 0 ? rc : 1;
     }
-    int rc = deployment_record_override(job, &code, e);
-    if (rc == 0 || (rc == 1 && !job->is_hidden))
-        rc = server_roll_out(job, &(struct submission){.code = buf_bytes(&code), .is_remote = rc},
-                             NULL, e);
+    int rc = deployment_record_override(job, &code, &unloadable, e);
+    struct submission how = {.code = buf_bytes(&code), .is_stored = rc == 1};
+    if (rc == 1 && unloadable.code != 0) {
+        *e = unloadable;
+        rc = e->code;
+        server_note_refusal(job, e);
+    } else if (rc == 0 || (rc == 1 && !job->is_hidden)) {
+        rc = server_roll_out(job, &how, NULL, e);
+    }
+    if (rc == 0 && how.is_stored && !deployed_job_is_replicated(job))
+        deployment_record_explain(job, true);
     buf_deinit(&code);
     return rc != 0 ? rc : deployed_job_is_replicated(job);
 }

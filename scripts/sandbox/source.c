@@ -11,6 +11,7 @@
 // character is named: on the screen the line is right.
 #include "scripts/sandbox/source.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <lauxlib.h>
@@ -136,6 +137,13 @@ static int foreign_line(struct bytes s)
     return 0;
 }
 
+static struct bytes skip_shell_line(struct bytes s)
+{
+    const uint8_t *end = s.n > 0 && s.p[0] == '#' ? memchr(s.p, '\n', s.n) : s.p;
+
+    return end == s.p ? s : rest(s, end != NULL ? (size_t)(end - s.p) : s.n);
+}
+
 static struct bytes plain_text(lua_State *L, struct bytes s, const char *file)
 {
     int line;
@@ -149,11 +157,57 @@ static struct bytes plain_text(lua_State *L, struct bytes s, const char *file)
     line = foreign_line(s);
     if (line > 0 && is_lua(file))
         luaL_error(L, "%s:%d: invalid UTF-8: save the file as UTF-8", file, line);
-    if (s.n > 0 && s.p[0] == '#') {
-        const uint8_t *end = memchr(s.p, '\n', s.n);
-        s = rest(s, end != NULL ? (size_t)(end - s.p) : s.n);
+    return skip_shell_line(s);
+}
+
+// --- tokens ---
+
+// Returns the end of the string or word that begins at `at`. Any other character is a token of its
+// own, which keeps valid programs apart, because white space cannot split an operator in them.
+static size_t end_of_token(struct bytes s, size_t at)
+{
+    size_t end = end_of_brackets(s, at);
+
+    if (end > at)
+        return end;
+    if (s.p[at] == '"' || s.p[at] == '\'') {
+        for (end++; end < s.n && s.p[end] != s.p[at];)
+            end += s.p[end] == '\\' ? 2 : 1;
+        return end < s.n ? end + 1 : s.n;
     }
-    return s;
+    while (end < s.n && (isalnum(s.p[end]) || s.p[end] == '_'))
+        end++;
+    return end > at ? end : at + 1;
+}
+
+// Hashes a token line by line, since Lua reads CR LF in a string as LF.
+static uint64_t hash_token(struct bytes token, uint64_t hash)
+{
+    for (const uint8_t *lf; (lf = memchr(token.p, '\n', token.n)) != NULL;) {
+        size_t n = (size_t)(lf - token.p);
+
+        hash = bytes_hash(bytes_of(token.p, n > 0 && lf[-1] == '\r' ? n - 1 : n), hash);
+        token = rest(token, n + 1);
+    }
+    return bytes_hash(token, hash);
+}
+
+uint64_t source_hash_tokens(struct bytes source)
+{
+    struct bytes s = skip_shell_line(edited_text_skip_bom(source));
+    uint64_t hash = 0;
+
+    for (size_t at = 0, end; at < s.n; at = end) {
+        if (isspace(s.p[at])) {
+            end = at + 1;
+        } else if (bytes_starts(rest(s, at), BYTES_LIT("--"))) {
+            end = end_of_comment(s, at);
+        } else {
+            end = end_of_token(s, at);
+            hash = hash_token(bytes_of(s.p + at, end - at), hash);
+        }
+    }
+    return hash;
 }
 
 // --- messages ---

@@ -15,6 +15,8 @@ int source_read(const char *path, uint8_t *p, size_t max, size_t *n, struct err 
 int source_too_large(const char *path, size_t max, struct err *e) LEAT_CHECKED;
 // Whether the text begins as UTF-16 does, with a byte order mark or without.
 bool source_is_utf16(struct bytes s);
+// Hashes the tokens of valid Lua, without its comments, white space and kind of line ends.
+uint64_t source_hash_tokens(struct bytes source);
 
 // Pushes the text as a function, or raises what is wrong with it, with file and line. Only text is
 // taken, never bytecode.

@@ -589,6 +589,10 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
     [RULE_SCHEMA_LOCKS] = {"schema-locks", 5,
                            "a record that cannot be decoded or fails its schema blocks nothing",
                            "it locks its keys like any parked record", false, line_unknown},
+    [RULE_RESTORED_CODE] =
+        {"restored-code", 5,
+         "after a restore on one server, the job's file replaces the backup's code",
+         "the backup's code runs until the file is edited", false, line_unknown},
     [RULE_RETRY_EXIT_CODE] = {"retry-exit-code", 5,
                               "`leat dlq retry` exits with 0 if a record fails again",
                               "it exits with 4", false, line_unknown},

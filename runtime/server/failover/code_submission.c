@@ -23,6 +23,7 @@
 #include "runtime/server/failover/failover_internal.h"
 #include "runtime/server/peers.h"
 #include "scripts/code_size.h"
+#include "scripts/job_file_digest.h"
 
 enum {
     REQUEST_MS = 3 * SUBMISSION_CONFIRM_MS, // the owner also loads the code, and ends a step
@@ -38,6 +39,7 @@ static void set_file(struct replicated_shard *shard, const struct hosted_job *j)
     buf_clear(&shard->file_code);
     buf_append_bytes(&shard->file_code, j->plan->code);
     shard->file_version = j->plan->is_automatic ? 0 : j->plan->version;
+    shard->file_own = script_job_file_digest(j->plan->code);
     shard->file_digest = script_code_digest(j->plan->code, false);
     pthread_mutex_unlock(&shard->server->failover->code_lock);
     shard->saved_digest = shard->file_digest;
@@ -45,19 +47,13 @@ static void set_file(struct replicated_shard *shard, const struct hosted_job *j)
     shard->outlined = j->plan->n_nodes == 0;
 }
 
-// Appends the file's code, and returns its version.
-static int copy_file(struct replicated_shard *shard, struct buf *out)
+int submission_copy_file(struct replicated_shard *shard, struct buf *out)
 {
     pthread_mutex_lock(&shard->server->failover->code_lock);
     buf_append_bytes(out, buf_bytes(&shard->file_code));
     int version = shard->file_version;
     pthread_mutex_unlock(&shard->server->failover->code_lock);
     return version;
-}
-
-bool submission_file_has_changed(const struct replicated_shard *shard)
-{
-    return shard->file_digest != shard->submitted_digest || fail_switch("submit_unchanged");
 }
 
 void submission_warn_if_blind(const struct replicated_shard *shard, bool lacked_revision)
@@ -82,7 +78,8 @@ static bool awaits_file(const struct replicated_shard *shard)
 
 static bool is_due(const struct replicated_shard *shard)
 {
-    return !shard->outlined && (submission_file_has_changed(shard) || !shard->recorded);
+    return !shard->outlined && (shard->file_digest != shard->submitted_digest ||
+                                submission_file_has_changed(shard) || !shard->recorded);
 }
 
 // Tests whether `submitted`, which holds `code`, may differ from the job file only by damage.
@@ -126,13 +123,11 @@ void submission_settle_as_owner(struct replicated_shard *shard)
     struct buf code = BUF_EMPTY;
     struct err ignored = {0};
 
-    if (shard->suspect_digest == 0) {
-        return;
-    }
     int version = deployed_code_load(data_dir, shard->instance, &code, &ignored);
     if (version > 0 ||
         (version == 0 && running_code_load(data_dir, shard->instance, &code, &ignored) == 0)) {
-        settle_suspect(shard, script_code_digest(buf_bytes(&code), false));
+        shard->deployed_digest = script_code_digest(buf_bytes(&code), false);
+        settle_suspect(shard, shard->deployed_digest);
     }
     buf_deinit(&code);
 }
@@ -161,6 +156,7 @@ int submission_init(struct replicated_shard *shard, const struct hosted_job *j, 
     shard->recorded = rc == 0;
     shard->submitted_digest =
         rc == 0 ? script_code_digest(buf_bytes(&code), false) : shard->file_digest;
+    shard->submitted_own = rc == 0 ? script_job_file_digest(buf_bytes(&code)) : shard->file_own;
     if (is_suspect(shard, buf_bytes(&code), j)) { // the job file counts as unchanged for now
         shard->suspect_digest = shard->submitted_digest;
         shard->submitted_digest = shard->file_digest;
@@ -211,6 +207,7 @@ static int record(struct replicated_shard *shard, struct bytes code, struct err 
 
     if (rc == 0) {
         shard->suspect_digest = 0;
+        shard->submitted_own = script_job_file_digest(code);
         shard->submitted_digest = script_code_digest(code, false);
         shard->recorded = true;
     }
@@ -227,7 +224,7 @@ void submission_record_first(struct replicated_shard *shard)
     }
     replica_status(shard->replica, &status);
     pthread_mutex_lock(&shard->server->failover->submit_lock);
-    (void)copy_file(shard, &code);
+    (void)submission_copy_file(shard, &code);
     if ((status.role == REPLICA_STANDBY || status.role == REPLICA_OWNER) &&
         script_code_digest(buf_bytes(&code), false) == shard->submitted_digest) {
         (void)!record(shard, buf_bytes(&code), &(struct err){0}); // the next round tries again
@@ -255,6 +252,7 @@ static int read_file_on_main(struct server *s, void *arg, struct err *e)
          shard = failover_next_of_job(shard)) {
         if (rc == 0) {
             if (awaits_file(shard) && !shard->recorded) { // its age is unknown
+                shard->submitted_own = script_job_file_digest(j->plan->code);
                 shard->submitted_digest = script_code_digest(j->plan->code, false);
             }
             shard->pending = shard->pending || shard->outlined;
@@ -300,8 +298,8 @@ int failover_reload_file(struct server *s, size_t i, struct err *e)
     return rc;
 }
 
-// Records the saved file as submitted if it equals the deployed code.
-static void adopt_saved(struct replicated_shard *first)
+// Records the saved file as submitted if it equals the deployed code, or has the digest `older`.
+static void adopt_saved(struct replicated_shard *first, uint64_t older)
 {
     struct buf code = BUF_EMPTY;
     struct err ignored = {0};
@@ -309,10 +307,11 @@ static void adopt_saved(struct replicated_shard *first)
     if (server_on_main(first->server, read_file_on_main, first, &ignored) != 0) {
         return;
     }
-    (void)copy_file(first, &code);
+    (void)submission_copy_file(first, &code);
+    uint64_t digest = script_code_digest(buf_bytes(&code), false);
     for (struct replicated_shard *shard = first; shard != NULL;
          shard = failover_next_of_job(shard)) {
-        if (script_code_digest(buf_bytes(&code), false) == shard->deployed_digest) {
+        if (digest == shard->deployed_digest || digest == older) {
             (void)!record(shard, buf_bytes(&code), &ignored);
         }
     }
@@ -343,6 +342,7 @@ void submission_watch_file(struct replicated_shard *first)
             digest = saved != NULL ? script_code_digest(saved->code, false) : 0;
         }
         first->saved_state = state;
+        first->saved_revision = 0;
         plan_free(saved);
     }
     for (struct replicated_shard *shard = first; shard != NULL;
@@ -353,8 +353,9 @@ void submission_watch_file(struct replicated_shard *first)
         is_deployed = is_deployed || (digest != 0 && digest == shard->deployed_digest &&
                                       is_unread && !shard->pending);
     }
-    if (is_deployed) {
-        adopt_saved(first);
+    bool is_older = older_file_predates_command(first);
+    if (is_deployed || is_older) {
+        adopt_saved(first, is_older ? digest : 0);
     }
     pthread_mutex_unlock(&s->failover->submit_lock);
 }
@@ -622,7 +623,7 @@ static void send_pending(struct replicated_shard *first, bool changed)
     if (!fail_switch("retry_any_file")) {
         how.condition = changed ? DEPLOY_UNLESS_LOWER : DEPLOY_IF_NEWEST; // retries inherit it
     }
-    how.version = copy_file(first, &code);
+    how.version = submission_copy_file(first, &code);
     how.code = buf_bytes(&code);
     how.decides = how.version == 0;
     (void)submission_poll(first);
@@ -659,6 +660,7 @@ void submission_send_pending(struct replicated_shard *first)
     for (struct replicated_shard *shard = first; shard != NULL;
          shard = failover_next_of_job(shard)) {
         reachable = try_settle(shard) && reachable; // all shards are asked together
+        reachable = older_file_settle(shard) && reachable;
         if (shard->pending) {
             pending = pending != NULL ? pending : shard;
             reachable = reachable && may_submit(shard);
@@ -679,18 +681,18 @@ static int submit_loaded(struct replicated_shard *first, struct replicated_shard
     bool switches = how.action == SUBMISSION_SWITCH;
     struct buf code = BUF_EMPTY;
 
+    if (first->deployed_digest == 0) {
+        (void)submission_poll(first);
+    }
     if (switches && !submission_file_has_changed(own)) {
         return 0;
     }
-    how.version = copy_file(own, &code);
+    how.version = submission_copy_file(own, &code);
     how.code = buf_bytes(&code);
     how.decides = how.version == 0;
     if (how.decides && switches) { // the switch is for a build that a rollout has begun
         buf_deinit(&code);
         return 0;
-    }
-    if (first->deployed_digest == 0) {
-        (void)submission_poll(first);
     }
     int rc = vet_file(first, how, e);
     if (rc == 0) {

@@ -10,6 +10,9 @@
 //   startup or SIGHUP    is this process's first                 DEPLOY_IF_NEWEST
 //   startup or SIGHUP    equals this process's last one          it is not submitted
 //
+// A file that differs only in comments or modules counts as equal to the last one, unless that is
+// the deployed code. So does a file that was saved before `leat deploy` ran (older_file.c).
+//
 // With DEPLOY_UNLESS_LOWER, the process must also have seen the current revision before it read the
 // file. Otherwise the file may be older than the deployed code, and is refused unless it meets
 // DEPLOY_IF_NEWEST. It then counts as submitted, so that a later start does not deploy it either.

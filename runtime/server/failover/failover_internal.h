@@ -49,6 +49,8 @@ struct replicated_shard {
     _Atomic uint64_t submitted_digest; // the code that this process last submitted
     _Atomic uint64_t deployed_digest;  // the deployed code; 0 while that is unknown
     _Atomic uint64_t suspect_digest;   // a `submitted` that may be damaged; 0 once that is settled
+    // The script_job_file_digest of the code of `file_digest` and of `submitted_digest`.
+    _Atomic uint64_t file_own, submitted_own;
     atomic_int seen;      // the revision that this process had seen when it last read the job file
     int seen_stored;      // the one in the file `seen`; under `submit_lock`
     atomic_bool is_unfit; // whether the deployed code does not load in this process
@@ -59,9 +61,13 @@ struct replicated_shard {
     // The job file when it last loaded. The main thread writes these, under `code_lock`.
     struct buf file_code;
     int file_version;
+    struct err lack; // what code_vetting_refresh has found; under `code_lock` too
     // These are for the deployment thread.
     uint64_t mirrored;       // the hash of the owner's code that the placeholder was last given
     uint64_t saved_state;    // the watch_state of the job file that `saved_digest` describes
+    int saved_revision;      // the owner's revision after that was read, or 0
+    int64_t vet_ms;          // the time of the next code_vetting_refresh
+    bool was_lacking;        // whether the last one has failed
     int64_t watch_ms;        // the time at which the job file is next looked at
     int64_t poll_ms;         // the time at which the owner is next asked for its code
     int64_t submit_ms;       // the earliest time at which a pending submission is repeated
@@ -130,10 +136,11 @@ int submission_init(struct replicated_shard *shard, const struct hosted_job *j,
                     struct err *e) LEAT_CHECKED;
 // Tries to load the file of a job that has only an outline. It is for the main thread.
 void submission_load_outlined(struct replicated_shard *shard);
-// Settles a suspect `submitted` from the files of an acquired shard. It is for the main thread.
+// Learns the deployed code from the files of an acquired shard, and settles a suspect `submitted`.
+// It is for the main thread.
 void submission_settle_as_owner(struct replicated_shard *shard);
-// Returns whether the job file differs from the one that this process last submitted.
-bool submission_file_has_changed(const struct replicated_shard *shard);
+// Appends the job file's code, and returns its version.
+int submission_copy_file(struct replicated_shard *shard, struct buf *out);
 // Warns, after a start has deployed a changed file, if no revision has vouched for that file.
 void submission_warn_if_blind(const struct replicated_shard *shard, bool lacked_revision);
 // Records a new process's job file as submitted, once the replica has found its state log in order.
@@ -156,6 +163,18 @@ int submission_run_command(struct replicated_shard *own, const struct hosted_job
                            struct err *e) LEAT_CHECKED;
 // Submits the job file to the shards of the job for which it is pending, once. `first` is shard 0.
 void submission_send_pending(struct replicated_shard *first);
+
+// --- older_file.c ---
+
+// Returns whether the job file has changed since this process last submitted it, in a way that
+// asks for a deployment.
+bool submission_file_has_changed(const struct replicated_shard *shard);
+// The next two functions block, and need `submit_lock`.
+// Dismisses a pending file that has no such change. Returns false until the owner has responded.
+bool older_file_settle(struct replicated_shard *shard);
+// Returns whether the job file was saved before the last `leat deploy` or `leat retire`, and has
+// not been submitted.
+bool older_file_predates_command(struct replicated_shard *first);
 
 // --- code_acceptance.c ---
 

@@ -4,7 +4,8 @@
 // stored code takes the place of the job file. It tries, until one starts:
 //
 //   1. this process's job file, if that has changed or has never been replicated, unless its
-//      version is lower than the deployed one, or this process has missed a deployment
+//      version is lower than the deployed one, this process has missed a deployment, or the file
+//      may be older than the deployed code (jobs/file_precedence.h)
 //   2. the deployed code of a version that is being built, or was rolled back
 //   3. the code of the running version
 //   4. the job file, if the directory stores no code, as that of a new job
@@ -81,10 +82,8 @@ int failover_reload_deployed(struct server *s, size_t i, struct err *e)
         *e = shard->failure;
         return e->code;
     }
-    return takeover_apply(shard,
-                          &(struct submission){.code = buf_bytes(&shard->wanted),
-                                               .is_remote = failover_deployed(shard)->is_remote},
-                          e);
+    return takeover_apply(
+        shard, &(struct submission){.code = buf_bytes(&shard->wanted), .is_stored = true}, e);
 }
 
 // --- opening ---
@@ -115,6 +114,7 @@ static int open_from_stored(struct replicated_shard *shard, struct bytes code, s
     int rc = reload_from(shard, &(struct submission){.code = code}, e);
 
     if (job_of(shard)->placeholder) {
+        shard->is_unfit = rc == LEAT_ELOAD;
         return rc;
     }
     set_wanted(shard, code);
@@ -187,9 +187,10 @@ void takeover_open(struct replicated_shard *shard)
     bool has_changed = shard->pending && submission_file_has_changed(shard);
     // An edit with automatic versions needs a decision of all shards, so it waits for a rollout.
     bool needs_rollout = shard->file_version == 0 && shard->shard.count > 1 && !shard->seed;
-    bool prefers_file = !shard->outlined && !needs_rollout &&
-                        (has_changed || (shard->seed && roles.overrides != shard->file_digest) ||
-                         fail_switch("takeover_runs_file"));
+    bool prefers_file =
+        !shard->outlined && !needs_rollout &&
+        (has_changed || (shard->seed && deployment_record_seed_prefers_file(shard, &roles)) ||
+         fail_switch("takeover_runs_file"));
     struct err refused = {0};
     struct err e = {0};
     int rc = prefers_file ? open_from_file(shard, DEPLOY_UNLESS_LOWER, &refused) : LEAT_ENOTFOUND;

@@ -14,7 +14,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.support.cluster import DETECTING
 from tests.support.cluster_job_case import ClusterJobCase, job_code
 from tests.support.runner import needs_test_build
-from tests.support.server import ROOT, leat, main
+from tests.support.server import ROOT, Server, leat, main
 
 NEEDS_FILE = (ROOT / "tests/golden/cluster/needs-file-1").read_text()
 
@@ -148,6 +148,60 @@ class Revisions(Case):
         leader = self.cluster.kill(doomed)
         self.until("version 2 runs", lambda: self.query(leader) == [{"total": 6}])
         self.assertNotIn("accepted", record(self.cluster.leader()))
+
+
+class OlderFiles(Case):
+    def restore_a_fix(self, settings="version = 1"):
+        """Returns the node with the restored backup, whose file lacks the fix."""
+        leader = self.begin(code=with_fee(999).replace("version = 1", settings))
+        follower = self.cluster.followers()[0]
+        follower.file("sums.lua", with_fee(11).replace("version = 1", settings))
+        self.command(follower, "reload", "sums")
+        backups = os.path.join(leader.folder, "backups")
+        self.command(leader, "backup", backups)
+        for node in self.cluster.nodes:
+            node.erase()
+        self.command(leader, "restore", backups)
+        return leader
+
+    def test_a_restore_brings_back_the_deployed_code(self):
+        node = self.restore_a_fix()
+        self.cluster.start()
+        self.await_problem(node, "runs other code")
+        self.assertEqual(self.fee(node), 11)
+        self.command(node, "reload", "sums")
+        self.assertEqual(self.fee(node), 999)
+
+    def test_also_with_automatic_versions(self):
+        node = self.restore_a_fix("edition = 5")
+        self.cluster.start()
+        self.await_problem(node, "runs other code")
+        self.assertEqual(self.fee(node), 11)
+
+    def test_also_on_a_single_server(self):
+        node = self.restore_a_fix()
+        with Server(os.path.join(node.folder, "sums.lua"), data=node.data) as single:
+            self.assertEqual(self.fee(single), 11)
+        self.cluster.start()
+        self.assertEqual(self.fee(node), 11)
+
+    def test_a_restore_deploys_a_higher_version(self):
+        node = self.restore_a_fix()
+        node.file("sums.lua", with_fee(12).replace("version = 1", "version = 2"))
+        self.cluster.start()
+        self.until("version 2 runs", lambda: self.fee(node) == 12)
+
+    def test_a_comment_in_an_older_file_reverts_nothing(self):
+        leader = self.begin(code=with_fee(999))
+        node = self.cluster.followers()[0]
+        leader.file("sums.lua", with_fee(11))
+        self.command(leader, "reload", "sums")
+        self.until("the node has seen it",
+                   lambda: Path(node.data, "jobs/sums/seen").read_text() == "2\n")
+        node.terminate()
+        node.file("sums.lua", "-- A comment.\n" + with_fee(999))
+        self.await_problem(node.start(), "runs other code")
+        self.assertEqual(self.fee(node), 11)
 
 
 class RemovedFiles(Case):

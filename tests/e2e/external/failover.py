@@ -216,7 +216,7 @@ class Deploying(FailoverCase):
         owner.file("sums.lua", self.code(2, "2 * n"))
         self.command(owner, "switch", "sums", "--accept")
         owner.terminate()
-        standby.file("sums.lua", self.code(more="-- a comment"))
+        standby.file("sums.lua", self.code(more=COUNT))
         standby.env = {"LEAT_FAIL": switch}
         return standby.start()
 

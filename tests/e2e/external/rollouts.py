@@ -357,5 +357,94 @@ class Remote(FailoverCase):
             word in self.command(server, "audit").out for word in ("Token:c", "Token:d", "over")))
 
 
+class OlderFiles(FailoverCase):
+    """The mark is the sum of a number in the job's file and one in a module."""
+
+    def job(self, mark):
+        query = MARK.replace("'select %d as n'", "'select ' .. (%d + require 'shared') .. ' as n'")
+        return self.code(settings="edition = 4", more=query % mark)
+
+    def begin(self, env=None):
+        self.process = self.group.add("--shards", "sums=2", jobs={"sums.lua": self.job(1)}, env=env)
+        for folder in "lib", "ci/lib":
+            Path(self.process.folder, folder).mkdir(parents=True)
+            self.process.file(f"{folder}/shared.lua", "return 0")
+        self.process.start()
+        self.expect_marks(1)
+        self.await_submitted("(1 + ")
+        self.await_seen()
+
+    def deploy(self, mark):
+        self.command(self.process, "deploy", self.process.file("ci/sums.lua", self.job(mark)))
+
+    def expect_marks(self, mark):
+        self.until(f"both marks are {mark}", lambda: marks(self.process) == [mark, mark])
+
+    def await_submitted(self, text):
+        files = [Path(self.process.data, f"jobs/sums/{i}of2/submitted") for i in range(2)]
+        self.until(f"the file with {text} counts as submitted",
+                   lambda: all(f.exists() and text.encode() in f.read_bytes() for f in files))
+
+    def await_seen(self):
+        def has_seen(shard):
+            seen = Path(self.process.data, f"jobs/sums/{shard}of2/seen")
+            return seen.exists() and (
+                f"revision {seen.read_text()}" in seen.with_name("versions").read_text())
+
+        self.until("the process has seen the revision", lambda: has_seen(0) and has_seen(1))
+
+    def change(self, name, text, restarts):
+        self.await_seen()
+        if restarts:
+            self.process.terminate()
+        self.process.file(name, text)
+        if restarts:
+            self.process.start()
+        else:
+            self.process.signal(signal.SIGHUP)
+        self.await_submitted(text)
+
+    def test_only_an_edit_of_the_file_replaces_sent_code(self):
+        self.begin()
+        self.deploy(2)
+        for n, restarts in (10, True), (20, False):
+            self.change("lib/shared.lua", f"return {n}", restarts)
+            self.change("sums.lua", f"-- Comment {n}.\n{self.job(1)}", restarts)
+            self.expect_marks(2)
+        self.change("sums.lua", self.job(3), restarts=False)
+        self.expect_marks(23)
+        self.assertIn("replaces revision 2, which came from `leat deploy`", self.process.trace())
+
+    def test_a_module_counts_while_the_file_is_the_deployed_code(self):
+        self.begin()
+        for n, restarts in (10, True), (20, False):
+            self.change("lib/shared.lua", f"return {n}", restarts)
+            self.expect_marks(n + 1)
+
+    def test_it_does_not_start_a_retired_job(self):
+        self.begin()
+        self.command(self.process, "retire", "sums")
+        self.change("lib/shared.lua", "return 10", restarts=True)
+        self.expect_marks(None)
+
+    def test_a_file_that_was_saved_before_the_command_is_older(self):
+        self.begin()
+        self.process.file("sums.lua", self.job(3))
+        self.until("the process has noticed it", lambda: "or a module was saved" in str(
+            self.process.get("/v1/status").json["problems"]))
+        self.deploy(2)
+        self.await_submitted("(3 + ")
+        self.process.terminate()
+        self.process.start()
+        self.expect_marks(2)
+
+    @needs_test_build
+    def test_control_a_module_brings_the_older_file_back(self):
+        self.begin({"LEAT_FAIL": "any_change_is_edit"})
+        self.deploy(2)
+        self.change("lib/shared.lua", "return 10", restarts=True)
+        self.expect_marks(11)
+
+
 if __name__ == "__main__":
     main()

@@ -10,6 +10,8 @@
 #include "runtime/jobs/deployed_code.h"
 #include "runtime/replication/replicated_directory.h"
 #include "runtime/server/failover/failover_internal.h"
+#include "scripts/job_file_digest.h"
+#include "scripts/sandbox/source.h"
 #include "scripts/script.h"
 #include "tests/support/unit.h"
 
@@ -141,6 +143,53 @@ static void the_deployment_record_is_read(void **state)
     assert_int_equal(seen_revision_load(GOLDEN, "sums"), 0);
 }
 
+static void the_record_of_the_file_is_read(void **state)
+{
+    struct job_roles roles;
+    struct buf code = BUF_EMPTY;
+
+    (void)state;
+    job_roles_read("tests/golden/replication/file-record-1", "sums", &roles);
+    assert_int_equal(roles.file, 0x3c6ef372fe94f82b);
+    assert_int_equal(roles.restored, JOB_RESTORED_BESIDE);
+    assert_int_equal(submitted_code_load(GOLDEN_2, "sums", &code, NULL), 0);
+    assert_int_equal(script_job_file_digest(buf_bytes(&code)), 0xc7ae0619cba427f1);
+    buf_deinit(&code);
+}
+
+static void only_tokens_count_as_an_edit(void **state)
+{
+    static const struct {
+        const char *before, *after;
+        bool is_edit;
+    } cases[] = {
+        {"x = 1 + f(2)", "x=1+f( 2 )\n\n", false},
+        {"x = 1", "-- it's new\nx --[==[ ]] \n ]==] = 1 -- \"", false},
+        {"x = 1", "\xef\xbb\xbf#!/usr/bin/env leat\nx = 1", false},
+        {"x = [[a\nb]]\n", "x = [[a\r\nb]]\r\n", false},
+        {"x = 1", "x = 2", true},
+        {"x = a - -b", "x = a --b", true},
+        {"x = a b()", "x = ab()", true},
+        {"x = 'a b'", "x = 'a  b'", true},
+        {"x = '\\' -- a'", "x = '\\' -- b'", true},
+        {"x = 'a\\z\n -- a'", "x = 'a\\z\n -- b'", true},
+        {"x = [=[ ]] -- a ]=]", "x = [=[ ]] -- b ]=]", true},
+        {"x = [[a\nb]]", "x = [[ab]]", true},
+        {"--[[ a ]] x = 1", "--[[ a ]] x = 2", true},
+        {"f(a, b)", "f(b, a)", true},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        bool differs = source_hash_tokens(bytes_str(cases[i].before)) !=
+                       source_hash_tokens(bytes_str(cases[i].after));
+
+        if (differs != cases[i].is_edit) {
+            fail_msg("%s", cases[i].after);
+        }
+    }
+}
+
 static void a_request_has_the_seen_revision(void **state)
 {
     struct buf request = BUF_EMPTY, expected = BUF_EMPTY;
@@ -176,6 +225,8 @@ int suite_server_stored_code(void)
         cmocka_unit_test(the_submitted_code_has_a_checksum_from_level_2),
         cmocka_unit_test(automatic_submissions_neither_downgrade_nor_undo_a_rollback),
         cmocka_unit_test(the_deployment_record_is_read),
+        cmocka_unit_test(the_record_of_the_file_is_read),
+        cmocka_unit_test(only_tokens_count_as_an_edit),
         cmocka_unit_test(a_request_has_the_seen_revision),
         cmocka_unit_test(a_standby_names_the_noted_owner),
     };
