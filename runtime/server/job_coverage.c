@@ -9,6 +9,7 @@
 #include "runtime/cluster/cluster.h"
 #include "runtime/jobs/broker_backend.h"
 #include "runtime/record/json_get.h"
+#include "runtime/server/failover/code_vetting.h"
 #include "runtime/server/failover/failover_internal.h"
 #include "runtime/server/failover/job_state_topic.h"
 #include "runtime/server/peers.h"
@@ -22,7 +23,7 @@ struct node_report {
     struct address peer;
     bool is_current;     // whether it is this node, or has reported lately
     struct value shards; // the array of another node's last report, however old
-    // Whether it can run a shard that the leader cannot, and the other way round.
+    // Whether it is fitter than the leader for some shard, and whether it is less fit for some.
     bool runs_more, runs_less;
 };
 
@@ -31,7 +32,19 @@ struct shard_copy {
     bool exists, has_snapshot, holds_seed, is_stopped;
     const char *obstacle; // the reason why the node could not run the shard as the leader, or NULL
     bool is_unfit;        // whether the deployed code does not load there
+    const char *lack;     // an address or secret that the code needs and the node lacks, or NULL
 };
+
+// How well a node would run a shard as the leader, in ascending order.
+enum fitness { CANNOT_START, STARTS_BUT_LACKS, RUNS };
+
+static enum fitness fitness_of(const struct shard_copy *copy)
+{
+    if (!copy->exists || copy->obstacle != NULL) {
+        return CANNOT_START;
+    }
+    return copy->lack != NULL ? STARTS_BUT_LACKS : RUNS;
+}
 
 struct known_shard {
     const char *job, *instance;
@@ -75,7 +88,7 @@ static struct shard_copy own_copy(struct reconciliation *r, const struct known_s
     }
     replica_status(found->replica, &is);
     if (found->is_unfit) {
-        return (struct shard_copy){true, is.has_snapshot, is.holds_seed, true, UNFIT, true};
+        return (struct shard_copy){true, is.has_snapshot, is.holds_seed, true, UNFIT, true, NULL};
     }
     // A leader has all of the log, so waiting for more of it is in vain.
     bool is_stopped = is.role == REPLICA_STOPPED || is.is_ahead_of_log;
@@ -85,7 +98,8 @@ static struct shard_copy own_copy(struct reconciliation *r, const struct known_s
                                is.holds_seed,
                                is_stopped,
                                is_held_up ? arena_strdup(r->arena, is.message) : NULL,
-                               false};
+                               false,
+                               code_vetting_lack(found, r->arena)};
 }
 
 static struct shard_copy reported_copy(struct arena *a, const struct node_report *n,
@@ -118,7 +132,8 @@ static struct shard_copy reported_copy(struct arena *a, const struct node_report
                                    is_held_up ? json_get_text(&copy, "why", "", a)
                                    : is_unfit ? UNFIT
                                               : NULL,
-                                   is_unfit};
+                                   is_unfit,
+                                   json_get_text(&entry, "lacks", NULL, a)};
     }
     return (struct shard_copy){0};
 }
@@ -167,11 +182,34 @@ static void note_unreplicated(struct reconciliation *r, const struct known_shard
     }
 }
 
+// Notes what the node's copy means for the risk and, if the node leads, for the job.
+static void note_copy(struct reconciliation *r, const char *job, int32_t node,
+                      const struct shard_copy *copy)
+{
+    if (copy->is_unfit) {
+        r->out->risk = arena_printf(r->arena,
+                                    "node %d cannot load the deployed code of job %s, and cannot "
+                                    "run it as the leader: see its log",
+                                    node, job);
+    } else if (copy->lack != NULL) {
+        r->out->risk = arena_printf(r->arena, "node %d cannot run job %s as the leader: %s", node,
+                                    job, copy->lack);
+    }
+    if (node != r->cluster.role.leader) {
+        return;
+    }
+    if (fitness_of(copy) == CANNOT_START) {
+        note_blocked(r, job, copy->exists ? copy->obstacle : explain_missing_file(r, job));
+    }
+    r->out->has_stopped_copy |= copy->is_stopped;
+    r->out->lacking = copy->lack != NULL ? job : r->out->lacking;
+}
+
 static void check_shard(struct reconciliation *r, const struct known_shard *shard)
 {
     const struct node_report *holder = NULL, *without_file = NULL;
     bool has_snapshot = false, is_awaited = shard->is_seeded;
-    bool can_run[CLUSTER_NODES_MAX] = {0}, is_blocked = false;
+    enum fitness fitness[CLUSTER_NODES_MAX] = {0}, of_leader = RUNS;
 
     for (const struct node_report *n = r->nodes; n < r->nodes + r->cluster.state.n_nodes; n++) {
         struct shard_copy copy = n->number == r->cluster.role.node
@@ -185,23 +223,13 @@ static void check_shard(struct reconciliation *r, const struct known_shard *shar
         has_snapshot = has_snapshot || copy.has_snapshot;
         is_awaited = is_awaited || copy.obstacle != NULL;
         without_file = copy.exists ? without_file : n;
-        if (copy.is_unfit) {
-            r->out->risk = arena_printf(r->arena,
-                                        "node %d cannot load the deployed code of job %s, and "
-                                        "cannot run it as the leader: see its log",
-                                        n->number, shard->job);
-        }
-        can_run[n - r->nodes] = copy.exists && copy.obstacle == NULL;
-        if (n->number == r->cluster.role.leader && !can_run[n - r->nodes]) {
-            is_blocked = true;
-            r->out->has_stopped_copy |= copy.is_stopped;
-            note_blocked(r, shard->job,
-                         copy.exists ? copy.obstacle : explain_missing_file(r, shard->job));
-        }
+        fitness[n - r->nodes] = fitness_of(&copy);
+        of_leader = n->number == r->cluster.role.leader ? fitness_of(&copy) : of_leader;
+        note_copy(r, shard->job, n->number, &copy);
     }
     for (int32_t i = 0; i < r->cluster.state.n_nodes; i++) {
-        r->nodes[i].runs_more |= is_blocked && can_run[i];
-        r->nodes[i].runs_less |= !is_blocked && !can_run[i];
+        r->nodes[i].runs_more |= fitness[i] > of_leader;
+        r->nodes[i].runs_less |= fitness[i] < of_leader;
     }
     if (!has_snapshot && (is_awaited || holder != NULL)) {
         note_unreplicated(r, shard, holder);

@@ -25,8 +25,9 @@ struct job_coverage {
     const char *risk;      // the reason why one failure could stop a job, or NULL
     int32_t better_leader; // a node in sync that must lead to ship a job's state, or 0
     bool has_stopped_copy; // whether one of the leader's replicas has stopped
-    // The nodes in sync that can run every shard that the leader can, and more. Each handover to
-    // one of them adds a shard, so the leadership never goes round in a circle.
+    const char *lacking;   // a job for which the leader lacks an address or a secret, or NULL
+    // The nodes in sync that run every shard as well as the leader, and some better. Each handover
+    // to one of them is an improvement, so the leadership never goes round in a circle.
     int32_t successors[CLUSTER_NODES_MAX];
     int n_successors;
 };

@@ -22,6 +22,8 @@
 #include "runtime/server/server_internal.h"
 
 enum { RETRY_MS = 500, SUBMIT_RETRY_MS = 10000, JOBS_CHECK_MS = 1000, SEED_RETRY_MS = 10000 };
+// The searches that confirm a lack, so that the other nodes can report that they share it.
+enum { LACKING_SEARCHES = 4 };
 
 static int64_t now_ms(void)
 {
@@ -92,6 +94,7 @@ static void begin_serving(struct server *s, int32_t epoch)
         role->is_serving = true;
         role->epoch = epoch;
         role->n_handovers = 0;
+        role->n_lacking = 0;
         partition_logs_admit(s->backend->logs, epoch);
     } else {
         node_stopped_serving(s);
@@ -180,15 +183,18 @@ static void hand_over_for_jobs(struct server *s)
     }
     job_coverage_take(s, &arena, &jobs);
     role->jobs_check_ms = now_ms() + (jobs.better_leader != 0 ? SEED_RETRY_MS : JOBS_CHECK_MS);
+    role->n_lacking = jobs.lacking != NULL && jobs.n_successors > 0 ? role->n_lacking + 1 : 0;
+    bool has_fault = jobs.blocked != NULL && (jobs.has_stopped_copy || has_failed_file(s));
     if (jobs.better_leader != 0) {
         trace(TRACE_INFO, "nodes", "handing over to node %d, which alone has the state of a job",
               jobs.better_leader);
         replica_thread_hand_over(replicas, jobs.better_leader);
-    } else if (jobs.n_successors > 0 && (jobs.has_stopped_copy || has_failed_file(s)) &&
+    } else if (jobs.n_successors > 0 && (has_fault || role->n_lacking >= LACKING_SEARCHES) &&
                !fail_switch("sick_owner_stays")) {
         if (role->n_handovers == 0) {
             warn_server(CODE("handover-disturbed"), "nodes",
-                        "handing over, because this node cannot run job %s", jobs.blocked->job);
+                        "handing over, because this node cannot run job %s",
+                        has_fault ? jobs.blocked->job : jobs.lacking);
         }
         // They take turns, since one may be unfit to lead for a reason that its report lacks.
         replica_thread_hand_over(replicas,

@@ -31,6 +31,7 @@ struct node_role {
     int64_t submit_ms;           // the earliest time of the next attempt to submit them
     int64_t jobs_check_ms;       // the time of the next search for a node that runs more jobs
     int64_t n_handovers;         // the attempts in this epoch to hand over to such a node
+    int n_lacking;               // the searches in a row in which such a node had what this lacks
     _Atomic int32_t pause_epoch; // the epoch in which a backup's pause began, for HTTP's workers
 };
 

@@ -4,15 +4,18 @@
 // whether it has what the code needs from its machine: sinks, their secrets, rights and files.
 //
 // A process that does not respond has no say, so that a fix can be deployed while one is down. If
-// it cannot load the deployed code later, it reports that (job_coverage.h).
-#include "runtime/server/failover/failover_internal.h"
+// it cannot run the deployed code later, it reports that (job_coverage.h).
+#include "runtime/server/failover/code_vetting.h"
 
+#include "runtime/base/diagnostic.h"
 #include "runtime/connect/http/http_endpoint.h"
 #include "runtime/connect/postgres/pg_conn.h"
 #include "runtime/jobs/deploy_preview.h"
 #include "runtime/jobs/job_confinement.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/record/json_get.h"
+#include "runtime/record/json_put.h"
+#include "runtime/server/failover/failover_internal.h"
 #include "runtime/server/peers.h"
 
 enum { REQUEST_MS = 5000, REPORT_AGE_MS_MAX = 3000 };
@@ -112,4 +115,55 @@ int code_vetting_run(struct server *s, const struct submission *how, struct err 
     }
     buf_deinit(&addresses);
     return rc;
+}
+
+// --- the deployed code ---
+
+void code_vetting_refresh(struct replicated_shard *shard)
+{
+    struct server *s = shard->server;
+    struct hosted_job *j = server_shard(s, shard->job, shard->shard.index);
+    struct err found = {0};
+    // A placeholder has the plan of the job file until the owner has sent its code.
+    bool is_deployed = j != NULL && j->plan != NULL && (shard->here || shard->mirrored != 0) &&
+                       !failover_deployed(shard)->is_retired;
+    bool is_known = is_deployed || failover_deployed(shard)->is_retired;
+    bool is_lacking = is_deployed && check_secrets(s->config.script.sinks, j->plan, &found) != 0;
+
+    hosted_job_release(j);
+    if (!is_known) {
+        return;
+    }
+    // Only a second failure counts, since a secret's file may be missing while it is replaced.
+    if (!is_lacking || !shard->was_lacking) {
+        err_clear(&found);
+    }
+    shard->was_lacking = is_lacking;
+    if (found.code != 0 && shard->lack.code == 0 && !shard->here && shard->shard.index == 0) {
+        warn_job(CODE("setting-unworkable"), shard->job,
+                 "the job could not work if it moved to this process: %s", found.text);
+    }
+    pthread_mutex_lock(&s->failover->code_lock);
+    shard->lack = found;
+    pthread_mutex_unlock(&s->failover->code_lock);
+}
+
+const char *code_vetting_lack(const struct replicated_shard *shard, struct arena *a)
+{
+    pthread_mutex_lock(&shard->server->failover->code_lock);
+    const char *text = shard->lack.code != 0 ? arena_strdup(a, shard->lack.text) : NULL;
+    pthread_mutex_unlock(&shard->server->failover->code_lock);
+    return text;
+}
+
+void code_vetting_report(const struct server *s, const char *job, int shard, struct buf *json)
+{
+    const struct replicated_shard *found = failover_find(s, job, shard);
+    struct arena arena = {0};
+    const char *text = found != NULL ? code_vetting_lack(found, &arena) : NULL;
+
+    if (text != NULL) {
+        json_put_text(json, "lacks", text);
+    }
+    arena_deinit(&arena);
 }

@@ -8,6 +8,7 @@
 #include "runtime/base/diagnostic.h"
 #include "runtime/base/endian.h"
 #include "runtime/replication/replicated_directory.h"
+#include "runtime/server/failover/code_vetting.h"
 
 enum { ROUND_MS = 250, POLL_MS = 1000 };
 
@@ -72,6 +73,10 @@ static void visit(struct replicated_shard *shard)
     if (shard->shard.index == 0 && now >= shard->watch_ms) {
         submission_watch_file(shard);
         shard->watch_ms = now + POLL_MS;
+    }
+    if (now >= shard->vet_ms) {
+        code_vetting_refresh(shard);
+        shard->vet_ms = now + POLL_MS;
     }
     struct job_location where = server_locate(shard->server, shard->job, shard->shard.index);
     if (where.place == JOB_PLACE_HERE) {

@@ -12,6 +12,7 @@
 #include "runtime/server/monitor/service_problems.h"
 #include "runtime/server/monitor/status_json.h"
 #include "runtime/server/deployed_job.h"
+#include "runtime/server/failover/code_vetting.h"
 #include "runtime/server/peers.h"
 #include "runtime/server/purge/purge_files.h"
 
@@ -71,6 +72,7 @@ static void write_report(const struct monitor *m, struct buf *json)
         json_put_bool(json, "holds_seed", j->replication.replica.holds_seed);
         json_put_bool(json, "is_unfit", j->replication.is_unfit);
         json_put_bool(json, "is_ahead_of_log", j->replication.replica.is_ahead_of_log);
+        code_vetting_report(m->server, j->name, j->shard.index, json);
         purge_copies_report(m->server, job_snapshot_instance(j), json);
         json_put_open(json, "copy", '{');
         write_copy(m, j, json);

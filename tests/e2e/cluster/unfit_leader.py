@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that a node's own damaged files do not stop a job that another node can run."""
+"""Tests that a node's damaged or missing files do not stop a job that another node can run."""
 
 import re
 import sys
@@ -8,7 +8,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.cluster_job_case import ClusterJobCase
+from tests.support.cluster import DETECTING
+from tests.support.cluster_job_case import ClusterJobCase, job_code
 from tests.support.server import main
 
 HANDS_OVER = "handing over, because this node cannot run job sums"
@@ -94,6 +95,99 @@ class UnfitLeader(ClusterJobCase):
         self.send(node, 3)
         self.expect(node)
         self.assertEqual(Path(node.data, "editions", "sums").read_text(), "3\n")
+
+
+class LackingNodes(ClusterJobCase):
+    """The job has two sinks, to which it sends nothing."""
+
+    SETTINGS = """return { sinks = { bi = { postgres = "env:BI" },
+        crm = { http = "http://127.0.0.1:1/", secret_file = "crm.secret" } } }"""
+    SINKS = """local none = moves:where "n > 1000"
+        none:http "crm"
+        none:postgres("bi", { table = "log", columns = "n integer" })"""
+
+    def begin(self):
+        self.create(settings=self.SETTINGS, env={"BI": "postgres://127.0.0.1:1/bi"})
+        for node in self.cluster.nodes:
+            node.file("sums.lua", job_code(more=self.SINKS))
+            node.file("crm.secret", "whsec_" + "A" * 32)
+        leader = self.cluster.start().leader()
+        self.send(leader, 1, 2)
+        self.expect(leader)
+        self.await_standbys()
+        return leader, self.cluster.followers()[0]
+
+    def expect_handover(self, node):
+        self.cluster.settle()
+        self.command(node, "nodes", "lead", str(node.number), code=None)
+        self.until("the node leads, and hands over",
+                   lambda: HANDS_OVER in node.trace() and self.cluster.leader() is not node)
+        self.send(node, 3)
+        self.expect(node)
+
+    def test_a_node_without_a_variable_is_not_counted_and_hands_over(self):
+        _, node = self.begin()
+        node.terminate()
+        node.env = {"BI": ""}
+        self.cluster.start()
+        self.expect_no_failure_tolerated(f"node {node.number} cannot run job sums as the leader")
+        self.assertIn('"env:BI" is empty or not set', node.trace())
+        self.expect_handover(node)
+
+    def test_a_secret_may_go_and_return(self):
+        leader, _ = self.begin()
+        Path(leader.folder, "crm.secret").unlink()
+        self.until("another node leads", lambda: self.cluster.leader() is not leader)
+        self.expect_no_failure_tolerated("crm.secret")
+        leader.file("crm.secret", "whsec_" + "A" * 32)
+        self.until("a node may fail again",
+                   lambda: "may fail" in self.command(leader, "nodes", "status", code=None).out)
+
+    def test_the_lead_stays_if_no_node_can_run_everything(self):
+        self.begin()
+        nodes = sorted(self.cluster.nodes, key=lambda node: node.number)
+        self.cluster.hand_over(nodes[-1])
+        for node in nodes:  # the status names the last node that cannot
+            Path(node.folder, "crm.secret").unlink()
+            self.expect_no_failure_tolerated(f"node {node.number} cannot run job sums")
+        self.assertIs(self.cluster.leader(), nodes[-1])
+        node = nodes[0]
+        self.cluster.hand_over(node)
+        self.send(node, 3)
+        self.expect(node)
+        self.assertIs(self.cluster.leader(), node)
+        self.expect_no_failure_tolerated("crm.secret")
+        self.assertNotIn(HANDS_OVER, self.cluster.traces())
+
+    def test_a_leader_whose_settings_lack_the_sinks_hands_over(self):
+        _, node = self.begin()
+        node.terminate()
+        node.file("leat.lua", "return {}")
+        node.file("sums.lua", job_code())
+        Path(node.data, "jobs/sums/submitted").unlink(missing_ok=True)
+        self.cluster.start()
+        self.expect_handover(node)
+
+    def test_so_does_one_that_has_never_followed_since_its_start(self):
+        leader, _ = self.begin()
+        self.cluster.settle()
+        lacking = self.cluster.followers()
+        for node in self.cluster.nodes:
+            node.pause()
+        for node in self.cluster.nodes:
+            node.kill()
+        for node in lacking:
+            node.file("leat.lua", "return {}")
+            node.file("sums.lua", job_code())
+            Path(node.data, "jobs/sums/submitted").unlink(missing_ok=True)
+            node.timeouts = DETECTING
+            node.launch()
+        self.until("one of them leads in vain",
+                   lambda: any("is not defined" in node.trace() for node in lacking))
+        leader.start()
+        self.until("the first node leads again", leader.is_serving)
+        self.send(leader, 3)
+        self.expect(leader)
 
 
 if __name__ == "__main__":
