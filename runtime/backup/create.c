@@ -287,7 +287,6 @@ int backup_create_run(struct backup_create *t, struct err *e)
     return rc == 0 ? repository_add_backup(t->repo, &t->created, e) : rc;
 }
 
-// Only the version that runs counts: one that is built or held may stay behind for any time.
 static int64_t running_version(const struct backup_create *t, const char *job)
 {
     const struct manifest *m = &t->created;
@@ -299,6 +298,26 @@ static int64_t running_version(const struct backup_create *t, const char *job)
         if (strcmp(j->name, job) == 0)
             newest = max_i64(newest, j->version);
     return roles.of[JOB_RUNS] != 0 ? roles.of[JOB_RUNS] : newest;
+}
+
+// Returns the offset of an input of the running version `runs`, or that of a version which is being
+// built if it is lower. After a restore, that version continues from its own offset.
+static int64_t restored_offset(const struct backup_create *t, const struct manifest_job *runs,
+                               const struct manifest_range *input)
+{
+    const struct manifest *m = &t->created;
+    struct job_roles roles;
+    int64_t next = input->to;
+
+    job_roles_read(t->snapshot->dir, runs->name, &roles);
+    for (const struct manifest_job *j = m->jobs; j < m->jobs + m->n_jobs; j++) {
+        if (j->version != roles.of[JOB_BUILDS] || strcmp(j->name, runs->name) != 0)
+            continue;
+        for (size_t i = 0; i < j->inputs.n; i++)
+            if (strcmp(j->inputs.list[i].topic_id, input->topic_id) == 0)
+                next = min_i64(next, j->inputs.list[i].to);
+    }
+    return next;
 }
 
 int backup_release_outboxes(const struct backup_create *t, struct err *e)
@@ -315,7 +334,8 @@ int backup_release_outboxes(const struct backup_create *t, struct err *e)
 
         buf_clear(&lines);
         for (size_t i = 0; i < j->inputs.n; i++)
-            backed_up_add_line(&lines, j->inputs.list[i].topic_id, j->inputs.list[i].to);
+            backed_up_add_line(&lines, j->inputs.list[i].topic_id,
+                               restored_offset(t, j, &j->inputs.list[i]));
         int stored = backed_up_store(path, buf_bytes(&lines), e);
         rc = stored != 0 ? stored : rc;
     }

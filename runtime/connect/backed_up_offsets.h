@@ -2,6 +2,7 @@
 //
 // Tells an outbox with after = "backup" which of its rows a backup contains. The file `backed-up`
 // beside the job's databases has a line "TOPIC_ID NEXT_OFFSET" for each input of the newest backup.
+// If that contains a version which is being built, the offset is the lower of the two versions'.
 //
 //   event                                     the file
 //   such an outbox looks for its offset       is created, if it is missing

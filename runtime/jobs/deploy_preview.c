@@ -99,6 +99,8 @@ int preview_compare(struct preview *o, const char *data_dir, struct err *e)
     o->against = o->versions.there ? o->plan->version : o->versions.other;
     if (!o->versions.there && o->start == VERSION_BESIDE) // after a rollback, a lower one runs
         o->against = o->versions.runs;
+    if (o->start == VERSION_BESIDE)
+        rebuild_pause_of_version(&o->pause, data_dir, o->plan, o->versions.runs);
     upgrade_report_directory(&o->upgrade, data_dir, &o->arena);
     if (o->against == 0)
         return 0;
@@ -241,6 +243,8 @@ void preview_json(const struct preview *o, struct buf *out)
     json_put_bool(out, "rebuild", preview_is_rebuild(o));
     if (preview_is_rebuild(o))
         json_put_int(out, "records_gone", o->left.gone);
+    if (o->pause.is_needed)
+        rebuild_pause_write(&o->pause, out);
     if (o->gaps.from != 0)
         input_gaps_json(&o->gaps, out);
     partial_results_json(&o->partial, out);

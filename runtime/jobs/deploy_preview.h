@@ -7,6 +7,7 @@
 
 #include "projections/jobfile.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
+#include "runtime/jobs/rebuild/rebuild_pause.h"
 #include "runtime/jobs/retained_input_ranges.h"
 #include "runtime/jobs/job_versions.h"
 #include "runtime/jobs/external_cluster_preflight.h"
@@ -20,9 +21,10 @@ struct preview {
     struct arena arena;
     struct job_versions versions;
     enum version_start start;
-    struct err refused;      // why the job cannot start, if `start` is VERSION_REFUSED
-    struct err sink_removed; // why the change must wait for a removed sink; code 0: it need not
-    int against;             // the job version that the file is compared with; 0: none has run
+    struct err refused;         // why the job cannot start, if `start` is VERSION_REFUSED
+    struct err sink_removed;    // why the change must wait for a removed sink; code 0: it need not
+    int against;                // the job version that the file is compared with; 0: none has run
+    struct rebuild_pause pause; // whether the running version would pause for the build
     struct jobfile_comparison c;
     struct upgrade_report upgrade;
     struct retained_input left;     // the input records still retained for a rebuild

@@ -163,6 +163,7 @@ struct hosted_job *hosted_job_new(const char *file)
                                 .borrow = reader_borrow,
                                 .give_back = reader_give_back,
                                 .destroy = destroy};
+    j->paused_lag = -1;
     reader_pool_init(&j->readers, NULL, NULL);
     return j;
 }
@@ -388,6 +389,25 @@ static struct flight *map_flight(const struct hosted_job *j, struct job_instance
     return in->flight;
 }
 
+static struct source *open_sources(const struct hosted_job *j, const struct job_host *host,
+                                   struct job_instance *in, int runs)
+{
+    bool is_build = j->understudy != NULL;
+    struct sources_host h = {.clock = clock_system(),
+                             .job_file = j->db,
+                             .oldest_reader = oldest_reader_offset,
+                             .wake = worker_wake,
+                             .waker = &in->worker,
+                             .is_new = job_version_is_new_to_postgres(j->plan, in->store),
+                             .carried_from = is_build && j->plan->rebuild.carry ? runs : 0,
+                             .is_build = is_build,
+                             .follows_spool = is_build && host->follows_spool,
+                             .build_offset = is_build ? NULL : oldest_reader_of_build,
+                             .data_dir = host->data_dir};
+
+    return sources_new(j->plan, in->io->source, &h);
+}
+
 // Creates the instance, which takes over `store`, and starts its worker.
 static int start_instance(struct hosted_job *j, const struct job_host *host, struct store *store,
                           const struct job_versions *v, struct err *e)
@@ -405,16 +425,7 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
                                worker_wake_for_input});
     c.jump = clock_jump_of_process();
     c.store = in->store;
-    c.source = in->sources = sources_new(
-        j->plan, in->io->source,
-        &(struct sources_host){.clock = clock_system(),
-                               .job_file = j->db,
-                               .oldest_reader = oldest_reader_offset,
-                               .wake = worker_wake,
-                               .waker = &in->worker,
-                               .is_new = job_version_is_new_to_postgres(j->plan, store),
-                               .carried_from =
-                                   j->understudy != NULL && j->plan->rebuild.carry ? v->runs : 0});
+    c.source = in->sources = open_sources(j, host, in, v->runs);
     c.publisher = in->io->publisher;
     c.sinks = hosted_sinks_init(&in->sinks, host->sinks, host->mutes_sinks,
                                 &(struct sink_host){.plan = j->plan,
@@ -653,6 +664,12 @@ void hosted_job_read(struct hosted_job *j, struct job_status *out)
         read_running(j->instance, out);
     else
         snprintf(out->why, sizeof out->why, "%s", j->why);
+    if (j->state == HOSTED_QUERIES_ONLY) {
+        int64_t lag = j->paused_lag;
+
+        out->looked = lag >= 0;
+        out->lag = out->looked ? lag : 0;
+    }
     if (hosted_job_cannot_publish(out)) {
         size_t n = strlen(out->why);
         snprintf(out->why + n, sizeof out->why - n, " (see `leat outbox`)");

@@ -62,6 +62,7 @@ struct hosted_job {
     struct fallback_reader *standin; // answers until this version has caught up; NULL: nobody does
     struct rebuild *rebuild; // the last version that was built beside this job, or NULL
     atomic_bool purging;     // a purge has begun, so the job must keep its version
+    _Atomic int64_t paused_lag; // its lag while it only serves queries; -1: unknown
     bool rests;              // it starts as after job_rest
     struct shadow_host
         *understudy; // NULL unless this job is such a version; hosted_job_end frees it
@@ -78,6 +79,7 @@ struct job_host {
     bool second_core;      // lagging jobs may decode and commit on other threads
     bool replicates;       // the server replicates at least some of its jobs
     bool mutes_sinks;      // deliveries stay in their queues
+    bool follows_spool;    // for a version that is being built: see struct sources_host
     bool defers_schemas;   // the registry is never available at startup, as in a cluster
     void (*committed)(void *listener, const char *job); // see worker_init
     void *listener;

@@ -170,6 +170,14 @@ static struct hosted_job *predecessor(struct server *s, const struct hosted_job 
     return old;
 }
 
+static bool pauses_for(const struct server *s, const struct hosted_job *j, int version)
+{
+    struct rebuild_pause pause;
+
+    rebuild_pause_of_version(&pause, s->config.data_dir, j->plan, version);
+    return pause.is_needed;
+}
+
 int deploy_open(struct server *s, size_t i, struct err *e)
 {
     struct job_host host = server_host(s);
@@ -182,7 +190,7 @@ int deploy_open(struct server *s, size_t i, struct err *e)
     struct hosted_job *old = predecessor(s, j, p.beside);
     snprintf(old->note, sizeof old->note, "%s", p.declined.text);
     if (p.declined.code == 0) {
-        old->rests = rebuild_needs_pause(j->plan);
+        old->rests = pauses_for(s, j, p.beside);
         old->rebuild = rebuild_new(j, p.beside, false, &host);
     }
     pthread_rwlock_wrlock(&s->lock);
@@ -248,7 +256,7 @@ int deploy_reload(struct server *s, size_t i, struct hosted_job *j, const struct
     if (!is_running(s->jobs[i], j->plan->job, p.beside)) {
         struct hosted_job *old = predecessor(s, j, p.beside);
 
-        old->rests = p.declined.code == 0 && rebuild_needs_pause(j->plan);
+        old->rests = p.declined.code == 0 && pauses_for(s, j, p.beside);
         rc = http_check_job(s->http, hosted_job_face(old), hosted_job_face(s->jobs[i]), e);
         if (rc != 0) {
             server_discard(old);

@@ -262,6 +262,9 @@ static void print_reloaded(struct api_client *r)
         terminal_printf(
             stdout, "It is built alongside the running version; `leat switch %s` waits for it.\n",
             api_client_text(r, &r->root, "job"));
+    struct value rebuild = json_get(&r->root, "rebuild", &r->arena);
+    if (json_get_flag(&rebuild, "pauses", &r->arena))
+        terminal_printf(stdout, "%s.\n", api_client_text(r, &rebuild, "pause"));
 }
 
 static int reload_run(struct args *a)

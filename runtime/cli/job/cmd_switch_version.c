@@ -265,7 +265,10 @@ static int command_shards(struct api_client *r, struct shards *s, struct err *e)
                      e);
         if (rc != 0 && s->count > 1)
             return err_wrap(e, rc, "shard %d of %d", i, s->count);
-        s->wanted[i] = number(r, json_get(&r->root, "rebuild", &r->arena), "to");
+        struct value rebuild = json_get(&r->root, "rebuild", &r->arena);
+        s->wanted[i] = number(r, rebuild, "to");
+        if (is_building(r, rebuild) && json_get_flag(&rebuild, "pauses", &r->arena))
+            terminal_printf(stderr, "%s.\n", api_client_text(r, &rebuild, "pause"));
     }
     return rc;
 }

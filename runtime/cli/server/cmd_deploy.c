@@ -10,6 +10,7 @@
 #include "runtime/cli/schema/registry_endpoint.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/jobs/unused_param_check.h"
+#include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 
 static void print_result(struct api_client *q, const char *done)
@@ -29,6 +30,9 @@ static void print_result(struct api_client *q, const char *done)
         terminal_printf(
             stdout, "It is built alongside the running version; `leat switch %s` waits for it.\n",
             job);
+    struct value rebuild = json_get(&q->root, "rebuild", &q->arena);
+    if (json_get_flag(&rebuild, "pauses", &q->arena))
+        terminal_printf(stdout, "%s.\n", api_client_text(q, &rebuild, "pause"));
 }
 
 // Posts the body to /v1/jobs/JOB plus `rest`, and prints the response.

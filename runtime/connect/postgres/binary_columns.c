@@ -118,6 +118,22 @@ static int next_bytes_from(const struct pg_receiver *f, bool has_blobs, int byte
     return bytes_from == 0 && (f->host.is_new || !has_blobs) ? f->plan->version : bytes_from;
 }
 
+bool binary_columns_may_change(const struct plan *p, int running, const char *path)
+{
+    struct arena a = {0};
+    struct spool *s = NULL;
+    const char *note = "";
+    bool may_change = has_blob_columns(p, &a) &&
+                      (spool_open(&s, path, false, &(struct err){0}) != 0 ||
+                       spool_note(s, SPOOL_NOTE_BYTES_FROM, &a, &note, &(struct err){0}) != 0);
+
+    if (note[0] != 0)
+        may_change = !gets_bytes(running, (int)strtol(note, NULL, 10));
+    spool_close(s);
+    arena_deinit(&a);
+    return may_change;
+}
+
 static void warn(struct pg_session *v, const struct pg_session_table *t, struct bytes names)
 {
     char text[ERR_TEXT_MAX] = "";
@@ -140,8 +156,9 @@ static int open_binary(struct pg_session *v, struct err *e)
     if (rc != 0 || note[0] == 0 || fail_switch("pg_bytes_at_once"))
         return rc;
     int bytes_from = next_bytes_from(v->receiver, has_blobs, (int)strtol(note, NULL, 10));
-    rc = spool_put_note(v->spool, SPOOL_NOTE_BYTES_FROM,
-                        arena_printf(&v->scratch, "%d", bytes_from), e);
+    if (!v->follows)
+        rc = spool_put_note(v->spool, SPOOL_NOTE_BYTES_FROM,
+                            arena_printf(&v->scratch, "%d", bytes_from), e);
     for (struct pg_session_table *t = v->tables; t < v->tables + v->n_tables && rc == 0; t++) {
         struct spool_stream *l = &t->table.stream;
         struct bytes names;

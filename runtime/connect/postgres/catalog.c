@@ -219,7 +219,7 @@ static int withdraw_entry(struct pg_session *v, struct pg_session_table *t, int 
     struct pg_member *m = &t->table.members[entry];
     bool identified = t->n_entries == 1 ? t->identified : m->identity == NULL || *m->identity != 0;
 
-    if (!m->published || !v->publication.has_changes ||
+    if (v->follows || !m->published || !v->publication.has_changes ||
         (entry == 0 && m->list != NULL && t->table.plan->postgres.selected.type == VALUE_MISSING) ||
         (identified && t->generating[0] == 0 && selection_uncovered(t, entry, m->list) == NULL))
         return 0;

@@ -215,31 +215,39 @@ static int change(struct spool *s, struct db_stmt *statement, struct err *e)
     return rc != 0 ? err_wrap(e, rc, SPOOL_FILE) : 0;
 }
 
-int spool_stream(struct spool *s, const char *name, bool keyed, struct spool_stream *out,
-                 struct err *e)
+int spool_find(struct spool *s, const char *name, bool keyed, struct spool_stream *out,
+               struct err *e)
 {
-    struct uuid id = uuid_random();
     struct db_stmt *query = s->stmts[STREAM];
 
-    db_bind_str(s->stmts[STREAM_ADD], 1, name);
-    db_bind_blob(s->stmts[STREAM_ADD], 2, bytes_of(id.b, sizeof id.b));
-    int rc = change(s, s->stmts[STREAM_ADD], e);
     db_bind_str(query, 1, name);
-    if (rc == 0)
-        rc = db_next(query, e);
-    if (rc < 0)
-        return rc;
-    if (rc == 0 || db_column_blob(query, 1).n != sizeof id.b)
+    int rc = db_next(query, e);
+    if (rc <= 0)
+        return rc < 0 ? rc : err_set(e, LEAT_ENOTFOUND, SPOOL_FILE " has no %s yet", name);
+    if (db_column_blob(query, 1).n != sizeof out->id.b)
         return err_set(e, LEAT_ECORRUPT, SPOOL_FILE ": %s has no id", name);
     *out = (struct spool_stream){.spool = s,
                                  .number = db_column_int(query, 0),
                                  .keyed = keyed,
                                  .end = db_column_int(query, 2),
                                  .trimmed = db_column_int(query, 3),
-                                 .bytes = db_column_int(query, 4),
-                                 .next = s->streams};
-    memcpy(out->id.b, db_column_blob(query, 1).p, sizeof id.b);
+                                 .bytes = db_column_int(query, 4)};
+    memcpy(out->id.b, db_column_blob(query, 1).p, sizeof out->id.b);
     db_reset(query);
+    return 0;
+}
+
+int spool_stream(struct spool *s, const char *name, bool keyed, struct spool_stream *out,
+                 struct err *e)
+{
+    struct uuid id = uuid_random();
+
+    db_bind_str(s->stmts[STREAM_ADD], 1, name);
+    db_bind_blob(s->stmts[STREAM_ADD], 2, bytes_of(id.b, sizeof id.b));
+    int rc = change(s, s->stmts[STREAM_ADD], e);
+    if (rc != 0 || (rc = spool_find(s, name, keyed, out, e)) != 0)
+        return rc;
+    out->next = s->streams;
     s->streams = out;
     return 0;
 }
@@ -614,26 +622,6 @@ int spool_housekeeping(struct spool *s, struct err *e)
 struct db *spool_db(struct spool *s)
 {
     return s->db;
-}
-
-int spool_count_streams(const char *path, spool_count_cb *each, void *arg, struct err *e)
-{
-    struct spool *s = NULL;
-    struct db_stmt *row = NULL;
-    int rc = spool_open(&s, path, false, e);
-
-    if (s != NULL)
-        rc = db_prepare(s->db,
-                        "SELECT substr(name, instr(name, ' ') + 1), count(*), sum(value IS NULL)"
-                        " FROM lanes CROSS JOIN records"
-                        " ON at > number << 48 AND at < (number << 48) + next GROUP BY number",
-                        &row, e);
-    for (; rc == 0 && (rc = db_next(row, e)) == 1; rc = 0)
-        each(arg, (const char *)db_column_text(row, 0).p, db_column_int(row, 1),
-             db_column_int(row, 2));
-    db_stmt_free(row);
-    spool_close(s);
-    return rc;
 }
 
 // --- what the job has committed ---

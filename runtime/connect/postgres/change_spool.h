@@ -63,6 +63,9 @@ void spool_close(struct spool *s);
 // Finds or creates the named table's queue. *out must stay valid until the spool is closed.
 int spool_stream(struct spool *s, const char *name, bool keyed, struct spool_stream *out,
                  struct err *e) LEAT_CHECKED;
+// Reads the present offsets of that queue, for a reader. LEAT_ENOTFOUND if there is none.
+int spool_find(struct spool *s, const char *name, bool keyed, struct spool_stream *out,
+               struct err *e) LEAT_CHECKED;
 int spool_commit(struct spool *s, struct err *e) LEAT_CHECKED;
 // Calls db_housekeeping, unless there are uncommitted changes.
 int spool_housekeeping(struct spool *s, struct err *e) LEAT_CHECKED;

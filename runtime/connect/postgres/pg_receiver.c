@@ -14,6 +14,7 @@
 #include "runtime/base/thread_start.h"
 #include "runtime/connect/postgres/column_set.h"
 #include "runtime/connect/postgres/pg_session.h"
+#include "runtime/connect/postgres/spool_follower.h"
 #include "runtime/plan/changelogs/plan_tombstones.h"
 #include "runtime/db/commit_gate.h"
 #include "runtime/db/db_housekeeping.h"
@@ -57,9 +58,10 @@ void pg_receiver_init(struct pg_receiver *f, const struct plan *p, const struct 
                               .wal_bytes = -1};
     f->path = heap_printf("%.*s/" SPOOL_FILE, (int)(slash - host->job_file), host->job_file);
     f->gate = commit_gate_of(f->path);
-    commit_gate_announce(f->gate);
-    if (f->gate != NULL)
+    if (f->gate != NULL && !host->follows_spool) {
+        commit_gate_announce(f->gate);
         replicate_restored_mark(f);
+    }
     f->sources = heap_zalloc((size_t)p->n_nodes * sizeof *f->sources);
     for (int i = 0; i < p->n_nodes; i++)
         if (p->nodes[i].kind == NODE_SOURCE && p->nodes[i].source.postgres.address != NULL)
@@ -200,10 +202,29 @@ static void *receiver_run(void *arg)
     return NULL;
 }
 
+static void *follower_run(void *arg)
+{
+    struct pg_receiver *f = arg;
+    struct err e = {0};
+
+    for (int pause_ms = RETRY_MS_MIN; spool_follower_check(f, &e) != 0;) {
+        pg_receiver_report(f, PG_RECEIVER_FAILING, e.text);
+        if (pg_receiver_pause(f, pause_ms) != 0)
+            return NULL;
+        pause_ms *= pause_ms < RETRY_MS_MAX ? 2 : 1;
+    }
+    pthread_mutex_lock(&f->lock);
+    f->behind = false;
+    pthread_mutex_unlock(&f->lock);
+    pg_receiver_report(f, PG_RECEIVER_STREAMING, "");
+    return NULL;
+}
+
 static int start(struct pg_receiver *f, struct err *e)
 {
     char *path = heap_printf("%s.lock", f->path);
-    int rc = f->owner.fd < 0 ? db_lock_acquire(&f->owner, path, e) : 0;
+    bool follows = f->host.follows_spool;
+    int rc = f->owner.fd < 0 && !follows ? db_lock_acquire(&f->owner, path, e) : 0;
 
     heap_free(path);
     if (rc == LEAT_ELOCKED)
@@ -214,7 +235,8 @@ static int start(struct pg_receiver *f, struct err *e)
         f->stop_fd = eventfd(0, EFD_CLOEXEC);
     if (f->stop_fd < 0)
         return err_errno(e, errno, "eventfd");
-    f->started = thread_start(&f->thread, "pg-receiver", receiver_run, f) == 0;
+    f->started =
+        thread_start(&f->thread, "pg-receiver", follows ? follower_run : receiver_run, f) == 0;
     return f->started ? 0 : err_set(e, LEAT_ENOMEM, "cannot start the thread for PostgreSQL");
 }
 
@@ -258,6 +280,18 @@ int pg_receiver_poll(struct pg_receiver *f, struct spool_stream *streams, struct
         streams[i] = f->sources[i].stream;
     rc = f->resume_ended ? 0 : wait_reason(f, e);
     f->resume_ended = false;
+    pthread_mutex_unlock(&f->lock);
+    return rc;
+}
+
+int pg_receiver_poll_check(struct pg_receiver *f, struct err *e)
+{
+    int rc = f->started ? 0 : start(f, e);
+
+    ASSERT(f->host.follows_spool);
+    pthread_mutex_lock(&f->lock);
+    if (rc == 0 && f->state != PG_RECEIVER_STREAMING)
+        rc = wait_reason(f, e);
     pthread_mutex_unlock(&f->lock);
     return rc;
 }

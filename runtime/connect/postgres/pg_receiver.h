@@ -8,10 +8,14 @@
 //   STREAMING  runs, unless the spool is `behind`       WORKING, FAILING, STOPPED
 //   FAILING    waits, and shows the error               any, in a new session after a backoff
 //   STOPPED    stops: changes may have been lost        WORKING, when an operator resumes the input
+//
+// For a version that follows the spool (spool_follower.h), the thread only checks the catalog. It
+// ends in the state STREAMING.
 #ifndef LEAT_CONNECT_POSTGRES_PG_RECEIVER_H
 #define LEAT_CONNECT_POSTGRES_PG_RECEIVER_H
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 #include "runtime/connect/postgres/change_spool.h"
 #include "runtime/connect/postgres/spool_purge.h"
@@ -62,6 +66,7 @@ struct pg_receiver {
     int stop_fd;
     struct stream_failures failures; // used by the receiver thread only
     struct spool_purge purge;
+    atomic_bool is_trimming; // from before it asks for sources_host.build_offset until its commit
 
     pthread_mutex_t lock; // guards the fields below
     enum pg_receiver_state state;
@@ -92,6 +97,8 @@ void pg_receiver_deinit(struct pg_receiver *f);
 // Fails with the reason if the job has no records left and PostgreSQL is not being streamed.
 int pg_receiver_poll(struct pg_receiver *f, struct spool_stream *streams,
                      struct err *e) LEAT_CHECKED;
+// Starts the thread of a follower if needed. Fails with the reason until its check has succeeded.
+int pg_receiver_poll_check(struct pg_receiver *f, struct err *e) LEAT_CHECKED;
 // Passes on a `leat inputs resume` for a source. The job repeats this before each poll until that
 // request is complete.
 void pg_receiver_resume(struct pg_receiver *f, int source, int64_t request);

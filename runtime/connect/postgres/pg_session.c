@@ -367,17 +367,25 @@ static void set_clean_error(struct pg_receiver *f, const char *text)
     pthread_mutex_unlock(&f->lock);
 }
 
-// Lowers *done, the end of the processed records, to the end of those that a backup contains.
-static int keep_for_backup(struct pg_session *v, struct pg_session_table *t, int64_t *done,
-                           struct err *e)
+// Lowers *done, the end of the processed records, to the first that awaits a backup or that a new
+// version has yet to read.
+static int keep_needed(struct pg_session *v, struct pg_session_table *t, int64_t *done,
+                       struct err *e)
 {
+    const struct pg_receiver *f = v->receiver;
     struct spool_stream *l = &t->table.stream;
-    int64_t from = max_i64(t->kept_end, l->trimmed);
+    int64_t from = max_i64(t->kept_end, l->trimmed), needed = INT64_MAX;
 
-    if (t->table.plan->outbox.after != OUTBOX_BACKUP)
+    if (t->table.plan->outbox.after == OUTBOX_BACKUP)
+        needed = backed_up_offset(f->path, l->id);
+    if (f->host.build_offset != NULL && *done > l->trimmed)
+        needed = min_i64(needed, f->host.build_offset(f->host.data_dir, f->plan, l->id));
+    if (needed == INT64_MAX && t->kept_end <= l->trimmed) {
+        t->kept_end = t->kept_bytes = 0;
         return 0;
+    }
     t->kept_end = max_i64(from, *done);
-    *done = min_i64(*done, backed_up_offset(v->receiver->path, l->id));
+    *done = min_i64(*done, needed);
     return spool_add_size(l, from, t->kept_end, &t->kept_bytes, e);
 }
 
@@ -426,7 +434,7 @@ static int trim(struct pg_session *v, struct err *e)
         struct pg_session_table *t = &v->tables[i];
         struct spool_stream *l = &t->table.stream;
         int64_t done = processed(v, i), bytes = l->bytes;
-        int rc = keep_for_backup(v, t, &done, e);
+        int rc = keep_needed(v, t, &done, e);
         int64_t to = min_i64(l->trimmed + TRIM_ROWS, done);
 
         if (rc == 0 && done > 0 && to == done)
@@ -461,7 +469,7 @@ static int trim(struct pg_session *v, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
-// Records that only await a backup do not count, so that the job continues without one.
+// Records that only await a backup or a new version do not count, so that the job continues.
 static int64_t spool_bytes(const struct pg_session *v)
 {
     int64_t bytes = 0;
@@ -496,7 +504,12 @@ static int run_periodic(struct pg_session *v, struct err *e)
         }
         v->check_at_ms = clock_mono_ms(v->receiver->host.clock) + CHECK_MS;
     }
-    return rc == 0 && now >= v->trim_at_ms ? trim(v, e) : rc;
+    if (rc != 0 || now < v->trim_at_ms)
+        return rc;
+    v->receiver->is_trimming = true;
+    rc = trim(v, e);
+    v->receiver->is_trimming = false;
+    return rc;
 }
 
 // Disconnects when the local queue is full, since an unread stream would block a server shutdown.
@@ -531,6 +544,12 @@ static int await_room(struct pg_session *v, struct err *e)
 
 // --- lifecycle ---
 
+static int open_stream(struct pg_session *v, const char *name, bool keyed, struct spool_stream *out,
+                       struct err *e)
+{
+    return (v->follows ? spool_find : spool_stream)(v->spool, name, keyed, out, e);
+}
+
 // A table keeps its baseline until a snapshot without from = "latest" has published the rows.
 static int open_baseline(struct pg_session *v, struct pg_session_table *t, struct err *e)
 {
@@ -538,8 +557,8 @@ static int open_baseline(struct pg_session *v, struct pg_session_table *t, struc
         strstr(buf_cstr(&t->notes[TABLE_SHAPE]), CDC_SHAPE_LATEST) == NULL)
         return 0;
     t->table.baseline = arena_alloc(&v->arena, sizeof *t->table.baseline);
-    return spool_stream(v->spool, arena_printf(&v->scratch, "baseline %s", t->table.plan->topic),
-                        true, t->table.baseline, e);
+    return open_stream(v, arena_printf(&v->scratch, "baseline %s", t->table.plan->topic), true,
+                       t->table.baseline, e);
 }
 
 // Sets the fields of the table's stream that are stored in its notes.
@@ -564,12 +583,10 @@ static void load_stream_notes(struct pg_session *v, struct pg_session_table *t)
                                          strtoul(buf_cstr(&t->notes[TABLE_MEMBERSHIP]), NULL, 10)));
 }
 
-static int open_spool(struct pg_session *v, struct err *e)
+int pg_session_load(struct pg_session *v, struct err *e)
 {
-    int rc = spool_open(&v->spool, v->receiver->path, true, e);
+    int rc = load_notes(v, NULL, e);
 
-    if (rc == 0)
-        rc = load_notes(v, NULL, e);
     waivers_begin(v);
     v->lsn = continuity_lsn(buf_cstr(&v->notes[NOTE_LSN]));
     v->time_ms = strtoll(buf_cstr(&v->notes[NOTE_TIME]), NULL, 10);
@@ -586,7 +603,7 @@ static int open_spool(struct pg_session *v, struct err *e)
         t->stream_name =
             arena_printf(&v->arena, kind->keyed ? SPOOL_TABLE_STREAM : "outbox %s", s->topic);
         v->n_keyed += kind->keyed;
-        rc = spool_stream(v->spool, t->stream_name, kind->keyed, &t->table.stream, e);
+        rc = open_stream(v, t->stream_name, kind->keyed, &t->table.stream, e);
         t->first_end = t->table.stream.end;
         if (rc == 0)
             rc = load_notes(v, t, e);
@@ -594,6 +611,15 @@ static int open_spool(struct pg_session *v, struct err *e)
         if (rc == 0)
             rc = open_baseline(v, t, e);
     }
+    return rc;
+}
+
+static int open_spool(struct pg_session *v, struct err *e)
+{
+    int rc = spool_open(&v->spool, v->receiver->path, true, e);
+
+    if (rc == 0)
+        rc = pg_session_load(v, e);
     if (rc == 0) // before the first commit lets the job read the stored rows
         rc = selection_store(v, false, e);
     if (rc == 0)
@@ -632,7 +658,7 @@ static int session_connect(struct pg_session *v, struct err *e)
     return rc == 0 ? pg_conn_run(v->conn, "set lock_timeout = " PG_SESSION_LOCK_TIMEOUT, e) : rc;
 }
 
-static void session_deinit(struct pg_session *v)
+void pg_session_deinit(struct pg_session *v)
 {
     pg_conn_close(v->snapshot);
     pg_conn_close(v->stream);
@@ -648,15 +674,24 @@ static void session_deinit(struct pg_session *v)
     arena_deinit(&v->arena);
 }
 
+void pg_session_init(struct pg_session *v, struct pg_receiver *f)
+{
+    *v = (struct pg_session){.receiver = f,
+                             .plan = plan_postgres_of(f->plan),
+                             .follows = f->host.follows_spool,
+                             .n_tables = f->n_sources};
+    arena_init(&v->arena);
+    arena_init(&v->scratch);
+    arena_init(&v->row);
+    v->tables = arena_zalloc(&v->arena, (size_t)v->n_tables * sizeof *v->tables);
+}
+
 int pg_session_run(struct pg_receiver *f, struct err *e)
 {
-    struct pg_session v = {
-        .receiver = f, .plan = plan_postgres_of(f->plan), .n_tables = f->n_sources};
+    struct pg_session v;
 
-    arena_init(&v.arena);
-    arena_init(&v.scratch);
-    arena_init(&v.row);
-    v.tables = arena_zalloc(&v.arena, (size_t)v.n_tables * sizeof *v.tables);
+    ASSERT(!f->host.follows_spool);
+    pg_session_init(&v, f);
     int rc = open_spool(&v, e);
     if (rc == 0)
         rc = pg_session_await_confirmation(&v, e);
@@ -671,6 +706,6 @@ int pg_session_run(struct pg_receiver *f, struct err *e)
     if (rc == 0)
         rc = v.plan->polls ? polling_run(&v, e) : replication_run(&v, e);
     ASSERT(rc < 0);
-    session_deinit(&v);
+    pg_session_deinit(&v);
     return rc;
 }

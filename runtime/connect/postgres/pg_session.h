@@ -20,6 +20,7 @@
 //   ordered_columns.c    warns where the job orders a column whose text does not sort by value
 //   waivers.c        decides what `leat inputs resume` waives
 //   binary_columns.c lists the bytea, decimal and time columns for the job
+//   spool_follower.c loads the spool and checks the catalog for a version that is being built
 //
 // In a replicated job a takeover may discard the spool's last commits, so PostgreSQL is changed
 // only on the basis of confirmed ones (db/commit_gate.h):
@@ -89,7 +90,7 @@ struct pg_session_table {
     const char *stream_name;
     struct buf notes[TABLE_NOTES];
     int64_t first_end; // the end of the table's queue when the session began
-    // With after = "backup": the end and the size of the processed records that await a backup.
+    // The end and the size of the processed records that await a backup or a new version.
     int64_t kept_end, kept_bytes;
     int64_t purged_at_ms; // the wall clock when old tombstones were last purged
     bool withheld;        // the job may not read the queue until its binary columns are known
@@ -122,6 +123,7 @@ struct pg_session_publication {
 struct pg_session {
     struct pg_receiver *receiver;
     const struct plan_postgres *plan;
+    bool follows;        // the session changes neither the spool nor PostgreSQL
     bool resumed;        // `leat inputs resume` has allowed a new snapshot despite lost changes
     bool repeats_resume; // the pending `leat inputs resume` preceded NOTE_SHOWN
     const char *needed_waivers; // the part of NOTE_WAIVED that waivers_require has used
@@ -155,6 +157,11 @@ struct pg_session {
 
 // Connects to PostgreSQL and reads changes until an error occurs, which it returns.
 int pg_session_run(struct pg_receiver *f, struct err *e) LEAT_CHECKED;
+void pg_session_init(struct pg_session *v, struct pg_receiver *f);
+// Closes the session's connections and its spool.
+void pg_session_deinit(struct pg_session *v);
+// Reads the notes and the streams from v->spool.
+int pg_session_load(struct pg_session *v, struct err *e) LEAT_CHECKED;
 // Opens v->stream, or another connection for ordinary SQL.
 int pg_session_open_connection(struct pg_session *v, struct pg_connection **conn,
                                struct err *e) LEAT_CHECKED;
@@ -313,6 +320,9 @@ int binary_columns_note(struct pg_table *t, const struct pg_column *columns, int
                         struct err *e) LEAT_CHECKED;
 // Decides whether the job's version gets bytes or base64. Precedes the session's first commit.
 int binary_columns_open(struct pg_session *v, struct err *e) LEAT_CHECKED;
+// Tests whether `p` may have to change that decision in the spool at `path`, which the version
+// `running` reads.
+bool binary_columns_may_change(const struct plan *p, int running, const char *path);
 // Notes which of the catalog's columns are binary, and warns if the job gets them as base64.
 int binary_columns_begin(struct pg_session *v, struct pg_session_table *t,
                          struct err *e) LEAT_CHECKED;

@@ -7,6 +7,7 @@
 #include "runtime/base/minmax.h"
 #include "runtime/connect/backed_up_offsets.h"
 #include "runtime/connect/postgres/pg_receiver.h"
+#include "runtime/connect/postgres/spool_follower.h"
 #include "runtime/plan/plan_postgres_validation.h"
 
 enum { POLL_MS = 1000 }; // the job polls this often to notice an unresponsive server
@@ -206,7 +207,9 @@ static int source_topic(struct source *src, const char *topic, struct source_top
     if (i < 0)
         return s->link.next->ops->topic(s->link.next, topic, out, e);
     struct uuid before = s->streams[i].id;
-    int rc = pg_receiver_poll(&s->receiver, s->streams, e);
+    int rc = s->receiver.host.follows_spool
+                 ? spool_follower_poll(&s->receiver, &s->reader, s->streams, e)
+                 : pg_receiver_poll(&s->receiver, s->streams, e);
     if (!uuid_eq(before, s->streams[i].id)) { // the spool file was replaced
         spool_close(s->reader);
         s->reader = NULL;
@@ -274,7 +277,8 @@ struct source_link *postgres_source_new(const struct plan *p, const struct sourc
     struct postgres_source *s = heap_zalloc(sizeof *s);
     s->link = (struct source_link){{&postgres_source_ops}, .destroy = destroy};
     pg_receiver_init(&s->receiver, p, host);
-    s->receiver.is_copy = host->job_file != NULL && plan_postgres_of(p)->polls &&
+    s->receiver.is_copy = host->job_file != NULL && !host->follows_spool &&
+                          plan_postgres_of(p)->polls &&
                           backed_up_begin_check(host->job_file, BACKED_UP_POSTGRES, false);
     s->streams = heap_zalloc((size_t)s->receiver.n_sources * sizeof *s->streams);
     return &s->link;
@@ -291,6 +295,11 @@ int postgres_source_purge(struct source *sources, bool is_preview, int64_t *untr
                           struct err *e)
 {
     return spool_purge_poll(&find_among(sources)->receiver, is_preview, untrimmed, e);
+}
+
+bool postgres_source_is_trimming(struct source *sources)
+{
+    return find_among(sources)->receiver.is_trimming;
 }
 
 void postgres_source_left(struct source *sources, struct outbox_left *left,

@@ -15,6 +15,8 @@ struct postgres_report {
 // Reports a PostgreSQL input's backlog (records received but not yet processed) and its health.
 void postgres_source_left(struct source *sources, struct outbox_left *left,
                           struct postgres_report *report);
+// Tests whether the spool is being trimmed, perhaps by an outdated build_offset. Thread-safe.
+bool postgres_source_is_trimming(struct source *sources);
 // Calls spool_purge_poll (spool_purge.h) for the job's spool.
 int postgres_source_purge(struct source *sources, bool is_preview, int64_t *untrimmed,
                           struct err *e) LEAT_CHECKED;

@@ -301,7 +301,7 @@ static int report_former(struct pg_session *v, const struct pg_session_table *t,
     pthread_mutex_lock(&f->lock);
     snprintf(f->sources[t - v->tables].lost_columns, ERR_TEXT_MAX, "%s", lost);
     pthread_mutex_unlock(&f->lock);
-    return spool_put_note(v->spool, note, all, e);
+    return v->follows ? 0 : spool_put_note(v->spool, note, all, e);
 }
 
 // Returns whether the node's input is the table's row, perhaps with added fields of known names.

@@ -38,6 +38,7 @@ static int64_t clean_end(const struct outbox_file *f)
     bool newest_stays = outbox_deletes(f->plan) && !f->rowid.autoincrement;
     int64_t end = newest_stays ? min_i64(f->end - 1, f->committed) : f->committed;
 
+    end = min_i64(end, f->released);
     return f->plan->after == OUTBOX_BACKUP ? min_i64(end, f->backed_up) : end;
 }
 
@@ -149,7 +150,7 @@ static int clean(struct outbox_file *f, struct err *e)
         rc = clean_span(f, last, e);
     if (rc < 0)
         return rc;
-    f->cleaned = last > 0 ? last + 1 : clean_end(f);
+    f->cleaned = last > 0 ? last + 1 : max_i64(f->cleaned, clean_end(f));
     f->moved_ms = outbox_mono_ms(f);
     f->dirty_ms = 0;
     return f->cleaned < clean_end(f);

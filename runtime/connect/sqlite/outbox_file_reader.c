@@ -73,6 +73,7 @@ void outbox_file_init(struct outbox_file *f, const struct plan_source *s, struct
                               .end = 1,
                               .committed = -1,
                               .cleaned = -1,
+                              .released = INT64_MAX,
                               .slice = OUTBOX_SLICE_ROWS};
     f->mark =
         heap_printf("%.*s", BYTES_FMT(plan_postgres_column(&s->postgres, OUTBOX_MARK_COLUMN)));

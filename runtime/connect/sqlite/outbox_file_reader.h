@@ -48,6 +48,7 @@ struct outbox_file {
     int64_t end;          // rows below this rowid may be read; never decreases
     int64_t committed;    // the job has committed all rows below this rowid; -1: not known yet
     int64_t cleaned;      // rows below this rowid are deleted or marked; -1: not known yet
+    int64_t released;     // no other version of the job needs the rows below this rowid
     int64_t backed_up;    // with after = "backup": a backup has the results of the rows below this
     bool may_be_restored; // the job's files may lack rows that an earlier run has cleaned up
     int64_t missed;       // the first row that they lack; 0: none
@@ -60,6 +61,7 @@ struct outbox_file {
     int64_t moved_ms;  // when a row last arrived or was cleaned
     int64_t locked_ms; // since when the file has been locked; 0: it is readable
     int64_t clean_ms;  // the earliest time for the next cleanup
+    int64_t build_ms;  // when to next ask for the offset of a version that is being built
     int64_t dirty_ms;  // since when published rows have awaited cleanup; 0: none do
     int64_t warned_ms; // time of the last warning that the application is never idle
     int slice;         // rows to delete or mark per transaction, in WAL mode

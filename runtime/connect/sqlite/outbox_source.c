@@ -13,13 +13,36 @@
 #include "runtime/plan/outbox_settings.h"
 
 enum { POLL_MS = 20, POLL_QUIET_MS = 100, QUIET_AFTER_MS = 2000, BACKUP_POLL_MS = 1000 };
+enum { BUILD_POLL_MS = 200 };
+
+struct outbox_source {
+    struct source_link link;
+    const struct plan *plan;
+    struct sources_host host; // without its `job_file`
+    char *job_file;           // NULL if the host has none
+    int64_t backup_poll_ms;   // when to next look for a new backup
+    struct outbox_file *files;
+    int n_files;
+};
+
+// Derives the topic id from the input's and the table's names, so the file may move to another
+// path.
+static struct uuid id_of(const struct outbox_file *f)
+{
+    uint64_t halves[2] = {bytes_hash(bytes_str(f->name), 1),
+                          bytes_hash(bytes_str(f->plan->table), 2)};
+    struct uuid id;
+
+    memcpy(id.b, halves, sizeof id.b);
+    return id;
+}
 
 // --- the rows of one outbox, as a partition ---
 
 struct outbox_partition {
     struct source_partition base;
     struct outbox_file *file; // belongs to the source, and stays open when the handle is closed
-    const char *job_file;     // the source's
+    struct outbox_source *source;
 };
 
 static struct outbox_file *file_of(struct source_partition *p)
@@ -37,11 +60,32 @@ static void forget_backup(struct outbox_file *f, const char *job_file)
 
 static const char *job_file_of(struct source_partition *p)
 {
-    return container_of(p, struct outbox_partition, base)->job_file;
+    return container_of(p, struct outbox_partition, base)->source->job_file;
+}
+
+// Keeps all rows until release_rows, or for good if this version is itself being built.
+static void hold_rows(const struct outbox_source *s, struct outbox_file *f)
+{
+    if (s->host.is_build || s->host.build_offset != NULL)
+        f->released = -1;
+}
+
+// Releases the committed rows for cleanup, as far as a version that is being built has read them.
+static void release_rows(const struct outbox_source *s, struct outbox_file *f)
+{
+    int64_t now = outbox_mono_ms(f);
+
+    if (s->host.build_offset == NULL || f->plan->after == OUTBOX_KEEP ||
+        f->released >= f->committed || now < max_i64(f->clean_ms, f->build_ms))
+        return;
+    int64_t needed = s->host.build_offset(s->host.data_dir, s->plan, id_of(f));
+    f->released = min_i64(f->committed, needed);
+    f->build_ms = needed != INT64_MAX ? now + BUILD_POLL_MS : 0;
 }
 
 static int rows_bounds(struct source_partition *p, int64_t *start, int64_t *stable, struct err *e)
 {
+    release_rows(container_of(p, struct outbox_partition, base)->source, file_of(p));
     int rc = outbox_file_clean(file_of(p), e);
 
     *start = 1;
@@ -59,6 +103,7 @@ static int rows_fetch(struct source_partition *p, int64_t offset, size_t bytes_m
     int rc = outbox_file_read(f, offset, bytes_max, out, next, e);
     if (rc == 0 && fail_switch("outbox_early")) { // tests: break exactly-once on purpose
         outbox_file_committed(f, *next);
+        f->released = *next;
         rc = outbox_file_clean(f, e);
     }
     return rc < 0 ? rc : 0;
@@ -110,6 +155,13 @@ static int rows_are_lost(struct source_partition *p, int64_t committed, struct e
     return rc;
 }
 
+// While the file is locked, its end may be below the offset that a build has to reach.
+static bool rows_are_coming(struct source_partition *p)
+{
+    return container_of(p, struct outbox_partition, base)->source->host.is_build &&
+           file_of(p)->locked_ms != 0;
+}
+
 static struct source_mark rows_mark(struct source_partition *p, int64_t next)
 {
     return outbox_file_mark(file_of(p), next);
@@ -137,6 +189,7 @@ static void rows_close(struct source_partition *p)
 static const struct source_partition_ops rows_ops = {
     .bounds = rows_bounds,
     .fetch = rows_fetch,
+    .coming = rows_are_coming,
     .committed = rows_committed,
     .has_lost_rows = rows_are_lost,
     .mark = rows_mark,
@@ -146,15 +199,6 @@ static const struct source_partition_ops rows_ops = {
 };
 
 // --- the source ---
-
-struct outbox_source {
-    struct source_link link;
-    struct clock *clock;
-    char *job_file;         // NULL if the host has none
-    int64_t backup_poll_ms; // when to next look for a new backup
-    struct outbox_file *files;
-    int n_files;
-};
 
 static struct outbox_source *of(struct source *s)
 {
@@ -169,21 +213,9 @@ static struct outbox_file *find(struct outbox_source *s, const char *topic)
     return NULL;
 }
 
-// Derives the topic id from the input's and the table's names, so the file may move to another
-// path.
-static struct uuid id_of(const struct outbox_file *f)
-{
-    uint64_t halves[2] = {bytes_hash(bytes_str(f->name), 1),
-                          bytes_hash(bytes_str(f->plan->table), 2)};
-    struct uuid id;
-
-    memcpy(id.b, halves, sizeof id.b);
-    return id;
-}
-
 static void poll_backups(struct outbox_source *s)
 {
-    int64_t now = clock_mono_ms(s->clock);
+    int64_t now = clock_mono_ms(s->host.clock);
 
     if (s->job_file == NULL || now < s->backup_poll_ms)
         return;
@@ -217,7 +249,7 @@ static struct source_partition *source_open(struct source *src, const char *topi
         return s->link.next->ops->open(s->link.next, topic, id, partition);
     ASSERT(partition == 0);
     struct outbox_partition *p = heap_alloc(sizeof *p);
-    *p = (struct outbox_partition){.base = {&rows_ops}, .file = f, .job_file = s->job_file};
+    *p = (struct outbox_partition){.base = {&rows_ops}, .file = f, .source = s};
     return &p->base;
 }
 
@@ -232,13 +264,14 @@ static void source_forget(struct source *src, const char *topic, int64_t request
         return;
     }
     outbox_file_forget(f);
+    hold_rows(of(src), f);
     forget_backup(f, of(src)->job_file);
 }
 
 static int64_t source_poll(struct source *src)
 {
     struct outbox_source *s = of(src);
-    int64_t now = clock_mono_ms(s->clock), wait = POLL_QUIET_MS;
+    int64_t now = clock_mono_ms(s->host.clock), wait = POLL_QUIET_MS;
 
     for (int i = 0; i < s->n_files; i++)
         if (now - s->files[i].moved_ms < QUIET_AFTER_MS)
@@ -276,13 +309,16 @@ struct source_link *outbox_source_new(const struct plan *p, const struct sources
     struct clock *clock = host->clock;
     struct outbox_source *s = heap_alloc(sizeof *s);
 
-    *s = (struct outbox_source){.link = {{&outbox_source_ops}, .destroy = destroy}, .clock = clock};
+    *s = (struct outbox_source){
+        .link = {{&outbox_source_ops}, .destroy = destroy}, .plan = p, .host = *host};
+    s->host.job_file = NULL;
     s->job_file = host->job_file != NULL ? heap_printf("%s", host->job_file) : NULL;
     s->files = heap_zalloc((size_t)p->n_nodes * sizeof *s->files);
     for (int i = 0; i < p->n_nodes; i++)
         if (outbox_of(&p->nodes[i]) != NULL)
             outbox_file_init(&s->files[s->n_files++], &p->nodes[i].source, clock);
     for (struct outbox_file *f = s->files; f < s->files + s->n_files; f++) {
+        hold_rows(s, f);
         if (s->job_file == NULL || !(outbox_deletes(f->plan) || f->skips_marked))
             continue;
         f->may_be_restored = backed_up_begin_check(s->job_file, f->name, true);
@@ -335,11 +371,17 @@ static bool same_file(const char *a, const char *b)
     return x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 
+bool outbox_sources_share_table(const struct plan_source *a, const struct plan_source *b)
+{
+    return a->outbox.path != NULL && b->outbox.path != NULL &&
+           strcasecmp(a->outbox.table, b->outbox.table) == 0 &&
+           same_file(a->outbox.path, b->outbox.path);
+}
+
 static bool conflict(const struct plan_source *a, const struct plan_source *b)
 {
-    return a != NULL && b != NULL && strcasecmp(a->outbox.table, b->outbox.table) == 0 &&
-           (a->outbox.after != OUTBOX_KEEP || b->outbox.after != OUTBOX_KEEP) &&
-           same_file(a->outbox.path, b->outbox.path);
+    return a != NULL && b != NULL && outbox_sources_share_table(a, b) &&
+           (a->outbox.after != OUTBOX_KEEP || b->outbox.after != OUTBOX_KEEP);
 }
 
 int outbox_sources_check(const struct plan *a, const struct plan *b, struct err *e)

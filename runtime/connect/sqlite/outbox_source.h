@@ -25,6 +25,8 @@ struct outbox_left {
 int outbox_source_left(struct source *sources, struct outbox_left *left,
                        struct err *e) LEAT_CHECKED;
 
+// Tests whether both sources read the same table of a SQLite file.
+bool outbox_sources_share_table(const struct plan_source *a, const struct plan_source *b);
 // Returns LEAT_EINVAL if two jobs read the same outbox and one of them deletes or marks its rows.
 int outbox_sources_check(const struct plan *a, const struct plan *b, struct err *e) LEAT_CHECKED;
 

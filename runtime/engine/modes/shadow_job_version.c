@@ -80,12 +80,15 @@ static bool may_reach(const struct input_part *p)
 
 static void bound_input(struct job *j)
 {
+    int64_t primary_lag = 0;
+
     for (int i = 0; i < j->in.n_parts; i++) {
         struct input_part *p = &j->in.parts[i];
         const struct input_source *s = &j->in.sources[p->source];
         int64_t limit = shadow_limit(j->in.lead, s->plan->topic, &s->topic, p->partition);
         bool in_outbox = s->is_events && j->in.lead->unpublished; // see job_entities.h
 
+        primary_lag += p->stable > limit ? p->stable - limit : 0;
         if (limit != INT64_MAX)
             p->limit = p->stable >= limit || in_outbox || may_reach(p) ? limit : p->stable;
         else if (!hooks_of(j)->arriving)
@@ -97,6 +100,8 @@ static void bound_input(struct job *j)
         }
         p->stable = min_i64(p->stable, p->limit);
     }
+    if (hooks_of(j)->primary_lag != NULL)
+        *hooks_of(j)->primary_lag = primary_lag;
 }
 
 static bool has_arrived(const struct input_part *p)

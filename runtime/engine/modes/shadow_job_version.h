@@ -62,6 +62,8 @@ struct shadow_hooks {
     const bool *watched;
     // Learns which keys the records use, from the next step on. May be NULL.
     struct key_listener *keys;
+    // Receives the number of offsets that the inputs have beyond the primary's. May be NULL.
+    _Atomic int64_t *primary_lag;
     // The log of the step whose outputs are being taken. Set by shadow_job_version.c.
     struct pending_log *log;
     // Whether the shadow has reached the primary's offsets; polling then pauses. Set by

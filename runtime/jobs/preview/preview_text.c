@@ -134,6 +134,8 @@ static void put_what_to_do(struct buf *out, const struct preview *o)
             version, o->versions.runs,
             plan_has_outputs(o->plan) || plan_has_sinks(o->plan) ? " in shadow mode" : "",
             o->plan->job);
+        if (o->pause.is_needed)
+            buf_printf(out, " %s.\n", o->pause.sentence);
     } else if (o->start == VERSION_ANEW) {
         buf_printf(
             out, " Version %d reads its inputs from the %s; the database of version %d is kept.\n",

@@ -246,6 +246,7 @@ int backfill_run(const struct backfill_config *c, struct err *e)
         .ended = on_ended,
         .caught_up = on_caught_up,
         .omits = is_omitted,
+        .primary_lag = c->primary_lag,
         .keeps_at = fail_switch("carry_runs_parked") ? NULL : c->lineage->needed,
         .may_differ = c->lineage->changed};
     hashmap_init(&b.omitted, random_entropy_u64());

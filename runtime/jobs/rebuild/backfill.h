@@ -28,6 +28,7 @@ struct backfill_config {
     // Called after each job_turn. It should sleep if `worked` is false. An error ends the backfill.
     int (*after_turn)(void *arg, const struct job_status *s, bool worked, struct err *e);
     void *arg;
+    _Atomic int64_t *primary_lag; // as in struct shadow_hooks
 };
 
 int backfill_run(const struct backfill_config *c, struct err *e) LEAT_CHECKED;

@@ -15,11 +15,13 @@
 #include "runtime/jobs/rebuild/table_comparison.h"
 #include "runtime/jobs/rebuild/shadow_host.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/connect/postgres/source.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/base/plural.h"
 #include "runtime/record/json_put.h"
+#include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/record/diagnostic_json.h"
 
@@ -32,10 +34,12 @@ struct rebuild {
     struct state_migration *migration; // copies old state into the new version, or NULL
     int from;
     bool back, accepted, hold, switched;
-    bool old_paused;    // the old version only serves queries
-    struct err failure; // why the new version has not started
-    bool awaits_purge;  // rebuild_await_purge has run since the last tick
-    int64_t start_ms;   // when to try again to start the new version
+    struct rebuild_pause pause;
+    _Atomic int64_t old_lag; // the old version's lag, as the new one has last seen it; -1: unknown
+    bool old_paused;         // the old version only serves queries
+    struct err failure;      // why the new version has not started
+    bool awaits_purge;       // rebuild_await_purge has run since the last tick
+    int64_t start_ms;        // when to try again to start the new version
     struct switchover switchover;
     struct job_status status;       // the new version's status
     int64_t parked_then;            // the new version's failed records at the last comparison
@@ -60,19 +64,6 @@ struct rebuild {
     struct buf warning;         // a copy of `warnings`
     struct diagnostics reasons; // a copy of `objections` while the switch waits for them
 };
-
-bool rebuild_needs_pause(const struct plan *p)
-{
-    for (int i = 0; i < p->n_nodes; i++) {
-        const struct plan_source *s = &p->nodes[i].source;
-
-        if (p->nodes[i].kind == NODE_SOURCE &&
-            (s->postgres.address != NULL ||
-             (s->outbox.table != NULL && s->outbox.after != OUTBOX_KEEP)))
-            return true;
-    }
-    return false;
-}
 
 int rebuild_check_rollback(const struct plan *p, int version, struct err *e)
 {
@@ -174,6 +165,9 @@ static void update_status(struct rebuild *r)
     if (r->old_paused && !r->switched && strcmp(r->state, "building") != 0)
         buf_printf(&r->sentence, ". Version %d reads nothing meanwhile; `leat %s %s` resumes it",
                    r->from, r->back ? "switch" : "rollback", plan_of(r)->job);
+    if (!r->old_paused && strcmp(r->state, "stopped") == 0 && rebuild_consumes_input(plan_of(r)))
+        buf_printf(&r->sentence, ". Version %d cleans up no processed rows until `leat %s %s`",
+                   r->from, r->back ? "switch" : "rollback", plan_of(r)->job);
     if (r->old_paused && strcmp(r->state, "stopped") == 0)
         buf_printf(&r->sentence, ". Run that before `leat inputs resume`, which acts on version %d",
                    r->from);
@@ -249,6 +243,7 @@ void rebuild_write(struct rebuild *r, bool whole, struct buf *json)
         json_put_bytes(json, "sentence", buf_bytes(&r->sentence));
         json_put_int(json, "records_in", r->records);
         json_put_int(json, "lag", r->lag);
+        rebuild_pause_write(&r->pause, json);
         if (r->corrected.n > 0)
             json_put_raw(json, "corrections", buf_bytes(&r->corrected));
         if (r->warning.n > 0)
@@ -379,8 +374,7 @@ static int ready_files(struct rebuild *r, const char *primary, struct err *e)
         rc = version_files_begin(r->host.data_dir, plan_of(r), r->from, e);
     if (rc != 0 || !state_migration_is_due(r->host.data_dir, plan_of(r)))
         return rc;
-    r->migration =
-        state_migration_start(r->host.data_dir, plan_of(r), r->from, r->host.home, r->host.catalog);
+    r->migration = state_migration_start(&r->host, plan_of(r), r->from, &r->old_lag);
     return state_migration_poll(r->migration, e);
 }
 
@@ -389,12 +383,17 @@ static int start_next(struct rebuild *r, const struct hosted_job *old, struct er
     char *primary = job_version_path(r->host.data_dir, plan_instance(plan_of(r)), r->from);
     int rc = ready_files(r, primary, e);
 
+    // A build without offsets begins at the spool's first record, which must then stay.
+    if (rc == 0 && r->migration == NULL && old->state == HOSTED_RUNNING &&
+        plan_postgres_of(old->plan) != NULL && postgres_source_is_trimming(old->instance->sources))
+        rc = err_set(e, LEAT_EAGAIN, "that version is trimming its spool");
     buf_clear(&r->own_input);
     if (rc == 0 && !r->back)
         rc = table_diff_own_input(plan_of(r), primary, &r->own_input, e);
     if (rc == 0) {
         r->next = rebuild_successor(r);
         r->next->understudy = shadow_host_new(primary, r->own_input.n > 0);
+        shadow_host_measure_lag(r->next->understudy, &r->old_lag);
         if (old->plan != NULL && old->plan->version == r->from)
             shadow_host_read_old_code(r->next->understudy, old->plan);
         rc = hosted_job_start(r->next, &r->host, e);
@@ -407,7 +406,7 @@ static int start_next(struct rebuild *r, const struct hosted_job *old, struct er
 
 static enum rebuild_do prepare(struct rebuild *r, struct hosted_job *old, int64_t now)
 {
-    bool pauses = old->state == HOSTED_RUNNING && rebuild_needs_pause(plan_of(r));
+    bool pauses = old->state == HOSTED_RUNNING && r->pause.is_needed;
     bool quiesced = is_quiesced(old); // read first, so that the status below is no older
 
     if (pauses && check_claim(r, old, &r->obstacle) != 0) {
@@ -601,6 +600,7 @@ enum rebuild_do rebuild_tick(struct rebuild *r, struct hosted_job *old, struct h
     r->awaits_purge = false;
     ASSERT(!r->switched);
     r->old_paused = old->state == HOSTED_QUERIES_ONLY;
+    old->paused_lag = rebuild_has_stopped(r) ? -1 : r->old_lag;
     check_old_space(r, old);
     if (r->next == NULL) {
         what = prepare(r, old, now);
@@ -626,7 +626,9 @@ struct rebuild *rebuild_new(struct hosted_job *next, int from, bool back,
     struct rebuild *r = heap_alloc(sizeof *r);
     struct job_roles roles;
 
-    *r = (struct rebuild){.host = *host, .wanted = next, .from = from, .back = back};
+    *r = (struct rebuild){.host = *host, .wanted = next, .from = from, .back = back, .old_lag = -1};
+    rebuild_pause_of_version(&r->pause, host->data_dir, next->plan, from);
+    r->host.follows_spool = r->pause.follows_spool;
     job_roles_read(host->data_dir, plan_instance(next->plan), &roles);
     r->hold = roles.held == next->plan->version;
     r->accepted = roles.accepted == script_code_digest(next->plan->code, true);

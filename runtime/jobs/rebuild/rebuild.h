@@ -9,14 +9,15 @@
 // both versions are halted at the same offsets. The server then stops both, and starts the new
 // version as it would after a crash.
 //
-// Two versions cannot both read an application's outbox table, whose rows are deleted once read.
-// With such an input, the old version publishes its pending outputs, and then only serves queries.
+// The new version also follows the old one through its spool and its outboxes. If it cannot
+// (rebuild_pause.h), the old version publishes its pending outputs, and then only serves queries.
 //
 // The functions are for the server's main thread, unless stated otherwise.
 #ifndef LEAT_JOBS_REBUILD_REBUILD_H
 #define LEAT_JOBS_REBUILD_REBUILD_H
 
 #include "runtime/jobs/hosted_job.h"
+#include "runtime/jobs/rebuild/rebuild_pause.h"
 
 struct rebuild;
 
@@ -28,8 +29,6 @@ enum rebuild_do {
     REBUILD_DO_SWITCH, // stop the old version, and start rebuild_successor instead
 };
 
-// Returns whether the plan has an input that two versions cannot read at the same time.
-bool rebuild_needs_pause(const struct plan *p);
 // Refuses a rollback from `p` to `version` if `p` has consumed input that cannot be read twice.
 int rebuild_check_rollback(const struct plan *p, int version, struct err *e) LEAT_CHECKED;
 

@@ -157,8 +157,8 @@ static int migrate_state(const struct driver_handover *d, const struct handover 
     struct lineage l;
     int idle = 0;
     struct backfill_config c = {
-        &l,           h->old_path,      NULL, d->job.source, d->job.publisher, h->catalog,
-        d->job.clock, count_idle_turns, &idle};
+        &l,           h->old_path,      NULL,  d->job.source, d->job.publisher, h->catalog,
+        d->job.clock, count_idle_turns, &idle, NULL};
     int rc = missing_state_lineage(&l, h->plan, h->old_path, &a, e);
 
     if (rc == 0)

@@ -16,7 +16,7 @@
 #include "projections/upgrade/missing_state.h"
 #include "runtime/jobs/rebuild/missed_ticks.h"
 #include "runtime/jobs/rebuild/parked_match.h"
-#include "runtime/jobs/rebuild/rebuild.h"
+#include "runtime/jobs/rebuild/rebuild_pause.h"
 #include "runtime/jobs/rebuild/version_checks.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
@@ -559,6 +559,11 @@ void shadow_host_read_old_code(struct shadow_host *u, const struct plan *old)
     pending_handover_read_old_code(u->pending, old);
 }
 
+void shadow_host_measure_lag(struct shadow_host *u, _Atomic int64_t *lag)
+{
+    u->shadow.primary_lag = lag;
+}
+
 static int find_changes(struct shadow_host *u, struct err *e)
 {
     const struct version_changes *c = &u->changes;
@@ -624,7 +629,7 @@ int shadow_host_open(struct shadow_host *u, struct job_config *c, struct source 
     if (rc != 0)
         return rc;
     // A partition has the outputs of all shards, so one shard cannot compare its own with it.
-    bool compares = u->is_from_start && !u->is_incomparable && !rebuild_needs_pause(c->plan) &&
+    bool compares = u->is_from_start && !u->is_incomparable && !rebuild_consumes_input(c->plan) &&
                     !plan_is_sharded(c->plan);
     parked_match_init(&u->parked, &u->changes.lineage, &u->shadow.primary);
     u->shadow.keeps_at = u->parked.keeps_at;

@@ -54,6 +54,8 @@ struct shadow_host *shadow_host_new(const char *primary_path, bool own_inputs);
 void shadow_host_free(struct shadow_host *u);
 // Tells `u` the old version's code, before shadow_host_open. `old` is not used after the call.
 void shadow_host_read_old_code(struct shadow_host *u, const struct plan *old);
+// Makes the new version keep the old one's lag in *lag, which must outlive `u`.
+void shadow_host_measure_lag(struct shadow_host *u, _Atomic int64_t *lag);
 // Configures the job of `c` for shadow mode. `topics` is the source for reading its output topics.
 int shadow_host_open(struct shadow_host *u, struct job_config *c, struct source *topics,
                      struct err *e) LEAT_CHECKED;

@@ -11,6 +11,7 @@
 #include "projections/jobfile.h"
 #include "runtime/base/thread_start.h"
 #include "runtime/datadir/layout.h"
+#include "runtime/jobs/hosted_job.h"
 #include "runtime/jobs/rebuild/backfill.h"
 #include "runtime/datadir/job_path.h"
 #include "projections/inspect/job_schema_catalog.h"
@@ -29,6 +30,8 @@ struct state_migration {
     const struct plan *plan;
     int from;
     struct backend *backend;
+    bool follows_spool;
+    _Atomic int64_t *old_lag;
     struct job_catalog schemas;
     struct arena arena;
     const char *dir, *copy, *seed;
@@ -135,12 +138,14 @@ static int stage_backfill(struct state_migration *c, struct err *e)
                                          &(struct sources_host){.clock = clock_system(),
                                                                 .job_file = c->target,
                                                                 .wake = on_wake,
-                                                                .carried_from = c->from});
+                                                                .carried_from = c->from,
+                                                                .is_build = true,
+                                                                .follows_spool = c->follows_spool});
     rc = await_admission(c, io, e);
     if (rc == 0)
         rc = backfill_run(&(struct backfill_config){&c->lineage, c->copy, c->store, sources,
                                                     io->publisher, &c->schemas.catalog,
-                                                    clock_system(), on_turn, c},
+                                                    clock_system(), on_turn, c, c->old_lag},
                           e);
     sources_free(sources, io->source);
     io->ops->detach(io);
@@ -208,14 +213,19 @@ static void *migration_run(void *arg)
     return NULL;
 }
 
-struct state_migration *state_migration_start(const char *data_dir, const struct plan *p, int from,
-                                              struct backend *backend, struct catalog *registry)
+struct state_migration *state_migration_start(const struct job_host *host, const struct plan *p,
+                                              int from, _Atomic int64_t *old_lag)
 {
+    const char *data_dir = host->data_dir;
     struct state_migration *c = heap_alloc(sizeof *c);
 
     ASSERT(from != p->version);
-    *c = (struct state_migration){.plan = p, .from = from, .backend = backend};
-    job_catalog_init(&c->schemas, registry, data_dir, plan_instance(p));
+    *c = (struct state_migration){.plan = p,
+                                  .from = from,
+                                  .backend = host->home,
+                                  .follows_spool = host->follows_spool,
+                                  .old_lag = old_lag};
+    job_catalog_init(&c->schemas, host->catalog, data_dir, plan_instance(p));
     pthread_mutex_init(&c->lock, NULL);
     c->dir = arena_printf(&c->arena, PATH_JOB, data_dir, plan_instance(p));
     c->copy = arena_printf(&c->arena, "%s/old.tmp", c->dir);

@@ -18,15 +18,16 @@
 
 #include "runtime/jobs/broker_backend.h"
 
+struct job_host;
 struct state_migration;
 
 // Returns whether the plan requests state migration and its version has no database yet.
 bool state_migration_is_due(const char *data_dir, const struct plan *p);
 
 // Starts migrating state from version `from`. Until the migration ends, nobody else may open the
-// new version's database or run the plan.
-struct state_migration *state_migration_start(const char *data_dir, const struct plan *p, int from,
-                                              struct backend *backend, struct catalog *registry);
+// new version's database or run the plan. The backfill keeps the lag of the copy in *old_lag.
+struct state_migration *state_migration_start(const struct job_host *host, const struct plan *p,
+                                              int from, _Atomic int64_t *old_lag);
 // Returns 0 once the migration is done, LEAT_EAGAIN with its progress in `e`, or a final error.
 int state_migration_poll(struct state_migration *c, struct err *e) LEAT_CHECKED;
 // Returns whether the migration waits because the disk is full.

@@ -38,7 +38,8 @@ static int inspect(struct server *s, void *arg, struct err *e)
         return 0;
     v->next = rebuild_successor(j->rebuild);
     if (v->purge->is_preview &&
-        (rebuild_is_rollback(j->rebuild) || rebuild_needs_pause(v->next->plan)))
+        (rebuild_is_rollback(j->rebuild) || rebuild_consumes_input(j->plan) ||
+         rebuild_consumes_input(v->next->plan)))
         return err_set(e, LEAT_EINVAL,
                        "version %d is taking over, and could not start again: purge after the "
                        "switch, or call it off with `leat %s %s`",

@@ -8,7 +8,7 @@ leat_outside_tests(cluster disk_space.py damaged_copies.py unfit_leader.py remov
 leat_outside_tests(cluster outdated_majority.py raised_epochs.py)
 leat_outside_tests(cluster flipped_metadata.py)
 leat_outside_tests(cluster flipped_metadata.py VARIANT long WITH ENV LEAT_LONG=1 TIER faults)
-leat_outside_tests(cluster postgres_sessions.py)
+leat_outside_tests(cluster postgres_sessions.py following_builds.py)
 leat_outside_tests(cluster elections.py jobs.py VARIANT long WITH ENV LEAT_LONG=1 TIER soak)
 leat_outside_tests(cluster lease.py commit_pacing.py)
 leat_outside_test(cluster_complete_results complete_results.py TIER optimised)

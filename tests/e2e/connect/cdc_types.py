@@ -390,9 +390,8 @@ class Types(unittest.TestCase):
         self.expect("select n from t", (5,))
         self.app.sql("alter table t drop price")
         write(2, "price")
-        self.server.wait_job("j", lambda job: job["reason"] == "queries-only")
-        self.assertIn("Run `leat rollback j`",
-                      command("inputs", "resume", "j", "t", "--reason", "test", code=1))
+        self.server.wait_job(
+            "j", lambda job: "the column price" in job.get("rebuild", {}).get("sentence", ""))
         write(2, "cost")
         command("switch", "j", "--accept")
         self.expect("select n from t", (7,))

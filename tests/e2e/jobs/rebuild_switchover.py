@@ -235,7 +235,7 @@ s:by("k", "i"):process { on = function(_, ctx) if %s then ctx:timer("due", ctx.t
         db.execute(add, [3])
         self.assertIn("are read only once", self.run_leat("rollback", "j", code=1))
         self.save(3, body + ' from "absent" :to "out"')
-        self.assertIn("Version 2 reads nothing meanwhile", self.run_leat("switch", "j", code=1))
+        self.assertIn("waits for topic absent", self.run_leat("switch", "j", code=1))
         self.run_leat("rollback", "j")
         db.execute(add, [4])
         self.expect([1, 2, 3, 4])
