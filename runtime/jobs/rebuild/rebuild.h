@@ -18,6 +18,7 @@
 
 #include "runtime/jobs/hosted_job.h"
 #include "runtime/jobs/rebuild/rebuild_pause.h"
+#include "runtime/jobs/rebuild/shard_agreement.h"
 
 struct rebuild;
 
@@ -40,6 +41,12 @@ void rebuild_free(struct rebuild *r); // accepts NULL
 
 // Advances the rebuild. `old` is the job in the server's list; it need not be running.
 enum rebuild_do rebuild_tick(struct rebuild *r, struct hosted_job *old, struct http_server *http);
+// Tells the next rebuild_tick what the job's other shards allow.
+void rebuild_set_verdict(struct rebuild *r, struct shard_verdict verdict);
+// Returns the shard's vote: that of its build or, after the switchover, of the version that runs.
+struct shard_vote rebuild_vote(const struct rebuild *r);
+// Tests whether the switchover can come without intervention, in any shard. `r` may be NULL.
+bool rebuild_is_advancing(const struct rebuild *r);
 // Stops the new version and closes its database, until the next rebuild_tick.
 void rebuild_suspend(struct rebuild *r);
 // Takes the place of rebuild_tick while `old` is purged: suspends the rebuild, and lets `old` run.
@@ -50,18 +57,25 @@ int rebuild_request_switch(struct rebuild *r, bool accept, bool hold, struct err
 // Creates a job with the new version's plan, but does not start it.
 struct hosted_job *rebuild_successor(struct rebuild *r);
 
-// These three functions return false for a NULL rebuild.
+// These four functions return false for a NULL rebuild.
 bool rebuild_is_active(const struct rebuild *r);
 bool rebuild_is_rollback(const struct rebuild *r);
 bool rebuild_has_stopped(const struct rebuild *r);
+bool rebuild_is_held(const struct rebuild *r); // by objections, and not on request
 const struct hosted_job *rebuild_wanted(const struct rebuild *r);
 // Returns whether the switchover requires intervention, and why. Thread-safe; `r` may be NULL.
 bool rebuild_is_stuck(struct rebuild *r, struct err *why);
 // Returns the new version if it has stopped at an input, and holds it until hosted_job_release.
 // Otherwise returns NULL. Thread-safe; `r` may be NULL.
 struct hosted_job *rebuild_hold_resumable(struct rebuild *r);
-// Appends the rebuild's progress as the JSON field "rebuild". Thread-safe. If `whole` is false,
-// examples of differences are left out, and a finished rebuild appends nothing.
-void rebuild_write(struct rebuild *r, bool whole, struct buf *json);
+
+enum rebuild_detail {
+    REBUILD_UNFINISHED,   // without examples of differences, and nothing for a finished rebuild
+    REBUILD_WITH_OUTCOME, // without examples
+    REBUILD_WITH_EXAMPLES,
+};
+
+// Appends the rebuild's progress as the JSON field "rebuild". Thread-safe.
+void rebuild_write(struct rebuild *r, enum rebuild_detail detail, struct buf *json);
 
 #endif

@@ -113,7 +113,7 @@ int version_files_hold(const char *data_dir, const struct plan *p, int from, boo
 
 // If a version older than `from` still serves the job's queries, the switchover leaves it in place.
 int version_files_switch(const char *data_dir, const struct plan *p, int from, bool back,
-                         struct err *e)
+                         uint64_t id, struct err *e)
 {
     struct job_roles roles;
 
@@ -122,6 +122,8 @@ int version_files_switch(const char *data_dir, const struct plan *p, int from, b
         return err_set(e, LEAT_EIO, PATH_JOB_ROLES " cannot be read", data_dir, plan_instance(p));
     int answers = roles.of[JOB_ANSWERS] == from ? p->version : roles.of[JOB_ANSWERS];
     job_roles_cast(&roles, answers, p->version, clock_wall_ms(clock_system()));
+    if (feature_level() >= LEVEL_OF(DEPLOYMENT_RECORD))
+        roles.accepted = id;
     if (!back || roles.declined == 0)
         roles.declined = back ? from : 0;
     return job_roles_write(data_dir, plan_instance(p), &roles, e);
@@ -141,6 +143,14 @@ int version_files_end_build(const char *data_dir, const char *job, int declined,
     return rc != 0 ? rc : job_roles_write(data_dir, job, &roles, e);
 }
 
+static bool has_later(const struct job_roles *roles, const struct job_kept *kept)
+{
+    for (const struct job_kept *x = roles->kept; x < roles->kept + roles->n_kept; x++)
+        if (x->since > kept->since && !job_roles_name(roles, x->version))
+            return true;
+    return false;
+}
+
 int version_files_prune(const char *data_dir, const struct plan *p, int64_t now, struct err *e)
 {
     struct clock_jump *jump = clock_jump_of_process();
@@ -149,10 +159,13 @@ int version_files_prune(const char *data_dir, const struct plan *p, int64_t now,
     job_roles_read(data_dir, plan_instance(p), &roles);
     for (int i = 0; i < roles.n_kept; i++) {
         int version = roles.kept[i].version;
+        bool is_spare = p->is_automatic && has_later(&roles, &roles.kept[i]);
 
-        if (now - roles.kept[i].since < p->rebuild.keep_ms || job_roles_name(&roles, version))
+        if ((!is_spare && now - roles.kept[i].since < p->rebuild.keep_ms) ||
+            job_roles_name(&roles, version))
             continue;
-        if (clock_jump_expiry_time(jump, now) - roles.kept[i].since < p->rebuild.keep_ms) {
+        if (!is_spare &&
+            clock_jump_expiry_time(jump, now) - roles.kept[i].since < p->rebuild.keep_ms) {
             clock_jump_note_held(jump, HELD_VERSIONS);
             continue;
         }
