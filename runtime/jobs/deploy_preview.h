@@ -8,7 +8,7 @@
 #include "projections/jobfile.h"
 #include "runtime/jobs/deploy/deployment.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
-#include "runtime/jobs/rebuild/rebuild_pause.h"
+#include "runtime/jobs/deploy/rebuild_pause.h"
 #include "runtime/jobs/retained_input_ranges.h"
 #include "runtime/jobs/job_versions.h"
 #include "runtime/jobs/external_cluster_preflight.h"

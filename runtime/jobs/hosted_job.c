@@ -12,12 +12,12 @@
 #include "runtime/base/active_diagnostics.h"
 #include "runtime/jobs/purge/purge_run.h"
 #include "runtime/jobs/rebuild/stale_outputs.h"
-#include "runtime/jobs/rebuild/oldest_reader.h"
 #include "runtime/jobs/rebuild/handover.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
 #include "runtime/jobs/restored_offsets.h"
 #include "runtime/jobs/dlq/sink_backlog.h"
 #include "runtime/jobs/flight_file.h"
+#include "runtime/jobs/hosted_sources.h"
 #include "runtime/jobs/job_confinement.h"
 #include "runtime/jobs/retained_input_ranges.h"
 #include "runtime/datadir/job_path.h"
@@ -392,25 +392,6 @@ static struct flight *map_flight(const struct hosted_job *j, struct job_instance
     return in->flight;
 }
 
-static struct source *open_sources(const struct hosted_job *j, const struct job_host *host,
-                                   struct job_instance *in, int runs)
-{
-    bool is_build = j->understudy != NULL;
-    struct sources_host h = {.clock = clock_system(),
-                             .job_file = j->db,
-                             .oldest_reader = oldest_reader_offset,
-                             .wake = worker_wake,
-                             .waker = &in->worker,
-                             .is_new = job_version_is_new_to_postgres(j->plan, in->store),
-                             .carried_from = is_build && j->plan->rebuild.carry ? runs : 0,
-                             .is_build = is_build,
-                             .follows_spool = is_build && host->follows_spool,
-                             .build_offset = is_build ? NULL : oldest_reader_of_build,
-                             .data_dir = host->data_dir};
-
-    return sources_new(j->plan, in->io->source, &h);
-}
-
 // Creates the instance, which takes over `store`, and starts its worker.
 static int start_instance(struct hosted_job *j, const struct job_host *host, struct store *store,
                           const struct job_versions *v, struct err *e)
@@ -428,7 +409,7 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
                                worker_wake_for_input});
     c.jump = clock_jump_of_process();
     c.store = in->store;
-    c.source = in->sources = open_sources(j, host, in, v->runs);
+    c.source = in->sources = hosted_sources_new(j, host, in, v->runs);
     c.publisher = in->io->publisher;
     c.sinks = hosted_sinks_init(&in->sinks, host->sinks, host->mutes_sinks,
                                 &(struct sink_host){.plan = j->plan,

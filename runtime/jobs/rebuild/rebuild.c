@@ -70,21 +70,6 @@ struct rebuild {
     struct diagnostics reasons; // a copy of `objections` while the switch waits for them
 };
 
-int rebuild_check_rollback(const struct plan *p, int version, struct err *e)
-{
-    for (int i = 0; i < p->n_nodes; i++) {
-        const struct plan_source *s = &p->nodes[i].source;
-
-        if (p->nodes[i].kind == NODE_SOURCE && s->outbox.table != NULL &&
-            (s->postgres.address != NULL || s->outbox.after != OUTBOX_KEEP))
-            return err_set(e, LEAT_EUNSUPPORTED,
-                           "version %d cannot catch up, since the rows of outbox %s are read only "
-                           "once: save its code as a new version with rebuild = { carry = true }",
-                           version, s->topic);
-    }
-    return 0;
-}
-
 static const struct plan *plan_of(const struct rebuild *r)
 {
     return r->wanted->plan;

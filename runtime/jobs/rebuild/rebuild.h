@@ -17,7 +17,7 @@
 #define LEAT_JOBS_REBUILD_REBUILD_H
 
 #include "runtime/jobs/hosted_job.h"
-#include "runtime/jobs/rebuild/rebuild_pause.h"
+#include "runtime/jobs/deploy/rebuild_pause.h"
 #include "runtime/jobs/rebuild/shard_agreement.h"
 
 struct rebuild;
@@ -29,9 +29,6 @@ enum rebuild_do {
     REBUILD_DO_PAUSE,  // stop the old version's processing, but keep serving its queries
     REBUILD_DO_SWITCH, // stop the old version, and start rebuild_successor instead
 };
-
-// Refuses a rollback from `p` to `version` if `p` has consumed input that cannot be read twice.
-int rebuild_check_rollback(const struct plan *p, int version, struct err *e) LEAT_CHECKED;
 
 // Starts building `next` beside the running version `from`, and takes ownership of `next`. `back`
 // means a rollback, after which the version in the job file is not started again.

@@ -16,7 +16,7 @@
 #include "projections/upgrade/missing_state.h"
 #include "runtime/jobs/rebuild/missed_ticks.h"
 #include "runtime/jobs/rebuild/parked_match.h"
-#include "runtime/jobs/rebuild/rebuild_pause.h"
+#include "runtime/jobs/deploy/rebuild_pause.h"
 #include "runtime/jobs/rebuild/version_checks.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"

@@ -181,6 +181,18 @@ class Follows:
         self.switch()
         self.assertEqual(self.numbers("seen"), list(range(1, self.written + 1)))
 
+    def test_a_job_without_a_version_is_deployed(self):
+        code = JOB.replace("version = %d, edition = 4, rebuild = { carry = %s }", "edition = 5")
+        self.server.file("j.lua", code % self.source)
+        self.server.start()
+        self.write()
+        self.server.file("j.lua", code % self.source + NEXT.partition("\n")[0])
+        self.assertNotIn("reads no input", self.command("deploy", self.file()))
+        self.write()
+        self.await_cleaned()
+        self.assertEqual(self.numbers("seen"), list(range(1, 7)))
+        self.assertEqual(self.numbers("later")[-3:], [4, 5, 6])
+
     def test_an_abandoned_build_releases_the_rows(self):
         self.start()
         self.begin_build(carry=True)

@@ -12,8 +12,8 @@
 //   has windows or timers on one that it cleans up, and     pauses, since the two would give a row
 //   that has no `time`                                      different times
 //   consumes input, and the stored code does not load       pauses
-#ifndef LEAT_JOBS_REBUILD_REBUILD_PAUSE_H
-#define LEAT_JOBS_REBUILD_REBUILD_PAUSE_H
+#ifndef LEAT_JOBS_DEPLOY_REBUILD_PAUSE_H
+#define LEAT_JOBS_DEPLOY_REBUILD_PAUSE_H
 
 #include "runtime/base/buf.h"
 #include "runtime/base/err.h"
@@ -30,6 +30,8 @@ struct rebuild_pause {
 
 // Tests whether the plan reads PostgreSQL, or deletes or marks the rows of a SQLite outbox.
 bool rebuild_consumes_input(const struct plan *p);
+// Refuses a rollback from `p` to `version` if `p` has consumed input that cannot be read twice.
+int rebuild_check_rollback(const struct plan *p, int version, struct err *e) LEAT_CHECKED;
 // Compares `p` with the code in the database of the version `running`. Read-only, so it may be
 // called before the build, and while a server runs.
 void rebuild_pause_of_version(struct rebuild_pause *out, const char *data_dir, const struct plan *p,

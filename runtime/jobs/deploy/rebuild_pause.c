@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/jobs/rebuild/rebuild_pause.h"
+#include "runtime/jobs/deploy/rebuild_pause.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -28,6 +28,21 @@ bool rebuild_consumes_input(const struct plan *p)
         if (cleans_sqlite(&p->nodes[i]))
             return true;
     return plan_postgres_of(p) != NULL;
+}
+
+int rebuild_check_rollback(const struct plan *p, int version, struct err *e)
+{
+    for (int i = 0; i < p->n_nodes; i++) {
+        const struct plan_source *s = &p->nodes[i].source;
+
+        if (p->nodes[i].kind == NODE_SOURCE && s->outbox.table != NULL &&
+            (s->postgres.address != NULL || s->outbox.after != OUTBOX_KEEP))
+            return err_set(e, LEAT_EUNSUPPORTED,
+                           "version %d cannot catch up, since the rows of outbox %s are read only "
+                           "once: save its code as a new version with rebuild = { carry = true }",
+                           version, s->topic);
+    }
+    return 0;
 }
 
 static enum search_step step_to_waiting(const struct plan *p, struct plan_edge edge, void *arg)
