@@ -12,12 +12,12 @@
 #include "runtime/base/active_diagnostics.h"
 #include "runtime/jobs/purge/purge_run.h"
 #include "runtime/jobs/rebuild/stale_outputs.h"
-#include "runtime/jobs/rebuild/oldest_reader.h"
 #include "runtime/jobs/rebuild/handover.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
 #include "runtime/jobs/restored_offsets.h"
 #include "runtime/jobs/dlq/sink_backlog.h"
 #include "runtime/jobs/flight_file.h"
+#include "runtime/jobs/hosted_sources.h"
 #include "runtime/jobs/job_confinement.h"
 #include "runtime/jobs/retained_input_ranges.h"
 #include "runtime/datadir/job_path.h"
@@ -164,6 +164,7 @@ struct hosted_job *hosted_job_new(const char *file)
                                 .borrow = reader_borrow,
                                 .give_back = reader_give_back,
                                 .destroy = destroy};
+    j->paused_lag = -1;
     reader_pool_init(&j->readers, NULL, NULL);
     return j;
 }
@@ -408,16 +409,7 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
                                worker_wake_for_input});
     c.jump = clock_jump_of_process();
     c.store = in->store;
-    c.source = in->sources = sources_new(
-        j->plan, in->io->source,
-        &(struct sources_host){.clock = clock_system(),
-                               .job_file = j->db,
-                               .oldest_reader = oldest_reader_offset,
-                               .wake = worker_wake,
-                               .waker = &in->worker,
-                               .is_new = job_version_is_new_to_postgres(j->plan, store),
-                               .carried_from =
-                                   j->understudy != NULL && j->plan->rebuild.carry ? v->runs : 0});
+    c.source = in->sources = hosted_sources_new(j, host, in, v->runs);
     c.publisher = in->io->publisher;
     c.sinks = hosted_sinks_init(&in->sinks, host->sinks, host->mutes_sinks,
                                 &(struct sink_host){.plan = j->plan,
@@ -659,6 +651,12 @@ void hosted_job_read(struct hosted_job *j, struct job_status *out)
         read_running(j->instance, out);
     else
         snprintf(out->why, sizeof out->why, "%s", j->why);
+    if (j->state == HOSTED_QUERIES_ONLY) {
+        int64_t lag = j->paused_lag;
+
+        out->looked = lag >= 0;
+        out->lag = out->looked ? lag : 0;
+    }
     if (hosted_job_cannot_publish(out)) {
         size_t n = strlen(out->why);
         snprintf(out->why + n, sizeof out->why - n, " (see `leat outbox`)");
