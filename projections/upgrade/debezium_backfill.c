@@ -103,10 +103,9 @@ static int fill_row(void *arg, struct db_stmt *s)
 static const char *update_sql(const struct column_fill *f, bool of_history, struct arena *a)
 {
     const struct jobtable *t = f->table;
-    const char *sql =
-        arena_printf(a, "UPDATE OR IGNORE %s SET %s = ? WHERE true",
-                     db_quoted(of_history ? t->history->name : t->name, a),
-                     db_quoted(f->column->name, a));
+    const char *sql = arena_printf(a, "UPDATE OR IGNORE %s SET %s = ? WHERE true",
+                                   db_quoted(of_history ? t->history->name : t->name, a),
+                                   db_quoted(f->column->name, a));
 
     for (int i = 0; i < t->n_pk; i++)
         sql = arena_printf(a, "%s AND %s = ?", sql, db_quoted(t->pk_names[i], a));
@@ -146,8 +145,8 @@ int debezium_backfill(struct jobfile *jf, const struct differences *d, struct er
 
     for (const struct difference *x = d->items; x < d->items + d->n && rc == 0; x++) {
         int table = x->new_column != NULL ? plan_table_find(jf->plan, x->name) : -1;
-        struct column_fill f = {.source = table >= 0 ? copied_source(jf->plan, table) : NULL,
-                                .db = jf->db, .err = e};
+        struct column_fill f = {
+            .source = table >= 0 ? copied_source(jf->plan, table) : NULL, .db = jf->db, .err = e};
 
         if (f.source == NULL || has_reference(x->new_column->line))
             continue;

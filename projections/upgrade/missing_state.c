@@ -374,10 +374,11 @@ int missing_state_find(const struct lineage *l, const char *new_path, const char
         .failed =
             pair_int(&p, "SELECT count(*) FROM main._leat_parked WHERE reason = %Q", PAIR_COUNTED)};
     if (out->failed > 0)
-        out->first_failure = pair_text(&p,
-                                       "SELECT format('%%s:%%d@%%d: %%s', topic, partition, offset, message)"
-                                       " FROM main._leat_parked WHERE reason = %Q ORDER BY id LIMIT 1",
-                                       PAIR_COUNTED);
+        out->first_failure =
+            pair_text(&p,
+                      "SELECT format('%%s:%%d@%%d: %%s', topic, partition, offset, message)"
+                      " FROM main._leat_parked WHERE reason = %Q ORDER BY id LIMIT 1",
+                      PAIR_COUNTED);
     for (int i = 0; i < l->plan->n_nodes; i++) {
         const struct plan_node *n = &l->plan->nodes[i];
 

@@ -11,9 +11,9 @@ struct pair;
 struct store;
 
 struct missing_state {
-    enum input_loss *losses; // for each source: what only the old version could read
-    int64_t parked;          // parked records of the old version that the new one has never seen
-    int64_t failed;          // records that failed in the rebuild, but are in the migrated state
+    enum input_loss *losses;   // for each source: what only the old version could read
+    int64_t parked;            // parked records of the old version that the new one has never seen
+    int64_t failed;            // records that failed in the rebuild, but are in the migrated state
     const char *first_failure; // the position and error of the first of those
 };
 

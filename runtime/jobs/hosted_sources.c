@@ -6,7 +6,7 @@
 #include "runtime/jobs/rebuild/oldest_reader.h"
 
 struct source *hosted_sources_new(const struct hosted_job *j, const struct job_host *host,
-                                   struct job_instance *in, int runs)
+                                  struct job_instance *in, int runs)
 {
     bool is_build = j->understudy != NULL;
     struct sources_host h = {.clock = clock_system(),

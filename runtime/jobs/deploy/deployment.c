@@ -11,6 +11,7 @@
 #include "runtime/base/minmax.h"
 #include "runtime/connect/kafka/cluster_check.h"
 #include "runtime/datadir/job_path.h"
+#include "runtime/jobs/deploy/rebuild_pause.h"
 #include "runtime/jobs/deployed_code.h"
 #include "runtime/jobs/rebuild/operator_ids.h"
 #include "runtime/jobs/rebuild/position_file.h"
@@ -253,6 +254,21 @@ static int check_space(const struct shard_state *s, enum deployment_method metho
                          (long long)(available / MIB));
 }
 
+static void add_pause(const struct shard_state *s, const struct plan *p, struct deployment *out)
+{
+    struct rebuild_pause pause;
+
+    rebuild_pause_of_version(&pause, s->request->data_dir, p, out->runs);
+    if (pause.is_needed) {
+        buf_printf(&out->verdict.effects, "%s\n", pause.sentence);
+    }
+    if (pause.rewrites_spool) {
+        warn_in(CODE("deploy-removes-data"), &out->verdict.questions,
+                "the new code captures fewer columns from PostgreSQL. With --accept, the others "
+                "are erased before the build, so the old code would lack them if the build fails");
+    }
+}
+
 static int judge(struct shard_state *s, const struct plan *p, struct deployment *out, struct err *e)
 {
     const struct deploy_wish *wish = &s->request->wish;
@@ -270,6 +286,7 @@ static int judge(struct shard_state *s, const struct plan *p, struct deployment 
         rc = edit_verdict_find(&out->verdict, &reach, wish, e);
     }
     if (rc == 0 && method_builds(out->verdict.method)) {
+        add_pause(s, p, out);
         rc = check_space(s, out->verdict.method, e);
     }
     edit_reach_deinit(&reach);
@@ -337,7 +354,7 @@ static int decide_code(struct shard_state *s, struct deployment *out, struct err
         take_stamp_of(s, out, code, s->running,
                       s->wanted.n > 0 ? "this code runs, and the build of other code is abandoned"
                       : s->roles.retired != 0 ? "continues where it was retired"
-                                      : "nothing has changed");
+                                              : "nothing has changed");
         return 0;
     }
     int rc = decide_edit(
@@ -405,9 +422,8 @@ static int go_back_to_numbered(struct shard_state *s, struct bytes earlier, stru
     }
     take_stamped(out, earlier, "the earlier code declares its version, and runs as that");
     out->version = p->version;
-    if (p->version == out->runs &&
-        jobfile_may_open(p, &(struct jobfile_options){.path = s->path}, &(struct err){0}) ==
-            LEAT_EINVAL) {
+    if (p->version == out->runs && jobfile_may_open(p, &(struct jobfile_options){.path = s->path},
+                                                    &(struct err){0}) == LEAT_EINVAL) {
         warn_in(CODE("deploy-from-now"), &out->verdict.questions,
                 "the earlier code declares the running version, so nothing is computed again. With "
                 "--accept, it applies only to records from now on, and tables that it lacks are "

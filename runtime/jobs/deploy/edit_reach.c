@@ -81,7 +81,8 @@ static int find_part(const struct lineage *other, const struct lineage *l, int p
     if (part < l->is.n_nodes) {
         return sketch_find_node(&other->is, l->is.nodes[part].id);
     }
-    const struct sketch_table *t = sketch_find_like(&other->is, &l->is.tables[part - l->is.n_nodes]);
+    const struct sketch_table *t =
+        sketch_find_like(&other->is, &l->is.tables[part - l->is.n_nodes]);
     return t != NULL ? other->is.n_nodes + (int)(t - other->is.tables) : -1;
 }
 
@@ -345,8 +346,8 @@ static void classify(struct edit_reach *r)
 {
     const struct differences *d = &r->compared.differences;
 
-    r->needs_version = d->class >= UPGRADE_REMOVED || changes_table_writer(&r->lineage) ||
-                       removes_table_writer(r);
+    r->needs_version =
+        d->class >= UPGRADE_REMOVED || changes_table_writer(&r->lineage) || removes_table_writer(r);
     for (int i = 0; i < r->n_outputs; i++) {
         r->needs_version |= r->outputs[i].change == PART_NEW && r->outputs[i].is_keyed;
     }

@@ -44,7 +44,7 @@ struct edit_reach {
     const struct plan *plan, *old_plan;
     struct jobfile_comparison compared;
     struct lineage lineage, old_lineage; // the second is empty without `old_plan`
-    struct edit_part *parts; // the tables come first
+    struct edit_part *parts;             // the tables come first
     int n_parts;
     struct edit_output *outputs;
     int n_outputs;

@@ -103,7 +103,8 @@ static enum deployment_method choose_method(const struct edit_reach *r,
 
 bool edit_verdict_needs_losses(const struct edit_reach *r, const struct deploy_wish *wish)
 {
-    return !r->compared.unused && (r->needs_version || r->adds_column || r->n_inputs > 0 || wish->recompute);
+    return !r->compared.unused &&
+           (r->needs_version || r->adds_column || r->n_inputs > 0 || wish->recompute);
 }
 
 static int refuse_from_now(const struct edit_reach *r, struct err *e)
@@ -368,8 +369,8 @@ static void describe_others(struct deciding *d)
 
         if (is_in_place && x->new_column != NULL) {
             buf_printf(&d->out->effects,
-                       "%s: in the existing rows, the new column %s is null or has its default\n", subject,
-                       x->new_column->name);
+                       "%s: in the existing rows, the new column %s is null or has its default\n",
+                       subject, x->new_column->name);
         } else if (is_in_place && x->lacks_expired) {
             buf_printf(&d->out->effects, "%s: %s\n", subject, x->why);
         } else if (!is_part && x->scope == SCOPE_INDEX) {

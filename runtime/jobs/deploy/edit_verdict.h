@@ -29,7 +29,7 @@
 // What the user has asked for.
 struct deploy_wish {
     bool recompute, from_now;
-    bool drop; // the server may delete the data of removed parts without a question
+    bool drop;           // the server may delete the data of removed parts without a question
     bool creates_topics; // the server creates topics on first use
 };
 

@@ -112,7 +112,10 @@ void rebuild_pause_of_version(struct rebuild_pause *out, const char *data_dir, c
         why = "cannot be compared with its stored code";
     out->is_needed = why != NULL;
     out->follows_spool = out->follows_spool && !out->is_needed;
-    if (out->is_needed)
+    if (out->is_needed && p->is_automatic)
+        snprintf(out->sentence, sizeof out->sentence,
+                 "the old code reads no input during the build, because the new code %s", why);
+    else if (out->is_needed)
         snprintf(out->sentence, sizeof out->sentence,
                  "Version %d reads no input until the switch, because version %d %s", running,
                  p->version, why);

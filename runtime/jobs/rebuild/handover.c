@@ -287,7 +287,8 @@ void handover_objections(const struct handover *h, const struct handover_finding
         warn_in(CODE("switch-input-lost"), out,
                 "it gets nil for columns that are no longer delivered (%s)",
                 f->status->lost_columns);
-    if (!h->back && h->plan->method == METHOD_CARRY && input_gaps_of_failures(h->data_dir, h->plan, h->from, &why) != 0)
+    if (!h->back && h->plan->method == METHOD_CARRY &&
+        input_gaps_of_failures(h->data_dir, h->plan, h->from, &why) != 0)
         warn_in(CODE("switch-newly-parked"), out, "%s", why.text);
     drop_accepted(h->plan, out);
 }

@@ -287,11 +287,12 @@ int input_gaps_of_failures(const char *data_dir, const struct plan *p, int from,
         if (l.changed[i] && lineage_has_state(&l, i))
             list_name(&(struct input_gaps_part){lineage_name(&l, i), .table = true}, &tables);
     if (rc == 0 && lacks.failed > 0)
-        rc = err_set(why, LEAT_ESTOPPED,
-                     "the new code fails on %lld record%s that the old code has processed (%.160s). "
-                     "With --accept, they count as skipped, and are missing from %.150s",
-                     COUNTED(lacks.failed), lacks.first_failure,
-                     tables.n > 0 ? buf_cstr(&tables) : "the changed operators");
+        rc =
+            err_set(why, LEAT_ESTOPPED,
+                    "the new code fails on %lld record%s that the old code has processed (%.160s). "
+                    "With --accept, they count as skipped, and are missing from %.150s",
+                    COUNTED(lacks.failed), lacks.first_failure,
+                    tables.n > 0 ? buf_cstr(&tables) : "the changed operators");
     buf_deinit(&tables);
     arena_deinit(&a);
     heap_free(f.old);

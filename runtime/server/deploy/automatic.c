@@ -109,7 +109,10 @@ static int answer_for(struct server *s, const struct plan *like, int shard,
             .plan = p,
             .data_dir = s->config.data_dir,
             .external = s->config.cluster,
-            .wish = {.recompute = how->recompute, .from_now = how->from_now, .drop = how->drop, .creates_topics = s->config.options.auto_create},
+            .wish = {.recompute = how->recompute,
+                     .from_now = how->from_now,
+                     .drop = how->drop,
+                     .creates_topics = s->config.options.auto_create},
             .is_rollback = how->undoes,
             .is_unattended = how->occasion == SUBMISSION_AT_START};
 

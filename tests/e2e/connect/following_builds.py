@@ -421,6 +421,31 @@ class PostgresTable(Follows, PostgresCase):
         self.save(2, source=self.source.replace("slot =", 'columns = { "n" }, slot ='))
         self.assertIn("changes `columns` of the source t", self.command("deploy", self.file()))
 
+    def test_a_job_without_a_version_is_not_left_paused_by_a_question(self):
+        def deploy(source, more, *options, code=0):
+            head = JOB.replace("version = %d, edition = 4, rebuild = { carry = %s }", "edition = 5")
+            self.server.file("sent.lua", head % source + more)
+            return self.command("deploy", Path(self.server.folder, "sent.lua"), *options, code=code)
+
+        self.app.sql("create table u (n int primary key)")
+        self.server.file("j.lua", "job 'other' from 'out' :to 'out2'")
+        self.server.start()
+        deploy(self.source, "")
+        self.write()
+        fails = ('from.table { postgres = "env:APP", table = "u", slot = "%s" }'
+                 ' :into(table "u" "n integer primary key") events :map(function(r)'
+                 ' assert(r.n ~= 2) return r end) :into(table "later" "n integer primary key")'
+                 % self.source.rpartition('slot = "')[2].partition('"')[0])
+        said = deploy(self.source, fails, code=4)
+        self.assertIn("the old code reads no input during the build", said)
+        self.write()
+        self.assertIn("abandoned", self.server.job("j")["note"])
+        deploy(self.source, fails, "--accept")
+        self.write()
+
+        narrow = self.source.replace("slot =", 'columns = { "n" }, slot =')
+        self.assertIn("captures fewer columns", deploy(narrow, fails, code=4))
+
 
 if __name__ == "__main__":
     with Postgres() as Case.pg:

@@ -256,7 +256,7 @@ class Reach(Case):
     def test_a_new_join_with_a_table_that_cannot_be_replayed_asks(self):
         self.given("from 'a' :into(t)", b=[1], a=[1])
         self.lose("a")
-        said = self.send("from 'a' :into(t) from 'b' :join(t, { on = 'id' })"
+        said = self.send("from 'a' :into(t) from 'b' :join(t, { as = 'x', on = 'id' })"
                          " :into(table 'u' 'id integer primary key')", code=4)
         self.assertRegex(said, r"table u depends on table t.*\[deploy-misses-rows\]")
 
