@@ -427,7 +427,6 @@ class PostgresTable(Follows, PostgresCase):
             self.server.file("sent.lua", head % source + more)
             return self.command("deploy", Path(self.server.folder, "sent.lua"), *options, code=code)
 
-        self.app.sql("create table u (n int primary key)")
         self.server.file("j.lua", "job 'other' from 'out' :to 'out2'")
         self.server.start()
         deploy(self.source, "")
