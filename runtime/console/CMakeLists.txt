@@ -19,6 +19,7 @@ set(files
     parts/box.js
     parts/command_form.js
     parts/common.js
+    parts/deployment.js
     parts/dlq.js
     parts/editor.js
     parts/format.js

@@ -28,9 +28,10 @@ async function read(response) {
     return /[/+]json/.test(response.headers.get("Content-Type")) ? parse(text) : text;
 }
 
-// On a shard's pages, a request about the job goes to that shard, unless it has `allShards`.
+// On a shard's pages, a request about the job goes to that shard, unless it has `allShards` or
+// names a shard.
 async function send(address, { allShards, ...options }) {
-    if (server.shard && !allShards && /^\/v1\/jobs\/(?!.*reload$)/.test(address))
+    if (server.shard && !allShards && /^\/v1\/jobs\/(?!.*(reload$|[?&]shard=))/.test(address))
         address += `${/\?/.test(address) ? "&" : "?"}shard=${server.shard}`;
     const response = await fetch(address, options).catch(noResponse), { status } = response;
     if (response.ok) return response;

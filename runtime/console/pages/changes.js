@@ -4,6 +4,7 @@
 import { at, badge, button, change, command, duration, empty, h, jobHead, link, loaded, minor,
     modal, note, notice, plural, problem, section, source, table, time, visible, wrap,
     wrapped } from "../parts/common.js";
+import { appliedInPlace, decision, deployment } from "../parts/deployment.js";
 
 export const fileError = (m) => [problem(m), m.excerpt && source(m.excerpt, m)];
 
@@ -63,13 +64,18 @@ function versions({ job, runs, previous, rebuild: r }) {
 }
 
 export default (page) => () => [jobHead(page),
-    loaded(page.get(page.api + "/changes", {}, 5), (c) => [
-        loaded(page.get(page.api + "/versions", {}, 1), versions),
+    loaded(page.get(page.api + "/changes", {}, 5), (c) => {
+        const response = page.get(page.api + "/versions", {}, 1), v = response.data;
+        const automatic = v ? v.automatic : c.plan?.decision;
+        return [loaded(response, () =>
+            (automatic ? deployment(page, v, c.take_up === "accept") : versions(v))),
         section("Saved file", h("p.mono.dim", c.file), c.mistake
             ? [fileError(c.mistake), h("p.dim", "The running version is unaffected.")]
-            : c.changed ? saved(page, c) : empty("No pending changes.")),
-        section("Applied changes",
+            : !c.changed ? empty("No pending changes.")
+                : c.plan.decision ? decision(page, c, v) : saved(page, c)),
+        automatic ? appliedInPlace(c.taken_up) : section("Applied changes",
             differences("Applied changes", c.taken_up,
                 wrap("When", (d) => time(d.at))) ||
                 h("p.dim", "This version has not been changed."),
-            command("job", page.job, "--changes"))])];
+            command("job", page.job, "--changes"))];
+    })];
