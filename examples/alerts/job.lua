@@ -1,5 +1,5 @@
 -- Stateless alerts: every operator here is native, no Lua runs per record.
-job "pressure-alerts" { version = 1, edition = 4 }
+job "pressure-alerts" { edition = 5 }
 
 local limit = param("limit", 8.5)
 

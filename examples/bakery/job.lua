@@ -1,5 +1,5 @@
 -- Transactional outbox: publishes the events that a bakery's till writes to its SQLite database.
-job "bakery" { version = 1, edition = 4 }
+job "bakery" { edition = 5 }
 
 local events = from.outbox {
   name   = "till",

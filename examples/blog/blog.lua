@@ -1,5 +1,5 @@
 -- The back end of a blogging site. `me` is the id of the signed-in user, which the site's gateway supplies.
-job "blog" { version = 1, edition = 4 }
+job "blog" { edition = 5 }
 
 local users = table "users" [[ id text primary key, name text not null collate nocase unique, bio text ]]
 local follows = table "follows" [[

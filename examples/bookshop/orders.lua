@@ -1,5 +1,5 @@
 -- Sends the events of a shop's outbox to a warehouse, and mirrors the sales back into PostgreSQL.
-job "orders" { version = 1, edition = 4 }
+job "orders" { edition = 5 }
 
 local events = from.outbox { name = "shop", postgres = "env:SHOP", table = "outbox" }
 

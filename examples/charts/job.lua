@@ -1,5 +1,5 @@
 -- Deduplication and top-N: counts each play once, and finds the top two songs per country and hour.
-job "charts" { version = 1, edition = 4 }
+job "charts" { edition = 5 }
 
 local plays = from "plays" { time = "at", disorder = "1m" }
   :dedupe { by = "coalesce($header.play, play)", within = "6h" }   -- first wins; ids expire after six hours

@@ -1,6 +1,6 @@
 -- Schema validation: each report is validated on input, and every expression is type-checked against
 -- the schema when the job is loaded. Invalid reports are parked and sent to ferries.rejected.
-job "ferries" { version = 1, edition = 4, errors = { dead = "ferries.rejected" } }
+job "ferries" { edition = 5, errors = { dead = "ferries.rejected" } }
 
 local vehicle = schema "vehicle" { plate = "text?", metres = "number" }
 

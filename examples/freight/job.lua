@@ -1,6 +1,6 @@
 -- A stream-table join: checks each container's temperature against the limits of its cargo. Loads
 -- and readings share a topic that is keyed by container, so their order is fixed.
-job "freight" { version = 1, edition = 4 }
+job "freight" { edition = 5 }
 
 local cargo = table "cargo" [[
   container text primary key,

@@ -1,6 +1,6 @@
 -- Keyed state and timers: waters a bed that has been dry for twenty minutes, and reports a probe
 -- that is silent for an hour. Timers use event time, so a replay produces the same orders.
-job "greenhouse" { version = 1, edition = 4 }
+job "greenhouse" { edition = 5 }
 
 from "greenhouse.moisture" { time = "at", disorder = "5s" }
   :by "bed"

@@ -1,5 +1,5 @@
 -- A help desk: nine commands, three queries, a timeout and a webhook.
-job "helpdesk" { version = 1, edition = 4 }
+job "helpdesk" { edition = 5 }
 local stage = { Logged = "Pending", Resolved = "Resolved", Acknowledged = "Acknowledged", Closed = "Closed" }
 
 local incident = entity "incident" { evolve = function(s, e)

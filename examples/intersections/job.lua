@@ -1,5 +1,5 @@
 -- Tumbling, hopping and sliding windows over the speeds of cars at intersections.
-job "intersections" { version = 1, edition = 4 }
+job "intersections" { edition = 5 }
 
 local cars = from "cars.passed" { time = "at" } :by "crossing"
 

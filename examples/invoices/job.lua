@@ -1,6 +1,6 @@
 -- Money without rounding errors: decimals are exact from the record to the table, in expressions
 -- and in Lua functions. Three times 0.10 is 0.30.
-job "invoices" { version = 1, edition = 4 }
+job "invoices" { edition = 5 }
 
 local position = schema "position" {
   invoice = "text", customer = "text", article = "text",

@@ -1,6 +1,6 @@
 -- A read model of a library's loans: events update normalised tables, in one transaction with the offsets.
 job "library" {
-  version = 1, edition = 4,
+  edition = 5,
   errors  = { retry = { "1s", "10s" }, park = "key", dead = "library.dead" },
 }
 

@@ -1,5 +1,5 @@
 -- Lua functions for what expressions cannot do: parses mail server logs in Lua, then aggregates natively.
-job "mail-logs" { version = 1, edition = 4 }
+job "mail-logs" { edition = 5 }
 
 local severity = { error = 3, warn = 2, info = 1 }      -- read-only once the job runs
 

@@ -1,6 +1,6 @@
 -- Row expiry (ttl): a found item is deleted after 90 days, with the rows that reference it, and the
 -- deletion appears in the table's changes. A desk's count expires after a week without events.
-job "lost-property" { version = 1, edition = 4 }
+job "lost-property" { edition = 5 }
 
 local found = table "found" [[
   id      text primary key,

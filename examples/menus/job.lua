@@ -1,6 +1,6 @@
 -- Two tables, a view that joins them, and a topic with the changes of the dishes.
 -- Querying joined tables needs no operator: a view has no state and is always up to date.
-job "menus" { version = 1, edition = 4 }
+job "menus" { edition = 5 }
 
 local restaurants = table "restaurants" [[ id text primary key, name text not null, open bool not null default true ]]
 local dishes = table "dishes" [[

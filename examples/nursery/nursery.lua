@@ -1,5 +1,5 @@
 -- An order saga: reserve the customer's credit, then the stock, and undo both if a step fails.
-job "nursery" { version = 1, edition = 4 }
+job "nursery" { edition = 5 }
 
 local customer = entity "customer" { state = { credit = "0", held = {} }, evolve = function(s, e)
   if e.data.change then s.credit = dec(s.credit) + dec(e.data.change) end

@@ -1,6 +1,6 @@
 -- An interval join: a parcel should be delivered within three days of handover. Both streams are keyed by
 -- parcel. The right side is nested in the result; an undelivered parcel is emitted once, after three days.
-job "parcels" { version = 1, edition = 4 }
+job "parcels" { edition = 5 }
 
 local handed    = from "parcels.handed_over" { time = "at" } :by "parcel"
 local delivered = from "parcels.delivered"   { time = "at" } :by "parcel"

@@ -1,6 +1,6 @@
 -- Error handling in a bicycle workshop: retries, parked records and a dead letter topic.
 job "repairs" {
-  version = 1, edition = 4,
+  edition = 5,
   errors  = {
     retry = { "2s", "1m", "1h" },               -- for transient errors: the bike may not be registered yet
     park  = "key",                              -- a parked record blocks later events of the same order

@@ -1,5 +1,5 @@
 -- Session windows: pings of a shared bicycle that are less than five minutes apart form one ride.
-job "rides" { version = 1, edition = 4 }
+job "rides" { edition = 5 }
 
 local rides = from "bikes.pings" { time = "at", disorder = "10s" }
   :by        "bike"

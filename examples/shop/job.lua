@@ -1,5 +1,5 @@
 -- Avro in and out: aggregates orders into a table, and publishes the heavy ones with another schema.
-job "shop" { version = 1, edition = 4 }
+job "shop" { edition = 5 }
 
 local orders = from "orders" { schema = "orders-value", time = "at" }
 

@@ -1,6 +1,6 @@
 -- A temporal (as-of) join: a meter reading is billed at the tariff that was valid at its event
 -- time, however late the reading arrives.
-job "tariffs" { version = 1, edition = 4 }
+job "tariffs" { edition = 5 }
 
 local tariffs = table "tariffs" [[
   zone      text primary key,

@@ -1,7 +1,7 @@
 -- Gapless ticket numbers. The counter, the row and the published record of a booking are committed
 -- atomically, so a record that fails uses up no number and publishes nothing.
 -- All bookings share the counter. Its key is a constant, so a failed booking does not block the others.
-job "tickets" { version = 1, edition = 4 }
+job "tickets" { edition = 5 }
 
 local series  = table "series" [[ name text primary key, last integer not null default 0 ]]
 local tickets = table "tickets" [[

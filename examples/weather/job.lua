@@ -1,5 +1,5 @@
 -- A year of hourly temperatures from two stations: daily statistics as a table, hot days as a topic.
-job "weather" { version = 1, edition = 4 }
+job "weather" { edition = 5 }
 
 local hot = param("hot", 75)
 

@@ -74,16 +74,17 @@ static const struct setting rebuild_settings[] = {
     {SETTING("outputs", CHOICE, struct plan_rebuild, mute), .choices = output_names,
      .fallback = true,
      .about = "`\"publish\"` lets a new version republish what the previous version has published. "
-              "Otherwise it runs in shadow mode until the switchover.",
+              "Otherwise it runs in shadow mode until the switchover. It needs a `version`.",
      .example = "job \"shop\" { version = 2, rebuild = { outputs = \"publish\" } }"},
     {SETTING("keep", DURATION, struct plan_rebuild, keep_ms),
      .fallback = INT64_C(7) * 24 * 3600 * 1000,
      .about = "How long a version's database is kept for `leat rollback` after a switchover. Then "
               "it is deleted.",
-     .example = "job \"shop\" { version = 2, rebuild = { keep = \"1d\" } }"},
+     .example = "job \"shop\" { edition = 5, rebuild = { keep = \"1d\" } }"},
     {SETTING("carry", FLAG, struct plan_rebuild, carry),
-     .about = "State migration: a new version copies unchanged tables and state, and the parked "
-              "records, from the previous version instead of recomputing them.",
+     .about =
+         "State migration: a new version copies unchanged tables and state, and the parked "
+         "records, from the previous version instead of recomputing them. It needs a `version`.",
      .example = "job \"shop\" { version = 2, rebuild = { carry = true } }"},
     {0},
 };
@@ -96,12 +97,14 @@ static const struct setting job_settings[] = {
     {SETTING("name", TEXT, struct plan, job), .flags = SETTING_ARGUMENT | SETTING_REQUIRED,
      .about = "Up to 100 of the characters a-z, 0-9, `.`, `_` and `-`, not beginning with a dot."},
     {SETTING("version", INTEGER, struct plan, version), .flags = SETTING_BY_LUA, .fallback = 1,
-     .about = "A new version is built from the start of the inputs, in its own database.",
-     .example = "job \"shop\" { version = 2 }"},
+     .about = "Without it, a job of edition 5 is numbered by the server, and `leat deploy` "
+              "recomputes what an edit reaches. With it, you raise it to build the job again from "
+              "the start of the inputs, in its own database.",
+     .example = "job \"shop\" { edition = 5, version = 2 }"},
     {SETTING("edition", INTEGER, struct plan, edition), .flags = SETTING_BY_LUA,
      .about = "The edition of the job language, from 2 to 5. Without it, a job keeps the edition "
               "of its stored data, and a new job gets 3 or the server's default.",
-     .example = "job \"shop\" { edition = 4 }"},
+     .example = "job \"shop\" { edition = 5 }"},
     {SETTING("errors", PART, struct plan, errors), .rows = errors_settings,
      .about = "How failed records are handled.",
      .example = "job \"shop\" { errors = { park = \"record\", limit = 100 } }"},
@@ -109,8 +112,8 @@ static const struct setting job_settings[] = {
      .about = "Limits on the work in one commit.",
      .example = "job \"shop\" { commit = { records = 1000, every = \"20ms\" } }"},
     {SETTING("rebuild", PART, struct plan, rebuild), .rows = rebuild_settings,
-     .about = "How a new version is built.",
-     .example = "job \"shop\" { version = 2, rebuild = { outputs = \"publish\" } }"},
+     .about = "How a new version is built, and how long the previous one is kept.",
+     .example = "job \"shop\" { edition = 5, rebuild = { keep = \"1d\" } }"},
     {SETTING("partitioner", CHOICE, struct plan, crc32_keys), .choices = partitioner_names,
      .about = "With shards: the hash by which the producers of all inputs choose partitions. Java "
               "and leat use murmur2, and librdkafka uses CRC32 by default.",
@@ -129,8 +132,9 @@ static const struct setting job_settings[] = {
 
 const struct word declaration_job = {
     DECLARATION("job", FILE, FILE),
-    .about = "Names the job. A file declares exactly one.",
-    .example = "job \"shop\" { version = 1, edition = 4 }",
+    .about = "Names the job. A file declares exactly one. In edition 5, the server numbers its "
+             "versions, unless it declares `version`.",
+    .example = "job \"shop\" { edition = 5 }",
     .settings = job_settings,
     .size = sizeof(struct plan),
 };

@@ -530,7 +530,7 @@ function host.finish(returned, tests_of)
   if tests_of then return finish_tests(tests_of) end
   if not plan.job then
     local settings = type(returned) == "table" and "; settings are read from files named leat.lua"
-    fail(1, "no job is declared: job \"name\" { version = 1 }%s", settings or "")
+    fail(1, "no job is declared: job \"name\" { edition = 5 }%s", settings or "")
   end
   for _, p in ipairs(pending) do
     if not p.done then fail(p.line, "%s", p.text) end

@@ -307,6 +307,9 @@ def outputs_of(source):
                       re.findall(r'dead\s*=\s*"([^"]+)"', body)))
 
 
+HEAD_SETTING = r"(version|edition) *= *\d+"  # a job's first setting, which others may follow
+
+
 def without_clock(source):
     """What is due by the wall clock is due in years."""
     head, tests = source.split("\ntest(", 1)
@@ -315,7 +318,7 @@ def without_clock(source):
     retry = 'retry = { "3650d" }'
     head, n = re.subn(r"errors *= *{", f"errors = {{ {retry}, ", head)
     if n == 0:
-        head = re.sub(r"version *= *1", f"version = 1, errors = {{ {retry} }}", head, count=1)
+        head = re.sub(HEAD_SETTING, rf"\g<0>, errors = {{ {retry} }}", head, count=1)
     return f"{head}\ntest({tests}"
 
 
@@ -394,8 +397,8 @@ def job_file(job, folder, records):
     """The job, with another size of its batches."""
     text = job.source
     if records:
-        text, n = re.subn(r"version\s*=\s*1", rf"version = 1, commit = {{ records = {records} }}",
-                          text, count=1)
+        text, n = re.subn(HEAD_SETTING, rf"\g<0>, commit = {{ records = {records} }}", text,
+                          count=1)
         assert n == 1
     path = os.path.join(folder, "job.lua")
     Path(path).write_text(text)

@@ -1,6 +1,6 @@
 -- Bank accounts. Commands are decided against an account's state, and become events. Everything
 -- else, the state included, is derived from those events.
-job "accounts" { version = 1, edition = 4 }
+job "accounts" { edition = 5 }
 
 local account = entity "account" {
   evolve = function(s, e)                            -- folds one event into the state

@@ -1,5 +1,5 @@
 -- Page views, counted per page and minute; busy minutes are published once they are over.
-job "pageviews" { version = 1, edition = 4 }
+job "pageviews" { edition = 5 }
 
 local busy = param("busy", 3)                        -- override with -p busy=100
 

@@ -84,9 +84,9 @@ EXAMPLES = {
     "intersections": {'{ time = "at" }': '{ time = "at", key = "crossing" }'},
     "rides": {'{ time = "at",': '{ key = "bike", time = "at",'},
     "shop": {'time = "at" }': 'time = "at", key = "customer" }'},
-    "menus": {"version = 1": 'version = 1, shards = "by key"'},
-    "freight": {"version = 1": 'version = 1, shards = "by key"'},
-    "repairs": {"version = 1,": 'version = 1, shards = "by key",'},
+    "menus": {"edition = 5": 'edition = 5, shards = "by key"'},
+    "freight": {"edition = 5": 'edition = 5, shards = "by key"'},
+    "repairs": {"edition = 5,": 'edition = 5, shards = "by key",'},
     **dict.fromkeys(["bakery", "charts", "greenhouse", "invoices", "library", "logs",
                      "lostproperty", "parcels", "tickets"]),
 }
