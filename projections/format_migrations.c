@@ -12,6 +12,7 @@
 #include "projections/upgrade/file_provenance.h"
 #include "runtime/base/diagnostic.h"
 #include "runtime/expr/operand_fields.h"
+#include "runtime/plan/recompute_advice.h"
 
 // steps[n] migrates format n to n + 1.
 static const char *const steps[] = {
@@ -86,11 +87,10 @@ static void warn_case_mapping(const struct plan *p)
     for (int i = 0; i < p->n_nodes; i++) {
         if (plan_node_exprs(&p->nodes[i], changes_case, NULL) == 0)
             continue;
-        warn_job(
-            CODE("older-release-data"), p->job,
-            "lower and upper now convert all letters, not only a to z: rows and groups stored "
-            "under keys such as \xc3\x86r\xc3\x98 start over; set version = %d to rebuild them",
-            p->version + 1);
+        warn_job(CODE("older-release-data"), p->job,
+                 "lower and upper now convert all letters, not only a to z: rows and groups stored "
+                 "under keys such as \xc3\x86r\xc3\x98 start over; to rebuild them, %s",
+                 recompute_advice(p));
         return;
     }
 }

@@ -29,6 +29,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
 #include "runtime/db/db_housekeeping.h"
+#include "runtime/plan/recompute_advice.h"
 
 // Pages are copied to the database file in one go, before a step when the WAL holds this much (some
 // tens of milliseconds), and sooner when the job has nothing else to do.
@@ -89,7 +90,8 @@ static int check_foreign_writes(struct jobfile *jf, struct err *e)
         return 0;
     return err_set(e, LEAT_EFENCED,
                    "another program has written to the job database, so its rows may no longer "
-                   "match the input; restore a copy of it, or build a new version of the job");
+                   "match the input; restore a copy of it, or %s",
+                   recompute_advice(jf->plan));
 }
 
 static int check_place(struct jobfile *jf, struct err *e)

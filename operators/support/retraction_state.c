@@ -9,6 +9,7 @@
 #include "runtime/base/endian.h"
 #include "runtime/base/heap.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
+#include "runtime/plan/recompute_advice.h"
 
 #define ID_PARTS 2 // a source row is identified by its key and, with several sources, its topic
 // The `partition` of an item of a materialized view's row, whose `offset` is then the row's hash.
@@ -85,8 +86,8 @@ int retraction_check(const struct retraction *s, const struct event *row, struct
         return 0;
     return err_set(e, LEAT_EKEY,
                    "cannot retract this deleted row: it may predate the job database's retraction "
-                   "state; set version = %d to rebuild the job",
-                   run_plan(s->op->run)->version + 1);
+                   "state; to rebuild the job, %s",
+                   recompute_advice(run_plan(s->op->run)));
 }
 
 // --- items ---

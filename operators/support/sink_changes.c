@@ -10,6 +10,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/engine/delivery.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
+#include "runtime/plan/recompute_advice.h"
 #include "runtime/plan/sinks/plan_sink_changes.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
@@ -205,12 +206,11 @@ static int send_untracked(struct output_changes *c, const struct event *row, str
         run_row_changelog(s->op.run) != NULL && row->old != NULL && value_is_nil(&row->old->root);
 
     if (!is_insert && s->warning.kind == NULL)
-        condition_set(
-            &s->warning, CODE("filtered-row-stays"), s->op.node->line,
-            "the job does not know which of its earlier rows sink %s has, so the sink "
-            "gets every tombstone, and no deletion when such a row stops passing a "
-            "filter or gets another key: switch to version = %d, then remove those at the receiver",
-            plan_node_sink(s->op.node)->name, run_plan(s->op.run)->version + 1);
+        condition_set(&s->warning, CODE("filtered-row-stays"), s->op.node->line,
+                      "the job does not know which of its earlier rows sink %s has, so the sink "
+                      "gets every tombstone, and no deletion when such a row stops passing a "
+                      "filter or gets another key: %s, then remove those at the receiver",
+                      plan_node_sink(s->op.node)->name, recompute_advice(run_plan(s->op.run)));
     return s->tombstone != NULL ? s->renderer->send(&s->op, s->tombstone, e) : 0;
 }
 

@@ -32,6 +32,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/db/db_query.h"
+#include "runtime/plan/recompute_advice.h"
 
 enum { WARN_EVERY_MS = 24 * 3600 * 1000 }; // of event time
 
@@ -408,14 +409,15 @@ void history_warn(struct jobfile *jf, struct history_table *x, int64_t at)
     if (__builtin_add_overflow(jf->tables.watermark, (int64_t)WARN_EVERY_MS, &x->warns_from))
         x->warns_from = INT64_MAX;
     time_text(at, when);
+    bool is_old = at < history_reach(jf, x);
     warn_job(CODE("history-too-short"), jf->plan->job,
-             "table %s: a write at event time %s may undo a later write or deletion, because %s",
+             "table %s: a write at event time %s may undo a later write or deletion, because %s%s",
              x->t->name, when,
-             at < history_reach(jf, x)
-                 ? "it is older than the table's history: make `history` longer than the "
-                   "greatest delay of a record"
-                 : "its key has a zero byte, at which leat 0.2.0 cut off logged keys: if that "
-                   "release has written the table, raise the job's version");
+             is_old ? "it is older than the table's history: make `history` longer than the "
+                      "greatest delay of a record"
+                    : "its key has a zero byte, at which leat 0.2.0 cut off logged keys: if that "
+                      "release has written the table, ",
+             is_old ? "" : recompute_advice(jf->plan));
 }
 
 static int check_reach(const struct jobfile *jf, const struct history_table *x, int64_t at,

@@ -12,6 +12,7 @@
 #include "runtime/db/db_inspect.h"
 #include "runtime/db/db_query.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/plan/recompute_advice.h"
 
 // The views of a smaller file are rebuilt in one transaction.
 enum { RESUMABLE_FROM_BYTES = LEAT_TESTING ? 0 : 64 * 1024 * 1024 };
@@ -75,9 +76,9 @@ static int rebuild_index(struct jobfile *jf, const char *name, struct err *e)
     db_rollback(jf->db);
     if (rc == LEAT_ECONSTRAINT)
         return err_wrap(e, rc,
-                        "the rows violate index %s with SQLite %s; raise the job's version and "
-                        "run `leat switch`, or go back to the earlier SQLite",
-                        name, db_library_version());
+                        "the rows violate index %s with SQLite %s; %s, or go back to the "
+                        "earlier SQLite",
+                        name, db_library_version(), recompute_advice(jf->plan));
     return err_wrap(e, rc, "recomputing index %s with SQLite %s", name, db_library_version());
 }
 

@@ -32,6 +32,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/db/db_query.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
+#include "runtime/plan/recompute_advice.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/record/json_get.h"
 
@@ -135,8 +136,8 @@ static int add_column(struct jobfile *jf, const char *table, struct bytes line, 
     if (rc < 0 && e != NULL && strstr(e->text, "CHECK constraint failed") != NULL)
         return err_set_tagged(e, rc, ERR_TAG_CHANGE_REFUSED,
                               "%s: in table %s, existing rows fail the check of the new column "
-                              "%.*s: give it a default that passes, or give the job a new version",
-                              jf->plan->file, table, BYTES_FMT(line));
+                              "%.*s: give it a default that passes, or %s",
+                              jf->plan->file, table, BYTES_FMT(line), recompute_advice(jf->plan));
     return rc;
 }
 

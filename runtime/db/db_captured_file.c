@@ -434,12 +434,12 @@ static int open_keeper(struct captured_file *f, const char *path, struct err *e)
     if (f->page_bytes != CHANGE_PAGE_BYTES && f->page_bytes != SMALL_PAGE_BYTES)
         return err_set(e, LEAT_EUNSUPPORTED,
                        "%s has pages of %lld bytes, and replication needs %d or %d; convert it "
-                       "with PRAGMA page_size and VACUUM, or build a new version of the job",
+                       "with PRAGMA page_size and VACUUM, or rebuild the job",
                        path, (long long)f->page_bytes, CHANGE_PAGE_BYTES, SMALL_PAGE_BYTES);
     if (f->page_bytes == SMALL_PAGE_BYTES && feature_level() < LEVEL_OF(SMALL_PAGES))
         warn_server(CODE("mixed-versions"), path,
                     "leat 0.2.0 cannot replicate this file's pages of 2 KiB: run `leat nodes "
-                    "raise`, or build a new version of the job if a process must run that release");
+                    "raise`, or rebuild the job if a process must run that release");
     page_guard_set_page_bytes(f->guard, f->page_bytes);
     (void)stat(path, &f->identity);
     (void)sqlite3_file_control(f->keeper->h, "main", SQLITE_FCNTL_FILE_POINTER,

@@ -85,7 +85,7 @@ static void publish_conditions(struct job *j, struct job_status *s, bool may_rea
     if (s->time_why[0] != 0)
         warn_in(CODE("timestamps-in-seconds"), all, "%s", s->time_why);
     for (int i = 0; i < j->in.n_parts && s->compacted_why[0] == 0; i++)
-        if (compaction_gaps_format(&j->in.parts[i].compacted, j->plan->job, s->compacted_why,
+        if (compaction_gaps_format(&j->in.parts[i].compacted, j->plan, s->compacted_why,
                                    sizeof s->compacted_why))
             warn_in(CODE("input-incomplete"), all, "%s", s->compacted_why);
     unseen_fields_conditions(j->run.unseen, all);

@@ -163,8 +163,9 @@ static void explain_duplicates(const struct plan *p, const struct job_versions *
             "version %d of job %s would publish duplicates, because the database of version %d, "
             "which ran last, is missing. Restore it, or %s",
             p->version, p->job, v->runs,
-            v->positioned ? "run that version again, which recomputes it without duplicates"
-                          : "set rebuild = { outputs = \"publish\" } to accept duplicates");
+            v->positioned     ? "run that version again, which recomputes it without duplicates"
+            : p->is_automatic ? "move the job's directory away to start over, with duplicates"
+                              : "set rebuild = { outputs = \"publish\" } to accept duplicates");
 }
 
 enum version_start job_versions_decide(const struct plan *p, const struct job_versions *v,
@@ -192,7 +193,8 @@ enum version_start job_versions_decide(const struct plan *p, const struct job_ve
     }
     // A shard without records must wait like the others, whose switch may be held or abandoned.
     // An automatic version never publishes its history.
-    if ((plan_is_sharded(p) || p->is_automatic) && !v->lost && v->runs != 0 && v->runs != p->version)
+    if ((plan_is_sharded(p) || p->is_automatic) && !v->lost && v->runs != 0 &&
+        v->runs != p->version)
         return VERSION_BESIDE;
     if (v->lost || v->runs == p->version || v->other == 0)
         return at_once;

@@ -61,7 +61,7 @@ static int lost(const char *what, struct bytes name, struct err *e)
 {
     return err_set(e, LEAT_ESCHEMA,
                    "the job's key_schema lacks the %s \"%.*s\", so different keys would be merged. "
-                   "Rebuild the job as a new version, with a key_schema that has it",
+                   "Rebuild the job with a key_schema that has it",
                    what, BYTES_FMT(name));
 }
 
@@ -168,7 +168,7 @@ int key_defaults_check(const struct schema *writer, const struct schema *earlier
         return 0;
     return err_set(e, LEAT_ESCHEMA,
                    "the job's key_schema lacks the field \"%.*s\", whose default has changed, so "
-                   "different keys would be merged. Rebuild the job as a new version, with a "
+                   "different keys would be merged. Rebuild the job with a "
                    "key_schema that has it",
                    BYTES_FMT(f->name));
 }

@@ -83,7 +83,8 @@ static struct verdict general_verdict_of(const struct verify_datadir_finding *f)
                                                        "runs and its copy has caught up."},
         [VERIFY_DATADIR_VIEW] = {"wrong view",
                                  "Give the job a new version with rebuild = { carry = true }, "
-                                 "which keeps its tables and recomputes its views."},
+                                 "which keeps its tables and recomputes its views. If the server "
+                                 "numbers its versions, run leat deploy --recompute."},
         [VERIFY_DATADIR_OUTDATED] = {"outdated",
                                      "Another version of SQLite may have computed it. Start "
                                      "the job, which repairs that, and run leat verify again. A "

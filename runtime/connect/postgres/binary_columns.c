@@ -25,6 +25,7 @@
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_columns.h"
 #include "runtime/plan/plan_postgres_validation.h"
+#include "runtime/plan/recompute_advice.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 
 static bool belongs_in(enum field_list list, uint32_t type)
@@ -125,8 +126,8 @@ static void warn(struct pg_session *v, const struct pg_session_table *t, struct 
     if (t->table.stream.as_base64 && names.n > 0)
         snprintf(text, sizeof text,
                  "blob columns get the bytea columns of %s as base64, as they did under an earlier "
-                 "leat; to get the bytes, raise the job's version, without `carry`",
-                 t->table.plan->topic);
+                 "leat; to get the bytes, %s (`carry` keeps base64)",
+                 t->table.plan->topic, recompute_advice(v->receiver->plan));
     pg_receiver_set_condition(v->receiver, (int)(t - v->tables), PG_BASE64, text);
 }
 

@@ -8,6 +8,7 @@
 #include "runtime/connect/backed_up_offsets.h"
 #include "runtime/connect/postgres/pg_receiver.h"
 #include "runtime/plan/plan_postgres_validation.h"
+#include "runtime/plan/recompute_advice.h"
 
 enum { POLL_MS = 1000 }; // the job polls this often to notice an unresponsive server
 
@@ -89,9 +90,9 @@ static int stream_has_lost_rows(struct source_partition *p, int64_t committed, s
         return err_set(e, LEAT_ESTOPPED,
                        "%s: the job database is at offset %lld, but " SPOOL_FILE
                        " has purged the deletions below %lld, so deleted rows would remain. "
-                       "Restore both files from one backup, or raise the job's version",
+                       "Restore both files from one backup, or %s",
                        s->source->receiver.sources[s->i].plan->topic, (long long)committed,
-                       (long long)l->purged);
+                       (long long)l->purged, recompute_advice(s->source->receiver.plan));
     return l->has_lost_rows;
 }
 

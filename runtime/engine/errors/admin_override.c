@@ -21,6 +21,7 @@
 #include "runtime/engine/input/input.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/output/divergence.h"
+#include "runtime/plan/recompute_advice.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
 enum { RESULT_MAX = 400 };
@@ -180,8 +181,8 @@ static void warn_of_purge(struct repositioning *p, struct source_partition *log,
     if (p->source->postgres.address == NULL || log->ops->has_lost_rows == NULL ||
         log->ops->has_lost_rows(log, offset, NULL) != LEAT_ESTOPPED)
         return;
-    buf_append_str(&p->result,
-                   "; rows whose deletions were purged remain until you raise the job's version");
+    buf_printf(&p->result, "; rows whose deletions were purged remain until you %s",
+               recompute_advice(p->c->plan));
     warn_job(CODE("outputs-stale"), p->c->plan->job, "%s", buf_cstr(&p->result));
 }
 

@@ -27,6 +27,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/engine/run/run_reordering.h"
+#include "runtime/plan/recompute_advice.h"
 
 enum { WRITTEN_CACHED = 1 << 15 }; // the writes that are remembered, to avoid noting them again
 enum { NOTES_MAX = 4096 };
@@ -181,8 +182,8 @@ int parking_is_outdated(struct parking *p, const struct holder *x, struct err *e
         warn_job(CODE("records-reordered"), p->plan->job,
                  "parked record %lld is retried as an outdated version of its row, but too many "
                  "rows were written since to be sure. If it is not outdated, tables may keep what "
-                 "it replaces. A new version of the job computes them again",
-                 (long long)x->rank.id);
+                 "it replaces. To compute them again, %s",
+                 (long long)x->rank.id, recompute_advice(p->plan));
     return rc < 0 ? rc : rc != LATER_NONE;
 }
 

@@ -3,6 +3,9 @@
 
 #include <stdio.h>
 
+#include "runtime/plan/plan.h"
+#include "runtime/plan/recompute_advice.h"
+
 enum { NAME_BYTES = 300 };
 
 static const char *name_of(const struct compaction_gaps *c, const char *what, char out[NAME_BYTES])
@@ -51,15 +54,16 @@ void compaction_gaps_stored(struct compaction_gaps *c)
     c->changed = false;
 }
 
-bool compaction_gaps_format(const struct compaction_gaps *c, const char *job, char *out, size_t n)
+bool compaction_gaps_format(const struct compaction_gaps *c, const struct plan *p, char *out,
+                            size_t n)
 {
     if (c->missed_end == 0)
         return false;
     snprintf(out, n,
              "compaction %s records of %.80s/%d before the job read them, the last at offset "
-             "%lld. Its results may lack events or keep deleted rows. A new version rebuilds them; "
+             "%lld. Its results may lack events or keep deleted rows. To rebuild them, %s; "
              "`leat inputs resume %.80s %.80s --reason ...` accepts them",
              c->is_remote ? "may have removed" : "removed", c->topic, c->partition,
-             (long long)c->missed_end - 1, job, c->topic);
+             (long long)c->missed_end - 1, recompute_advice(p), p->job, c->topic);
     return true;
 }

@@ -15,6 +15,8 @@
 
 #include "runtime/engine/store.h"
 
+struct plan;
+
 struct compaction_gaps {
     const char *topic;
     int32_t partition;
@@ -35,6 +37,7 @@ int compaction_gaps_write(const struct compaction_gaps *c, struct store *s,
 // Marks `c` as committed.
 void compaction_gaps_stored(struct compaction_gaps *c);
 // Formats the warning into `out`. Returns false if there is none.
-bool compaction_gaps_format(const struct compaction_gaps *c, const char *job, char *out, size_t n);
+bool compaction_gaps_format(const struct compaction_gaps *c, const struct plan *p, char *out,
+                            size_t n);
 
 #endif

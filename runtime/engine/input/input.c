@@ -32,6 +32,7 @@
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/plan/recompute_advice.h"
 
 #include <stdio.h>
 
@@ -118,11 +119,6 @@ void inputs_deinit(struct inputs *in)
 
 #define MADE_ANEW "the topic was deleted and recreated; its offsets start over"
 
-static int stop(struct err *e, const char *topic, int32_t partition, const char *why)
-{
-    return err_set(e, LEAT_ESTOPPED, "input %s/%d: %s", topic, partition, why);
-}
-
 // A person may say that it does not matter: admin_override.c.
 static int ask(const struct inputs *in, const char *topic, int32_t partition, const char *why,
                struct err *e)
@@ -130,8 +126,8 @@ static int ask(const struct inputs *in, const char *topic, int32_t partition, co
     return err_set_tagged(
         e, LEAT_ESTOPPED, ERR_TAG_INPUT_LOST,
         "input %s/%d: %s. `leat inputs resume %s %s --reason ...` continues with the available "
-        "records and keeps the job's results; a new version of the job starts from scratch",
-        topic, partition, why, in->plan->job, topic);
+        "records and keeps the job's results; to start from scratch, %s",
+        topic, partition, why, in->plan->job, topic, recompute_advice(in->plan));
 }
 
 // Completes the sentence with which a remote partition stops the job.
@@ -339,9 +335,10 @@ static int start_new(struct inputs *in, struct input_part *p, bool known, struct
         return p->log->ops->remote == NULL ? check_end(in, p, stable, e) : 0;
     }
     if (known && in->keyed && !in->may_grow)
-        return stop(e, s->topic, p->partition,
-                    "the partition is new; records of one key may now be in two partitions. A new "
-                    "version of the job reads them all from the start");
+        return err_set(e, LEAT_ESTOPPED,
+                       "input %s/%d: the partition is new; records of one key may now be in two "
+                       "partitions. To read them all from the start, %s",
+                       s->topic, p->partition, recompute_advice(in->plan));
     if (in->lead != NULL) { // for a follower, "latest" is where the lead stands
         int64_t limit =
             shadow_limit(in->lead, s->topic, &in->sources[p->source].topic, p->partition);

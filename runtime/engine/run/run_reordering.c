@@ -24,6 +24,7 @@
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"
+#include "runtime/plan/recompute_advice.h"
 
 #include <stdio.h>
 
@@ -230,8 +231,8 @@ void operator_watch_deadline(struct operator *o, int64_t at)
 // --- checking ---
 
 #define MAY_DIFFER                                                                                 \
-    "so results that depend on the order may differ. A new version of the job computes its "       \
-    "tables again, but does not correct the events that were published (law 3)"
+    "so results that depend on the order may differ. To compute the tables again, %s. That "       \
+    "does not correct the events that were published (law 3)"
 
 // `later` is the result of parking_find_write for the watch.
 static void report(struct tracer *t, const struct watch *x, int later)
@@ -245,7 +246,7 @@ static void report(struct tracer *t, const struct watch *x, int later)
         run_reordered(o,
                       "a timer, window or buffered record that parked record %lld had postponed "
                       "may have used a row out of order, " MAY_DIFFER,
-                      id);
+                      id, recompute_advice(r->plan));
     else if (x->precedes_deadline)
         run_reordered(o,
                       "parked record %lld was applied before a deadline of its key that was "
@@ -255,7 +256,7 @@ static void report(struct tracer *t, const struct watch *x, int later)
     else
         run_reordered(
             o, "later records %s passed parked record %lld before it was applied, " MAY_DIFFER,
-            later == LATER_POSSIBLE ? "may have" : "had", id);
+            later == LATER_POSSIBLE ? "may have" : "had", id, recompute_advice(r->plan));
 }
 
 int reordering_check(struct tracer *t, int64_t rank, struct err *e)

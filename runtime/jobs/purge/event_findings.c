@@ -10,6 +10,7 @@
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/jobs/purge/erased_values.h"
+#include "runtime/plan/recompute_advice.h"
 
 #define STAYS "purge:stays:"
 
@@ -297,22 +298,26 @@ void event_findings_note(struct event_findings *f)
             &(struct purge_note){
                 PURGE_UNREACHED, "trial", f->purge->job->plan->job, -1,
                 arena_printf(&f->arena, "line %lld", (long long)f->failed_line),
-                .advice =
+                .advice = arena_printf(
+                    &f->arena,
                     "Events of erased entities fail there without the job's other input, or no "
                     "key identifies their rows in that table. So the job may reject the nulls, or "
-                    "have rows that it has computed from the erased fields. Rebuild it in a new "
-                    "version, and purge again."});
+                    "have rows that it has computed from the erased fields. To rebuild it, %s. "
+                    "Then purge again.",
+                    recompute_advice(f->purge->job->plan))});
     if (f->unsearched > 0)
         purge_note(
             f->purge,
             &(struct purge_note){
                 PURGE_UNREACHED, "unsearched", f->purge->job->plan->job, f->unsearched, NULL,
-                .advice =
+                .advice = arena_printf(
+                    &f->arena,
                     "The events of these entities were redacted already, so this database could "
                     "not be searched for their values, which a backup or another input may have "
-                    "brought back. Rebuild the job in a new version, and purge again. That "
+                    "brought back. To rebuild the job, %s. Then purge again. That "
                     "clears only what was computed from the erased fields, so look for other "
-                    "copies yourself."});
+                    "copies yourself.",
+                    recompute_advice(f->purge->job->plan))});
     else if (f->has_lost)
         purge_note(f->purge,
                    &(struct purge_note){

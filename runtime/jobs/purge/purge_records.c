@@ -27,6 +27,7 @@
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/sinks/sink_queue.h"
+#include "runtime/plan/recompute_advice.h"
 
 enum {
     PAGE_ROWS = 65536, // the most rows that one read transaction selects from
@@ -369,10 +370,13 @@ static int store_findings(struct sweep *s, struct err *e)
     f.overflows = erased_values_save(s->values, FINDINGS_BYTES_MAX, &f.bytes) > 0 || rc == 1;
     if (f.overflows && s->reports)
         purge_note(s->purge,
-                   &(struct purge_note){PURGE_UNREACHED, "findings", s->plan->job, -1, NULL,
-                                        "The job has kept more erased values than a purge can "
-                                        "remember, so rows may be missing from its reports. Raise "
-                                        "its `version`, and purge again."});
+                   &(struct purge_note){
+                       PURGE_UNREACHED, "findings", s->plan->job, -1, NULL,
+                       arena_printf(&s->arena,
+                                    "The job has kept more erased values than a purge can "
+                                    "remember, so rows may be missing from its reports. To rebuild "
+                                    "it, %s. Then purge again.",
+                                    recompute_advice(s->plan))});
     if (rc >= 0 && !s->purge->is_preview) {
         rc = hosted_job_ask(s->purge->job, commit_findings, &f, e);
         (void)failpoint("purge_findings_stored");

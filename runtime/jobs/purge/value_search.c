@@ -7,12 +7,13 @@
 #include "projections/inspect/space_usage.h"
 #include "projections/jobfile_internal.h"
 #include "projections/views/view_stage.h"
+#include "runtime/plan/recompute_advice.h"
 
 enum { PROGRESS_ROWS = 4096, KEY_BYTES_MAX = 80 };
 
 #define ROW_ADVICE                                                                                 \
-    "These rows have an erased value, or depend on one. Have the job delete them, or raise its "   \
-    "`version` to compute them from the redacted events; then purge again."
+    "These rows have an erased value, or depend on one. Have the job delete them, or %s to "       \
+    "compute them from the redacted events; then purge again."
 #define DELIVERY_ADVICE                                                                            \
     "These deliveries are still queued, and may have the data. Let the sink send them (see "       \
     "`leat outbox`), retry or skip failed ones with `leat dlq`, and purge again."
@@ -242,8 +243,9 @@ static void classify(struct table_search *t)
 {
     const struct plan *p = t->sweep->plan;
     const char **ids = arena_alloc(&t->arena, ((size_t)p->n_nodes + 1) * sizeof *ids);
+    const char *advice = arena_printf(&t->arena, ROW_ADVICE, recompute_advice(p));
 
-    t->note = (struct purge_note){PURGE_KEPT, "table", t->table, 1, NULL, ROW_ADVICE};
+    t->note = (struct purge_note){PURGE_KEPT, "table", t->table, 1, NULL, advice};
     for (int i = 0; i < p->n_tables; i++) {
         const char *name = p->tables[i].name;
         const char *stage = arena_printf(&t->arena, VIEW_STAGE_PREFIX "%s_", name);

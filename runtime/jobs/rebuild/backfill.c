@@ -167,9 +167,10 @@ static int run_until_caught_up(struct backfill *b, struct err *e)
         rc = job_turn(b->job, clock_wall_ms(b->config->clock), &t, e);
         job_status(b->job, &s);
         if (s.reason == JOB_REASON_INPUT_GAP)
-            return err_set(
-                e, rc, "records were deleted before it had read them: `leat switch %s` starts over",
-                b->lineage->plan->job);
+            return err_set(e, rc,
+                           "records were deleted before it had read them: repeat the deployment, "
+                           "or `leat switch %s`",
+                           b->lineage->plan->job);
         if (rc == 0)
             rc = b->config->after_turn(b->config->arg, &s, t.worked, e);
     }
@@ -229,7 +230,8 @@ static int open_deadlines(struct backfill *b, struct primary_file *old, struct e
     int rc = deadline_journal_is_firing(b->deadlines, e);
     if (rc == 1)
         return err_set(e, LEAT_ESTOPPED,
-                       "it was copied while it fired many deadlines: `leat switch %s` starts over",
+                       "it was copied while it fired many deadlines: repeat the deployment, or "
+                       "`leat switch %s`",
                        b->lineage->plan->job);
     return rc;
 }

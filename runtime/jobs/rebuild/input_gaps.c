@@ -5,6 +5,7 @@
 #include "runtime/datadir/job_path.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
+#include "runtime/plan/recompute_advice.h"
 #include "runtime/record/json_put.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
@@ -396,10 +397,10 @@ static int add_altered(struct partial_results *out, const struct plan *p,
         all.why = arena_printf(
             a,
             "%s%sthe job's schema has replaced or rounded a value, such as an unknown enum symbol, "
-            "in %s, so %s may be wrong. To rebuild the job, increase its `version` and use a "
-            "schema that can hold these values; a reload corrects only later records",
+            "in %s, so %s may be wrong. Use a schema that can hold these values, which "
+            "corrects only later records. To rebuild the job with it, %s",
             out->why != NULL ? out->why : "", out->why != NULL ? "; " : "", buf_cstr(&causes),
-            buf_cstr(&names));
+            buf_cstr(&names), recompute_advice(p));
         *out = all;
     }
     buf_deinit(&causes);

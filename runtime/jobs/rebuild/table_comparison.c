@@ -17,6 +17,7 @@ struct table_comparison {
     bool started;     // `thread` was created, and must be joined
     atomic_bool done; // the comparison has ended, so its results may be read
     bool has_failed;
+    bool may_carry; // the job can set rebuild.carry
     struct buf json, objection;
 };
 
@@ -40,7 +41,8 @@ static void *compare(void *arg)
                        edition);
         else
             buf_append_str(&c->objection, " would differ, and no change of the job explains that");
-        buf_append_str(&c->objection, " (rebuild = { carry = true } keeps the old rows)");
+        if (c->may_carry)
+            buf_append_str(&c->objection, " (rebuild = { carry = true } keeps the old rows)");
     }
     atomic_store(&c->done, true);
     return NULL;
@@ -54,6 +56,7 @@ struct table_comparison *table_comparison_start(const char *data_dir, const stru
     char *built = job_version_path(data_dir, plan_instance(p), p->version);
 
     c->diff = table_diff_open(p, built, old, vanished);
+    c->may_carry = !p->is_automatic;
     heap_free(built);
     heap_free(old);
     c->started = thread_start(&c->thread, "comparison", compare, c) == 0;

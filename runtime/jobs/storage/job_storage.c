@@ -71,7 +71,7 @@ static const char *remark_on(const struct space_usage *u, struct arena *a)
         return NULL;
     return arena_printf(a,
                         "Many rows of table %s overflow the pages of 2 KiB, which can double its "
-                        "size and CPU time. Build a new version with pages of 4 KiB: see "
+                        "size and CPU time. Rebuild the job with pages of 4 KiB: see "
                         "`leat docs disk-space`",
                         u->wide_table);
 }

@@ -509,7 +509,7 @@ static bool keep_unknown(struct scan *x, struct reading *r, uint32_t number, str
     if (x->is_key)
         return fail(x, LEAT_ESCHEMA,
                     "the job's key schema lacks field %u of %s, so different keys would be merged. "
-                    "Rebuild the job as a new version, with a key schema that has it",
+                    "Rebuild the job with a key schema that has it",
                     number, m->full_name);
     if (pb_is_json_value(m))
         return fail(x, LEAT_EDECODE, "%s has no field %u", m->full_name, number);

@@ -31,6 +31,9 @@ static const char *outcome_of(const struct preview *o)
 {
     const struct differences *d = &o->c.differences;
 
+    if (o->plan->is_automatic && o->deployment.verdict.method != METHOD_IN_PLACE)
+        return o->deployment.verdict.questions.n > 0 ? "continues; a reload needs --accept"
+                                                     : "continues; a reload recomputes results";
     if (!preview_same_version(o) || d->class < UPGRADE_REBUILD)
         return UNAFFECTED;
     return d->from_now ? "continues; a reload needs a rebuild, or --from-now"
