@@ -25,6 +25,7 @@
 #include "runtime/server/failover/failover.h"
 #include "runtime/server/purge/purge_task.h"
 #include "runtime/server/server_internal.h"
+#include "runtime/server/deploy/shard_votes.h"
 #include "runtime/jobs/watch.h"
 #include "projections/jobfile.h"
 #include "projections/upgrade/missing_state.h"
@@ -316,6 +317,7 @@ void deploy_tick(struct server *s, size_t i)
     }
     if (automatic_abandon(s, i))
         return;
+    rebuild_set_verdict(j->rebuild, shard_votes_verdict(s, i));
     while ((what = rebuild_tick(j->rebuild, j, s->http)) == REBUILD_DO_HURRY &&
            hurries++ < HURRIES_PER_TICK)
         (void)poll(NULL, 0, HURRY_MS);

@@ -92,11 +92,8 @@ static void note_build(struct following *f, struct api_client *q, struct value b
     if (strcmp(state, "held") == 0) {
         add_questions(f, q, api_client_array(q, &build, "diagnostics"));
         note(f, OUTCOME_QUESTION, "", sentence);
-    } else if (strcmp(state, "stopped") == 0) {
-        note(f, OUTCOME_FAILED,
-             is_abandoned ? "the build is abandoned, and the old code runs: "
-                          : "the old code runs: ",
-             sentence);
+    } else if (is_abandoned || strcmp(state, "stopped") == 0) {
+        note(f, OUTCOME_FAILED, "not deployed, and the old code keeps running: ", sentence);
     } else {
         note(f, OUTCOME_BUILDING, "", sentence);
     }
