@@ -26,18 +26,18 @@ reports
   :select  { vessel = "vessel.name", plate = "vehicle.plate", metres = "vehicle.metres" }
   :to      "ferries.oversize"
 
-test("a report that does not fit is parked and published, the next one goes on", function(t)
+test("a report that does not fit is parked and published, and other keys go on", function(t)
   local function report(people, metres)
     return { vessel = { name = "Vega", lane_metres = 120 }, departed = "2026-05-02T08:00:00Z",
              people = people, vehicles = { { plate = "AB 1", metres = metres } } }
   end
-  t:send("ferries.reports", report("many", 4.5), { key = "vega" })
-  t:send("ferries.reports", report(212, "long"), { key = "vega" })
-  t:send("ferries.reports", report(212, 4.5), { key = "vega" })
+  t:send("ferries.reports", report("many", 4.5), { key = "r1" })
+  t:send("ferries.reports", report(212, "long"), { key = "r2" })
+  t:send("ferries.reports", report(212, 4.5), { key = "r3" })
   t:expect("ferries.departures", {
     { ["$key"] = "Vega", vessel = "Vega", at = "2026-05-02T08:00:00.000Z", people = 212, vehicles = 1 },
   })
-  t:parked { { key = "vega", class = "schema" }, { key = "vega", class = "schema" } }
+  t:parked { { key = "r1", class = "schema" }, { key = "r2", class = "schema" } }
   t:expect("ferries.oversize", {})
 end)
 

@@ -10,6 +10,7 @@
 #include "runtime/jobs/rebuild/version_files.h"
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/record/json_put.h"
+#include "scripts/code_items.h"
 
 enum { LINES_AROUND = 3, EXCERPT_BYTES_MAX = 4096 };
 
@@ -167,6 +168,7 @@ void deploy_report_versions(const struct hosted_job *j, const char *data_dir,
     if (j->plan != NULL &&
         (rebuild_is_active(j->rebuild) ? rebuild_wanted(j->rebuild) : j)->plan->is_automatic) {
         json_put_bool(out, "automatic", true);
+        json_put_bool(out, "can_roll_back", script_code_item(j->plan->code, CODE_EARLIER).n > 0);
     }
     json_put_int(out, "revision", roles.revision);
     json_put_int(out, "runs", roles.of[JOB_RUNS]);

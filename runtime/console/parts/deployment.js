@@ -8,14 +8,14 @@ import { button, change, command, duration, h, link, modal, note, notice, plural
 const sentence = (text) => prose(`${text[0].toUpperCase()}${text.slice(1)}.`);
 const activeBuild = ({ rebuild }) => rebuild?.state !== "switched" && rebuild;
 
-const questionList = (questions) => questions.map((q) =>
-    note("warn", h("p", sentence(q.message), " ", link(`help#${q.code}`, q.code))));
+const questionList = (questions) => questions.map(({ code, message }) => note("warn", h("p",
+    sentence(message.replace("With --accept", "If you accept")), " ", link(`help#${code}`, code))));
 
-const confirmAccept = (page, questions, run) => modal({ title: "Accept", verb: "Accept",
+const confirmAccept = (page, title, questions, run) => modal({ title, verb: "Accept",
     danger: true, name: page.job, body: questionList(questions), run });
 
-const acceptButton = (page, questions, run) =>
-    button("Accept", () => confirmAccept(page, questions, run), { primary: true, changes: true });
+const acceptButton = (page, questions, run) => button("Accept",
+    () => confirmAccept(page, "Deploy", questions, run), { primary: true, changes: true });
 
 // Renders the decision on the saved file. `versions` is unset until it has loaded.
 export function decision(page, { plan, take_up }, versions) {
@@ -60,9 +60,16 @@ function held(page, { rebuild, shards = 1 }, fileAsks) {
             : [acceptButton(page, questions, run), command("switch", page.job, "--accept")]];
 }
 
-const progress = (r) => (r.state !== "building" ? note("warn", buildSentence(r))
-    : [h("p", buildSentence(r)), h("progress", { "aria-label": "Build",
-        value: r.records_in, max: Number(r.records_in) + Number(r.lag) || 1 })]);
+// Any shard's page shows the question of the shard for which its own build waits.
+function progress(page, versions, fileAsks) {
+    const r = versions.rebuild, total = Number(r.records_in) + Number(r.lag);
+    const asking = r.waits_for?.state === "held"
+        ? page.get(page.api + "/versions", { shard: r.waits_for.shard }, 1).data : versions;
+    if (asking?.rebuild?.state === "held") return held(page, asking, fileAsks);
+    return r.state !== "building" ? note("warn", buildSentence(r)) : [h("p", buildSentence(r)),
+        h("progress", { "aria-label": "Build", key: total > 0,
+            ...total > 0 && { max: total, value: r.records_in } })];
+}
 
 const abandoned = ({ rebuild: r }) => (r.state === "held"
     ? [h("p", "The last build is abandoned, since the job could not run while it waited for an " +
@@ -77,9 +84,10 @@ function rollbackButton(page, verb, effect) {
             ? "The rollback has begun." : "The earlier code runs.");
     }
     async function ask() {
-        const { questions } = await modal({ title: verb, verb, name: page.job, body: h("p", effect),
-            run: () => send(false).catch((e) => (e.questions?.[0] ? e : Promise.reject(e))) }) ?? {};
-        if (questions) confirmAccept(page, questions, () => send(true));
+        const run = () => send(false).catch((e) => (e.questions?.[0] ? e : Promise.reject(e)));
+        const { questions } =
+            await modal({ title: verb, verb, name: page.job, body: h("p", effect), run }) ?? {};
+        if (questions) confirmAccept(page, verb, questions, () => send(true));
     }
     return [button(verb, ask, { changes: true }), command("rollback", page.job)];
 }
@@ -87,7 +95,7 @@ function rollbackButton(page, verb, effect) {
 export function deployment(page, versions, fileAsks) {
     const r = activeBuild(versions);
     return (r || versions.abandoned || versions.can_roll_back) && section("Deployment",
-        r && (r.state === "held" ? held(page, versions, fileAsks) : progress(r)),
+        r && progress(page, versions, fileAsks),
         versions.abandoned && abandoned(versions.abandoned),
         r ? r.order === "switch" && rollbackButton(page, "Abandon the build",
             "The old code keeps running.")

@@ -25,9 +25,9 @@ query "orders" { sql = "select orders from totals where shop = 'mall'",
 query "peaks" { sql = "select shop from peaks", merge = "select * from rows" }
 %s
 """
-FAILING = """sales :map(function(s) assert(s.price ~= 20, "twenty") return s end)
+FAILING = """sales :map(function(s) assert(s.price < 30, "too dear") return s end)
   :by "$key" :aggregate { n = count() } :into "checked" """
-NUMBERED = r"(?i)version \d|carry|--from-now|\w#\d|leat switch shop(?! --accept)"
+NUMBERED = r"(?i)version \d|\bcarry\b|--from-now|\w#\d|leat switch shop(?! --accept)"
 
 
 class AutomaticVersions(ConsoleTest):
@@ -102,25 +102,19 @@ class AutomaticVersions(ConsoleTest):
         self.server.produce("sales", {"shop": "mall", "price": 1}, key="shop")
         self.expect(4)
 
-    def test_a_held_build_is_abandoned_or_accepted_from_the_page_of_any_shard(self):
+    def test_a_held_build_is_abandoned_or_accepted_on_the_page_of_another_shard(self):
         b = self.browser
-        self.start("--shards", "shop=2", partitions=2, address="?shard=1")
-        self.server.produce("sales", *({"shop": s, "price": 20} for s in "abcd"), key="shop")
-        until("all sales are read", lambda: len(self.server.get("/q/shop/peaks").json) == 5)
+        self.start("--shards", "shop=2", partitions=2)
+        asking = int(self.server.get("/q/shop/orders?shard=0").json == [])
         self.save(15, FAILING)
         for answer in ("Abandon the build", "Accept"):
+            b.open(self.server, f"jobs/shop/changes?shard={1 - asking}")
             b.click("Deploy")
-            for shard in range(2):
-                until("the shard asks", lambda s=shard: self.server.get(
-                    f"/v1/jobs/shop/versions?shard={s}").json.get("rebuild", {}).get("state")
-                    == "held")
             self.shows("held", "waits for your answer", "This code is being deployed")
             self.expect(3)
             self.confirm(answer)
             b.gone("waits for your answer")
-        until("all shards have switched", lambda: all(
-            self.server.get(f"/v1/jobs/shop/versions?shard={s}").json["can_roll_back"]
-            for s in range(2)))
+        self.expect(1)  # the new code parks the last sale
         self.confirm("Roll back")
         self.expect(3)
 
