@@ -2,7 +2,7 @@
 //
 // A job's Changes tab: versions, a preview of reloading the saved file, and past changes.
 import { at, badge, button, change, command, duration, empty, h, jobHead, link, loaded, minor,
-    modal, note, notice, plural, problem, section, source, table, time, visible, wrap,
+    modal, note, notice, plural, problem, section, server, source, table, time, visible, wrap,
     wrapped } from "../parts/common.js";
 import { appliedInPlace, decision, deployment } from "../parts/deployment.js";
 
@@ -63,10 +63,14 @@ function versions({ job, runs, previous, rebuild: r }) {
             : action(`Roll back to version ${previous}`, "rollback", false));
 }
 
-export default (page) => () => [jobHead(page),
-    loaded(page.get(page.api + "/changes", {}, 5), (c) => {
+export default function changes(page) {
+    let stage;
+    function sections(c) {
         const response = page.get(page.api + "/versions", {}, 1), v = response.data;
         const automatic = v ? v.automatic : c.plan?.decision;
+        const before = stage;
+        stage = v && `${v.revision} ${v.runs}`;
+        if (automatic && before && before !== stage) server.epoch++; // the decision is out of date
         return [loaded(response, () =>
             (automatic ? deployment(page, v, c.take_up === "accept") : versions(v))),
         section("Saved file", h("p.mono.dim", c.file), c.mistake
@@ -78,4 +82,6 @@ export default (page) => () => [jobHead(page),
                 wrap("When", (d) => time(d.at))) ||
                 h("p.dim", "This version has not been changed."),
             command("job", page.job, "--changes"))];
-    })];
+    }
+    return () => [jobHead(page), loaded(page.get(page.api + "/changes", {}, 5), sections)];
+}

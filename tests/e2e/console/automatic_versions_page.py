@@ -133,7 +133,8 @@ class AutomaticVersions(ConsoleTest):
         self.start(fail="carry_stage=eio@1")
         self.save(15)
         self.browser.click("Deploy")
-        self.shows("abandoned", "The last build is abandoned", "failpoint carry_stage")
+        self.shows("abandoned", "The last build is abandoned", "failpoint carry_stage",
+                   "Table totals is recomputed")
         self.assertNotIn("Roll back", self.browser.text("main"))
         self.browser.click("Deploy")
         self.expect(2)
