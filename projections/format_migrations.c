@@ -12,7 +12,7 @@
 #include "projections/upgrade/file_provenance.h"
 #include "runtime/base/diagnostic.h"
 #include "runtime/expr/operand_fields.h"
-#include "runtime/plan/recompute_advice.h"
+#include "runtime/plan/editions/recompute_advice.h"
 
 // steps[n] migrates format n to n + 1.
 static const char *const steps[] = {

@@ -9,7 +9,7 @@
 #include "runtime/base/endian.h"
 #include "runtime/base/heap.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
-#include "runtime/plan/recompute_advice.h"
+#include "runtime/plan/editions/recompute_advice.h"
 
 #define ID_PARTS 2 // a source row is identified by its key and, with several sources, its topic
 // The `partition` of an item of a materialized view's row, whose `offset` is then the row's hash.

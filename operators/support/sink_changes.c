@@ -10,7 +10,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/engine/delivery.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
-#include "runtime/plan/recompute_advice.h"
+#include "runtime/plan/editions/recompute_advice.h"
 #include "runtime/plan/sinks/plan_sink_changes.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 

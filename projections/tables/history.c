@@ -32,7 +32,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/db/db_query.h"
-#include "runtime/plan/recompute_advice.h"
+#include "runtime/plan/editions/recompute_advice.h"
 
 enum { WARN_EVERY_MS = 24 * 3600 * 1000 }; // of event time
 

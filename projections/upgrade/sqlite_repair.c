@@ -12,7 +12,7 @@
 #include "runtime/db/db_inspect.h"
 #include "runtime/db/db_query.h"
 #include "runtime/plan/plan_shard.h"
-#include "runtime/plan/recompute_advice.h"
+#include "runtime/plan/editions/recompute_advice.h"
 
 // The views of a smaller file are rebuilt in one transaction.
 enum { RESUMABLE_FROM_BYTES = LEAT_TESTING ? 0 : 64 * 1024 * 1024 };

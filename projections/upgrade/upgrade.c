@@ -33,7 +33,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/db/db_query.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
-#include "runtime/plan/recompute_advice.h"
+#include "runtime/plan/editions/recompute_advice.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/record/json_get.h"
 

@@ -25,7 +25,7 @@
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/plan_columns.h"
 #include "runtime/plan/plan_postgres_validation.h"
-#include "runtime/plan/recompute_advice.h"
+#include "runtime/plan/editions/recompute_advice.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 
 static bool belongs_in(enum field_list list, uint32_t type)

@@ -8,7 +8,7 @@
 #include "runtime/connect/backed_up_offsets.h"
 #include "runtime/connect/postgres/pg_receiver.h"
 #include "runtime/plan/plan_postgres_validation.h"
-#include "runtime/plan/recompute_advice.h"
+#include "runtime/plan/editions/recompute_advice.h"
 
 enum { POLL_MS = 1000 }; // the job polls this often to notice an unresponsive server
 

@@ -21,7 +21,7 @@
 #include "runtime/engine/input/input.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/output/divergence.h"
-#include "runtime/plan/recompute_advice.h"
+#include "runtime/plan/editions/recompute_advice.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
 enum { RESULT_MAX = 400 };

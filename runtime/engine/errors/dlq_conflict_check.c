@@ -27,7 +27,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/engine/run/run_reordering.h"
-#include "runtime/plan/recompute_advice.h"
+#include "runtime/plan/editions/recompute_advice.h"
 
 enum { WRITTEN_CACHED = 1 << 15 }; // the writes that are remembered, to avoid noting them again
 enum { NOTES_MAX = 4096 };

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "runtime/plan/plan.h"
-#include "runtime/plan/recompute_advice.h"
+#include "runtime/plan/editions/recompute_advice.h"
 
 enum { NAME_BYTES = 300 };
 

@@ -32,7 +32,7 @@
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/plan/plan_shard.h"
-#include "runtime/plan/recompute_advice.h"
+#include "runtime/plan/editions/recompute_advice.h"
 
 #include <stdio.h>
 

@@ -10,7 +10,7 @@
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/jobs/purge/erased_values.h"
-#include "runtime/plan/recompute_advice.h"
+#include "runtime/plan/editions/recompute_advice.h"
 
 #define STAYS "purge:stays:"
 

@@ -27,7 +27,7 @@
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/sinks/sink_queue.h"
-#include "runtime/plan/recompute_advice.h"
+#include "runtime/plan/editions/recompute_advice.h"
 
 enum {
     PAGE_ROWS = 65536, // the most rows that one read transaction selects from

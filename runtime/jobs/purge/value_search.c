@@ -7,7 +7,7 @@
 #include "projections/inspect/space_usage.h"
 #include "projections/jobfile_internal.h"
 #include "projections/views/view_stage.h"
-#include "runtime/plan/recompute_advice.h"
+#include "runtime/plan/editions/recompute_advice.h"
 
 enum { PROGRESS_ROWS = 4096, KEY_BYTES_MAX = 80 };
 
