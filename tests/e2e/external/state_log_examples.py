@@ -79,7 +79,8 @@ def check_example(kafka: Cluster, example: str) -> None:
                 determinism.send(c, random.Random(third), topic, n,
                                  [determinism.sent(r, key) for r in part])
 
-    check(kafka, job.name, job.source, feed, {})
+    numbered = job.source.replace("edition = 5", "edition = 5, version = 1", 1)
+    check(kafka, job.name, numbered, feed, {})
 
 
 def check_spool(kafka: Cluster) -> None:
