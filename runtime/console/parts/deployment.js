@@ -38,18 +38,9 @@ export function decision(page, { plan, take_up }, versions) {
     command("reload", page.job, accept && "--accept")]];
 }
 
-// A build's messages name the two versions by their numbers, and call the new one "it".
-const unnumbered = (r, text) => text.replace(/^(it|version \d+)\b/,
-    (subject) => (subject === `version ${r.from}` ? "the old code" : "the new code"))
-    .replace(new RegExp(`(?<=\\b(?:with|from|that|what|in|of|while) )version ${r.from}\\b`, "g"),
-        "the old code");
-const buildQuestions = (r) =>
-    r.diagnostics.map(({ code, message }) => ({ code, message: unnumbered(r, message) }));
-const buildSentence = (r) => sentence(unnumbered(r, r.sentence));
-
 // A switch would answer the saved file's question instead of the build's, if there are both.
 function held(page, { rebuild, shards = 1 }, fileAsks) {
-    const questions = buildQuestions(rebuild);
+    const questions = rebuild.diagnostics;
     async function run() {
         for (let shard = 0; shard < shards; shard++)
             await change("POST", url(page.api + "/switch", { shard }), { accept: true });
@@ -66,7 +57,7 @@ function progress(page, versions, fileAsks) {
     const asking = r.waits_for?.state === "held"
         ? page.get(page.api + "/versions", { shard: r.waits_for.shard }, 1).data : versions;
     if (asking?.rebuild?.state === "held") return held(page, asking, fileAsks);
-    return r.state !== "building" ? note("warn", buildSentence(r)) : [h("p", buildSentence(r)),
+    return r.state !== "building" ? note("warn", sentence(r.sentence)) : [h("p", sentence(r.sentence)),
         h("progress", { "aria-label": "Build", key: total > 0,
             ...total > 0 && { max: total, value: r.records_in } })];
 }
@@ -74,8 +65,8 @@ function progress(page, versions, fileAsks) {
 const abandoned = ({ rebuild: r }) => (r.state === "held"
     ? [h("p", "The last build is abandoned, since the job could not run while it waited for an " +
         "answer. To build it again and go ahead, deploy its code with --accept."),
-    questionList(buildQuestions(r))]
-    : note("bad", h("p", h("strong", "The last build is abandoned.")), h("p", buildSentence(r))));
+    questionList(r.diagnostics)]
+    : note("bad", h("p", h("strong", "The last build is abandoned.")), h("p", sentence(r.sentence))));
 
 function rollbackButton(page, verb, effect) {
     async function send(accept) {

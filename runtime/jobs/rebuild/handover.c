@@ -13,6 +13,7 @@
 #include "runtime/jobs/deploy/edit_reach.h"
 #include "runtime/jobs/hosted_job.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
+#include "runtime/jobs/rebuild/version_files.h"
 #include "runtime/jobs/stored_plan.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/editions/editions.h"
@@ -86,6 +87,20 @@ static void add_differing_outputs(const struct handover_findings *f, struct diag
                 c->estimated ? "about " : "", differ < all ? differ : all, COUNTED(all), cause);
 }
 
+static struct version_name old_name(const struct handover *h)
+{
+    return version_name(h->plan, h->from);
+}
+
+// An objection calls the new version "it", which `leat switch` has just named, but not `leat deploy`.
+static const char *with_subject(struct diagnostics *all, size_t i)
+{
+    const char *text = all->items[i].message;
+
+    return strncmp(text, "it ", 3) == 0 ? arena_printf(&all->arena, "the new code%s", text + 2)
+                                        : text;
+}
+
 static void add_own_input(const struct handover *h, const struct handover_findings *f,
                           struct diagnostics *out)
 {
@@ -93,9 +108,9 @@ static void add_own_input(const struct handover *h, const struct handover_findin
 
     if (f->own_input != NULL && (c->differs || c->not_compared > 0 || c->outputs == 0))
         warn_in(CODE("switch-reads-own-output"), out,
-                "it is built from what version %d wrote to topic %s, not from its own output "
+                "it is built from what %s wrote to topic %s, not from its own output "
                 "(connect the two parts without the topic%s)",
-                h->from, f->own_input,
+                old_name(h).text, f->own_input,
                 h->plan->is_automatic
                     ? ""
                     : ", or use a new topic and rebuild = { outputs = \"publish\" }");
@@ -122,7 +137,7 @@ static void add_pending(const struct handover *h, const struct pending_report *r
     struct plan *old = NULL;
     size_t first = out->n;
 
-    pending_report_objections(r, h->from, out);
+    pending_report_objections(r, old_name(h).text, out);
     if (!h->plan->is_automatic || out->n == first)
         return;
     if (h->old_plan == NULL)
@@ -134,7 +149,7 @@ static void add_pending(const struct handover *h, const struct pending_report *r
             plan_name_outputs(h->plan, node, &names);
     for (size_t i = first; i < out->n && names.n > 0; i++)
         out->items[i].message =
-            arena_printf(&out->arena, "for %s, %s", buf_cstr(&names), out->items[i].message);
+            arena_printf(&out->arena, "for %s, %s", buf_cstr(&names), with_subject(out, i));
     plan_free(old);
     buf_deinit(&names);
 }
@@ -145,9 +160,9 @@ static void add_risks(const struct handover *h, const struct handover_findings *
 {
     if (h->back && f->report->missed_ticks_line != 0)
         warn_in(CODE("switch-replay-incomplete"), out,
-                "it has missed ticks of `every` on line %lld while version %d ran, and they are "
+                "it has missed ticks of `every` on line %lld while %s ran, and they are "
                 "missing from its tables and state",
-                (long long)f->report->missed_ticks_line, h->from);
+                (long long)f->report->missed_ticks_line, old_name(h).text);
     if (!h->back && !h->plan->is_automatic && f->report->uncompared_line != 0)
         warn_in(CODE("switch-not-compared"), out,
                 "the output on line %d is affected by the change, and %s not compared",
@@ -155,8 +170,8 @@ static void add_risks(const struct handover *h, const struct handover_findings *
                 plan_is_sharded(h->plan) ? "the outputs of a job with shards are" : "was");
     if (f->report->skipped_entity[0] != 0)
         warn_in(CODE("switch-input-lost"), out,
-                "it has no entity \"%s\", so it skips the events that version %d has applied",
-                f->report->skipped_entity, h->from);
+                "it has no entity \"%s\", so it skips the events that %s has applied",
+                f->report->skipped_entity, old_name(h).text);
     add_pending(h, &f->report->pending, out);
     if (f->report->outdated > 0)
         warn_in(CODE("switch-outputs-stale"), out,
@@ -165,17 +180,17 @@ static void add_risks(const struct handover *h, const struct handover_findings *
                 COUNTED(f->report->outdated));
     if (f->report->overtaken.n > 0)
         warn_in(CODE("switch-parked-overtaken"), out,
-                "later records have overtaken %lld record%s that version %d has parked (such as "
+                "later records have overtaken %lld record%s that %s has parked (such as "
                 "%s, on line %d), so outputs that depend on their order may be repeated or lost "
                 "(first retry or skip them with `leat dlq`)",
-                COUNTED(f->report->overtaken.n), h->from, f->report->overtaken.first,
+                COUNTED(f->report->overtaken.n), old_name(h).text, f->report->overtaken.first,
                 f->report->overtaken.line);
     if (f->report->partly_run[0] != 0)
         warn_in(CODE("switch-parked-in-part"), out,
-                "version %d has processed %s in part and then parked it, and the other version "
+                "%s has processed %s in part and then parked it, and the other version "
                 "does not recognize it there, so some of its outputs may be repeated or lost "
                 "(first retry or skip it with `leat dlq`)",
-                h->from, f->report->partly_run);
+                old_name(h).text, f->report->partly_run);
     add_stale_outputs(h, out);
 }
 
@@ -184,23 +199,23 @@ static void add_unamended(const struct handover *h, const struct handover_findin
                           struct diagnostics *out)
 {
     if (f->report->unamended > 0)
-        warn_in(
-            CODE("switch-over-parked"), out,
-            "it has processed %lld record%s that a user has since skipped or edited in version "
-            "%d, and its results keep the originals (to apply those actions, save its code as a "
-            "new version instead)",
-            COUNTED(f->report->unamended), h->from);
+        warn_in(CODE("switch-over-parked"), out,
+                "it has processed %lld record%s that a user has since skipped or edited in "
+                "%s, and its results keep the originals (to apply those actions, %s "
+                "instead)",
+                COUNTED(f->report->unamended), old_name(h).text,
+                h->plan->is_automatic ? "deploy its file" : "save its code as a new version");
     if (f->report->unmet_actions > 0)
         warn_in(CODE("switch-parked-in-part"), out,
                 "it does not recognize %lld record%s that a user has skipped or edited after an "
-                "operator of version %d, so it may have processed the originals (compare its "
+                "operator of %s, so it may have processed the originals (compare its "
                 "results with `leat dlq list %s --skipped` and `--edited`)",
-                COUNTED(f->report->unmet_actions), h->from, h->plan->job);
+                COUNTED(f->report->unmet_actions), old_name(h).text, h->plan->job);
     if (f->report->is_outdated)
         warn_in(CODE("switch-over-parked"), out,
-                "it has run records that version %d has parked, under an earlier release of leat, "
+                "it has run records that %s has parked, under an earlier release of leat, "
                 "so their outputs may be lost (first retry or skip them with `leat dlq`)",
-                h->from);
+                old_name(h).text);
 }
 
 static bool add_input_gaps(const struct handover *h, bool is_lenient, struct diagnostics *out)
@@ -278,8 +293,8 @@ void handover_objections(const struct handover *h, const struct handover_finding
                 out, "%s", f->tables);
     if (parked > 0)
         warn_in(CODE("switch-newly-parked"), out,
-                "it has parked %lld record%s that version %d has not (%s)", parked,
-                parked == 1 ? "" : "s", h->from, f->report->first_parked);
+                "it has parked %lld record%s that %s has not (%s)", parked, parked == 1 ? "" : "s",
+                old_name(h).text, f->report->first_parked);
     add_unamended(h, f, risks);
     if (f->status->compacted_why[0] != 0)
         warn_in(CODE("switch-input-lost"), out, "%s", f->status->compacted_why);
@@ -291,6 +306,8 @@ void handover_objections(const struct handover *h, const struct handover_finding
         input_gaps_of_failures(h->data_dir, h->plan, h->from, &why) != 0)
         warn_in(CODE("switch-newly-parked"), out, "%s", why.text);
     drop_accepted(h->plan, out);
+    for (size_t i = 0; h->plan->is_automatic && i < out->n; i++)
+        out->items[i].message = with_subject(out, i);
 }
 
 void handover_preview(const struct handover *h)

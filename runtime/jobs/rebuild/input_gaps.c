@@ -3,6 +3,7 @@
 
 #include "projections/jobfile.h"
 #include "runtime/datadir/job_path.h"
+#include "runtime/jobs/rebuild/version_files.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/plan/editions/recompute_advice.h"
@@ -198,7 +199,7 @@ static void list_name(const struct input_gaps_part *x, struct buf *names)
 }
 
 // Appends which parts lack records, for each cause.
-static void append_causes(const struct input_gaps *s, struct buf *out)
+static void append_causes(const struct input_gaps *s, const char *old, struct buf *out)
 {
     struct buf deleted = BUF_EMPTY, earlier = BUF_EMPTY;
 
@@ -209,15 +210,14 @@ static void append_causes(const struct input_gaps *s, struct buf *out)
             list_name(x, &earlier);
     }
     if (deleted.n > 0) {
-        buf_printf(out, "records that version %d has read were deleted, and are missing from ",
-                   s->from);
+        buf_printf(out, "records that %s has read were deleted, and are missing from ", old);
         buf_append_cut(out, buf_bytes(&deleted), NAMES_BYTES_MAX);
     }
     if (earlier.n > 0) {
         buf_printf(out,
                    "%sfrom = \"latest\" starts a new version at the end of %s, so records that "
-                   "version %d has read are missing from ",
-                   deleted.n > 0 ? "; " : "", s->latest, s->from);
+                   "%s has read are missing from ",
+                   deleted.n > 0 ? "; " : "", s->latest, old);
         buf_append_cut(out, buf_bytes(&earlier), NAMES_BYTES_MAX);
     }
     buf_deinit(&deleted);
@@ -229,7 +229,7 @@ static int refuse(const struct input_gaps *s, const struct plan *p, struct err *
     struct buf text = BUF_EMPTY;
     int rc = 0;
 
-    append_causes(s, &text);
+    append_causes(s, version_name(p, s->from).text, &text);
     if (s->lacks.parked + s->lacks.failed > 0) {
         buf_append_str(&text, text.n > 0 ? "; " : "");
         append_records(s, &text);

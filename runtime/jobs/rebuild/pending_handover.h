@@ -111,7 +111,9 @@ const char *pending_kind_field(enum pending_kind kind);
 void pending_report_add(struct pending_report *out, enum pending_fate fate,
                         const struct pending_row *r);
 // Lists what the user must approve.
-void pending_report_objections(const struct pending_report *r, int from, struct diagnostics *out);
+// `from` is the version_name of the running version.
+void pending_report_objections(const struct pending_report *r, const char *from,
+                               struct diagnostics *out);
 // Appends the member "pending".
 void pending_report_write(const struct pending_report *r, bool with_examples, struct buf *json);
 

@@ -41,55 +41,55 @@ void pending_report_add(struct pending_report *out, enum pending_fate fate,
     key_text_format(name, x->name, sizeof x->name);
 }
 
-static void object_to_moved(long long n, int kind, int from, const char *risk,
+static void object_to_moved(long long n, int kind, const char *from, const char *risk,
                             struct diagnostics *out)
 {
     if (n > 0)
         warn_in(CODE("switch-pending-uncertain"), out,
-                "it has %lld pending %s%s at another time than version %d, and %s", n,
-                kinds[kind].noun, plural(n), from, risk);
+                "it has %lld pending %s%s at another time than %s, and %s", n, kinds[kind].noun,
+                plural(n), from, risk);
 }
 
-static void object_to_uncertain(long long n, int kind, int from, struct diagnostics *out)
+static void object_to_uncertain(long long n, int kind, const char *from, struct diagnostics *out)
 {
     if (n > 0 && kind == PENDING_WINDOW)
         warn_in(CODE("switch-pending-uncertain"), out,
-                "it has %lld window%s whose first records version %d may have published, and those "
+                "it has %lld window%s whose first records %s may have published, and those "
                 "would be repeated",
                 COUNTED(n), from);
     else if (n > 0 && kind == PENDING_UNMATCHED)
         warn_in(CODE("switch-pending-uncertain"), out,
-                "it has %lld unmatched record%s that version %d may have published in pairs, and "
+                "it has %lld unmatched record%s that %s may have published in pairs, and "
                 "those would be published as unmatched too",
                 COUNTED(n), from);
     else if (n > 0)
         warn_in(CODE("switch-pending-uncertain"), out,
-                "it has %lld %s%s whose state or tables differ from version %d, so what an earlier "
+                "it has %lld %s%s whose state or tables differ from %s, so what an earlier "
                 "firing has taken from them may be lost or repeated",
                 n, kinds[kind].noun, plural(n), from);
 }
 
-void pending_report_objections(const struct pending_report *r, int from, struct diagnostics *out)
+void pending_report_objections(const struct pending_report *r, const char *from,
+                               struct diagnostics *out)
 {
     if (r->finished > 0)
-        warn_in(
-            CODE("switch-pending-uncertain"), out,
-            "it has fired %lld timer%s that version %d still has pending, and publishes only the "
-            "last firing of each, so a firing may be skipped if a timer has set itself again",
-            COUNTED((long long)r->finished), from);
+        warn_in(CODE("switch-pending-uncertain"), out,
+                "it has fired %lld timer%s that %s still has pending, and publishes only the "
+                "last firing of each, so a firing may be skipped if a timer has set itself again",
+                COUNTED((long long)r->finished), from);
     if (r->doubtful > 0)
         warn_in(CODE("switch-timers-refire"), out,
-                "it would publish %lld timer%s that version %d may have fired and set again",
+                "it would publish %lld timer%s that %s may have fired and set again",
                 COUNTED((long long)r->doubtful), from);
     for (int k = 0; k < PENDING_KINDS; k++) {
         long long lost = r->counts[k][FATE_LOST], unsure = r->unsure[k];
 
         if (lost > 0)
-            warn_in(CODE("switch-pending-lost"), out, "%lld %s%s of version %d would be lost", lost,
+            warn_in(CODE("switch-pending-lost"), out, "%lld %s%s of %s would be lost", lost,
                     kinds[k].noun, plural(lost), from);
         if (unsure > 0)
             warn_in(CODE("switch-pending-not-repeated"), out,
-                    "it has %lld pending %s%s that version %d has already acted on or never had "
+                    "it has %lld pending %s%s that %s has already acted on or never had "
                     "(after --accept, these change state and tables, but publish and deliver "
                     "nothing except the changes of rows%s)",
                     unsure, kinds[k].noun, plural(unsure), from,
@@ -105,12 +105,12 @@ void pending_report_objections(const struct pending_report *r, int from, struct 
     }
     if (r->refiring_line != 0)
         warn_in(CODE("switch-timers-refire"), out,
-                "its pending records or timers may set timers on line %d that version %d has "
+                "its pending records or timers may set timers on line %d that %s has "
                 "already fired, and those would fire again",
                 r->refiring_line, from);
     if (r->unpaired_line != 0)
         warn_in(CODE("switch-pairs-lost"), out,
-                "the join on line %d may have got results that version %d has yet to emit, and "
+                "the join on line %d may have got results that %s has yet to emit, and "
                 "their pairs with records that have arrived since would be lost",
                 r->unpaired_line, from);
     if (r->spent_line != 0)

@@ -93,9 +93,9 @@ static const char *describe(struct rebuild *r, struct buf *out)
 {
     const char *why = r->next != NULL ? r->status.why : r->failure.text;
 
-    buf_printf(out, "version %d ", plan_of(r)->version);
+    buf_printf(out, "%s ", version_name(plan_of(r), plan_of(r)->version).text);
     if (r->switched) {
-        buf_printf(out, "has taken over from version %d", r->from);
+        buf_printf(out, "has taken over from %s", version_name(plan_of(r), r->from).text);
         return "switched";
     }
     if (r->next != NULL ? r->status.state == JOB_STOPPED : has_failed(r)) {
@@ -121,7 +121,7 @@ static const char *describe(struct rebuild *r, struct buf *out)
         shard_verdict_describe(r->verdict, out);
         return "building";
     }
-    buf_printf(out, "is catching up with version %d: ", r->from);
+    buf_printf(out, "is catching up with %s: ", version_name(plan_of(r), r->from).text);
     if (why[0] != 0)
         buf_append_str(out, why);
     else
@@ -160,13 +160,15 @@ static void update_status(struct rebuild *r)
     for (size_t i = 0; has_reasons && i < r->objections.n; i++)
         (void)diagnostics_add(&r->reasons, &r->objections.items[i]);
     r->resumable = r->status.awaits_resume && !r->old_paused ? r->next : NULL;
-    if (r->old_paused && !r->switched && strcmp(r->state, "building") != 0)
+    bool stays = !plan_of(r)->is_automatic; // such a build is abandoned instead
+    if (stays && r->old_paused && !r->switched && strcmp(r->state, "building") != 0)
         buf_printf(&r->sentence, ". Version %d reads nothing meanwhile; `leat %s %s` resumes it",
                    r->from, r->back ? "switch" : "rollback", plan_of(r)->job);
-    if (!r->old_paused && strcmp(r->state, "stopped") == 0 && rebuild_consumes_input(plan_of(r)))
+    if ((stays || r->resumable != NULL) && !r->old_paused && strcmp(r->state, "stopped") == 0 &&
+        rebuild_consumes_input(plan_of(r)))
         buf_printf(&r->sentence, ". Version %d cleans up no processed rows until `leat %s %s`",
                    r->from, r->back ? "switch" : "rollback", plan_of(r)->job);
-    if (r->old_paused && strcmp(r->state, "stopped") == 0)
+    if (stays && r->old_paused && strcmp(r->state, "stopped") == 0)
         buf_printf(&r->sentence, ". Run that before `leat inputs resume`, which acts on version %d",
                    r->from);
     const char *sentence = buf_cstr(&r->sentence);

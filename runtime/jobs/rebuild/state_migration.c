@@ -13,6 +13,7 @@
 #include "runtime/datadir/layout.h"
 #include "runtime/jobs/hosted_job.h"
 #include "runtime/jobs/rebuild/backfill.h"
+#include "runtime/jobs/rebuild/version_files.h"
 #include "runtime/datadir/job_path.h"
 #include "projections/inspect/job_schema_catalog.h"
 #include "runtime/base/diagnostic.h"
@@ -60,9 +61,9 @@ static void set_progress(struct state_migration *c, int code, const char *text)
     pthread_mutex_lock(&c->lock);
     c->progress.code = code;
     if (code != 0)
-        (void)err_set(&c->progress, code, "%s from version %d: %s",
-                      code == LEAT_EAGAIN ? "migrating state" : "cannot migrate state", c->from,
-                      text);
+        (void)err_set(&c->progress, code, "%s from %s: %s",
+                      code == LEAT_EAGAIN ? "migrating state" : "cannot migrate state",
+                      version_name(c->plan, c->from).text, text);
     pthread_mutex_unlock(&c->lock);
 }
 

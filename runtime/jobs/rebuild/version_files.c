@@ -2,6 +2,7 @@
 #include "runtime/jobs/rebuild/version_files.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -218,4 +219,16 @@ int version_files_previous(const struct job_roles *roles)
              (x->since == last->since && x->version > last->version)))
             last = x;
     return last != NULL ? last->version : 0;
+}
+
+struct version_name version_name(const struct plan *p, int version)
+{
+    struct version_name name;
+
+    if (p->is_automatic)
+        (void)snprintf(name.text, sizeof name.text, "the %s code",
+                       version == p->version ? "new" : "old");
+    else
+        (void)snprintf(name.text, sizeof name.text, "version %d", version);
+    return name;
 }

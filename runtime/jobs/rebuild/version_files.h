@@ -39,4 +39,12 @@ int version_files_purge(const char *data_dir, const struct plan *p, struct err *
 // Returns the version below the running one that has served last, or 0.
 int version_files_previous(const struct job_roles *roles);
 
+struct version_name {
+    char text[24];
+};
+
+// Names a version in a message about the build of `p`: "version 2", or if leat has numbered it,
+// "the new code" or "the old code".
+struct version_name version_name(const struct plan *p, int version);
+
 #endif

@@ -211,7 +211,10 @@ void takeover_open(struct replicated_shard *shard)
     }
     if (rc != 0) {
         if (strcmp(e.text, shard->failure.text) != 0) {
-            trace_job(TRACE_ERROR, shard->instance, "the job is not running: %s", e.text);
+            bool is_early = roles.of[JOB_RUNS] == 0 && rc == LEAT_EBUSY; // its first start waits
+
+            trace_job(is_early ? TRACE_INFO : TRACE_ERROR, shard->instance,
+                      "the job is not running: %s", e.text);
         }
         shard->failure = e;
         shard->failure.code = rc;
