@@ -33,6 +33,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/db/db_query.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
+#include "runtime/plan/editions/recompute_advice.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/record/json_get.h"
 
@@ -158,8 +159,8 @@ static int add_columns(struct jobfile *jf, const struct sketch_table *was,
     if (rc < 0 && added[0] && e != NULL && strstr(e->text, "CHECK constraint failed") != NULL)
         rc = err_set_tagged(e, rc, ERR_TAG_CHANGE_REFUSED,
                             "%s: in table %s, existing rows fail the check of the new column "
-                            "%s: give it a default that passes, or give the job a new version",
-                            jf->plan->file, is->name, added);
+                            "%s: give it a default that passes, or %s",
+                            jf->plan->file, is->name, added, recompute_advice(jf->plan));
     return err_wrap(e, rc, "table %s", is->name);
 }
 

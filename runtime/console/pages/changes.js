@@ -2,8 +2,9 @@
 //
 // A job's Changes tab: versions, a preview of reloading the saved file, and past changes.
 import { at, badge, button, change, command, duration, empty, h, jobHead, link, loaded, minor,
-    modal, note, notice, plural, problem, section, source, table, time, visible, wrap,
+    modal, note, notice, plural, problem, section, server, source, table, time, visible, wrap,
     wrapped } from "../parts/common.js";
+import { appliedInPlace, decision, deployment } from "../parts/deployment.js";
 
 export const fileError = (m) => [problem(m), m.excerpt && source(m.excerpt, m)];
 
@@ -62,14 +63,25 @@ function versions({ job, runs, previous, rebuild: r }) {
             : action(`Roll back to version ${previous}`, "rollback", false));
 }
 
-export default (page) => () => [jobHead(page),
-    loaded(page.get(page.api + "/changes", {}, 5), (c) => [
-        loaded(page.get(page.api + "/versions", {}, 1), versions),
+export default function changes(page) {
+    let stage;
+    function sections(c) {
+        const response = page.get(page.api + "/versions", {}, 1), v = response.data;
+        const automatic = v ? v.automatic : c.plan?.decision;
+        const before = stage;
+        stage = v && `${v.revision} ${v.runs}`;
+        if (automatic && before && before !== stage) server.epoch++; // the decision is out of date
+        return [loaded(response, () =>
+            (automatic ? deployment(page, v, c.take_up === "accept") : versions(v))),
         section("Saved file", h("p.mono.dim", c.file), c.mistake
             ? [fileError(c.mistake), h("p.dim", "The running version is unaffected.")]
-            : c.changed ? saved(page, c) : empty("No pending changes.")),
-        section("Applied changes",
+            : !c.changed ? empty("No pending changes.")
+                : c.plan.decision ? decision(page, c, v) : saved(page, c)),
+        automatic ? appliedInPlace(c.taken_up) : section("Applied changes",
             differences("Applied changes", c.taken_up,
                 wrap("When", (d) => time(d.at))) ||
                 h("p.dim", "This version has not been changed."),
-            command("job", page.job, "--changes"))])];
+            command("job", page.job, "--changes"))];
+    }
+    return () => [jobHead(page), loaded(page.get(page.api + "/changes", {}, 5), sections)];
+}

@@ -3,8 +3,10 @@
 
 #include "projections/jobfile.h"
 #include "runtime/datadir/job_path.h"
+#include "runtime/jobs/rebuild/version_files.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
+#include "runtime/plan/editions/recompute_advice.h"
 #include "runtime/record/json_put.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
@@ -197,7 +199,7 @@ static void list_name(const struct input_gaps_part *x, struct buf *names)
 }
 
 // Appends which parts lack records, for each cause.
-static void append_causes(const struct input_gaps *s, struct buf *out)
+static void append_causes(const struct input_gaps *s, const char *old, struct buf *out)
 {
     struct buf deleted = BUF_EMPTY, earlier = BUF_EMPTY;
 
@@ -208,15 +210,14 @@ static void append_causes(const struct input_gaps *s, struct buf *out)
             list_name(x, &earlier);
     }
     if (deleted.n > 0) {
-        buf_printf(out, "records that version %d has read were deleted, and are missing from ",
-                   s->from);
+        buf_printf(out, "records that %s has read were deleted, and are missing from ", old);
         buf_append_cut(out, buf_bytes(&deleted), NAMES_BYTES_MAX);
     }
     if (earlier.n > 0) {
         buf_printf(out,
                    "%sfrom = \"latest\" starts a new version at the end of %s, so records that "
-                   "version %d has read are missing from ",
-                   deleted.n > 0 ? "; " : "", s->latest, s->from);
+                   "%s has read are missing from ",
+                   deleted.n > 0 ? "; " : "", s->latest, old);
         buf_append_cut(out, buf_bytes(&earlier), NAMES_BYTES_MAX);
     }
     buf_deinit(&deleted);
@@ -228,7 +229,7 @@ static int refuse(const struct input_gaps *s, const struct plan *p, struct err *
     struct buf text = BUF_EMPTY;
     int rc = 0;
 
-    append_causes(s, &text);
+    append_causes(s, version_name(p, s->from).text, &text);
     if (s->lacks.parked + s->lacks.failed > 0) {
         buf_append_str(&text, text.n > 0 ? "; " : "");
         append_records(s, &text);
@@ -259,10 +260,41 @@ int input_gaps_of_build(const char *data_dir, const struct plan *p, int from, bo
     struct arena a = {0};
 
     int rc = classify_parts(&s, &f, p, &a, why);
+    if (p->is_automatic) // input_gaps_of_failures reports them
+        s.lacks.failed = 0;
     if (only_deleted != NULL)
         *only_deleted = rc == 0 && lacks_only_deleted(&s);
     if (rc == 0)
         rc = refuse(&s, p, why);
+    arena_deinit(&a);
+    heap_free(f.old);
+    heap_free(f.built);
+    return rc;
+}
+
+int input_gaps_of_failures(const char *data_dir, const struct plan *p, int from, struct err *why)
+{
+    struct files f = {job_version_path(data_dir, plan_instance(p), from),
+                      job_version_path(data_dir, plan_instance(p), p->version)};
+    struct buf tables = BUF_EMPTY;
+    struct missing_state lacks = {0};
+    struct arena a = {0};
+    struct lineage l;
+    int rc = missing_state_lineage(&l, p, f.old, &a, why);
+
+    if (rc == 0)
+        rc = missing_state_find(&l, f.built, f.old, &lacks, why);
+    for (int i = p->n_nodes; rc == 0 && i < l.n; i++)
+        if (l.changed[i] && lineage_has_state(&l, i))
+            list_name(&(struct input_gaps_part){lineage_name(&l, i), .table = true}, &tables);
+    if (rc == 0 && lacks.failed > 0)
+        rc =
+            err_set(why, LEAT_ESTOPPED,
+                    "the new code fails on %lld record%s that the old code has processed (%.160s). "
+                    "With --accept, they count as skipped, and are missing from %.150s",
+                    COUNTED(lacks.failed), lacks.first_failure,
+                    tables.n > 0 ? buf_cstr(&tables) : "the changed operators");
+    buf_deinit(&tables);
     arena_deinit(&a);
     heap_free(f.old);
     heap_free(f.built);
@@ -396,10 +428,10 @@ static int add_altered(struct partial_results *out, const struct plan *p,
         all.why = arena_printf(
             a,
             "%s%sthe job's schema has replaced or rounded a value, such as an unknown enum symbol, "
-            "in %s, so %s may be wrong. To rebuild the job, increase its `version` and use a "
-            "schema that can hold these values; a reload corrects only later records",
+            "in %s, so %s may be wrong. Use a schema that can hold these values, which "
+            "corrects only later records. To rebuild the job with it, %s",
             out->why != NULL ? out->why : "", out->why != NULL ? "; " : "", buf_cstr(&causes),
-            buf_cstr(&names));
+            buf_cstr(&names), recompute_advice(p));
         *out = all;
     }
     buf_deinit(&causes);

@@ -10,6 +10,9 @@
 //   startup or SIGHUP    is this process's first                 DEPLOY_IF_NEWEST
 //   startup or SIGHUP    equals this process's last one          it is not submitted
 //
+// A file that differs only in comments or modules counts as equal to the last one, unless that is
+// the deployed code. So does a file that was saved before `leat deploy` ran (older_file.c).
+//
 // With DEPLOY_UNLESS_LOWER, the process must also have seen the current revision before it read the
 // file. Otherwise the file may be older than the deployed code, and is refused unless it meets
 // DEPLOY_IF_NEWEST. It then counts as submitted, so that a later start does not deploy it either.
@@ -78,6 +81,8 @@ struct submission {
 // Returns whether a submission that has failed with `rc` may succeed when it is repeated.
 bool submission_may_retry(int rc);
 
+// Tests whether this process has a file for the job.
+bool server_job_has_file(struct server *s, const struct hosted_job *j);
 // Tests whether the job's file, which has automatic versions, waits for an answer to a question.
 bool server_file_has_question(struct server *s, const struct hosted_job *j);
 // Appends the field "abandoned" if the shard's last build was. It needs the lock of the jobs.
