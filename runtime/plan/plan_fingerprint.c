@@ -21,7 +21,9 @@
 #include "runtime/base/heap.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/fn_facts.h"
+#include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"
+#include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/plan/settings/setting_fingerprint.h"
 
 struct description {
@@ -114,13 +116,57 @@ void plan_pass_fingerprints(struct plan *p)
 
 // --- comparisons ---
 
+static bool is_same_subject(const struct plan_schema *x, const struct plan_schema *y)
+{
+    if (x->subject == NULL || y->subject == NULL || (x->proto == NULL) != (y->proto == NULL))
+        return false;
+    const struct schema *a = x->subject->schema, *b = y->subject->schema;
+    bool same = bytes_eq(a->source.text, b->source.text) &&
+                a->source.n_parts == b->source.n_parts &&
+                strcmp(a->name != NULL ? a->name : "", b->name != NULL ? b->name : "") == 0;
+
+    for (size_t i = 0; same && i < a->source.n_parts; i++)
+        same = bytes_eq(a->source.parts[i].text, b->source.parts[i].text);
+    return same;
+}
+
+// Tests whether a source's records may be stored, with only the fields that the job now reads.
+static bool may_store_records(const struct plan *p, int source)
+{
+    for (int i = source; i < p->n_nodes; i++) {
+        const struct plan_node *n = &p->nodes[i];
+        bool keeps = n->kind == NODE_AGGREGATE
+                         ? n->aggregate.window.kind == WINDOW_LAST
+                         : n->shape != 0 || n->traits.waits != NULL || n->tracks_rows;
+
+        if (keeps && plan_reaches(p, source, i))
+            return true;
+    }
+    return false;
+}
+
+// A source's hash covers the fields of its subject that the job reads. Reading others of the same
+// schema changes no branch, unless stored records lack them.
+static bool only_reads_other_fields(const struct plan *old, const struct plan_node *n,
+                                    const struct plan *now, const struct plan_node *m)
+{
+    return now->is_automatic && n->kind == NODE_SOURCE && m->kind == NODE_SOURCE &&
+           is_same_subject(&n->source.schema, &m->source.schema) &&
+           !may_store_records(old, (int)(n - old->nodes));
+}
+
 static enum fact behaves_alike(const struct plan *p, struct plan_node *n, const struct plan *q,
                                struct plan_node *m)
 {
     struct buf x = BUF_EMPTY, y = BUF_EMPTY;
     struct description d = {.out = &x, .of_behavior = true};
+    const char *meaning = n->kind == NODE_SOURCE ? n->source.schema.meaning : NULL;
 
+    if (only_reads_other_fields(p, n, q, m))
+        n->source.schema.meaning = m->source.schema.meaning;
     describe(&d, p, n);
+    if (n->kind == NODE_SOURCE)
+        n->source.schema.meaning = meaning;
     d.out = &y;
     describe(&d, q, m);
     enum fact alike = bytes_eq(buf_bytes(&x), buf_bytes(&y)) ? FACT_YES : FACT_NO;

@@ -190,3 +190,29 @@ test("a longer retention is reported beside a recomputation", function(t)
   local done = t:deploy(string.format(code, "2h") .. COUNTS)
   assert(done.effects[2] == "table recent: what has already expired stays missing", done.effects[2])
 end)
+
+local TYPED = [=[job "sales" { edition = 5 }
+  local orders = from("orders", { schema = "orders-value", disorder = "1h" }) %s
+  orders :by "site" :aggregate { n = count() } :into "sites"
+]=]
+local LAST_IDS = 'orders :by "site" :aggregate { id = max "id" } :into "ids"'
+local function order(t)
+  t:send("orders", { id = 7, customer = { name = "ann" }, state = "PAID", total = 1,
+                     at = "2026-01-01T00:00:00Z" }, { key = "7" })
+end
+
+test("a branch that reads a further field of a subject leaves the others alone", function(t)
+  t:deploy(string.format(TYPED, ""))
+  order(t)
+  local done = t:deploy(string.format(TYPED, "") .. LAST_IDS)
+  assert(string.find(done.effects[1], "1 table is kept"), done.effects[1])
+  t:rows("select n, id from sites join ids using (site)", { { n = 1, id = 7 } })
+end)
+
+test("sorted records get a field that the old code did not read", function(t)
+  t:deploy(string.format(TYPED, ":sort()"))
+  order(t)
+  t:deploy(string.format(TYPED, ":sort()") .. LAST_IDS)
+  t:advance "3h"
+  t:rows("select n, id from sites join ids using (site)", { { n = 1, id = 7 } })
+end)

@@ -29,8 +29,8 @@ UNPAIRED = "a paired record is published as unmatched"
 # The faults that leat is known to have, as patterns for the failure, the edit and the way of
 # deploying it. They are counted, but do not fail a run. Delete a row with its fault.
 EXPECTED_FAILURES = [
-    # A source's fingerprint covers the fields of its subject that the job reads. So a branch that
-    # reads a further one changes the source, and all its other branches.
+    # A source's fingerprint covers the fields of its subject that the job reads. If an operator stores
+    # its records, a branch that reads a further field changes the source and all its branches.
     (HELD_FOR_FIELDS, "add", "deploy"),
     (HELD_FOR_FIELDS, "remove", "deploy"),
 ]
@@ -325,7 +325,7 @@ def _extra_reads_subject(edit):
     if not edit.extra_lines:
         return False
     source = edit.old[min(x for x in edit.extra if x is not None) - 1]
-    return bool(re.search(r'\bschema = "', source))
+    return bool(re.search(r'\b(schema|proto) = "', source))
 
 
 def _unchanged(edit, runs):
