@@ -69,7 +69,8 @@ struct plan *test_load_version(lua_State *L, struct testing *t, const char *word
         rc = script_load(&p, o, &e);
     }
     bool is_file = bytes_is_null(o->text);
-    for (int i = 0; is_file && rc == LEAT_ENOTFOUND && (o->file = place(L, t, i, name)) != NULL; i++)
+    for (int i = 0; is_file && rc == LEAT_ENOTFOUND && (o->file = place(L, t, i, name)) != NULL;
+         i++)
         rc = script_load(&p, o, &e);
     if (rc == LEAT_ENOTFOUND && is_file)
         test_fails(L, t, word, arena_printf(&t->arena, "there is no file %s", name));

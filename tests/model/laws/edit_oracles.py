@@ -29,8 +29,8 @@ UNPAIRED = "a paired record is published as unmatched"
 # The faults that leat is known to have, as patterns for the failure, the edit and the way of
 # deploying it. They are counted, but do not fail a run. Delete a row with its fault.
 EXPECTED_FAILURES = [
-    # A source's fingerprint covers the fields of its subject that the job reads. If an operator stores
-    # its records, a branch that reads a further field changes the source and all its branches.
+    # A source's fingerprint covers the fields of its subject that the job reads. If an operator
+    # stores its records, a branch that reads a further field changes the source and all branches.
     (HELD_FOR_FIELDS, "add", "deploy"),
     (HELD_FOR_FIELDS, "remove", "deploy"),
 ]
