@@ -281,6 +281,12 @@ int copy_unchanged_into(struct store *s, const struct lineage *l, const char *ol
 
         if (!l->changed[i])
             copy_numbers(&p, n->id);
+        if (!l->changed[i] && l->edited != NULL && l->edited[i]) // its state still has that past
+            pair_run(
+                &p,
+                "INSERT INTO main._leat_upgrades SELECT NULL, 0, class, what, name, sign, text,"
+                " why FROM old._leat_upgrades WHERE what = 'operator' AND name = %Q",
+                n->id);
         if (n->kind == NODE_SOURCE)
             copy_offsets(&p, n->source.topic, !l->changed[i]);
     }

@@ -74,6 +74,19 @@ _Static_assert(DIVERGED_REPLACED == 512, "IS_GONE tests this bit");
 
 enum { KEYS_SHOWN = 3 };
 
+// A database without the table has had no change in place.
+static const bool *find_edited(struct db *db, const struct plan *p, struct arena *a)
+{
+    bool *edited = arena_zalloc(a, (size_t)p->n_nodes * sizeof *edited);
+
+    for (int i = 0; i < p->n_nodes; i++)
+        edited[i] = db_query_exists(db,
+                                    "SELECT 1 FROM _leat_upgrades WHERE what = 'operator' AND "
+                                    "name = ?1 AND why IS NOT '" WHY_UNUSED "'",
+                                    DB_ARGS(db_str(p->nodes[i].id)), &(struct err){0}) == 1;
+    return edited;
+}
+
 int missing_state_lineage(struct lineage *out, const struct plan *p, const char *old_path,
                           struct arena *a, struct err *e)
 {
@@ -83,6 +96,7 @@ int missing_state_lineage(struct lineage *out, const struct plan *p, const char 
     *out = (struct lineage){.plan = p, .arena = a};
     if (rc == 0 && old_path != NULL) {
         rc = sketch_of_file(db, p, a, &out->was, e);
+        out->edited = p->is_automatic ? find_edited(db, p, a) : NULL;
         db_close(db);
     }
     if (rc == 0)

@@ -179,6 +179,35 @@ static bool need_written_tables(struct lineage *l)
     return moved;
 }
 
+static void find_needed(struct lineage *l)
+{
+    for (int i = 0; i < l->n; i++)
+        l->needed[i] = l->changed[i] && lineage_has_state(l, i);
+    do
+        propagate(l->feeds, l->n, l->needed, UPSTREAM);
+    while (need_written_tables(l));
+}
+
+// A changed part gets what its operators emit when they run the present code from the start. One
+// that has run other code may have emitted a timer at another time, so with its copied
+// state the changed part would get that twice, or never. Returns whether any was marked as changed.
+static bool change_edited_operators(struct lineage *l)
+{
+    bool *is_edited = arena_zalloc(l->arena, (size_t)l->n * sizeof *is_edited), moved = false;
+
+    if (l->edited == NULL)
+        return false;
+    memcpy(is_edited, l->edited, (size_t)l->is.n_nodes * sizeof *is_edited);
+    propagate(l->feeds, l->n, is_edited, DOWNSTREAM);
+    for (int i = 0; i < l->is.n_nodes; i++)
+        if (is_edited[i] && l->needed[i] && !l->changed[i] &&
+            plan_node_has(&l->plan->nodes[i], TRAIT_TIMERS) &&
+            l->plan->nodes[i].traits.waits != NULL)
+            l->changed[i] = moved = true;
+    propagate(l->feeds, l->n, l->changed, DOWNSTREAM);
+    return moved;
+}
+
 void lineage_trace(struct lineage *l)
 {
     struct side was = side_of(l, true), is = side_of(l, false);
@@ -196,11 +225,9 @@ void lineage_trace(struct lineage *l)
     propagate(l->feeds, l->n, l->changed, DOWNSTREAM);
     link_ordering_inputs(l);
     l->needed = arena_zalloc(l->arena, (size_t)l->n * sizeof *l->needed);
-    for (int i = 0; i < l->n; i++)
-        l->needed[i] = l->changed[i] && lineage_has_state(l, i);
     do
-        propagate(l->feeds, l->n, l->needed, UPSTREAM);
-    while (need_written_tables(l));
+        find_needed(l);
+    while (change_edited_operators(l));
 }
 
 void lineage_spread(const struct lineage *l, bool *marked)

@@ -33,11 +33,13 @@ struct lineage {
     int n;
     bool *feeds; // an n by n matrix: feeds[i * n + k] means that k depends on i
     bool *changed;
-    bool *needed;    // for each operator or table: recomputing the changed ones requires it
-    bool is_lenient; // the losses that hold a switch only under RULE_CHANGE_CHECKS do not count
+    const bool *edited; // for each operator: it has been changed in place; may be NULL
+    bool *needed;       // for each operator or table: recomputing the changed ones requires it
+    bool is_lenient;    // the losses that hold a switch only under RULE_CHANGE_CHECKS do not count
 };
 
-// Computes the graph and what has changed. The caller sets `plan`, `ddl`, `was`, `is` and `arena`.
+// Computes the graph and what has changed. The caller sets `plan`, `ddl`, `was`, `is`, `edited` and
+// `arena`.
 void lineage_trace(struct lineage *l);
 
 const char *lineage_name(const struct lineage *l, int part);

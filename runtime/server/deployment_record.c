@@ -347,7 +347,8 @@ void deployment_record_explain(struct deployed_job *job, bool was_saved)
         return;
     }
     if (roles.overrides != 0) {
-        trace_job(TRACE_INFO, p->job, "runs the code from `leat deploy`, and not %s", job->file);
+        trace_job(TRACE_INFO, p->job, "runs the code from `leat deploy`%s, and not %s",
+                  p->is_automatic ? " or `leat rollback`" : "", job->file);
         return;
     }
     (void)err_set(&why, LEAT_EINVAL,

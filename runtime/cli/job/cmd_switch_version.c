@@ -481,6 +481,7 @@ const struct command command_rollback = {
     .exits = EXITS,
     .min_positional = 1,
     .max_positional = 1,
-    .options = {{"--accept", 0, NULL, "roll back even if the versions differ"}, SERVER_OPTIONS},
+    .options = {{"--accept", 0, NULL, "do what the question states, which may lose data"},
+                SERVER_OPTIONS},
     .run = run,
 };

@@ -232,10 +232,18 @@ static void print_questions(const struct following *f, const char *prefix)
 
 static void print_text(struct following *f, const char *done)
 {
+    struct api_client *q = f->response;
+    struct value decision = json_get(&q->root, "decision", &q->arena);
+
     if (f->outcome == OUTCOME_QUESTION) {
-        terminal_printf(stdout, "%s: not %s yet, and the old code keeps running:\n", f->job, done);
+        terminal_printf(stdout, "%s: not %s yet, and %s:\n", f->job, done,
+                        q->args->command == &command_rollback
+                            ? "nothing has changed. \"The new code\" is the one to go back to"
+                            : "the old code keeps running");
         print_questions(f, "");
         terminal_printf(stdout, "To go ahead all the same, repeat the command with --accept.\n");
+    } else if (f->outcome == OUTCOME_LIVE && json_get_flag(&decision, "keeps_code", &q->arena)) {
+        terminal_printf(stdout, "%s: the same code is live\n", f->job);
     } else if (f->outcome == OUTCOME_LIVE) {
         print_questions(f, "accepted: ");
         terminal_printf(stdout, "%s%s: %s, as revision %lld\n", buf_cstr(&f->notes), f->job, done,

@@ -5,6 +5,7 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
+#include "runtime/jobs/rebuild/rebuild.h"
 #include "runtime/server/server_hardening.h"
 
 void job_reload_init(struct job_reload *r, struct serve_settings *s)
@@ -33,7 +34,9 @@ static void reload(struct job_reload *r, size_t i)
     (void)server_jobs(r->server, &jobs);
     if (rc == 0) { // the owner of a replicated job reports it
         server_audit_job(r->server, slot, "ReloadJob");
-        live_say(r->live, hosted_job_name(jobs[slot]), "reloaded");
+        bool builds = rebuild_is_active(jobs[slot]->rebuild) &&
+                      rebuild_wanted(jobs[slot]->rebuild)->plan->is_automatic;
+        live_say(r->live, hosted_job_name(jobs[slot]), builds ? "recomputing" : "reloaded");
     }
     if (rc < 0 && hosted_job_passing(rc))
         watch_again(&r->watches[i]);

@@ -57,7 +57,8 @@ function progress(page, versions, fileAsks) {
     const asking = r.waits_for?.state === "held"
         ? page.get(page.api + "/versions", { shard: r.waits_for.shard }, 1).data : versions;
     if (asking?.rebuild?.state === "held") return held(page, asking, fileAsks);
-    return r.state !== "building" ? note("warn", sentence(r.sentence)) : [h("p", sentence(r.sentence)),
+    return r.state !== "building" ? note("warn", sentence(r.sentence)) : [
+        h("p", sentence(r.sentence)),
         h("progress", { "aria-label": "Build", key: total > 0,
             ...total > 0 && { max: total, value: r.records_in } })];
 }
@@ -66,7 +67,8 @@ const abandoned = ({ rebuild: r }) => (r.state === "held"
     ? [h("p", "The last build is abandoned, since the job could not run while it waited for an " +
         "answer. To build it again and go ahead, deploy its code with --accept."),
     questionList(r.diagnostics)]
-    : note("bad", h("p", h("strong", "The last build is abandoned.")), h("p", sentence(r.sentence))));
+    : note("bad", h("p", h("strong", "The last build is abandoned.")),
+        h("p", sentence(r.sentence))));
 
 function rollbackButton(page, verb, effect) {
     async function send(accept) {

@@ -482,6 +482,8 @@ int deployment_decide(struct deployment *out, const struct deployment_request *r
     if (rc == 0) {
         rc = request->is_rollback ? decide_rollback(s, out, e) : decide_code(s, out, e);
     }
+    out->keeps_code = s->roles.retired == 0 && out->version == out->runs &&
+                      is_same_code(buf_bytes(&out->code), s->running, true);
     ASSERT(rc != 0 || (out->version > 0 && out->code.n > 0));
     arena_deinit(&s->arena);
     heap_free(s);
@@ -526,6 +528,7 @@ void deployment_json(const struct deployment *d, struct buf *out)
 
     json_put_open(out, "decision", '{');
     json_put_text(out, "method", deployment_method_name(d->verdict.method));
+    json_put_bool(out, "keeps_code", d->keeps_code);
     json_put_open(out, "effects", '[');
     while (take_line(&rest, &line)) {
         json_put_string(out, NULL, line);
@@ -553,5 +556,9 @@ void deployment_text(const struct deployment *d, const char *job, struct buf *ou
         buf_append_str(out, i == 0 ? " `leat deploy` asks first:\n   " : "   ");
         diagnostic_write(&d->verdict.questions.items[i], out);
         buf_append_byte(out, '\n');
+    }
+    if (method_builds(d->verdict.method)) {
+        buf_append_str(
+            out, " The build may end with a question about timers, windows or failing records.\n");
     }
 }

@@ -8,8 +8,8 @@
 //   is that of a job that is new      version 1
 //   equals that of the running build  that build's
 //   equals the running code           that code's, so applying it also ends any build
-//   is anything else                  the verdict's method (edit_verdict.h); the running number for a
-//                                     change in place, or else the highest plus one
+//   is anything else                  the method of edit_verdict.h; the running number for a change
+//                                     in place, or else the highest plus one
 //
 // A rollback takes the code that the running one has replaced. If that has run in a database which
 // is still kept and can catch up, the method is METHOD_BACK. Otherwise it is deployed as an edit.
@@ -34,9 +34,10 @@ struct deployment_request {
 struct deployment {
     struct buf code; // with its stamp, unless a rollback leads to a job that declares its version
     int version;
-    int runs;      // the version that runs, or 0
-    int free;      // the lowest number above all that the shard has
-    bool is_known; // the shard has this stamp already
+    int runs;        // the version that runs, or 0
+    int free;        // the lowest number above all that the shard has
+    bool is_known;   // the shard has this stamp already
+    bool keeps_code; // the same code runs before and after
     struct edit_verdict verdict;
 };
 

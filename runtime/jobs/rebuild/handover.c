@@ -92,7 +92,7 @@ static struct version_name old_name(const struct handover *h)
     return version_name(h->plan, h->from);
 }
 
-// An objection calls the new version "it", which `leat switch` has just named, but not `leat deploy`.
+// An objection calls the new version "it". `leat switch` has named it, but `leat deploy` has not.
 static const char *with_subject(struct diagnostics *all, size_t i)
 {
     const char *text = all->items[i].message;

@@ -60,7 +60,9 @@ static void set_progress(struct state_migration *c, int code, const char *text)
 {
     pthread_mutex_lock(&c->lock);
     c->progress.code = code;
-    if (code != 0)
+    if (code == LEAT_EAGAIN && c->plan->is_automatic)
+        (void)err_set(&c->progress, code, "%s", text);
+    else if (code != 0)
         (void)err_set(&c->progress, code, "%s from %s: %s",
                       code == LEAT_EAGAIN ? "migrating state" : "cannot migrate state",
                       version_name(c->plan, c->from).text, text);

@@ -32,7 +32,8 @@ struct poll_result {
     bool is_mixed; // some shards have switched, and others have not
 };
 
-bool plan_is_undecided(const struct plan *p)
+// Tests whether the plan has automatic versions, and no stamp yet.
+static bool plan_is_undecided(const struct plan *p)
 {
     return p != NULL && p->is_automatic && p->method == METHOD_UNDECIDED;
 }

@@ -269,6 +269,27 @@ class Reach(Case):
         self.assertIn("[deploy-skips-events]",
                       self.send("from 'a' :into(t) from 't.sales' :to 'out'", code=4))
 
+    def test_a_new_table_gets_a_timer_that_earlier_code_has_fired(self):
+        timers = ("local s = from 'a' { time = 'at', idle = false } :by 'id' :process {"
+                  " on = function(v, ctx) ctx:timer('t', ctx.time + %d) end,"
+                  " timer = function(_, ctx) return { id = ctx.key } end } s :to 'out'")
+
+        def send(n, at):
+            self.read_at = self.one.produce("a", {"id": n, "at": at})
+            self.ids()
+
+        self.given(timers % 10)
+        send(1, 1000)
+        self.send(timers % 60)
+        send(2, 1020)
+        self.send("from 'b' :into(table 'u' 'id integer primary key') " + timers % 60)
+        self.send("from 'b' :into(table 'u' 'id integer primary key') " + timers % 60
+                  + " s :into(t)", "--accept")
+        send(3, 2000)
+        self.assertEqual(self.ids(), [1, 2])
+        self.one.settled("j")
+        self.assertEqual(self.one.consume("out"), [{"id": 1}, {"id": 2}])
+
     def test_a_misspelt_topic_does_not_stall_the_job(self):
         self.given("from 'a' :into(t)", a=[1])
         self.assertRegex(self.send("from 'a' :into(t) from 'bb' :to 'out'", code=4),
