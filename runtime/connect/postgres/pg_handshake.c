@@ -325,6 +325,20 @@ static const char *stream_tag(struct pg_session *v, const struct pg_session_tabl
     return arena_printf(&v->scratch, "<%lld>", (long long)t->table.stream.number);
 }
 
+static bool was_left_out(struct pg_session *v, const struct pg_session_table *t)
+{
+    return strstr(buf_cstr(&v->notes[NOTE_SOURCES]), stream_tag(v, t)) == NULL;
+}
+
+// Tests whether a build returns to an outbox of which no row has ever been cleaned up, as after an
+// abandoned build. The table then still has the rows that the spool lacks.
+static bool is_added_again(struct pg_session *v, struct pg_session_table *t)
+{
+    return v->receiver->host.is_build && pg_outbox_is_cleaned(&t->table) &&
+           t->table.stream.trimmed == 1 && was_left_out(v, t) &&
+           strtoul(buf_cstr(&t->notes[TABLE_MEMBERSHIP]), NULL, 10) == t->table.oid;
+}
+
 // Returns why the slot may lack changes of the table, or NULL if it has all.
 static const char *stream_gap(struct pg_session *v, struct pg_session_table *t)
 {
@@ -337,7 +351,7 @@ static const char *stream_gap(struct pg_session *v, struct pg_session_table *t)
     if (options->n > 0 && !note_equals(options, v->publication.version) &&
         !pg_is_messages(&t->table))
         return "is in a publication whose options or owner were altered, so changes may be missing";
-    if (strstr(buf_cstr(&v->notes[NOTE_SOURCES]), stream_tag(v, t)) == NULL)
+    if (was_left_out(v, t))
         return "was not read for a while, during which the job continued";
     return NULL;
 }
@@ -377,6 +391,10 @@ static int settle_table(struct pg_session *v, struct pg_session_table *t, enum p
         return rc;
     if (verdict != PG_CONTINUE)
         return mark_unread(v, t, e);
+    if (is_added_again(v, t)) { // pg_session_read leaves out the rows that the spool has
+        buf_clear(&t->notes[TABLE_READ]);
+        return 0;
+    }
     const char *why = discontinuity(v, t);
     if (why == NULL)
         rc = outbox_children_gap(v, t, &why, e);

@@ -380,6 +380,8 @@ static int keep_needed(struct pg_session *v, struct pg_session_table *t, int64_t
         needed = backed_up_offset(f->path, l->id);
     if (f->host.build_offset != NULL && *done > l->trimmed)
         needed = min_i64(needed, f->host.build_offset(f->host.data_dir, f->plan, l->id));
+    if (f->host.is_build && !l->keyed) // it may be abandoned, and its results deleted
+        needed = 0;
     if (needed == INT64_MAX && t->kept_end <= l->trimmed) {
         t->kept_end = t->kept_bytes = 0;
         return 0;
