@@ -194,6 +194,18 @@ static bool pauses_for(const struct server *s, const struct hosted_job *j, int v
     return pause.is_needed;
 }
 
+// Ends a build that a declined job file has interrupted, or `old` would keep its input for it.
+static void release_input(const struct server *s, const struct hosted_job *old)
+{
+    const char *instance = plan_instance(old->plan);
+    struct err e = {0};
+
+    if (rebuild_consumes_input(old->plan) &&
+        version_files_drop_build(s->config.data_dir, instance, &e) != 0)
+        warn_job(CODE("operation-failed"), instance, "cannot delete an unfinished build: %s",
+                 e.text);
+}
+
 int deploy_open(struct server *s, size_t i, struct err *e)
 {
     struct job_host host = server_host(s);
@@ -214,6 +226,7 @@ int deploy_open(struct server *s, size_t i, struct err *e)
     pthread_rwlock_unlock(&s->lock);
     if (p.declined.code != 0) {
         warn_job(CODE("switch-waits"), plan_instance(j->plan), "%s", p.declined.text);
+        release_input(s, old);
         server_discard(j);
     }
     return 0;
@@ -291,6 +304,8 @@ int deploy_reload(struct server *s, size_t i, struct hosted_job *j, const struct
         install(s, i, old);
     }
     if (p.declined.code != 0) {
+        if (!rebuild_is_active(s->jobs[i]->rebuild))
+            release_input(s, s->jobs[i]);
         *e = p.declined;
         return e->code;
     }

@@ -143,6 +143,17 @@ int version_files_end_build(const char *data_dir, const char *job, int declined,
     return rc != 0 ? rc : job_roles_write(data_dir, job, &roles, e);
 }
 
+int version_files_drop_build(const char *data_dir, const char *job, struct err *e)
+{
+    struct job_roles roles;
+
+    job_roles_read(data_dir, job, &roles);
+    if (roles.of[JOB_BUILDS] == 0)
+        return 0;
+    int rc = drop_draft(data_dir, job, &roles, e);
+    return rc != 0 ? rc : job_roles_write(data_dir, job, &roles, e);
+}
+
 static bool has_later(const struct job_roles *roles, const struct job_kept *kept)
 {
     for (const struct job_kept *x = roles->kept; x < roles->kept + roles->n_kept; x++)

@@ -29,6 +29,8 @@ int version_files_switch(const char *data_dir, const struct plan *p, int from, b
 // is a version that the user has rolled back, or 0.
 int version_files_end_build(const char *data_dir, const char *job, int declined,
                             struct err *e) LEAT_CHECKED;
+// Does the same, but keeps the records of a hold and of a rollback.
+int version_files_drop_build(const char *data_dir, const char *job, struct err *e) LEAT_CHECKED;
 // Deletes an old job version once it has been kept for the time that rebuild.keep sets. A job
 // with automatic versions keeps only the one that has run last.
 int version_files_prune(const char *data_dir, const struct plan *p, int64_t now,

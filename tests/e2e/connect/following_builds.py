@@ -231,6 +231,19 @@ class SqliteDeleted(Follows, SqliteCase):
         self.command("switch", "j", "--accept")
         self.assertEqual(self.numbers("seen"), [1, 2, 3])
 
+    def test_a_start_with_a_declined_file_releases_the_rows(self):
+        self.start()
+        self.save(2)
+        self.switch()
+        self.save(3, more=NEXT)
+        self.command("reload", "j")
+        self.await_gate(carry=False)
+        self.save(1, more=NEXT)
+        self.crash()
+        self.assertIn("has run with other code", self.server.job("j")["note"])
+        self.write()
+        self.await_cleaned()
+
     def test_another_name_or_a_window_on_the_reading_time_pauses(self):
         self.start()
         self.save(2, source=self.source.replace('"app"', '"other"'))
@@ -314,6 +327,32 @@ class PostgresOutbox(Follows, PostgresCase):
         self.write()
         self.hold()
         self.switch()
+
+    def test_an_abandoned_build_leaves_the_rows_of_an_outbox_that_it_has_added(self):
+        def add(n):
+            self.app.sql(f"""insert into added (id, aggregatetype, aggregateid, type, payload)
+                values ({n}, 'o', 'o', 'paid', jsonb_build_object('n', {n}))""")
+
+        def left():
+            return int(self.app.one("select count(*) from added"))
+
+        more = (self.source.replace('"app"', '"added"').replace('"outbox"', '"added"')
+                + ' :by "n" :aggregate { times = count() }'
+                ' :into(table "added" "n integer primary key, times integer")')
+        self.app.sql(TABLE.replace("outbox", "added"))
+        add(7)
+        self.start()
+        self.save(2, True, more)
+        self.command("switch", "j", "--hold", code=4)
+        self.command("rollback", "j")
+        self.write()
+        add(8)
+        self.assertEqual(left(), 2)
+        self.save(3, True, more)
+        self.switch()
+        self.until("the rows are deleted", lambda: left() == 0)
+        self.assertEqual(self.command("query", "j", "select n, times from added", "--csv"),
+                         "n,times 7,1 8,1")
 
     def test_a_version_that_would_wait_for_a_column_does_not_take_over(self):
         self.start()
