@@ -192,7 +192,8 @@ static void compare_statements(struct finding *f, const struct sketch_table *was
     compare_columns(f, was, is);
     compare_constraints(f, was, is);
     if (!same_order(was, is))
-        table_differs(f, is, '~', "the order of its columns", NULL);
+        table_differs(f, is, '~', "the order of its columns",
+                      sketch_runs_sql(f->is) ? "ctx.db:sql may address them by position" : NULL);
     if (strcmp(was->end, is->end) != 0 || (f->out->n == before && !sketch_tables_alike(was, is)))
         table_differs(f, is, '~', "how its rows are stored", "they are stored the old way");
 }

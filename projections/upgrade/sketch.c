@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "runtime/base/sql_text.h"
+#include "runtime/plan/fn_facts.h"
 #include "runtime/record/json_get.h"
 
 // --- members ---
@@ -399,4 +400,18 @@ uint64_t sketch_shared_outputs(const struct sketch *own, int node, const struct 
         sum += is_shared ? destination * (paths != NULL ? paths[i] : 1) : 0;
     }
     return sum;
+}
+
+static void find_sql(void *found, const struct fn_facts *facts)
+{
+    *(bool *)found |= facts->uses_sql != FACT_NO;
+}
+
+bool sketch_runs_sql(const struct sketch *o)
+{
+    bool found = false;
+
+    for (int i = 0; o->plan != NULL && i < o->plan->n_nodes; i++)
+        fn_facts_of_node(&o->plan->nodes[i], find_sql, &found);
+    return found;
 }

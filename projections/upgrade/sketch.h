@@ -75,6 +75,10 @@ void sketch_statement(struct sketch_table *t, const char *create, struct arena *
 // Returns whether the operator remembers what each changelog row contributed, to retract it later.
 bool sketch_retracts(const struct sketch_node *n);
 
+// Tests whether a function may run SQL, which can address columns by their position, as in
+// `insert into t values (…)`. It is false for a stored plan.
+bool sketch_runs_sql(const struct sketch *o);
+
 // Returns whether the operator writes to a topic or a sink.
 bool sketch_is_output(const struct sketch_node *n, struct arena *a);
 

@@ -35,9 +35,13 @@ static int counterpart(const struct side *s, int part)
     return t != NULL ? s->other->n_nodes + (int)(t - s->other->tables) : -1;
 }
 
-static bool tables_equal(const struct sketch_table *x, const struct sketch_table *y,
-                         struct arena *a)
+static bool tables_equal(const struct side *s, const struct sketch_table *x,
+                         const struct sketch_table *y)
 {
+    struct arena *a = s->arena;
+
+    if (!texts_equal(x->create, y->create) && sketch_runs_sql(s->is_old ? s->other : s->own))
+        return false;
     return sketch_tables_alike(x, y) && texts_equal(json_get_text(&x->config, "history", NULL, a),
                                                     json_get_text(&y->config, "history", NULL, a));
 }
@@ -66,8 +70,8 @@ static bool is_equal(const struct side *s, int part)
         return !sketch_view_changed(s->other, s->own, &s->own->tables[part - s->own->n_nodes],
                                     s->arena);
     if (part >= s->own->n_nodes)
-        return tables_equal(&s->own->tables[part - s->own->n_nodes],
-                            &s->other->tables[other - s->other->n_nodes], s->arena);
+        return tables_equal(s, &s->own->tables[part - s->own->n_nodes],
+                            &s->other->tables[other - s->other->n_nodes]);
     const struct sketch_node *x = &s->own->nodes[part], *y = &s->other->nodes[other];
     return x->meaning == y->meaning && x->shape == y->shape &&
            sketch_retracts(x) == sketch_retracts(y) && !is_retyped(s, part, other) &&
@@ -189,8 +193,8 @@ static void find_needed(struct lineage *l)
 }
 
 // A changed part gets what its operators emit when they run the present code from the start. One
-// that has run other code may have emitted a timer at another time, so with its copied
-// state the changed part would get that twice, or never. Returns whether any was marked as changed.
+// that has run other code may have emitted a timer at another time, so with its copied state, the
+// changed part would get that twice, or never. Returns whether any was marked as changed.
 static bool change_edited_operators(struct lineage *l)
 {
     bool *is_edited = arena_zalloc(l->arena, (size_t)l->n * sizeof *is_edited), moved = false;

@@ -37,7 +37,7 @@ struct deployment {
     int runs;        // the version that runs, or 0
     int free;        // the lowest number above all that the shard has
     bool is_known;   // the shard has this stamp already
-    bool keeps_code; // the same code runs before and after
+    bool keeps_code; // the running code stays
     struct edit_verdict verdict;
 };
 

@@ -291,7 +291,7 @@ int input_gaps_of_failures(const char *data_dir, const struct plan *p, int from,
         rc =
             err_set(why, LEAT_ESTOPPED,
                     "the new code fails on %lld record%s that the old code has processed (%.160s). "
-                    "With --accept, they count as skipped, and are missing from %.150s",
+                    "With --accept, they count as skipped wherever they reach %.150s",
                     COUNTED(lacks.failed), lacks.first_failure,
                     tables.n > 0 ? buf_cstr(&tables) : "the changed operators");
     buf_deinit(&tables);

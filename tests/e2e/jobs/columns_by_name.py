@@ -36,6 +36,14 @@ class Tables(Case):
 
 
 class Positions(Tables):
+    def test_sql_that_may_write_by_position_needs_a_new_version(self) -> None:
+        writer = ('src :map(function(v, ctx) ctx.db:sql("insert into rows values (?, ?, ?)",'
+                  ' v.i + 100, 1, 2) return v end) :to "out"')
+        self.start(ROWS % (FIRST, "", writer), "edition = 4")
+        self.send(1)
+        self.save(1, ROWS % (REORDERED, "", writer), "edition = 4")
+        self.assertIn("by position", str(self.run_leat("reload", "j", code=1)))
+
     def test_rows_indexes_histories_and_views_are_kept(self) -> None:
         options = '{ history = "1000d", index = { "k" } }'
         views = ('view "plain" "select * from rows"\n'
