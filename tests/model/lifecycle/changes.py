@@ -30,6 +30,7 @@ class Deployment(Event):
     hit_by: MachineFault | None = None  # a fault that begins and ends while a command runs
     # Parked records and queued deliveries are there before it.
     subject, weight, turn = "machine", 3, 2
+    versions = "numbered"
     holds = ()  # for each switch and rollback, whether leat has held it
 
     def __post_init__(self):
@@ -42,7 +43,7 @@ class Deployment(Event):
 
     @classmethod
     def draw_for(cls, rng, service, hosting):
-        edit = rng.choice([name for name, edit in service.edits.items() if cls.suits(edit)])
+        edit = rng.choice([n for n, e in service.edits.items() if cls.suits(e) and not e.is_automatic])
         event = cls(edit, rng.choice(("file", "file", "deploy")))
         fault = rng.choice((Kill, Kill, Pause, Partition)).draw(rng, hosting)
         is_survived = hosting.size > 1 and fault.role != "broker"
@@ -123,11 +124,9 @@ class Reload(Deployment):
         life.load.allow(20)
 
 
-class MissedFix(Reload):
+class Missed:
     """A node that is down gets the file with an edit, but not the fix that takes the edit back.
     It then starts with a changed file, and must not deploy it."""
-
-    needs, weight = frozenset({"deploy"}), 2
 
     @classmethod
     def draw_for(cls, rng, service, hosting):
@@ -159,6 +158,10 @@ class MissedFix(Reload):
         life.traffic(4)
         life.check_service()
         life.operator.save(self.job, life.service.versions[self.job])  # as the runbook says
+
+
+class MissedFix(Missed, Reload):
+    needs, weight = frozenset({"deploy"}), 2
 
 
 # --- lost files ---
@@ -203,6 +206,9 @@ class LostDatabase(Recovery):
     def needs_edition_4(self, hosting) -> list[str]:
         """An earlier edition publishes everything again, unless a state log has the database."""
         return [self.job] if hosting.size == 1 else []
+
+    def reread_input(self, hosting) -> str | None:
+        return self.job if hosting.size == 1 else None
 
     def begin(self, life):
         if self.queued:

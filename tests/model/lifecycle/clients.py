@@ -52,6 +52,7 @@ class Kafka:
         self.producer: tuple[int, int] | None = None
         self.acknowledged: Counter[tuple[str, int]] = Counter()
         self.clock_offset_s = 0
+        self.starts: Counter[tuple[str, int]] = Counter()  # the first offsets that remain
 
     def close(self):
         for c in self.open.values():
@@ -99,7 +100,16 @@ class Kafka:
         self.acknowledged[topic, partition] += 1
 
     def records(self, topic: str, partitions: int) -> list[Record]:
-        return self.call(lambda c: [r for p in range(partitions) for r in committed(c, topic, p)])
+        starts = [(p, self.starts[topic, p]) for p in range(partitions)]
+        return self.call(lambda c: [r for start in starts for r in committed(c, topic, *start)])
+
+    def delete_records(self, topic: str, partition: int, below: int):
+        def send(c: Connection):
+            if error := c.delete_records(topic, partition, below):
+                raise Unavailable(f"DeleteRecords of {topic}/{partition}: error {error}")
+
+        self.call(send)
+        self.starts[topic, partition] = below
 
 
 def committed(c: Connection, topic: str, partition: int, offset: int = 0) -> Iterator[Record]:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from tests.model.lifecycle.changes import Restore, Rollback, Switch
 from tests.model.lifecycle.customers import JOB
 from tests.model.lifecycle.damage import damage, lead_and_check
+from tests.model.lifecycle.deployments import Deploy, Undo
 from tests.model.lifecycle.events import Event, Kill, MachineFault, Partition, Pause, RestartAll
 from tests.model.lifecycle.hostings import External, ThreeNodes
 from tests.model.lifecycle.machines import Unavailable
@@ -107,7 +108,8 @@ class PurgeJob(Event):
 
     def afterwards(self, life):
         # A report belongs to the version that was purged.
-        is_replaced = self.when == "first" and self.overlaps(life, Switch)
+        is_replaced = self.when == "first" and self.overlaps(life, Switch | Deploy)
+        is_replaced |= self.overlaps(life, Undo)
         options = ("--status", "--follow") if self.has_begun and not is_replaced else ("--yes",)
         self.report = life.operator.purge(self.job, *options)
         if self.report["state"] != "done":

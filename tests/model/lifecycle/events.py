@@ -22,6 +22,8 @@ class Event:
     weight = 1
     turn = 1  # overlapping events begin in this order, and end in the opposite one
     is_first = False  # whether it can only be the first event of a life
+    # "numbered" or "automatic" if it deploys such code, and "moving" if it turns one into the other
+    versions = ""
 
     @classmethod
     def draw_for(cls, rng: random.Random, service, hosting) -> "Event | None":
@@ -35,6 +37,12 @@ class Event:
     def needs_edition_4(self, hosting) -> list[str]:
         """Returns the jobs that must declare edition 4 from the start of the life."""
         return []
+
+    def expired_input(self, service) -> str | None:
+        """Returns the job whose input it lets expire."""
+
+    def reread_input(self, hosting) -> str | None:
+        """Returns the job that it makes read all its input again."""
 
     def prepare(self, life):
         """Runs while the service is healthy and the load rests."""

@@ -256,6 +256,7 @@ CAPABILITIES["memory-budget"] = (0, 3, 0)
 CAPABILITIES["shrinking"] = (0, 3, 0)
 CAPABILITIES["purge"] = (0, 3, 0)
 CAPABILITIES["deploy"] = (0, 3, 0)  # with revisions
+CAPABILITIES["automatic-versions"] = (0, 4, 0)
 CAPABILITIES["previous-release"] = (0, 3, 0)  # it also needs that binary, in LEAT_BEFORE
 
 

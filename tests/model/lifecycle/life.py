@@ -87,6 +87,8 @@ class Life:
         self.load, self.operator = Load(self.service), Operator(self)
         events = [event for episode in plan.episodes for event in episode.values()]
         self.in_edition_4 = {job for e in events for job in e.needs_edition_4(self.hosting)}
+        for job in self.service.jobs if plan.is_automatic else ():
+            self.service.versions[job.name].is_automatic = True
         self.sick: set[Machine] = set()  # the machines that need not serve
         self.outages: set[str] = set()  # "service", or the places whose outputs may stall
         self.active: list = []  # the events of the current episode
@@ -121,8 +123,9 @@ class Life:
         for m in self.hosting.nodes:
             m.env["APP"] = app
             m.write("partner.whsec", self.partner.secret + "\n")
-        for job in self.in_edition_4:
-            self.operator.save(job, self.service.versions[job])
+        for job, version in [(j.name, self.service.versions[j.name]) for j in self.service.jobs]:
+            if job in self.in_edition_4 or version.is_automatic:
+                self.operator.save(job, version)
         self.hosting.boot(self)
         names = (f"app{n}" for n in count())  # an attempt that fails may have taken its name
 

@@ -45,7 +45,7 @@ class Coverage:
             for event in plans.EVENTS:
                 names = "all" if found[event] == every else " ".join(sorted(found[event]))
                 print(f"  {event.__name__:20} {names or '-'}")
-        print(f"held: {sum(self.holds)} of {len(self.holds)} switches and rollbacks")
+        print(f"held: {sum(self.holds)} of {len(self.holds)} switches, deployments and rollbacks")
 
 
 def generated(options):

@@ -9,7 +9,7 @@ import json
 import random
 import sqlite3
 import struct
-from collections import defaultdict, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable
 from contextlib import closing
 from decimal import Decimal
@@ -65,6 +65,8 @@ class Service:
     failing_requests = ""  # a job whose callers send commands that fail
     readers: dict[str, list[str]] = {}  # for a job, the other jobs that read its events
     customers: Customers | None = None  # the model of a job that can erase
+    expiring: dict[str, str] = {}  # for a job, an input topic whose records may expire
+    deleting_outboxes: tuple[str, ...] = ()  # the jobs whose tables outlive their input
 
     def __init__(self, life, rng: random.Random):
         self.life, self.rng, self.round = life, rng, 0
@@ -76,6 +78,7 @@ class Service:
         self.versions: dict[str, Version] = defaultdict(Version)  # that serve, by job
         self.numbers = count(2)  # of further versions
         self.age_s = 0  # the sum of the weeks that have passed
+        self.expired: Counter[str] = Counter()  # by job, how many of its first records are gone
 
     @classmethod
     def jobs_on(cls, hosting) -> list[Job]:
@@ -108,6 +111,21 @@ class Service:
         """Returns whether an edit is in force, or was when the serving version read a record."""
         version = self.versions[self.edits[edit].job]
         return edit in version.edits if record is None else version.had(edit, record)
+
+    def has_ticks(self, job: str) -> bool:
+        return any(j.name == job and "every" in j.features for j in self.jobs)
+
+    def has_lost_input(self, job: str) -> bool:
+        return self.expired[job] > 0 or job in self.deleting_outboxes
+
+    def expire(self, job: str):
+        """Deletes the records that a job has read, as retention does. The load must rest."""
+        topic, clients = self.expiring[job], self.life.clients
+        for p in range(self.topics[topic]):
+            end = clients.producer.acknowledged[topic, p]
+            self.life.wait("progress", lambda: clients.consumer.delete_records(topic, p, end))
+        self.inputs[topic].values.clear()
+        self.inputs[topic].floor.clear()
 
     def expect_change(self, job: str | None = None, goes_back: bool = False):
         """Holds the outputs to law 6. With `goes_back`, the job computes its rows again."""
@@ -227,6 +245,13 @@ class Service:
         return self.output(rows)
 
 
+DEFECT = ':where(function() error "a defect" end)'
+
+
+def defect(job: str, replacements: dict[str, str]) -> Edit:
+    return Edit(job, replacements, is_defect=True, is_automatic=True)
+
+
 class Shop(Service):
     name = "shop"
     jobs = [
@@ -247,17 +272,28 @@ class Shop(Service):
     logs = {"orders": "order_log", "reviews": "reviews.published"}
     failing_requests = "auctions"
     readers = {"orders": ["billing"]}
+    expiring = {"reviews": "reviews"}
+    # Above the ratings, whose operators it would renumber.
+    BRANCH = """reviews:by "product"
+  :aggregate { n = count(), best = max "stars" }  -- leat: allow state-without-ttl
+  :into "grades"
+query "grades" { sql = "select product, n, best from grades", merge = "select * from rows" }
+"""
     edits = {
         "longer-timeout": Edit(
             "billing",
             {'"fee", ctx.time + dur "300ms"': '"fee", ctx.time + dur "1320h"'},
             has_effects=True,
+            sets_deadlines=True,
         ),
-        "shorter-timeout": Edit("billing", {'dur "55d"': 'dur "400ms"'}, has_effects=True),
+        "shorter-timeout": Edit("billing", {'dur "55d"': 'dur "400ms"'}, has_effects=True, sets_deadlines=True),
         "rename": Edit("billing", {':name "bills"': ':name "letters"'}, in_place=False),
         "filter": Edit(
-            "reviews", {'reviews:by "$key"': 'reviews:where "stars > 2" :by "$key"'}, rows="ratings"
+            "reviews", {'reviews:by "$key"': 'reviews:where "stars > 2" :by "$key"'}, rows="ratings", by_record=True
         ),
+        "branch": Edit("reviews", {"local ratings =": f"{BRANCH}local ratings ="}, rows="grades", by_record=True, adds_table=True, is_automatic=True),
+        "wrong-filter": defect("reviews", {':by "$key"': f'{DEFECT} :by "$key"'}),
+        "wrong-stop": defect("reviews", {':by "$key"': f'{DEFECT} :by "$key"', "edition = 5": 'edition = 5, errors = { limit = 1 }'}),
         "column": Edit("orders", {"as cents": "as cents, max(price) as top"}, rows="revenue"),
         "view": Edit("orders", {"= 'Confirmed'": "= 'Confirmed' and price > 40"}, rows="revenue"),
         "evolve": Edit("customers", {"s.email = e": "s.last, s.email = e.type, e"}, in_place=False),
@@ -272,6 +308,9 @@ class Shop(Service):
         self.ratings, self.products = self.table("reviews/ratings"), self.table("reviews/products")
         self.mirror("orders", "id, account, price, status", self.orders)
         self.changelog("ratings", self.ratings, lambda: "n stars")
+        self.grades = self.table("reviews/grades")
+        read = self.grades.read
+        self.grades.read = lambda machine=None: read(machine) if self.has("branch") else []
         self.sales, self.reviews = [], []
         self.deadlines: dict[tuple[str, str], int] = {}  # when each pending one was set
         self.order_log = self.appended("order_log", "id", "type")
@@ -351,12 +390,15 @@ class Shop(Service):
         self.revenue.replace(
             {k: (len(v), sum(v), max(v))[: 2 + self.has("column")] for k, v in sales.items()}
         )
-        stars = grouped(
-            review
-            for i, review in enumerate(self.reviews)
-            if not self.has("filter", i) or review[1] > 2
-        )
+        reviews = list(enumerate(self.reviews))[self.versions["reviews"].first_record :]
+        stars = grouped(r for i, r in reviews if not self.has("filter", i) or r[1] > 2)
         self.ratings.replace({k: (len(v), sum(v)) for k, v in stars.items()})
+        stars = grouped(r for i, r in reviews if self.has("branch", i) and self.has("branch"))
+        self.grades.replace({k: (len(v), max(v)) for k, v in stars.items()})
+
+    def expire(self, job: str):
+        super().expire(job)
+        self.expired[job] = len(self.reviews)
 
     def bid(self, lot: str, bidder: str):
         """Bids more than the best bid. As strings, 9.50 would stay above 10.25."""
@@ -454,6 +496,7 @@ class Grid(Service):
         "column": Edit("fleet", {"as n from": "as n, max(code) as worst from"}, rows="by_site"),
         "view": Edit("fleet", {"(meter) group": "(meter) where code > 50 group"}, rows="by_site"),
         "rename": Edit("fleet", {'view "by_site"': 'view "per_site"', "m by_site": "m per_site"}),
+        "wrong-filter": defect("fleet", {"faults:into(": f"faults{DEFECT} :into("}),
     }
     SCHEMAS = {
         "readings": (
@@ -576,12 +619,16 @@ class Depot(Service):
     edits = {
         "longer-timeout": Edit("stock", {'"200ms"': '"700ms"'}),
         "filter": Edit(
-            "carriers", {'parcels:by "': 'parcels:where "grams > 300" :by "'}, rows="weights"
+            "carriers", {'parcels:by "': 'parcels:where "grams > 300" :by "'}, rows="weights", by_record=True
         ),
         "column": Edit("stock", {'"units" }': '"units", widest = max "units" }'}, False, "items"),
         "view": Edit("stock", {"units < 30": "units < 60"}, rows="low"),
         "rename": Edit("stock", {'view "labels"': 'view "tags"', "from labels": "from tags"}),
+        "outbox-filter": Edit("relay", {"events:postgres": 'events:where "n >= 0" :postgres'}, is_automatic=True),
+        "scan-filter": Edit("scanners", {'scans:by "gate"': 'scans:where "n % 3 > 0" :by "gate"'}, has_effects=True, by_record=True, is_automatic=True),
+        "wrong-filter": defect("stock", {':by        "item"': f'{DEFECT} :by "item"'}),
     }
+    deleting_outboxes = ("scanners",)
 
     def prepare(self):
         self.life.app.sql(
@@ -626,7 +673,8 @@ class Depot(Service):
         self.derive_labels()
         if self.scanners:
             gate, n = self.rng.choice(("east", "west")), self.round
-            self.gates.add(gate, 1)
+            if n % 3 or not self.has("scan-filter"):
+                self.gates.add(gate, 1)
             self.scans.append(gate, str(n).encode())
             row = f"""('{n}', 'scan', '{gate}', 'Scanned', '{{"n": {n}}}')"""
             self.unsent.append(lambda: self.sqlite(self.INSERT + row))

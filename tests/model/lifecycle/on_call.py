@@ -10,6 +10,7 @@ from functools import partial
 from itertools import count
 from pathlib import Path
 
+from tests.model.lifecycle.deployer import Deployer
 from tests.model.lifecycle.edits import Version
 from tests.model.lifecycle.machines import Machine, Unavailable
 from tests.model.lifecycle.oracle import Violation
@@ -29,6 +30,7 @@ REPEATS = (
 class Operator:
     def __init__(self, life):
         self.life = life
+        self.deployer = Deployer(self)
         self.followed: Counter[tuple] = Counter()
         self.recovering: set[str] = set()  # the jobs that are known to have lost recent files
         self.has_lost_rows: set[str] = set()  # those of them whose losses the model knows
@@ -207,7 +209,7 @@ class Operator:
     def text_of(self, job: str, version: Version) -> str:
         service = self.life.service
         text = version.text((service.folder / f"{job}.lua").read_text(), service.edits)
-        if job in self.life.in_edition_4 and "edition = 4" not in text:
+        if job in self.life.in_edition_4 and "edition = " not in text:
             text = text.replace("{ version = ", "{ edition = 4, version = ", 1)
         for writer, errors in self.clock_errors.items():
             if errors:
@@ -260,6 +262,9 @@ class Operator:
 
     def reload(self, job: str, version: Version, by: str) -> bool:
         """Deploys code. Returns whether leat has said that the stored rows stay as they are."""
+        if version.is_automatic:
+            self.deployer.deploy(job, version, by, [], set())
+            return False
         if by == "file":
             self.save(job, version)
         words, options = ["reload", job] if by == "file" else self.checkout(job, version), []

@@ -24,6 +24,8 @@ INVARIANTS = {
     "alive": "No server crashes, and one that exits says what to do.",
     "owed": "Across a change, each owed effect happens once, unless leat has said otherwise.",
     "keyed": "After a change, every keyed output becomes equal to the table that serves.",
+    "deployed": "After exit code 0 the new code is live on all shards, and otherwise the old code.",
+    "asked": "A deployment asks if results are at risk, and only then.",
     "erased": "After a purge, no node stores or serves an erased value, whatever happens later.",
     "advice": "A change or a restore succeeds if the operator does what leat says.",
 }

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from itertools import count
 from pathlib import Path
 
-from tests.model.lifecycle import changes, erasures, events, sink_events
+from tests.model.lifecycle import changes, deployments, erasures, events, sink_events
 from tests.model.lifecycle.damage import Damage, DamageWhileRunning
 from tests.model.lifecycle.expected_failures import EXPECTED
 from tests.model.lifecycle.hostings import CAPABILITIES, HOSTINGS, capabilities
@@ -52,6 +52,11 @@ EVENTS = [
     changes.Switch,
     changes.Rollback,
     changes.MissedFix,
+    deployments.Deploy,
+    deployments.Undo,
+    deployments.DeployDefect,
+    deployments.MissedDeploy,
+    deployments.Automate,
     changes.LostDatabase,
     changes.Restore,
     changes.RestoreReplicas,
@@ -65,6 +70,8 @@ EVENTS = [
 ]
 # The hostings with several machines have more ways to fail.
 HOSTING_WEIGHTS = {"single": 1, "shards": 1, "kafka": 1, "replicate": 2, "cluster": 4}
+# The versions of a life's jobs. "moving" ones are numbered until a deployment removes `version`.
+VERSIONS_WEIGHTS = {"automatic": 3, "moving": 1, "numbered": 1}
 OVERLAP = 0.4
 
 
@@ -74,6 +81,7 @@ class Plan:
     service: type
     hosting: type
     episodes: list[dict[int, events.Event]]  # the events that overlap, by their numbers
+    is_automatic: bool = False  # whether all jobs begin with automatic versions
 
     def numbers(self) -> list[int]:
         return [number for episode in self.episodes for number in episode]
@@ -89,13 +97,24 @@ class Plan:
         """Leaves out the events that need an interface which the binary lacks."""
         lacking = set(CAPABILITIES) - has
         numbered = (pair for episode in self.episodes for pair in episode.items())
-        return self.only({n for n, event in numbered if lacking.isdisjoint(event.needs)})
+        plan = self.only({n for n, event in numbered if lacking.isdisjoint(event.needs)})
+        return replace(plan, is_automatic=self.is_automatic and "automatic-versions" in has)
 
     def __str__(self) -> str:
         episodes = (" + ".join(f"{n}:{e}" for n, e in ep.items()) for ep in self.episodes)
-        return (
-            f"seed {self.seed}, {self.service.name} on {self.hosting.name}: {'; '.join(episodes)}"
-        )
+        service = "automatic " * self.is_automatic + self.service.name
+        return f"seed {self.seed}, {service} on {self.hosting.name}: {'; '.join(episodes)}"
+
+
+def may_follow(event: events.Event, earlier: list, versions: str, service, hosting) -> bool:
+    if event.is_first and (earlier or versions == "automatic"):
+        return False
+    if event.versions == "numbered":  # until the first job has moved
+        return versions != "automatic" and all(e.versions in ("", "numbered") for e in earlier)
+    if event.versions:
+        return versions in ("moving", event.versions)
+    job = event.reread_input(hosting)
+    return job is None or all(e.expired_input(service) != job for e in earlier)
 
 
 def generate(seed: int, length: int, has: set[str]) -> Plan:
@@ -103,13 +122,15 @@ def generate(seed: int, length: int, has: set[str]) -> Plan:
     rng = random.Random(seed)
     service = rng.choice(list(SERVICES.values()))
     hosting = HOSTINGS[rng.choices(*zip(*HOSTING_WEIGHTS.items()))[0]]
+    versions = rng.choices(*zip(*VERSIONS_WEIGHTS.items()))[0]
     offered = service.features_on(hosting) | set(CAPABILITIES)
     possible = [e for e in EVENTS if e.needs <= offered]
     episodes, number = [], 0
     while number < length:
         kind = rng.choices(possible, [e.weight for e in possible])[0]
         event = kind.draw_for(rng, service, hosting)
-        if event is None or (event.is_first and number):
+        earlier = [e for episode in episodes for e in episode.values()]
+        if event is None or not may_follow(event, earlier, versions, service, hosting):
             continue
         number += 1
         subjects = [e.subject for e in (*episodes[-1].values(), event)] if episodes else []
@@ -117,18 +138,19 @@ def generate(seed: int, length: int, has: set[str]) -> Plan:
         if not (may_overlap and rng.random() < OVERLAP):
             episodes.append({})
         episodes[-1][number] = event
-    return Plan(seed, service, hosting, episodes).runnable_with(has)
+    return Plan(seed, service, hosting, episodes, versions == "automatic").runnable_with(has)
 
 
 def parse(text: str) -> Plan:
     """Reads a plan as it is printed. The numbers of its events may be left out."""
-    seed, service, hosting, rest = re.fullmatch(r"seed (\d+), (\w+) on (\w+): (.*)", text).groups()
+    form = r"seed (\d+), (automatic )?(\w+) on (\w+): (.*)"
+    seed, automatic, service, hosting, rest = re.fullmatch(form, text).groups()
     names, numbers = {event.__name__: event for event in EVENTS}, count(1)
     episodes = [
         {next(numbers): eval(re.sub(r"^\d+:", "", e), names) for e in episode.split(" + ")}
         for episode in rest.split("; ")
     ]
-    return Plan(int(seed), SERVICES[service], HOSTINGS[hosting], episodes)
+    return Plan(int(seed), SERVICES[service], HOSTINGS[hosting], episodes, bool(automatic))
 
 
 @dataclass
