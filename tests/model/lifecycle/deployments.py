@@ -72,7 +72,7 @@ class Deploy(Deployment):
         service, must, may = life.service, set(), set()
         edits = {name: service.edits[name] for name in old.edits ^ new.edits}
         has_lost = service.has_lost_input(self.job)
-        if has_lost and option == "--recompute":
+        if option == "--recompute" and (has_lost or service.has_ticks(self.job)):
             must.add("deploy-loses-results")
             may.add("switch-tables-differ")
         for name, edit in edits.items():
