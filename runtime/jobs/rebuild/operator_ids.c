@@ -12,7 +12,7 @@
 enum likeness {
     LIKE_NAME = 1 << 0,
     LIKE_SOURCE = 1 << 1,  // both read the same topic or outbox
-    LIKE_MEANING = 1 << 2, // the same code, applied to the same records
+    LIKE_MEANING = 1 << 2, // both apply the same code to the same records
     LIKE_CODE = 1 << 3,
     LIKE_READERS = 1 << 4,
     LIKE_ENDS = 1 << 5,
