@@ -13,6 +13,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.model.lifecycle import plans
 from tests.model.lifecycle.changes import Reload, Switch
+from tests.model.lifecycle.deployments import Automate, Deploy
 from tests.model.lifecycle.erasures import Purge
 from tests.model.lifecycle.events import RevokeToken
 from tests.model.lifecycle.hostings import Hosting
@@ -20,13 +21,15 @@ from tests.model.lifecycle.machines import Response, Site
 from tests.model.lifecycle.models import Shop
 from tests.model.lifecycle.oracle import INVARIANTS, Violation
 from tests.support.raw_kafka import batch
+from tests.support.runner import BUILD
 
 # Each control: its function, the invariant, and a part of the message.
 CONTROLS = []
 
 
-def control(invariant: str, message: str):
-    return lambda function: CONTROLS.append((function, invariant, message))
+def control(invariant: str, message: str, needs_switches: bool = False):
+    """Only a build with failpoints has fail switches."""
+    return lambda function: CONTROLS.append((function, invariant, message, needs_switches))
 
 
 def hurry(life):
@@ -241,16 +244,43 @@ def copy_that_a_purge_misses(life):
     event.afterwards(life)
 
 
+def automatic_with(life, switch: str):
+    """Restarts the server with a fail switch, and moves `reviews` to automatic versions."""
+    m = life.choose("leader")
+    m.env["LEAT_FAIL"] = switch
+    life.operator.restart(m)
+    life.live_through([Automate("reviews")])
+
+
+@control("asked", "does not ask", needs_switches=True)
+def deployment_that_ignores_lost_input(life):
+    automatic_with(life, "deploy_ignores_losses")
+    deploy(life, Deploy("filter", expires=True))
+
+
+@control("asked", "knows no cause", needs_switches=True)
+def branch_that_renumbers_operators(life):
+    automatic_with(life, "positional_ids")
+    deploy(life, Deploy("branch", expires=True))
+
+
+@control("deployed", "still runs")
+def success_without_a_deployment(life):
+    life.live_through([Automate("reviews")])
+    life.operator.save = lambda job, version: None
+    deploy(life, Deploy("filter"))
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--invariants", nargs="+", choices=INVARIANTS, default=list(INVARIANTS))
     options = plans.parse_options(parser)
-    assert {invariant for _, invariant, _ in CONTROLS} == set(INVARIANTS)
+    assert {invariant for _, invariant, *_ in CONTROLS} == set(INVARIANTS)
     missed = 0
     with ExitStack() as stack:
         site = Site(stack)
-        for sabotage, invariant, message in CONTROLS:
-            if invariant not in options.invariants:
+        for sabotage, invariant, message, needs_switches in CONTROLS:
+            if invariant not in options.invariants or (needs_switches and BUILD == "release"):
                 continue
             with plans.new_life(site, plans.Plan(options.seed, Shop, Hosting, []), options) as life:
                 life.start()

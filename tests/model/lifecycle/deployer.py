@@ -2,16 +2,18 @@
 """How the operator deploys a job with automatic versions, and what each exit code promises."""
 
 import json
+import re
 from collections.abc import Callable
 from itertools import count
 from typing import NamedTuple
 
 from tests.model.lifecycle.edits import Version
-from tests.model.lifecycle.machines import Unavailable
+from tests.model.lifecycle.machines import Machine, Unavailable
 from tests.model.lifecycle.oracle import Violation
 from tests.support.server import Result
 
 FAILED = "failed"  # stands among the codes of questions for a build that has been abandoned
+ADVICE = r"`leat switch \w+ --accept`|`leat reload|the build is abandoned"
 
 
 class Live(NamedTuple):
@@ -24,6 +26,7 @@ class Deployer:
 
     def __init__(self, operator):
         self.operator, self.life = operator, operator.life
+        self.reporter: Machine | None = None  # the node whose status has the question of its file
 
     def shards(self, job: str) -> list[dict]:
         m, path = self.operator.terminal(), f"/v1/jobs/{job}/deploy?shard="
@@ -68,7 +71,8 @@ class Deployer:
         def attempt():
             if next(attempts) and is_done():
                 return set()
-            result = self.operator.command(m := self.operator.terminal(), *words, "--json")
+            m = self.reporter if words[0] == "switch" else self.operator.terminal()
+            result = self.operator.command(m, *words, "--json")
             if result.code and "`leat nodes raise`" in result.out + result.err:
                 m.admin("nodes", "raise")
             return self.outcome(result, causes)
@@ -97,16 +101,16 @@ class Deployer:
             shards = self.shards(job)
             if all(shard["code"] != before and "wanted" not in shard for shard in shards):
                 return None
-            for problem in (p for m in life.healthy() for p in life.problems(m)):
-                if problem["job"] == job and problem["code"] in ("not-reloaded", "switch-waits"):
-                    return problem["sentence"]
+            for self.reporter in life.healthy():
+                for problem in life.problems(self.reporter):
+                    if problem["job"] == job and re.search(ADVICE, problem["sentence"]):
+                        return problem["sentence"]
             raise Unavailable(f"a restart neither deploys the file nor says why: {shards}")
 
         if (problem := life.wait("deployed", find_problem)) is None:
             return set()
         life.note(f"the status says: {problem}")
-        is_refused = "`leat reload" in problem or "abandoned" in problem
-        return self.run(["reload" if is_refused else "switch", job], causes)
+        return self.run(["switch" if "`leat switch" in problem else "reload", job], causes)
 
     def roll_back(self, job: str, to: Live, options: list[str], causes: set[str]) -> set[str]:
         def is_done() -> bool:
