@@ -186,6 +186,22 @@ static struct hosted_job *predecessor(struct server *s, const struct hosted_job 
     return old;
 }
 
+// Tests whether `p` catches up in its own database. Code with `version` has no stamp that says so
+// when it returns after automatic versions.
+static bool goes_back(const struct plan *p, const struct plan *running, const char *data_dir)
+{
+    struct job_roles roles;
+    bool is_kept = false;
+
+    if (p->is_automatic || running == NULL || !running->is_automatic)
+        return p->method == METHOD_BACK;
+    job_roles_read(data_dir, plan_instance(p), &roles);
+    for (int i = 0; i < roles.n_kept; i++)
+        is_kept = is_kept || roles.kept[i].version == p->version;
+    return is_kept && p->version < running->version &&
+           rebuild_check_rollback(running, p->version, &(struct err){0}) == 0;
+}
+
 int deploy_open(struct server *s, size_t i, struct err *e)
 {
     struct job_host host = server_host(s);
@@ -199,7 +215,7 @@ int deploy_open(struct server *s, size_t i, struct err *e)
     snprintf(old->note, sizeof old->note, "%s", p.declined.text);
     if (p.declined.code == 0) {
         old->rests = rebuild_needs_pause(j->plan);
-        old->rebuild = rebuild_new(j, p.beside, j->plan->method == METHOD_BACK, &host);
+        old->rebuild = rebuild_new(j, p.beside, goes_back(j->plan, old->plan, host.data_dir), &host);
     }
     pthread_rwlock_wrlock(&s->lock);
     s->jobs[i] = old;
@@ -294,7 +310,8 @@ int deploy_reload(struct server *s, size_t i, struct hosted_job *j, const struct
         server_discard(j);
         return 1;
     }
-    set_rebuild(s, i, rebuild_new(j, p.beside, j->plan->method == METHOD_BACK, host));
+    bool back = goes_back(j->plan, s->jobs[i]->plan, host->data_dir);
+    set_rebuild(s, i, rebuild_new(j, p.beside, back, host));
     return 1;
 }
 

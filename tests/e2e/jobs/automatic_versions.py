@@ -189,6 +189,20 @@ class Commands(Case):
         self.expect()
         self.assertNotIn("automatic", self.versions())
 
+    def test_a_numbered_version_catches_up_after_the_first_automatic_one(self):
+        self.start(file=self.shop.code(self.tag).replace("edition = 5", "edition = 4, version = 3"))
+        self.feed()
+        self.expect()
+        self.deploy(least=30)
+        self.feed()
+        self.expect()
+        self.roll_back(Shop())
+        self.assertEqual(self.versions()["rebuild"]["order"], "rollback")
+        self.feed()
+        self.expect()
+        self.deploy(least=40)
+        self.expect()
+
     @needs_test_build
     def test_control_without_inherited_ids_a_moved_branch_is_recomputed(self):
         self.shop = Shop(peaks=True)
