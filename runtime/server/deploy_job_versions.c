@@ -215,7 +215,8 @@ int deploy_open(struct server *s, size_t i, struct err *e)
     snprintf(old->note, sizeof old->note, "%s", p.declined.text);
     if (p.declined.code == 0) {
         old->rests = rebuild_needs_pause(j->plan);
-        old->rebuild = rebuild_new(j, p.beside, goes_back(j->plan, old->plan, host.data_dir), &host);
+        old->rebuild =
+            rebuild_new(j, p.beside, goes_back(j->plan, old->plan, host.data_dir), &host);
     }
     pthread_rwlock_wrlock(&s->lock);
     s->jobs[i] = old;

@@ -6,7 +6,8 @@ add_library(lifecycle_faults OBJECT machine_faults.c)
 target_link_libraries(lifecycle_faults PRIVATE leat_flags)
 
 leat_outside_test(lifecycle lives.py --fixed hostings --no-shrink TIER campaigns release)
-foreach(name bad_machines timeouts keyed_outputs deployments erasure source_partitions)
+foreach(name bad_machines timeouts keyed_outputs deployments automatic_versions erasure
+             source_partitions)
     leat_outside_test(lifecycle_${name} lives.py --fixed ${name} --no-shrink TIER campaigns release)
 endforeach()
 leat_outside_test(lifecycle_silence silence.py --seed 1 TIER campaigns release)

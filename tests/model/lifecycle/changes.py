@@ -43,8 +43,8 @@ class Deployment(Event):
 
     @classmethod
     def draw_for(cls, rng, service, hosting):
-        edit = rng.choice([n for n, e in service.edits.items() if cls.suits(e) and not e.is_automatic])
-        event = cls(edit, rng.choice(("file", "file", "deploy")))
+        edits = [name for name, e in service.edits.items() if cls.suits(e) and not e.is_automatic]
+        event = cls(rng.choice(edits), rng.choice(("file", "file", "deploy")))
         fault = rng.choice((Kill, Kill, Pause, Partition)).draw(rng, hosting)
         is_survived = hosting.size > 1 and fault.role != "broker"
         if field := rng.choice([None, "hit_by"] + ["during"] * is_survived):

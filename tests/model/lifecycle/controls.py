@@ -252,8 +252,9 @@ def automatic_with(life, switch: str):
     life.live_through([Automate("reviews")])
 
 
-@control("asked", "does not ask", needs_switches=True)
+@control("asked", "switch-replay-incomplete", needs_switches=True)
 def deployment_that_ignores_lost_input(life):
+    """The build then finds the loss, and asks to accept rows that are missing."""
     automatic_with(life, "deploy_ignores_losses")
     deploy(life, Deploy("filter", expires=True))
 

@@ -43,7 +43,8 @@ class Deploy(Deployment):
     def draw_for(cls, rng, service, hosting):
         jobs = {job.name for job in service.jobs_on(hosting)}
         name = rng.choice([n for n, e in service.edits.items() if e.job in jobs and cls.suits(e)])
-        edit, event = service.edits[name], cls(name, rng.choice(("deploy", "file") * 2 + ("restart",)))
+        edit = service.edits[name]
+        event = cls(name, rng.choice(("deploy", "file") * 2 + ("restart",)))
         event.expires = edit.job in service.expiring and rng.random() < 0.5
         if event.by != "restart":
             event.option = rng.choice([""] * 4 + ["--recompute"] + ["--from-now"] * edit.by_record)

@@ -26,6 +26,12 @@ FIXED = {
         "seed 590702, grid on cluster: MissedFix('view', 'file', Kill('follower')); "
         "Switch('column', 'deploy', hit_by=Kill('leader'))",
     ],
+    "automatic_versions": [
+        "seed 1, automatic shop on shards: Undo('branch'); "
+        "Deploy('filter', 'deploy', expires=True)",
+        "seed 2, depot on single: Undo('column', 'restart'); DeployDefect('wrong-filter')",
+        "seed 4, automatic grid on cluster: Deploy('longer-timeout', hit_by=Kill('leader'))",
+    ],
     # The filter is above a changelog topic. The fleet publishes and delivers a view.
     "keyed_outputs": [
         "seed 2462, shop on single: Switch('filter')",

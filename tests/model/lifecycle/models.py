@@ -286,14 +286,29 @@ query "grades" { sql = "select product, n, best from grades", merge = "select * 
             has_effects=True,
             sets_deadlines=True,
         ),
-        "shorter-timeout": Edit("billing", {'dur "55d"': 'dur "400ms"'}, has_effects=True, sets_deadlines=True),
+        "shorter-timeout": Edit(
+            "billing", {'dur "55d"': 'dur "400ms"'}, has_effects=True, sets_deadlines=True
+        ),
         "rename": Edit("billing", {':name "bills"': ':name "letters"'}, in_place=False),
         "filter": Edit(
-            "reviews", {'reviews:by "$key"': 'reviews:where "stars > 2" :by "$key"'}, rows="ratings", by_record=True
+            "reviews",
+            {'reviews:by "$key"': 'reviews:where "stars > 2" :by "$key"'},
+            rows="ratings",
+            by_record=True,
         ),
-        "branch": Edit("reviews", {"local ratings =": f"{BRANCH}local ratings ="}, rows="grades", by_record=True, adds_table=True, is_automatic=True),
+        "branch": Edit(
+            "reviews",
+            {"local ratings =": f"{BRANCH}local ratings ="},
+            rows="grades",
+            by_record=True,
+            adds_table=True,
+            is_automatic=True,
+        ),
         "wrong-filter": defect("reviews", {':by "$key"': f'{DEFECT} :by "$key"'}),
-        "wrong-stop": defect("reviews", {':by "$key"': f'{DEFECT} :by "$key"', "edition = 5": 'edition = 5, errors = { limit = 1 }'}),
+        "wrong-stop": defect(
+            "reviews",
+            {':by "$key"': f'{DEFECT} :by "$key"', "edition": "errors = { limit = 1 }, edition"},
+        ),
         "column": Edit("orders", {"as cents": "as cents, max(price) as top"}, rows="revenue"),
         "view": Edit("orders", {"= 'Confirmed'": "= 'Confirmed' and price > 40"}, rows="revenue"),
         "evolve": Edit("customers", {"s.email = e": "s.last, s.email = e.type, e"}, in_place=False),
@@ -619,13 +634,24 @@ class Depot(Service):
     edits = {
         "longer-timeout": Edit("stock", {'"200ms"': '"700ms"'}),
         "filter": Edit(
-            "carriers", {'parcels:by "': 'parcels:where "grams > 300" :by "'}, rows="weights", by_record=True
+            "carriers",
+            {'parcels:by "': 'parcels:where "grams > 300" :by "'},
+            rows="weights",
+            by_record=True,
         ),
         "column": Edit("stock", {'"units" }': '"units", widest = max "units" }'}, False, "items"),
         "view": Edit("stock", {"units < 30": "units < 60"}, rows="low"),
         "rename": Edit("stock", {'view "labels"': 'view "tags"', "from labels": "from tags"}),
-        "outbox-filter": Edit("relay", {"events:postgres": 'events:where "n >= 0" :postgres'}, is_automatic=True),
-        "scan-filter": Edit("scanners", {'scans:by "gate"': 'scans:where "n % 3 > 0" :by "gate"'}, has_effects=True, by_record=True, is_automatic=True),
+        "outbox-filter": Edit(
+            "relay", {"events:postgres": 'events:where "n >= 0" :postgres'}, is_automatic=True
+        ),
+        "scan-filter": Edit(
+            "scanners",
+            {'scans:by "gate"': 'scans:where "n % 3 > 0" :by "gate"'},
+            has_effects=True,
+            by_record=True,
+            is_automatic=True,
+        ),
         "wrong-filter": defect("stock", {':by        "item"': f'{DEFECT} :by "item"'}),
     }
     deleting_outboxes = ("scanners",)
