@@ -363,6 +363,28 @@ static int can_catch_up(struct shard_state *s, struct bytes earlier, int version
     return rc != 0 ? rc : can;
 }
 
+// Code with `version` cannot take another number, so it needs the running database, or its own.
+static int return_to_numbered(struct shard_state *s, struct bytes earlier, struct deployment *out,
+                              struct err *e)
+{
+    struct plan *p = NULL;
+    int rc = load_like(s, earlier, &p, e);
+
+    take_stamped(out, earlier, "the earlier code declares its version, and runs as that");
+    out->version = rc == 0 ? p->version : 0;
+    plan_free(p);
+    if (rc != 0 || out->version == out->runs) {
+        return rc;
+    }
+    rc = can_catch_up(s, earlier, out->version, out->runs, e);
+    return rc != 0 ? (rc < 0 ? rc : 0)
+                   : err_set(e, LEAT_EINVAL,
+                             "the earlier code of job %s declares version %d, which cannot catch "
+                             "up, because its database or its input is gone: deploy that code with "
+                             "edition = 5 and without `version`",
+                             s->request->plan->job, out->version);
+}
+
 static int decide_rollback(struct shard_state *s, struct deployment *out, struct err *e)
 {
     struct bytes earlier = script_code_item(s->running, CODE_EARLIER);
@@ -383,13 +405,7 @@ static int decide_rollback(struct shard_state *s, struct deployment *out, struct
                        s->request->plan->job);
     }
     if (!script_code_version(earlier, &version, &method) || method == METHOD_UNDECIDED) {
-        struct plan *p = NULL;
-        int rc = load_like(s, earlier, &p, e);
-
-        take_stamped(out, earlier, "the earlier code declares its version, and runs as that");
-        out->version = rc == 0 ? p->version : 0;
-        plan_free(p);
-        return rc;
+        return return_to_numbered(s, earlier, out, e);
     }
     int can = can_catch_up(s, earlier, version, out->runs, e);
     if (can < 0) {

@@ -203,6 +203,19 @@ class Commands(Case):
         self.deploy(least=40)
         self.expect()
 
+    def test_a_numbered_version_that_cannot_catch_up_is_refused(self):
+        self.start(file=self.shop.code(self.tag).replace("edition = 5", "edition = 4, version = 3"))
+        self.feed()
+        self.expect()
+        self.deploy(least=30)
+        self.feed()
+        self.expect()
+        self.expire()
+        self.assertIn("cannot catch up", self.command("rollback", "shop", code=1))
+        self.feed()
+        self.expect()
+        self.assertEqual(self.problems(), "")
+
     @needs_test_build
     def test_control_without_inherited_ids_a_moved_branch_is_recomputed(self):
         self.shop = Shop(peaks=True)
