@@ -13,6 +13,7 @@ from tests.model.lifecycle.oracle import Violation
 from tests.support.server import Result
 
 FAILED = "failed"  # stands among the codes of questions for a build that has been abandoned
+REFUSED = "refused"  # the same for earlier code with `version`, to which no rollback leads
 ADVICE = r"`leat switch \w+ --accept`|`leat reload|the build is abandoned"
 
 
@@ -63,6 +64,8 @@ class Deployer:
                 return {FAILED}
             if not self.operator.fault and not self.life.sick:
                 raise Violation("deployed", f"correct code has failed: {result}")
+        if REFUSED in causes and re.search("cannot catch up|--from-now|--drop-removed", result.err):
+            return {REFUSED}
         raise Unavailable(str(result))
 
     def run(self, words: list[str], causes: set[str], is_done: Callable = lambda: False):

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, fields
 
 from tests.model.lifecycle.changes import Deployment, Missed
-from tests.model.lifecycle.deployer import FAILED, Live
+from tests.model.lifecycle.deployer import FAILED, REFUSED, Live
 from tests.model.lifecycle.edits import Edit, Version
 from tests.model.lifecycle.events import Event, Kill, Partition, Pause
 from tests.model.lifecycle.oracle import Violation
@@ -83,9 +83,18 @@ class Deploy(Deployment):
                 must.add("deploy-from-now")
         if option == "--recompute" and old.is_mixed():
             may.add("switch-tables-differ")  # rows of earlier code are replaced
-        if option == "--recompute" and any(e.sets_deadlines for e in edits.values()):
-            may.add("switch-pending-not-repeated")
+        if option == "--recompute":
+            may |= self.deadline_causes(life, old, new)
         return must, may
+
+    def deadline_causes(self, life, old: Version, new: Version) -> set[str]:
+        """Returns the questions about a version that sets the existing deadlines again."""
+        timeouts = {name for name, edit in life.service.edits.items() if edit.sets_deadlines}
+        has_deadlines = any(life.service.edits[name].job == self.job for name in timeouts)
+        is_retimed = old.is_mixed() or new.is_mixed() or timeouts & (old.edits ^ new.edits)
+        if has_deadlines and is_retimed:
+            return {"switch-pending-not-repeated", "switch-pending-uncertain"}
+        return set()
 
     def edited(self, life, old: Version, edits: frozenset[str], option: str) -> Version:
         """Returns the version that results from deploying these edits."""
@@ -127,11 +136,11 @@ class Deploy(Deployment):
         with life.operator.interrupted_by(self.hit_by):
             asked = command([], must | may)
         self.holds += (bool(asked),)
-        if must - asked:
+        if must - asked and REFUSED not in asked:
             raise Violation("asked", f"leat does not ask {must - asked}")
         if asked:
             self.check_unchanged(life, before)
-        if asked and not accepts:
+        if asked and (not accepts or REFUSED in asked):
             return False
         if asked:
             with life.operator.interrupted_by(self.hit_by):
@@ -192,19 +201,32 @@ class Undo(Deploy):
                 self.earlier.append(before)
             life.traffic(2)
 
+    def may_lack_database(self, life) -> bool:
+        """Returns whether the first version's database may be gone, or unable to catch up."""
+        features = next(job.features for job in life.service.jobs if job.name == self.job)
+        is_purged = any("purge" in event.needs for event in life.active)
+        return bool(self.then) or is_purged or any("outbox" in name for name in features)
+
     def undo(self, life, earlier: Version, live: Live):
         old, number = life.service.versions[self.job], self.deployer.live(self.job).number
         self.rest_for(life, old, earlier, "")
         must, may = self.causes(life, old, earlier, "")
         # The earlier code may still have its own database. If not, it is deployed as an edit.
         may_catch_up = live.number != number
+        if may_catch_up:
+            may |= self.deadline_causes(life, old, earlier)
         if may_catch_up and life.service.has_ticks(self.job):
             may.add("switch-replay-incomplete")
 
         def command(options: list[str], causes: set[str]) -> set[str]:
             return self.deployer.roll_back(self.job, live, options, causes)
 
-        self.negotiate(life, command, set() if may_catch_up else must, must | may, True)
+        if not earlier.is_automatic and (not may_catch_up or self.may_lack_database(life)):
+            may.add(REFUSED)
+        if not self.negotiate(life, command, set() if may_catch_up else must, must | may, True):
+            if toggled := old.edits ^ earlier.edits:
+                self.deploy(life, toggled)  # without `version`, as leat advises
+            return
         if (now := self.deployer.live(self.job)).code != live.code:
             raise Violation("deployed", f"a rollback gives {now}, and not {live}")
         if not (may_catch_up and now.number == live.number):

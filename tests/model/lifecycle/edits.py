@@ -24,6 +24,13 @@ class Edit(NamedTuple):
     is_automatic: bool = False  # whether only a job with automatic versions gets it
 
 
+DEFECT = ':where(function() error "a defect" end)'
+
+
+def defect(job: str, replacements: dict[str, str]) -> Edit:
+    return Edit(job, replacements, is_defect=True, is_automatic=True)
+
+
 @dataclass
 class Version:
     """What a job database holds: the code, and results of the code that it had earlier."""

@@ -19,7 +19,7 @@ from typing import NamedTuple
 
 from tests.model.lifecycle import formats
 from tests.model.lifecycle.customers import Customers
-from tests.model.lifecycle.edits import Edit, Version
+from tests.model.lifecycle.edits import DEFECT, Edit, Version, defect
 from tests.model.lifecycle.hostings import CAPABILITIES
 from tests.model.lifecycle.machines import DAY_S, Unavailable
 from tests.model.lifecycle.oracle import Log, Rows, Violation
@@ -243,13 +243,6 @@ class Service:
         rows = Rows(f"webhook {path}", "receiver", read, of.ordered)
         rows.versions = of.versions
         return self.output(rows)
-
-
-DEFECT = ':where(function() error "a defect" end)'
-
-
-def defect(job: str, replacements: dict[str, str]) -> Edit:
-    return Edit(job, replacements, is_defect=True, is_automatic=True)
 
 
 class Shop(Service):

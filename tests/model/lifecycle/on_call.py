@@ -179,7 +179,10 @@ class Operator:
         if error_ms and all(abs(error_ms - ms) > 10 * MINUTE_MS for ms in known):
             known.append(error_ms)
             for reader in service.readers[job]:
-                self.reload(reader, service.versions[reader], "file")
+                if (version := service.versions[reader]).is_automatic:
+                    self.deployer.deploy(reader, version, "file", ["--from-now"], set())
+                else:
+                    self.reload(reader, version, "file")
                 self.command(m, "dlq", "retry", reader, "--class", "ahead")
 
     def admit_future_records(self, m: Machine):
