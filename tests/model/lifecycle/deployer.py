@@ -95,6 +95,8 @@ class Deployer:
     def restart(self, job: str, causes: set[str]) -> set[str]:
         """Restarts the nodes in turn, which must deploy the saved file, or report why not."""
         life, before = self.life, self.live(job).code
+        # A node that restarts after it has abandoned a build only knows that the file differs.
+        advice = ADVICE + "|reload the job to deploy this file" * (FAILED in causes)
         for m in life.rng.sample(life.hosting.nodes, life.hosting.size):
             life.wait("progress", life.hosting.check_redundancy)
             self.operator.restart(m)
@@ -106,7 +108,7 @@ class Deployer:
                 return None
             for self.reporter in life.healthy():
                 for problem in life.problems(self.reporter):
-                    if problem["job"] == job and re.search(ADVICE, problem["sentence"]):
+                    if problem["job"] == job and re.search(advice, problem["sentence"]):
                         return problem["sentence"]
             raise Unavailable(f"a restart neither deploys the file nor says why: {shards}")
 

@@ -267,10 +267,10 @@ class Shop(Service):
     readers = {"orders": ["billing"]}
     expiring = {"reviews": "reviews"}
     # Above the ratings, whose operators it would renumber.
-    BRANCH = """reviews:by "product"
-  :aggregate { n = count(), best = max "stars" }  -- leat: allow state-without-ttl
+    BRANCH = """reviews:by '$key'
+  :aggregate { n = count(), top = max "stars" }  -- leat: allow state-without-ttl
   :into "grades"
-query "grades" { sql = "select product, n, best from grades", merge = "select * from rows" }
+query "grades" { sql = "select * from grades", merge = "select * from rows" }
 """
     edits = {
         "longer-timeout": Edit(
