@@ -64,7 +64,7 @@ class Deployer:
                 return {FAILED}
             if not self.operator.fault and not self.life.sick:
                 raise Violation("deployed", f"correct code has failed: {result}")
-        if REFUSED in causes and re.search("cannot catch up|--from-now|--drop-removed", result.err):
+        if REFUSED in causes and "cannot catch up" in result.err:
             return {REFUSED}
         raise Unavailable(str(result))
 

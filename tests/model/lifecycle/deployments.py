@@ -136,7 +136,7 @@ class Deploy(Deployment):
         with life.operator.interrupted_by(self.hit_by):
             asked = command([], must | may)
         self.holds += (bool(asked),)
-        if must - asked and REFUSED not in asked:
+        if must - asked:
             raise Violation("asked", f"leat does not ask {must - asked}")
         if asked:
             self.check_unchanged(life, before)
@@ -209,10 +209,12 @@ class Undo(Deploy):
 
     def undo(self, life, earlier: Version, live: Live):
         old, number = life.service.versions[self.job], self.deployer.live(self.job).number
-        self.rest_for(life, old, earlier, "")
-        must, may = self.causes(life, old, earlier, "")
         # The earlier code may still have its own database. If not, it is deployed as an edit.
         may_catch_up = live.number != number
+        # Code that declares the running version recomputes nothing.
+        option = "" if may_catch_up or earlier.is_automatic else "--from-now"
+        self.rest_for(life, old, earlier, option)
+        must, may = self.causes(life, old, earlier, option)
         if may_catch_up:
             may |= self.deadline_causes(life, old, earlier)
         if may_catch_up and life.service.has_ticks(self.job):
@@ -221,8 +223,11 @@ class Undo(Deploy):
         def command(options: list[str], causes: set[str]) -> set[str]:
             return self.deployer.roll_back(self.job, live, options, causes)
 
-        if not earlier.is_automatic and (not may_catch_up or self.may_lack_database(life)):
+        if not earlier.is_automatic and may_catch_up and self.may_lack_database(life):
             may.add(REFUSED)
+        if option:
+            is_fed = any(life.service.edits[name].by_record for name in old.edits ^ earlier.edits)
+            must, may = {"deploy-from-now"} if is_fed else set(), set()
         if not self.negotiate(life, command, set() if may_catch_up else must, must | may, True):
             if toggled := old.edits ^ earlier.edits:
                 self.deploy(life, toggled)  # without `version`, as leat advises
@@ -231,7 +236,7 @@ class Undo(Deploy):
             raise Violation("deployed", f"a rollback gives {now}, and not {live}")
         if not (may_catch_up and now.number == live.number):
             with life.model():
-                new = self.edited(life, old, earlier.edits, "")
+                new = self.edited(life, old, earlier.edits, option)
             new.number, new.is_automatic = earlier.number, earlier.is_automatic
             earlier = new
         self.serve(life, earlier)
