@@ -5,6 +5,7 @@
 #include "runtime/datadir/job_path.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
+#include "runtime/plan/editions/recompute_advice.h"
 #include "runtime/record/json_put.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
@@ -287,11 +288,12 @@ int input_gaps_of_failures(const char *data_dir, const struct plan *p, int from,
         if (l.changed[i] && lineage_has_state(&l, i))
             list_name(&(struct input_gaps_part){lineage_name(&l, i), .table = true}, &tables);
     if (rc == 0 && lacks.failed > 0)
-        rc = err_set(why, LEAT_ESTOPPED,
-                     "the new code fails on %lld record%s that the old code has processed (%.160s). "
-                     "With --accept, they count as skipped, and are missing from %.150s",
-                     COUNTED(lacks.failed), lacks.first_failure,
-                     tables.n > 0 ? buf_cstr(&tables) : "the changed operators");
+        rc =
+            err_set(why, LEAT_ESTOPPED,
+                    "the new code fails on %lld record%s that the old code has processed (%.160s). "
+                    "With --accept, they count as skipped, and are missing from %.150s",
+                    COUNTED(lacks.failed), lacks.first_failure,
+                    tables.n > 0 ? buf_cstr(&tables) : "the changed operators");
     buf_deinit(&tables);
     arena_deinit(&a);
     heap_free(f.old);
@@ -426,10 +428,10 @@ static int add_altered(struct partial_results *out, const struct plan *p,
         all.why = arena_printf(
             a,
             "%s%sthe job's schema has replaced or rounded a value, such as an unknown enum symbol, "
-            "in %s, so %s may be wrong. To rebuild the job, increase its `version` and use a "
-            "schema that can hold these values; a reload corrects only later records",
+            "in %s, so %s may be wrong. Use a schema that can hold these values, which "
+            "corrects only later records. To rebuild the job with it, %s",
             out->why != NULL ? out->why : "", out->why != NULL ? "; " : "", buf_cstr(&causes),
-            buf_cstr(&names));
+            buf_cstr(&names), recompute_advice(p));
         *out = all;
     }
     buf_deinit(&causes);
