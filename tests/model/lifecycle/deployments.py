@@ -52,6 +52,8 @@ class Deploy(Deployment):
             is_survived = hosting.size > 1 and fault.role != "broker"
             if field := rng.choice([None, "hit_by"] + ["during"] * is_survived):
                 setattr(event, field, fault)
+        if event.option and isinstance(event.hit_by, Kill):
+            event.by = "deploy"  # the restart would deploy a saved file, without the option
         # The model does not know which rows an outbox still has.
         is_known = not (event.option == "--recompute" and edit.job in service.deleting_outboxes)
         event.accepts = is_known and rng.random() < 0.8
@@ -142,9 +144,10 @@ class Deploy(Deployment):
             self.check_unchanged(life, before)
         if asked and (not accepts or REFUSED in asked):
             return False
-        if asked:
+        while asked:  # an answer before a build does not cover the questions at its end
+            may = may - asked
             with life.operator.interrupted_by(self.hit_by):
-                command(["--accept"], set())
+                asked = command(["--accept"], may)
         if self.deployer.live(self.job).code == before.code:
             raise Violation("deployed", f"the command has succeeded, but {before} still runs")
         return True
