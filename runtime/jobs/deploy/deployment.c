@@ -410,7 +410,8 @@ static int can_catch_up(struct shard_state *s, struct bytes earlier, int version
     return rc != 0 ? rc : can;
 }
 
-// Code that declares the running version can only be applied in place.
+// Code with `version` cannot take another number. If it declares the running version, it is applied
+// in place, and otherwise it must catch up in its own database.
 static int go_back_to_numbered(struct shard_state *s, struct bytes earlier, struct deployment *out,
                                struct err *e)
 {
@@ -430,7 +431,15 @@ static int go_back_to_numbered(struct shard_state *s, struct bytes earlier, stru
                 "deleted");
     }
     plan_free(p);
-    return 0;
+    int can = out->version == out->runs ? 1 : can_catch_up(s, earlier, out->version, out->runs, e);
+    if (can == 0) {
+        return err_set(e, LEAT_EINVAL,
+                       "the earlier code of job %s declares version %d, which cannot catch up, "
+                       "because its database or its input is gone: deploy that code with edition = "
+                       "5 and without `version`",
+                       s->request->plan->job, out->version);
+    }
+    return can < 0 ? can : 0;
 }
 
 static int decide_rollback(struct shard_state *s, struct deployment *out, struct err *e)
