@@ -272,6 +272,7 @@ const struct word word_aggregate = {
     .fingerprint = aggregate_means,
     .shape = fingerprint_node,
     .widen = widen_row,
+    .narrow = narrow_row,
     .lint = aggregate_lint,
     .explain = aggregate_says,
     .explain_above = window_says,

@@ -369,3 +369,51 @@ int functions_widen_arguments(const struct plan_node *n, const bool *is_new, str
     arena_deinit(&a);
     return rc;
 }
+
+// --- lost results ---
+
+int functions_narrow(const struct plan_node *n, const bool *is_lost, struct bytes *in,
+                     struct buf *out)
+{
+    struct agg_env env = {0};
+    int rc = 0;
+
+    for (int i = 0; i < n->aggregate.n && rc == 0; i++) {
+        const struct agg_type *type = n->aggregate.aggs[i].function->code;
+        void *acc = heap_zalloc(type->size);
+        struct bytes start = *in;
+
+        env.spec = &n->aggregate.aggs[i];
+        rc = type->unpack(&env, acc, in);
+        if (!is_lost[i])
+            buf_append(out, start.p, start.n - in->n);
+        if (type->drop != NULL)
+            type->drop(acc);
+        heap_free(acc);
+    }
+    agg_env_deinit(&env);
+    return rc;
+}
+
+// A shared argument moves to the first function that remains, which may change their order.
+int functions_narrow_arguments(const struct plan_node *n, const bool *is_lost, struct bytes *in,
+                               struct buf *out)
+{
+    const struct plan_aggregate *specs = n->aggregate.aggs;
+    struct bytes *packed = heap_zalloc((size_t)n->aggregate.n * sizeof *packed);
+    int rc = 0;
+
+    for (int i = 0; i < n->aggregate.n && rc == 0; i++) {
+        int owner = first_with_argument(specs, i, NULL);
+        struct bytes start = *in;
+        struct value skipped;
+
+        for (int k = 0; owner == i && k <= has_second_value(&specs[i]) && rc == 0; k++)
+            rc = unpack_value(in, &skipped);
+        packed[i] = bytes_of(start.p, start.n - in->n);
+        if (!is_lost[i] && first_with_argument(specs, i, is_lost) == i)
+            buf_append_bytes(out, packed[owner]);
+    }
+    heap_free(packed);
+    return rc;
+}

@@ -65,5 +65,11 @@ int functions_widen(const struct plan_node *n, const bool *is_new, struct bytes 
 // Does the same for packed arguments. A new function gets nil, unless it shares an old argument.
 int functions_widen_arguments(const struct plan_node *n, const bool *is_new, struct bytes *in,
                               struct buf *out) LEAT_CHECKED;
+// Copies packed accumulators from `in`, apart from those flagged in `is_lost`.
+int functions_narrow(const struct plan_node *n, const bool *is_lost, struct bytes *in,
+                     struct buf *out) LEAT_CHECKED;
+// Does the same for packed arguments. One stays if any remaining function shares it.
+int functions_narrow_arguments(const struct plan_node *n, const bool *is_lost, struct bytes *in,
+                               struct buf *out) LEAT_CHECKED;
 
 #endif

@@ -43,8 +43,11 @@ static int skip_group_front(const struct plan_node *n, struct bytes *in)
     return skip_values(in, n_parts);
 }
 
-int widen_row(const struct plan_node *n, const bool *is_new, struct bytes row, struct buf *out,
-              struct err *e)
+typedef int (*convert_cb)(const struct plan_node *n, const bool *flags, struct bytes *in,
+                          struct buf *out);
+
+static int convert_row(convert_cb convert, const struct plan_node *n, const bool *flags,
+                       struct bytes row, struct buf *out, struct err *e)
 {
     bool slides = n->aggregate.window.kind == WINDOW_LAST;
     struct bytes rest = row;
@@ -53,10 +56,28 @@ int widen_row(const struct plan_node *n, const bool *is_new, struct bytes row, s
     ASSERT(!n->retracts);
     if (rc == 0) {
         buf_append(out, row.p, row.n - rest.n);
-        rc = (slides ? functions_widen_arguments : functions_widen)(n, is_new, &rest, out);
+        rc = convert(n, flags, &rest, out);
     }
     if (rc != 0 || (!slides && rest.n > 0))
         return err_set(e, LEAT_ECORRUPT, "a row cannot be read");
     buf_append_bytes(out, rest);
     return 0;
+}
+
+int widen_row(const struct plan_node *n, const bool *is_new, struct bytes row, struct buf *out,
+              struct err *e)
+{
+    bool slides = n->aggregate.window.kind == WINDOW_LAST;
+
+    return convert_row(slides ? functions_widen_arguments : functions_widen, n, is_new, row, out,
+                       e);
+}
+
+int narrow_row(const struct plan_node *n, const bool *is_lost, struct bytes row, struct buf *out,
+               struct err *e)
+{
+    bool slides = n->aggregate.window.kind == WINDOW_LAST;
+
+    return convert_row(slides ? functions_narrow_arguments : functions_narrow, n, is_lost, row, out,
+                       e);
 }

@@ -10,6 +10,7 @@
 #include "projections/jobfile_internal.h"
 #include "projections/sinks/sink_queues.h"
 #include "projections/upgrade/file_provenance.h"
+#include "projections/upgrade/new_results.h"
 #include "runtime/db/db_query.h"
 #include "runtime/plan/plan_fingerprint.h"
 
@@ -54,9 +55,7 @@ static bool is_sketch_of(const struct sketch *o, const struct plan *p)
     return same;
 }
 
-// Gives exactly the operators that behave as in `p` the hashes that they have there. If the file's
-// code is missing, or no longer gives the stored plan, the stored hashes decide.
-static void align_hashes(struct db *db, struct sketch *o, const struct plan *p, struct arena *a)
+struct plan *sketch_load_plan(struct db *db, const struct sketch *stored, const struct plan *p)
 {
     static const char sql[] =
         "SELECT coalesce((SELECT content FROM _leat_journal WHERE kind = 'code' ORDER BY id DESC),"
@@ -67,17 +66,31 @@ static void align_hashes(struct db *db, struct sketch *o, const struct plan *p, 
 
     if (p->load_other != NULL && db_query_append(db, sql, NULL, &code, &ignored) == 1 &&
         code.n > 0 && !bytes_eq(buf_bytes(&code), p->code) &&
-        p->load_other(p, buf_bytes(&code), o->edition, &old, &ignored) == 0 &&
-        is_sketch_of(o, old)) {
+        p->load_other(p, buf_bytes(&code), stored->edition, &old, &ignored) == 0 &&
+        !is_sketch_of(stored, old)) {
+        plan_free(old);
+        old = NULL;
+    }
+    buf_deinit(&code);
+    return old;
+}
+
+// Gives exactly the operators that behave as in `p` the hashes that they have there. If the file's
+// code is missing, or no longer gives the stored plan, the stored hashes decide.
+static void align_hashes(struct db *db, struct sketch *o, const struct plan *p, struct arena *a)
+{
+    struct plan *old = sketch_load_plan(db, o, p);
+
+    if (old != NULL) {
         plan_fingerprint_align(old, p);
         for (int i = 0; i < o->n_nodes; i++) {
             o->nodes[i].own = old->nodes[i].own;
             o->nodes[i].fingerprint = old->nodes[i].fingerprint;
+            o->nodes[i].lost = lost_results_find(old, i, p, a);
         }
         sketch_hash_meanings(o, a);
     }
     plan_free(old);
-    buf_deinit(&code);
 }
 
 int sketch_of_file(struct db *db, const struct plan *p, struct arena *a, struct sketch *o,

@@ -138,12 +138,54 @@ static void column_is_new(struct finding *f, const struct sketch_table *t,
     }
 }
 
+// Tests whether a column's definition makes it a key or a foreign key. The constraints of the table
+// and of its other columns would change with the column, which is a difference of its own.
+static bool is_key(struct bytes line)
+{
+    struct sql_lexer l;
+
+    sql_lexer_init(&l, line);
+    for (struct sql_token t = sql_next(&l); t.kind != SQL_END; t = sql_next(&l))
+        if (t.kind == SQL_BAD || sql_is(t, "primary") || sql_is(t, "unique") ||
+            sql_is(t, "references"))
+            return true;
+    return false;
+}
+
+// Beside a new column, it has probably been renamed, and its values are still wanted.
+static void column_is_gone(struct finding *f, const struct sketch_table *t,
+                           const struct sketch_column *c, bool gains_column)
+{
+    bool can_drop =
+        f->is->plan != NULL && f->is->plan->is_automatic && !gains_column && !is_key(c->line);
+
+    finding_add(f, &(struct difference){
+                       .class = UPGRADE_REBUILD,
+                       .from_now = can_drop,
+                       .sign = '-',
+                       .what = "table",
+                       .name = t->name,
+                       .text = column_text(f, c),
+                       .why = "its values would be lost",
+                       .deleted = can_drop ? finding_name_column(f, t->name, c->name) : NULL,
+                       .line = line_of(&t->config),
+                       .scope = SCOPE_PART});
+}
+
+const char *finding_name_column(struct finding *f, const char *table, const char *column)
+{
+    return arena_printf(f->arena, "column %s of table %s", column, table);
+}
+
 static void compare_columns(struct finding *f, const struct sketch_table *was,
                             const struct sketch_table *is)
 {
+    bool gains_column = false;
+
     for (int i = 0; i < is->n_columns; i++) {
         const struct sketch_column *c = &is->columns[i], *old = sketch_find_column(was, c->name);
 
+        gains_column = gains_column || old == NULL;
         if (old != NULL)
             compare_column(f, is, old, c);
         else
@@ -151,7 +193,7 @@ static void compare_columns(struct finding *f, const struct sketch_table *was,
     }
     for (int i = 0; i < was->n_columns; i++)
         if (sketch_find_column(is, was->columns[i].name) == NULL)
-            table_differs(f, is, '-', column_text(f, &was->columns[i]), "its values would be lost");
+            column_is_gone(f, is, &was->columns[i], gains_column);
 }
 
 static void compare_constraints(struct finding *f, const struct sketch_table *was,

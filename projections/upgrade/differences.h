@@ -13,6 +13,8 @@
 //   rebuild     anything in or before what keeps rows; a table's columns and constraints; a new
 //               table or operator with state, which would begin empty
 //
+// With automatic versions, --from-now can also remove a plain column, or a result of an aggregate.
+//
 // Whether an operator's rows still mean the same is decided by its fingerprint, which covers
 // everything before it; the comparison of settings is there to say why.
 #ifndef LEAT_PROJECTIONS_UPGRADE_DIFFERENCES_H
@@ -52,6 +54,8 @@ struct difference {
     const char *why;  // the reason for the class, such as "no default"; "" where it is obvious
     int line;         // the line in the job's source; 0 for something that was removed
     const struct sketch_column *new_column; // set for a column that can be added in place
+    // The values that --from-now deletes, as in "column m of table t"; NULL if there are none.
+    const char *deleted;
     bool lacks_expired; // the retention is longer, and what has already expired stays missing
     bool is_warning;    // under RULE_CHANGE_CHECKS it would have a higher class
     enum difference_scope scope;

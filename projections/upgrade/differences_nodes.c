@@ -209,6 +209,32 @@ static void gains_results(struct finding *f, struct difference *d, int i)
                            found.names);
 }
 
+// Adds a difference for each result that an aggregate can lose in place.
+static void loses_results(struct finding *f, const struct lost_results *lost,
+                          const struct sketch_node *n)
+{
+    const char *table = json_get_text(&n->config, "table", "", f->arena);
+    const struct sketch_table *was = sketch_find_table(f->was, table),
+                              *is = sketch_find_table(f->is, table);
+
+    for (const char **name = lost->names; *name != NULL; name++) {
+        bool is_column = was != NULL && is != NULL && sketch_find_column(was, *name) != NULL &&
+                         sketch_find_column(is, *name) == NULL;
+        const char *deleted =
+            is_column ? finding_name_column(f, table, *name)
+                      : arena_printf(f->arena, "result %s of `%s` on line %d", *name, n->kind,
+                                     n->line);
+
+        node_differs(f, n,
+                     (struct difference){.class = UPGRADE_REBUILD,
+                                         .from_now = true,
+                                         .sign = '~',
+                                         .text = arena_printf(f->arena, "result %s is gone", *name),
+                                         .why = "its values would be lost",
+                                         .deleted = deleted});
+    }
+}
+
 // Tests whether a duration for which the operator keeps something has grown. -1 means forever.
 static bool keeps_longer(struct finding *f, const struct sketch_node *was,
                          const struct sketch_node *is, const char *name)
@@ -236,6 +262,15 @@ static void changed_node(struct finding *f, const struct sketch_node *was, int i
     if (is->stateful || was->stateful)
         changed_keeper(f, &d, was, is);
     gains_results(f, &d, i);
+    if (was->lost != NULL && was->lost->refusal != NULL) {
+        d.why = was->lost->refusal;
+    } else if (was->lost != NULL) {
+        loses_results(f, was->lost, is);
+        if (!was->lost->has_other_changes)
+            return;
+        d.from_now = true;
+        d.why = "its state comes from the old logic";
+    }
     if (keeper != NULL && d.class != UPGRADE_REBUILD)
         finding_feeds_keeper(f, &d, keeper);
     if (is_kind(is, "command")) {

@@ -17,6 +17,8 @@ struct finding {
 #define WHY_EXPIRED_RESULTS WHY_EXPIRED ": a new version recomputes it from the input"
 
 void finding_add(struct finding *f, const struct difference *d);
+// Returns the text of difference.deleted for a column.
+const char *finding_name_column(struct finding *f, const char *table, const char *column);
 void find_indexes(struct finding *f, const struct sketch_table *was, const struct sketch_table *is);
 
 // differences_views.c

@@ -65,6 +65,52 @@ struct new_results new_results_find(const struct sketch *was, const struct sketc
     return found;
 }
 
+static bool computes(const struct plan_node *n, struct bytes name)
+{
+    for (int k = 0; k < n->aggregate.n; k++)
+        if (bytes_eq(n->aggregate.aggs[k].name, name))
+            return true;
+    return false;
+}
+
+static const char *fused_table(const struct plan *p, const struct plan_node *n)
+{
+    return n->aggregate.table >= 0 ? p->tables[n->aggregate.table].name : "";
+}
+
+const struct lost_results *lost_results_find(const struct plan *old, int i, const struct plan *now,
+                                             struct arena *a)
+{
+    const struct plan_node *was = &old->nodes[i], *is = now->nodes, *end = is + now->n_nodes;
+
+    if (!now->is_automatic || was->word->narrow == NULL)
+        return NULL;
+    while (is < end && strcmp(is->id, was->id) != 0)
+        is++;
+    if (is == end || is->word != was->word || is->shape == was->shape ||
+        strcmp(fused_table(old, was), fused_table(now, is)) != 0)
+        return NULL;
+    bool *is_lost = arena_zalloc(a, (size_t)was->aggregate.n * sizeof *is_lost);
+    const char **names = arena_zalloc(a, ((size_t)was->aggregate.n + 1) * sizeof *names);
+
+    for (int k = 0, n = 0; k < was->aggregate.n; k++) {
+        is_lost[k] = !computes(is, was->aggregate.aggs[k].name);
+        if (is_lost[k])
+            names[n++] = arena_printf(a, "%.*s", BYTES_FMT(was->aggregate.aggs[k].name));
+    }
+    struct node_hashes kept = plan_fingerprint_without(old, was, is_lost);
+    if (kept.shape != is->shape)
+        return NULL;
+    struct lost_results *found = arena_alloc(a, sizeof *found);
+
+    *found = (struct lost_results){is_lost, names, .has_other_changes = kept.own != is->own};
+    if (was->retracts || is->retracts)
+        found->refusal = "it reads a changelog, and remembers each row for the old results";
+    else if (found->has_other_changes && is->aggregate.window.kind == WINDOW_LAST)
+        found->refusal = "a sliding window cannot lose a result while its other results change";
+    return found;
+}
+
 // --- rows ---
 
 struct table_key {
@@ -89,14 +135,16 @@ static int find_key(struct db *db, const char *table, struct arena *a, struct ta
     return rc < 0 ? rc : 0;
 }
 
-struct widening {
+struct conversion {
     struct db *db;
-    const struct plan_node *node;
-    const bool *is_new;
+    const struct plan_node *node; // the aggregate that has all results: the new one or the old one
+    const bool *flags;            // those that the other lacks
+    int (*convert)(const struct plan_node *n, const bool *flags, struct bytes row, struct buf *out,
+                   struct err *e);
     sqlite3_stmt *select, *update; // both have the state first, and then the key
 };
 
-static int widen_rows(const struct widening *w, struct err *e)
+static int convert_rows(const struct conversion *w, struct err *e)
 {
     struct buf row = BUF_EMPTY;
     int rc = 0, code;
@@ -107,7 +155,7 @@ static int widen_rows(const struct widening *w, struct err *e)
             size_t n = (size_t)sqlite3_column_bytes(w->select, 0);
 
             buf_clear(&row);
-            rc = w->node->word->widen(w->node, w->is_new, bytes_of(old, n), &row, e);
+            rc = w->convert(w->node, w->flags, bytes_of(old, n), &row, e);
             code = sqlite3_bind_blob64(w->update, 1, row.p, row.n, SQLITE_STATIC);
         }
         for (int i = 1; code == SQLITE_OK && i < sqlite3_column_count(w->select); i++)
@@ -129,7 +177,7 @@ static int prepare(struct db *db, const char *sql, sqlite3_stmt **out, struct er
     return code == SQLITE_OK ? 0 : db_error(db, code, e);
 }
 
-static int widen_state(struct widening *w, const struct plan *p, struct arena *a, struct err *e)
+static int convert_state(struct conversion *w, const struct plan *p, struct arena *a, struct err *e)
 {
     const struct plan_node *n = w->node;
     struct state_spec spec = {.id = n->id, .windowed = n->aggregate.window.kind != WINDOW_NONE};
@@ -155,24 +203,49 @@ static int widen_state(struct widening *w, const struct plan *p, struct arena *a
                                   state, key.columns, values),
                      &w->update, e);
     if (rc == 0)
-        rc = widen_rows(w, e);
+        rc = convert_rows(w, e);
     (void)sqlite3_finalize(w->select);
     (void)sqlite3_finalize(w->update);
     return err_wrap(e, rc, "the state of %s", n->id);
 }
 
-int new_results_widen_states(struct db *db, const struct sketch *was, const struct sketch *is,
-                             struct arena *a, struct err *e)
+static int narrow_states(struct db *db, const struct sketch *was, const struct plan *now,
+                         struct arena *a, struct err *e)
 {
+    struct plan *old = NULL;
     int rc = 0;
 
+    for (int i = 0; i < was->n_nodes && rc == 0; i++) {
+        const struct lost_results *lost = was->nodes[i].lost;
+
+        if (lost == NULL)
+            continue;
+        ASSERT(lost->refusal == NULL);
+        if (old == NULL && (old = sketch_load_plan(db, was, now)) == NULL)
+            return err_set(e, LEAT_ELOAD, "the code that has written the state of %s does not load",
+                           was->nodes[i].id);
+        const struct plan_node *n = &old->nodes[i];
+        struct conversion w = {db, n, lost->is_lost, .convert = n->word->narrow};
+
+        rc = convert_state(&w, old, a, e);
+    }
+    plan_free(old);
+    return rc;
+}
+
+int new_results_convert_states(struct db *db, const struct sketch *was, const struct sketch *is,
+                               struct arena *a, struct err *e)
+{
+    int rc = narrow_states(db, was, is->plan, a, e);
+
     for (int i = 0; i < is->n_nodes && rc == 0; i++) {
+        const struct plan_node *n = &is->plan->nodes[i];
         struct new_results found = new_results_find(was, is, i, a);
-        struct widening w = {.db = db, .node = &is->plan->nodes[i], .is_new = found.is_new};
+        struct conversion w = {db, n, found.is_new, .convert = n->word->widen};
 
         ASSERT(found.refusal == NULL);
         if (found.is_new != NULL)
-            rc = widen_state(&w, is->plan, a, e);
+            rc = convert_state(&w, is->plan, a, e);
     }
     return rc;
 }
@@ -198,10 +271,27 @@ static int move_rows(struct db *db, const struct move *m, struct arena *a, struc
     return rc == 0 ? db_exec(db, arena_printf(a, "DROP TABLE %s", m->from), e) : rc;
 }
 
-static int recreate(struct db *db, const struct sketch_table *is, struct arena *a, struct err *e)
+struct kept_columns {
+    const struct sketch_table *was, *is;
+    struct arena *arena;
+    const char *list; // quoted, with commas
+};
+
+static int keep_column(void *arg, struct db_stmt *s)
 {
-    static const char stored_columns[] =
-        "SELECT group_concat(printf('\"%w\"', name)) FROM pragma_table_xinfo(?1) WHERE hidden = 0";
+    struct kept_columns *k = arg;
+    const char *name = (const char *)db_column_text(s, 0).p;
+
+    if (sketch_find_column(k->was, name) == NULL || sketch_find_column(k->is, name) != NULL)
+        k->list = arena_printf(k->arena, "%s%s%s", k->list, k->list[0] ? "," : "",
+                               db_quoted(name, k->arena));
+    return 0;
+}
+
+static int recreate(struct db *db, const struct sketch_table *was, const struct sketch_table *is,
+                    struct arena *a, struct err *e)
+{
+    static const char stored_columns[] = "SELECT name FROM pragma_table_xinfo(?1) WHERE hidden = 0";
     // The columns that an operator has added to the table, and then the indexes.
     static const char additions[] =
         "SELECT coalesce((SELECT group_concat(printf('ALTER TABLE \"%w\" ADD COLUMN %s %s;', ?1,"
@@ -209,16 +299,19 @@ static int recreate(struct db *db, const struct sketch_table *is, struct arena *
         " '_leat_touched', '_leat_due')), '') || coalesce((SELECT group_concat(sql, ';')"
         " FROM sqlite_schema WHERE type = 'index' AND tbl_name = ?1), '')";
     const struct db_arg *args = DB_ARGS(db_str(is->name));
-    const char *table = db_quoted(is->name, a), *columns = NULL, *added = NULL;
+    const char *table = db_quoted(is->name, a), *added = NULL;
+    struct kept_columns kept = {was, is, a, ""};
     struct table_key key;
     int rc = find_key(db, is->name, a, &key, e);
 
     if (rc >= 0)
-        rc = db_query_text(db, stored_columns, args, a, &columns, e);
+        rc = db_each(db, stored_columns, args, keep_column, &kept, e);
     if (rc >= 0)
         rc = db_query_text(db, additions, args, a, &added, e);
     if (rc < 0)
         return rc;
+    const char *columns = kept.list;
+
     rc = db_exec(db, arena_printf(a, "CREATE TABLE " PARKING_TABLE " (%s)", columns), e);
     if (key.is_rowid)
         columns = arena_printf(a, "_rowid_, %s", columns);
@@ -233,11 +326,11 @@ static int recreate(struct db *db, const struct sketch_table *is, struct arena *
 
 // Foreign keys are off meanwhile, or moving a row out would run their actions. The same rows come
 // back, and a new column refers to nothing. Unlike the pragma, the option works in a transaction.
-int new_results_recreate_table(struct db *db, const struct sketch_table *is, struct arena *a,
-                               struct err *e)
+int new_results_recreate_table(struct db *db, const struct sketch_table *was,
+                               const struct sketch_table *is, struct arena *a, struct err *e)
 {
     (void)sqlite3_db_config(db_handle(db), SQLITE_DBCONFIG_ENABLE_FKEY, 0, NULL);
-    int rc = recreate(db, is, a, e);
+    int rc = recreate(db, was, is, a, e);
     (void)sqlite3_db_config(db_handle(db), SQLITE_DBCONFIG_ENABLE_FKEY, 1, NULL);
     return rc;
 }

@@ -10,6 +10,9 @@
 #include "runtime/record/value.h"
 #include "runtime/plan/operator_definition.h"
 
+struct db;
+struct lost_results;
+
 struct sketch_input {
     int node;
     const char *port;
@@ -29,6 +32,8 @@ struct sketch_node {
     bool stateful;       // the node stores results of earlier records, in its state or in a table
     struct value config; // the node's object in the plan's JSON
     const struct setting *settings; // the operator's setting definitions; NULL for a stored plan
+    // In a stored plan: the results that the current plan's aggregate lacks (new_results.h), or NULL.
+    const struct lost_results *lost;
 };
 
 struct sketch_column {
@@ -101,6 +106,12 @@ bool sketch_has_final_reader(const struct sketch *o, int node);
 // Hashes the outputs downstream of a node that `other` has too. Returns 0 if there are none.
 uint64_t sketch_shared_outputs(const struct sketch *own, int node, const struct sketch *other,
                                struct arena *a);
+
+// --- compare.c ---
+
+// Loads the plan of `stored` from the code in its database, for the shard of `p`. Returns NULL if
+// that code is missing, is that of `p`, or no longer gives the stored plan.
+struct plan *sketch_load_plan(struct db *db, const struct sketch *stored, const struct plan *p);
 
 // --- sketch_views.c ---
 

@@ -9,7 +9,8 @@
 //   removed     refused, or with `drop`: the rows go; the tables of operators go in the first step,
 //               when it is known which of them are still opened
 //   rebuild     refused, or with `from_now` where it can be: new tables begin empty, and what is
-//               kept goes on under the new meaning; aggregates gain results (new_results.h)
+//               kept goes on under the new meaning; aggregates gain or lose results, and tables
+//               lose columns (new_results.h)
 //
 // What was taken up stands in _leat_upgrades, with the commit after which it holds, and its time
 // in _leat_meta as upgrade:ID. The rows of
@@ -138,11 +139,11 @@ static int add_column(struct jobfile *jf, const char *table, struct bytes line, 
 }
 
 // Gives a table the columns of `is`, in their order, which the preupdate hook relies on.
-static int add_columns(struct jobfile *jf, const struct sketch_table *was,
-                       const struct sketch_table *is, struct err *e)
+static int change_columns(struct jobfile *jf, const struct sketch_table *was,
+                          const struct sketch_table *is, struct err *e)
 {
     const char *added = "";
-    bool appends = true;
+    bool appends = was->n_columns <= is->n_columns;
     int rc = 0;
 
     for (int i = 0; i < was->n_columns && i < is->n_columns; i++)
@@ -155,13 +156,33 @@ static int add_columns(struct jobfile *jf, const struct sketch_table *was,
         rc = appends ? add_column(jf, is->name, c->line, e) : 0;
     }
     if (!appends)
-        rc = new_results_recreate_table(jf->db, is, &jf->arena, e);
+        rc = new_results_recreate_table(jf->db, was, is, &jf->arena, e);
     if (rc < 0 && added[0] && e != NULL && strstr(e->text, "CHECK constraint failed") != NULL)
         rc = err_set_tagged(e, rc, ERR_TAG_CHANGE_REFUSED,
                             "%s: in table %s, existing rows fail the check of the new column "
                             "%s: give it a default that passes, or %s",
                             jf->plan->file, is->name, added, recompute_advice(jf->plan));
     return err_wrap(e, rc, "table %s", is->name);
+}
+
+// Removes the columns that a table has lost from its history, and forgets their types.
+static int forget_columns(struct jobfile *jf, const struct jobtable *t,
+                          const struct sketch_table *was, const struct sketch_table *is,
+                          struct err *e)
+{
+    int rc = db_query_run(jf->db,
+                          "DELETE FROM _leat_columns WHERE \"table\" IN (?1, ?1 || '__history')",
+                          DB_ARGS(db_str(t->name)), e); // upgrade_record adds the others again
+
+    if (rc != 0 || t->history == NULL ||
+        json_get_text(&was->config, "history", NULL, &jf->arena) == NULL)
+        return rc;
+    struct sketch_table history = *is;
+
+    history.name = t->history->name;
+    history.create = t->history->create;
+    return err_wrap(e, new_results_recreate_table(jf->db, was, &history, &jf->arena, e), "table %s",
+                    history.name);
 }
 
 static int drop_table(struct jobfile *jf, const char *name, struct err *e)
@@ -222,12 +243,15 @@ static int make_tables(struct jobfile *jf, const struct sketch *was, const struc
     for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++) {
         const struct jobtable *t = &jf->ddl.tables[i];
         const struct sketch_table *old = sketch_find_like(was, &is->tables[i]);
+        const struct sketch_table *now = sketch_find_table(is, t->name);
         if (t->view != NULL)
             continue;
         if (old == NULL)
             rc = db_exec(jf->db, t->create, e);
         else
-            rc = add_columns(jf, old, sketch_find_table(is, t->name), e);
+            rc = change_columns(jf, old, now, e);
+        if (rc == 0 && old != NULL && old->n_columns > now->n_columns)
+            rc = forget_columns(jf, t, old, now, e);
     }
     return rc;
 }
@@ -480,7 +504,7 @@ static int stage_operators(struct upgrading *u, struct err *e)
     int rc = apply_shapes(u->jf, &u->was, &u->is, e);
 
     if (rc == 0)
-        rc = new_results_widen_states(u->jf->db, &u->was, &u->is, &u->jf->arena, e);
+        rc = new_results_convert_states(u->jf->db, &u->was, &u->is, &u->jf->arena, e);
     if (rc == 0 && !u->unused)
         rc = apply_rows(u->jf, &u->was, &u->is, e);
     if (rc == 0 && moves_watermarks(&u->differences))

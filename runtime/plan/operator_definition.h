@@ -86,6 +86,9 @@ struct word {
     // Converts a state row that was written without the aggregates flagged in `is_new`.
     int (*widen)(const struct plan_node *n, const bool *is_new, struct bytes row, struct buf *out,
                  struct err *e);
+    // Converts a state row of `n` to one without the aggregates flagged in `is_lost`.
+    int (*narrow)(const struct plan_node *n, const bool *is_lost, struct bytes row, struct buf *out,
+                  struct err *e);
     // Describes what the node does with the partition key (plan_key_flow.h). NULL: a new value has
     // no field that holds the key, and any state is kept for each key of the stream.
     void (*shard)(struct key_flow_step *s);

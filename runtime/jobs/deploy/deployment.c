@@ -476,11 +476,11 @@ int deployment_decide(struct deployment *out, const struct deployment_request *r
 {
     struct shard_state *s = heap_zalloc(sizeof *s);
 
-    ASSERT(out->code.n == 0 && (request->plan->is_automatic || request->is_rollback));
+    ASSERT(out->code.n == 0 && (request->plan->is_automatic || request->wish.is_rollback));
     s->request = request;
     int rc = read_shard(s, out, e);
     if (rc == 0) {
-        rc = request->is_rollback ? decide_rollback(s, out, e) : decide_code(s, out, e);
+        rc = request->wish.is_rollback ? decide_rollback(s, out, e) : decide_code(s, out, e);
     }
     ASSERT(rc != 0 || (out->version > 0 && out->code.n > 0));
     arena_deinit(&s->arena);

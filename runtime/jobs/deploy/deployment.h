@@ -25,8 +25,7 @@ struct deployment_request {
     const struct plan *plan; // the code, loaded for the shard. Its stamp is ignored
     const char *data_dir;
     const struct external_config *external; // the cluster that has the inputs, or NULL
-    struct deploy_wish wish;
-    bool is_rollback;   // `plan` only names the job and the shard
+    struct deploy_wish wish; // in a rollback, `plan` only names the job and the shard
     bool is_unattended; // no person has asked, so new schemas alone are applied only in place
 };
 

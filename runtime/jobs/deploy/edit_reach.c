@@ -346,8 +346,7 @@ static void classify(struct edit_reach *r)
 {
     const struct differences *d = &r->compared.differences;
 
-    r->needs_version =
-        d->class >= UPGRADE_REMOVED || changes_table_writer(&r->lineage) || removes_table_writer(r);
+    r->needs_version = changes_table_writer(&r->lineage) || removes_table_writer(r);
     for (int i = 0; i < r->n_outputs; i++) {
         r->needs_version |= r->outputs[i].change == PART_NEW && r->outputs[i].is_keyed;
     }
@@ -358,7 +357,10 @@ static void classify(struct edit_reach *r)
     }
     for (int i = 0; i < d->n; i++) {
         r->adds_column |= d->items[i].new_column != NULL;
+        r->needs_version |= d->items[i].class == UPGRADE_REBUILD && d->items[i].deleted == NULL;
     }
+    r->only_deletes = !r->needs_version && d->class >= UPGRADE_REMOVED;
+    r->needs_version |= r->only_deletes;
 }
 
 int edit_reach_find(struct edit_reach *out, const struct plan *p, const struct plan *old,

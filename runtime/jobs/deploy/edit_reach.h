@@ -52,6 +52,7 @@ struct edit_reach {
     int n_inputs;
     bool drops_input;   // the old plan has an input that the new one lacks
     bool needs_version; // in place, a stored result would differ from that of a new job
+    bool only_deletes;  // it would not, but for what is removed
     bool adds_column;   // a table gains a column, which in place is empty in the existing rows
 };
 

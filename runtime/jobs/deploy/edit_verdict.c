@@ -66,6 +66,43 @@ static const char *names(struct deciding *d, struct part_filter f, bool only_tab
     return text.n > 0 ? arena_move_str(&d->arena, &text) : NULL;
 }
 
+// Tests whether a difference deletes values in place that no earlier one has named.
+static bool deletes_more(const struct differences *all, const struct difference *x)
+{
+    for (const struct difference *y = all->items; x->deleted != NULL && y < x; y++) {
+        if (y->deleted != NULL && strcmp(y->deleted, x->deleted) == 0) {
+            return false;
+        }
+    }
+    return x->deleted != NULL;
+}
+
+static int count_deleted(const struct differences *all)
+{
+    int n = 0;
+
+    for (const struct difference *x = all->items; x < all->items + all->n; x++) {
+        n += deletes_more(all, x);
+    }
+    return n;
+}
+
+// Returns the columns and results that the edit would delete from now on, or NULL.
+static const char *deleted_names(struct deciding *d)
+{
+    const struct differences *all = &d->reach->compared.differences;
+    int left = count_deleted(all);
+    struct buf text = BUF_EMPTY;
+
+    for (const struct difference *x = all->items; all->from_now && x < all->items + all->n; x++) {
+        if (deletes_more(all, x)) {
+            left--;
+            buf_printf(&text, "%s%s", x->deleted, left > 1 ? ", " : left == 1 ? " and " : "");
+        }
+    }
+    return text.n > 0 ? arena_move_str(&d->arena, &text) : NULL;
+}
+
 // --- the method ---
 
 static enum deployment_method build_method(const struct edit_reach *r, bool recompute)
@@ -97,8 +134,10 @@ static enum deployment_method choose_method(const struct edit_reach *r,
     if (!r->needs_version) {
         return r->adds_column && !loses_results && !wish->from_now ? build : METHOD_IN_PLACE;
     }
-    return wish->from_now || (loses_results && r->compared.differences.from_now) ? METHOD_FROM_NOW
-                                                                                 : build;
+    bool may_keep_rows = r->compared.differences.from_now &&
+                         (wish->is_rollback || count_deleted(&r->compared.differences) == 0);
+
+    return wish->from_now || (loses_results && may_keep_rows) ? METHOD_FROM_NOW : build;
 }
 
 bool edit_verdict_needs_losses(const struct edit_reach *r, const struct deploy_wish *wish)
@@ -137,6 +176,22 @@ static void ask_about_from_now(struct deciding *d)
             "stay%s%s%s%s",
             lost, has_others ? " in " : "", has_others ? changed : "",
             added != NULL ? ". It starts without rows in " : "", added != NULL ? added : "");
+}
+
+// Asks about a change in place that the user has not asked for.
+static void ask_about_keeping_rows(struct deciding *d)
+{
+    const char *deleted = deleted_names(d);
+
+    if (deleted == NULL || !d->reach->only_deletes) {
+        ask_about_from_now(d);
+    }
+    if (deleted != NULL && !d->wish->drop) {
+        warn_in(CODE("deploy-removes-data"), &d->out->questions,
+                "the earlier code does not have %s. With --accept, only those values are deleted, "
+                "and the rows are kept",
+                deleted);
+    }
 }
 
 // Asks about the outputs whose old rows no correction can reach. A build asks that at its end.
@@ -231,11 +286,17 @@ static void ask_about_losses(struct deciding *d)
         has_pending = has_pending || (x->has_pending && selects(gone, x));
     }
     if (lost != NULL) {
+        const char *deleted = d->wish->recompute ? NULL : deleted_names(d);
+
         warn_in(CODE("deploy-loses-results"), &d->out->questions,
                 "%s must be computed again, but records that the job has read are gone. With "
                 "--accept, only the remaining records count there, and the results of the others "
-                "are lost%s",
-                lost, has_pending ? PENDING_TOO : "");
+                "are lost%s%s",
+                lost, has_pending ? PENDING_TOO : "",
+                deleted == NULL
+                    ? ""
+                    : arena_printf(&d->arena, ". --from-now instead drops %s, and keeps the rows",
+                                   deleted));
         buf_append_str(&d->out->implied, " switch-input-lost switch-replay-incomplete");
     }
     if (has_pending && (lost != NULL || !d->wish->drop)) {
@@ -252,7 +313,7 @@ static void ask(struct deciding *d)
         return;
     }
     if (method == METHOD_FROM_NOW && !d->wish->from_now) {
-        ask_about_from_now(d);
+        ask_about_keeping_rows(d);
         ask_about_outputs(d);
     }
     if (method_builds(method)) {
@@ -367,7 +428,9 @@ static void describe_others(struct deciding *d)
         const char *subject =
             x->subject != NULL ? x->subject : arena_printf(&d->arena, "%s %s", x->what, x->name);
 
-        if (is_in_place && x->new_column != NULL) {
+        if (is_in_place && deletes_more(all, x)) {
+            buf_printf(&d->out->effects, "%s is removed\n", x->deleted);
+        } else if (is_in_place && x->new_column != NULL) {
             buf_printf(&d->out->effects,
                        "%s: in the existing rows, the new column %s is null or has its default\n",
                        subject, x->new_column->name);

@@ -10,6 +10,7 @@
 //   the user asks for --from-now          from now on               from now on
 //   it only adds columns to tables        carry                     in place: old rows get defaults
 //   it changes a part, in the same layout carry                     from now on, after a question
+//   a rollback removes columns or results carry                     from now on, after a question
 //   it changes a part's layout            carry                     carry, after a question
 //   it adds a part                        carry                     carry: it gets what remains
 //   it removes a part                     carry                     carry, after a question
@@ -17,6 +18,8 @@
 // "Carry" recomputes the parts that the edit reaches, and copies the others. A job with entities
 // cannot copy state, so it recomputes everything instead, and each part counts as changed. If one
 // part must change from now on, the whole edit does.
+//
+// A removed column may be a renamed one, so only a rollback or --from-now drops it in place.
 //
 // No event of the past is published: a new input that feeds such an output is read by a build. That
 // is a question if it replaces another input, or is an outbox, whose events nobody has had yet.
@@ -29,6 +32,7 @@
 // What the user has asked for.
 struct deploy_wish {
     bool recompute, from_now;
+    bool is_rollback;    // the new code is the one that the last deployment has replaced
     bool drop;           // the server may delete the data of removed parts without a question
     bool creates_topics; // the server creates topics on first use
 };

@@ -111,9 +111,9 @@ static int answer_for(struct server *s, const struct plan *like, int shard,
             .external = s->config.cluster,
             .wish = {.recompute = how->recompute,
                      .from_now = how->from_now,
+                     .is_rollback = how->undoes,
                      .drop = how->drop,
                      .creates_topics = s->config.options.auto_create},
-            .is_rollback = how->undoes,
             .is_unattended = how->occasion == SUBMISSION_AT_START};
 
         rc = deployment_decide(&d, &request, e);
