@@ -8,8 +8,8 @@
 // in a new column. SQLite adds columns only at the end, so a table is recreated to put one
 // elsewhere. The same serves any table whose columns get another order.
 //
-// With automatic versions, an aggregate can lose results instead, and a table can lose columns. Only
-// the old plan can read the old accumulators, so the database must have its code.
+// With automatic versions, an aggregate can lose results instead, and a table can lose columns.
+// Only the old plan can read the old accumulators, so the database must have its code.
 //
 // SQLite keeps the undo log of a statement in memory, so no statement changes more than a few rows.
 #ifndef LEAT_PROJECTIONS_UPGRADE_NEW_RESULTS_H

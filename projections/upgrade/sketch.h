@@ -32,7 +32,7 @@ struct sketch_node {
     bool stateful;       // the node stores results of earlier records, in its state or in a table
     struct value config; // the node's object in the plan's JSON
     const struct setting *settings; // the operator's setting definitions; NULL for a stored plan
-    // In a stored plan: the results that the current plan's aggregate lacks (new_results.h), or NULL.
+    // In a stored plan: the results that the current aggregate lacks (new_results.h), or NULL.
     const struct lost_results *lost;
 };
 
