@@ -19,6 +19,14 @@ struct column_fill {
     struct err *err;
 };
 
+static bool reads_debezium(const struct plan *p)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (p->nodes[i].kind == NODE_SOURCE && p->nodes[i].source.debezium.on)
+            return true;
+    return false;
+}
+
 // Returns the Debezium source that the table is a copy of, or NULL.
 static const struct plan_node *copied_source(const struct plan *p, int table)
 {
@@ -143,6 +151,8 @@ int debezium_backfill(struct jobfile *jf, const struct differences *d, struct er
 {
     int rc = 0;
 
+    if (!reads_debezium(jf->plan))
+        return 0;
     for (const struct difference *x = d->items; x < d->items + d->n && rc == 0; x++) {
         int table = x->new_column != NULL ? plan_table_find(jf->plan, x->name) : -1;
         struct column_fill f = {

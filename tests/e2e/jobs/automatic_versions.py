@@ -184,6 +184,19 @@ class Commands(Case):
         self.until("each is published once",
                    lambda: sorted(r["id"] for r in self.consume("refunds")) == list(range(8)))
 
+    def test_a_numbered_job_drops_a_table_with_the_advised_option(self):
+        def numbered(shop):
+            return shop.code(self.tag).replace("edition = 5", "edition = 4")
+
+        self.start(file=numbered(self.shop))
+        self.feed()
+        self.expect()
+        self.shop = Shop(minutes=0)
+        path = self.one.file("shop.lua", numbered(self.shop))
+        self.assertIn("--drop-removed", self.command("deploy", path, code=1))
+        self.command("reload", "shop", "--drop-removed")
+        self.expect()
+
     def test_a_numbered_job_keeps_its_number_and_its_refusals(self):
         numbered = self.shop.code(self.tag).replace("edition = 5", "edition = 4, version = 3")
         self.start(file=numbered)

@@ -75,7 +75,8 @@ class Refusals(Case):
         self.begin(DEDUPE)
         path = self.save(1, 'from "in" :to "out"')
         self.assertIn("j.lua: `dedupe` (formerly on line 2) was removed from the job. Put it back, "
-                      "or restart the server with --drop-removed", self.refused("deploy", path))
+                      "or start, reload or deploy it with --drop-removed",
+                      self.refused("deploy", path))
         self.server.args.append("--drop-removed")
         self.restart()
         self.run_leat("deploy", path)

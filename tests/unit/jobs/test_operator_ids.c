@@ -298,7 +298,7 @@ static const char *branch_text(const struct random_branch *b, struct arena *a)
     static const char *const bodies[] = {
         ":where 'n > %d':to 'o%d'",
         ":aggregate { n = sum 'n + %d' }:into 'o%d'",
-        ":window { size = '1%dm' }" IDS_SUM ":final():to 'o%d'",
+        (":window { size = '1%dm' }" IDS_SUM ":final():to 'o%d'"),
         ":process(step(%d)):to 'o%d'",
         ":dedupe { by = 'id', within = '1%dh' }:map(function(r) return r end):to 'o%d'",
         ":process(step(0)):process(step(%d)):to 'o%d'",
