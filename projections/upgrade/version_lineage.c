@@ -35,9 +35,13 @@ static int counterpart(const struct side *s, int part)
     return t != NULL ? s->other->n_nodes + (int)(t - s->other->tables) : -1;
 }
 
-static bool tables_equal(const struct sketch_table *x, const struct sketch_table *y,
-                         struct arena *a)
+static bool tables_equal(const struct side *s, const struct sketch_table *x,
+                         const struct sketch_table *y)
 {
+    struct arena *a = s->arena;
+
+    if (!texts_equal(x->create, y->create) && sketch_runs_sql(s->is_old ? s->other : s->own))
+        return false;
     return sketch_tables_alike(x, y) && texts_equal(json_get_text(&x->config, "history", NULL, a),
                                                     json_get_text(&y->config, "history", NULL, a));
 }
@@ -66,8 +70,8 @@ static bool is_equal(const struct side *s, int part)
         return !sketch_view_changed(s->other, s->own, &s->own->tables[part - s->own->n_nodes],
                                     s->arena);
     if (part >= s->own->n_nodes)
-        return tables_equal(&s->own->tables[part - s->own->n_nodes],
-                            &s->other->tables[other - s->other->n_nodes], s->arena);
+        return tables_equal(s, &s->own->tables[part - s->own->n_nodes],
+                            &s->other->tables[other - s->other->n_nodes]);
     const struct sketch_node *x = &s->own->nodes[part], *y = &s->other->nodes[other];
     return x->meaning == y->meaning && x->shape == y->shape &&
            sketch_retracts(x) == sketch_retracts(y) && !is_retyped(s, part, other) &&
@@ -185,6 +189,35 @@ static bool remembers_rows(const struct lineage *l, int part)
     return part < l->is.n_nodes && l->plan->nodes[part].tracks_rows;
 }
 
+static void find_needed(struct lineage *l)
+{
+    for (int i = 0; i < l->n; i++)
+        l->needed[i] = l->changed[i] && (lineage_has_state(l, i) || remembers_rows(l, i));
+    do
+        propagate(l->feeds, l->n, l->needed, UPSTREAM);
+    while (need_written_tables(l));
+}
+
+// A changed part gets what its operators emit when they run the present code from the start. One
+// that has run other code may have emitted a timer at another time, so with its copied state, the
+// changed part would get that twice, or never. Returns whether any was marked as changed.
+static bool change_edited_operators(struct lineage *l)
+{
+    bool *is_edited = arena_zalloc(l->arena, (size_t)l->n * sizeof *is_edited), moved = false;
+
+    if (l->edited == NULL)
+        return false;
+    memcpy(is_edited, l->edited, (size_t)l->is.n_nodes * sizeof *is_edited);
+    propagate(l->feeds, l->n, is_edited, DOWNSTREAM);
+    for (int i = 0; i < l->is.n_nodes; i++)
+        if (is_edited[i] && l->needed[i] && !l->changed[i] &&
+            plan_node_has(&l->plan->nodes[i], TRAIT_TIMERS) &&
+            l->plan->nodes[i].traits.waits != NULL)
+            l->changed[i] = moved = true;
+    propagate(l->feeds, l->n, l->changed, DOWNSTREAM);
+    return moved;
+}
+
 void lineage_trace(struct lineage *l)
 {
     struct side was = side_of(l, true), is = side_of(l, false);
@@ -202,11 +235,9 @@ void lineage_trace(struct lineage *l)
     propagate(l->feeds, l->n, l->changed, DOWNSTREAM);
     link_ordering_inputs(l);
     l->needed = arena_zalloc(l->arena, (size_t)l->n * sizeof *l->needed);
-    for (int i = 0; i < l->n; i++)
-        l->needed[i] = l->changed[i] && (lineage_has_state(l, i) || remembers_rows(l, i));
     do
-        propagate(l->feeds, l->n, l->needed, UPSTREAM);
-    while (need_written_tables(l));
+        find_needed(l);
+    while (change_edited_operators(l));
 }
 
 void lineage_spread(const struct lineage *l, bool *marked)

@@ -186,12 +186,40 @@ static struct hosted_job *predecessor(struct server *s, const struct hosted_job 
     return old;
 }
 
+// Tests whether `p` catches up in its own database. Code with `version` has no stamp that says so
+// when it returns after automatic versions.
+static bool goes_back(const struct plan *p, const struct plan *running, const char *data_dir)
+{
+    struct job_roles roles;
+    bool is_kept = false;
+
+    if (p->is_automatic || running == NULL || !running->is_automatic)
+        return p->method == METHOD_BACK;
+    job_roles_read(data_dir, plan_instance(p), &roles);
+    for (int i = 0; i < roles.n_kept; i++)
+        is_kept = is_kept || roles.kept[i].version == p->version;
+    return is_kept && p->version < running->version &&
+           rebuild_check_rollback(running, p->version, &(struct err){0}) == 0;
+}
+
 static bool pauses_for(const struct server *s, const struct hosted_job *j, int version)
 {
     struct rebuild_pause pause;
 
     rebuild_pause_of_version(&pause, s->config.data_dir, j->plan, version);
     return pause.is_needed;
+}
+
+// Ends a build that a declined job file has interrupted, or `old` would keep its input for it.
+static void release_input(const struct server *s, const struct hosted_job *old)
+{
+    const char *instance = plan_instance(old->plan);
+    struct err e = {0};
+
+    if (rebuild_consumes_input(old->plan) &&
+        version_files_drop_build(s->config.data_dir, instance, &e) != 0)
+        warn_job(CODE("operation-failed"), instance, "cannot delete an unfinished build: %s",
+                 e.text);
 }
 
 int deploy_open(struct server *s, size_t i, struct err *e)
@@ -207,13 +235,15 @@ int deploy_open(struct server *s, size_t i, struct err *e)
     snprintf(old->note, sizeof old->note, "%s", p.declined.text);
     if (p.declined.code == 0) {
         old->rests = pauses_for(s, j, p.beside);
-        old->rebuild = rebuild_new(j, p.beside, j->plan->method == METHOD_BACK, &host);
+        old->rebuild =
+            rebuild_new(j, p.beside, goes_back(j->plan, old->plan, host.data_dir), &host);
     }
     pthread_rwlock_wrlock(&s->lock);
     s->jobs[i] = old;
     pthread_rwlock_unlock(&s->lock);
     if (p.declined.code != 0) {
         warn_job(CODE("switch-waits"), plan_instance(j->plan), "%s", p.declined.text);
+        release_input(s, old);
         server_discard(j);
     }
     return 0;
@@ -291,6 +321,8 @@ int deploy_reload(struct server *s, size_t i, struct hosted_job *j, const struct
         install(s, i, old);
     }
     if (p.declined.code != 0) {
+        if (!rebuild_is_active(s->jobs[i]->rebuild))
+            release_input(s, s->jobs[i]);
         *e = p.declined;
         return e->code;
     }
@@ -302,7 +334,8 @@ int deploy_reload(struct server *s, size_t i, struct hosted_job *j, const struct
         server_discard(j);
         return 1;
     }
-    set_rebuild(s, i, rebuild_new(j, p.beside, j->plan->method == METHOD_BACK, host));
+    bool back = goes_back(j->plan, s->jobs[i]->plan, host->data_dir);
+    set_rebuild(s, i, rebuild_new(j, p.beside, back, host));
     return 1;
 }
 

@@ -410,7 +410,8 @@ static int can_catch_up(struct shard_state *s, struct bytes earlier, int version
     return rc != 0 ? rc : can;
 }
 
-// Code that declares the running version can only be applied in place.
+// Code with `version` cannot take another number. If it declares the running version, it is applied
+// in place, and otherwise it must catch up in its own database.
 static int go_back_to_numbered(struct shard_state *s, struct bytes earlier, struct deployment *out,
                                struct err *e)
 {
@@ -430,7 +431,15 @@ static int go_back_to_numbered(struct shard_state *s, struct bytes earlier, stru
                 "deleted");
     }
     plan_free(p);
-    return 0;
+    int can = out->version == out->runs ? 1 : can_catch_up(s, earlier, out->version, out->runs, e);
+    if (can == 0) {
+        return err_set(e, LEAT_EINVAL,
+                       "the earlier code of job %s declares version %d, which cannot catch up, "
+                       "because its database or its input is gone: deploy that code with edition = "
+                       "5 and without `version`",
+                       s->request->plan->job, out->version);
+    }
+    return can < 0 ? can : 0;
 }
 
 static int decide_rollback(struct shard_state *s, struct deployment *out, struct err *e)
@@ -476,12 +485,14 @@ int deployment_decide(struct deployment *out, const struct deployment_request *r
 {
     struct shard_state *s = heap_zalloc(sizeof *s);
 
-    ASSERT(out->code.n == 0 && (request->plan->is_automatic || request->is_rollback));
+    ASSERT(out->code.n == 0 && (request->plan->is_automatic || request->wish.is_rollback));
     s->request = request;
     int rc = read_shard(s, out, e);
     if (rc == 0) {
-        rc = request->is_rollback ? decide_rollback(s, out, e) : decide_code(s, out, e);
+        rc = request->wish.is_rollback ? decide_rollback(s, out, e) : decide_code(s, out, e);
     }
+    out->keeps_code = s->roles.retired == 0 && out->version == out->runs &&
+                      is_same_code(buf_bytes(&out->code), s->running, true);
     ASSERT(rc != 0 || (out->version > 0 && out->code.n > 0));
     arena_deinit(&s->arena);
     heap_free(s);
@@ -526,6 +537,7 @@ void deployment_json(const struct deployment *d, struct buf *out)
 
     json_put_open(out, "decision", '{');
     json_put_text(out, "method", deployment_method_name(d->verdict.method));
+    json_put_bool(out, "keeps_code", d->keeps_code);
     json_put_open(out, "effects", '[');
     while (take_line(&rest, &line)) {
         json_put_string(out, NULL, line);
@@ -553,5 +565,9 @@ void deployment_text(const struct deployment *d, const char *job, struct buf *ou
         buf_append_str(out, i == 0 ? " `leat deploy` asks first:\n   " : "   ");
         diagnostic_write(&d->verdict.questions.items[i], out);
         buf_append_byte(out, '\n');
+    }
+    if (method_builds(d->verdict.method)) {
+        buf_append_str(
+            out, " The build may end with a question about timers, windows or failing records.\n");
     }
 }

@@ -299,10 +299,10 @@ int rehearsed_switch_decide(struct driver_deployment *x, const struct plan *p,
                             const struct driver_versions *v, struct err *e)
 {
     struct cluster_check whole_topics = {0}; // those of a test keep all records
-    struct deployment_request request = {.plan = p,
-                                         .inputs = &whole_topics,
-                                         .wish = {x->recompute, x->from_now},
-                                         .is_rollback = x->is_rollback};
+    struct deployment_request request = {
+        .plan = p,
+        .inputs = &whole_topics,
+        .wish = {.recompute = x->recompute, .from_now = x->from_now, .is_rollback = x->is_rollback}};
     struct deployment found = {0};
     struct arena a = {0};
     int rc = tmpdir_create(&a, &request.data_dir, e);

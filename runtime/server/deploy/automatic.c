@@ -32,7 +32,8 @@ struct poll_result {
     bool is_mixed; // some shards have switched, and others have not
 };
 
-bool plan_is_undecided(const struct plan *p)
+// Tests whether the plan has automatic versions, and no stamp yet.
+static bool plan_is_undecided(const struct plan *p)
 {
     return p != NULL && p->is_automatic && p->method == METHOD_UNDECIDED;
 }
@@ -111,9 +112,9 @@ static int answer_for(struct server *s, const struct plan *like, int shard,
             .external = s->config.cluster,
             .wish = {.recompute = how->recompute,
                      .from_now = how->from_now,
+                     .is_rollback = how->undoes,
                      .drop = how->drop,
                      .creates_topics = s->config.options.auto_create},
-            .is_rollback = how->undoes,
             .is_unattended = how->occasion == SUBMISSION_AT_START};
 
         rc = deployment_decide(&d, &request, e);

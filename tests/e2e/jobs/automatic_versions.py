@@ -184,6 +184,19 @@ class Commands(Case):
         self.until("each is published once",
                    lambda: sorted(r["id"] for r in self.consume("refunds")) == list(range(8)))
 
+    def test_a_numbered_job_drops_a_table_with_the_advised_option(self):
+        def numbered(shop):
+            return shop.code(self.tag).replace("edition = 5", "edition = 4")
+
+        self.start(file=numbered(self.shop))
+        self.feed()
+        self.expect()
+        self.shop = Shop(minutes=0)
+        path = self.one.file("shop.lua", numbered(self.shop))
+        self.assertIn("--drop-removed", self.command("deploy", path, code=1))
+        self.command("reload", "shop", "--drop-removed")
+        self.expect()
+
     def test_a_numbered_job_keeps_its_number_and_its_refusals(self):
         numbered = self.shop.code(self.tag).replace("edition = 5", "edition = 4, version = 3")
         self.start(file=numbered)
@@ -201,6 +214,33 @@ class Commands(Case):
         self.feed()
         self.expect()
         self.assertNotIn("automatic", self.versions())
+
+    def test_a_numbered_version_catches_up_after_the_first_automatic_one(self):
+        self.start(file=self.shop.code(self.tag).replace("edition = 5", "edition = 4, version = 3"))
+        self.feed()
+        self.expect()
+        self.deploy(least=30)
+        self.feed()
+        self.expect()
+        self.roll_back(Shop())
+        self.assertEqual(self.versions()["rebuild"]["order"], "rollback")
+        self.feed()
+        self.expect()
+        self.deploy(least=40)
+        self.expect()
+
+    def test_a_numbered_version_that_cannot_catch_up_is_refused(self):
+        self.start(file=self.shop.code(self.tag).replace("edition = 5", "edition = 4, version = 3"))
+        self.feed()
+        self.expect()
+        self.deploy(least=30)
+        self.feed()
+        self.expect()
+        self.expire()
+        self.assertIn("cannot catch up", self.command("rollback", "shop", code=1))
+        self.feed()
+        self.expect()
+        self.assertEqual(self.problems(), "")
 
     @needs_test_build
     def test_control_without_inherited_ids_a_moved_branch_is_recomputed(self):
@@ -268,6 +308,27 @@ class Reach(Case):
                          [{"id": 3}])
         self.assertIn("[deploy-skips-events]",
                       self.send("from 'a' :into(t) from 't.sales' :to 'out'", code=4))
+
+    def test_a_new_table_gets_a_timer_that_earlier_code_has_fired(self):
+        timers = ("local s = from 'a' { time = 'at', idle = false } :by 'id' :process {"
+                  " on = function(v, ctx) ctx:timer('t', ctx.time + %d) end,"
+                  " timer = function(_, ctx) return { id = ctx.key } end } s :to 'out'")
+
+        def send(n, at):
+            self.read_at = self.one.produce("a", {"id": n, "at": at})
+            self.ids()
+
+        self.given(timers % 10)
+        send(1, 1000)
+        self.send(timers % 60)
+        send(2, 1020)
+        self.send("from 'b' :into(table 'u' 'id integer primary key') " + timers % 60)
+        self.send("from 'b' :into(table 'u' 'id integer primary key') " + timers % 60
+                  + " s :into(t)", "--accept")
+        send(3, 2000)
+        self.assertEqual(self.ids(), [1, 2])
+        self.one.settled("j")
+        self.assertEqual(self.one.consume("out"), [{"id": 1}, {"id": 2}])
 
     def test_a_misspelt_topic_does_not_stall_the_job(self):
         self.given("from 'a' :into(t)", a=[1])
