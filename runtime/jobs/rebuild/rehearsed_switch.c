@@ -302,7 +302,7 @@ int rehearsed_switch_decide(struct driver_deployment *x, const struct plan *p,
     struct deployment_request request = {
         .plan = p,
         .inputs = &whole_topics,
-        .wish = {.recompute = x->recompute, .from_now = x->from_now, .is_rollback = x->is_rollback}};
+        .wish = {x->recompute, x->from_now, x->is_rollback, .creates_topics = true}};
     struct deployment found = {0};
     struct arena a = {0};
     int rc = tmpdir_create(&a, &request.data_dir, e);
