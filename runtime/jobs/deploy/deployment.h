@@ -27,7 +27,7 @@ struct deployment_request {
     const struct external_config *external; // the cluster that has the inputs, or NULL
     struct cluster_check *inputs;           // describes inputs that are elsewhere, or is NULL
     struct deploy_wish wish; // in a rollback, `plan` only names the job and the shard
-    bool is_unattended; // no person has asked, so new schemas alone are applied only in place
+    bool is_unattended;      // no person has asked, so new schemas alone are applied only in place
 };
 
 // A zeroed struct is empty.

@@ -120,10 +120,11 @@ class AutomaticVersions(ConsoleTest):
 
     @needs_test_build
     def test_a_build_shows_its_progress(self):
-        self.start(fail="carry_stage=sleep@2")
+        self.start(fail="carry_stage=sleep@2,report")
         self.addCleanup(self.server.kill)
         self.save(15)
         self.browser.click("Deploy")
+        self.server.await_failpoint("carry_stage")
         self.shows("building", "The new code is catching up", "Abandon the build",
                    "This code is being deployed")
         self.expect(3)
