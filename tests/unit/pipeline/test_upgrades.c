@@ -622,8 +622,8 @@ static void removed(void **state)
             "in place, from now on: operator from[events]/dedupe/to[out]: - is gone: the records "
             "it has published are kept");
     refused(r, now,
-            "shop.lua: table a was removed from the job. Put it back, or start, reload or deploy it "
-            "with --drop-removed");
+            "shop.lua: table a was removed from the job. Put it back, or start, reload or deploy "
+            "it with --drop-removed");
     started(r, was);
     rows(r, "select count(*) from sqlite_schema where name glob '_leat_windows_*dedupe*'", "1");
     r->options.drop = true;
