@@ -17,7 +17,7 @@
 #include "operators/aggregates/aggregates.h"
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
-#include "runtime/engine/pending_items.h"
+#include "runtime/engine/deploy/pending_items.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
 
 #include <stdlib.h>

@@ -10,7 +10,7 @@
 #include "operators/support/pair_order.h"
 #include "operators/support/rowkey.h"
 #include "runtime/engine/horizon.h"
-#include "runtime/engine/pending_items.h"
+#include "runtime/engine/deploy/pending_items.h"
 
 extern const struct word word_join;
 

@@ -26,7 +26,7 @@
 
 #include "runtime/base/limits.h"
 #include "runtime/engine/delivery.h"
-#include "runtime/engine/pending_items.h"
+#include "runtime/engine/deploy/pending_items.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/fn_facts.h"

@@ -26,7 +26,7 @@
 #include "operators/support/pair_order.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/plural.h"
-#include "runtime/engine/pending_items.h"
+#include "runtime/engine/deploy/pending_items.h"
 #include "runtime/plan/plan_key_flow.h"
 
 #include <stdlib.h>

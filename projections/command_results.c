@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "projections/command_results.h"
 
-#include "projections/erasure_table.h"
+#include "projections/erasure/erasure_table.h"
 #include "projections/jobfile_internal.h"
 #include "runtime/base/endian.h"
 #include "runtime/db/db_query.h"

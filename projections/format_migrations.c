@@ -7,7 +7,7 @@
 // Tables and columns are public, so a new format only adds to what can be read.
 #include "projections/jobfile_internal.h"
 
-#include "projections/pooled_format.h"
+#include "projections/dlq/pooled_format.h"
 #include "projections/system_tables.h"
 #include "projections/upgrade/file_provenance.h"
 #include "runtime/base/diagnostic.h"

@@ -39,7 +39,7 @@
 #include "projections/upgrade/earlier_release.h"
 #include "projections/upgrade/file_provenance.h"
 #include "projections/upgrade/sqlite_repair.h"
-#include "projections/upgrade/view_upgrade.h"
+#include "projections/deploy/view_upgrade.h"
 #include "projections/tables/sum_range.h"
 #include "projections/upgrade/file_provenance.h"
 #include "projections/views/view_maintenance.h"

@@ -6,9 +6,9 @@
 #ifndef LEAT_PROJECTIONS_JOBFILE_H
 #define LEAT_PROJECTIONS_JOBFILE_H
 
-#include "projections/upgrade/differences.h"
+#include "projections/deploy/differences.h"
 #include "runtime/engine/query.h"
-#include "runtime/engine/modes/primary_version_position.h"
+#include "runtime/engine/deploy/primary_version_position.h"
 #include "runtime/engine/store.h"
 
 struct db;

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "projections/jobfile_internal.h"
-#include "projections/pooled_format.h"
-#include "projections/inspect/parked_file.h"
+#include "projections/dlq/pooled_format.h"
+#include "projections/dlq/parked_file.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
 #include "runtime/db/db_query.h"

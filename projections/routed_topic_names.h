@@ -4,7 +4,7 @@
 #ifndef LEAT_PROJECTIONS_ROUTED_TOPIC_NAMES_H
 #define LEAT_PROJECTIONS_ROUTED_TOPIC_NAMES_H
 
-#include "projections/inspect/primary_version_reader.h"
+#include "projections/deploy/primary_version_reader.h"
 #include "runtime/engine/store.h"
 
 // Calls `each` for the topics to which a shadow version, or the primary version that it follows,

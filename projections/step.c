@@ -14,7 +14,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "projections/inherited_actions.h"
+#include "projections/dlq/inherited_actions.h"
 #include "projections/journal_retention.h"
 #include "projections/sinks/deliveries.h"
 #include "projections/sinks/mirror_capture.h"
@@ -22,7 +22,7 @@
 #include "projections/tables/expire.h"
 #include "projections/tables/history.h"
 #include "projections/tables/write_back.h"
-#include "projections/shadow_version_outputs.h"
+#include "projections/deploy/shadow_version_outputs.h"
 #include "projections/views/live/view_deltas.h"
 #include "projections/views/view_maintenance.h"
 #include "runtime/base/err_tag.h"
@@ -228,7 +228,7 @@ static int check_owner(struct jobfile *jf, struct err *e)
     return rc;
 }
 
-// Keeps a queue of corrections valid (engine/output/corrections.h). Older releases do not.
+// Keeps a queue of corrections valid (engine/deploy/corrections.h). Older releases do not.
 static int follow_corrections(struct jobfile *jf, int64_t id, struct err *e)
 {
     struct db_stmt *s;

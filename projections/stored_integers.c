@@ -2,10 +2,10 @@
 //
 // Named integers that the engine and operators store in _leat_numbers.
 #include "projections/jobfile_internal.h"
-#include "projections/upgrade/differences.h"
-#include "projections/upgrade/version_pair_databases.h"
-#include "runtime/engine/output/divergence.h"
-#include "runtime/engine/pending_items.h"
+#include "projections/deploy/differences.h"
+#include "projections/deploy/version_pair_databases.h"
+#include "runtime/engine/restore/divergence.h"
+#include "runtime/engine/deploy/pending_items.h"
 
 // Changes before the first record, and those of indexes and of commands, alter no stored result.
 static int find_divergence(struct db *db, int64_t *bits, struct err *e)

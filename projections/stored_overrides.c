@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Stores administrative actions on a job's inputs and outputs
-// (runtime/engine/errors/admin_override.c), and redirects the unpublished output records that they
+// (runtime/engine/admin_override.c), and redirects the unpublished output records that they
 // affect.
 //
 // An output record normally keeps its sequence number, because the broker deduplicates by it.
@@ -15,7 +15,7 @@
 #include <string.h>
 
 #include "projections/jobfile_internal.h"
-#include "projections/upgrade/view_outputs.h"
+#include "projections/deploy/view_outputs.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/db/db_query.h"

@@ -17,7 +17,7 @@
 //   retry, skip, edit   a user acts on a parked record        the reason, or the new value
 //   undo       a user takes back a record's skip or edit
 //   crash, budget       a record is parked with that class    the error message
-//   keep       a record is parked for another version         how (engine/errors/kept_records.h)
+//   keep       a record is parked for another version         how (engine/deploy/kept_records.h)
 //   inherited-skip, inherited-edit   another database of the  the reason, or the new value
 //              job has an action that this one lacks          (inherited_actions.h)
 //   commits    rows of _leat_commits are packed               a block (journal_blocks.h)

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Lists the pending items (engine/pending_items.h) in an operator's stored state. The operator need
-// not be open, so the state may belong to another version of the job.
+// Lists the pending items (engine/deploy/pending_items.h) in an operator's stored state. The
+// operator need not be open, so the state may belong to another version of the job.
 #ifndef LEAT_OPERATORS_CACHE_STORED_PENDING_ITEMS_H
 #define LEAT_OPERATORS_CACHE_STORED_PENDING_ITEMS_H
 
-#include "runtime/engine/pending_items.h"
+#include "runtime/engine/deploy/pending_items.h"
 
 // What a listing must know of an operator.
 struct stored_operator {

@@ -17,7 +17,7 @@
 #include "runtime/base/minmax.h"
 #include "runtime/base/number.h"
 #include "runtime/engine/entities/decider.h"
-#include "runtime/plan/entities/erasure.h"
+#include "runtime/plan/erasure/erasure.h"
 #include "runtime/plan/entities/command_caller.h"
 #include "runtime/plan/entities/command_defaults.h"
 #include "runtime/plan/entities/fn_entity.h"

@@ -11,7 +11,7 @@
 #include "operators/support/object_builder.h"
 #include "runtime/base/diagnostic.h"
 #include "runtime/engine/entities/decider.h"
-#include "runtime/plan/entities/erasure.h"
+#include "runtime/plan/erasure/erasure.h"
 #include "runtime/plan/entities/fn_entity.h"
 #include "runtime/record/conform.h"
 #include "runtime/record/type_tags.h"

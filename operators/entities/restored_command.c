@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "operators/entities/restored_command.h"
 
-#include "runtime/plan/entities/erasure.h"
+#include "runtime/plan/erasure/erasure.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/type_tags.h"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The internal command by which a restore repeats an erasure. Its value is an item of a list
-// (runtime/jobs/purge/erasure_list.h), and has the events that `decide` would otherwise give.
+// (runtime/jobs/erasure/erasure_list.h), and has the events that `decide` would otherwise give.
 #ifndef LEAT_OPERATORS_ENTITIES_RESTORED_COMMAND_H
 #define LEAT_OPERATORS_ENTITIES_RESTORED_COMMAND_H
 

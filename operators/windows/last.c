@@ -27,7 +27,7 @@
 #include "operators/windows/window.h"
 #include "runtime/base/heap.h"
 #include "runtime/engine/delivery.h"
-#include "runtime/engine/pending_items.h"
+#include "runtime/engine/deploy/pending_items.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
 struct last {

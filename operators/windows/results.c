@@ -7,7 +7,7 @@
 #include "operators/cache/pack.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
-#include "runtime/engine/pending_items.h"
+#include "runtime/engine/deploy/pending_items.h"
 #include "runtime/plan/plan_names.h"
 #include "runtime/record/timestamp.h"
 

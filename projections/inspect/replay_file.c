@@ -5,12 +5,12 @@
 
 #include "projections/jobfile_internal.h"
 #include "projections/journal_blocks.h"
-#include "projections/shadow_version_outputs.h"
+#include "projections/deploy/shadow_version_outputs.h"
 #include "projections/upgrade/file_provenance.h"
 #include "runtime/base/hex.h"
 #include "runtime/base/number.h"
 #include "runtime/db/db_query.h"
-#include "runtime/engine/modes/primary_version_position.h"
+#include "runtime/engine/deploy/primary_version_position.h"
 
 static const struct db_options throwaway = {
     .mode = DB_WRITER, .create = true, .throwaway = true, .cache_bytes = DB_READER_CACHE_BYTES};

@@ -7,7 +7,7 @@
 #include "projections/sinks/job_feed.h"
 #include "projections/jobfile_internal.h"
 #include "projections/sinks/sink_actions.h"
-#include "projections/sinks/stored_reused_offsets.h"
+#include "projections/restore/stored_reused_offsets.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"

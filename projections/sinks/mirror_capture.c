@@ -8,7 +8,7 @@
 #include "projections/sinks/sink_timelines.h"
 #include "projections/sql/sql_types.h"
 #include "projections/tables/hook.h"
-#include "projections/upgrade/view_upgrade.h"
+#include "projections/deploy/view_upgrade.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/hex.h"
 #include "runtime/base/number.h"

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Implements struct stored_state (engine/pending_items.h) on any connection to a job database.
+// Implements struct stored_state (engine/deploy/pending_items.h) on any connection to a job
+// database.
 #ifndef LEAT_PROJECTIONS_STATE_STORED_STATE_READER_H
 #define LEAT_PROJECTIONS_STATE_STORED_STATE_READER_H
 
-#include "runtime/engine/pending_items.h"
+#include "runtime/engine/deploy/pending_items.h"
 
 struct db;
 

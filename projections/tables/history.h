@@ -6,7 +6,7 @@
 #define LEAT_PROJECTIONS_TABLES_HISTORY_H
 
 #include "projections/jobfile_internal.h"
-#include "projections/upgrade/sketch.h"
+#include "projections/deploy/sketch.h"
 #include "runtime/base/datetime.h"
 
 // The valid_to of a row's current version. It is part of the file's format.

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "projections/upgrade/earlier_release.h"
 
-#include "projections/restore_mark.h"
+#include "projections/restore/restore_mark.h"
 #include "projections/upgrade/sqlite_repair.h"
 #include "runtime/db/db_query.h"
-#include "runtime/engine/output/divergence.h"
+#include "runtime/engine/restore/divergence.h"
 #include "runtime/plan/entities/plan_entities.h"
 
 // Sets the flags of divergence from the traces that their causes have left. Files from before the

@@ -3,8 +3,8 @@
 // The repair of a job database that another version of SQLite has computed.
 #include "projections/upgrade/sqlite_repair.h"
 
-#include "projections/pooled_format.h"
-#include "projections/upgrade/view_upgrade.h"
+#include "projections/dlq/pooled_format.h"
+#include "projections/deploy/view_upgrade.h"
 #include "projections/views/compile/view_compile.h"
 #include "projections/views/view_stage.h"
 #include "runtime/base/failpoint.h"

@@ -11,7 +11,7 @@
 #include "projections/sql/sql_fence.h"
 #include "projections/sql/sql_tree.h"
 #include "projections/sql/sql_types.h"
-#include "projections/upgrade/view_upgrade.h"
+#include "projections/deploy/view_upgrade.h"
 #include "projections/views/compile/view_compile.h"
 #include "projections/views/view_exact_sum.h"
 #include "projections/views/view_refresh.h"

@@ -14,7 +14,7 @@
 #include "runtime/browse/deserializer.h"
 #include "runtime/engine/job_counters.h"
 #include "runtime/http/pagination_cursor.h"
-#include "runtime/jobs/storage/job_storage.h"
+#include "runtime/jobs/actions/job_storage.h"
 #include "runtime/plan/entities/command_defaults.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/settings/setting_explain.h"

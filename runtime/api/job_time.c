@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The route that sets back a job's time (jobs/time_action.h).
+// The route that sets back a job's time (jobs/actions/time_action.h).
 #include "runtime/api/route_helpers.h"
-#include "runtime/jobs/time_action.h"
+#include "runtime/jobs/actions/time_action.h"
 
 static int set_back_time(struct http_call *c, struct hosted_job *j, struct err *e)
 {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The outbox routes. They list records that jobs have not published ("out") and unread rows of
-// applications' outboxes ("in"), and send or drop stuck records (engine/errors/admin_override.c).
+// applications' outboxes ("in"), and send or drop stuck records (engine/admin_override.c).
 // They also list the queues of sinks, and act on them (projections/sinks/sink_actions.h).
 #include "runtime/api/shard_fanout.h"
-#include "runtime/jobs/dlq/bulk_job_submit.h"
-#include "runtime/jobs/dlq/outbox_intake.h"
-#include "runtime/jobs/dlq/admin_override_action.h"
-#include "runtime/jobs/dlq/sink_backlog.h"
+#include "runtime/jobs/actions/bulk_job_submit.h"
+#include "runtime/jobs/actions/outbox_intake.h"
+#include "runtime/jobs/actions/admin_override_action.h"
+#include "runtime/jobs/actions/sink_backlog.h"
 
 struct lists {
     struct buf out, in, unsure, sinks;

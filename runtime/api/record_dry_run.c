@@ -3,10 +3,10 @@
 // POST /v1/jobs/J/try explains what a job did, or would do, with one record. This file collects the
 // facts, and jobs/diagnose_record_effect.c turns them into an explanation.
 #include "runtime/api/shard_fanout.h"
-#include "runtime/jobs/dlq/bulk_job_submit.h"
+#include "runtime/jobs/actions/bulk_job_submit.h"
 #include "runtime/plan/plan_shard.h"
-#include "runtime/jobs/deploy_preview.h"
-#include "runtime/server/failover/code_submission.h"
+#include "runtime/jobs/deploy/deploy_preview.h"
+#include "runtime/server/deploy/code_submission.h"
 #include "runtime/api/stored_record.h"
 #include "runtime/jobs/diagnose_record_effect.h"
 #include "runtime/base/datetime.h"

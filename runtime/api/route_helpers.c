@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "runtime/jobs/job_deserializer.h"
+#include "runtime/jobs/dlq/job_deserializer.h"
 #include "runtime/jobs/broker_backend.h"
 #include "runtime/server/job_coverage.h"
 #include "runtime/base/suggest.h"

@@ -3,7 +3,7 @@
 // GET /v1/topology: the dataflow graph between jobs, as each job's inputs, outputs and sinks.
 #include "runtime/api/route_helpers.h"
 #include "runtime/engine/job_counters.h"
-#include "runtime/jobs/dlq/sink_backlog.h"
+#include "runtime/jobs/actions/sink_backlog.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 

@@ -18,7 +18,7 @@
 #include "runtime/base/suggest.h"
 #include "runtime/cli/version.h"
 #include "runtime/record/json_put.h"
-#include "runtime/cli/server/erasure_commands.h"
+#include "runtime/cli/erasure/erasure_commands.h"
 
 // --- help ---
 

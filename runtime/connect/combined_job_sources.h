@@ -30,7 +30,7 @@ struct sources_host {
     bool is_build;      // the version does not run yet, so it cleans up no SQLite outbox
     bool follows_spool; // it reads the spool that the running version fills, and changes nothing
     // Returns the offset from which a version that is being built still needs an input, or
-    // INT64_MAX. Call it after reading the job's own offset (jobs/rebuild/oldest_reader.h).
+    // INT64_MAX. Call it after reading the job's own offset (jobs/deploy/rebuild/oldest_reader.h).
     // Thread-safe. NULL: nothing is built beside this version.
     int64_t (*build_offset)(const char *data_dir, const struct plan *p, struct uuid topic_id);
     const char *data_dir;

@@ -13,14 +13,14 @@
 //     held 3                 it does not take over before a person says so
 //     declined 4             version 4 was rolled back, and does not start when the job names it
 //     kept 1 1767225600000   version 1 was left at that time
-//     purged 1767225600000   the purge mark of a replicated job (replication/purge_mark.h)
+//     purged 1767225600000   the purge mark of a replicated job (replication/erasure/purge_mark.h)
 //
-// The same file has the job's deployment record (server/deployment_record.h):
+// The same file has the job's deployment record (server/deploy/deployment_record.h):
 //
 //     revision 7             the number of the last deployment
 //     code 5be0cd19137e2179      the digest of its code
 //     accepted 1f83d9abfb41bd6b  a person has accepted the switch to the code with this digest; or
-//                            all shards, the switch with this id (rebuild/shard_agreement.h)
+//                            all shards, the switch with this id (deploy/rebuild/shard_agreement.h)
 //     overrides 6a09e667f3bcc909 `leat deploy` or `leat retire` has overridden the job file
 //     file 3c6ef372fe94f82b      the job file's own tokens and parameters, as last known
 //     restored 1             the code is from a backup (enum job_restored)

@@ -16,7 +16,7 @@ struct value;
 
 // The prefix of a sink's name where it appears among topics or operators, as in _leat_parked.entry.
 #define SINK_PREFIX "sink:"
-// The name of the queue of output/corrections.h, and the `topic` of the deliveries in it.
+// The name of the queue of deploy/corrections.h, and the `topic` of the deliveries in it.
 #define CORRECTIONS "corrections"
 
 enum {
@@ -85,7 +85,7 @@ uint64_t run_origin(struct run *r, const struct event *ev);
 
 // Tests whether the run lists the rows of a backfill. Sinks then write their retraction state.
 bool run_backfills(struct run *r);
-// For a sink that has just listed a delivery (output/output_listing.h). If this returns true, the
+// For a sink that has just listed a delivery (deploy/output_listing.h). If this returns true, the
 // sink queues the delivery that deletes the same row, and calls run_end_listed_deletion.
 bool run_begin_listed_deletion(struct run *r);
 void run_end_listed_deletion(struct run *r);

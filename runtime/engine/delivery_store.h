@@ -49,7 +49,7 @@ struct delivery_store_ops {
                 struct err *e);
     // Gives the highest sequence number that has been assigned, or 0.
     int (*last_seq)(struct delivery_store *s, int64_t *seq, struct err *e);
-    // Appends the text of sinks/reused_offsets.h.
+    // Appends the text of restore/reused_offsets.h.
     int (*reused_offsets)(struct delivery_store *s, struct buf *out, struct err *e);
 
     // Inserts a delivery, and sets its `seq`.

@@ -36,9 +36,9 @@
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/progress/progress_tracker.h"
-#include "runtime/engine/modes/lost_database.h"
-#include "runtime/engine/modes/primary_version_position.h"
-#include "runtime/engine/errors/admin_override.h"
+#include "runtime/engine/restore/lost_database.h"
+#include "runtime/engine/deploy/primary_version_position.h"
+#include "runtime/engine/admin_override.h"
 #include "runtime/plan/plan_commit_delay.h"
 
 bool job_is_between_calls(const struct job *j)

@@ -13,12 +13,12 @@
 
 #include "runtime/base/clock.h"
 #include "runtime/base/clock_jump.h"
-#include "runtime/engine/errors/decision.h"
-#include "runtime/engine/errors/flight.h"
+#include "runtime/engine/dlq/decision.h"
+#include "runtime/engine/dlq/flight.h"
 #include "runtime/engine/run/operator_stats.h"
 #include "runtime/engine/modes/job_mode_hooks.h"
 #include "runtime/engine/job_stall_reason.h"
-#include "runtime/engine/restore_state.h"
+#include "runtime/engine/restore/restore_state.h"
 #include "runtime/engine/operator.h"
 #include "runtime/engine/publisher.h"
 #include "runtime/engine/source.h"
@@ -63,7 +63,7 @@ struct job_config {
     struct deadline_history *deadline_history;
     // Where the job reports its progress for other threads (progress/job_progress.h); may be NULL.
     struct job_progress *progress;
-    // Where the job stores its published position (output/published_position.h); may be NULL.
+    // Where the job stores its published position (restore/published_position.h); may be NULL.
     struct position_store *positions;
     bool rests;                // it begins as after job_rest
     enum job_scouting scouting;

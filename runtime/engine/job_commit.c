@@ -28,7 +28,7 @@
 #include "runtime/engine/job_memory.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"
-#include "runtime/engine/modes/lost_database.h"
+#include "runtime/engine/restore/lost_database.h"
 #include "runtime/engine/output/delayed_acks.h"
 #include "runtime/engine/output/routed_topics.h"
 #include "runtime/engine/pipeline/pipeline.h"

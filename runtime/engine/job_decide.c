@@ -2,7 +2,7 @@
 //
 // Applies operator actions to a running job, in one transaction between two turns.
 #include "runtime/base/trace.h"
-#include "runtime/engine/errors/admin_override.h"
+#include "runtime/engine/admin_override.h"
 #include "runtime/engine/job_loop.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"

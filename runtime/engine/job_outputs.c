@@ -2,8 +2,8 @@
 #include "runtime/engine/job_outputs.h"
 
 #include "runtime/engine/job_parts.h"
-#include "runtime/engine/modes/lost_database.h"
-#include "runtime/engine/output/corrections.h"
+#include "runtime/engine/restore/lost_database.h"
+#include "runtime/engine/deploy/corrections.h"
 #include "runtime/engine/output/routed_topics.h"
 
 static int note_progress(void *found, const struct store_offset *o)

@@ -15,14 +15,14 @@
 #include "runtime/engine/job.h"
 #include "runtime/engine/job_gate.h"
 #include "runtime/engine/job_whole_transactions.h"
-#include "runtime/engine/errors/parking.h"
-#include "runtime/engine/output/position_recorder.h"
+#include "runtime/engine/dlq/parking.h"
+#include "runtime/engine/restore/position_recorder.h"
 #include "runtime/engine/output/relay.h"
 #include "runtime/engine/pacing/job_pacing.h"
 #include "runtime/engine/run/run_event_time.h"
 #include "runtime/engine/step.h"
-#include "runtime/engine/errors/restore_decision.h"
-#include "runtime/engine/errors/suspect.h"
+#include "runtime/engine/restore/restore_decision.h"
+#include "runtime/engine/dlq/suspect.h"
 
 enum {
     CLOCK_EVERY_RECORDS = 64, // the most records between two readings of the clock
@@ -84,7 +84,7 @@ struct job {
     struct job_sinks *sinks; // NULL for a plan without sinks (sinks/job_sinks.h)
     struct fencing claim;
     struct position_recorder recorder;
-    struct lost_database *lost; // NULL unless the database replaces one (modes/lost_database.h)
+    struct lost_database *lost; // NULL unless the database replaces one (restore/lost_database.h)
     struct restore_decision restore;
     struct suspect suspect;
     struct job_gate gate;

@@ -12,8 +12,8 @@
 #include "runtime/engine/input/source_stage.h"
 #include "runtime/engine/job_loop.h"
 #include "runtime/engine/job_parts.h"
-#include "runtime/engine/modes/lost_database.h"
-#include "runtime/engine/output/republish.h"
+#include "runtime/engine/restore/lost_database.h"
+#include "runtime/engine/restore/republish.h"
 #include "runtime/engine/run/unseen_fields.h"
 #include "runtime/engine/sinks/job_sinks.h"
 

@@ -19,8 +19,8 @@
 // what is committed, then again, later, or never. A step that has no error, but cannot commit as it
 // is, goes through repeat(). step.h has the stages and the outcomes.
 #include "runtime/engine/job_parts.h"
-#include "runtime/engine/modes/owed_outputs.h"
-#include "runtime/engine/run/pending_log.h"
+#include "runtime/engine/deploy/owed_outputs.h"
+#include "runtime/engine/deploy/pending_log.h"
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
@@ -30,7 +30,7 @@
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/input/partition_idleness.h"
-#include "runtime/engine/output/corrections.h"
+#include "runtime/engine/deploy/corrections.h"
 #include "runtime/engine/output/routed_topics.h"
 #include "runtime/engine/view_store.h"
 #include "runtime/base/err_tag.h"

@@ -115,7 +115,7 @@ struct operator_type {
     // Between steps: gives back what its rows have as well, least recently used first, until it
     // holds at most `bytes` or there is no more of that.
     void (*shrink)(struct operator *o, size_t bytes);
-    // In a run that lists outputs (output/output_listing.h): emits or publishes each row that the
+    // In a run that lists outputs (deploy/output_listing.h): emits or publishes each row that the
     // operator stores, at this event time, and calls run_listed after each. Optional.
     int (*list)(struct operator *o, int64_t time, struct err *e);
     // Gives the key, target, options and body of the event's delivery, and changes no state. They

@@ -67,7 +67,7 @@ enum step_outcome {
     STEP_SEALED,
     STEP_REPEAT_PLAIN,   // a buffered or deferred write has failed: write directly
     STEP_REPEAT_CAREFUL, // no record can be blamed for an error: flush after each
-    STEP_REPEAT_OVERRUN, // a record has overrun, and will be parked (errors/overrun.h)
+    STEP_REPEAT_OVERRUN, // a record has overrun, and will be parked (dlq/overrun.h)
     STEP_REPEAT_TOPICS,  // computed topics must be opened first (output/routed_topics.h)
     STEP_REPEAT_SHORTER, // the step must not end inside a transaction of its source
     STEP_REPEAT_COUNTED, // the count of a suspect's crashes must be replicated first

@@ -48,7 +48,7 @@ struct deadline_round {
 enum store_pause {
     PAUSE_NONE = 0,
     PAUSE_FULL = 1,        // it has done as much as it had room for
-    PAUSE_CORRECTIONS = 2, // it has only published corrections (output/corrections.h)
+    PAUSE_CORRECTIONS = 2, // it has only published corrections (deploy/corrections.h)
 };
 
 struct store_commit {
@@ -127,7 +127,7 @@ struct parked_row {
     struct bytes holds;
 };
 
-// A skip or an edit that a user has made in another database of the job (errors/kept_records.h).
+// A skip or an edit that a user has made in another database of the job (deploy/kept_records.h).
 struct inherited_action {
     struct bytes subject; // the record's primary_subject()
     struct bytes text;    // the reason or the new value; BYTES_NULL: an action has been undone
@@ -198,7 +198,7 @@ struct ruling {
     struct bytes topic, reason, who;
     int64_t from;
     int64_t at; // the time of the request; set by ruling_get
-    // Whether an `accept` is limited to what a restore has caused (errors/restore_decision.h).
+    // Whether an `accept` is limited to what a restore has caused (restore/restore_decision.h).
     bool for_restore;
 };
 

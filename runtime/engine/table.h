@@ -52,7 +52,7 @@ struct table_tap {
 };
 
 // What a record does to a row, or to one key of an operator's state
-// (runtime/engine/errors/parked_record_locks.c).
+// (runtime/engine/dlq/parked_record_locks.c).
 enum touch_mode {
     TOUCH_READ = 1 << 0,
     TOUCH_ADD = 1 << 1,       // a write that commutes with others of its kind

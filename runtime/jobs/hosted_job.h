@@ -18,7 +18,7 @@
 #include "runtime/connect/sqlite/outbox_source.h"
 #include "projections/query/reader_pool.h"
 #include "projections/inspect/job_schema_catalog.h"
-#include "runtime/jobs/fallback_reader.h"
+#include "runtime/jobs/deploy/fallback_reader.h"
 #include "runtime/jobs/hosted_sinks.h"
 #include "runtime/jobs/lifecycle.h"
 #include "runtime/jobs/warnings/vanished_fields.h"

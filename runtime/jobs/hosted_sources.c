@@ -2,8 +2,8 @@
 #include "runtime/jobs/hosted_sources.h"
 
 #include "runtime/connect/combined_job_sources.h"
-#include "runtime/jobs/job_versions.h"
-#include "runtime/jobs/rebuild/oldest_reader.h"
+#include "runtime/jobs/deploy/job_versions.h"
+#include "runtime/jobs/deploy/rebuild/oldest_reader.h"
 
 struct source *hosted_sources_new(const struct hosted_job *j, const struct job_host *host,
                                   struct job_instance *in, int runs)

@@ -6,7 +6,7 @@
 #include "projections/jobfile.h"
 #include "projections/inspect/shard_union.h"
 #include "projections/query/sharded_reader.h"
-#include "runtime/jobs/rebuild/output_handover.h"
+#include "runtime/jobs/deploy/rebuild/output_handover.h"
 #include "runtime/plan/plan_shard.h"
 
 static int memory_open(void *arg, const struct plan *p, struct store **out, struct err *e)

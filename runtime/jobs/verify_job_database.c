@@ -8,7 +8,7 @@
 #include "projections/views/view_oracle.h"
 #include "runtime/db/db_inspect.h"
 #include "runtime/db/db_query.h"
-#include "runtime/jobs/deploy_preview.h"
+#include "runtime/jobs/deploy/deploy_preview.h"
 
 struct tally {
     struct job_verdict *verdict;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Fingerprints: three hashes per node that are stored in the job database and compared with the
-// plan at the next start (projections/upgrade/differences.c):
+// plan at the next start (projections/deploy/differences.c):
 //
 //   own          the kind and settings, the expressions in canonical form with their constants,
 //                and the code of the functions

@@ -2,7 +2,7 @@
 //
 // Serializes a plan as JSON, for `leat check --json` and for the job database. `leat query` reads
 // named queries from the stored copy without the job file, and a changed job is compared with it
-// (projections/upgrade/sketch.c). The JSON has the declarations in file order, and the operator ids
+// (projections/deploy/sketch.c). The JSON has the declarations in file order, and the operator ids
 // and fingerprints from plan_finish. A function appears as its line and a hash of its code.
 #include "runtime/base/limits.h"
 #include "runtime/plan/settings/setting_json.h"

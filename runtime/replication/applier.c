@@ -15,7 +15,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/replication/checksums_file.h"
 #include "runtime/replication/directory_copy.h"
-#include "runtime/replication/purge_mark.h"
+#include "runtime/replication/erasure/purge_mark.h"
 #include "runtime/replication/shipment_stage.h"
 
 // A takeover has to sync what is dirty, so a busy standby syncs more often than once a minute.

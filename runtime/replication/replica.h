@@ -18,7 +18,7 @@
 #ifndef LEAT_REPLICATION_REPLICA_H
 #define LEAT_REPLICATION_REPLICA_H
 
-#include "runtime/replication/purge_mark.h"
+#include "runtime/replication/erasure/purge_mark.h"
 #include "runtime/replication/state_log.h"
 
 struct commit_gate;

@@ -12,7 +12,7 @@
 
 #include "runtime/base/clock.h"
 #include "runtime/db/page_checksums.h"
-#include "runtime/replication/purge_mark.h"
+#include "runtime/replication/erasure/purge_mark.h"
 #include "runtime/replication/scrub_schedule.h"
 #include "runtime/replication/shipment.h"
 #include "runtime/replication/state_log_resume.h"

@@ -25,7 +25,7 @@
 #include <unistd.h>
 
 #include "projections/jobfile.h"
-#include "runtime/engine/restore_state.h"
+#include "runtime/engine/restore/restore_state.h"
 #include "runtime/io/lease.h"
 #include "runtime/server/failover/process_announcement.h"
 #include "runtime/server/monitor/prometheus.h"

@@ -9,7 +9,7 @@
 #include "runtime/cluster/cluster.h"
 #include "runtime/jobs/broker_backend.h"
 #include "runtime/record/json_get.h"
-#include "runtime/server/failover/code_vetting.h"
+#include "runtime/server/deploy/code_vetting.h"
 #include "runtime/server/failover/failover_internal.h"
 #include "runtime/server/failover/job_state_topic.h"
 #include "runtime/server/peers.h"

@@ -11,7 +11,7 @@
 #include "runtime/cluster/membership.h"
 #include "runtime/cluster/replica_thread.h"
 #include "runtime/http/server.h"
-#include "runtime/backup/restored_ids.h"
+#include "runtime/backup/restore/restored_ids.h"
 #include "runtime/base/diagnostic.h"
 #include "runtime/registry/id_gap.h"
 #include "runtime/server/audit_writer.h"

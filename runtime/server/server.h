@@ -14,7 +14,7 @@
 // A job is reloaded from its file beside the one that runs: whatever can be found wrong with it is
 // found before the old one is ended, which happens after its current step. Until the new one runs,
 // queries are answered by what the old one has left. (server_reload_file) Another
-// version is built beside the old one first (jobs/rebuild/rebuild.h).
+// version is built beside the old one first (jobs/deploy/rebuild/rebuild.h).
 #ifndef LEAT_SERVER_SERVER_H
 #define LEAT_SERVER_SERVER_H
 

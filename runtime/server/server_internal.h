@@ -5,14 +5,14 @@
 #ifndef LEAT_SERVER_SERVER_INTERNAL_H
 #define LEAT_SERVER_SERVER_INTERNAL_H
 
-#include "runtime/jobs/rebuild/version_files.h"
-#include "runtime/jobs/rebuild/rebuild.h"
+#include "runtime/jobs/deploy/rebuild/version_files.h"
+#include "runtime/jobs/deploy/rebuild/rebuild.h"
 #include "runtime/server/access/http_logins.h"
 #include "runtime/server/last_known_time.h"
 #include "runtime/server/node_role.h"
 #include "runtime/server/registry/remote_schema_registry.h"
 #include "runtime/server/server.h"
-#include "runtime/server/switch_order.h"
+#include "runtime/server/deploy/switch_order.h"
 #include "runtime/base/list.h"
 #include "runtime/http/login_sessions.h"
 #include "runtime/server/monitor/stored_diagnostics.h"

@@ -11,13 +11,13 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/suggest.h"
 #include "runtime/base/trace.h"
-#include "runtime/jobs/deploy_preview.h"
+#include "runtime/jobs/deploy/deploy_preview.h"
 #include "runtime/jobs/job_shards.h"
 #include "runtime/jobs/job_subjects.h"
 #include "runtime/server/deploy/automatic.h"
-#include "runtime/server/deployment_record.h"
+#include "runtime/server/deploy/deployment_record.h"
 #include "runtime/server/failover/failover.h"
-#include "runtime/server/purge/purge_task.h"
+#include "runtime/server/erasure/purge_task.h"
 
 // Returns how many slots the job of slot `i` needs, which is 1 unless it is a loaded shard 0.
 static int slots_needed(const struct server *s, size_t i)

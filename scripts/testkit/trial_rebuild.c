@@ -7,8 +7,8 @@
 
 #include "runtime/base/failpoint.h"
 #include "runtime/engine/delivery.h"
-#include "runtime/engine/entities/erasures.h"
-#include "runtime/engine/modes/shadow_job_version.h"
+#include "runtime/engine/erasure/erasures.h"
+#include "runtime/engine/deploy/shadow_job_version.h"
 #include "runtime/engine/run/stored_watermarks.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/record/json_get.h"

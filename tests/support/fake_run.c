@@ -4,7 +4,7 @@
 #include "runtime/engine/state_blocks.h"
 #include "runtime/base/heap.h"
 #include "runtime/expr/expr.h"
-#include "runtime/engine/pending_items.h"
+#include "runtime/engine/deploy/pending_items.h"
 #include "runtime/engine/routing.h"
 #include "runtime/plan/effects/effects.h"
 

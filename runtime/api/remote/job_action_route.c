@@ -2,13 +2,13 @@
 //
 // The route by which `leat outbox` and `leat inputs resume` run override_run beside a job database
 // that is on another machine. Unlike POST /v1/outbox/decisions, it follows the commands' rules.
-#include "projections/upgrade/view_outputs.h"
-#include "runtime/api/dlq_actions.h"
+#include "projections/deploy/view_outputs.h"
+#include "runtime/api/dlq/dlq_actions.h"
 #include "runtime/api/remote/mirror_actions.h"
 #include "runtime/api/shard_fanout.h"
 #include "runtime/base/limits.h"
 #include "runtime/engine/sinks/backfill.h"
-#include "runtime/jobs/dlq/admin_override_action.h"
+#include "runtime/jobs/actions/admin_override_action.h"
 
 struct action {
     struct override_request request;

@@ -2,8 +2,8 @@
 //
 // The routes by which `leat dlq` and `leat inputs` read a job database that is on another machine.
 #include "runtime/api/route_helpers.h"
-#include "runtime/jobs/dlq/bulk_job_submit.h"
-#include "runtime/jobs/dlq/input_offsets.h"
+#include "runtime/jobs/actions/bulk_job_submit.h"
+#include "runtime/jobs/actions/input_offsets.h"
 #include "runtime/jobs/dlq/parked_transfer.h"
 
 static void parked_rows(struct http_call *c)

@@ -2,10 +2,10 @@
 #include "runtime/api/remote/mirror_actions.h"
 
 #include "projections/sinks/sink_actions.h"
-#include "runtime/api/dlq_actions.h"
+#include "runtime/api/dlq/dlq_actions.h"
 #include "runtime/api/shard_fanout.h"
 #include "runtime/engine/job_transact.h"
-#include "runtime/jobs/dlq/sink_backlog.h"
+#include "runtime/jobs/actions/sink_backlog.h"
 
 static const char *const words[] = {
     [MIRRORS_POLL] = "poll", [MIRRORS_COMPARE] = "compare", [MIRRORS_REPAIR] = "repair"};

@@ -11,7 +11,7 @@
 #include "runtime/cli/shard_range.h"
 #include "runtime/cli/job/override_command.h"
 #include "runtime/cli/json_rows_as_table.h"
-#include "runtime/jobs/dlq/input_offsets.h"
+#include "runtime/jobs/actions/input_offsets.h"
 #include "runtime/record/json_put.h"
 
 // Appends the objects of a JSON array, one per line.

@@ -4,7 +4,7 @@
 // response.
 #include "runtime/cli/output.h"
 #include "runtime/cli/api_client.h"
-#include "runtime/cli/server/deploy_outcome.h"
+#include "runtime/cli/deploy/deploy_outcome.h"
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/base/number.h"
 #include "runtime/cli/term/terminal.h"

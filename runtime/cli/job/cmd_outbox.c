@@ -12,7 +12,7 @@
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/datadir/layout.h"
-#include "runtime/cli/job/dlq.h"
+#include "runtime/cli/dlq/dlq.h"
 #include "runtime/cli/job/mirror_commands.h"
 #include "runtime/cli/job/outbox_backfill.h"
 #include "runtime/cli/job/outbox_sinks.h"

@@ -5,7 +5,7 @@
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/shard_range.h"
-#include "runtime/jobs/storage/job_storage.h"
+#include "runtime/jobs/actions/job_storage.h"
 #include "runtime/record/json_put.h"
 
 static int read_shard(const struct shard_range *all, int shard, struct arena *a, struct buf *json,

@@ -3,7 +3,7 @@
 
 #include "runtime/cli/api_client.h"
 #include "runtime/cli/json_rows_as_table.h"
-#include "runtime/jobs/dlq/sink_backlog.h"
+#include "runtime/jobs/actions/sink_backlog.h"
 #include "runtime/record/json_put.h"
 
 enum { LOCAL_SERVER_MS = 5000 };

@@ -4,12 +4,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "projections/upgrade/view_outputs.h"
+#include "projections/deploy/view_outputs.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/os_user_name.h"
 #include "runtime/base/plural.h"
 #include "runtime/cli/api_client.h"
-#include "runtime/cli/job/dlq.h"
+#include "runtime/cli/dlq/dlq.h"
 #include "runtime/cli/job/outbox_sinks.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/term/terminal.h"

@@ -20,9 +20,9 @@
 #include "runtime/engine/progress/job_progress.h"
 #include "runtime/server/certificates.h"
 #include "runtime/server/datadir_watch.h"
-#include "runtime/jobs/rebuild/rebuild.h"
+#include "runtime/jobs/deploy/rebuild/rebuild.h"
 #include "runtime/cli/server/hardening.h"
-#include "runtime/cli/server/job_reload.h"
+#include "runtime/cli/deploy/job_reload.h"
 #include "runtime/cli/server/nodes_args.h"
 #include "runtime/cli/server/replication_args.h"
 #include "runtime/cli/server/settings_merge.h"
@@ -37,7 +37,7 @@
 #include "runtime/record/value.h"
 #include "runtime/api/routes.h"
 #include "runtime/record/json_put.h"
-#include "runtime/server/purge/private_run.h"
+#include "runtime/server/erasure/private_run.h"
 
 enum { TICK_MS = 200, GLANCE_MS = 5, TICKS_PER_LOOK = 3, ABSENT_TICKS = 10 };
 

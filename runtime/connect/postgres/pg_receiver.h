@@ -18,7 +18,7 @@
 #include <stdatomic.h>
 
 #include "runtime/connect/postgres/change_spool.h"
-#include "runtime/connect/postgres/spool_purge.h"
+#include "runtime/connect/erasure/spool_purge.h"
 #include "runtime/connect/postgres/stream_failure.h"
 #include "runtime/connect/combined_job_sources.h"
 #include "runtime/db/db.h"

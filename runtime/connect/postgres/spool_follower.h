@@ -2,7 +2,7 @@
 //
 // Lets a version that is being built read the spool which the running version fills. The follower
 // has no replication stream, and writes neither to the spool nor to PostgreSQL. The running version
-// trims nothing that the follower has yet to read (jobs/rebuild/oldest_reader.h).
+// trims nothing that the follower has yet to read (jobs/deploy/rebuild/oldest_reader.h).
 //
 // The follower first checks its plan against PostgreSQL's catalog, on the receiver's thread, and
 // reads nothing until that has succeeded. So a version that would wait for a column or a permission

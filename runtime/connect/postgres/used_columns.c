@@ -9,7 +9,8 @@
 //   neither has                         the job runs, with a warning in the log and in its status
 //
 // The spool also remembers every column that the table has delivered. A version that uses one that
-// is gone reports it, and a rollback to that version waits for `--accept` (jobs/rebuild/rebuild.c).
+// is gone reports it, and a rollback to that version waits for `--accept`
+// (jobs/deploy/rebuild/rebuild.c).
 //
 // A job that also uses the new name of a renamed column is prepared for it, and does not wait.
 // A job also waits if the table's key changes to other columns than the primary key of its copy.

@@ -15,7 +15,7 @@
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/input/input_ends.h"
 #include "runtime/engine/job_parts.h"
-#include "runtime/engine/output/divergence.h"
+#include "runtime/engine/restore/divergence.h"
 
 // The most deadlines and rounds of one step, and the most bytes of its rounds' offsets.
 enum { STEP_DEADLINES_MAX = 10000, STEP_ROUND_BYTES_MAX = 4 << 20 };

@@ -10,7 +10,7 @@
 #ifndef LEAT_ENGINE_ENTITIES_REQUEST_ADMISSION_H
 #define LEAT_ENGINE_ENTITIES_REQUEST_ADMISSION_H
 
-#include "runtime/engine/errors/parking.h"
+#include "runtime/engine/dlq/parking.h"
 
 // Tests whether the new row is a request, and there is no room for it to wait.
 bool request_must_not_wait(const struct parking *p, const struct parked_row *row);

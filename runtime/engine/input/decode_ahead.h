@@ -36,7 +36,7 @@
 
 #include <stdatomic.h>
 
-#include "runtime/engine/errors/flight.h"
+#include "runtime/engine/dlq/flight.h"
 #include "runtime/engine/job.h"
 #include "runtime/engine/input/early_exprs.h"
 #include "runtime/record/batch.h"

@@ -27,7 +27,7 @@
 #include "runtime/base/minmax.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/input/input_internal.h"
-#include "runtime/engine/modes/shadow_job_version.h"
+#include "runtime/engine/deploy/shadow_job_version.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/base/err_tag.h"

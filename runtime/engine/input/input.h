@@ -12,7 +12,7 @@
 #include "runtime/engine/input/decode_ahead.h"
 #include "runtime/engine/source.h"
 #include "runtime/engine/store.h"
-#include "runtime/engine/errors/suspect.h"
+#include "runtime/engine/dlq/suspect.h"
 #include "runtime/engine/input/watermark.h"
 #include "runtime/expr/unclear_time.h"
 

@@ -2,7 +2,7 @@
 //
 // Tracks how many records of a partition a new job never saw, because they precede its start
 // offset. The first commit stores the count, so that two versions can be compared
-// (projections/upgrade/missing_state.c).
+// (projections/deploy/missing_state.c).
 //
 // An external cluster and a SQLite outbox do not report what is removed from their middle. For them
 // the job also stores "unread", the number of offsets below its position at which it found no
@@ -11,7 +11,7 @@
 
 #include <stdio.h>
 
-#include "runtime/engine/modes/shadow_job_version.h"
+#include "runtime/engine/deploy/shadow_job_version.h"
 
 enum { NAME_BYTES = 300 };
 

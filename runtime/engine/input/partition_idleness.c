@@ -2,7 +2,7 @@
 #include "runtime/engine/input/partition_idleness.h"
 
 #include "runtime/base/endian.h"
-#include "runtime/engine/modes/primary_version_position.h"
+#include "runtime/engine/deploy/primary_version_position.h"
 
 enum { OF_SHADOW = 'F', PART_NUMBERS = 4, UNREAD = 'U', UNREAD_BYTES = 17 };
 

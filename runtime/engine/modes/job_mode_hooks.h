@@ -66,7 +66,7 @@ struct job_mode {
     void (*choose_head)(struct job *j);
     // Tests whether the partition's next record should only advance the watermark, and not run.
     bool (*omits)(struct job *j, const struct input_part *p);
-    // Changes `k` if the record is to be kept parked (errors/kept_records.h). On entry, `k` has a
+    // Changes `k` if the record is to be kept parked (deploy/kept_records.h). On entry, `k` has a
     // method if the record has an inherited action. A derived record may lack its value.
     void (*keeps)(struct job *j, struct plan_input entry, const struct parked_row *r,
                   struct keep *k);

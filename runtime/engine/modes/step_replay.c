@@ -7,7 +7,7 @@
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/input/partition_idleness.h"
-#include "runtime/engine/modes/primary_version_position.h"
+#include "runtime/engine/deploy/primary_version_position.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 
 static struct step_replay *of_run(struct run *r)

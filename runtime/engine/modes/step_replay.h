@@ -11,9 +11,9 @@
 #define LEAT_ENGINE_MODES_STEP_REPLAY_H
 
 #include "runtime/base/hashmap.h"
-#include "runtime/engine/errors/decision.h"
+#include "runtime/engine/dlq/decision.h"
 #include "runtime/engine/job.h"
-#include "runtime/engine/errors/kept_records.h"
+#include "runtime/engine/deploy/kept_records.h"
 
 // An event that enters the plan atomically: a source record, a retry, or a derived record.
 struct step_replay_entry {

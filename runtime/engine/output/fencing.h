@@ -10,15 +10,15 @@
 //   more                                stops      publishes them again    does not (republish.h)
 //   fewer                               stops      continues without them  stops
 //
-// A database that replaces a lost one matches without a request (modes/lost_database.h).
+// A database that replaces a lost one matches without a request (restore/lost_database.h).
 //
 // On an external cluster the publisher compares the counts itself, and applies `outbox accept`. For
 // `outbox match`, publisher_ops.claim is called twice: to learn the counts, then to confirm them.
 #ifndef LEAT_ENGINE_OUTPUT_FENCING_H
 #define LEAT_ENGINE_OUTPUT_FENCING_H
 
-#include "runtime/engine/output/republish.h"
-#include "runtime/engine/errors/admin_override.h"
+#include "runtime/engine/restore/republish.h"
+#include "runtime/engine/admin_override.h"
 
 // The state of the check of a job's output topics. Initialize it to zero.
 struct fencing {

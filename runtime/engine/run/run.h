@@ -9,7 +9,7 @@
 #include "runtime/engine/run/operator_stats.h"
 #include "runtime/engine/operator.h"
 #include "runtime/engine/output/outputs.h"
-#include "runtime/engine/errors/overrun.h"
+#include "runtime/engine/dlq/overrun.h"
 #include "runtime/engine/input/job_schemas.h"
 #include "runtime/engine/input/watermark.h"
 
@@ -150,7 +150,7 @@ struct run {
     int (*witness)(struct run *r, int node, enum plan_port port, struct event *ev, struct err *e);
     struct tracer *tracer; // NULL unless records are traced (run_trace.h)
     unsigned probe;        // enum probe (run_trace.h); 0: the record is run in earnest
-    // For a record that is kept parked (errors/kept_records.h): the class with which it fails,
+    // For a record that is kept parked (deploy/kept_records.h): the class with which it fails,
     // either at once or after a trial run. 0 for any other record.
     int refusal;
     bool is_trial, has_passed_trial;
@@ -167,7 +167,7 @@ struct run {
     bool corrects;        // the running change is for outputs only (view_store.is_correction)
     bool views_full;      // the step has no room for more
 
-    struct state *corrections; // their queue (output/corrections.h); NULL if the job had none
+    struct state *corrections; // their queue (deploy/corrections.h); NULL if the job had none
     bool has_corrections;      // the queue may have rows, so a step does nothing else
     bool replays_corrections;  // the step replays one that has only published corrections
     bool lists;                // this is the run of an output_listing

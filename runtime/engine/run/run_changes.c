@@ -10,7 +10,7 @@
 #include "runtime/engine/run/run.h"
 
 #include "runtime/base/limits.h"
-#include "runtime/engine/run/pending_log.h"
+#include "runtime/engine/deploy/pending_log.h"
 #include "runtime/plan/editions/editions.h"
 
 int run_watch(struct run *r, struct err *e)

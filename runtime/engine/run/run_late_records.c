@@ -15,7 +15,7 @@
 #include "runtime/base/diagnostic.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/engine/horizon.h"
-#include "runtime/engine/output/divergence.h"
+#include "runtime/engine/restore/divergence.h"
 #include "runtime/engine/run/run_trace.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/plan/effects/effects.h"

@@ -19,7 +19,7 @@
 #ifndef LEAT_ENGINE_RUN_RUN_LOCK_POLICY_H
 #define LEAT_ENGINE_RUN_RUN_LOCK_POLICY_H
 
-#include "runtime/engine/errors/parked_record_locks.h"
+#include "runtime/engine/dlq/parked_record_locks.h"
 
 // One use of a key. Keys are hashed without their scope and the order of their parts.
 struct key_use {

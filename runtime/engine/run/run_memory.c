@@ -10,7 +10,7 @@
 // memory that the store has no use for (runtime/db/db_page_cache_sizing.c).
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
-#include "runtime/engine/run/pending_log.h"
+#include "runtime/engine/deploy/pending_log.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/state_blocks.h"
 #include "runtime/engine/view_store.h"

@@ -20,7 +20,7 @@
 #include "runtime/base/array.h"
 #include "runtime/base/diagnostic.h"
 #include "runtime/base/minmax.h"
-#include "runtime/engine/errors/parking.h"
+#include "runtime/engine/dlq/parking.h"
 #include "runtime/plan/effects/effects.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"

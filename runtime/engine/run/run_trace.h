@@ -5,7 +5,7 @@
 #ifndef LEAT_ENGINE_RUN_RUN_TRACE_H
 #define LEAT_ENGINE_RUN_RUN_TRACE_H
 
-#include "runtime/engine/errors/parked_record_locks.h"
+#include "runtime/engine/dlq/parked_record_locks.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/run/run_lock_policy.h"
 

@@ -12,7 +12,7 @@
 //   paused               1 if an operator has paused; then watermark:ID has each node's watermark
 //
 // So the watermarks can be computed without the operators. An upgrade in place does that under the
-// old plan (projections/upgrade/watermark_floors.h), and writes:
+// old plan (projections/deploy/watermark_floors.h), and writes:
 //
 //   floor:ID             the watermark that the operator had then; only a set-back lowers it
 //
@@ -23,7 +23,7 @@
 
 #include "runtime/base/minmax.h"
 #include "runtime/engine/horizon.h"
-#include "runtime/engine/run/pending_log.h"
+#include "runtime/engine/deploy/pending_log.h"
 #include "runtime/engine/run/stored_watermarks.h"
 
 #define CLOCK_NUMBER CLOCK_PREFIX "%s"

@@ -14,7 +14,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/job_transact.h"
-#include "runtime/engine/output/output_listing.h"
+#include "runtime/engine/deploy/output_listing.h"
 #include "runtime/engine/sinks/backfill_store.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/sinks/delivery_id.h"

@@ -3,7 +3,7 @@
 // An incremental snapshot for one sink: `leat outbox backfill`.
 //
 // Between two steps, one transaction reads a page of rows in the order of their keys, runs them
-// through an output listing (output/output_listing.h), and commits their deliveries with the
+// through an output listing (deploy/output_listing.h), and commits their deliveries with the
 // cursor. All earlier changes of those rows are then in the queue already, and later ones follow,
 // so no row overtakes a change. Nothing is sent before that commit, so a crash changes no id.
 //

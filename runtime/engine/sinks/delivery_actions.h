@@ -12,7 +12,7 @@
 #ifndef LEAT_ENGINE_SINKS_DELIVERY_ACTIONS_H
 #define LEAT_ENGINE_SINKS_DELIVERY_ACTIONS_H
 
-#include "runtime/engine/errors/decision.h"
+#include "runtime/engine/dlq/decision.h"
 
 // Applies the action to the dead letter's delivery, inside a step. The caller updates the letter.
 int delivery_decide(struct store *s, const struct parked_row *letter, const struct decision *d,

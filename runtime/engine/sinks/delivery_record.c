@@ -5,7 +5,7 @@
 #include "runtime/base/endian.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/varint.h"
-#include "runtime/engine/errors/edited_value.h"
+#include "runtime/engine/dlq/edited_value.h"
 #include "runtime/engine/operator.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/sinks/plan_http_settings.h"

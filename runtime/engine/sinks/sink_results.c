@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "runtime/base/diagnostic.h"
-#include "runtime/engine/errors/dead_letter.h"
+#include "runtime/engine/dlq/dead_letter.h"
 #include "runtime/engine/sinks/delivery_id.h"
 #include "runtime/engine/sinks/delivery_record.h"
 #include "runtime/engine/sinks/delivery_render.h"

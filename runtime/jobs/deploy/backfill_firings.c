@@ -3,14 +3,14 @@
 
 #include <string.h>
 
-#include "projections/shadow_version_outputs.h"
+#include "projections/deploy/shadow_version_outputs.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/engine/output/routed_topics.h"
-#include "runtime/engine/run/pending_log.h"
+#include "runtime/engine/deploy/pending_log.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
-#include "runtime/jobs/rebuild/pending_handover.h"
-#include "runtime/jobs/rebuild/shadow_host.h"
+#include "runtime/jobs/deploy/rebuild/pending_handover.h"
+#include "runtime/jobs/deploy/rebuild/shadow_host.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 

@@ -10,8 +10,8 @@
 #ifndef LEAT_JOBS_DEPLOY_BACKFILL_FIRINGS_H
 #define LEAT_JOBS_DEPLOY_BACKFILL_FIRINGS_H
 
-#include "projections/upgrade/version_lineage.h"
-#include "runtime/engine/modes/shadow_job_version.h"
+#include "projections/deploy/version_lineage.h"
+#include "runtime/engine/deploy/shadow_job_version.h"
 
 struct backfill_firings;
 struct db;

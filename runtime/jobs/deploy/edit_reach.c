@@ -3,10 +3,10 @@
 
 #include <string.h>
 
-#include "projections/upgrade/missing_state.h"
+#include "projections/deploy/missing_state.h"
 #include "runtime/base/heap.h"
-#include "runtime/jobs/rebuild/stale_outputs.h"
-#include "runtime/jobs/retained_input_ranges.h"
+#include "runtime/jobs/deploy/rebuild/stale_outputs.h"
+#include "runtime/jobs/deploy/retained_input_ranges.h"
 #include "runtime/jobs/warnings/unfilled_columns.h"
 #include "runtime/plan/changelogs/keyed_outputs.h"
 #include "runtime/plan/entities/plan_entities.h"

@@ -6,7 +6,7 @@
 #define LEAT_JOBS_DEPLOY_EDIT_REACH_H
 
 #include "projections/jobfile.h"
-#include "projections/upgrade/version_lineage.h"
+#include "projections/deploy/version_lineage.h"
 
 struct cluster_check;
 

@@ -8,7 +8,7 @@
 #include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
-#include "runtime/engine/errors/decision.h"
+#include "runtime/engine/dlq/decision.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_shard.h"
 

@@ -4,7 +4,7 @@
 //
 //   refresh  rereads the records, and leaves out those reprocessed or skipped in the meantime
 //   submit   stores the retries, edits or skips in one commit, for the job to carry out
-//            (engine/errors/decision.c)
+//            (engine/dlq/decision.c)
 //   poll     rereads the records until the job has retried them: a record that is gone was
 //            reprocessed, and a record with more tries has failed again
 //

@@ -7,7 +7,7 @@
 
 #include "runtime/jobs/dlq/parked_set.h"
 #include "runtime/jobs/dlq/bulk_pace_rate_limit.h"
-#include "runtime/engine/errors/decision.h"
+#include "runtime/engine/dlq/decision.h"
 
 enum { BULK_TIMEOUT_MS = 60000 };
 

@@ -19,7 +19,7 @@
 
 #include "runtime/base/arena.h"
 #include "runtime/base/buf.h"
-#include "runtime/engine/errors/decision.h"
+#include "runtime/engine/dlq/decision.h"
 
 enum { DECISIONS_MAX = 1000 }; // decisions in one request
 

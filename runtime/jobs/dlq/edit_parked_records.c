@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/jobs/dlq/edit_parked_records.h"
 
-#include "projections/inherited_actions.h"
+#include "projections/dlq/inherited_actions.h"
 #include "runtime/base/limits.h"
 #include "runtime/record/value.h"
 

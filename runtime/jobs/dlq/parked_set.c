@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "projections/inherited_actions.h"
+#include "projections/dlq/inherited_actions.h"
 #include "projections/jobfile.h"
 #include "projections/upgrade/file_provenance.h"
 #include "runtime/engine/entities/failed_requests.h"
@@ -15,7 +15,7 @@
 #include "runtime/base/number.h"
 #include "runtime/base/random.h"
 #include "runtime/engine/class.h"
-#include "runtime/engine/errors/decision.h"
+#include "runtime/engine/dlq/decision.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/record/batch.h"
 #include "runtime/record/json_put.h"

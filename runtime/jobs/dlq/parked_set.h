@@ -5,7 +5,7 @@
 #ifndef LEAT_JOBS_DLQ_PARKED_SET_H
 #define LEAT_JOBS_DLQ_PARKED_SET_H
 
-#include "projections/inspect/parked_file.h"
+#include "projections/dlq/parked_file.h"
 #include "runtime/browse/deserializer.h"
 #include "runtime/base/buf.h"
 #include "runtime/jobs/dlq/parked_id.h"

@@ -15,7 +15,7 @@
 #ifndef LEAT_JOBS_REPLAY_RERUN_STEPS_H
 #define LEAT_JOBS_REPLAY_RERUN_STEPS_H
 
-#include "runtime/jobs/rebuild/input_gaps.h"
+#include "runtime/jobs/deploy/rebuild/input_gaps.h"
 #include "runtime/jobs/replay/replay.h"
 #include "projections/inspect/job_schema_catalog.h"
 

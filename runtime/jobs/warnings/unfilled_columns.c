@@ -6,7 +6,7 @@
 
 #include <unistd.h>
 
-#include "projections/upgrade/change_refusal.h"
+#include "projections/deploy/change_refusal.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/connect/postgres/change_spool.h"
 #include "runtime/plan/effects/lineage.h"

@@ -4,7 +4,7 @@
 #include "runtime/jobs/warnings/vanished_fields.h"
 
 #include "operators/operator_registry.h"
-#include "projections/inspect/primary_version_reader.h"
+#include "projections/deploy/primary_version_reader.h"
 #include "projections/jobfile.h"
 #include "projections/upgrade/file_provenance.h"
 #include "projections/views/view_row_types.h"

@@ -4,7 +4,7 @@
 //
 // A keyed output sends deletions and gets rows: from changes(), changelog() or a changelog
 // source, and not through an operator that makes events of them or reads $old. It can be "listed"
-// if what it has now can be computed from the job database (engine/output/output_listing.h).
+// if what it has now can be computed from the job database (engine/deploy/output_listing.h).
 #ifndef LEAT_PLAN_CHANGELOGS_KEYED_OUTPUTS_H
 #define LEAT_PLAN_CHANGELOGS_KEYED_OUTPUTS_H
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Lists the names of a Protobuf source on which a job's code or stored data depend, so that a later
-// plan can be checked for renaming (projections/upgrade/protobuf_names.h).
+// plan can be checked for renaming (projections/deploy/protobuf_names.h).
 #ifndef LEAT_PLAN_SCHEMAS_PLAN_PROTOBUF_NAMES_H
 #define LEAT_PLAN_SCHEMAS_PLAN_PROTOBUF_NAMES_H
 

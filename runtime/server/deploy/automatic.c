@@ -5,7 +5,7 @@
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
 #include "runtime/jobs/deploy/deployment.h"
-#include "runtime/jobs/deploy_preview.h"
+#include "runtime/jobs/deploy/deploy_preview.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/server/deploy/shard_votes.h"
 #include "runtime/server/failover/failover_internal.h"

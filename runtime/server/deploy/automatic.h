@@ -14,12 +14,12 @@
 //                             the old version is paused          abandoned
 //   abandoned  the old code   the user deploys                   asked, building, or live
 //
-// Only a build is stored, as the wanted code (jobs/deployed_code.h), so it continues after a
+// Only a build is stored, as the wanted code (jobs/deploy/deployed_code.h), so it continues after a
 // restart or a takeover. A question about a job file is asked again at the next start.
 #ifndef LEAT_SERVER_DEPLOY_AUTOMATIC_H
 #define LEAT_SERVER_DEPLOY_AUTOMATIC_H
 
-#include "runtime/server/deployed_job.h"
+#include "runtime/server/deploy/deployed_job.h"
 
 // Decides on `how->code`, or on a rollback, for all shards. Appends the stamped code to `code`, and
 // the fields "decision" and "questions" to `json`. Fails with LEAT_EINVAL if there is a question

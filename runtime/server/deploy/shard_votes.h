@@ -10,7 +10,7 @@
 #ifndef LEAT_SERVER_DEPLOY_SHARD_VOTES_H
 #define LEAT_SERVER_DEPLOY_SHARD_VOTES_H
 
-#include "runtime/jobs/rebuild/shard_agreement.h"
+#include "runtime/jobs/deploy/rebuild/shard_agreement.h"
 
 struct server;
 

@@ -5,7 +5,7 @@
 #define LEAT_SERVER_FAILOVER_FAILOVER_INTERNAL_H
 
 #include "runtime/base/thread_wakeup.h"
-#include "runtime/server/deployment_record.h"
+#include "runtime/server/deploy/deployment_record.h"
 #include "runtime/server/failover/failover.h"
 #include "runtime/server/failover/job_location.h"
 #include "runtime/server/failover/ownership.h"

@@ -5,7 +5,7 @@
 //
 //   1. this process's job file, if that has changed or has never been replicated, unless its
 //      version is lower than the deployed one, this process has missed a deployment, or the file
-//      may be older than the deployed code (jobs/file_precedence.h)
+//      may be older than the deployed code (jobs/deploy/file_precedence.h)
 //   2. the deployed code of a version that is being built, or was rolled back
 //   3. the code of the running version
 //   4. the job file, if the directory stores no code, as that of a new job
@@ -17,7 +17,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/trace.h"
 #include "runtime/db/db_reader_admission.h"
-#include "runtime/jobs/deployed_code.h"
+#include "runtime/jobs/deploy/deployed_code.h"
 #include "runtime/server/server_hardening.h"
 
 static struct hosted_job *job_of(const struct replicated_shard *shard)

@@ -4,8 +4,8 @@
 #include <math.h>
 
 #include "runtime/io/lease.h"
-#include "runtime/jobs/dlq/sink_backlog.h"
-#include "runtime/jobs/rebuild/rebuild.h"
+#include "runtime/jobs/actions/sink_backlog.h"
+#include "runtime/jobs/deploy/rebuild/rebuild.h"
 #include "runtime/plan/editions/editions.h"
 #include "runtime/server/certificates.h"
 #include "runtime/server/listeners.h"
@@ -19,7 +19,7 @@
 #include "runtime/broker/traffic_stats.h"
 #include "runtime/engine/job_counters.h"
 #include "runtime/server/monitor/node_snapshot.h"
-#include "runtime/server/purge/purge_task.h"
+#include "runtime/server/erasure/purge_task.h"
 
 enum { RATE_MS_MIN = 750, DISK_DAYS_MAX = 3650 };
 

@@ -11,10 +11,10 @@
 #include "runtime/server/monitor/node_snapshot.h"
 #include "runtime/server/monitor/service_problems.h"
 #include "runtime/server/monitor/status_json.h"
-#include "runtime/server/deployed_job.h"
-#include "runtime/server/failover/code_vetting.h"
+#include "runtime/server/deploy/deployed_job.h"
+#include "runtime/server/deploy/code_vetting.h"
 #include "runtime/server/peers.h"
-#include "runtime/server/purge/purge_files.h"
+#include "runtime/server/erasure/purge_files.h"
 
 #define REPORT_FORMAT VERSION_OF(PEER_REPORT)
 enum {

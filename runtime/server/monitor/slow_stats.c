@@ -5,9 +5,9 @@
 
 #include "runtime/base/active_diagnostics.h"
 #include "runtime/server/monitor/timeseries.h"
-#include "runtime/jobs/watch.h"
+#include "runtime/jobs/deploy/watch.h"
 #include "runtime/base/array.h"
-#include "runtime/jobs/storage/job_storage.h"
+#include "runtime/jobs/actions/job_storage.h"
 #include "runtime/db/db_housekeeping.h"
 #include "runtime/db/db_query.h"
 

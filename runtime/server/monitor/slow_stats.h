@@ -5,7 +5,7 @@
 #ifndef LEAT_SERVER_MONITOR_SLOW_STATS_H
 #define LEAT_SERVER_MONITOR_SLOW_STATS_H
 
-#include "runtime/jobs/rebuild/input_gaps.h"
+#include "runtime/jobs/deploy/rebuild/input_gaps.h"
 #include "runtime/server/monitor/server_snapshot.h"
 #include "runtime/server/server.h"
 

@@ -3,7 +3,7 @@
 
 #include "runtime/server/access/http_logins.h"
 #include "runtime/server/server.h"
-#include "runtime/backup/restored_ids.h"
+#include "runtime/backup/restore/restored_ids.h"
 #include "runtime/base/diagnostic.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"

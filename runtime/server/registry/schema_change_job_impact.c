@@ -2,7 +2,7 @@
 #include "runtime/server/registry/schema_change_job_impact.h"
 
 #include "runtime/http/caller.h"
-#include "runtime/jobs/deploy_preview.h"
+#include "runtime/jobs/deploy/deploy_preview.h"
 #include "runtime/server/server.h"
 #include "runtime/plan/plan_schema_subjects.h"
 

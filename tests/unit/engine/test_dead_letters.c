@@ -9,7 +9,7 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
-#include "runtime/engine/errors/dead_letter.h"
+#include "runtime/engine/dlq/dead_letter.h"
 #include "runtime/testkit/driver_log.h"
 
 static const char *message; // what `fails` says

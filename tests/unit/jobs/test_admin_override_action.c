@@ -4,7 +4,7 @@
 // they select, with and without the job's status. The tests use a real job database, in a data
 // directory for an external cluster.
 #include "runtime/datadir/datadir.h"
-#include "runtime/jobs/dlq/admin_override_action.h"
+#include "runtime/jobs/actions/admin_override_action.h"
 #include "tests/unit/projections/fixture.h"
 
 struct scene {

@@ -2,7 +2,7 @@
 //
 // Erased values are found in each of their encodings, also by the digests that a release stored.
 #include "runtime/base/hex.h"
-#include "runtime/jobs/purge/erased_values.h"
+#include "runtime/jobs/erasure/erased_values.h"
 #include "tests/support/unit.h"
 
 #define PREFIX "https://example.org/a/path/that/is/longer/than/the/head/of/a/digest/"

@@ -8,9 +8,9 @@
 
 #include "operators/operator_registry.h"
 #include "projections/jobfile_internal.h"
-#include "projections/upgrade/version_lineage.h"
+#include "projections/deploy/version_lineage.h"
 #include "runtime/base/random.h"
-#include "runtime/jobs/rebuild/operator_ids.h"
+#include "runtime/jobs/deploy/rebuild/operator_ids.h"
 #include "scripts/code_items.h"
 #include "scripts/script.h"
 #include "tests/support/unit.h"

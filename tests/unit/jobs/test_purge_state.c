@@ -3,7 +3,7 @@
 // Tests the stages of a purge, and that its report survives a repeated stage within its bounds.
 #include <stdio.h>
 
-#include "runtime/jobs/purge/purge_state.h"
+#include "runtime/jobs/erasure/purge_state.h"
 #include "tests/support/unit.h"
 
 static void every_event_in_every_stage_has_its_outcome(void **unused)

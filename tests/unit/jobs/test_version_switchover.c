@@ -2,8 +2,8 @@
 //
 // Tests the state machine that switches a job to a new version. A switch happens only if the
 // comparison of the two versions allows it, and the old version is never paused for long.
-#include "runtime/jobs/rebuild/shard_agreement.h"
-#include "runtime/jobs/rebuild/switchover.h"
+#include "runtime/jobs/deploy/rebuild/shard_agreement.h"
+#include "runtime/jobs/deploy/rebuild/switchover.h"
 #include "tests/support/unit.h"
 
 static void given_catching_up(struct switchover *h, struct switchover_facts *f)

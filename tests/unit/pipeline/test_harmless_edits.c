@@ -4,7 +4,7 @@
 // every edit which can is found among them. Jobs are generated from seeds.
 #include "operators/operator_registry.h"
 #include "projections/jobfile_internal.h"
-#include "projections/upgrade/missing_state.h"
+#include "projections/deploy/missing_state.h"
 #include "runtime/base/random.h"
 #include "scripts/script.h"
 #include "tests/support/unit.h"

@@ -2,7 +2,7 @@
 //
 // Tests which tables and state of a new version have changed, and which depend on lost input.
 #include "operators/operator_registry.h"
-#include "projections/upgrade/version_lineage.h"
+#include "projections/deploy/version_lineage.h"
 #include "projections/jobfile_internal.h"
 #include "scripts/script.h"
 #include "tests/support/unit.h"

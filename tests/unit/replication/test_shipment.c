@@ -4,7 +4,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
 #include "runtime/io/file.h"
-#include "runtime/replication/purge_mark.h"
+#include "runtime/replication/erasure/purge_mark.h"
 #include "runtime/replication/shipment.h"
 #include "tests/support/unit.h"
 

@@ -7,7 +7,7 @@
 #include "runtime/base/tmpdir.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/io/file.h"
-#include "runtime/jobs/deployed_code.h"
+#include "runtime/jobs/deploy/deployed_code.h"
 #include "runtime/replication/replicated_directory.h"
 #include "runtime/server/failover/failover_internal.h"
 #include "scripts/job_file_digest.h"

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Compares the names that two plans give to the numbers of a Protobuf source's fields and enum
+// values (plan_protobuf_names_json). A record has only numbers, so renaming is a compatible schema
+// change. A job's code, tables and state have names, which then no longer match.
+//
+// The fingerprint cannot cover these names, because adding one must not require a rebuild.
+#ifndef LEAT_PROJECTIONS_UPGRADE_PROTOBUF_NAMES_H
+#define LEAT_PROJECTIONS_UPGRADE_PROTOBUF_NAMES_H
+
+#include "projections/deploy/sketch.h"
+
+// Describes the first name that `is` has changed or removed, or returns NULL.
+const char *protobuf_name_lost(const struct sketch_node *was, const struct sketch_node *is,
+                               struct arena *a);
+// Describes the first enum value that `is` has added to a .proto file, or returns NULL.
+const char *protobuf_symbol_added(const struct sketch_node *was, const struct sketch_node *is,
+                                  struct arena *a);
+
+#endif

@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// leat deploy and leat retire: change what a server runs, over HTTP from any machine.
+#include "operators/operator_registry.h"
+#include "projections/views/view_row_types.h"
+#include "runtime/cli/api_client.h"
+#include "runtime/cli/edition_option.h"
+#include "runtime/cli/job_params.h"
+#include "runtime/cli/output.h"
+#include "runtime/cli/schema/registry_endpoint.h"
+#include "runtime/cli/deploy/deploy_outcome.h"
+#include "runtime/cli/term/terminal.h"
+#include "runtime/jobs/unused_param_check.h"
+#include "runtime/record/json_get.h"
+#include "runtime/record/json_put.h"
+
+static void print_result(struct api_client *q, const char *done)
+{
+    struct value plan = json_get(&q->root, "plan", &q->arena);
+    struct value_array all = api_client_array(q, &plan, "differences");
+    const char *job = api_client_text(q, &q->root, "job");
+
+    terminal_printf(stdout, "%s %s: %s, as revision %s\n", job,
+                    api_client_text(q, &q->root, "version"), done,
+                    api_client_text(q, &q->root, "revision"));
+    for (const struct value *d = all.items; d < all.items + all.n; d++)
+        terminal_printf(stdout, "  %s %s: %s %s\n", api_client_text(q, d, "what"),
+                        api_client_text(q, d, "name"), api_client_text(q, d, "sign"),
+                        api_client_text(q, d, "text"));
+    if (api_client_text(q, &q->root, "rebuild")[0] != 0)
+        terminal_printf(
+            stdout, "It is built alongside the running version; `leat switch %s` waits for it.\n",
+            job);
+    struct value rebuild = json_get(&q->root, "rebuild", &q->arena);
+    if (json_get_flag(&rebuild, "pauses", &q->arena))
+        terminal_printf(stdout, "%s.\n", api_client_text(q, &rebuild, "pause"));
+}
+
+// Posts the body to /v1/jobs/JOB plus `rest`, prints the outcome, and returns the exit code.
+static int post(const struct args *a, const char *job, const char *rest, struct bytes body,
+                const char *done)
+{
+    struct api_client q;
+    struct err e = {0};
+    int rc = api_client_open(&q, a, &e), code = EXIT_OK;
+
+    if (rc == 0)
+        rc = api_client_request(&q, api_client_path(&q, "/v1/jobs/", bytes_str(job), rest), body,
+                                &e);
+    if (deploy_outcome_is_due(&q))
+        code = deploy_outcome_await(&q, job, done, rc != 0 ? &e : NULL);
+    else if (rc != 0)
+        code = command_failed(a, &e);
+    else if (args_has(a, "--json"))
+        terminal_printf(stdout, "%.*s\n", BYTES_FMT(q.json));
+    else
+        print_result(&q, done);
+    api_client_close(&q);
+    return code;
+}
+
+// Names only the options that are given, since an older server refuses those that it lacks.
+static void append_options(const struct args *a, struct buf *path)
+{
+    static const char *const options[][2] = {{"--from-now", "from_now"},
+                                             {"--drop-removed", "drop_removed"},
+                                             {"--accept", "accept"},
+                                             {"--recompute", "recompute"}};
+    char separator = '?';
+
+    for (size_t i = 0; i < ARRAY_LEN(options); i++) {
+        if (args_has(a, options[i][0])) {
+            buf_printf(path, "%c%s=true", separator, options[i][1]);
+            separator = '&';
+        }
+    }
+}
+
+static int load(struct args *a, struct catalog *registry, struct plan **out, struct err *e)
+{
+    const char *params[JOB_PARAMS_MAX + 1];
+    struct script_asked asked = {.n = 0};
+    struct script_options o = {.file = a->positional[0],
+                               .language = &job_language,
+                               .type_views = view_row_types_find,
+                               .params = params,
+                               .asked = &asked,
+                               .catalog = registry};
+    int rc = job_params(a, params, e);
+
+    if (rc == 0)
+        rc = edition_option_apply(a, edition_of_project(), &o, e);
+    if (rc == 0)
+        rc = script_load(out, &o, e);
+    return rc == 0 ? job_params_fit(&o, e) : rc;
+}
+
+static int deploy_run(struct args *a)
+{
+    struct registry_endpoint registry = {0};
+    struct plan *p = NULL;
+    struct err e = {0};
+    struct buf path = BUF_EMPTY;
+
+    if (deploy_options_check(a, &e) != 0)
+        return command_failed(a, &e);
+    int rc = registry_endpoint_open(&registry, a, &e);
+    if (rc == 0 || rc == LEAT_ENOTFOUND) { // without one, subjects are in the project's files
+        err_clear(&e);
+        rc = load(a, registry.catalog, &p, &e);
+    }
+    buf_append_str(&path, "/deploy");
+    append_options(a, &path);
+    int code =
+        rc == 0 ? post(a, p->job, buf_cstr(&path), p->code, "deployed") : command_failed(a, &e);
+    buf_deinit(&path);
+    plan_free(p);
+    registry_endpoint_close(&registry);
+    return code;
+}
+
+const struct command command_deploy = {
+    .name = "deploy",
+    .arguments = "JOB.lua",
+    .summary = "send a new or changed job to a running server",
+    .details = "Sends the file with its modules, schemas and parameters, so the server needs no "
+               "copy. The parameters are those of this command, and not the server's. The code "
+               "stays deployed after a restart, until the job is deployed again or a server's file "
+               "for it is edited.\n\n"
+               "For a job of edition 5 without `version`, the server applies the edit in place, or "
+               "recomputes what the edit reaches while the old code keeps running. The command "
+               "waits until the new code is live. If something would be lost or repeated, it asks "
+               "first. Interrupting it does not stop the build.\n\n"
+               "For a job with `version`, the command returns at once, and `leat switch` waits.",
+    .exits = DEPLOY_EXITS,
+    .examples = "  leat deploy jobs/orders.lua\n"
+                "  leat deploy jobs/orders.lua --accept\n"
+                "  leat deploy jobs/orders.lua --http leat-1:8080 --token-file ci.token",
+    .min_positional = 1,
+    .max_positional = 1,
+    .options = {{"--param", 'p', "NAME=VALUE", "a job parameter; repeatable"},
+                DEPLOY_OPTIONS,
+                {"--edition", 0, "N", "the server's edition for a job that declares none"},
+                REGISTRY_OPTION,
+                SERVER_OPTIONS},
+    .run = deploy_run,
+};
+
+static int retire_run(struct args *a)
+{
+    struct buf body = BUF_EMPTY;
+
+    json_put_open(&body, NULL, '{');
+    json_put_text(&body, "reason", args_get(a, "--reason", NULL));
+    json_put_close(&body, '}');
+    int code = post(a, a->positional[0], "/retire", buf_bytes(&body), "retired");
+    buf_deinit(&body);
+    return code;
+}
+
+const struct command command_retire = {
+    .name = "retire",
+    .arguments = "JOB",
+    .summary = "stop a job until it is deployed again",
+    .details = "The job stops after its current step, and stays stopped after a restart. Its "
+               "queries are no longer served, and retention no longer waits for it. Its state is "
+               "kept, with any outputs that it has not delivered, so `leat deploy` or `leat "
+               "reload` lets it continue.",
+    .examples = "  leat retire orders --reason \"replaced by sales\"",
+    .min_positional = 1,
+    .max_positional = 1,
+    .options = {{"--reason", 0, "TEXT", "the reason, for the audit trail"}, SERVER_OPTIONS},
+    .run = retire_run,
+};

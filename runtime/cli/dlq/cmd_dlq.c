@@ -1,0 +1,239 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// leat dlq: lists, retries, edits or skips the records in a job's dead-letter queue.
+#include <errno.h>
+#include <stdio.h>
+
+#include "runtime/cli/server_endpoint.h"
+#include "runtime/cli/output.h"
+#include "runtime/cli/command.h"
+#include "runtime/cli/dlq/dlq_via_server.h"
+
+// --- list, show, export ---
+
+static int list(struct dlq *d, struct err *e)
+{
+    struct buf out = BUF_EMPTY;
+    size_t n = 0;
+
+    (void)e;
+    if (!args_has(d->args, "--json")) {
+        dlq_print_list(d);
+        return 0;
+    }
+    buf_append_byte(&out, '[');
+    for (size_t i = 0; i < d->all.n; i++) {
+        if (!d->all.rows[i].chosen)
+            continue;
+        buf_append_str(&out, n++ > 0 ? ",\n " : "");
+        dlq_row_json(d, &d->all.rows[i], &out);
+    }
+    buf_append_str(&out, "]\n");
+    terminal_write(stdout, buf_bytes(&out));
+    buf_deinit(&out);
+    return 0;
+}
+
+static int causes(struct dlq *d, struct err *e)
+{
+    (void)e;
+    dlq_print_causes(d);
+    return 0;
+}
+
+static void write_json_line(struct dlq *d, const struct parked_record *r, FILE *f)
+{
+    struct buf out = BUF_EMPTY;
+
+    dlq_row_json(d, r, &out);
+    buf_append_byte(&out, '\n');
+    terminal_write(f, buf_bytes(&out));
+    buf_deinit(&out);
+}
+
+static int show(struct dlq *d, struct err *e)
+{
+    if (!dlq_has_filter(d))
+        return err_set(e, LEAT_EUSAGE, "show needs ids: leat dlq list %s shows them", d->job);
+    for (size_t i = 0; i < d->all.n; i++) {
+        if (d->all.rows[i].chosen && args_has(d->args, "--json"))
+            write_json_line(d, &d->all.rows[i], stdout);
+        else if (d->all.rows[i].chosen)
+            dlq_print_one(d, &d->all.rows[i]);
+    }
+    return 0;
+}
+
+// Exports the selected dead-letter records as JSON lines. Without a filter, also exports the
+// records that wait behind a failed record.
+static int export_rows(struct dlq *d, struct err *e)
+{
+    const char *path = d->args->n_positional > 2 ? d->args->positional[2] : NULL;
+    FILE *f = path != NULL ? fopen(path, "we") : stdout;
+    size_t n = 0;
+
+    if (f == NULL)
+        return err_errno(e, errno, "%s", path);
+    for (size_t i = 0; i < d->all.n; i++) {
+        bool blocked = d->all.rows[i].row.state == PARKED_SEQUENCE;
+        if (!d->all.rows[i].chosen && (!blocked || dlq_has_filter(d)))
+            continue;
+        write_json_line(d, &d->all.rows[i], f);
+        n++;
+    }
+    bool ok = !ferror(f);
+    if (path != NULL)
+        ok = fclose(f) == 0 && ok;
+    if (!ok)
+        return err_errno(e, errno, "%s", path != NULL ? path : "stdout");
+    if (path != NULL)
+        printf("%zu record%s to %s\n", n, n == 1 ? "" : "s", path);
+    return 0;
+}
+
+static int retry(struct dlq *d, struct err *e)
+{
+    int rc = dlq_require_selection(d, e);
+
+    if (rc == 0)
+        rc = parked_set_check_unblocked(&d->all, e);
+    return rc == 0 ? dlq_apply(d, DLQ_RETRY, e) : rc;
+}
+
+static int skip(struct dlq *d, struct err *e)
+{
+    int rc = dlq_require_selection(d, e);
+
+    if (rc == 0 && args_get(d->args, "--reason", "")[0] == 0 && !args_has(d->args, "--dry-run"))
+        rc = err_set(e, LEAT_EUSAGE, "skip needs --reason TEXT, which is stored with the record");
+    return rc == 0 ? dlq_apply(d, DLQ_SKIP, e) : rc;
+}
+
+struct action {
+    int (*run)(struct dlq *d, struct err *e);
+    size_t ids_max; // how many arguments after the job name may be record ids
+};
+
+static const struct verb verbs[] = {
+    {"list", VERB_ACTION(list, SIZE_MAX), .operands_max = SIZE_MAX},
+    {"show", VERB_ACTION(show, SIZE_MAX), .operands_max = SIZE_MAX},
+    {"causes", VERB_ACTION(causes, 0), .operands_max = 1},
+    {"retry", VERB_ACTION(retry, SIZE_MAX), .operands_max = SIZE_MAX},
+    {"edit", VERB_ACTION(dlq_edit, 1), .operands_max = 3},
+    {"undo", VERB_ACTION(dlq_undo, SIZE_MAX), .operands_max = SIZE_MAX},
+    {"skip", VERB_ACTION(skip, SIZE_MAX), .operands_max = SIZE_MAX},
+    {"export", VERB_ACTION(export_rows, 0), .operands_max = 2},
+    {0},
+};
+
+static bool is_id(const char *text)
+{
+    return text[strspn(text, "0123456789")] == 0 ||
+           (strchr(text, '/') && parked_id_parse(bytes_str(text), PARKED_NO_SHARD, &(int64_t){0}));
+}
+
+static int dlq_run(struct args *a)
+{
+    static const char *const once[] = {"--key",  "--class",   "--cause", "--state",
+                                       "--find", "--replace", "--shard", NULL};
+    const char *twice = dlq_given_twice(a, once);
+    const struct action *v = a->verb != NULL ? a->verb->action : NULL;
+    size_t n_extra = a->n_positional - 2, ids;
+    struct err e = {0};
+    struct dlq d;
+
+    if (v == NULL)
+        return unknown_verb(a, "one of list, show, causes, retry, edit, undo, skip, export");
+    if (twice != NULL)
+        return usage_error(a, "%s is given twice, but takes one value", twice);
+    ids = n_extra < v->ids_max ? n_extra : v->ids_max;
+    if (v->run == dlq_edit && n_extra == 1 && !is_id(a->positional[2]))
+        ids = 0; // the argument is not a record id, but a file from `leat dlq export`
+    if (v->run == dlq_edit && n_extra == 0 && !args_has(a, "--find"))
+        return usage_error(a, "%s needs an id: leat dlq list %s shows them", a->verb->name,
+                           a->positional[1]);
+    int rc = dlq_init(&d, a, 2 + ids, &e);
+    if (rc == 0 && dlq_is_for_server(&d))
+        rc = dlq_via_server(&d, &e);
+    else if (rc == 0 && (rc = dlq_load(&d, &e)) == 0)
+        rc = v->run(&d, &e);
+    int code =
+        rc == 0 && d.has_failed_again && dlq_reports_failed_retry(&d) ? EXIT_DECIDE : EXIT_OK;
+    dlq_free(&d);
+    return rc == 0 ? code : command_failed(a, &e);
+}
+
+const struct command command_dlq = {
+    .name = "dlq",
+    .arguments = "list|show|causes|retry|edit|undo|skip|export JOB [ID...] [FILE]",
+    .summary = "list, retry, edit or skip records that failed",
+    .details = "A record that fails is parked in the job database with its error, and blocks later "
+               "records of the same key, state or row. A retry that would overwrite what a later "
+               "record has written is not applied, and the record is listed as overtaken. An "
+               "action is sent to the server that has the data directory open, or written to the "
+               "job database if no server is running. With --http, no data directory is needed.\n"
+               "  list     lists the failed records, and counts the records that they block\n"
+               "  show     prints all details of the selected records\n"
+               "  causes   counts the records by error class, line of the job and message\n"
+               "  retry    retries records now; when one succeeds, the records that it blocked run "
+               "in order\n"
+               "  edit     stores a new value, from FILE or standard input, to be used instead of "
+               "the original; without an ID, FILE is an export with changed values\n"
+               "  undo     takes back edits and skips: a skipped record is parked again; if an "
+               "edited record was reprocessed, the results stay and later versions read the "
+               "original\n"
+               "  skip     gives up on records and stores the reason; the records that they "
+               "blocked continue\n"
+               "  export   writes one JSON object per record to FILE or standard output\n"
+               "Ctrl-C stops a bulk action; run the same command again to continue with the rest. "
+               "In a job with shards an id is SHARD/ID, and all shards are covered.",
+    .examples = "  leat dlq list bookings\n"
+                "  leat dlq list bookings --class missing --json\n"
+                "  leat dlq show bookings 118\n"
+                "  leat dlq retry bookings --key m1\n"
+                "  leat dlq retry bookings 118 --overwrite\n"
+                "  leat dlq causes bookings\n"
+                "  leat dlq retry bookings --class missing --rate 500\n"
+                "  leat dlq edit bookings --all --find EURO --replace EUR --dry-run\n"
+                "  leat dlq edit bookings 118 edited.json --retry\n"
+                "  leat dlq edit bookings parked.ndjson --retry\n"
+                "  leat dlq skip bookings 118 --reason \"a test order\"\n"
+                "  leat dlq list bookings --edited\n"
+                "  leat dlq undo bookings 118\n"
+                "  leat dlq export bookings parked.ndjson\n"
+                "  leat dlq list bookings --http https://leat-1:8080 --token-file token",
+    .exits = COMMAND_EXITS ", 4 a retried record has failed again or is overtaken",
+    .min_positional = 2,
+    .max_positional = -1,
+    .options =
+        {DATA_OPTION,
+         HTTP_OPTION,
+         LOGIN_OPTIONS,
+         SHARD_OPTION,
+         {"--id", 'i', "ID", "select the record with this id; repeatable"},
+         {"--key", 'k', "KEY", "select the records with this key"},
+         {"--class", 'c', "CLASS", "select by error class: lua, missing, decode ..."},
+         {"--cause", 0, "CAUSE", "select by a cause that `causes` lists"},
+         {"--state", 0, "STATE",
+          "select by state: retry, final (or failed), overtaken, sequence (or blocked), skipped"},
+         {"--all", 'a', NULL, "select all failed (not blocked) records"},
+         {"--skipped", 0, NULL, "list, export, undo: select the skipped records"},
+         {"--edited", 0, NULL, "list, undo: select the edited records, also reprocessed ones"},
+         {"--reason", 'r', "TEXT", "skip: the reason, which is stored"},
+         {"--dry-run", 0, NULL, "only count the records that would be affected"},
+         {"--rate", 0, "N", "process at most N records per second"},
+         {"--find", 0, "TEXT", "edit: a string in the original values, as `show` prints them"},
+         {"--replace", 0, "TEXT", "edit: the replacement for that string"},
+         {"--retry", 0, NULL, "edit, undo: also retry the record"},
+         {"--overwrite", 0, NULL, "retry: apply a record even if it is overtaken"},
+         {"--render", 0, NULL, "retry: build an HTTP request again with the job's current code"},
+         {"--behind", 0, NULL, "retry: like --render, and also for the deliveries that it blocks"},
+         {"--force", 0, NULL, "edit: allow a type or key that differs from the original"},
+         {"--undo", 0, NULL, "edit: restore the original value"},
+         {"--bytes", 0, NULL, "edit: allow a value that is not JSON"},
+         YES_OPTION,
+         FORMAT_OPTIONS},
+    .verbs = verbs,
+    .run = dlq_run,
+    .shows_job_data = true,
+};

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/engine/deploy/owed_outputs.h"
+
+#include "runtime/base/failpoint.h"
+#include "runtime/engine/job_parts.h"
+#include "runtime/engine/job_transact.h"
+#include "runtime/engine/deploy/primary_version_position.h"
+#include "runtime/engine/sinks/delivery_buffer.h"
+
+enum { PART_ROWS_MAX = LEAT_TESTING ? 500 : 5000, PART_BYTES_MAX = 4 * 1024 * 1024 };
+
+static int add_row(void *arg, const struct outbox_row *r)
+{
+    struct run *run = arg;
+
+    if (topic_is_sink(r->topic))
+        delivery_buffer_add_row(run->deliveries, r);
+    else
+        outputs_add_again(&run->out, r);
+    return 0;
+}
+
+int owed_outputs_release_rest(struct job *j, struct err *e)
+{
+    return j->store->ops->unmute(j->store, add_row, &j->run, e);
+}
+
+struct part {
+    struct run *run;
+    int64_t owed, rows;
+    size_t bytes;
+};
+
+static int add_to_part(void *arg, const struct outbox_row *r)
+{
+    struct part *p = arg;
+
+    if (p->rows == PART_ROWS_MAX || p->bytes >= PART_BYTES_MAX)
+        return OWED_STOP;
+    p->rows++;
+    p->bytes += r->key.n + r->value.n + r->headers.n;
+    (void)add_row(p->run, r);
+    return OWED_DELETE;
+}
+
+static int write_part(void *arg, struct store *s, struct store_commit *c, struct err *e)
+{
+    struct part *p = arg;
+    int rc = s->ops->unmute(s, add_to_part, p, e);
+
+    (void)c;
+    return rc == OWED_STOP ? s->ops->number_put(s, OWED_NUMBER, p->owed - p->rows, e) : rc;
+}
+
+int owed_outputs_release_part(struct job *j, struct err *e)
+{
+    struct part p = {.run = &j->run};
+    int rc = j->store->ops->number_get(j->store, OWED_NUMBER, &p.owed, e);
+
+    if (rc < 0 || p.owed <= PART_ROWS_MAX)
+        return rc < 0 ? rc : 0;
+    rc = job_transact(j,
+                      &(struct job_transaction){
+                          .now = j->now, .write = write_part, .arg = &p, .has_outputs = true},
+                      e);
+    (void)failpoint("switch_owed_released");
+    return rc != 0 ? rc : 1;
+}

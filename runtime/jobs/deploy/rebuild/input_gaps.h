@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Finds the tables and state that a new job version cannot recompute, because input records have
+// been deleted or lie before from = "latest", and tells which could be copied from the old version
+// instead. Before the rebuild, the answer is predicted from the inputs. Afterwards it is read from
+// both databases.
+// It also names the results of any version that lack records of its topics or outboxes.
+#ifndef LEAT_JOBS_REBUILD_INPUT_GAPS_H
+#define LEAT_JOBS_REBUILD_INPUT_GAPS_H
+
+#include "projections/deploy/missing_state.h"
+#include "runtime/base/buf.h"
+
+enum fate {
+    FATE_WHOLE,     // the table or state can be fully recomputed
+    FATE_CARRIED,   // the table or state is copied from the old version
+    FATE_CAN_CARRY, // input was deleted, but the table or state could be copied instead
+    FATE_PARTIAL,   // input was deleted, and the table or state is new or has changed
+};
+
+struct input_gaps_part {
+    const char *name;
+    bool table; // true: a table; false: the state of a stream operator
+    enum fate fate;
+    struct missing_rows rows;
+    // What a part that is not carried lacks: records that were deleted, and those that a source
+    // with from = "latest" does not read again.
+    bool lacks_deleted, lacks_earlier;
+};
+
+struct input_gaps {
+    bool is_lenient;               // as in struct lineage
+    int from;                      // the number of the job's old version
+    struct input_gaps_part *parts; // the tables and state that cannot be recomputed
+    int n;
+    const char *latest; // the sources with from = "latest" whose records are lacking, or NULL
+    struct missing_state lacks;
+};
+
+// Finds the tables that a rebuild leaves incomplete, and counts their rows. The caller sets s->from
+// and s->lacks.losses. Once the rebuild has started, the actual losses are used instead.
+int input_gaps_find(struct input_gaps *s, const char *data_dir, const struct plan *p,
+                    struct arena *a, struct err *e) LEAT_CHECKED;
+void input_gaps_text(const struct input_gaps *s, struct buf *out);
+void input_gaps_json(const struct input_gaps *s, struct buf *out);
+
+// Returns LEAT_ESTOPPED if the rebuilt version lacks data that version `from` has; a user must then
+// approve the switchover. The cost is independent of the table sizes. Unless it is NULL,
+// *only_deleted is set to whether deleted input records are the only cause.
+int input_gaps_of_build(const char *data_dir, const struct plan *p, int from, bool is_lenient,
+                        bool *only_deleted, struct err *why) LEAT_CHECKED;
+
+// Returns LEAT_ESTOPPED if records have failed in the migration of an automatic version that
+// version `from` has processed.
+int input_gaps_of_failures(const char *data_dir, const struct plan *p, int from,
+                           struct err *why) LEAT_CHECKED;
+
+// The tables and state of a job version that are computed from incomplete input.
+struct partial_results {
+    const char *why; // a sentence that names the topics and the results; NULL: there are none
+    const char **tables;
+    int n_tables;
+};
+
+// Finds the results that depend on missing input. `missing` has an entry for each node, as from
+// missing_state_input for the database at `path`, which is read only if an entry is marked.
+int partial_results_find(struct partial_results *out, const struct plan *p, const char *path,
+                         const struct missing_input *missing, struct arena *a,
+                         struct err *e) LEAT_CHECKED;
+// Appends the member "incomplete", unless all results are complete.
+void partial_results_json(const struct partial_results *r, struct buf *out);
+
+#endif
