@@ -4,6 +4,7 @@
 #include "runtime/cli/output.h"
 #include "runtime/base/array.h"
 #include "runtime/base/datetime.h"
+#include "runtime/record/cell_text.h"
 #include "runtime/record/json_get.h"
 
 enum { COLUMNS_MAX = 16 };
@@ -26,9 +27,7 @@ struct bytes json_rows_cell_text(struct value v, struct arena *arena)
 {
     struct buf b = BUF_EMPTY;
 
-    if (v.type == VALUE_TEXT)
-        buf_append_bytes(&b, v.s);
-    else if (!value_is_nil(&v) && value_write_json(&v, &b, NULL) != 0)
+    if (cell_text_append(&v, &b, NULL) != 0)
         buf_clear(&b);
     struct bytes text = arena_copy(arena, b.n > 0 ? buf_bytes(&b) : BYTES_LIT(""));
 

@@ -7,6 +7,7 @@
 #include "runtime/base/number.h"
 #include "runtime/http/pagination_cursor.h"
 #include "runtime/plan/editions/editions.h"
+#include "runtime/record/cell_text.h"
 #include "runtime/record/csv_put.h"
 
 enum { COLUMNS_MAX = 128 };
@@ -72,24 +73,6 @@ void http_rows_heading(const struct bytes *columns, size_t n, struct buf *out)
     }
 }
 
-static int write_value(const struct value *v, struct arena *a, struct buf *out, struct err *e)
-{
-    struct buf json = BUF_EMPTY;
-
-    if (value_is_nil(v))
-        return 0;
-    int rc = value_write_json(v, &json, e);
-    struct value text = value_text(buf_bytes(&json));
-    if (rc == 0 && json.p[0] == '"')
-        rc = value_decode(FORMAT_JSON, buf_bytes(&json), a, &text, e);
-    if (rc == 0)
-        rc = value_force(&text, a, e);
-    if (rc == 0)
-        write_cell(text.s, out);
-    buf_deinit(&json);
-    return rc;
-}
-
 // Appends an ASCII string that needs no quotes, in one pass. Returns false for any other string.
 static bool write_plain_text(struct bytes text, struct buf *out)
 {
@@ -105,29 +88,33 @@ static bool write_plain_text(struct bytes text, struct buf *out)
     return special == 0;
 }
 
-// Writes the same bytes as write_value, for common values without the detour through JSON.
-static int write_query_cell(const struct value *v, struct arena *a, struct buf *out, struct err *e)
+// Writes a value as a CSV cell. `text` is scratch space, which the most common values do not need.
+static int write_value(const struct value *v, struct buf *text, struct buf *out, struct err *e)
 {
     if (v->type == VALUE_INT) {
         buf_reserve(out, NUMBER_TEXT_SIZE);
         out->n += number_format_int(v->i, (char *)out->p + out->n);
         return 0;
     }
-    if (v->type == VALUE_FLOAT || v->type == VALUE_BOOL)
-        return value_write_json(v, out, e);
-    if (v->type == VALUE_TEXT && write_plain_text(v->s, out))
+    if (value_is_nil(v) || (v->type == VALUE_TEXT && write_plain_text(v->s, out)))
         return 0;
-    if (v->type != VALUE_TEXT || !bytes_is_utf8(v->s))
-        return write_value(v, a, out, e);
-    write_cell(v->s, out);
-    return 0;
+    struct value cell = *v;
+
+    if (cell.type == VALUE_TEXT && !bytes_is_utf8(cell.s)) // the response is declared as UTF-8
+        cell.type = VALUE_BYTES;
+    buf_clear(text);
+    int rc = cell_text_append(&cell, text, e);
+
+    if (rc == 0)
+        write_cell(buf_bytes(text), out);
+    return rc;
 }
 
 int http_rows_of_query(enum http_format f, const struct query_answer *rows, struct buf *out,
                        struct err *e)
 {
     const struct value *cell = rows->cells;
-    struct arena a = {0};
+    struct buf text = BUF_EMPTY;
     int rc = 0;
 
     if (f == HTTP_NDJSON)
@@ -138,11 +125,11 @@ int http_rows_of_query(enum http_format f, const struct query_answer *rows, stru
         http_rows_heading(rows->columns, rows->n_columns, out);
     for (size_t i = 0; i < rows->n_rows && rc == 0; i++) {
         for (size_t k = 0; k < rows->n_columns && rc == 0; k++) {
-            rc = write_query_cell(cell, &a, out, e);
+            rc = write_value(cell, &text, out, e);
             end_cell(cell++, quotes_nulls(rows), k, rows->n_columns, out);
         }
     }
-    arena_deinit(&a);
+    buf_deinit(&text);
     return rc;
 }
 
@@ -158,6 +145,7 @@ static int write_csv(const struct value *row, const struct bytes *columns, size_
                      struct arena *a, struct buf *out, struct err *e)
 {
     struct value *cells = arena_zalloc(a, (n + 1) * sizeof *cells), v;
+    struct buf text = BUF_EMPTY;
     struct value_iter it;
     struct bytes name;
     int rc;
@@ -168,9 +156,10 @@ static int write_csv(const struct value *row, const struct bytes *columns, size_
             if (bytes_eq(name, columns[i]))
                 cells[i] = v;
     for (size_t i = 0; i < n && rc == 0; i++) {
-        rc = write_value(&cells[i], a, out, e);
+        rc = write_value(&cells[i], &text, out, e);
         end_cell(&cells[i], n == 1, i, n, out);
     }
+    buf_deinit(&text);
     return rc;
 }
 

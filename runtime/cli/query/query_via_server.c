@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <stdio.h>
 
+#include "runtime/base/base64.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/plural.h"
 #include "runtime/cli/api_client.h"
@@ -147,6 +148,20 @@ static char *header_of(struct buf *head, const char *name, struct arena *a)
 
 // --- the response ---
 
+// Turns a token of the response into the cell that a local query has for this type of column.
+static bool restore_cell(struct value *cell, const char *type, struct arena *a)
+{
+    struct bytes blob;
+
+    if (strcmp(type, "json") == 0) // decoding would round its numbers
+        return true;
+    if (value_force(cell, a, NULL) != 0)
+        return false;
+    if (strcmp(type, "blob") == 0 && cell->type == VALUE_TEXT && base64_read(cell->s, a, &blob))
+        *cell = (struct value){.type = VALUE_BYTES, .s = blob};
+    return true;
+}
+
 // Copies a row's fields to the next cells. The first row also gives the columns their names.
 static int read_row(const struct value *row, struct query_answer *out, struct arena *a,
                     struct err *e)
@@ -158,7 +173,8 @@ static int read_row(const struct value *row, struct query_answer *out, struct ar
     if (rc == 1)
         value_iter_init(&it, row, a);
     for (size_t k = 0; k < out->n_columns && rc == 1; k++)
-        rc = value_iter_next(&it, &out->columns[k], &cells[k], e);
+        rc = value_iter_token(&it, &out->columns[k], &cells[k], e) == 1 &&
+             restore_cell(&cells[k], out->types[k], a);
     return rc == 1 ? 0 : err_set(e, LEAT_EPROTO, "the server's response has a malformed row");
 }
 
@@ -183,11 +199,11 @@ static int read_rows(const struct value *root, char *types, struct query_answer 
             out->types = arena_zalloc(a, (out->n_columns + 1) * sizeof *out->types);
             out->own = arena_zalloc(a, (out->n_columns + 1) * sizeof *out->own);
             out->cells = arena_zalloc(a, (n_rows * out->n_columns + 1) * sizeof *out->cells);
+            for (size_t k = 0; k < out->n_columns; k++)
+                out->types[k] = types != NULL ? strsep(&types, ";") : "any";
         }
         rc = read_row(&row, out, a, e);
     }
-    for (size_t k = 0; k < out->n_columns; k++)
-        out->types[k] = types != NULL ? strsep(&types, ";") : "any";
     return rc;
 }
 

@@ -7,7 +7,7 @@
 //   text       controls escaped         verbatim             '=1+1 if it would be converted
 //   time       2026-01-01T12:00:00.000Z the same             2026-01-01 12:00:00
 //   number     rounded on a terminal    all digits           all digits
-//   blob       x'00ff'                  base64               base64
+//   blob       x'00ff'                  base64               base64, protected like text
 //
 // System tables such as _leat_late have no declared types. In table output their time columns are
 // shown as times, and their stored records as text.
@@ -22,6 +22,7 @@
 
 #include "runtime/base/hex.h"
 #include "runtime/cli/term/plot.h"
+#include "runtime/record/cell_text.h"
 #include "runtime/record/json_text.h"
 #include "runtime/cli/term/escape_untrusted_text.h"
 #include "runtime/base/datetime.h"
@@ -34,38 +35,28 @@ static bool has_type(const struct query_answer *a, size_t column, const char *ty
     return strncmp(a->types[column], type, strlen(type)) == 0;
 }
 
+// A string with escapes and most numbers in a JSON cell are still tokens.
+static bool is_string(const struct value *cell)
+{
+    return cell->type == VALUE_TEXT || (cell->type == VALUE_LAZY && cell->s.p[0] == '"');
+}
+
 static bool is_number(const struct query_answer *a, size_t i)
 {
     const struct value *cell = &a->cells[i];
 
     return cell->type == VALUE_INT || cell->type == VALUE_FLOAT ||
+           (cell->type == VALUE_LAZY && !is_string(cell)) ||
            (cell->type == VALUE_TEXT && has_type(a, i % a->n_columns, "decimal"));
-}
-
-static void append_float(double f, struct buf *out)
-{
-    char text[NUMBER_TEXT_SIZE];
-
-    if (isfinite(f))
-        buf_append(out, text, number_format_float(f, text));
-    else
-        buf_append_str(out, f > 0 ? "inf" : "-inf");
 }
 
 static void cell_text(const struct value *cell, struct buf *out)
 {
     buf_clear(out);
-    if (cell->type == VALUE_TEXT) {
-        buf_append_bytes(out, cell->s);
-    } else if (cell->type == VALUE_FLOAT) {
-        append_float(cell->f, out);
-    } else if (!value_is_nil(cell) && value_write_json(cell, out, NULL) != 0) {
+    if (cell->type == VALUE_FLOAT && !isfinite(cell->f))
+        buf_append_str(out, cell->f > 0 ? "inf" : "-inf");
+    else if (cell_text_append(cell, out, NULL) != 0 && out->n == 0)
         buf_append_str(out, "?");
-    }
-    if (cell->type == VALUE_BYTES && out->n >= 2) { // strip the JSON quotes from the base64
-        memmove(out->p, out->p + 1, out->n - 2);
-        out->n -= 2;
-    }
 }
 
 // --- table ---
@@ -85,7 +76,9 @@ static void table_text(const struct value *cell, bool terminal, struct buf *out)
 {
     buf_clear(out);
     if (cell->type == VALUE_FLOAT && terminal) {
-        append_float(round_for_display(cell->f), out);
+        struct value rounded = value_float(round_for_display(cell->f));
+
+        cell_text(&rounded, out);
     } else if (cell->type == VALUE_BYTES) {
         buf_append_str(out, "x'");
         hex_append(cell->s, out);
@@ -217,27 +210,27 @@ static bool would_be_converted(struct bytes text)
            bytes_eq_nocase(text, "false");
 }
 
-static void put_apostrophe(struct bytes text, struct buf *out)
+static void put_apostrophe(struct buf *text)
 {
-    buf_clear(out);
-    buf_append_byte(out, '\'');
-    buf_append_bytes(out, text);
+    buf_append_byte(text, 0);
+    memmove(text->p + 1, text->p, text->n - 1);
+    text->p[0] = '\'';
 }
 
+// Adapts the text of cell `i` to a spreadsheet.
 static void sheet_text(const struct query_answer *a, size_t i, struct buf *text)
 {
     bool typed = has_type(a, i % a->n_columns, "time") || has_type(a, i % a->n_columns, "decimal");
     char date[DATETIME_TEXT_SIZE];
     int64_t ms, i15 = 1000000000000000;
 
-    if (a->cells[i].type == VALUE_INT && (a->cells[i].i >= i15 || a->cells[i].i <= -i15)) {
-        char digits[NUMBER_TEXT_SIZE]; // spreadsheets keep only 15 digits
-        put_apostrophe(bytes_of(digits, number_format_int(a->cells[i].i, digits)), text);
-    }
-    if (a->cells[i].type != VALUE_TEXT)
+    // Spreadsheets keep only 15 digits.
+    if (a->cells[i].type == VALUE_INT && (a->cells[i].i >= i15 || a->cells[i].i <= -i15))
+        put_apostrophe(text);
+    if (!is_string(&a->cells[i]) && a->cells[i].type != VALUE_BYTES)
         return;
-    if (has_type(a, i % a->n_columns, "time") && datetime_parse(a->cells[i].s, &ms) == 0) {
-        int micros = datetime_nanos(a->cells[i].s) / 1000;
+    if (has_type(a, i % a->n_columns, "time") && datetime_parse(buf_bytes(text), &ms) == 0) {
+        int micros = datetime_nanos(buf_bytes(text)) / 1000;
 
         datetime_format(ms, date);
         date[10] = ' ';
@@ -245,8 +238,8 @@ static void sheet_text(const struct query_answer *a, size_t i, struct buf *text)
         buf_append(text, date, ms % 1000 == 0 && micros == 0 ? 19 : 23);
         if (micros != 0)
             buf_printf(text, "%03d", micros);
-    } else if (!typed && would_be_converted(a->cells[i].s)) {
-        put_apostrophe(a->cells[i].s, text);
+    } else if (!typed && would_be_converted(buf_bytes(text))) {
+        put_apostrophe(text);
     }
 }
 

@@ -1,0 +1,101 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a cell of each type reads the same in every format, however it was fetched."""
+import csv
+import io
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.server import Server, leat, main
+
+JOB = """
+job "{name}" {{ version = 1, edition = 4, shards = "by key" }}
+from "in" :into(table "t" [[
+  id text primary key, i integer, r real, d decimal(10,2), at time, b bool, s text, x blob, j json
+]], {{ id = "$key", i = "i", r = "r", d = "d", at = "at", b = "b", s = "s", x = "x", j = "j" }})
+query "cells" {{ sql = "select * from t order by id", {merge} }}
+"""
+MERGE = 'merge = "select * from rows order by id"'
+
+# The column, the value in the record, and the text of the cell.
+CELLS = [
+    ("i", "-9007199254740993", "-9007199254740993"),
+    ("r", "0.1", "0.1"),
+    ("r", "2", "2.0"),
+    ("r", "1e300", "1e+300"),
+    ("d", '"12.5"', "12.50"),
+    ("at", '"2026-01-01T11:00:00Z"', "2026-01-01T11:00:00.000Z"),
+    ("b", "false", "false"),
+    ("s", r'"Z\u00fcrich, \"old\"\ntown"', 'Zürich, "old"\ntown'),
+    ("s", r'"\"quoted\""', '"quoted"'),
+    ("s", "null", ""),
+    ("x", '"hi"', "aGk="),
+    ("j", '"Bern"', "Bern"),
+    ("j", r'"Z\u00fcrich"', "Zürich"),
+    ("j", r'"a\\b \"c\""', 'a\\b "c"'),
+    ("j", r'"\u003d1+1"', "=1+1"),
+    ("j", "7", "7"),
+    ("j", "1.10", "1.10"),
+    ("j", "123456789012345678901234567890", "123456789012345678901234567890"),
+    ("j", "true", "true"),
+    ("j", r'{"a":[1.10,"\u00fc"]}', r'{"a":[1.10,"\u00fc"]}'),
+]
+FORMATS = [("--format", name) for name in "table json ndjson csv tsv markdown lines".split()]
+FORMATS.append(("--spreadsheet",))
+JOBS = "whole", "sharded"
+
+server = Server("--topic", "in=2", "--shards", "sharded=2")
+
+
+def setUpModule() -> None:
+    server.args[:0] = [server.file("whole.lua", JOB.format(name="whole", merge="")),
+                       server.file("sharded.lua", JOB.format(name="sharded", merge=MERGE))]
+    server.start()
+    records = "".join(f'{{"id":"k{i:02}","{column}":{value}}}\n'
+                      for i, (column, value, _) in enumerate(CELLS))
+    server.leat("produce", "in", "--key", "id", "--wait", "--data", server.data, stdin=records)
+
+
+def tearDownModule() -> None:
+    server.close()
+
+
+def texts(table: str) -> list[str]:
+    rows = csv.DictReader(io.StringIO(table))
+    return [row[column] for row, (column, _, _) in zip(rows, CELLS, strict=True)]
+
+
+class Transports(unittest.TestCase):
+    maxDiff = None
+
+    def test_csv_has_the_text_of_each_cell(self) -> None:
+        for job in JOBS:
+            tables = {
+                "local": server.leat("query", job, "cells", "--csv").out,
+                "shell": server.leat("query", job, "--csv", stdin="cells\n").out,
+                "export": server.get(f"/q/{job}/cells.csv").body,
+                "accept": server.get(f"/q/{job}/cells", {"Accept": "text/csv"}).body}
+            for transport, table in tables.items():
+                with self.subTest(job=job, transport=transport):
+                    self.assertEqual(texts(table), [text for _, _, text in CELLS])
+
+    def test_each_format_is_the_same_locally_and_over_http(self) -> None:
+        ways = ("--data", server.data), ("--http", server.http), ("--http", server.http, "--all")
+        for form in FORMATS:
+            want = server.leat("query", "whole", "cells", *form).out
+            for job in JOBS:
+                for way in ways:
+                    with self.subTest(form=form, job=job, way=way):
+                        self.assertEqual(leat("query", job, "cells", *form, *way).out, want)
+
+    def test_a_spreadsheet_gets_no_formula(self) -> None:
+        self.assertIn("'=1+1", texts(server.leat("query", "whole", "cells", "--spreadsheet").out))
+        blob = server.leat("query", "whole", "select x'f80000' as x", "--spreadsheet").out
+        self.assertEqual(blob.split()[1], "'+AAA")
+
+
+if __name__ == "__main__":
+    main()
