@@ -2,14 +2,10 @@
 //
 // /v1/users, /v1/acls and /v1/tokens. Each route runs one action of access_actions.h. The broker
 // writes an audit record for each entry that changes.
+#include "runtime/api/access_routes.h"
+
 #include "runtime/api/route_helpers.h"
 #include "runtime/jobs/broker_backend.h"
-#include "runtime/server/access/access_actions.h"
-
-struct access_handler {
-    access_action *run;
-    const char *name_parameter; // the path parameter that names a user or token, or NULL
-};
 
 static int commit_in_broker(void *broker, const struct access_update *u, struct err *e)
 {
@@ -62,9 +58,9 @@ static void serve(struct http_call *c)
     http_answer_header(&c->answer, "Cache-Control", "no-store");
 }
 
-#define ACCESS_HANDLER(action, name_parameter)                                                     \
+#define ACCESS_HANDLER(action, ...)                                                                \
     .scope = SCOPE_ADMIN, .audits_itself = true, .handle = serve,                                  \
-    .arg = (&(const struct access_handler){action, name_parameter})
+    .arg = (&(const struct access_handler){.run = action, __VA_ARGS__})
 
 // --- users ---
 
@@ -73,7 +69,7 @@ const struct http_route route_users = {
     .path = "/v1/users",
     .name = "list_users",
     .summary = "Lists the users that can log in with a password, and their SCRAM mechanisms.",
-    ACCESS_HANDLER(access_list_users, NULL)};
+    ACCESS_HANDLER(access_list_users, .name_parameter = NULL)};
 
 const struct http_route route_user_add = {
     .verb = "POST",
@@ -88,7 +84,7 @@ const struct http_route route_user_add = {
                 {"groups", HTTP_ARRAY, "patterns of the groups that it may join", HTTP_OPTIONAL},
                 {"transactional_ids", HTTP_ARRAY,
                  "patterns of the transactional ids that it may use", HTTP_OPTIONAL}},
-    ACCESS_HANDLER(access_add_user, NULL)};
+    ACCESS_HANDLER(access_add_user, .may_create = true)};
 
 const struct http_route route_user_password = {
     .verb = "PATCH",
@@ -96,14 +92,14 @@ const struct http_route route_user_password = {
     .name = "change_password",
     .summary = "Changes the password of a user. Its open connections stay.",
     .members = {{"password", HTTP_TEXT, "the new password", HTTP_REQUIRED}},
-    ACCESS_HANDLER(access_set_password, "user")};
+    ACCESS_HANDLER(access_set_password, .name_parameter = "user")};
 
 const struct http_route route_user_remove = {
     .verb = "DELETE",
     .path = "/v1/users/*user",
     .name = "remove_user",
     .summary = "Removes a user and the ACLs that allow it something, and closes its connections.",
-    ACCESS_HANDLER(access_remove_user, "user")};
+    ACCESS_HANDLER(access_remove_user, .name_parameter = "user")};
 
 // --- ACLs ---
 
@@ -119,7 +115,7 @@ const struct http_route route_acls = {
                {"pattern_type", HTTP_TEXT,
                 "literal, prefixed, any, or match for all ACLs that apply to the name",
                 HTTP_OPTIONAL}},
-    ACCESS_HANDLER(access_list_acls, NULL)};
+    ACCESS_HANDLER(access_list_acls, .name_parameter = NULL)};
 
 const struct http_route route_acls_add = {
     .verb = "POST",
@@ -130,7 +126,7 @@ const struct http_route route_acls_add = {
                  "objects with principal, operation, resource_type and name, and optionally host "
                  "(*), permission (allow) and pattern_type (literal)",
                  HTTP_REQUIRED}},
-    ACCESS_HANDLER(access_add_acls, NULL)};
+    ACCESS_HANDLER(access_add_acls, .may_create = true)};
 
 const struct http_route route_acls_remove = {
     .verb = "POST",
@@ -141,7 +137,7 @@ const struct http_route route_acls_remove = {
                  "objects with the fields of an ACL; an absent field matches everything",
                  HTTP_REQUIRED},
                 {"dry_run", HTTP_BOOL, "only report what would be removed", HTTP_OPTIONAL}},
-    ACCESS_HANDLER(access_remove_acls, NULL)};
+    ACCESS_HANDLER(access_remove_acls, .name_parameter = NULL)};
 
 // --- tokens ---
 
@@ -149,7 +145,7 @@ const struct http_route route_tokens = {.verb = "GET",
                                         .path = "/v1/tokens",
                                         .name = "list_tokens",
                                         .summary = "Lists the tokens, without their secrets.",
-                                        ACCESS_HANDLER(access_list_tokens, NULL)};
+                                        ACCESS_HANDLER(access_list_tokens, .name_parameter = NULL)};
 
 const struct http_route route_token_add = {
     .verb = "POST",
@@ -172,7 +168,7 @@ const struct http_route route_token_add = {
                 {"admin", HTTP_BOOL, "whether it may do everything", HTTP_OPTIONAL},
                 {"expires", HTTP_TEXT, "a duration such as 90d, a time, or never (the default)",
                  HTTP_OPTIONAL}},
-    ACCESS_HANDLER(access_add_token, NULL)};
+    ACCESS_HANDLER(access_add_token, .may_create = true)};
 
 const struct http_route route_token_rotate = {
     .verb = "POST",
@@ -189,7 +185,7 @@ const struct http_route route_token_rotate = {
                 {"again", HTTP_BOOL,
                  "during an overlap, replace the new secret and keep the previous one",
                  HTTP_OPTIONAL}},
-    ACCESS_HANDLER(access_rotate_token, "name")};
+    ACCESS_HANDLER(access_rotate_token, .name_parameter = "name")};
 
 const struct http_route route_token_end_overlap = {
     .verb = "DELETE",
@@ -197,11 +193,11 @@ const struct http_route route_token_end_overlap = {
     .name = "end_token_overlap",
     .summary = "Revokes the previous secret of a token, and ends the streams and console sessions "
                "that were opened with it.",
-    ACCESS_HANDLER(access_end_token_overlap, "name")};
+    ACCESS_HANDLER(access_end_token_overlap, .name_parameter = "name")};
 
 const struct http_route route_token_remove = {
     .verb = "DELETE",
     .path = "/v1/tokens/:name",
     .name = "remove_token",
     .summary = "Revokes a token, and ends its streams and console sessions.",
-    ACCESS_HANDLER(access_remove_token, "name")};
+    ACCESS_HANDLER(access_remove_token, .name_parameter = "name")};

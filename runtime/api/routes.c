@@ -2,12 +2,7 @@
 #include "runtime/api/routes.h"
 
 #include "runtime/api/query_routes.h"
-
-#define ROUTE(name) extern const struct http_route name;
-#define PART(name) extern const struct server_part name;
-#include "runtime/api/routes.def"
-#undef ROUTE
-#undef PART
+#include "runtime/api/route_declarations.h"
 
 #define ROUTE(name) &(name),
 #define PART(name)

@@ -4,6 +4,7 @@
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/client/http_get.h"
 #include "runtime/datadir/admin.h"
+#include "runtime/http/route_call.h"
 
 enum { DEFAULT_TIMEOUT_MS = 120000 }; // long, since a job responds only between its batches
 
@@ -58,12 +59,10 @@ int api_client_send(const struct api_client *q, const char *method, const char *
     return http_ask(&how, body, response, e);
 }
 
-int api_client_request(struct api_client *q, const char *path, struct bytes body, struct err *e)
+// Stores and decodes the response of a request that has returned `rc`.
+static int keep_response(struct api_client *q, int rc, struct buf *response, struct err *e)
 {
-    struct buf response = BUF_EMPTY;
-    int rc = api_client_send(q, body.n > 0 ? "POST" : "GET", path, body, &response, e);
-
-    q->json = arena_move(&q->arena, &response);
+    q->json = arena_move(&q->arena, response);
     if (rc == 0 && (value_decode(FORMAT_JSON, q->json, &q->arena, &q->root, e) != 0 ||
                     !value_is_object(&q->root)))
         rc = err_set(e, LEAT_EPROTO, "the server at %s://%s is not leat",
@@ -71,6 +70,14 @@ int api_client_request(struct api_client *q, const char *path, struct bytes body
     if (rc != 0)
         q->root = VALUE_OF_MISSING;
     return rc;
+}
+
+int api_client_request(struct api_client *q, const char *path, struct bytes body, struct err *e)
+{
+    struct buf response = BUF_EMPTY;
+    int rc = api_client_send(q, body.n > 0 ? "POST" : "GET", path, body, &response, e);
+
+    return keep_response(q, rc, &response, e);
 }
 
 int api_client_request_command(struct api_client *q, const char *path, struct bytes body,
@@ -85,11 +92,27 @@ int api_client_request_command(struct api_client *q, const char *path, struct by
     return rc;
 }
 
-int api_client_request_job(struct api_client *q, const char *rest, struct bytes body, struct err *e)
+int api_client_send_call(struct api_client *q, const struct api_call *call, struct buf *response,
+                         struct err *e)
 {
-    struct bytes job = bytes_str(q->args->positional[0]);
+    const char *pattern = call->route->path, *parameter = pattern + strcspn(pattern, ":*");
+    SCOPED(buf_deinit) struct buf path = BUF_EMPTY;
 
-    return api_client_request(q, api_client_path(q, "/v1/jobs/", job, rest), body, e);
+    buf_append(&path, pattern, (size_t)(parameter - pattern));
+    if (*parameter != 0)
+        http_escape(bytes_str(call->name), &path);
+    buf_append_str(&path, parameter + strcspn(parameter, "/"));
+    if (bytes_str(call->query).n > 0)
+        buf_printf(&path, "?%s", call->query);
+    return api_client_send(q, call->route->verb, buf_cstr(&path), call->body, response, e);
+}
+
+int api_client_call(struct api_client *q, struct api_call call, struct err *e)
+{
+    struct buf response = BUF_EMPTY;
+    int rc = (q->transport != NULL ? q->transport : api_client_send_call)(q, &call, &response, e);
+
+    return keep_response(q, rc, &response, e);
 }
 
 struct value_array api_client_array(struct api_client *q, const struct value *object,

@@ -5,8 +5,17 @@
 #ifndef LEAT_CLI_API_CLIENT_H
 #define LEAT_CLI_API_CLIENT_H
 
+#include "runtime/api/route_declarations.h"
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/record/json_get.h"
+
+// A request to a route.
+struct api_call {
+    const struct http_route *route;
+    const char *name;  // the value of the parameter in the route's path, if it has one
+    const char *query; // the encoded parameters, "shard=0&limit=1", or NULL
+    struct bytes body; // JSON, or empty
+};
 
 struct api_client {
     const struct args *args;
@@ -17,6 +26,9 @@ struct api_client {
     int *status;         // receives the HTTP status of each response; may be NULL
     struct bytes json;   // the last response of api_client_request
     struct value root;   // `json`, decoded; VALUE_MISSING after a failure
+    // Replaces api_client_send_call, for a command that also works without a server; may be NULL.
+    int (*transport)(struct api_client *q, const struct api_call *call, struct buf *response,
+                     struct err *e);
 };
 
 // Finds the server's HTTP address (see server_endpoint.h). Call api_client_close even after a
@@ -36,9 +48,11 @@ int api_client_send(const struct api_client *q, const char *method, const char *
 // Sends a GET, or a POST if `body` is not empty. Stores the response in q->json and q->root.
 int api_client_request(struct api_client *q, const char *path, struct bytes body,
                        struct err *e) LEAT_CHECKED;
-// Calls api_client_request for /v1/jobs/JOB plus `rest`. JOB is the command's first argument.
-int api_client_request_job(struct api_client *q, const char *rest, struct bytes body,
-                           struct err *e) LEAT_CHECKED;
+// Like api_client_send, with the method and the path of a route.
+int api_client_send_call(struct api_client *q, const struct api_call *call, struct buf *response,
+                         struct err *e) LEAT_CHECKED;
+// Calls a route, and stores the response in q->json and q->root.
+int api_client_call(struct api_client *q, struct api_call call, struct err *e) LEAT_CHECKED;
 
 // Like api_client_request, but returns LEAT_EUSAGE for a problem with the code "parameter".
 int api_client_request_command(struct api_client *q, const char *path, struct bytes body,

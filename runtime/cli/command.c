@@ -10,6 +10,7 @@
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/page_check.h"
+#include "runtime/cli/route_verb.h"
 #include "runtime/cli/usage_synopsis_parser.h"
 #include "runtime/cli/term/escape_untrusted_text.h"
 #include "runtime/cli/term/terminal.h"
@@ -180,22 +181,57 @@ static int parse_option(struct args *a, int argc, char **argv, int *i)
     return args_add(a, o->name, value, &e) == 0 ? EXIT_OK : usage_error(a, "%s", e.text);
 }
 
-static bool takes_option(const struct verb *v, const char *name)
+// Tests whether a list of options, separated by spaces, has `name`.
+static bool lists_option(const char *list, const char *name)
 {
-    return v->options != NULL && strstr(v->options, name) != NULL;
+    for (const char *p = list; p != NULL && (p = strstr(p, name)) != NULL; p++)
+        if (p[strlen(name)] == ' ' || p[strlen(name)] == 0)
+            return true;
+    return false;
 }
 
-// Sets a->verb, and checks its operands and options. Options that no verb lists apply to all.
+static bool claims_option(const struct verb *v, const char *name)
+{
+    return lists_option(v->options, name) ||
+           (v->route != NULL && route_verb_has_field(v->route, name));
+}
+
+static bool is_for_other_verbs(const struct args *a, const char *name)
+{
+    const struct verb *v = a->command->verbs;
+
+    if (a->acts_as == NULL || claims_option(a->acts_as, name))
+        return false;
+    while (v->name != NULL && !claims_option(v, name))
+        v++;
+    return claims_option(v, name);
+}
+
+static void warn_of_ignored_options(const struct args *a)
+{
+    const struct option *o;
+
+    for (size_t i = 0; (o = command_option(a->command, i)) != NULL; i++) {
+        bool means_json = strcmp(o->name, "--format") == 0 && args_has(a, "--json");
+
+        if (args_has(a, o->name) && !means_json && is_for_other_verbs(a, o->name))
+            terminal_warning(CODE("setting-without-effect"),
+                             "%s is ignored here; `leat %s --help` shows where it applies", o->name,
+                             a->command->name);
+    }
+}
+
+// Sets a->verb and a->acts_as, and checks the verb's operands and options.
 static int parse_verb(struct args *a)
 {
     const struct verb *v = a->command->verbs;
-    size_t n_operands = a->n_positional > 0 ? a->n_positional - 1 : 0;
-
+    
     while (v->name != NULL && a->n_positional > 0 && strcmp(v->name, a->positional[0]) != 0)
         v++;
-    if (v->name == NULL)
-        return EXIT_OK;
-    a->verb = v;
+    a->acts_as = v->name != NULL || v->action != NULL ? v : NULL;
+    a->verb = v->name != NULL ? v : NULL;
+    size_t n_operands = a->verb != NULL && a->n_positional > 0 ? a->n_positional - 1 : 0;
+
     if (n_operands < v->operands_min)
         return usage_error(a, "%s %s", v->name, v->missing);
     if (n_operands > v->operands_max && v->surplus != NULL)
@@ -205,9 +241,8 @@ static int parse_verb(struct args *a)
     for (size_t i = 0; i < a->n_values; i++) {
         const char *name = a->values[i].option->name;
 
-        for (const struct verb *other = a->command->verbs; other->name != NULL; other++)
-            if (takes_option(other, name) && !takes_option(v, name))
-                return usage_error(a, "%s does not take %s", v->name, name);
+        if (is_for_other_verbs(a, name) && !lists_option(a->command->lenient, name))
+            return usage_error(a, "%s does not take %s", a->verb == NULL ? a->positional[0] : v->name, name);
     }
     return EXIT_OK;
 }
@@ -268,11 +303,14 @@ static int run(const struct command *c, int argc, char **argv)
     rc = parse(&a, argc, argv);
     if (!c->checks_jobs_itself)
         page_check_start(&a);
-    if (rc == EXIT_OK && args_has(&a, "--help"))
+    if (rc == EXIT_OK && args_has(&a, "--help")) {
         help_command(c);
-    else if (rc == EXIT_OK &&
-             (!c->shows_job_data || (rc = erasure_command_check_hold(&a)) == EXIT_OK))
+    } else if (rc == EXIT_OK &&
+             (!c->shows_job_data || (rc = erasure_command_check_hold(&a)) == EXIT_OK)) {
         rc = c->run(&a);
+        if (rc == EXIT_OK || !args_has(&a, "--json")) // a JSON error is alone on standard error
+            warn_of_ignored_options(&a);
+    }
     rc = output_end(&a, rc);
     heap_free(a.positional);
     return rc;

@@ -23,7 +23,10 @@ struct option {
     const char *help;
 };
 
-// A subcommand, named by a command's first argument. The parser checks its operands and options.
+struct http_route;
+
+// A subcommand, named by a command's first argument. The parser checks its operands and options: an
+// option that some verbs take is refused by the others, and one that no verb names is for all.
 struct verb {
     const char *name;
     const void *action; // what the command does for it: see VERB_ACTION
@@ -32,6 +35,7 @@ struct verb {
     // `surplus`, the first unexpected argument is quoted.
     const char *missing, *surplus;
     const char *options; // its options that some other verbs do not take: "--type --force"
+    const struct http_route *route; // the route whose fields are options too (route_verb.h), or NULL
 };
 
 // Initializes verb.action with a `struct action`, which each command's file defines for itself.
@@ -50,7 +54,11 @@ struct command {
     int usage_exit;                     // the exit code of wrong usage; 0 means EXIT_USAGE
     int min_positional, max_positional; // number of arguments; a maximum of -1 means any
     struct option options[COMMAND_OPTIONS_MAX];
-    const struct verb *verbs;   // ends with a NULL name; the first is the default; may be NULL
+    // The verbs, or NULL. The first is the default. The last has no name; if it has an action, it
+    // stands for a first argument that is no verb.
+    const struct verb *verbs;
+    // The options that a release ignored with some verbs, which therefore warn and do not refuse.
+    const char *lenient;
     int (*run)(struct args *a); // returns an exit code
     bool checks_jobs_itself;    // whether the command runs without page_check.h
     bool shows_job_data;        // whether it is refused while a restore holds the data directory
@@ -59,6 +67,7 @@ struct command {
 struct args {
     const struct command *command;
     const struct verb *verb; // NULL if the first argument is none of the command's verbs
+    const struct verb *acts_as; // `verb`, or else the verb without a name if it has an action
     struct {
         const struct option *option;
         const char *value;

@@ -10,45 +10,11 @@
 #include "runtime/base/http_escape.h"
 #include "runtime/base/suggest.h"
 #include "runtime/broker/metadata/metadata.h"
-#include "runtime/cli/json_rows_as_table.h"
-#include "runtime/cli/output.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/datadir/datadir.h"
 #include "runtime/datadir/layout.h"
-#include "runtime/record/json_put.h"
 
 enum { LOCK_RETRY_MS = 20, LOCK_RETRIES = 500 };
-
-// --- through a server ---
-
-static void append_parameter(struct buf *path, const char *name, struct bytes value)
-{
-    if (bytes_is_null(value))
-        return;
-    buf_printf(path, "%c%s=", memchr(path->p, '?', path->n) != NULL ? '&' : '?', name);
-    http_escape(value, path);
-}
-
-static int send_to_server(struct api_client *q, const struct access_request *request,
-                          struct buf *response, struct err *e)
-{
-    struct api_client server;
-    struct buf path = BUF_EMPTY;
-    int rc = api_client_open(&server, q->args, e);
-
-    buf_append_str(&path, request->path);
-    http_escape(bytes_str(request->name), &path);
-    buf_append_bytes(&path, bytes_str(request->suffix));
-    append_parameter(&path, "principal", request->filter.principal);
-    append_parameter(&path, "resource_type", request->filter.resource);
-    append_parameter(&path, "pattern_type", request->filter.pattern);
-    append_parameter(&path, "name", request->filter.name);
-    if (rc == 0)
-        rc = api_client_send(&server, request->method, buf_cstr(&path), request->body, response, e);
-    buf_deinit(&path);
-    api_client_close(&server);
-    return rc;
-}
 
 // --- in a data directory ---
 
@@ -69,7 +35,7 @@ int access_become_owner(const char *dir, struct err *e)
 }
 
 // Returns 0 if the action may open the directory, and sets `is_new` if that would initialize it.
-static int check_directory(const char *dir, const struct access_request *request, bool *is_new,
+static int check_directory(const char *dir, const struct access_handler *handler, bool *is_new,
                            struct arena *a, struct err *e)
 {
     int format = datadir_check(fs_posix(), dir, e);
@@ -91,10 +57,10 @@ static int check_directory(const char *dir, const struct access_request *request
                        "the command on another node",
                        dir);
     // Other errors are left to datadir_open, which sees the directory under its lock.
-    return *is_new && !request->may_create ? format : 0;
+    return *is_new && !handler->may_create ? format : 0;
 }
 
-static int run_in_metadata(const struct datadir *dir, const struct access_request *request,
+static int run_in_metadata(const struct datadir *dir, const struct access_handler *handler,
                            struct access_call *call, struct err *e)
 {
     struct topic_config defaults;
@@ -108,19 +74,19 @@ static int run_in_metadata(const struct datadir *dir, const struct access_reques
     call->authorizer = metadata.authorizer;
     call->commit = commit_in_metadata;
     call->store = &metadata;
-    rc = request->action(call, e);
+    rc = handler->run(call, e);
     call->store = NULL;
     metadata_close(&metadata);
     return rc;
 }
 
 // Returns LEAT_ELOCKED if a server is using the directory.
-static int run_in_directory(const char *path, const struct access_request *request,
+static int run_in_directory(const char *path, const struct access_handler *handler,
                             struct access_call *call, struct err *e)
 {
     struct datadir dir;
     bool is_new = false;
-    int rc = check_directory(path, request, &is_new, call->arena, e);
+    int rc = check_directory(path, handler, &is_new, call->arena, e);
 
     if (rc == 0)
         rc = access_become_owner(path, e);
@@ -130,7 +96,7 @@ static int run_in_directory(const char *path, const struct access_request *reque
     if (rc == 0 && is_new)
         terminal_printf(stderr, "created the data directory %s\n", path);
     if (rc == 0)
-        rc = run_in_metadata(&dir, request, call, e);
+        rc = run_in_metadata(&dir, handler, call, e);
     datadir_close(&dir);
     if (getuid() == 0 && seteuid(0) != 0)
         return err_errno(e, errno, "cannot become root again");
@@ -139,15 +105,15 @@ static int run_in_directory(const char *path, const struct access_request *reque
 
 // Like run_in_directory, but waits while the directory is locked without a server to ask: another
 // command is using it, or a server is starting or stopping.
-static int run_when_unlocked(const char *path, const struct access_request *request,
+static int run_when_unlocked(const char *path, const struct access_handler *handler,
                              struct access_call *call, struct err *e)
 {
     const char *admin_file = arena_printf(call->arena, PATH_ADMIN, path);
-    int rc = run_in_directory(path, request, call, e);
+    int rc = run_in_directory(path, handler, call, e);
 
     for (int i = 0; rc == LEAT_ELOCKED && access(admin_file, F_OK) != 0 && i < LOCK_RETRIES; i++) {
         (void)poll(NULL, 0, LOCK_RETRY_MS);
-        rc = run_in_directory(path, request, call, e);
+        rc = run_in_directory(path, handler, call, e);
     }
     return rc;
 }
@@ -160,76 +126,57 @@ static bool names_server(const struct args *a)
            (!args_has(a, "--data") && endpoint_option(a, "--http", "LEAT_HTTP") != NULL);
 }
 
-static int dispatch(struct api_client *q, const struct access_request *request,
-                    struct buf *response, struct err *e)
+// Returns a parameter of an encoded query string, or BYTES_NULL.
+static struct bytes query_parameter(const char *query, const char *name, struct arena *a)
 {
+    for (char *rest = query != NULL ? arena_strdup(a, query) : NULL; rest != NULL;) {
+        char *value = strsep(&rest, "&");
+
+        if (strcmp(strsep(&value, "="), name) == 0)
+            return http_unescape(bytes_str(value), false, a);
+    }
+    return BYTES_NULL;
+}
+
+static int run_access_call(struct api_client *q, const struct api_call *request,
+                           struct buf *response, struct err *e)
+{
+    const struct access_handler *handler = request->route->arg;
     const char *file = args_get(q->args, "--file", NULL);
-    struct access_call call = {.name = bytes_str(request->name),
-                               .filter = request->filter,
-                               .body = VALUE_OF_MISSING,
-                               .arena = &q->arena,
-                               .out = response};
+    struct access_call call = {
+        .name = bytes_str(request->name),
+        .filter = {.resource = query_parameter(request->query, "resource_type", &q->arena),
+                   .pattern = query_parameter(request->query, "pattern_type", &q->arena),
+                   .name = query_parameter(request->query, "name", &q->arena),
+                   .principal = query_parameter(request->query, "principal", &q->arena)},
+        .body = VALUE_OF_MISSING,
+        .arena = &q->arena,
+        .out = response};
 
     if (request->body.n > 0 &&
         value_decode(FORMAT_JSON, request->body, &q->arena, &call.body, NULL) != 0)
         return err_set(e, LEAT_EUSAGE, "an argument is not valid UTF-8");
     if (file != NULL)
-        return token_file_run(file, request, &call, e);
+        return token_file_run(file, handler, &call, e);
     int rc = names_server(q->args) ? LEAT_ELOCKED
-                                   : run_when_unlocked(endpoint_data(q->args), request, &call, e);
+                                   : run_when_unlocked(endpoint_data(q->args), handler, &call, e);
 
-    return rc == LEAT_ELOCKED ? send_to_server(q, request, response, e) : rc;
-}
-
-int access_client_run(struct api_client *q, const struct access_request *request, struct err *e)
-{
-    struct buf response = BUF_EMPTY;
-    int rc = dispatch(q, request, &response, e);
-
-    q->json = arena_move(&q->arena, &response);
-    if (rc == 0 && (value_decode(FORMAT_JSON, q->json, &q->arena, &q->root, NULL) != 0 ||
-                    !value_is_object(&q->root)))
-        return err_set(e, LEAT_EPROTO, "the server is not leat: its response is no JSON object");
-    return rc;
+    if (rc != LEAT_ELOCKED)
+        return rc;
+    TRY(endpoint_http(q->args, &q->arena, &q->at, e));
+    return api_client_send_call(q, request, response, e);
 }
 
 // --- shared by the commands ---
 
 int access_command_run(struct args *a)
 {
-    struct api_client q = {.args = a, .root = VALUE_OF_MISSING};
-    struct err e = {0};
+    SCOPED(api_client_close) struct api_client q = {.args = a, .transport = run_access_call};
 
     if (a->verb == NULL)
         return usage_error(a, "\"%s\" is not one of %s%s", a->positional[0], a->command->arguments,
                            suggest_verb(a, &(struct suggestion){0}));
-    const struct access_verb *verb = a->verb->action;
-    int rc = verb->run(&q, &e);
-
-    api_client_close(&q);
-    return rc == 0 ? EXIT_OK : command_failed(a, &e);
-}
-
-void access_put_option(const struct args *a, const char *option, const char *field, struct buf *out)
-{
-    if (!args_has(a, option))
-        return;
-    json_put_open(out, field, '[');
-    for (size_t i = 0; args_nth(a, option, i) != NULL; i++)
-        json_put_text(out, NULL, args_nth(a, option, i));
-    json_put_close(out, ']');
-}
-
-void access_print_rows(struct api_client *q, const char *field, const char *const *columns,
-                       const char *if_empty)
-{
-    struct value rows = json_get(&q->root, field, &q->arena);
-
-    if (value_count(&rows) > 0 || args_has(q->args, "--json") ||
-        output_format(q->args) != TABLE_ALIGNED)
-        json_rows_print(q->args, q->root, rows, columns);
-    else if (if_empty != NULL)
-        puts(if_empty);
+    return route_verb_dispatch(&q);
 }
 
 void access_print_acls(struct api_client *q, const char *field, const char *if_empty)
@@ -239,7 +186,7 @@ void access_print_acls(struct api_client *q, const char *field, const char *if_e
         "resource_type", "pattern_type", "name",       NULL};
     struct value enforced = json_get(&q->root, "enforced", &q->arena);
 
-    access_print_rows(q, field, columns, if_empty);
+    route_verb_print_rows(q, field, columns, if_empty);
     if (!value_is_nil(&enforced) && !json_get_flag(&q->root, "enforced", &q->arena)) {
         (void)fflush(stdout);
         terminal_warning(CODE("setting-without-effect"),

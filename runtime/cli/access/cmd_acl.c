@@ -2,6 +2,7 @@
 //
 // leat acl: lists, adds and removes ACLs, with the options of Kafka's kafka-acls. The options stand
 // for a cross product: each resource, with each operation, for each principal and host.
+#include "runtime/base/http_escape.h"
 #include "runtime/cli/access/access_client.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/term/terminal.h"
@@ -50,26 +51,32 @@ static bool names_role(const struct args *a)
 
 // --- listing ---
 
+static void append_parameter(struct buf *query, const char *name, const char *value)
+{
+    if (value == NULL)
+        return;
+    buf_printf(query, "%s%s=", query->n > 0 ? "&" : "", name);
+    http_escape(bytes_str(value), query);
+}
+
 static int list(struct api_client *q, struct err *e)
 {
     const struct args *a = q->args;
-    struct access_request request = {access_list_acls, "GET", .path = "/v1/acls"};
+    SCOPED(buf_deinit) struct buf query = BUF_EMPTY;
     size_t n_resources = 0;
 
-    request.filter.principal = bytes_str(args_get(a, "--principal", NULL));
-    request.filter.pattern = bytes_str(args_get(a, "--resource-pattern-type", "match"));
+    append_parameter(&query, "principal", args_get(a, "--principal", NULL));
+    append_parameter(&query, "pattern_type", args_get(a, "--resource-pattern-type", "match"));
     for (size_t i = 0; i < ARRAY_LEN(resource_options); i++)
         for (size_t k = 0; resource_name(a, &resource_options[i], k) != NULL; k++, n_resources++) {
-            request.filter.resource = bytes_str(acl_resource_name(resource_options[i].type));
-            request.filter.name = bytes_str(resource_name(a, &resource_options[i], k));
+            append_parameter(&query, "resource_type", acl_resource_name(resource_options[i].type));
+            append_parameter(&query, "name", resource_name(a, &resource_options[i], k));
         }
     if (n_resources > 1 || args_nth(a, "--principal", 1) != NULL)
         return err_set(e, LEAT_EUSAGE, "list takes at most one resource and one principal");
-    int rc = access_client_run(q, &request, e);
-
-    if (rc == 0)
-        access_print_acls(q, "acls", "no ACLs");
-    return rc;
+    TRY(api_client_call(q, (struct api_call){&route_acls, .query = buf_cstr(&query)}, e));
+    access_print_acls(q, "acls", "no ACLs");
+    return 0;
 }
 
 // --- from options to ACLs ---
@@ -226,7 +233,6 @@ static void warn_about_principals(const struct args *a)
 
 static int add(struct api_client *q, struct err *e)
 {
-    struct access_request request = {access_add_acls, "POST", "/v1/acls", .may_create = true};
     struct buf body = BUF_EMPTY;
     int rc = check_options(q->args, e);
 
@@ -236,8 +242,7 @@ static int add(struct api_client *q, struct err *e)
         return err_set(e, LEAT_EUSAGE, "add needs --allow-principal or --deny-principal");
     put_acls(q->args, "acls", &body);
     json_put_close(&body, '}');
-    request.body = buf_bytes(&body);
-    rc = access_client_run(q, &request, e);
+    rc = api_client_call(q, (struct api_call){&route_acls_add, .body = buf_bytes(&body)}, e);
     if (rc == 0)
         access_print_acls(q, "added", "these ACLs already exist");
     if (rc == 0)
@@ -249,14 +254,12 @@ static int add(struct api_client *q, struct err *e)
 // Removes the matching ACLs, or only finds them. Returns their number.
 static int run_removal(struct api_client *q, bool dry_run, struct err *e)
 {
-    struct access_request request = {access_remove_acls, "POST", .path = "/v1/acls/removals"};
     struct buf body = BUF_EMPTY;
 
     put_acls(q->args, "filters", &body);
     json_put_bool(&body, "dry_run", dry_run);
     json_put_close(&body, '}');
-    request.body = buf_bytes(&body);
-    int rc = access_client_run(q, &request, e);
+    int rc = api_client_call(q, (struct api_call){&route_acls_remove, .body = buf_bytes(&body)}, e);
 
     buf_deinit(&body);
     return rc == 0 ? (int)api_client_array(q, &q->root, "removed").n : rc;
@@ -290,9 +293,9 @@ static int remove_acls(struct api_client *q, struct err *e)
     "--consumer --idempotent"
 
 static const struct verb verbs[] = {
-    {"list", ACCESS_VERB(list), .options = "--principal"},
-    {"add", ACCESS_VERB(add), .options = CHANGE_OPTIONS},
-    {"remove", ACCESS_VERB(remove_acls), .options = CHANGE_OPTIONS " --yes --force"},
+    {"list", ROUTE_VERB(.run = list), .options = "--principal"},
+    {"add", ROUTE_VERB(.run = add), .options = CHANGE_OPTIONS},
+    {"remove", ROUTE_VERB(.run = remove_acls), .options = CHANGE_OPTIONS " --yes --force"},
     {0},
 };
 

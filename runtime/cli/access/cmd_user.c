@@ -7,17 +7,6 @@
 #include "runtime/cli/term/terminal.h"
 #include "runtime/record/json_put.h"
 
-static int list(struct api_client *q, struct err *e)
-{
-    static const char *const columns[] = {"user", "mechanisms[]", NULL};
-    int rc = access_client_run(
-        q, &(struct access_request){access_list_users, "GET", .path = "/v1/users"}, e);
-
-    if (rc == 0)
-        access_print_rows(q, "users", columns, "no users");
-    return rc;
-}
-
 // Prints the result of setting a password. A generated one is alone on standard output, so that it
 // can be redirected to a file.
 static void print_outcome(struct api_client *q, const char *what, struct bytes password)
@@ -45,73 +34,51 @@ static void print_outcome(struct api_client *q, const char *what, struct bytes p
     }
 }
 
-// Reads a password, adds it to the open object in `body`, and runs the request. Frees `body`.
-static int send_password(struct api_client *q, struct access_request request, struct buf *body,
-                         const char *what, struct err *e)
+// Reads a password, and sends it to the verb's route together with the options.
+static int send_password(struct api_client *q, const char *what, struct err *e)
 {
+    const struct http_route *route = q->args->verb->route;
     const char *user = q->args->positional[1];
-    struct buf password = BUF_EMPTY;
-    int rc = user_name_is_valid(bytes_str(user)) ? password_input_read(q->args, user, &password, e)
-                                                 : err_set(e, LEAT_EUSAGE, USER_NAME_RULE);
+    SCOPED(buf_deinit) struct buf password = BUF_EMPTY, body = BUF_EMPTY;
 
-    json_put_bytes(body, "password", buf_bytes(&password));
-    json_put_close(body, '}');
-    request.body = buf_bytes(body);
-    if (rc == 0)
-        rc = access_client_run(q, &request, e);
-    if (rc == 0)
-        print_outcome(q, what, buf_bytes(&password));
-    buf_deinit(&password);
-    buf_deinit(body);
-    return rc;
+    if (!user_name_is_valid(bytes_str(user)))
+        return err_set(e, LEAT_EUSAGE, USER_NAME_RULE);
+    TRY(password_input_read(q->args, user, &password, e));
+    route_verb_open_body(q->args, route, &body);
+    json_put_bytes(&body, "password", buf_bytes(&password));
+    json_put_close(&body, '}');
+    TRY(api_client_call(q, (struct api_call){route, user, .body = buf_bytes(&body)}, e));
+    print_outcome(q, what, buf_bytes(&password));
+    return 0;
 }
 
 static int add(struct api_client *q, struct err *e)
 {
     const struct args *a = q->args;
-    struct access_request request = {access_add_user, "POST", "/v1/users", .may_create = true};
-    struct buf body = BUF_EMPTY;
 
     if (bytes_starts(bytes_str(a->positional[1]), BYTES_LIT(PRINCIPAL_USER_PREFIX)))
         return err_set(e, LEAT_EUSAGE, "give the name without " PRINCIPAL_USER_PREFIX);
-    json_put_open(&body, NULL, '{');
-    json_put_text(&body, "user", a->positional[1]);
-    access_put_option(a, "--read", "read", &body);
-    access_put_option(a, "--write", "write", &body);
-    access_put_option(a, "--group", "groups", &body);
-    access_put_option(a, "--transactional-id", "transactional_ids", &body);
-    int rc = send_password(q, request, &body, "added the user", e);
-
-    if (rc == 0 && strchr(a->positional[1], ':') != NULL)
+    TRY(send_password(q, "added the user", e));
+    if (strchr(a->positional[1], ':') != NULL)
         terminal_warning(CODE("setting-unworkable"),
                          "%s can log in only on the Kafka port: HTTP and the schema registry use "
                          "Basic authentication, which allows no colon in a name",
                          a->positional[1]);
-    return rc;
+    return 0;
 }
 
 static int change_password(struct api_client *q, struct err *e)
 {
-    struct access_request request = {access_set_password, "PATCH", "/v1/users/",
-                                     .name = q->args->positional[1]};
-    struct buf body = BUF_EMPTY;
-
-    json_put_open(&body, NULL, '{');
-    return send_password(q, request, &body, "changed the password of", e);
+    return send_password(q, "changed the password of", e);
 }
 
 static int remove_user(struct api_client *q, struct err *e)
 {
     const char *user = q->args->positional[1];
-    struct access_request request = {access_remove_user, "DELETE", "/v1/users/", .name = user};
-    int rc = output_is_interactive()
-                 ? output_confirm(q->args, e, "removes the user %s and its permissions", user)
-                 : 0;
 
-    if (rc == 0)
-        rc = access_client_run(q, &request, e);
-    if (rc != 0)
-        return rc;
+    if (output_is_interactive())
+        TRY(output_confirm(q->args, e, "removes the user %s and its permissions", user));
+    TRY(api_client_call(q, (struct api_call){&route_user_remove, .name = user}, e));
     if (!args_has(q->args, "--json"))
         terminal_printf(stdout, "removed the user %s%s\n", user,
                         api_client_array(q, &q->root, "removed").n > 0 ? " and these ACLs" : "");
@@ -122,12 +89,14 @@ static int remove_user(struct api_client *q, struct err *e)
 #define ONE_NAME "takes one name; a password comes from a prompt, standard input or --password-file"
 
 static const struct verb verbs[] = {
-    {"list", ACCESS_VERB(list), .options = "--format"},
-    {"add", ACCESS_VERB(add), 1, 1, "needs a name", ONE_NAME,
-     "--password-file --generate --read --write --group --transactional-id"},
-    {"password", ACCESS_VERB(change_password), 1, 1, "needs a name", ONE_NAME,
-     "--password-file --generate"},
-    {"remove", ACCESS_VERB(remove_user), 1, 1, "needs a name", .options = "--yes"},
+    {"list",
+     ROUTE_VERB(.rows = "users", .if_empty = "no users", .columns = {"user", "mechanisms[]"}),
+     .options = "--format", .route = &route_users},
+    {"add", ROUTE_VERB(.run = add), 1, 1, "needs a name", ONE_NAME, "--password-file --generate",
+     &route_user_add},
+    {"password", ROUTE_VERB(.run = change_password), 1, 1, "needs a name", ONE_NAME,
+     "--password-file --generate", &route_user_password},
+    {"remove", ROUTE_VERB(.run = remove_user), 1, 1, "needs a name", .options = "--yes"},
     {0},
 };
 

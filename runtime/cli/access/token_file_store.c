@@ -100,7 +100,7 @@ static int load(struct token_file *f, bool may_create, struct err *e)
     return rc == 0 ? 0 : err_wrap(e, rc, "%s", f->path);
 }
 
-int token_file_run(const char *path, const struct access_request *request, struct access_call *call,
+int token_file_run(const char *path, const struct access_handler *handler, struct access_call *call,
                    struct err *e)
 {
     char resolved[PATH_MAX];
@@ -117,10 +117,10 @@ int token_file_run(const char *path, const struct access_request *request, struc
     call->authorizer = f.tokens;
     call->commit = commit_in_file;
     call->store = &f;
-    int rc = load(&f, request->may_create, e);
+    int rc = load(&f, handler->may_create, e);
 
     if (rc == 0)
-        rc = request->action(call, e);
+        rc = handler->run(call, e);
     call->store = NULL;
     authorizer_free(f.tokens);
     buf_deinit(&f.text);

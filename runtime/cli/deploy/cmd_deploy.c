@@ -1,32 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// leat deploy and leat retire: change what a server runs, over HTTP from any machine.
+// leat deploy, leat reload and leat retire: change what a server runs, over HTTP from any machine.
 #include "operators/operator_registry.h"
 #include "projections/views/view_row_types.h"
-#include "runtime/cli/api_client.h"
 #include "runtime/cli/edition_option.h"
 #include "runtime/cli/job_params.h"
 #include "runtime/cli/output.h"
+#include "runtime/cli/route_verb.h"
 #include "runtime/cli/schema/registry_endpoint.h"
 #include "runtime/cli/deploy/deploy_outcome.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/jobs/unused_param_check.h"
 #include "runtime/record/json_get.h"
-#include "runtime/record/json_put.h"
 
-static void print_result(struct api_client *q, const char *done)
+static void print_result(struct api_client *q, const char *done, bool is_reload)
 {
     struct value plan = json_get(&q->root, "plan", &q->arena);
     struct value_array all = api_client_array(q, &plan, "differences");
     const char *job = api_client_text(q, &q->root, "job");
 
-    terminal_printf(stdout, "%s %s: %s, as revision %s\n", job,
-                    api_client_text(q, &q->root, "version"), done,
-                    api_client_text(q, &q->root, "revision"));
-    for (const struct value *d = all.items; d < all.items + all.n; d++)
+    terminal_printf(stdout, "%s %s: %s%s%s\n", job, api_client_text(q, &q->root, "version"), done,
+                    is_reload ? "" : ", as revision ",
+                    is_reload ? "" : api_client_text(q, &q->root, "revision"));
+    for (const struct value *d = all.items; d < all.items + all.n; d++) {
         terminal_printf(stdout, "  %s %s: %s %s\n", api_client_text(q, d, "what"),
                         api_client_text(q, d, "name"), api_client_text(q, d, "sign"),
                         api_client_text(q, d, "text"));
+        if (is_reload && json_get_flag(d, "lacks_expired", &q->arena))
+            terminal_printf(stdout, "    %s\n", api_client_text(q, d, "why"));
+        if (is_reload && json_get_flag(d, "warning", &q->arena))
+            terminal_warning(CODE("change-not-held"), "%s %s: %s", api_client_text(q, d, "what"),
+                             api_client_text(q, d, "name"), api_client_text(q, d, "why"));
+    }
     if (api_client_text(q, &q->root, "rebuild")[0] != 0)
         terminal_printf(
             stdout, "It is built alongside the running version; `leat switch %s` waits for it.\n",
@@ -36,44 +41,29 @@ static void print_result(struct api_client *q, const char *done)
         terminal_printf(stdout, "%s.\n", api_client_text(q, &rebuild, "pause"));
 }
 
-// Posts the body to /v1/jobs/JOB plus `rest`, prints the outcome, and returns the exit code.
-static int post(const struct args *a, const char *job, const char *rest, struct bytes body,
-                const char *done)
+// Posts the options to a route, together with the job's `code` if the route takes it. Prints the
+// outcome, and returns the exit code.
+static int post(const struct args *a, const struct http_route *route, const char *job,
+                struct bytes code, const char *done)
 {
-    struct api_client q;
+    SCOPED(api_client_close) struct api_client q = {0};
     struct err e = {0};
-    int rc = api_client_open(&q, a, &e), code = EXIT_OK;
 
-    if (rc == 0)
-        rc = api_client_request(&q, api_client_path(&q, "/v1/jobs/", bytes_str(job), rest), body,
-                                &e);
+    if (api_client_open(&q, a, &e) != 0)
+        return command_failed(a, &e);
+    struct api_call call = {route, job, route_verb_query(&q, route),
+                            route->raw_body ? code : route_verb_body(&q, route)};
+    int rc = api_client_call(&q, call, &e);
+
     if (deploy_outcome_is_due(&q))
-        code = deploy_outcome_await(&q, job, done, rc != 0 ? &e : NULL);
-    else if (rc != 0)
-        code = command_failed(a, &e);
-    else if (args_has(a, "--json"))
+        return deploy_outcome_await(&q, job, done, rc != 0 ? &e : NULL);
+    if (rc != 0)
+        return command_failed(a, &e);
+    if (args_has(a, "--json"))
         terminal_printf(stdout, "%.*s\n", BYTES_FMT(q.json));
     else
-        print_result(&q, done);
-    api_client_close(&q);
-    return code;
-}
-
-// Names only the options that are given, since an older server refuses those that it lacks.
-static void append_options(const struct args *a, struct buf *path)
-{
-    static const char *const options[][2] = {{"--from-now", "from_now"},
-                                             {"--drop-removed", "drop_removed"},
-                                             {"--accept", "accept"},
-                                             {"--recompute", "recompute"}};
-    char separator = '?';
-
-    for (size_t i = 0; i < ARRAY_LEN(options); i++) {
-        if (args_has(a, options[i][0])) {
-            buf_printf(path, "%c%s=true", separator, options[i][1]);
-            separator = '&';
-        }
-    }
+        print_result(&q, done, route == &route_job_reload);
+    return EXIT_OK;
 }
 
 static int load(struct args *a, struct catalog *registry, struct plan **out, struct err *e)
@@ -100,7 +90,6 @@ static int deploy_run(struct args *a)
     struct registry_endpoint registry = {0};
     struct plan *p = NULL;
     struct err e = {0};
-    struct buf path = BUF_EMPTY;
 
     if (deploy_options_check(a, &e) != 0)
         return command_failed(a, &e);
@@ -109,11 +98,8 @@ static int deploy_run(struct args *a)
         err_clear(&e);
         rc = load(a, registry.catalog, &p, &e);
     }
-    buf_append_str(&path, "/deploy");
-    append_options(a, &path);
     int code =
-        rc == 0 ? post(a, p->job, buf_cstr(&path), p->code, "deployed") : command_failed(a, &e);
-    buf_deinit(&path);
+        rc == 0 ? post(a, &route_job_deploy, p->job, p->code, "deployed") : command_failed(a, &e);
     plan_free(p);
     registry_endpoint_close(&registry);
     return code;
@@ -146,16 +132,36 @@ const struct command command_deploy = {
     .run = deploy_run,
 };
 
+static int reload_run(struct args *a)
+{
+    struct err e = {0};
+
+    if (deploy_options_check(a, &e) != 0)
+        return command_failed(a, &e);
+    return post(a, &route_job_reload, a->positional[0], BYTES_NULL, "reloaded");
+}
+
+const struct command command_reload = {
+    .name = "reload",
+    .arguments = "JOB",
+    .summary = "reload a job file in a running server",
+    .details = "The job switches after its current step. If the change cannot be applied, the job "
+               "continues unchanged and the command reports why; `leat plan` shows that in "
+               "advance. A job of edition 5 without `version` is deployed and awaited as by `leat "
+               "deploy`. For a job that failed to load, give its file name. SIGHUP reloads all "
+               "changed jobs, and starts new job files that match the patterns in leat.lua.",
+    .examples = "  leat reload orders\n"
+                "  leat reload orders --from-now",
+    .min_positional = 1,
+    .max_positional = 1,
+    .exits = DEPLOY_EXITS,
+    .options = {DEPLOY_OPTIONS, SERVER_OPTIONS},
+    .run = reload_run,
+};
+
 static int retire_run(struct args *a)
 {
-    struct buf body = BUF_EMPTY;
-
-    json_put_open(&body, NULL, '{');
-    json_put_text(&body, "reason", args_get(a, "--reason", NULL));
-    json_put_close(&body, '}');
-    int code = post(a, a->positional[0], "/retire", buf_bytes(&body), "retired");
-    buf_deinit(&body);
-    return code;
+    return post(a, &route_job_retire, a->positional[0], BYTES_NULL, "retired");
 }
 
 const struct command command_retire = {

@@ -178,7 +178,7 @@ static int check_leads(const char *data_dir, const char *job, struct err *e)
     int rc = api_client_open_data(&q, data_dir, e);
 
     if (rc == 0)
-        rc = api_client_request(&q, "/v1/status", BYTES_NULL, e);
+        rc = api_client_call(&q, (struct api_call){.route = &route_status}, e);
     if (rc == 0) {
         struct value nodes = json_get(&q.root, "nodes", &q.arena);
 

@@ -196,8 +196,7 @@ struct shards {
 };
 
 // Sends a request for a shard, after freeing the last response. A negative `shard` names none.
-static int request(struct api_client *r, const char *route, int shard, struct bytes body,
-                   struct err *e)
+static int request(struct api_client *r, struct api_call call, int shard, struct err *e)
 {
     int *status = r->status;
 
@@ -205,9 +204,10 @@ static int request(struct api_client *r, const char *route, int shard, struct by
     int rc = api_client_open(r, r->args, e);
     r->status = status;
     *status = 0;
-    const char *rest = shard < 0 ? route : arena_printf(&r->arena, "%s?shard=%d", route, shard);
-
-    return rc != 0 ? rc : api_client_request_job(r, rest, body, e);
+    call.name = r->args->positional[0];
+    if (shard >= 0)
+        call.query = arena_printf(&r->arena, "shard=%d", shard);
+    return rc != 0 ? rc : api_client_call(r, call, e);
 }
 
 static bool is_building(struct api_client *r, struct value rebuild)
@@ -235,7 +235,7 @@ static int find_rolled_back(struct api_client *r, struct shards *s, struct err *
     long long settled[SHARDS_MAX], target = 0;
 
     for (int i = 0; i < s->count; i++) {
-        int rc = request(r, "/versions", i, BYTES_NULL, e);
+        int rc = request(r, (struct api_call){.route = &route_job_versions}, i, e);
 
         if (rc != 0)
             return rc;
@@ -252,8 +252,9 @@ static int find_rolled_back(struct api_client *r, struct shards *s, struct err *
 static int command_shards(struct api_client *r, struct shards *s, struct err *e)
 {
     bool forward = r->args->command == &command_switch;
+    const struct http_route *route = forward ? &route_job_switch : &route_job_rollback;
     const char *body = args_has(r->args, "--accept") ? "{\"accept\":true}" : "{}";
-    int rc = request(r, "/versions", 0, BYTES_NULL, e);
+    int rc = request(r, (struct api_call){.route = &route_job_versions}, 0, e);
     long long count = rc == 0 ? number(r, r->root, "shards") : 0;
 
     s->count = count > 1 && count <= SHARDS_MAX ? (int)count : 1;
@@ -264,8 +265,8 @@ static int command_shards(struct api_client *r, struct shards *s, struct err *e)
     for (int i = 0; i < s->count && rc == 0; i++) {
         if (s->skipped[i])
             continue;
-        rc = request(r, forward ? "/switch" : "/rollback", s->count > 1 ? i : -1, bytes_str(body),
-                     e);
+        rc =
+            request(r, (struct api_call){route, .body = bytes_str(body)}, s->count > 1 ? i : -1, e);
         if (deploy_outcome_is_due(r)) // the server has deployed the file to all shards
             return rc;
         if (rc != 0 && s->count > 1)
@@ -282,7 +283,7 @@ static int command_shards(struct api_client *r, struct shards *s, struct err *e)
 static int poll_versions(struct api_client *r, int shard, struct err *e)
 {
     for (bool warned = false;; warned = true) {
-        int rc = request(r, "/versions", shard, BYTES_NULL, e);
+        int rc = request(r, (struct api_call){.route = &route_job_versions}, shard, e);
 
         if (rc == 0 || *r->status != STATUS_UNAVAILABLE)
             return rc;
@@ -395,13 +396,13 @@ static void report(struct api_client *r, struct value rebuild)
 static int undo_deployment(struct api_client *r, struct err *e)
 {
     if (r->args->command != &command_rollback ||
-        request(r, "/deploy", 0, BYTES_NULL, &(struct err){0}) != 0 ||
+        request(r, (struct api_call){.route = &route_job_deploy_state}, 0, &(struct err){0}) != 0 ||
         !json_get_flag(&r->root, "automatic", &r->arena))
         return 1;
-    return request(r,
-                   args_has(r->args, "--accept") ? "/deploy?rollback=true&accept=true"
-                                                 : "/deploy?rollback=true",
-                   -1, bytes_str("{}"), e);
+    const char *query =
+        args_has(r->args, "--accept") ? "rollback=true&accept=true" : "rollback=true";
+
+    return request(r, (struct api_call){&route_job_deploy, NULL, query, BYTES_LIT("{}")}, -1, e);
 }
 
 static int run(struct args *a)

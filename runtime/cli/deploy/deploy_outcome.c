@@ -155,10 +155,10 @@ static int poll_shard(struct following *f, int shard, struct err *e)
 
     q.status = &status;
     if (rc == 0) {
-        const char *rest = arena_printf(&q.arena, "/deploy?shard=%d", shard);
+        const char *query = arena_printf(&q.arena, "shard=%d", shard);
 
-        rc = api_client_request(&q, api_client_path(&q, "/v1/jobs/", bytes_str(f->job), rest),
-                                BYTES_NULL, e);
+        rc = api_client_call(&q, (struct api_call){&route_job_deploy_state, f->job, .query = query},
+                             e);
     }
     if (rc == 0) {
         note_shard(f, &q);

@@ -63,8 +63,9 @@ static int send_request(struct purge_command *c, struct api_client *q, int shard
         json_put_int(&body, "commands_end", c->shards[shard].commands_end);
     }
     json_put_close(&body, '}');
-    int rc = api_client_request_job(q, arena_printf(&q->arena, "/purge?shard=%d", shard),
-                                    buf_bytes(&body), e);
+    struct api_call call = {&route_job_purge_start, c->args->positional[0],
+                            arena_printf(&q->arena, "shard=%d", shard), buf_bytes(&body)};
+    int rc = api_client_call(q, call, e);
     buf_deinit(&body);
     if (rc == LEAT_EEXISTS && value_decode(FORMAT_JSON, q->json, &q->arena, &q->root, NULL) == 0 &&
         strcmp(api_client_text(q, &q->root, "code"), "purge-running") == 0)
@@ -87,9 +88,9 @@ static int poll_shard(struct purge_command *c, struct api_client *q, int shard, 
 {
     struct purge_state *s = &c->shards[shard].state;
     const char *which = args_has(c->args, "--last-done") ? "&last_done=true" : "";
-    int rc = api_client_request_job(
-        q, arena_printf(&q->arena, "/purge?shard=%d&key=%s%s", shard, c->key, which), BYTES_NULL,
-        e);
+    const char *query = arena_printf(&q->arena, "shard=%d&key=%s%s", shard, c->key, which);
+    int rc = api_client_call(
+        q, (struct api_call){&route_job_purge, c->args->positional[0], .query = query}, e);
 
     if (rc == 0)
         rc = purge_state_decode(s, q->json, false, e);

@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// leat job, leat try and leat reload: each calls one HTTP route of a running server and formats the
-// response.
+// leat job and leat try: each calls one HTTP route of a running server and formats the response.
 #include "runtime/cli/output.h"
 #include "runtime/cli/api_client.h"
-#include "runtime/cli/deploy/deploy_outcome.h"
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/base/number.h"
 #include "runtime/cli/term/terminal.h"
@@ -12,48 +10,48 @@
 #include "runtime/record/json_put.h"
 #include "runtime/record/value.h"
 
-// Requests /v1/jobs/JOB plus `rest` from the server, prints the response, and frees `body`.
-static int call_route(const struct args *a, const char *rest, struct buf body,
+// Calls a route for the command's job and shard, prints the response, and returns the exit code.
+static int call_route(const struct args *a, const struct http_route *route, struct bytes body,
                       void (*print)(struct api_client *r))
 {
-    struct api_client r;
+    SCOPED(api_client_close) struct api_client r = {0};
+    struct api_call call = {route, a->positional[0], .body = body};
     struct err e = {0};
-    int rc = api_client_open(&r, a, &e), code = EXIT_OK;
 
-    if (rc == 0 && args_has(a, "--shard"))
-        rest = api_client_path(&r, arena_printf(&r.arena, "%s?shard=", rest),
-                               bytes_str(args_get(a, "--shard", "")), "");
-    if (rc == 0)
-        rc = api_client_request_job(&r, rest, buf_bytes(&body), &e);
-    if (a->command == &command_reload && deploy_outcome_is_due(&r))
-        code = deploy_outcome_await(&r, a->positional[0], "reloaded", rc != 0 ? &e : NULL);
-    else if (rc != 0)
-        code = command_failed(a, &e);
-    else if (args_has(a, "--json"))
+    if (api_client_open(&r, a, &e) != 0)
+        return command_failed(a, &e);
+    if (args_has(a, "--shard"))
+        call.query = api_client_path(&r, "shard=", bytes_str(args_get(a, "--shard", "")), "");
+    if (api_client_call(&r, call, &e) != 0)
+        return command_failed(a, &e);
+    if (args_has(a, "--json"))
         terminal_printf(stdout, "%.*s\n", BYTES_FMT(r.json));
     else
         print(&r);
-    api_client_close(&r);
-    buf_deinit(&body);
-    return code;
+    return EXIT_OK;
 }
 
 // --- leat job ---
 
 static const struct part {
-    const char *option, *path, *list;
+    const char *option;
+    const struct http_route *route;
+    const char *list;
     const char *columns[9];
 } parts[] = {
     {"--late",
-     "/late",
+     &route_job_late,
      "items",
      {"topic", "partition", "offset", "time", "watermark", "outcome", "key", "value"}},
-    {"--steps", "/steps", "items", {"id", "at", "records", "micros", "offsets"}},
-    {"--times", "", "inputs", {"topic", "partition", "next", "watermark", "idle", "last_time"}},
-    {"--changes", "/changes", "taken_up", {"at", "class", "what", "name", "sign", "text"}},
-    {"--source", "/source", NULL, {NULL}},
+    {"--steps", &route_job_steps, "items", {"id", "at", "records", "micros", "offsets"}},
+    {"--times",
+     &route_job,
+     "inputs",
+     {"topic", "partition", "next", "watermark", "idle", "last_time"}},
+    {"--changes", &route_job_changes, "taken_up", {"at", "class", "what", "name", "sign", "text"}},
+    {"--source", &route_job_source, NULL, {NULL}},
     {NULL,
-     "",
+     &route_job,
      "operators",
      {"what", "records", "dropped", "skipped", "late", "parked", "rows", "ns"}},
 };
@@ -81,7 +79,7 @@ static int job_run(struct args *a)
 
     if (p->option != NULL && part_from(a, p + 1)->option != NULL)
         return usage_error(a, "give %s or %s, not both", p->option, part_from(a, p + 1)->option);
-    return call_route(a, p->path, BUF_EMPTY, print_part);
+    return call_route(a, p->route, BYTES_NULL, print_part);
 }
 
 const struct command command_job = {
@@ -202,7 +200,7 @@ static bool put_typed(const struct args *a, struct buf *body)
 static int try_run(struct args *a)
 {
     bool typed = a->n_positional > 2 || args_has(a, "--key");
-    struct buf body = BUF_EMPTY;
+    SCOPED(buf_deinit) struct buf body = BUF_EMPTY;
 
     if (typed ? strchr(a->positional[1], '@') != NULL
               : args_has(a, "--header") || args_has(a, "--timestamp"))
@@ -211,15 +209,13 @@ static int try_run(struct args *a)
             "a stored record cannot be modified: give only its position, or a topic and a value");
     json_put_open(&body, NULL, '{');
     json_put_text(&body, "expect", args_get(a, "--expect", NULL));
-    if (!(typed ? put_typed(a, &body) : put_position(a->positional[1], &body))) {
-        buf_deinit(&body);
+    if (!(typed ? put_typed(a, &body) : put_position(a->positional[1], &body)))
         return usage_error(
             a, "%s",
             typed ? "--header expects NAME=VALUE"
                   : "give a position such as shop.events:0@1830, or a topic and a value");
-    }
     json_put_close(&body, '}');
-    return call_route(a, "/try", body, print_diagnosis);
+    return call_route(a, &route_job_try, buf_bytes(&body), print_diagnosis);
 }
 
 const struct command command_try = {
@@ -244,67 +240,4 @@ const struct command command_try = {
                 {"--shard", 0, "N", "the shard, if neither key nor partition selects one"},
                 SERVER_OPTIONS},
     .run = try_run,
-};
-
-static void print_reloaded(struct api_client *r)
-{
-    struct value plan = json_get(&r->root, "plan", &r->arena);
-    struct value_array all = api_client_array(r, &plan, "differences");
-
-    terminal_printf(stdout, "%s %s: reloaded\n", api_client_text(r, &r->root, "job"),
-                    api_client_text(r, &r->root, "version"));
-    for (const struct value *d = all.items; d < all.items + all.n; d++) {
-        terminal_printf(stdout, "  %s %s: %s %s\n", api_client_text(r, d, "what"),
-                        api_client_text(r, d, "name"), api_client_text(r, d, "sign"),
-                        api_client_text(r, d, "text"));
-        if (json_get_flag(d, "lacks_expired", &r->arena))
-            terminal_printf(stdout, "    %s\n", api_client_text(r, d, "why"));
-        if (json_get_flag(d, "warning", &r->arena))
-            terminal_warning(CODE("change-not-held"), "%s %s: %s", api_client_text(r, d, "what"),
-                             api_client_text(r, d, "name"), api_client_text(r, d, "why"));
-    }
-    if (api_client_text(r, &r->root, "rebuild")[0] != 0)
-        terminal_printf(
-            stdout, "It is built alongside the running version; `leat switch %s` waits for it.\n",
-            api_client_text(r, &r->root, "job"));
-    struct value rebuild = json_get(&r->root, "rebuild", &r->arena);
-    if (json_get_flag(&rebuild, "pauses", &r->arena))
-        terminal_printf(stdout, "%s.\n", api_client_text(r, &rebuild, "pause"));
-}
-
-static int reload_run(struct args *a)
-{
-    struct buf body = BUF_EMPTY;
-    struct err e = {0};
-
-    if (deploy_options_check(a, &e) != 0)
-        return command_failed(a, &e);
-    json_put_open(&body, NULL, '{');
-    json_put_bool(&body, "from_now", args_has(a, "--from-now"));
-    if (args_has(a, "--drop-removed")) // an older server refuses the fields that it lacks
-        json_put_bool(&body, "drop_removed", true);
-    if (args_has(a, "--accept"))
-        json_put_bool(&body, "accept", true);
-    if (args_has(a, "--recompute"))
-        json_put_bool(&body, "recompute", true);
-    json_put_close(&body, '}');
-    return call_route(a, "/reload", body, print_reloaded);
-}
-
-const struct command command_reload = {
-    .name = "reload",
-    .arguments = "JOB",
-    .summary = "reload a job file in a running server",
-    .details = "The job switches after its current step. If the change cannot be applied, the job "
-               "continues unchanged and the command reports why; `leat plan` shows that in "
-               "advance. A job of edition 5 without `version` is deployed and awaited as by `leat "
-               "deploy`. For a job that failed to load, give its file name. SIGHUP reloads all "
-               "changed jobs, and starts new job files that match the patterns in leat.lua.",
-    .examples = "  leat reload orders\n"
-                "  leat reload orders --from-now",
-    .min_positional = 1,
-    .max_positional = 1,
-    .exits = DEPLOY_EXITS,
-    .options = {DEPLOY_OPTIONS, SERVER_OPTIONS},
-    .run = reload_run,
 };

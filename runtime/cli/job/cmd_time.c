@@ -3,8 +3,8 @@
 // leat time: shows whether a job's time has run ahead of the clock, and sets it back.
 #include "runtime/base/datetime.h"
 #include "runtime/base/plural.h"
-#include "runtime/cli/api_client.h"
 #include "runtime/cli/output.h"
+#include "runtime/cli/route_verb.h"
 #include "runtime/record/json_put.h"
 
 struct time_command {
@@ -31,22 +31,17 @@ static const char *duration(struct api_client *q, int64_t ms)
 static int request(struct time_command *c, int shard, bool dry_run, struct err *e)
 {
     struct api_client *q = &c->client;
-    struct buf body = BUF_EMPTY;
+    struct api_call call = {&route_job_time, c->job,
+                            .query = arena_printf(&q->arena, "shard=%d", shard)};
+    SCOPED(buf_deinit) struct buf body = BUF_EMPTY;
 
-    json_put_open(&body, NULL, '{');
+    route_verb_open_body(c->args, call.route, &body);
     json_put_bool(&body, "dry_run", dry_run);
-    json_put_bool(&body, "accept", args_has(c->args, "--accept"));
-    json_put_text(&body, "reason", args_get(c->args, "--reason", ""));
-    if (args_has(c->args, "--move"))
-        json_put_text(&body, "move", args_get(c->args, "--move", NULL));
     json_put_close(&body, '}');
-    const char *path = api_client_path(q, "/v1/jobs/", bytes_str(c->job),
-                                       arena_printf(&q->arena, "/time?shard=%d", shard));
-    int rc = api_client_request(q, path, buf_bytes(&body), e);
-    buf_deinit(&body);
-    if (rc == 0)
-        c->n_shards = (int)number(q, &q->root, "shards");
-    return rc;
+    call.body = buf_bytes(&body);
+    TRY(api_client_call(q, call, e));
+    c->n_shards = (int)number(q, &q->root, "shards");
+    return 0;
 }
 
 static const char *subject(struct time_command *c, int shard)
@@ -145,13 +140,21 @@ static int set_back(struct time_command *c, struct err *e)
     return rc;
 }
 
+// A job may be named set-back, so the verb needs no operand.
+static const struct verb verbs[] = {
+    {"set-back", .operands_max = 1, .options = "--accept --reason --yes"},
+    {0},
+};
+
 static int time_run(struct args *a)
 {
     bool sets_back = a->n_positional == 2;
     struct time_command c = {.args = a, .job = a->positional[a->n_positional - 1], .n_shards = 1};
     struct err e = {0};
 
-    if (sets_back && strcmp(a->positional[0], "set-back") != 0)
+    if (!sets_back)
+        a->acts_as = &verbs[1];
+    if (sets_back && a->verb == NULL)
         return unknown_verb(a, "set-back: expected JOB or set-back JOB");
     if (sets_back && args_get(a, "--reason", "")[0] == 0)
         return usage_error(a, "set-back needs --reason TEXT, which is stored in the job database");
@@ -190,5 +193,7 @@ const struct command command_time = {
                 {"--reason", 'r', "TEXT", "set-back: the reason, which is stored"},
                 YES_OPTION,
                 SERVER_OPTIONS},
+    .verbs = verbs,
+    .lenient = "--accept --reason --yes",
     .run = time_run,
 };

@@ -401,19 +401,19 @@ struct action {
 #define ONE_DIR "expects one backup directory"
 
 static const struct verb verbs[] = {
-    {"list", VERB_ACTION(list, REPOSITORY_READ), 1, 1, ONE_DIR, .surplus = ONE_DIR},
-    {"verify", VERB_ACTION(list, REPOSITORY_READ), 1, 2, ONE_DIR, .surplus = ONE_DIR},
-    {"remove", VERB_ACTION(remove_named, REPOSITORY_REMOVE), 1, SIZE_MAX, ONE_DIR,
-     .surplus = ONE_DIR},
-    {0},
+    {"list", VERB_ACTION(list, REPOSITORY_READ), 1, 1, ONE_DIR, ONE_DIR, .options = "--format"},
+    {"verify", VERB_ACTION(list, REPOSITORY_READ), 1, 2, ONE_DIR, ONE_DIR, .options = "--format"},
+    {"remove", VERB_ACTION(remove_named, REPOSITORY_REMOVE), 1, SIZE_MAX, ONE_DIR, ONE_DIR,
+     .options = "--keep --yes"},
+    {.action = VERB_ACTION(create, REPOSITORY_ADD), .options = "--data --keep --reread --scratch"},
 };
 
 static int backup_run(struct args *a)
 {
-    const struct action *v = a->verb != NULL ? a->verb->action : NULL;
+    const struct action *v = a->acts_as->action;
     struct err e = {0};
 
-    if (v != NULL)
+    if (a->verb != NULL)
         return with_repository(a, a->positional[1], v->use, v->work);
     if (a->n_positional > 1)
         return usage_error(a, "give one backup directory, optionally after list, verify or remove. "
@@ -423,7 +423,7 @@ static int backup_run(struct args *a)
     if (datadir_check(fs_posix(), a->positional[0], NULL) > 0)
         return usage_error(a, "%s is a data directory: name the directory to write the backup to",
                            a->positional[0]);
-    return with_repository(a, a->positional[0], REPOSITORY_ADD, create);
+    return with_repository(a, a->positional[0], v->use, v->work);
 }
 
 const struct command command_backup = {
@@ -453,6 +453,7 @@ const struct command command_backup = {
                 YES_OPTION,
                 FORMAT_OPTIONS},
     .verbs = verbs,
+    .lenient = "--data --keep --reread --scratch --yes --format",
     .run = backup_run,
     .checks_jobs_itself = true,
 };

@@ -287,21 +287,22 @@ struct action {
 };
 
 static const struct verb verbs[] = {
-    {"list", VERB_ACTION(list, false), .operands_max = 0},
+    {"list", VERB_ACTION(list, false), .options = "--format"},
     {"show", VERB_ACTION(show, false), 1, 1, .missing = "expects SUBJECT or SUBJECT@VERSION"},
     {"check", VERB_ACTION(schema_run_check, true), 1, 1, "expects a FILE",
-     .options = "--subject --type --reference"},
+     .options = "--subject --type --reference --format"},
     {"register", VERB_ACTION(schema_run_register, false), 1, 1, "expects a FILE",
-     .options = "--subject --type --reference --force"},
+     .options = "--subject --type --reference --force --format"},
     {"diff", VERB_ACTION(schema_run_diff, true), 2, 2,
      "expects two of SUBJECT@VERSION or FILE, the older one first",
-     .options = "--type --reference"},
-    {"pull", VERB_ACTION(schema_run_pull, false), .operands_max = SIZE_MAX},
-    {"config", VERB_ACTION(config, false), 0, 1, .options = "--level --meaning --reset"},
+     .options = "--type --reference --format"},
+    {"pull", VERB_ACTION(schema_run_pull, false), 0, SIZE_MAX, .options = "--format"},
+    {"config", VERB_ACTION(config, false), 0, 1, .options = "--level --meaning --reset --format"},
     {"delete", VERB_ACTION(delete_schema, false), 1, 1, "expects SUBJECT or SUBJECT@VERSION",
-     .options = "--permanent"},
+     .options = "--permanent --yes --format"},
     {"import", VERB_ACTION(schema_run_import, false), 0, 1,
-     .options = "--user --password-file --ca --topic --brokers --client --client-file"},
+     .options = "--user --password-file --ca --topic --brokers --client --client-file "
+                "--format"},
     {0},
 };
 
@@ -408,5 +409,6 @@ const struct command command_schema = {
                 SERVER_OPTIONS,
                 FORMAT_OPTIONS},
     .verbs = verbs,
+    .lenient = "--yes --format",
     .run = schema_main,
 };

@@ -6,23 +6,13 @@
 
 #include "runtime/base/datetime.h"
 #include "runtime/base/formats.h"
-#include "runtime/cli/api_client.h"
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/cli/output.h"
+#include "runtime/cli/route_verb.h"
 #include "runtime/cli/server/nodes_recover.h"
 #include "runtime/peer/peer_secret.h"
 #include "runtime/record/json_put.h"
 #include "runtime/server/node_state.h"
-
-struct action {
-    int (*offline)(const struct args *a);               // returns the exit code
-    int (*online)(struct api_client *q, struct err *e); // returns that, or an error
-};
-
-static const char *operand(const struct args *a)
-{
-    return a->positional[a->n_positional - 1];
-}
 
 // --- status ---
 
@@ -168,10 +158,7 @@ static int show_status(struct api_client *q, struct err *e)
         "behind_ms", "jobs",    "jobs_behind_ms", "disk_free_bytes", "version", NULL};
 
     q->timeout_ms = 5000;
-    int rc = api_client_request(q, "/v1/nodes", BYTES_NULL, e);
-    if (rc != 0) {
-        return rc;
-    }
+    TRY(api_client_call(q, (struct api_call){.route = &route_nodes}, e));
     int64_t tolerated = json_get_int(&q->root, "tolerated_failures", -1, &q->arena);
     if (args_has(q->args, "--json") || output_format(q->args) != TABLE_ALIGNED) {
         json_rows_print(q->args, q->root, json_get(&q->root, "nodes", &q->arena), columns);
@@ -185,69 +172,17 @@ static int show_status(struct api_client *q, struct err *e)
 
 // --- changes ---
 
-// Prints the response, or "Node N" and the rest of a sentence.
-static int print_result(struct api_client *q, const char *rest)
-{
-    if (args_has(q->args, "--json")) {
-        struct bytes text = json_rows_cell_text(q->root, &q->arena);
-
-        terminal_printf(stdout, "%.*s\n", (int)text.n, (const char *)text.p);
-    } else {
-        terminal_printf(stdout, "Node %s %s\n", api_client_text(q, &q->root, "node"), rest);
-    }
-    return EXIT_OK;
-}
-
-static int add_node(struct api_client *q, struct err *e)
-{
-    struct buf body = BUF_EMPTY;
-
-    json_put_open(&body, NULL, '{');
-    json_put_text(&body, "address", operand(q->args));
-    json_put_close(&body, '}');
-
-    int rc = api_client_request(q, "/v1/nodes", arena_move(&q->arena, &body), e);
-    return rc != 0 ? rc
-                   : print_result(q, "is added. Start it with an empty data directory, and with "
-                                     "its own address among its peers.");
-}
-
-static int remove_node(struct api_client *q, struct err *e)
-{
-    struct buf response = BUF_EMPTY;
-    const char *path = api_client_path(q, "/v1/nodes/", bytes_str(operand(q->args)), "");
-    int rc = api_client_send(q, "DELETE", path, BYTES_NULL, &response, e);
-
-    q->json = arena_move(&q->arena, &response);
-    if (rc == 0) {
-        rc = value_decode(FORMAT_JSON, q->json, &q->arena, &q->root, e);
-    }
-    return rc != 0 ? rc : print_result(q, "is removed. If it still runs, it stops by itself.");
-}
-
-static int hand_over(struct api_client *q, struct err *e)
-{
-    const char *path = api_client_path(q, "/v1/nodes/", bytes_str(operand(q->args)), "/lead");
-    int rc = api_client_request(q, path, BYTES_LIT("{}"), e);
-
-    return rc != 0 ? rc : print_result(q, "is the leader.");
-}
-
 static int raise_level(struct api_client *q, struct err *e)
 {
     int status = 0;
 
     q->status = &status;
-    int rc = api_client_request(q, "/v1/level/raise", BYTES_LIT("{}"), e);
+    int rc = route_verb_run(q, e);
     q->status = NULL;
     if (status == 404 || status == 405) {
         return err_set(e, rc, "the server or its leader runs an older release: upgrade it first");
     }
-    if (rc != 0 || args_has(q->args, "--json")) {
-        return rc != 0 ? rc : print_result(q, "");
-    }
-    terminal_printf(stdout, "The feature level is %s.\n", api_client_text(q, &q->root, "level"));
-    return EXIT_OK;
+    return rc;
 }
 
 // --- the secret ---
@@ -258,7 +193,7 @@ static const char *const secret_steps[] = {[PEER_SECRET_ADD] = "--add",
 
 static int edit_secrets(const struct args *a, enum peer_secret_step step)
 {
-    const char *path = operand(a);
+    const char *path = a->positional[1];
     struct tls_peer_key_list list;
     struct buf json = BUF_EMPTY;
     struct err e = {0};
@@ -289,7 +224,7 @@ static int edit_secrets(const struct args *a, enum peer_secret_step step)
 
 static int create_secret(const struct args *a)
 {
-    const char *path = operand(a);
+    const char *path = a->positional[1];
     struct buf json = BUF_EMPTY;
     struct err e = {0};
 
@@ -329,36 +264,35 @@ static int run_secret(const struct args *a)
     return n_steps == 0 ? create_secret(a) : edit_secrets(a, chosen);
 }
 
+#define ONLINE "--http --token-file --ca-file --wait --data"
+
 static const struct verb verbs[] = {
-    {"status", VERB_ACTION(.online = show_status), 0, 0, .missing = NULL},
-    {"add", VERB_ACTION(.online = add_node), 1, 1, .missing = "needs the address of the new node"},
-    {"remove", VERB_ACTION(.online = remove_node), 1, 1, .missing = "needs the number of a node"},
-    {"lead", VERB_ACTION(.online = hand_over), 1, 1, .missing = "needs the number of a node"},
-    {"raise", VERB_ACTION(.online = raise_level), 0, 0, .missing = NULL},
-    {"recover", VERB_ACTION(.offline = nodes_recover_run), 0, 0, .options = "--confirm"},
-    {"secret", VERB_ACTION(.offline = run_secret), 1, 1,
-     .missing = "needs the name of the file to create", .options = "--add --promote --prune"},
+    {"status", ROUTE_VERB(.run = show_status), .options = ONLINE " --format"},
+    {"add",
+     ROUTE_VERB(.says = "Node {node} is added. Start it with an empty data directory, and with its "
+                        "own address among its peers."),
+     1, 1, "needs the address of the new node", .options = ONLINE, .route = &route_node_add},
+    {"remove", ROUTE_VERB(.says = "Node {node} is removed. If it still runs, it stops by itself."),
+     1, 1, "needs the number of a node", .options = ONLINE, .route = &route_node_remove},
+    {"lead", ROUTE_VERB(.says = "Node {node} is the leader."), 1, 1, "needs the number of a node",
+     .options = ONLINE, .route = &route_node_lead},
+    {"raise", ROUTE_VERB(raise_level, .says = "The feature level is {level}."), .options = ONLINE,
+     .route = &route_level_raise},
+    {"recover", .options = "--confirm --data"},
+    {"secret", NULL, 1, 1, "needs the name of the file to create",
+     .options = "--add --promote --prune"},
     {0},
 };
 
 static int nodes_run(struct args *a)
 {
-    struct api_client q;
-    struct err e = {0};
-
     if (a->verb == NULL) {
         return unknown_verb(a, "status, add, remove, lead, raise, recover or secret");
     }
-    const struct action *action = a->verb->action;
-    if (action->offline != NULL) {
-        return action->offline(a);
+    if (a->verb->action != NULL) {
+        return route_verb_command(a);
     }
-    int rc = api_client_open(&q, a, &e);
-    if (rc == 0) {
-        rc = action->online(&q, &e);
-    }
-    api_client_close(&q);
-    return rc >= 0 ? rc : command_failed(a, &e);
+    return strcmp(a->verb->name, "secret") == 0 ? run_secret(a) : nodes_recover_run(a);
 }
 
 const struct command command_nodes = {
@@ -398,5 +332,6 @@ const struct command command_nodes = {
                  "for secret: put the last secret first, so that it is offered"},
                 {"--prune", 0, NULL, "for secret: remove all secrets but the first"}},
     .verbs = verbs,
+    .lenient = ONLINE " --format",
     .run = nodes_run,
 };

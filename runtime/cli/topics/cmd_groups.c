@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// leat groups: shows and resets consumer groups through the /v1/groups routes. A reset is always
+// leat groups: shows and resets consumer groups through their HTTP routes. A reset is always
 // requested as a dry run first, and then with the resulting offsets, so that exactly what was shown
 // is applied.
 #include "runtime/cli/output.h"
 #include "runtime/cli/command.h"
-#include "runtime/cli/api_client.h"
+#include "runtime/cli/route_verb.h"
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/base/array.h"
 #include "runtime/base/number.h"
@@ -16,19 +16,19 @@ static int list(struct api_client *q, struct err *e)
 {
     static const char *const columns[] = {"group",  "state",    "members[]", "lag",
                                           "lag_ms", "topics[]", NULL};
-    const char *path = "/v1/groups?limit=1000";
+    struct api_call call = {&route_groups, .query = "limit=1000"};
     struct value_array all = {0};
     struct value rows = {.type = VALUE_ARRAY, .array = &all};
     size_t cap = 0;
     int rc = 0;
 
-    while (path != NULL && (rc = api_client_request(q, path, BYTES_NULL, e)) == 0) {
+    while (call.query != NULL && (rc = api_client_call(q, call, e)) == 0) {
         struct value_array items = api_client_array(q, &q->root, "items");
         struct bytes next = json_get_bytes(&q->root, "next", &q->arena);
 
         for (size_t i = 0; i < items.n; i++)
             ARRAY_PUSH(all.items, all.n, cap, items.items[i]);
-        path = next.n > 0 ? api_client_path(q, "/v1/groups?limit=1000&after=", next, "") : NULL;
+        call.query = next.n > 0 ? api_client_path(q, "limit=1000&after=", next, "") : NULL;
     }
     if (rc == 0 && all.n == 0 && output_format(q->args) == TABLE_ALIGNED)
         puts("no group has committed offsets; jobs are not groups, and `leat status` shows them");
@@ -43,11 +43,8 @@ static int show(struct api_client *q, struct err *e)
     static const char *const columns[] = {"topic",  "partition", "committed", "end",          "lag",
                                           "lag_ms", "client",    "host",      "committed_at", NULL};
     const char *name = q->args->positional[q->args->n_positional - 1];
-    int rc = api_client_request(q, api_client_path(q, "/v1/groups/", bytes_str(name), ""),
-                                BYTES_NULL, e);
 
-    if (rc != 0)
-        return rc;
+    TRY(api_client_call(q, (struct api_call){&route_group, .name = name}, e));
     size_t n = api_client_array(q, &q->root, "members").n;
     struct bytes state = json_get_bytes(&q->root, "state", &q->arena);
 
@@ -88,7 +85,16 @@ static int put_topic(const char *text, struct buf *out, struct err *e)
     return 0;
 }
 
-static int preview(struct api_client *q, const char *path, struct err *e)
+// Closes the request's object, and sends it.
+static int send_reset(struct api_client *q, struct buf *body, struct err *e)
+{
+    json_put_close(body, '}');
+    return api_client_call(
+        q, (struct api_call){&route_group_reset, q->args->positional[1], .body = buf_bytes(body)},
+        e);
+}
+
+static int preview(struct api_client *q, struct err *e)
 {
     struct buf body = BUF_EMPTY;
     const char *text;
@@ -103,14 +109,13 @@ static int preview(struct api_client *q, const char *path, struct err *e)
             rc = put_topic(text, &body, e);
         json_put_close(&body, ']');
     }
-    json_put_close(&body, '}');
     if (rc == 0)
-        rc = api_client_request(q, path, buf_bytes(&body), e);
+        rc = send_reset(q, &body, e);
     buf_deinit(&body);
     return rc;
 }
 
-static int apply_reset(struct api_client *q, const char *path, struct err *e)
+static int apply_reset(struct api_client *q, struct err *e)
 {
     struct value_array moves = api_client_array(q, &q->root, "partitions");
     struct buf body = BUF_EMPTY;
@@ -124,8 +129,7 @@ static int apply_reset(struct api_client *q, const char *path, struct err *e)
                      json_get_int(m, "partition", 0, &q->arena), to, &body);
     }
     json_put_close(&body, ']');
-    json_put_close(&body, '}');
-    int rc = api_client_request(q, path, buf_bytes(&body), e);
+    int rc = send_reset(q, &body, e);
 
     buf_deinit(&body);
     return rc;
@@ -149,16 +153,15 @@ static int reset(struct api_client *q, struct err *e)
     static const char *const columns[] = {"topic", "partition", "old", "new",
                                           "again", "skipped",   NULL};
     const char *name = q->args->positional[1];
-    const char *path = api_client_path(q, "/v1/groups/", bytes_str(name), "/offsets");
     bool dry = args_has(q->args, "--dry-run");
-    int rc = preview(q, path, e);
+    int rc = preview(q, e);
 
     if (rc != 0)
         return rc;
     if (!dry && output_is_interactive())
         rc = output_confirm(q->args, e, "makes %s %s", name, effect_of(q));
     if (rc == 0 && !dry)
-        rc = apply_reset(q, path, e);
+        rc = apply_reset(q, e);
     if (rc != 0)
         return rc;
     json_rows_print(q->args, q->root, json_get(&q->root, "partitions", &q->arena), columns);
@@ -170,38 +173,26 @@ static int reset(struct api_client *q, struct err *e)
     return 0;
 }
 
-struct action {
-    int (*run)(struct api_client *q, struct err *e);
-};
-
 static const struct verb verbs[] = {
-    {"list", VERB_ACTION(list),
+    {"list", ROUTE_VERB(.run = list),
      .surplus = "takes no name; `leat groups show GROUP` shows one group"},
-    {"show", VERB_ACTION(show), 1, 1, .missing = "needs the name of a group"},
-    {"reset", VERB_ACTION(reset), 1, 1, .missing = "needs the name of a group"},
-    {0},
+    {"show", ROUTE_VERB(.run = show), 1, 1, .missing = "needs the name of a group"},
+    {"reset", ROUTE_VERB(.run = reset), 1, 1, "needs the name of a group",
+     .options = "--to --topic --dry-run --yes"},
+    {.action = ROUTE_VERB(.run = show)}, // `leat groups X` shows group X
 };
 
 static int groups_run(struct args *a)
 {
-    // An argument that is no subcommand is a group's name: `leat groups X` shows group X.
-    const struct action *v = a->verb != NULL ? a->verb->action : VERB_ACTION(show);
     const char *const names[] = {verbs[0].name, verbs[1].name, verbs[2].name, NULL};
+    const struct route_verb *v = a->acts_as->action;
     struct err e = {0};
-    struct api_client q;
 
     if (a->n_positional == 2 && args_choice("groups", a->positional[0], names, &e) < 0)
         return command_failed(a, &e);
     if (v->run == reset && !args_has(a, "--to"))
         return usage_error(a, "reset needs --to WHERE");
-    if (v->run != reset &&
-        (args_has(a, "--to") || args_has(a, "--topic") || args_has(a, "--dry-run")))
-        return usage_error(a, "--to, --topic and --dry-run are for reset");
-    int rc = api_client_open(&q, a, &e);
-    if (rc == 0)
-        rc = v->run(&q, &e);
-    api_client_close(&q);
-    return rc == 0 ? EXIT_OK : command_failed(a, &e);
+    return route_verb_command(a);
 }
 
 const struct command command_groups = {
@@ -227,5 +218,6 @@ const struct command command_groups = {
                 SERVER_OPTIONS,
                 FORMAT_OPTIONS},
     .verbs = verbs,
+    .lenient = "--yes",
     .run = groups_run,
 };

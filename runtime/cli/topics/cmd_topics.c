@@ -118,8 +118,7 @@ static int ask_readers(struct api_client *q, const struct args *a, const char *n
             err_set(e, LEAT_EUSAGE,
                     "only a leat server can list a topic's readers; name it with --http or --data");
     if (rc == 0)
-        rc = api_client_request(q, api_client_path(q, "/v1/topics/", bytes_str(name), ""),
-                                BYTES_NULL, e);
+        rc = api_client_call(q, (struct api_call){&route_topic, .name = name}, e);
     *readers = json_get(&q->root, "readers", &q->arena);
     return rc;
 }
@@ -456,31 +455,26 @@ static int show(struct args *a, struct kafka_client *c, const char *word, struct
     return rc;
 }
 
-static void note_ignored_options(const struct args *a)
-{
-    static const char *const options[] = {"--partitions", "--retention", "--compact", "--config"};
-
-    for (size_t i = 0; i < ARRAY_LEN(options); i++)
-        if (args_has(a, options[i]))
-            terminal_warning(CODE("setting-without-effect"),
-                             "%s is ignored; it is for create and set", options[i]);
-}
-
 struct action {
     // NULL for `readers`, which queries the server and not the cluster.
     int (*run)(struct args *a, struct kafka_client *c, const char *topic, struct err *e);
     bool takes_settings;
 };
 
+#define FOR_SETTINGS "--partitions --retention --compact --config"
+#define FOR_READERS "--http --token-file --ca-file" // for the verbs that name a topic's readers
+
 // A verb that requires no operand here may be the name of a topic: see `show`.
 static const struct verb verbs[] = {
-    {"describe", VERB_ACTION(list, false), .operands_max = SIZE_MAX},
-    {"create", VERB_ACTION(create, true), 1, SIZE_MAX, .missing = "needs the name of a topic"},
-    {"readers", VERB_ACTION(NULL, false), .operands_max = SIZE_MAX},
-    {"settings", VERB_ACTION(list_settings, false), .operands_max = SIZE_MAX},
-    {"set", VERB_ACTION(change, true), .operands_max = SIZE_MAX},
-    {"delete", VERB_ACTION(drop, false), 1, SIZE_MAX, .missing = "needs the name of a topic"},
-    {0},
+    {"describe", VERB_ACTION(list, false), 0, SIZE_MAX, .options = "--timeout --format " FOR_READERS},
+    {"create", VERB_ACTION(create, true), 1, SIZE_MAX, "needs the name of a topic",
+     .options = "--timeout " FOR_SETTINGS},
+    {"readers", VERB_ACTION(NULL, false), 0, SIZE_MAX, .options = "--format " FOR_READERS},
+    {"settings", VERB_ACTION(list_settings, false), 0, SIZE_MAX, .options = "--timeout --format"},
+    {"set", VERB_ACTION(change, true), 0, SIZE_MAX, .options = "--timeout " FOR_SETTINGS},
+    {"delete", VERB_ACTION(drop, false), 1, SIZE_MAX, "needs the name of a topic",
+     .options = "--timeout --yes " FOR_READERS},
+    {.action = VERB_ACTION(show, false), .options = "--timeout --format " FOR_READERS},
 };
 
 static int run_on_cluster(struct args *a, const struct action *v)
@@ -512,8 +506,6 @@ static int run_on_cluster(struct args *a, const struct action *v)
                         &e);
     if (rc == 0)
         rc = v->run(a, c, topic, &e);
-    if (rc == 0 && !v->takes_settings)
-        note_ignored_options(a);
     kafka_close(c);
     arena_deinit(&arena);
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
@@ -521,8 +513,9 @@ static int run_on_cluster(struct args *a, const struct action *v)
 
 static int topics_run(struct args *a)
 {
-    const struct action *v =
-        a->verb != NULL && a->n_positional > 1 ? a->verb->action : VERB_ACTION(show, false);
+    if (a->n_positional < 2)
+        a->acts_as = &verbs[ARRAY_LEN(verbs) - 1];
+    const struct action *v = a->acts_as->action;
     bool names_cluster = args_has(a, "--brokers") || args_has(a, "--settings");
     struct err e = {0};
 
@@ -575,5 +568,6 @@ const struct command command_topics = {
                 FORMAT_OPTIONS,
                 {"--timeout", 0, "SECONDS", "how long to wait for an unreachable server"}},
     .verbs = verbs,
+    .lenient = "--timeout --format --yes " FOR_SETTINGS " " FOR_READERS,
     .run = topics_run,
 };

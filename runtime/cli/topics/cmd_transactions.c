@@ -249,8 +249,8 @@ struct action {
 };
 
 static const struct verb verbs[] = {
-    {"list", VERB_ACTION(list), .operands_max = 0},
-    {"describe", VERB_ACTION(describe), 1, 1, .missing = "needs one transactional id"},
+    {"list", VERB_ACTION(list), .options = "--all --format"},
+    {"describe", VERB_ACTION(describe), 1, 1, "needs one transactional id", .options = "--format"},
     {"abort", VERB_ACTION(abort_one), 1, 1, .missing = "needs one transactional id"},
     {0},
 };
@@ -265,8 +265,6 @@ static int transactions_run(struct args *a)
 
     if (v == NULL)
         return unknown_verb(a, "one of list, describe and abort");
-    if (v->run != list && args_has(a, "--all"))
-        return usage_error(a, "%s %s", a->verb->name, a->verb->missing);
     int rc = client_access(a, &arena, &access, &e);
     if (rc == 0)
         rc = wire_client_connect(&c, &access, &e);
@@ -297,5 +295,6 @@ const struct command command_transactions = {
                 {"--all", 0, NULL, "list: also the ids that have no open transaction"},
                 CLIENT_OPTIONS},
     .verbs = verbs,
+    .lenient = "--format",
     .run = transactions_run,
 };
